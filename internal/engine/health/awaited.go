@@ -16,12 +16,13 @@ const (
 	roundInterval = time.Second
 	// probesPerRound bounds the probes in one round for waiting requests, across the whole fleet.
 	probesPerRound = 5
-	// filtersPerRound bounds how often a round goes through the fleet while the lock is held.
+	// filtersPerRound bounds the request filters that one round of probes considers, because each
+	// filter needs a scan of the fleet while the lock is held.
 	filtersPerRound = 8
 	// restartTime is how long a proxy that has become Unhealthy is assumed to be restarting.
 	restartTime = time.Minute
-	// costlyInterval is the minimum time between probes after restartTime, if they cost money or may lock an
-	// account.
+	// costlyInterval is the minimum time between the probes for waiting requests once restartTime
+	// has passed, if those probes cost money or may lock an account.
 	costlyInterval = 15 * time.Second
 )
 
@@ -36,18 +37,21 @@ type awaitedFilter struct {
 	requests int
 }
 
-// Awaited records that a request with the filter f waits for a proxy, until done is called. While no proxy that f selects is available, the
-// failing ones are probed about every second. Neither call blocks.
+// Awaited records that a request with the filter f waits for a proxy, until done is called. While
+// no proxy that f selects is available, the failing proxies among them are probed about every
+// second. Neither Awaited nor done blocks.
 func (e *Engine) Awaited(f policy.Filter) (done func()) {
 	text := fmt.Sprintf("%q %q %t", f.Namespaces, f.Selector, f.StatedOnly)
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	filter := e.awaited.byText[text]
 	if filter == nil {
 		filter = &awaitedFilter{Filter: f}
 		e.awaited.byText[text] = filter
 		e.wakeFor(e.awaited.nextRound)
 	}
+
 	filter.requests++
 	return func() {
 		e.mu.Lock()
@@ -59,7 +63,8 @@ func (e *Engine) Awaited(f policy.Filter) (done func()) {
 	}
 }
 
-// probeAwaited makes the probes of a round due if it is time for one, and returns when the next round is, or never.
+// probeAwaited schedules a round of early probes for the waiting requests, if a round is due. It
+// returns the time of the next round, or never.
 func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
 	a := &e.awaited
 	if len(a.byText) == 0 {
@@ -68,6 +73,7 @@ func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
 	if now < a.nextRound {
 		return a.nextRound
 	}
+
 	a.nextRound = now + roundInterval
 	var round []*state
 	filters := 0
@@ -78,13 +84,15 @@ func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
 			break
 		}
 	}
+
 	for _, st := range round {
 		e.schedule(st, now)
 	}
 	return a.nextRound
 }
 
-// addAwaited returns the most urgent probes among round and the proxies that f selects. It returns round if such a proxy is available.
+// addAwaited returns the proxies that most urgently need a probe, chosen from round and from the
+// proxies that f selects. It returns round unchanged if f selects an available proxy.
 func (e *Engine) addAwaited(round []*state, f policy.Filter, now time.Duration) []*state {
 	chosen := slices.Clone(round)
 	for _, st := range e.states {
@@ -101,13 +109,15 @@ func (e *Engine) addAwaited(round []*state, f policy.Filter, now time.Duration) 
 	return chosen
 }
 
-// mayProbeForWaiter reports whether the next probe of st may be brought forward. A proxy without a verdict may be booting, and quick
-// failures would make it Unhealthy.
+// mayProbeForWaiter reports whether the next probe of st may be brought forward for a waiting
+// request. A proxy without a verdict is left alone, because it may be booting and quick failures
+// would make it Unhealthy.
 func (st *state) mayProbeForWaiter(now time.Duration) bool {
 	v := &st.judge.verdict
 	if v.Health != fleet.Unhealthy || st.running != nil || st.paused || st.next <= now {
 		return false
 	}
+
 	isCostly := isPaid(st.proxy) || v.Reason == v1alpha1.ReasonProxyAuthFailed
 	if isCostly && !st.mayBeRestarting(now) {
 		return now-st.began >= costlyInterval
@@ -122,7 +132,9 @@ func (st *state) mayBeRestarting(now time.Duration) bool {
 	return st.fellAt != never && now-st.fellAt < restartTime
 }
 
-// compareUrgency puts a proxy that has just worked before the entries of a list that are long dead, and otherwise lets all take turns.
+// compareUrgency orders proxies for early probes. A proxy that worked until recently comes before
+// list entries that have long been dead. Otherwise the proxy with the oldest probe comes first, so
+// that all take turns.
 func compareUrgency(a, b *state, now time.Duration) int {
 	switch restarting := a.mayBeRestarting(now); {
 	case restarting == b.mayBeRestarting(now):

@@ -64,6 +64,7 @@ func TestAwaited_AFailingProxyIsProbedEverySecondOnlyWhileARequestWaits(t *testi
 		r.wantProbes(10*time.Second, 0, 0)
 		other := r.engine.Awaited(policy.Filter{Namespaces: []string{"other"}})
 		defer other()
+
 		r.wantProbes(10*time.Second, 0, 0)
 		first, second := r.engine.Awaited(policy.Filter{}), r.engine.Awaited(policy.Filter{})
 		first()
@@ -87,8 +88,11 @@ func TestAwaited_NothingIsProbedEarlyWhileAnotherProxyWorks(t *testing.T) {
 func TestAwaited_ManyDeadProxiesShareFewProbesAndDelayNoRestart(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		for n := range 1000 {
-			r.store.Apply(proxy(fmt.Sprint("dead", n), probedRarely, func(p *fleet.Proxy) { p.Probe.FailureThreshold = 1 }))
+			r.store.Apply(proxy(fmt.Sprint("dead", n), probedRarely, func(p *fleet.Proxy) {
+				p.Probe.FailureThreshold = 1
+			}))
 		}
+
 		r.breakDown()
 		r.pass(5 * time.Second)
 		defer r.engine.Awaited(policy.Filter{})()
@@ -117,6 +121,7 @@ func TestDoubt_AWorkingProxyGetsAtMostThreeProbesInItsInterval(t *testing.T) {
 			r.pass(time.Second)
 			r.engine.Doubt(keyOf("a"))
 		}
+
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if n := len(r.probes) - 1; n < 5 || n > 6 {
@@ -126,7 +131,9 @@ func TestDoubt_AWorkingProxyGetsAtMostThreeProbesInItsInterval(t *testing.T) {
 }
 
 func TestDoubt_AProxyThatHasCarriedTrafficSinceIsProbedAgainUnlessItIsPaid(t *testing.T) {
-	for probes, price := range map[int]func(*fleet.Proxy){1: func(*fleet.Proxy) {}, 0: func(p *fleet.Proxy) { p.Price.PerGB = 1 }} {
+	for probes, price := range map[int]func(*fleet.Proxy){
+		1: func(*fleet.Proxy) {}, 0: func(p *fleet.Proxy) { p.Price.PerGB = 1 },
+	} {
 		underTest(t, nil, func(r *rig) {
 			r.store.Apply(proxy("a", probedRarely, price))
 			r.letWork("a")

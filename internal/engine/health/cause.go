@@ -12,16 +12,17 @@ import (
 // minFailing is how many proxies must fail together before a shared cause is suspected.
 const minFailing = 5
 
-// confirmations is how often in a row the control URL must fail, so that one lost packet does not count as an
-// outage.
+// confirmations is how often in a row the control URL must fail, so that one lost packet does not
+// count as an outage.
 const confirmations = 2
 
-// messageHeld contains no details, because it must not change while the shared cause lasts.
+// messageHeld is the message of a verdict that is held because of a shared cause. It contains no
+// details, because it must not change while that cause lasts.
 const messageHeld = "most proxies that probe this URL are failing and so is the control URL (--judge-url); " +
 	"the proxy keeps its previous health state until that ends"
 
-// causeKey groups the proxies whose probes can fail for one reason. It includes the interval, because the last
-// result of a rarely probed proxy may be too old to compare.
+// causeKey groups the proxies whose probes can fail for one reason. It includes the interval,
+// because the last result of a rarely probed proxy may be too old to compare.
 type causeKey struct {
 	url      string
 	interval time.Duration
@@ -29,19 +30,20 @@ type causeKey struct {
 
 func causeOf(p *fleet.Proxy) causeKey { return causeKey{p.Probe.URL, interval(p)} }
 
-// cause tracks whether the probes of one URL fail for a shared reason, such as an outage of that URL or of the
-// operator's network.
+// cause tracks whether the probes of one URL fail for a shared reason, such as an outage of that
+// URL or of the operator's network.
 //
 //	             over half, and at least 5, fail          the control URL fails twice
 //	not suspected ───────────────────────► suspected ───────────────────────► confirmed
 //	      ▲                                    │ it works: not held                │
 //	      └───── two fifths or fewer fail ─────┴───────────────────────────────────┘
 //
-// While a shared cause is suspected, no proxy becomes Unhealthy until a fetch of the control URL succeeds. This
-// applies only if the control URL has ever worked. Once the cause is confirmed, the held verdicts report
-// SharedCauseSuspected.
+// While a shared cause is suspected, no proxy becomes Unhealthy until a fetch of the control URL
+// succeeds. This applies only if the control URL has ever worked. Once the cause is confirmed, the
+// held verdicts report SharedCauseSuspected.
 //
-// A proxy that was already failing while the control URL worked has a fault of its own, and is not counted.
+// A proxy that was already failing while the control URL worked has a fault of its own, and is not
+// counted.
 type cause struct {
 	// members are the proxies that have a probe result.
 	members map[*state]struct{}
@@ -49,7 +51,7 @@ type cause struct {
 	failing int
 	// dead counts the members that began to fail before the control URL last worked.
 	dead int
-	// since is when the suspicion began, or never.
+	// since is when a shared cause was first suspected, or never.
 	since time.Duration
 	// held says that no member may become Unhealthy.
 	held bool
@@ -58,18 +60,25 @@ type cause struct {
 	outage    urlEvidence
 }
 
-// count records the latest result of st in its cause.
+// count records in the cause of st, which tracks all proxies with its probe URL and interval,
+// whether its latest probe succeeded.
 func (e *Engine) count(st *state, ok bool) {
 	if st.cause == nil {
 		key := causeOf(st.proxy)
 		c := e.causes[key]
 		if c == nil {
-			c = &cause{members: map[*state]struct{}{}, since: never, outage: urlEvidence{passedAt: never, witnessedAt: never}}
+			c = &cause{
+				members: map[*state]struct{}{},
+				since:   never,
+				outage:  urlEvidence{passedAt: never, witnessedAt: never},
+			}
 			e.causes[key] = c
 		}
+
 		st.cause, st.badSince, st.dead = c, never, false
 		c.members[st] = struct{}{}
 	}
+
 	c := st.cause
 	switch {
 	case ok:
@@ -92,12 +101,14 @@ func (c *cause) recovered(st *state) {
 	st.badSince, st.dead = never, false
 }
 
-// uncount removes st from its cause, for example because the Proxy is gone or its URL or interval has changed.
+// uncount removes st from its cause, for example because the Proxy is gone or its URL or interval
+// has changed.
 func (e *Engine) uncount(st *state) {
 	c := st.cause
 	if c == nil {
 		return
 	}
+
 	c.recovered(st)
 	delete(c.members, st)
 	st.cause = nil
@@ -109,11 +120,13 @@ func (e *Engine) uncount(st *state) {
 	}
 }
 
-// absolve counts as dead the members that were already failing when the control URL worked at the given time.
-func (c *cause) absolve(at time.Duration) {
+// markDead moves members from the count failing to the count dead if they were already failing at
+// the given time, when the control URL worked. A shared cause does not explain their failures.
+func (c *cause) markDead(at time.Duration) {
 	if c.failing == 0 {
 		return
 	}
+
 	for st := range c.members {
 		if st.badSince != never && !st.dead && st.badSince < at {
 			st.dead = true
@@ -131,8 +144,8 @@ func (c *cause) suspicious() bool {
 	return c.failing >= minFailing && 2*c.failing > alive
 }
 
-// weigh updates c after its counts or the state of the control URL have changed. It returns the Proxies whose
-// verdicts have changed as a result.
+// weigh decides again whether the shared cause c is suspected or confirmed, after its counts or the
+// state of the control URL have changed. It returns the Proxies whose verdicts have changed as a result.
 func (e *Engine) weigh(c *cause, now time.Duration) (told []types.NamespacedName) {
 	switch suspicious := c.suspicious(); {
 	case suspicious && c.since == never:
@@ -141,14 +154,17 @@ func (e *Engine) weigh(c *cause, now time.Duration) (told []types.NamespacedName
 	case !suspicious:
 		c.since = never
 	}
+
 	held, confirmed := false, false
 	if c.since != never && e.control.worked {
 		held = !e.control.worksSince(c.since)
 		confirmed = held && e.control.failedSince(c.since) && e.control.inRow >= confirmations
 	}
+
 	if held == c.held && confirmed == c.confirmed {
 		return nil
 	}
+
 	wasConfirmed := c.confirmed
 	c.held, c.confirmed = held, confirmed
 	switch {
@@ -158,8 +174,10 @@ func (e *Engine) weigh(c *cause, now time.Duration) (told []types.NamespacedName
 			"failing", c.failing, "probing", len(c.members), "held", len(told))
 	case wasConfirmed && !confirmed:
 		told = e.each(c, e.resume)
-		e.opts.Logger.Info("Verdicts are no longer held", "failing", c.failing, "probing", len(c.members), "resumed", len(told))
+		e.opts.Logger.Info("Verdicts are no longer held",
+			"failing", c.failing, "probing", len(c.members), "resumed", len(told))
 	}
+
 	if !held {
 		e.each(c, e.probeOverdue)
 	}
@@ -185,8 +203,9 @@ func (e *Engine) each(c *cause, f func(*state) bool) (told []types.NamespacedNam
 	return told
 }
 
-// hold marks the verdict of st as held if the proxy would otherwise be Unhealthy. If the failures that led to the
-// suspicion have already made it Unhealthy, the earlier verdict is restored.
+// hold marks the verdict of st as held, so that it keeps its health during a shared outage, if the
+// proxy would otherwise be Unhealthy. If the failures that led to the suspicion have already made
+// it Unhealthy, the earlier verdict is restored.
 func (e *Engine) hold(st *state) bool {
 	by := e.rulesFor(st.proxy)
 	run := st.cause.since - time.Duration(by.failureThreshold)*interval(st.proxy)
@@ -194,7 +213,8 @@ func (e *Engine) hold(st *state) bool {
 	return st.judge.hold(by, e.opts.Clock.Now(), fell) && e.publish(st)
 }
 
-// resume ends the hold on st. The proxy needs failureThreshold new failures to become Unhealthy.
+// resume ends the hold that has kept the verdict of st unchanged during a shared outage. The proxy
+// needs failureThreshold new failures to become Unhealthy.
 func (e *Engine) resume(st *state) bool {
 	if st.judge.seeded {
 		st.seededAt = e.now()
@@ -203,9 +223,10 @@ func (e *Engine) resume(st *state) bool {
 	return st.judge.resume(e.opts.Clock.Now()) && e.publish(st)
 }
 
-// probeOverdue probes st at once if only the hold has kept it from becoming Unhealthy.
+// probeOverdue probes st at once if only a suspected shared cause has kept it from becoming Unhealthy.
 func (e *Engine) probeOverdue(st *state) bool {
-	if st.running == nil && st.judge.verdict.Health != fleet.Unhealthy && st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
+	if st.running == nil && st.judge.verdict.Health != fleet.Unhealthy &&
+		st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
 		e.schedule(st, e.now())
 		e.wakeFor(st.next)
 	}
@@ -218,6 +239,7 @@ func (e *Engine) showCauses() {
 	if !ok {
 		return
 	}
+
 	urls := 0
 	for _, c := range e.causes {
 		if c.confirmed {
@@ -227,9 +249,9 @@ func (e *Engine) showCauses() {
 	m.SetSharedCauses(urls)
 }
 
-// Replaceable reports whether the Proxy under key may be replaced for being Unhealthy. That needs an Unhealthy
-// verdict for exactly this subject, and failureThreshold consecutive failures without a suspected shared cause.
-// unsure is true if the proxy is Unhealthy, but the cause may lie elsewhere.
+// Replaceable reports whether the Proxy under key may be replaced for being Unhealthy. That needs an
+// Unhealthy verdict for exactly this subject, and failureThreshold consecutive failures without a
+// suspected shared cause. unsure is true if the proxy is Unhealthy, but the cause may lie elsewhere.
 func (e *Engine) Replaceable(key types.NamespacedName, subject fleet.Subject) (replaceable, unsure bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -247,8 +269,9 @@ func (e *Engine) suspected(st *state) bool {
 	return c != nil && c.since != never && !e.control.worksSince(c.since)
 }
 
-// countAlone updates st.alone, and must be called after weigh. A suspected shared cause resets the count, so that
-// a proxy is not replaced merely because it recovers later than the others or is probed first after a start.
+// countAlone updates st.alone, the number of consecutive failures that only the proxy itself can have
+// caused. It must be called after weigh. A suspected shared cause resets the count, so that a proxy is
+// not replaced merely because it recovers later than the others or is probed first after a start.
 func (e *Engine) countAlone(st *state, ok bool) {
 	if ok || e.suspected(st) {
 		st.alone = 0
@@ -257,8 +280,9 @@ func (e *Engine) countAlone(st *state, ok bool) {
 	st.alone++
 }
 
-// hold marks the verdict as held if the failures so far would have made it Unhealthy. fell says that they have
-// just done so, in which case the earlier verdict is restored first.
+// hold marks the verdict as held, so that it keeps its health during a shared outage, if the
+// failures so far would have made it Unhealthy. fell says that those failures have just made it
+// Unhealthy, in which case the earlier verdict is restored first.
 func (j *judge) hold(by rules, at time.Time, fell bool) (report bool) {
 	switch {
 	case j.verdict.Held:
@@ -270,11 +294,12 @@ func (j *judge) hold(by rules, at time.Time, fell bool) (report bool) {
 	default:
 		j.before = new(j.verdict)
 	}
+
 	j.verdict.Held, j.verdict.Reason, j.verdict.Message, j.verdict.At = true, v1alpha1.ReasonSharedCauseSuspected, messageHeld, at
 	return true
 }
 
-// resume restores the verdict from before the hold.
+// resume restores the verdict from before it was held for a shared outage.
 func (j *judge) resume(at time.Time) (report bool) {
 	if !j.verdict.Held {
 		return false

@@ -44,6 +44,7 @@ func inOutage(t *testing.T, n int, change func(*fleet.Proxy), options func(*Opti
 			}
 			return nil
 		}
+
 		if options != nil {
 			options(opts)
 		}
@@ -57,6 +58,7 @@ func inOutage(t *testing.T, n int, change func(*fleet.Proxy), options func(*Opti
 			}
 			return good(50 * time.Millisecond)
 		}
+
 		for i := range n {
 			p := proxy(fmt.Sprintf("p%d", i))
 			if change != nil {
@@ -64,6 +66,7 @@ func inOutage(t *testing.T, n int, change func(*fleet.Proxy), options func(*Opti
 			}
 			r.store.Apply(p)
 		}
+
 		r.start()
 		r.pass(40 * time.Second)
 		f(o)
@@ -95,6 +98,7 @@ func (o *outage) says(from, to int) string {
 		}
 		counts[what]++
 	}
+
 	var out []string
 	for _, what := range []string{"Healthy offered", "Healthy held offered", "Unhealthy", "Unknown", "Unknown held"} {
 		if n := counts[what]; n > 0 {
@@ -102,6 +106,7 @@ func (o *outage) says(from, to int) string {
 			delete(counts, what)
 		}
 	}
+
 	if len(counts) > 0 {
 		o.t.Fatalf("unexpected: %v", counts)
 	}
@@ -129,6 +134,7 @@ func TestAnOutageOfTheTargetLeavesVerdictsAsTheyAre(t *testing.T) {
 		if got := o.replaceable("p0"); got != "true false" {
 			t.Errorf("a dead one: replaceable %s", got)
 		}
+
 		o.heard()
 		o.set(1, 9, true)
 		o.judgeDown.Store(true)
@@ -142,10 +148,12 @@ func TestAnOutageOfTheTargetLeavesVerdictsAsTheyAre(t *testing.T) {
 		if v := o.store.Get(keyOf("p1")).Verdict; v.Reason != v1alpha1.ReasonSharedCauseSuspected || v.Latency == 0 {
 			t.Errorf("held: %+v", v)
 		}
+
 		if told := o.heard(); len(told) != 8 {
 			t.Errorf("told %q, want each held one once", told)
 		}
-		// One of them is really dead, one more comes while nothing can be known.
+
+		// One of the proxies is really dead, and another is added during the outage.
 		o.set(10, 11, true)
 		o.store.Apply(proxy("p10"))
 		o.pass(time.Minute)
@@ -170,9 +178,13 @@ func TestFailuresThatOthersDoNotShareCount(t *testing.T) {
 		fail  int
 		want  string
 	}{
-		"the judge url works":        {func(*outage) {}, 10, "10 Unhealthy"},
-		"half fail":                  {func(o *outage) { o.judgeDown.Store(true) }, 5, "5 Healthy offered, 5 Unhealthy"},
-		"over half fail":             {func(o *outage) { o.judgeDown.Store(true) }, 6, "4 Healthy offered, 6 Healthy held offered"},
+		"the judge url works": {func(*outage) {}, 10, "10 Unhealthy"},
+		"half fail": {
+			func(o *outage) { o.judgeDown.Store(true) }, 5, "5 Healthy offered, 5 Unhealthy",
+		},
+		"over half fail": {
+			func(o *outage) { o.judgeDown.Store(true) }, 6, "4 Healthy offered, 6 Healthy held offered",
+		},
 		"the judge url never worked": {nil, 10, "10 Unhealthy"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -193,6 +205,7 @@ func TestFailuresThatOthersDoNotShareCount(t *testing.T) {
 			})
 		})
 	}
+
 	t.Run("four are too few", func(t *testing.T) {
 		inOutage(t, 4, nil, nil, func(o *outage) {
 			o.judgeDown.Store(true)
@@ -204,6 +217,7 @@ func TestFailuresThatOthersDoNotShareCount(t *testing.T) {
 			}
 		})
 	})
+
 	t.Run("without a judge url most dead ones count but are not replaced", func(t *testing.T) {
 		inOutage(t, 10, nil, func(o *Options) { o.JudgeURL = "" }, func(o *outage) {
 			o.set(0, 6, true)
@@ -212,22 +226,26 @@ func TestFailuresThatOthersDoNotShareCount(t *testing.T) {
 			if got := o.replaceable("p0"); got != "false true" {
 				t.Errorf("replaceable %s", got)
 			}
+
 			o.set(0, 1, false)
 			o.pass(5 * time.Minute)
 			if got := o.replaceable("p2"); got != "false true" {
 				t.Errorf("half of them, after it were more: replaceable %s", got)
 			}
+
 			o.set(1, 2, false)
 			o.pass(45 * time.Second)
 			if got := o.replaceable("p2"); got != "false true" {
 				t.Errorf("two fifths of them, just now: replaceable %s", got)
 			}
+
 			o.pass(3 * time.Minute)
 			if got := o.replaceable("p2"); got != "true false" {
 				t.Errorf("two fifths of them: replaceable %s", got)
 			}
 		})
 	})
+
 	t.Run("another url is another cause", func(t *testing.T) {
 		n := 0
 		other := func(p *fleet.Proxy) {
@@ -245,8 +263,8 @@ func TestFailuresThatOthersDoNotShareCount(t *testing.T) {
 	})
 }
 
-// With a threshold of one the first to fail are Unhealthy before most others have failed, and before the judge URL could
-// be asked.
+// With a threshold of one the first to fail are Unhealthy before most others have failed, and
+// before the judge URL could be asked.
 func TestUnhealthyVerdictsFromTheStartOfASharedOutageAreReverted(t *testing.T) {
 	touchy := func(p *fleet.Proxy) { p.Probe.FailureThreshold = 1 }
 	inOutage(t, 20, touchy, nil, func(o *outage) {
@@ -263,8 +281,12 @@ func TestUnhealthyVerdictsFromTheStartOfASharedOutageAreReverted(t *testing.T) {
 
 func TestHeldVerdictsOutliveARestart(t *testing.T) {
 	held := func(p *fleet.Proxy) {
-		p.Reported = fleet.Verdict{Subject: p.Subject(), Health: fleet.Healthy, Held: true, Reason: v1alpha1.ReasonSharedCauseSuspected, Latency: 50 * time.Millisecond}
+		p.Reported = fleet.Verdict{
+			Subject: p.Subject(), Health: fleet.Healthy, Held: true,
+			Reason: v1alpha1.ReasonSharedCauseSuspected, Latency: 50 * time.Millisecond,
+		}
 	}
+
 	o := &outage{broken: map[string]bool{}}
 	o.judgeDown.Store(true)
 	underTest(t, func(opts *Options) {
@@ -283,6 +305,7 @@ func TestHeldVerdictsOutliveARestart(t *testing.T) {
 			}
 			return good(50 * time.Millisecond)
 		}
+
 		for i := range 10 {
 			r.store.Apply(proxy(fmt.Sprintf("p%d", i), held))
 		}
@@ -302,12 +325,14 @@ func TestRemovedProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 		if got := o.replaceable("p0"); got != "false true" {
 			t.Fatalf("replaceable %s", got)
 		}
+
 		o.store.Remove(keyOf("p5"), "uid-p5")
 		o.store.Apply(proxy("p4", func(p *fleet.Proxy) { p.Probe.URL = "https://other.test/" }))
 		o.pass(4 * time.Minute)
 		if got := o.replaceable("p0"); got != "true false" {
 			t.Errorf("four of eight: replaceable %s", got)
 		}
+
 		for i := range 10 {
 			o.store.Remove(keyOf(fmt.Sprintf("p%d", i)), fmt.Sprintf("uid-p%d", i))
 		}
@@ -320,8 +345,8 @@ func TestRemovedProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 	})
 }
 
-// A fleet most of which has been dead for long neither hides another death nor keeps a recovery back, however often the
-// judge URL fails for a moment; nor does its loss bring the dead back.
+// A fleet most of which has been dead for long neither hides another death nor keeps a recovery
+// back, however often the judge URL fails for a moment; nor does its loss bring the dead back.
 func TestLongUnhealthyProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 	slow := func(p *fleet.Proxy) { p.Probe.SuccessThreshold = 3 }
 	n := 0
@@ -348,6 +373,7 @@ func TestLongUnhealthyProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 		if got := o.replaceable("p1"); got != "true false" {
 			t.Errorf("replaceable %s", got)
 		}
+
 		down.Store(true)
 		o.set(31, 40, true)
 		o.pass(5 * time.Minute)
@@ -356,7 +382,8 @@ func TestLongUnhealthyProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 	})
 }
 
-// What died before the suspicion began stays dead, also when the judge URL had been lost for longer.
+// A proxy that died before a shared cause was suspected stays Unhealthy, even if the control URL
+// had been failing for longer.
 func TestProxiesThatFailedLongBeforeASharedOutageStayUnhealthy(t *testing.T) {
 	inOutage(t, 20, nil, nil, func(o *outage) {
 		o.judgeDown.Store(true)
@@ -383,6 +410,7 @@ func TestSharedCausesAreCountedPerProbeInterval(t *testing.T) {
 		o.pass(10 * time.Minute)
 		o.want(0, 10, "10 Healthy held offered")
 		o.want(10, 20, "10 Healthy offered")
+
 		// The natural reaction.
 		for i := range 10 {
 			o.store.Apply(proxy(fmt.Sprintf("p%d", i), func(p *fleet.Proxy) { p.Probe.URL = "https://other.test/" }))

@@ -13,17 +13,20 @@ import (
 const (
 	// controlInterval is how often the control URL is fetched.
 	controlInterval = 30 * time.Second
-	// controlIntervalSuspected replaces controlInterval while a shared cause of failed probes is suspected.
+	// controlIntervalSuspected replaces controlInterval while a shared cause of failed probes is
+	// suspected.
 	controlIntervalSuspected = 5 * time.Second
 	controlTimeout           = 10 * time.Second
 	maxJudgeURL              = 2048
 )
 
-// controlCheck records whether the control URL (--judge-url) can be fetched without a proxy. Engine.mu guards its fields.
+// controlCheck records whether the control URL (--judge-url) can be fetched without a proxy.
+// Engine.mu guards its fields.
 type controlCheck struct {
 	url   string
 	fetch func(ctx context.Context, url string) error
-	// worked says that a fetch has succeeded since the start, or that a Proxy's status shows an earlier success.
+	// worked says that a fetch has succeeded since the start, or that a Proxy's status shows an
+	// earlier success.
 	worked bool
 	// lastWorked is when the last successful fetch began, or never.
 	lastWorked time.Duration
@@ -31,7 +34,7 @@ type controlCheck struct {
 	lastFailed time.Duration
 	// inRow counts the consecutive failed fetches.
 	inRow int
-	// asked ends the pause between two fetches.
+	// asked is signalled to end the pause between two fetches early.
 	asked chan struct{}
 }
 
@@ -39,7 +42,7 @@ func newControlCheck(url string, fetch func(context.Context, string) error) *con
 	return &controlCheck{url: url, fetch: fetch, lastWorked: never, lastFailed: never, asked: make(chan struct{}, 1)}
 }
 
-// ask requests an early fetch. It does not block.
+// ask requests an early fetch of the control URL. It does not block.
 func (c *controlCheck) ask() {
 	select {
 	case c.asked <- struct{}{}:
@@ -57,11 +60,12 @@ func (c *controlCheck) failedSince(since time.Duration) bool {
 	return c.lastFailed >= since && c.lastFailed > c.lastWorked
 }
 
-// judge fetches the control URL periodically until ctx ends.
-func (e *Engine) judge(ctx context.Context) {
+// pollControlURL fetches the control URL periodically until ctx ends.
+func (e *Engine) pollControlURL(ctx context.Context) {
 	check := e.control
 	timer := e.opts.Clock.NewTimer(controlInterval)
 	defer timer.Stop()
+
 	for {
 		e.mu.Lock()
 		began := e.now()
@@ -70,16 +74,18 @@ func (e *Engine) judge(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		e.mu.Lock()
 		if err == nil {
 			check.worked, check.lastWorked, check.inRow = true, began, 0
 			for _, c := range e.causes {
-				c.absolve(began)
+				c.markDead(began)
 			}
 		} else {
 			check.lastFailed = began
 			check.inRow++
 		}
+
 		told := e.weighAll(e.now())
 		pause := controlInterval
 		for _, c := range e.causes {
@@ -91,6 +97,7 @@ func (e *Engine) judge(ctx context.Context) {
 		if err != nil {
 			e.opts.Logger.V(1).Info("The control URL (--judge-url) cannot be fetched", "error", err.Error())
 		}
+
 		e.tell(told)
 		timer.Reset(pause)
 		select {
@@ -121,24 +128,28 @@ func CheckJudgeURL(raw string) error {
 func fetchDirectly(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return errInvalidURL
 	}
+
 	req.Header.Set("User-Agent", userAgent)
 	client := &http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes}, // a nil Proxy ignores HTTP_PROXY
+		// a nil Proxy ignores HTTP_PROXY
+		Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		// The error repeats the URL, whose query may hold a token.
+		// The error is not wrapped, because it repeats the URL, whose query may hold a token.
 		if isTimeout(err) {
 			return errors.New("timed out")
 		}
 		return errors.New("no response: " + networkMessage(err))
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if _, err := io.Copy(io.Discard, io.LimitReader(resp.Body, maxBodyBytes)); err != nil {
 		return errors.New("the response was cut short")
 	}

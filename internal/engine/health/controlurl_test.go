@@ -22,15 +22,18 @@ func TestFetchDirectly(t *testing.T) {
 		w.WriteHeader(status)
 	}))
 	defer srv.Close()
+
 	url := srv.URL + "/?token=sentinel"
 	if err := fetchDirectly(t.Context(), url); err != nil {
 		t.Errorf("204: %v", err)
 	}
+
 	for _, status = range []int{http.StatusFound, http.StatusForbidden, http.StatusBadGateway} {
 		if err := fetchDirectly(t.Context(), url); err == nil || strings.Contains(err.Error(), "sentinel") {
 			t.Errorf("%d: %v", status, err)
 		}
 	}
+
 	srv.Close()
 	if err := fetchDirectly(t.Context(), url); err == nil || strings.Contains(err.Error(), "sentinel") {
 		t.Errorf("nobody there: %v", err)
@@ -43,7 +46,11 @@ func TestJudgeURLIsChecked(t *testing.T) {
 			t.Errorf("%s: %v", ok, err)
 		}
 	}
-	for _, wrong := range []string{"", "judge.test", "ftp://judge.test/", "https://", "https://user:sentinel@judge.test/", "https://a/" + strings.Repeat("x", maxJudgeURL), "http://[::1"} {
+
+	for _, wrong := range []string{
+		"", "judge.test", "ftp://judge.test/", "https://", "https://user:sentinel@judge.test/",
+		"https://a/" + strings.Repeat("x", maxJudgeURL), "http://[::1",
+	} {
 		if err := CheckJudgeURL(wrong); err == nil || strings.Contains(err.Error(), "sentinel") {
 			t.Errorf("%.40q: %v", wrong, err)
 		}
@@ -60,6 +67,7 @@ func TestVerdictsWaitForTheJudgeURL(t *testing.T) {
 			if !slow.Load() {
 				return nil
 			}
+
 			asked.Add(1)
 			select {
 			case <-answer:
@@ -69,6 +77,7 @@ func TestVerdictsWaitForTheJudgeURL(t *testing.T) {
 			}
 		}
 	}
+
 	inOutage(t, 20, touchy, options, func(o *outage) {
 		answer = make(chan struct{})
 		slow.Store(true)
@@ -79,6 +88,7 @@ func TestVerdictsWaitForTheJudgeURL(t *testing.T) {
 			before = o.engine.causes[causeKey{"https://target.test/", time.Minute}].failing
 			o.engine.mu.Unlock()
 		}
+
 		o.pass(2 * time.Minute)
 		if got := o.says(0, 20); got != "10 Healthy offered, 10 Unhealthy" {
 			t.Errorf("%s; want those that failed before most others to be Unhealthy", got)
@@ -86,6 +96,7 @@ func TestVerdictsWaitForTheJudgeURL(t *testing.T) {
 		if asked.Load() == 0 {
 			t.Error("the judge url was not asked")
 		}
+
 		close(answer)
 		o.pass(2 * time.Second)
 		o.want(0, 20, "20 Unhealthy")

@@ -24,8 +24,8 @@ func countryIn(page []byte) string {
 	return ""
 }
 
-// countryTracker decides which of the countries that probes observe goes into the verdict. The
-// rule is that for addresses, so a country that keeps changing is left empty.
+// countryTracker decides which of the countries that probes observe goes into the verdict. It follows
+// the same rule as exitTracker does for addresses, so a country that keeps changing is left empty.
 type countryTracker struct {
 	changes exitTracker
 	varies  bool

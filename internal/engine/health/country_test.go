@@ -90,7 +90,8 @@ func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testi
 					}
 				}
 				if country != c.want || changes > c.mostChanges {
-					t.Errorf("the country is %q after %d changes, want %q after at most %d", country, changes, c.want, c.mostChanges)
+					t.Errorf("the country is %q after %d changes, want %q after at most %d",
+						country, changes, c.want, c.mostChanges)
 				}
 			})
 		})

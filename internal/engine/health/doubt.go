@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// doubtsPerInterval bounds the extra probes of a working proxy in each interval, because a site can be down
-	// for hours.
+	// doubtsPerInterval bounds the extra probes that gateways can request for a working proxy in
+	// each probe interval, because a site can be down for hours.
 	doubtsPerInterval = 3
-	// doubtInterval is the time between the failed probes of a doubted proxy, for whose verdict requests wait.
+	// doubtInterval is the time between the failed probes of a proxy that a gateway suspects (see
+	// Engine.Doubt). Requests are waiting for its verdict.
 	doubtInterval = time.Second
 )
 
-// doubt is a gateway's question whether a proxy or a site is at fault.
+// doubt is a gateway's question whether a proxy or a site is at fault for failed connections.
 type doubt struct {
 	// open says that no probe has shown yet whether the proxy or the site is at fault.
 	open bool
@@ -24,16 +25,21 @@ type doubt struct {
 	answeredAt time.Duration
 }
 
-// Doubt records that the Proxy under key says that it cannot reach sites, which may be down. It is probed early, and then every second until
-// it passes or is Unhealthy. Doubt does not block.
+// Doubt records that the Proxy under key reports that it cannot reach sites, although those sites
+// may be down. The proxy is probed early, and then every second until it passes or is Unhealthy.
+// Doubt does not block.
 func (e *Engine) Doubt(key types.NamespacedName) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	st := e.states[key]
-	// Probes that fail anyway cannot answer the question.
-	if st == nil || st.judge.verdict.Health != fleet.Healthy || st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
+	// If the proxy's probes are failing anyway, another probe cannot show whether the proxy or the
+	// site is at fault.
+	if st == nil || st.judge.verdict.Health != fleet.Healthy ||
+		st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
 		return
 	}
+
 	st.doubt.open = true
 	if at := max(e.now(), st.earliestExtraProbe(doubtInterval), st.nextDoubtProbe()); st.running == nil && at < st.next {
 		e.schedule(st, at)
@@ -41,8 +47,9 @@ func (e *Engine) Doubt(key types.NamespacedName) {
 	}
 }
 
-// nextDoubtProbe returns the earliest time of a probe for a doubt. Traffic since the last answer shows that the doubt has a new cause, which
-// is worth a probe unless that costs money.
+// nextDoubtProbe returns the earliest time for the next probe that Engine.Doubt asks for.
+// Successful traffic since the last such probe shows that the doubt has a new cause, which is worth
+// a probe unless probes cost money.
 func (st *state) nextDoubtProbe() time.Duration {
 	switch answered := st.doubt.answeredAt; {
 	case answered == 0:
@@ -54,9 +61,11 @@ func (st *state) nextDoubtProbe() time.Duration {
 	}
 }
 
-// settleDoubt closes the doubt about st if the result r answers it.
+// settleDoubt closes a gateway's open question whether st or a site is at fault, if the probe
+// result r answers it.
 func (e *Engine) settleDoubt(st *state, r Result) {
-	isAnswered := r.OK || st.judge.verdict.Health != fleet.Healthy || st.judge.fails >= e.rulesFor(st.proxy).failureThreshold
+	isAnswered := r.OK || st.judge.verdict.Health != fleet.Healthy ||
+		st.judge.fails >= e.rulesFor(st.proxy).failureThreshold
 	if st.doubt.open && isAnswered {
 		st.doubt = doubt{answeredAt: e.now()}
 	}

@@ -18,7 +18,7 @@ type Engine struct {
 	opts Options
 	// base is the origin of all scheduling times.
 	base time.Time
-	// wake ends the wait of the loop early.
+	// wake ends the sleep of the scheduling loop early.
 	wake chan struct{}
 	jobs sync.WaitGroup
 	// syncedAt is nil until the initial state of the fleet has been loaded.
@@ -39,8 +39,8 @@ type Engine struct {
 	awaited     awaited
 	// blocked says for each worker pool whether due probes are waiting for a slot.
 	blocked [poolCount]bool
-	// nextLook is when the scheduling loop wakes up next.
-	nextLook time.Duration
+	// nextWake is when the scheduling loop wakes up next.
+	nextWake time.Duration
 }
 
 // New returns an engine that does nothing until Start.
@@ -48,6 +48,7 @@ func New(o Options) (*Engine, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
 	}
+
 	e := &Engine{
 		opts:    o,
 		base:    o.Clock.Now(),
@@ -60,6 +61,7 @@ func New(o Options) (*Engine, error) {
 		lists:       lists{},
 		awaited:     awaited{byText: map[string]*awaitedFilter{}},
 	}
+
 	for pool := range e.due {
 		e.due[pool] = &queue{current: func(q entry) bool { return q.at == q.st.next }}
 	}
@@ -71,8 +73,8 @@ func New(o Options) (*Engine, error) {
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
 func (e *Engine) NeedLeaderElection() bool { return true }
 
-// Start probes until ctx ends. Running probes are then cancelled and their results are dropped. Start returns when
-// the last probe has ended, and can be called only once.
+// Start probes until ctx ends. Running probes are then cancelled and their results are dropped.
+// Start returns when the last probe has ended, and can be called only once.
 func (e *Engine) Start(ctx context.Context) error {
 	e.mu.Lock()
 	again := e.started
@@ -87,9 +89,9 @@ func (e *Engine) Start(ctx context.Context) error {
 	e.takeIn(w.Take(), true)
 
 	if e.opts.JudgeURL != "" {
-		e.jobs.Go(func() { e.judge(ctx) })
+		e.jobs.Go(func() { e.pollControlURL(ctx) })
 	}
-	timer := e.opts.Clock.NewTimer(e.look(ctx))
+	timer := e.opts.Clock.NewTimer(e.startDueProbes(ctx))
 	defer timer.Stop()
 	for {
 		select {
@@ -100,12 +102,12 @@ func (e *Engine) Start(ctx context.Context) error {
 		case <-w.Ready():
 			e.takeIn(w.Take(), false)
 		}
-		timer.Reset(e.look(ctx))
+		timer.Reset(e.startDueProbes(ctx))
 	}
 }
 
-// Synced reports whether the verdicts from the Proxies' statuses have been loaded into the store. It does not
-// block.
+// Synced reports whether the verdicts from the Proxies' statuses have been loaded into the store.
+// It does not block.
 func (e *Engine) Synced() bool { return e.syncedAt.Load() != nil }
 
 // SyncedAt returns when Synced became true, or the zero time. It does not block.
@@ -116,16 +118,19 @@ func (e *Engine) SyncedAt() time.Time {
 	return time.Time{}
 }
 
-// Verdict returns the verdict for the Proxy under key. It returns false until Synced is true, because until then
-// the status has the latest verdict. A Proxy that is not being probed gets NotProbed with an empty subject.
-// Callers must compare the subject with their own. While credentials are being rotated, the subject has the new
-// credentials, and StandIn names the old ones with which the verdict was reached.
+// Verdict returns the verdict for the Proxy under key. It returns false until Synced is true,
+// because until then the status has the latest verdict. A Proxy that is not being probed gets
+// NotProbed with an empty subject. Callers must compare the subject with their own. While
+// credentials are being rotated, the subject has the new credentials, and StandIn names the old
+// ones with which the verdict was reached.
 func (e *Engine) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if !e.Synced() {
 		return fleet.Verdict{}, false
 	}
+
 	if st := e.states[key]; st != nil {
 		v := st.judge.verdict
 		if st.proxy.Next != nil {
@@ -136,15 +141,19 @@ func (e *Engine) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	return fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: messageNotProbed}, true
 }
 
-// AwaitsProbe reports whether the verdict about a Proxy stems from an earlier health check than probe. OnTransition is called when that ends.
+// AwaitsProbe reports whether the verdict about the Proxy under key was reached with an earlier
+// health check than probe. OnTransition is called when that is no longer so.
 func (e *Engine) AwaitsProbe(key types.NamespacedName, probe v1alpha1.Probe) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	st := e.states[key]
 	if st == nil {
 		return false
 	}
-	// The snapshot's bundle can include a site CA, so it cannot be compared with that of a spec.
+
+	// The snapshot's CA bundle can include a site CA that the spec's bundle lacks, so the bundles
+	// are left out of the comparison.
 	probe.CABundle = st.proxy.Probe.CABundle
 	return st.targetChanged || !sameProbeTarget(st.proxy.Probe, probe)
 }
@@ -160,7 +169,8 @@ func (e *Engine) rulesFor(p *fleet.Proxy) rules {
 	}
 }
 
-// rulesIn returns the rules for the next result of st, which depend on the failures of other proxies.
+// rulesIn returns the rules for judging the next probe result of st. They depend on the failures of
+// other proxies.
 func (e *Engine) rulesIn(st *state) rules {
 	by := e.rulesFor(st.proxy)
 	if c := st.cause; c != nil {
@@ -173,8 +183,8 @@ func (e *Engine) rulesIn(st *state) rules {
 	return by
 }
 
-// publish stores the verdict of st, and reports whether the reconciler must be notified. The caller holds e.mu, so
-// that the store never has an older verdict than the engine.
+// publish stores the verdict of st, and reports whether the reconciler must be notified. The caller
+// holds e.mu, so that the store never has an older verdict than the engine.
 func (e *Engine) publish(st *state) bool {
 	// The store rejects the verdict if the subject has just changed. The watch will deliver that change.
 	return e.opts.Store.SetVerdict(st.proxy.Key, st.judge.verdict)

@@ -37,10 +37,12 @@ func (y *play) apply(p *fleet.Proxy) {
 	if e != nil && e.proxy != nil && e.proxy.UID == p.UID && e.proxy.Deleting {
 		p.Deleting = true
 	}
+
 	if e == nil {
 		e = &exactly{}
 		y.model[p.Key.Name] = e
 	}
+
 	switch {
 	case e.proxy == nil || e.proxy.Subject() != p.Subject() || e.proxy.Deleting != p.Deleting:
 		e.health, e.run = fleet.HealthUnknown, 0
@@ -49,6 +51,7 @@ func (y *play) apply(p *fleet.Proxy) {
 		e.run = 0
 		e.life++
 	}
+
 	copied := *p
 	e.proxy = &copied
 	y.store.Apply(p)
@@ -77,6 +80,7 @@ func (y *play) end(i int, r Result) {
 		case r.OK && e.run < 0, !r.OK && e.run > 0:
 			e.run = 0
 		}
+
 		if r.OK {
 			if e.run++; e.run >= e.proxy.Probe.SuccessThreshold {
 				e.health = fleet.Healthy
@@ -87,22 +91,25 @@ func (y *play) end(i int, r Result) {
 			}
 		}
 	}
+
 	c.reply <- r
 	y.collect()
 }
 
 func (y *play) agree(t *rapid.T) {
-	// What those saw who looked only at what they were told of.
+	// These are the verdicts as seen by a reader that relies only on notifications.
 	for _, line := range y.heard() {
 		var key, health string
 		_, _ = fmt.Sscan(line, &key, &health)
 		y.told[key] = health
 	}
+
 	for name, e := range y.model {
 		v, ok := y.engine.Verdict(keyOf(name))
 		if !ok {
 			t.Fatal("no verdict")
 		}
+
 		p := y.store.Get(keyOf(name))
 		if e.proxy == nil || e.proxy.Deleting {
 			if v.Health != fleet.HealthUnknown || (v.Subject != fleet.Subject{}) {
@@ -111,19 +118,21 @@ func (y *play) agree(t *rapid.T) {
 			continue
 		}
 		if v.Health != e.health || v.Subject != e.proxy.Subject() {
-			t.Fatalf("%s: the engine says %v about %+v, want %v about %+v", name, v.Health, v.Subject, e.health, e.proxy.Subject())
+			t.Fatalf("%s: the engine says %v about %+v, want %v about %+v",
+				name, v.Health, v.Subject, e.health, e.proxy.Subject())
 		}
 		if p.Verdict.Health != e.health {
 			t.Fatalf("%s: the store says %v, want %v", name, p.Verdict.Health, e.health)
 		}
+
 		if told := y.told[name]; e.health != fleet.HealthUnknown && told != healthName(e.health) {
 			t.Fatalf("%s is %v, told last was %q", name, e.health, told)
 		}
 	}
 }
 
-// Whatever comes in whatever order: a verdict is that of the last full run of results about exactly what the snapshot
-// describes, and every change of it is told.
+// For any sequence of events, the verdict is that of the last full run of results about exactly the
+// snapshot's subject, and every change of the verdict is reported.
 func TestVerdictsAreExactOverAnySequence(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		// rapid ends a failed sequence by a panic, which must not get lost in the bubble.
@@ -149,12 +158,14 @@ func TestVerdictsAreExactOverAnySequence(t *testing.T) {
 					if e == nil || e.proxy == nil {
 						t.Skip()
 					}
+
 					p := *e.proxy
 					switch rapid.IntRange(0, 3).Draw(t, "what") {
 					case 0:
 						p.Cordoned = !p.Cordoned
 					case 1:
-						p.Probe.URL = rapid.SampledFrom([]string{"https://one.test/", "https://two.test/"}).Draw(t, "url")
+						p.Probe.URL = rapid.SampledFrom([]string{"https://one.test/", "https://two.test/"}).Draw(t,
+							"url")
 					case 2:
 						p.Probe.Interval = time.Duration(rapid.IntRange(1, 30).Draw(t, "interval")) * time.Second
 					case 3:
@@ -175,6 +186,7 @@ func TestVerdictsAreExactOverAnySequence(t *testing.T) {
 					if len(y.calls) == 0 {
 						t.Skip()
 					}
+
 					i := rapid.IntRange(0, len(y.calls)-1).Draw(t, "probe")
 					res := good(50 * time.Millisecond)
 					switch rapid.IntRange(0, 6).Draw(t, "result") {
@@ -194,6 +206,7 @@ func TestVerdictsAreExactOverAnySequence(t *testing.T) {
 				"": y.agree,
 			})
 		})
+
 		if failed != nil {
 			panic(failed)
 		}

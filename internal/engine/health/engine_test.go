@@ -30,13 +30,16 @@ func TestNewProxyIsProbedAtOnce(t *testing.T) {
 		if c.target.Key != keyOf("a") || !c.target.Due.Equal(r.clock.Now()) {
 			t.Errorf("target %+v", c.target)
 		}
+
 		r.expect()
 		r.end(c, good(40*time.Millisecond))
+
 		// The store had the verdict when the transition was told.
 		r.expect("a Healthy ProbeSucceeded")
 		if v := r.store.Get(keyOf("a")).Verdict; v.Latency != 40*time.Millisecond || !v.At.Equal(r.clock.Now()) {
 			t.Errorf("verdict %+v", v)
 		}
+
 		r.pass(8 * time.Second)
 		r.idle()
 		r.pass(4 * time.Second)
@@ -56,9 +59,11 @@ func TestHealthChangesOnlyAtTheSuccessAndFailureThresholds(t *testing.T) {
 		for range 2 {
 			next(bad(v1alpha1.ReasonDialFailed))
 		}
+
 		if h := r.health("a"); h != fleet.HealthUnknown {
 			t.Errorf("health %v below both thresholds", h)
 		}
+
 		next(good(0))
 		r.expect()
 		next(good(0))
@@ -66,6 +71,7 @@ func TestHealthChangesOnlyAtTheSuccessAndFailureThresholds(t *testing.T) {
 		for range 2 {
 			next(bad(v1alpha1.ReasonTimeout))
 		}
+
 		r.expect()
 		next(bad(v1alpha1.ReasonDialFailed))
 		r.expect("a Unhealthy DialFailed")
@@ -96,11 +102,14 @@ func TestSubjectChangeDropsLateResult(t *testing.T) {
 				r.pass(12 * time.Second)
 				late := r.take()
 				r.apply(proxy("a", change, reported(fleet.Healthy)))
-				// The status still shows the verdict on the old subject: not to be believed, and to be written over.
+
+				// The status still shows the verdict on the old subject. That verdict must be
+				// ignored and overwritten.
 				r.expect("a Unknown ")
 				if h := r.health("a"); h != fleet.HealthUnknown {
 					t.Errorf("health %v", h)
 				}
+
 				current := r.take()
 				series := len(r.series)
 				r.end(late, good(0))
@@ -115,7 +124,8 @@ func TestSubjectChangeDropsLateResult(t *testing.T) {
 	}
 }
 
-// The store drops the verdict when the subject changes, also when it changes back before the engine looks.
+// The store drops the verdict when the subject changes, also when it changes back before the engine
+// looks.
 func TestASubjectThatChangesAndChangesBackNeedsANewProbe(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.start()
@@ -124,7 +134,9 @@ func TestASubjectThatChangesAndChangesBackNeedsANewProbe(t *testing.T) {
 		r.store.Apply(proxy("a", attempt(2), func(p *fleet.Proxy) { p.Endpoint.Host = "other.test" }))
 		r.store.Apply(proxy("a"))
 		synctest.Wait()
-		// The engine may have looked in between, and then probes the other subject too: that counts for nothing.
+
+		// The engine may have looked in between, and then probes the other subject too: that counts
+		// for nothing.
 		var current *call
 		for _, c := range r.takeAll() {
 			if c.target.Endpoint.Host == "other.test" {
@@ -133,9 +145,11 @@ func TestASubjectThatChangesAndChangesBackNeedsANewProbe(t *testing.T) {
 				current = c
 			}
 		}
+
 		if h := r.health("a"); h != fleet.HealthUnknown {
 			t.Errorf("health %v", h)
 		}
+
 		r.end(current, good(0))
 		if h := r.health("a"); h != fleet.Healthy {
 			t.Errorf("health %v", h)
@@ -167,6 +181,7 @@ func TestGoneProxyLeavesNothing(t *testing.T) {
 				if want := []string{"observe ns/a true ProbeSucceeded", "forget ns/a"}; !slices.Equal(r.series, want) {
 					t.Errorf("series %q, want %q", r.series, want)
 				}
+
 				if v, ok := r.engine.Verdict(keyOf("a")); !ok || v.Reason != v1alpha1.ReasonNotProbed {
 					t.Errorf("verdict %+v, %v", v, ok)
 				}
@@ -220,10 +235,12 @@ func TestNewProbeURLIsTriedAtOnce(t *testing.T) {
 		late := r.take()
 		r.heard()
 		r.apply(proxy("a", func(p *fleet.Proxy) { p.Probe.URL, p.Probe.FailureThreshold = "https://other.test/", 1 }))
+
 		current := r.take()
 		if h := r.health("a"); h != fleet.Healthy {
 			t.Errorf("health %v", h)
 		}
+
 		r.end(late, bad(v1alpha1.ReasonTimeout))
 		r.expect()
 		r.end(current, bad(v1alpha1.ReasonTLSFailed))
@@ -245,7 +262,7 @@ func TestInconclusiveProbeChangesNothing(t *testing.T) {
 	})
 }
 
-func TestResultsAfterTheEndDoNotCount(t *testing.T) {
+func TestResultsAfterShutdownDoNotCount(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		release := make(chan struct{})
 		r.auto = func(Target) Result { <-release; return good(0) }
@@ -256,6 +273,7 @@ func TestResultsAfterTheEndDoNotCount(t *testing.T) {
 		if len(r.ended) != 0 {
 			t.Error("Start returned with a probe under way")
 		}
+
 		close(release)
 		r.stop()
 		r.expect()
@@ -274,10 +292,12 @@ func TestFailingTargetsBackOff(t *testing.T) {
 		r.start()
 		r.apply(proxy("a"))
 		r.pass(30 * time.Minute)
+
 		// 0 10 20 40 80 and then every 40 s.
 		if n := len(r.probes); n < 44 || n > 54 {
 			t.Errorf("%d probes in 30 minutes", n)
 		}
+
 		r.expect("a Unhealthy Timeout")
 		before := len(r.probes)
 		r.auto = func(Target) Result { return good(0) }
@@ -299,6 +319,7 @@ func TestOverloadDropsNothing(t *testing.T) {
 		if n := len(r.pending); n != 2 {
 			t.Fatalf("%d probes at once, want 2", n)
 		}
+
 		seen := map[string]bool{}
 		for range 100 {
 			r.mu.Lock()
@@ -310,6 +331,7 @@ func TestOverloadDropsNothing(t *testing.T) {
 				r.end(c, good(0))
 			}
 		}
+
 		if len(seen) != len(names) {
 			t.Errorf("%d of %d were probed", len(seen), len(names))
 		}
@@ -330,7 +352,15 @@ func TestLatency_ThePickerFollowsWithoutAReport(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.start()
 		r.apply(proxy("a"))
-		for i, c := range []struct{ probe, want int }{{50, 50}, {900, 50}, {55, 50}, {400, 50}, {420, 400}, {390, 400}, {60, 60}} {
+		for i, c := range []struct{ probe, want int }{
+			{50, 50},
+			{900, 50},
+			{55, 50},
+			{400, 50},
+			{420, 400},
+			{390, 400},
+			{60, 60},
+		} {
 			r.end(r.take(), good(time.Duration(c.probe)*time.Millisecond))
 			r.apply(proxy("a")) // a status write loses nothing
 			if got := r.store.Get(keyOf("a")).Latency(); got.Milliseconds() != int64(c.want) {
@@ -363,6 +393,7 @@ func TestLatency_OnlyACorrectionIsReportedAsRoutine(t *testing.T) {
 		if got := r.store.Get(keyOf("a")).Verdict.Latency; got != 50*time.Millisecond {
 			t.Errorf("the verdict's latency is %s, want 50ms", got)
 		}
+
 		probe(good(50*time.Millisecond), "198.51.100.2", 1)
 		r.expect("a Healthy ProbeSucceeded")
 		probe(bad(v1alpha1.ReasonTimeout), "", 1)

@@ -18,10 +18,10 @@ import (
 
 const userAgent = "egress-proxies-operator"
 
-var errBudget = errors.New("larger than 64 KiB")
+var errReadLimit = errors.New("larger than 64 KiB")
 
-// These constants bound what a probe reads. A larger header is a BadResponse, and the rest of a larger body is not
-// read.
+// These constants bound what a probe reads. A larger header is a BadResponse, and the rest of a
+// larger body is not read.
 const (
 	maxHeaderBytes = 64 << 10
 	maxBodyBytes   = 64 << 10
@@ -29,7 +29,8 @@ const (
 	maxInterim = 5
 )
 
-// exchange is one probe over one connection to the proxy. Everything in it ends with the connection's deadline.
+// exchange is one probe over one connection to the proxy. The connection's deadline bounds all of
+// its steps.
 type exchange struct {
 	conn   *wire.Conn
 	via    *proxyspec.Proxy
@@ -38,7 +39,8 @@ type exchange struct {
 	target Target
 	roots  *upstream.Roots
 	now    func() time.Time
-	// requests is 1 once the request has been sent, unless the vendor does not bill it.
+	// requests is 1 once the request has been sent, unless the vendor does not bill it. Otherwise
+	// it is 0.
 	requests int64
 }
 
@@ -68,13 +70,19 @@ func (x *exchange) run() (got answer, failed *failure) {
 	if !x.url.https {
 		return x.get(x.conn, x.url.path, "")
 	}
+
 	conf, err := x.tlsConfig()
 	if err != nil {
-		return answer{}, &failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls.caBundle contains no PEM certificate"}
+		return answer{}, &failure{
+			reason:  v1alpha1.ReasonTLSFailed,
+			message: "spec.healthCheck.tls.caBundle contains no PEM certificate",
+		}
 	}
+
 	inner := tls.Client(x.conn, conf)
-	// HandshakeContext would start a goroutine, and the connection already has a deadline. inner is never closed,
-	// because its Close would wait to write an alert. Closing the underlying connection is enough.
+	// HandshakeContext would start a goroutine, and the connection already has a deadline. inner is
+	// never closed, because its Close would wait to write an alert. Closing the underlying
+	// connection is enough.
 	if err := inner.Handshake(); err != nil { //nolint:noctx // the deadline is on the connection, as said above
 		return answer{}, tlsFailure(x.url.host, err)
 	}
@@ -88,12 +96,14 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &tls.Config{
 		ServerName: x.url.host,
 		RootCAs:    roots,
 		NextProtos: []string{"http/1.1"},
 		MinVersion: tls.VersionTLS12,
-		// A probe's content is no secret. The post-quantum key exchange would add a third to its CPU time and 2 kB to its traffic.
+		// A probe's content is no secret. The post-quantum key exchange would add a third to its
+		// CPU time and 2 kB to its traffic.
 		CurvePreferences:   []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521},
 		Time:               x.now,
 		InsecureSkipVerify: x.target.Probe.InsecureSkipVerify, //nolint:gosec // asked for in the spec of this Proxy
@@ -107,13 +117,16 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	if !inTunnel { // a response from the proxy's cache would say nothing about its way to the target
 		fields += "Cache-Control: no-cache\r\nPragma: no-cache\r\n"
 	}
-	_, err := fmt.Fprintf(rw, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
+
+	_, err := fmt.Fprintf(rw,
+		"GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
 		uri, x.url.hostHeader, userAgent, fields)
 	if err != nil {
 		return answer{}, responseFailure(stageRequest, err)
 	}
+
 	x.requests++
-	limited := &budget{r: rw, left: maxHeaderBytes}
+	limited := &boundedReader{r: rw, left: maxHeaderBytes}
 	x.answer.Reset(limited)
 	resp, err := readResponse(x.answer) //nolint:bodyclose // would read the rest of the body; the connection is closed instead
 	if err != nil && !inTunnel {
@@ -122,6 +135,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	if err != nil {
 		return answer{}, responseFailure(stageAnswer, limited.cause(err))
 	}
+
 	limited.left = maxBodyBytes
 	if !inTunnel || x.target.ReadsTunnels {
 		if failed := explainResponse(x.via, resp); failed != nil {
@@ -131,6 +145,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 			return answer{}, failed
 		}
 	}
+
 	x.showResponse(resp)
 	switch {
 	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
@@ -140,14 +155,16 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 		failed.proxyForbids = !inTunnel && resp.StatusCode == http.StatusForbidden && isFromProxy(resp.Header)
 		return answer{}, failed
 	}
+
 	var body bytes.Buffer
 	to := io.Discard
 	if x.target.Probe.ObserveExit || x.target.ObserveCountry {
 		to = &body
 	}
-	if _, err := io.Copy(to, resp.Body); err != nil && !errors.Is(limited.cause(err), errBudget) {
+	if _, err := io.Copy(to, resp.Body); err != nil && !errors.Is(limited.cause(err), errReadLimit) {
 		return answer{}, responseFailure(stageBody, limited.cause(err))
 	}
+
 	got.status = resp.StatusCode
 	if body.Len() > 0 {
 		got.observe(&x.target, body.Bytes())
@@ -155,13 +172,15 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	return got, nil
 }
 
-// observe reads what t asks for from the probe's page.
+// observe reads the exit address and the country from the probe's page, as far as t asks for them.
 func (a *answer) observe(t *Target, page []byte) {
 	exit := ExitIn(page)
 	if t.Probe.ObserveExit {
 		a.exit = exit
 	}
-	// A page without an address is not about its caller, so its country could be any.
+
+	// A page without an IP address does not describe its caller, so a country on it may be
+	// unrelated to the proxy.
 	if t.ObserveCountry && exit != "" {
 		a.country = countryIn(page)
 	}
@@ -194,17 +213,17 @@ func expected(status, want int) bool {
 
 func success(status int) bool { return status >= 200 && status <= 299 }
 
-// budget is a reader that fails with errBudget after left bytes.
-type budget struct {
+// boundedReader is a reader that fails with errReadLimit after left bytes.
+type boundedReader struct {
 	r    io.Reader
 	left int
 	// failed is the error of the last Read.
 	failed error
 }
 
-func (b *budget) Read(p []byte) (n int, err error) {
+func (b *boundedReader) Read(p []byte) (n int, err error) {
 	if b.left <= 0 {
-		err = errBudget
+		err = errReadLimit
 	} else {
 		n, err = b.r.Read(p[:min(len(p), b.left)])
 		b.left -= n
@@ -213,9 +232,9 @@ func (b *budget) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// cause returns the read error behind the parser's error err, if there is one. bufio.Reader.ReadLine returns a
-// partial line without its error, so a timeout would otherwise look like a malformed line.
-func (b *budget) cause(err error) error {
+// cause returns the read error behind the parser's error err, if there is one. bufio.Reader.ReadLine
+// returns a partial line without its error, so a timeout would otherwise look like a malformed line.
+func (b *boundedReader) cause(err error) error {
 	if b.failed != nil {
 		return b.failed
 	}

@@ -11,21 +11,26 @@ import (
 )
 
 const (
-	// noExit is appended to the message of a successful probe whose response should have contained an address.
+	// noExit is appended to the message of a successful probe whose response should have contained
+	// an address.
 	noExit = "; spec.healthCheck.observeExit is set, but the response contains no IP address"
-	// An exit keeps changing once it has changed maxExitChanges times without staying the same for stableExit probes in between.
+	// An exit address counts as varying once it has changed maxExitChanges times without staying
+	// the same for stableExit probes in between.
 	maxExitChanges = 3
 	stableExit     = 20
 )
 
-// ExitIn returns the caller's address from the body of a "what is my IP" service in canonical form, or "".
+// ExitIn returns the caller's address from the body of a "what is my IP" service in canonical form,
+// or "".
 func ExitIn(body []byte) string {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	var fields struct{ IP, Origin string }
 	if json.Unmarshal(body, &fields) == nil {
-		// httpbin lists X-Forwarded-For before the address that connected to it.
+		// In the field origin, httpbin lists the X-Forwarded-For addresses before the address that
+		// connected to it, so the last address is used.
 		return cmp.Or(address(fields.IP), address(fields.Origin[strings.LastIndexByte(fields.Origin, ',')+1:]))
 	}
+
 	for line := range bytes.Lines(body) {
 		if value, ok := bytes.CutPrefix(line, []byte("ip=")); ok {
 			return address(string(value))
@@ -49,7 +54,9 @@ type exitTracker struct {
 	run int
 	// changes counts the changes since the exit was last stable.
 	changes int
-	// relapses doubles the run that is needed each time, so that an endpoint that rotates among few addresses stays empty.
+	// relapses counts how often a varying exit has become stable again. Each time doubles the
+	// number of equal probes that stability needs, so that the exit address stays empty for an
+	// endpoint that rotates among few addresses.
 	relapses int
 }
 
@@ -66,11 +73,13 @@ func (t *exitTracker) follow(current *string, varies *bool, seen string) (change
 		}
 		t.last, t.run = seen, 0
 	}
+
 	t.run++
 	stable := t.run >= stableExit<<t.relapses
 	if stable {
 		t.changes = 0
 	}
+
 	switch {
 	case *varies && !stable, *current == seen:
 		return false
@@ -85,14 +94,17 @@ func (t *exitTracker) follow(current *string, varies *bool, seen string) (change
 	return true
 }
 
-// followExit updates the verdict of st with the exit and the country that r observed, and reports whether that needs to be published.
+// followExit updates the verdict of st with the exit and the country that r observed, and reports
+// whether that needs to be published.
 func (e *Engine) followExit(st *state, r Result) (changed bool) {
 	v := &st.judge.verdict
 	if !r.OK {
 		return false
 	}
-	// Whether the response has an address is part of the message, which is otherwise kept until the health changes.
-	if v.Health == fleet.Healthy && !v.Held && strings.HasSuffix(v.Message, noExit) != strings.HasSuffix(r.Message, noExit) &&
+	// The verdict's message says whether the response contains an IP address, so it is updated when
+	// that changes. Otherwise the message is kept until the health changes.
+	if v.Health == fleet.Healthy && !v.Held &&
+		strings.HasSuffix(v.Message, noExit) != strings.HasSuffix(r.Message, noExit) &&
 		e.opts.Clock.Since(v.At) >= e.opts.MinReportInterval {
 		v.Message, v.At, changed = r.Message, e.opts.Clock.Now(), true
 	}

@@ -52,8 +52,10 @@ func TestExitTracker_FollowsRareChangesAndIgnoresRotation(t *testing.T) {
 				writes++
 			}
 		}
+
 		if v.Exit != tc.want || v.ExitVaries != (tc.want == "") || writes > tc.mostWrites {
-			t.Errorf("%s: exit %q after %d writes, want %q after at most %d", name, v.Exit, writes, tc.want, tc.mostWrites)
+			t.Errorf("%s: exit %q after %d writes, want %q after at most %d",
+				name, v.Exit, writes, tc.want, tc.mostWrites)
 		}
 	}
 }

@@ -57,7 +57,8 @@ func TestAProxyWhoseInstanceIsGoneIsNotProbed(t *testing.T) {
 				r.idle()
 				r.expect()
 				r.withheld("gone", fleet.WithheldGone)
-				if v, ok := r.engine.Verdict(keyOf("a")); !ok || v.Reason != v1alpha1.ReasonNotProbed || v.Subject != (fleet.Subject{}) {
+				if v, ok := r.engine.Verdict(keyOf("a")); !ok ||
+					v.Reason != v1alpha1.ReasonNotProbed || v.Subject != (fleet.Subject{}) {
 					t.Errorf("the verdict is %+v", v)
 				}
 

@@ -9,27 +9,35 @@ import (
 )
 
 const (
-	// idleAfter is how long a list must be unused before its probes are postponed.
+	// idleAfter is how long an imported proxy list must be unused before its probes are postponed.
 	idleAfter = 10 * time.Minute
-	// idleInterval keeps 100 idle entries below 1 GB a month, also if a long certificate chain makes each probe take 6 kB.
+	// idleInterval is the probe interval for the entries of an unused list. It keeps the traffic of
+	// 100 entries below 1 GB a month, even if a long certificate chain makes each probe take 6 kB.
 	idleInterval = 30 * time.Minute
-	// rechecksPerChange is how many postponed entries are probed when another entry fails or recovers. Each of them does the same, so a
-	// change of the whole list is found in a few rounds. Restoring the whole list instead would keep one with a flaky entry from idling.
+	// rechecksPerChange is how many entries of an unused list are probed early when another entry
+	// fails or recovers. Each entry that has changed too triggers further probes, so a change of
+	// the whole list is found in a few rounds. If the whole list were restored to its regular
+	// interval instead, a list with one flaky entry would never become idle.
 	rechecksPerChange = 2
 )
 
-// Used records that p has been leased or has carried a request, which restores the interval of its list. It does not block.
+// Used records that p has been leased or has carried a request, which restores the regular probe
+// interval of its list. It does not block.
 func (e *Engine) Used(p *fleet.Proxy) {
 	if p.Source == "" && p.Tier == 0 {
 		return
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	e.useList(e.lists[p.Group()])
 	if p.Tier == 0 {
 		return
 	}
-	// The request may have moved up because of a cheaper entry that has recovered since its last probe.
+
+	// The request may have used a higher tier only because a cheaper entry is considered failing,
+	// although it has recovered since its last probe. Such lists count as used too.
 	for group, l := range e.lists {
 		if group.Namespace == p.Key.Namespace && l.tier < p.Tier && len(l.failing) > 0 {
 			e.useList(l)
@@ -37,14 +45,15 @@ func (e *Engine) Used(p *fleet.Proxy) {
 	}
 }
 
-// Wanted records that a request with the filter f has found no free proxy. That restores the interval of the lists whose failing entries
-// could serve the request. It does not block.
+// Wanted records that a request with the filter f has found no free proxy. That restores the regular
+// probe interval of the lists whose failing entries could serve the request. It does not block.
 func (e *Engine) Wanted(f policy.Filter) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	for group, l := range e.lists {
 		visible := len(f.Namespaces) == 0 || slices.Contains(f.Namespaces, group.Namespace)
-		justUsed := e.now()-l.usedAt < time.Second // This saves the comparison during a flood of refusals.
+		justUsed := e.now()-l.usedAt < time.Second // This skips mayMatch during a flood of rejected requests.
 		if !visible || justUsed {
 			continue
 		}
@@ -54,7 +63,8 @@ func (e *Engine) Wanted(f policy.Filter) {
 	}
 }
 
-// useList restores the interval of l, which can be nil.
+// useList marks the list l as used, and restores the regular probe interval of its entries. l can
+// be nil.
 func (e *Engine) useList(l *listState) {
 	if l == nil {
 		return
@@ -64,7 +74,8 @@ func (e *Engine) useList(l *listState) {
 	e.restoreSome(l.postponedFailing, len(l.postponedFailing))
 }
 
-// restoreSome gives up to n of the postponed entries their regular interval. Their probes are spread out as in listedDelay.
+// restoreSome gives up to n of the postponed entries their regular interval. Their probes are
+// spread out as in listedDelay.
 func (e *Engine) restoreSome(postponed entrySet, n int) {
 	spread := time.Duration(n) * spreadPerProxy
 	for st := range postponed {
@@ -86,7 +97,8 @@ func (e *Engine) restoreInterval(st *state, spread time.Duration) {
 	}
 }
 
-// recheckOthers restores a few entries of the same list if r is the first result that contradicts the verdict of st.
+// recheckOthers restores the regular probe interval of a few other entries of st's list, if r is
+// the first result that contradicts the verdict of st.
 func (e *Engine) recheckOthers(st *state, r Result) {
 	j := &st.judge
 	newlyFailed := !r.OK && j.verdict.Health == fleet.Healthy && j.fails == 0
@@ -119,18 +131,23 @@ func (e *Engine) scheduleNext(st *state) {
 		e.uncount(st) // An old success must not outvote the proxies that see an outage.
 		return
 	}
+
 	now := e.now()
 	at := max(now, st.began+e.delay(st))
 	if !st.mayPostpone(now) {
 		e.schedule(st, at)
 		return
 	}
-	// Each entry keeps its own time in the interval, so a list of 100 still gets about three probes a minute.
+
+	// Each entry keeps its own offset within idleInterval, so a list of 100 still gets about three
+	// probes a minute.
 	if st.idleOffset == 0 {
 		st.idleOffset = e.fraction(idleInterval)
 	}
 	e.schedule(st, at+idleInterval-(at+st.idleOffset)%idleInterval)
 	st.list.postponed(!st.judge.failing())[st] = struct{}{}
-	// An old success must not outvote the proxies that see an outage of the probe URL.
+
+	// The proxy no longer counts towards a shared cause, so that its old success cannot outvote the
+	// proxies that see an outage of the probe URL.
 	e.uncount(st)
 }

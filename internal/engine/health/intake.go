@@ -25,7 +25,8 @@ type state struct {
 	// traffic is what real requests show about the proxy.
 	traffic traffic
 	doubt   doubt
-	// next is when the next probe is due. It is never while a probe runs, and after the state has been dropped.
+	// next is when the next probe is due. It is never while a probe runs, and after the state has
+	// been dropped.
 	next time.Duration
 	// began is when the last probe began, or never.
 	began time.Duration
@@ -33,11 +34,13 @@ type state struct {
 	seededAt time.Duration
 	// lapseAt is when a restored verdict expires, unless a probe confirms it.
 	lapseAt time.Duration
-	// cause is where the latest result was counted. It is nil until the current URL has a result.
+	// cause is the group of proxies with the same probe URL and interval in which the latest result
+	// was counted. It is nil until the current URL has a result.
 	cause *cause
 	// badSince is when the current run of failures began, or never.
 	badSince time.Duration
-	// dead says that the control URL has worked since badSince.
+	// dead says that the control URL has worked since badSince, so that the proxy's failures are
+	// its own.
 	dead bool
 	// fellAt is when the verdict last changed from Healthy to Unhealthy, or never.
 	fellAt time.Duration
@@ -49,18 +52,19 @@ type state struct {
 	rotatedAt time.Duration
 	// running is the current probe. The results of earlier probes are dropped.
 	running *job
-	// paused says that the last probe that was due has been skipped.
+	// paused says that the last probe that was due has been skipped, because a Budget is spent.
 	paused bool
 	// targetChanged says that no probe has succeeded since the health check was changed.
 	targetChanged bool
 	// list is the imported list of the proxy. It is nil unless the proxy's probes can be postponed.
 	list *listState
-	// idleOffset is the position of the proxy's postponed probes within idleInterval. It is 0 until it is needed.
+	// idleOffset is the position of the proxy's postponed probes within idleInterval. It is 0 until
+	// it is needed.
 	idleOffset time.Duration
 }
 
-// takeIn updates the states of keys from the store. Verdicts are restored from the status only if atStart is set,
-// because later the status may describe a subject that has since been replaced.
+// takeIn updates the states of keys from the store. Verdicts are restored from the status only if
+// atStart is set, because later the status may describe a subject that has since been replaced.
 func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 	var told []types.NamespacedName
 	e.mu.Lock()
@@ -69,6 +73,7 @@ func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 			told = append(told, key)
 		}
 	}
+
 	e.syncedAt.CompareAndSwap(nil, new(e.opts.Clock.Now()))
 	e.lapses.compact(len(e.states))
 	for _, q := range e.due {
@@ -87,22 +92,33 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 		e.drop(key, st)
 		return p != nil && shown(p)
 	}
+
 	if st != nil && st.proxy.UID != p.UID {
 		e.drop(key, st)
 		st = nil
 	}
-	// If the store's health differs from the engine's, the subject has changed and changed back, so the state is
-	// reset.
+
+	// If the store's health differs from the engine's, the subject has changed and changed back, so
+	// the state is reset.
 	if st != nil && st.judge.verdict.Subject == p.Subject() && st.judge.verdict.Health == p.Verdict.Health {
-		// A reconcile that read a changed Secret before the engine did has found no verdict, so it must run again.
+		// Report a change of the subject. A reconcile that read a changed Secret before the engine
+		// did has found no verdict, so it must run again.
 		before := st.subject()
 		e.refresh(st, p)
 		return st.subject() != before
 	}
+
 	if st != nil {
 		e.retire(st)
 	}
-	st = &state{proxy: p, judge: newJudge(p.Subject()), traffic: newTraffic(), began: never, fellAt: never, rotatedAt: e.now()}
+	st = &state{
+		proxy:     p,
+		judge:     newJudge(p.Subject()),
+		traffic:   newTraffic(),
+		began:     never,
+		fellAt:    never,
+		rotatedAt: e.now(),
+	}
 	e.states[key] = st
 	e.lists.join(st, e.now())
 	if atStart && p.Reported.Health != fleet.HealthUnknown && p.Reported.Subject == p.Subject() {
@@ -110,12 +126,15 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 		e.scheduleFirstProbe(st)
 		return false
 	}
+
 	if p.Suspended != nil && p.Suspended.Subject == p.Subject() {
 		e.reinstate(st, probedUntil)
 		return true
 	}
+
 	if atStart && p.Reported.Reason == v1alpha1.ReasonProbesPaused {
-		// The Budgets may not be loaded yet, and a pool would take NotProbed for a member that has failed to start.
+		// The reason ProbesPaused is kept across a restart, because the Budgets may not be loaded yet.
+		// With the reason NotProbed, a pool would conclude that its member has failed to start.
 		message, _, _ := strings.Cut(p.Reported.Message, lastFailure)
 		st.judge.pause(message)
 	}
@@ -126,14 +145,16 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 // shown reports whether the status of p contains a verdict.
 func shown(p *fleet.Proxy) bool { return p.Reported.Health != fleet.HealthUnknown || p.Reported.Held }
 
-// seed takes over an earlier verdict, which expires unless a probe confirms it.
+// seed restores the earlier verdict v for st. The verdict expires unless a probe confirms it.
 func (e *Engine) seed(st *state, v fleet.Verdict) {
 	if now := e.opts.Clock.Now(); v.At.After(now) {
-		// Another clock wrote this time. A time in the future would delay reports.
+		// The time of the verdict came from another clock. A time in the future would delay later
+		// reports, so it is capped.
 		v.At = now
 	}
+
 	if v.Held {
-		e.control.worked = e.opts.JudgeURL != "" // otherwise it would not have been held
+		e.control.worked = e.opts.JudgeURL != "" // a verdict is held only if the control URL has worked
 	}
 	st.judge = seededJudge(v)
 	st.seededAt = e.now()
@@ -141,21 +162,24 @@ func (e *Engine) seed(st *state, v fleet.Verdict) {
 	e.publish(st)
 }
 
-// scheduleFirstProbe spreads the probes after a start over the interval, because the whole fleet is seeded at once.
+// scheduleFirstProbe schedules the first probe after a start at a random time within the interval,
+// because the verdicts of the whole fleet are restored at once.
 func (e *Engine) scheduleFirstProbe(st *state) {
 	span := interval(st.proxy)
 	if e.rulesFor(st.proxy).failureThreshold == 1 {
-		// Otherwise the last verdicts would expire before their first probe.
+		// With the whole interval, the restored verdicts of the proxies that are probed last would
+		// expire before their first probe.
 		span /= 2
 	}
+
 	if st.proxy.Rotating != nil && st.judge.verdict.Health != fleet.Healthy {
 		span = min(span, undecidedInterval)
 	}
 	e.schedule(st, st.seededAt+e.fraction(span))
 }
 
-// refresh switches st to the snapshot p, which has the same subject. Changes of the health check take effect at
-// once.
+// refresh switches st to the snapshot p, which has the same subject. Changes of the health check
+// take effect at once.
 func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	old := st.proxy
 	if !sameNext(old, p) && p.Next != nil {
@@ -164,15 +188,18 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 			e.schedule(st, e.now()+e.fraction(rotationProbe)) // the whole fleet may share one Secret
 		}
 	}
+
 	if causeOf(old) != causeOf(p) {
 		e.uncount(st)
 	}
 	e.setProxy(st, p)
+
 	now := e.now()
 	switch {
-	case !sameProbeTarget(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS), !reflect.DeepEqual(old.Rotating, p.Rotating):
-		// The counts and the running probe belong to the old health check. The verdict stays until the new one
-		// reaches a threshold.
+	case !sameProbeTarget(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS),
+		!reflect.DeepEqual(old.Rotating, p.Rotating):
+		// The counts and the running probe belong to the old health check, and are dropped. The
+		// verdict stays until the probes of the new health check reach a threshold.
 		st.judge.oks, st.judge.fails, st.running = 0, 0, nil
 		st.traffic.endRun()
 		st.targetChanged = true
@@ -184,6 +211,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 			e.schedule(st, max(now, st.began+e.delay(st)))
 		}
 	}
+
 	if st.judge.seeded && (interval(old) != interval(p) || old.Probe.FailureThreshold != p.Probe.FailureThreshold) {
 		e.scheduleLapse(st)
 	}
@@ -223,6 +251,7 @@ func (e *Engine) retire(st *state) {
 }
 
 func sameProbeTarget(a, b v1alpha1.Probe) bool {
-	return a.URL == b.URL && a.ExpectedStatus == b.ExpectedStatus && a.InsecureSkipVerify == b.InsecureSkipVerify && a.ObserveExit == b.ObserveExit &&
+	return a.URL == b.URL && a.ExpectedStatus == b.ExpectedStatus &&
+		a.InsecureSkipVerify == b.InsecureSkipVerify && a.ObserveExit == b.ObserveExit &&
 		bytes.Equal(a.CABundle, b.CABundle)
 }

@@ -18,15 +18,17 @@ const (
 const (
 	// minLatencyChange is the smallest change of latency worth a report.
 	minLatencyChange = 20 * time.Millisecond
-	// latencyRun is by how many the probes that are slower (or faster) than the reported latency must outnumber
-	// those that agree with it. One probe is not enough, because a briefly busy machine slows thousands of probes
-	// at once.
+	// latencyRun is the margin by which the probes that are slower (or faster) than the reported
+	// latency must outnumber the probes that agree with it, before a new latency is reported. One
+	// probe is not enough, because a briefly busy machine slows thousands of probes at once.
 	latencyRun = 3
-	// latencyReports multiplies minReport for reports that change only the latency.
+	// latencyReports is the factor by which the minimum time between reports (minReport) grows if
+	// only the latency has changed.
 	latencyReports = 10
 )
 
-// rules are the settings of a judge. They can change between any two results.
+// rules are the thresholds and conditions with which a judge evaluates a probe result. They can
+// change between any two results.
 type rules struct {
 	successThreshold int
 	failureThreshold int
@@ -34,13 +36,15 @@ type rules struct {
 	minReport time.Duration
 	// held keeps the proxy from becoming Unhealthy.
 	held bool
-	// confirmed says that a shared cause of failed probes is confirmed. A verdict that would have become Unhealthy is then marked as held.
+	// confirmed says that a shared cause of failed probes is confirmed. A verdict that would have
+	// become Unhealthy is then marked as held.
 	confirmed bool
 	// outweighed says that the probe has failed, but real traffic shows that the proxy works.
 	outweighed bool
 }
 
-// judge holds the verdict for one subject, and the counts that can change it. It does no I/O and reads no clock.
+// judge holds the verdict for one subject, and the counts that can change it. It does no I/O and
+// reads no clock.
 //
 //	            oks ≥ successThreshold
 //	Unknown ────────────────────────────► Healthy
@@ -49,27 +53,30 @@ type rules struct {
 //	 │   └────────────────────────────► Unhealthy
 //	 └── a seeded verdict that no result confirmed in time
 type judge struct {
-	// verdict is the last reported verdict. Its Health is always current, because each change is reported at once.
+	// verdict is the last reported verdict. Its Health is always current, because each change is
+	// reported at once.
 	verdict fleet.Verdict
 	// oks counts the consecutive successful probes. It is 0 after a failure.
 	oks int
 	// fails counts the consecutive failed probes. It is 0 after a success.
 	fails int
-	// moved rises with each probe that is much slower than the verdict's latency, and falls with each that is much
-	// faster, up to twice latencyRun either way. A probe that agrees moves it one step towards 0, so that a single
-	// outlier does not reset it.
+	// moved is the evidence that the latency has changed. It rises with each probe that is much
+	// slower than the verdict's latency, and falls with each probe that is much faster, up to twice
+	// latencyRun either way. A probe that agrees with the verdict moves it only one step towards 0,
+	// so that a single outlier does not reset it.
 	moved int
 	// took is the latency of the last probe.
 	took time.Duration
-	// before is the previous verdict if the current one is held or Unhealthy. It is a pointer because most proxies
-	// have none.
+	// before is the previous verdict if the current one is held or Unhealthy. It is a pointer
+	// because most proxies have none.
 	before *fleet.Verdict
-	// seeded says that the verdict was restored, and that no result has confirmed it yet.
+	// seeded says that the verdict was restored from an earlier state, and that no probe result has
+	// confirmed it yet.
 	seeded bool
-	// stood says that the reported latency has proved stable. A new report then needs twice minLatencyChange and
-	// twice latencyRun. Without this hysteresis, proxies near the threshold would cross it by chance, and cause
-	// status writes for hours.
-	stood bool
+	// latencyStable says that the reported latency has proved stable. A new report then needs twice
+	// minLatencyChange and twice latencyRun. Without this hysteresis, proxies near the threshold
+	// would cross it by chance, and cause status writes for hours.
+	latencyStable bool
 }
 
 // newJudge returns a judge whose verdict is Unknown.
@@ -77,7 +84,7 @@ func newJudge(subject fleet.Subject) judge {
 	return judge{verdict: fleet.Verdict{Subject: subject, Reason: v1alpha1.ReasonNotProbed, Message: messageNotProbed}}
 }
 
-// seededJudge returns a judge that starts from the verdict v, whose Health must not be Unknown.
+// seededJudge returns a judge that starts from the restored verdict v, whose Health must not be Unknown.
 func seededJudge(v fleet.Verdict) judge {
 	j := judge{verdict: v, seeded: true}
 	if v.Held || v.Health == fleet.Unhealthy {
@@ -89,8 +96,8 @@ func seededJudge(v fleet.Verdict) judge {
 	return j
 }
 
-// observe records the result of a probe that ended at the given time, and reports whether the verdict must be
-// published.
+// observe records the result of a probe that ended at the given time, and reports whether the
+// verdict must be published.
 func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	health, tookBefore := j.verdict.Health, j.took
 	j.took = r.Latency
@@ -112,10 +119,12 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 		if by.held && j.verdict.Health != fleet.Unhealthy {
 			return false
 		}
+
 		if j.fails >= by.failureThreshold {
 			health = fleet.Unhealthy
 		}
 	}
+
 	if r.OK == (j.verdict.Health == fleet.Healthy) {
 		j.seeded = false
 	}
@@ -129,27 +138,30 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 			j.before = new(j.verdict)
 		}
 	case r.Reason == v1alpha1.ReasonProxyAuthFailed && j.verdict.Message == messageNotProbed:
-		// A wrong password does not get better, so its owner should not have to wait for the verdict.
+		// A wrong password will not start to work, so the user is told at once and need not wait
+		// for the verdict.
 		j.verdict.Message = messageFirstFailure + r.Message
 		return true
 	case r.OK && j.verdict.Reason == v1alpha1.ReasonTrafficSucceeded:
 	case !j.refreshes(r, tookBefore, at, by):
-		j.stood = j.stood || j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
+		j.latencyStable = j.latencyStable ||
+			j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
 		return false
 	case r.OK:
 		r.Latency = min(r.Latency, tookBefore) // reporting a stalled probe would need another correction later
 	}
+
 	j.seeded, j.verdict.Held = false, false
 	j.verdict.Health, j.verdict.Reason, j.verdict.Message, j.verdict.At = health, r.Reason, r.Message, at
 	j.verdict.Symptom = r.Symptom
-	j.moved, j.stood = 0, false
+	j.moved, j.latencyStable = 0, false
 	if r.OK {
 		j.verdict.Latency = r.Latency
 	}
 	return true
 }
 
-// weigh counts r for or against the latency of the verdict.
+// weigh updates j.moved according to whether the latency of r differs from the latency in the verdict.
 func (j *judge) weigh(r Result) {
 	switch side := j.side(r.Latency); {
 	case !r.OK:
@@ -164,7 +176,7 @@ func (j *judge) weigh(r Result) {
 // side returns 1 if latency is much higher than the verdict's, -1 if it is much lower, and otherwise 0.
 func (j *judge) side(latency time.Duration) int {
 	change, least := latency-j.verdict.Latency, minLatencyChange
-	if j.stood {
+	if j.latencyStable {
 		least *= 2
 	}
 	if change.Abs() <= max(least, j.verdict.Latency/2) {
@@ -173,35 +185,40 @@ func (j *judge) side(latency time.Duration) int {
 	return cmp.Compare(change, 0)
 }
 
-// hasMoved reports whether enough probes differ from the verdict's latency.
+// hasMoved reports whether enough probes have differed from the verdict's latency to report a new
+// latency.
 func (j *judge) hasMoved() bool {
 	run := latencyRun
-	if j.stood {
+	if j.latencyStable {
 		run *= 2
 	}
 	return max(j.moved, -j.moved) >= run
 }
 
-// refreshes reports whether r calls for a new report although the health is unchanged. That is the case if a
-// healthy proxy's latency has changed lastingly, or if an unhealthy proxy fails with another reason or symptom.
+// refreshes reports whether r calls for a new report although the health is unchanged. That is the
+// case if a healthy proxy's latency has changed lastingly, or if an unhealthy proxy fails with
+// another reason or symptom.
 func (j *judge) refreshes(r Result, tookBefore time.Duration, at time.Time, by rules) bool {
 	since := at.Sub(j.verdict.At)
 	if since >= 0 && since < by.minReport {
 		return false
 	}
+
 	switch {
 	case j.verdict.Health == fleet.Healthy && r.OK:
 		agrees := j.side(r.Latency)*j.moved > 0 && j.side(min(r.Latency, tookBefore))*j.moved > 0
 		return j.hasMoved() && agrees && (since < 0 || since >= latencyReports*by.minReport)
 	case j.verdict.Health == fleet.Unhealthy && !r.OK:
-		// A verdict that was restored from the status has no symptom, but its message begins with that of the probe.
+		// A verdict that was restored from the status has no symptom, but its message begins with
+		// that of the probe.
 		otherSymptom := r.Symptom != j.verdict.Symptom && !strings.HasPrefix(j.verdict.Message, r.Message)
 		return r.Reason != j.verdict.Reason || otherSymptom
 	}
 	return false
 }
 
-// lapse withdraws a seeded verdict that no result has confirmed, and reports whether there was such a verdict.
+// lapse withdraws a restored verdict that no probe result has confirmed, and reports whether there
+// was such a verdict.
 func (j *judge) lapse(at time.Time) (report bool) {
 	if !j.seeded {
 		return false
@@ -217,8 +234,9 @@ func (j *judge) failing() bool {
 	return j.fails > 0 || (j.oks == 0 && j.verdict.Health == fleet.Unhealthy)
 }
 
-// backoff returns the factor for the probe interval, which grows to 2 and then 4 while the proxy stays Unhealthy.
-// Before that it is 1, so that a booting or a dying proxy gets its verdict as soon as the spec says.
+// backoff returns the factor for the probe interval, which grows to 2 and then 4 while the proxy
+// stays Unhealthy. Before that it is 1, so that a booting or a dying proxy gets its verdict as soon
+// as the spec says.
 func (j *judge) backoff(by rules) int {
 	if j.verdict.Health != fleet.Unhealthy || j.fails <= by.failureThreshold {
 		return 1

@@ -16,7 +16,8 @@ type observation struct {
 	at time.Time
 }
 
-// modelHealth replays the whole history: the health is that of the last run of equal results that was long enough.
+// modelHealth replays the whole history: the health is that of the last run of equal results that
+// was long enough.
 func modelHealth(seed fleet.Health, history []observation, by rules) fleet.Health {
 	health := seed
 	for i := range history {
@@ -24,6 +25,7 @@ func modelHealth(seed fleet.Health, history []observation, by rules) fleet.Healt
 		for j := i; j >= 0 && history[j].OK == history[i].OK; j-- {
 			run++
 		}
+
 		if history[i].OK && run >= by.successThreshold {
 			health = fleet.Healthy
 		}
@@ -34,7 +36,8 @@ func modelHealth(seed fleet.Health, history []observation, by rules) fleet.Healt
 	return health
 }
 
-// modelReports says whether the last observation is worth a report, given the last report and what was observed since.
+// modelReports says whether the last observation is worth a report, given the last report and what
+// was observed since.
 func modelReports(last fleet.Verdict, next fleet.Health, history, since []observation, by rules) bool {
 	o := since[len(since)-1]
 	if next != last.Health {
@@ -43,11 +46,13 @@ func modelReports(last fleet.Verdict, next fleet.Health, history, since []observ
 	if o.at.Sub(last.At) < by.minReport {
 		return false
 	}
+
 	if next == fleet.Healthy && o.OK {
 		least, run, slower, faster, differs := 20*time.Millisecond, 3, 0, 0, false
 		for i := len(history) - len(since); i < len(history); i++ {
 			o := history[i]
-			lower, upper := min(last.Latency-least, last.Latency/2), max(last.Latency+least, last.Latency+last.Latency/2)
+			lower, upper := min(last.Latency-least,
+				last.Latency/2), max(last.Latency+least, last.Latency+last.Latency/2)
 			switch differs = o.Latency < lower || o.Latency > upper; {
 			case !o.OK:
 				slower, faster = 0, 0
@@ -62,7 +67,9 @@ func modelReports(last fleet.Verdict, next fleet.Health, history, since []observ
 			default:
 				faster = min(faster+1, 6)
 			}
-			if i >= 2 && o.OK && history[i-1].OK && history[i-2].OK && slower+faster < run && o.at.Sub(last.At) >= 10*by.minReport {
+
+			if i >= 2 && o.OK && history[i-1].OK && history[i-2].OK &&
+				slower+faster < run && o.at.Sub(last.At) >= 10*by.minReport {
 				least, run = 40*time.Millisecond, 6
 			}
 		}
@@ -79,6 +86,7 @@ func TestJudgeFollowsModel(t *testing.T) {
 			failureThreshold: rapid.IntRange(1, 4).Draw(t, "failureThreshold"),
 			minReport:        time.Minute,
 		}
+
 		now := time.Unix(1_800_000_000, 0)
 		subject := fleet.Subject{UID: "u"}
 		j := newJudge(subject)
@@ -87,6 +95,7 @@ func TestJudgeFollowsModel(t *testing.T) {
 			seed = rapid.SampledFrom([]fleet.Health{fleet.Healthy, fleet.Unhealthy}).Draw(t, "seed")
 			j = seededJudge(fleet.Verdict{Subject: subject, Health: seed, Reason: "Seed", At: now})
 		}
+
 		var history, since []observation
 		last := j.verdict
 		confirmed := seed == fleet.HealthUnknown
@@ -125,6 +134,7 @@ func TestJudgeFollowsModel(t *testing.T) {
 				t.Fatalf("seeded %v, confirmed %v, after %+v", j.seeded, confirmed, history)
 			}
 		}
+
 		if lapsed := j.lapse(now); lapsed == confirmed || (lapsed && j.verdict.Health != fleet.HealthUnknown) {
 			t.Fatalf("lapse says %v, confirmed %v, verdict %+v", lapsed, confirmed, j.verdict)
 		}
@@ -142,10 +152,13 @@ func TestALatencyNearTheThresholdIsNotReportedRepeatedly(t *testing.T) {
 	} {
 		reports := 0
 		for range run.probes {
-			if now = now.Add(30 * time.Second); j.observe(Result{OK: true, Latency: time.Duration(run.millis) * time.Millisecond}, now, by) {
+			if now = now.Add(30 * time.Second); j.observe(Result{
+				OK: true, Latency: time.Duration(run.millis) * time.Millisecond,
+			}, now, by) {
 				reports++
 			}
 		}
+
 		if reports != run.reports {
 			t.Fatalf("%d reports, want %+v", reports, run)
 		}
@@ -164,6 +177,7 @@ func TestAStalledProbeIsNotReportedAsTheNewLatency(t *testing.T) {
 			}
 			now = now.Add(time.Minute)
 		}
+
 		if !slices.Equal(reported, []int64{10, 100}) {
 			t.Errorf("with %d ms before the stall, the reports are %v, want 10 and 100", beforeStall, reported)
 		}
@@ -180,6 +194,7 @@ func TestBackoff(t *testing.T) {
 			t.Errorf("after %d failures the interval is stretched by %d, want %d", i+1, got, want)
 		}
 	}
+
 	j.observe(Result{OK: true}, now, by)
 	if j.backoff(by) != 1 || j.failing() {
 		t.Error("still backing off after a success")

@@ -9,16 +9,21 @@ import (
 )
 
 const (
-	// firstVerdictInterval is the time between two probes of a short list's entry that has no verdict yet.
+	// firstVerdictInterval is the time between two probes of a proxy that has no verdict yet and is
+	// an entry of a short imported list.
 	firstVerdictInterval = 2 * time.Second
-	// spreadPerProxy is what each proxy of the fleet adds to the time over which the probes of a list are spread.
+	// spreadPerProxy is multiplied by the number of proxies in the fleet to give the time over
+	// which the probes of a list are spread.
 	spreadPerProxy = 50 * time.Millisecond
 )
 
-// tryConnections probes an entry of a list over one new connection after another, until one works or another could not help. Such proxies
-// refuse up to an eighth of their connections at random. Each refusal at a gateway brings a probe forward, so single tries would soon
-// reach failureThreshold by chance. began is when the last try began.
-func (p *TunnelProber) tryConnections(ctx context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, began time.Time, failed *failure) {
+// tryConnections probes an entry of an imported list over one new connection after another, until a
+// connection works or a further one could not help. Such proxies refuse up to an eighth of their
+// connections at random. Each refusal at a gateway brings a probe forward, so probes with a single
+// connection would soon reach failureThreshold by chance. began is when the last connection began.
+func (p *TunnelProber) tryConnections(
+	ctx context.Context, t *Target, via proxyspec.Proxy, deadline time.Time,
+) (got answer, began time.Time, failed *failure) {
 	for range exitsPerProbe {
 		began = p.clock.Now()
 		earlier := got
@@ -31,21 +36,24 @@ func (p *TunnelProber) tryConnections(ctx context.Context, t *Target, via proxys
 	return got, began, failed
 }
 
-// mayBeChance reports whether another connection to the same proxy is worth trying. Most entries of a free list cannot be reached at all,
-// and a probe URL that limits its rate must not get more requests.
+// mayBeChance reports whether another connection to the same proxy is worth trying. Most entries of a
+// free list cannot be reached at all, and a probe URL that limits its rate must not get more requests.
 func (f *failure) mayBeChance() bool { return f.dependsOnExit() && !f.atProxy && !f.targetRefused }
 
-// listedDelay adjusts d, the time until the next probe of a list's entry. The entries get their first probes together. Later probes are
-// spread out, because a vendor may limit the connections of the whole list, and would refuse a part of each wave.
+// listedDelay adjusts d, the time until the next probe of an imported list's entry. The entries get
+// their first probes together. Later probes are spread out, because a vendor may limit the
+// connections of the whole list, and would refuse a part of each burst of probes.
 func (e *Engine) listedDelay(st *state, d time.Duration) time.Duration {
 	j := &st.judge
 	spread := min(time.Duration(len(e.states))*spreadPerProxy, d)
 	switch {
 	case j.oks == 1:
-		// One shift is enough, because the later probes keep their distance.
+		// One random shift after the first success is enough, because the later probes of the
+		// entries stay apart.
 		return d - spread/2 + e.fraction(spread)
 	case j.verdict.Health == fleet.HealthUnknown && j.fails > 0 && j.fails < e.rulesFor(st.proxy).failureThreshold:
-		// Unlike a new VM, the proxy needs no time to boot, and a crawl may be waiting for it.
+		// A failed first probe is repeated soon. Unlike a new VM, a listed proxy needs no time to
+		// boot, and a crawl may be waiting for it.
 		return min(d, firstVerdictInterval+e.fraction(spread))
 	}
 	return d

@@ -40,6 +40,7 @@ func TestListed_AProbeOutlastsChanceRefusals(t *testing.T) {
 			}
 			tunnels("HTTP/1.1 200 OK\r\n\r\n", origin)(c)
 		})
+
 		if r := NewProber(ProberOptions{}).Probe(t.Context(), TargetOf(p)); r.OK != tc.ok || tries.Load() != tc.tries {
 			t.Errorf("%s: got %+v after %d tries, want OK=%t after %d", name, r, tries.Load(), tc.ok, tc.tries)
 		}
@@ -71,7 +72,9 @@ func TestListed_AWrongPasswordMakesItUnhealthyAndEndsTheQuickProbes(t *testing.T
 }
 
 func TestListed_ALongListIsProbedAllAtOnceOnlyAtTheStart(t *testing.T) {
-	for name, result := range map[string]Result{"accepted": good(time.Millisecond), "refused": bad(v1alpha1.ReasonProxyRefused)} {
+	for name, result := range map[string]Result{
+		"accepted": good(time.Millisecond), "refused": bad(v1alpha1.ReasonProxyRefused),
+	} {
 		underTest(t, nil, func(r *rig) {
 			const entries = 300
 			var probes atomic.Int32
@@ -79,11 +82,13 @@ func TestListed_ALongListIsProbedAllAtOnceOnlyAtTheStart(t *testing.T) {
 				probes.Add(1)
 				return result
 			})
+
 			for n := range entries {
 				r.store.Apply(proxy(fmt.Sprint("p", n), inList))
 			}
 			r.start()
 			r.pass(time.Second)
+
 			for range 15 {
 				probes.Store(0)
 				r.pass(time.Second)
@@ -99,7 +104,8 @@ func TestListed_ItsUserIsToldOfNoProxyObject(t *testing.T) {
 	p := proxy("a", inList)
 	p.Probe = v1alpha1.Probe{URL: "https://probe.example/", Timeout: enough}
 	p.Endpoint = serve(t, says("HTTP/1.1 407 No\r\n\r\n"))
-	if r := NewProber(ProberOptions{}).Probe(t.Context(), TargetOf(p)); !strings.HasSuffix(r.Message, "its entry in the list") {
+	if r := NewProber(ProberOptions{}).Probe(t.Context(),
+		TargetOf(p)); !strings.HasSuffix(r.Message, "its entry in the list") {
 		t.Errorf("the message is %q", r.Message)
 	}
 }

@@ -7,13 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// maxCompared bounds the entries of one list that a refused request is compared with while the lock is held.
+// maxCompared bounds the entries of one list that are compared with the filter of a rejected
+// request while the engine's lock is held.
 const maxCompared = 256
 
-// listState is what the entries of an imported list share. Entries with a stated interval belong to no list.
+// listState is the state that the entries of an imported list share. An entry whose spec sets a
+// probe interval belongs to no listState.
 type listState struct {
 	entries int
-	// tier is that of the entry that was added or changed last. An import gives all entries the same tier.
+	// tier is the tier of the entry that was added or changed last. An import gives all entries the
+	// same tier.
 	tier policy.Tier
 	// usedAt is when the list was first seen or last used.
 	usedAt time.Duration
@@ -27,13 +30,14 @@ type listState struct {
 
 type entrySet map[*state]struct{}
 
-// lists has each list while it has entries. Engine.mu guards it.
+// lists has the state of each imported list that has entries. Engine.mu guards it.
 type lists map[fleet.Group]*listState
 
 // mayIdle reports whether p is probed rarely while its list is not used.
 func mayIdle(p *fleet.Proxy) bool { return p.DefaultInterval && p.Group().Kind == fleet.GroupSource }
 
-// sameList reports whether two snapshots of a Proxy are entries of the same list in the same tier, or of no list.
+// sameList reports whether two snapshots of a Proxy are entries of the same list in the same tier,
+// or of no list.
 func sameList(a, b *fleet.Proxy) bool {
 	if !mayIdle(a) || !mayIdle(b) {
 		return mayIdle(a) == mayIdle(b)
@@ -41,15 +45,23 @@ func sameList(a, b *fleet.Proxy) bool {
 	return a.Group() == b.Group() && a.Tier == b.Tier
 }
 
-// join adds st to its list, if it has one. A new entry is no use of the list, because a vendor may change some with each refresh.
+// join adds st to its list, if it has one. Adding an entry does not count as a use of the list,
+// because a vendor may replace some entries with each refresh.
 func (all lists) join(st *state, now time.Duration) {
 	if !mayIdle(st.proxy) {
 		return
 	}
+
 	group := st.proxy.Group()
 	if all[group] == nil {
-		all[group] = &listState{usedAt: now, failing: entrySet{}, postponedWorking: entrySet{}, postponedFailing: entrySet{}}
+		all[group] = &listState{
+			usedAt:           now,
+			failing:          entrySet{},
+			postponedWorking: entrySet{},
+			postponedFailing: entrySet{},
+		}
 	}
+
 	st.list = all[group]
 	st.list.entries++
 	st.list.tier = st.proxy.Tier
@@ -60,6 +72,7 @@ func (all lists) leave(st *state) {
 	if l == nil {
 		return
 	}
+
 	st.list = nil
 	l.forgetResult(st)
 	l.entries--
@@ -68,7 +81,8 @@ func (all lists) leave(st *state) {
 	}
 }
 
-// postponed returns the postponed entries whose last probe has that result.
+// postponed returns the postponed entries whose last probe has succeeded if ok is true, or has
+// failed if ok is false.
 func (l *listState) postponed(ok bool) entrySet {
 	if ok {
 		return l.postponedWorking
@@ -95,6 +109,7 @@ func (s entrySet) mayMatch(f policy.Filter) bool {
 	if len(s) > maxCompared {
 		return true
 	}
+
 	for st := range s {
 		if st.proxy.Passes(f) {
 			return true

@@ -13,12 +13,15 @@ func messagePaused(budget string) string {
 	return "probes are paused because the Budget " + budget + " is spent; raise its limit, or wait until it refills"
 }
 
-// lastFailure follows messagePaused for an unhealthy proxy.
+// lastFailure is appended to the text of messagePaused for an unhealthy proxy, and introduces the
+// reason of its last failure.
 const lastFailure = " (the last probes failed with "
 
-// Meter counts the traffic of probes. Its methods are called concurrently, and must neither block nor call the engine.
+// Meter counts the traffic of probes. Its methods are called concurrently, and must neither block
+// nor call the engine.
 type Meter interface {
-	// Charge is called after each probe with the bytes to and from the proxy, and the requests that it has sent.
+	// Charge is called after each probe with the bytes to and from the proxy, and the requests that
+	// it has sent.
 	Charge(p *fleet.Proxy, used money.Traffic)
 	// Spent reports whether the probes of p must pause, and names the Budget that is the cause.
 	Spent(p *fleet.Proxy) (budget string, spent bool)
@@ -29,9 +32,9 @@ type noMeter struct{}
 func (noMeter) Charge(*fleet.Proxy, money.Traffic) {}
 func (noMeter) Spent(*fleet.Proxy) (string, bool)  { return "", false }
 
-// skip replaces a probe of st that a spent Budget forbids, and reports whether the reconciler must be notified.
-// The proxy keeps its health. Its earlier results become stale, so they count neither towards a threshold nor
-// towards a shared cause or a replacement.
+// skip is called instead of a probe of st that a spent Budget forbids, and reports whether the
+// reconciler must be notified. The proxy keeps its health. Its earlier results become stale, so
+// they count neither towards a threshold nor towards a shared cause or a replacement.
 func (e *Engine) skip(st *state, budget string, now time.Duration) (tell bool) {
 	e.uncount(st)
 	st.traffic.endRun()
@@ -40,14 +43,16 @@ func (e *Engine) skip(st *state, budget string, now time.Duration) (tell bool) {
 	st.began = now
 	tell = st.judge.pause(messagePaused(budget)) && e.publish(st)
 	delay := e.delay(st)
-	if st.judge.verdict.Health != fleet.Healthy { // it cannot be used before it has passed a probe
+	if st.judge.verdict.Health != fleet.Healthy { // the proxy cannot be used before it has passed a probe
 		delay = min(delay, undecidedInterval)
 	}
+
 	e.schedule(st, now+delay)
 	return tell
 }
 
-// unpause gives a verdict from before a restart its full time to be confirmed.
+// unpause records that the probes of st have resumed after a spent Budget. A verdict from before a
+// restart again gets its full time to be confirmed.
 func (e *Engine) unpause(st *state, now time.Duration) {
 	if st.paused && st.judge.seeded {
 		st.seededAt = now
@@ -56,19 +61,23 @@ func (e *Engine) unpause(st *state, now time.Duration) {
 	st.paused = false
 }
 
-// pause makes the verdict of an unavailable proxy say why it cannot change, which keeps a pool from replacing it. The reason stays until
-// probes lead to a new verdict. Gateways need the reason AccountExhausted, and no pool has a proxy with it.
+// pause gives the verdict of an unavailable proxy the reason ProbesPaused, which explains why the
+// verdict cannot change and keeps a pool from replacing the proxy. The reason stays until probes
+// lead to a new verdict. The reason AccountExhausted is not overwritten, because gateways need it
+// and no proxy of a pool has it.
 func (j *judge) pause(message string) (report bool) {
 	j.oks, j.fails = 0, 0
 	v := &j.verdict
 	if v.Health == fleet.Healthy || v.Held || j.exhausted() {
 		return false
 	}
+
 	if v.Reason == v1alpha1.ReasonProbesPaused { // another Budget may have become the cause
 		earlier, _, _ := strings.Cut(v.Message, lastFailure)
 		v.Message = message + v.Message[len(earlier):]
 		return message != earlier
 	}
+
 	v.Message = message
 	if v.Health == fleet.Unhealthy {
 		v.Message += lastFailure + v.Reason + ")"

@@ -80,10 +80,13 @@ func TestProbe_CountsTheBytesOnTheWireOfEveryTry(t *testing.T) {
 			go io.Copy(counting{c, &passed}, far)
 			io.Copy(counting{far, &passed}, c)
 		})
+
 		target.Endpoint.Scheme = scheme
 		target.Probe = v1alpha1.Probe{URL: "https://" + origin, CABundle: ca, Timeout: enough}
 		r := NewProber(ProberOptions{}).Probe(t.Context(), target)
-		// The probe does not wait for the alerts that end its four TLS connections, which have 24 bytes each and may be nested.
+
+		// The probe does not wait for the alerts that end its four TLS connections, which have 24
+		// bytes each and may be nested.
 		eventually.Succeeds(t, "the counts agree for "+scheme, func() error {
 			if unread := passed.Load() - r.Bytes; !r.OK || r.Requests != 1 || unread < 0 || unread > 5*24 {
 				return fmt.Errorf("%+v, but %d bytes have passed", r, passed.Load())
@@ -136,10 +139,12 @@ func TestMeter_TheMessageNamesTheBudgetThatIsSpentNow(t *testing.T) {
 		r.start()
 		r.pass(2 * time.Minute)
 		m.spent.Store(true)
+
 		for _, budget := range []string{"daily", "monthly"} {
 			m.monthly.Store(budget == "monthly")
 			r.pass(2 * time.Minute)
-			want := "probes are paused because the Budget " + budget + " is spent; raise its limit, or wait until it refills (the last probes failed with Timeout)"
+			want := "probes are paused because the Budget " + budget +
+				" is spent; raise its limit, or wait until it refills (the last probes failed with Timeout)"
 			if got := r.store.Get(keyOf("a")).Verdict.Message; got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
@@ -168,6 +173,7 @@ func TestMeter_FailuresFromBeforeAPauseNoLongerCount(t *testing.T) {
 			yes, _ := r.engine.Replaceable(keyOf(name), proxy(name).Subject())
 			return yes
 		}
+
 		r.answerAll(bad(v1alpha1.ReasonTimeout))
 		for i := range minFailing - 1 {
 			r.store.Apply(proxy(fmt.Sprint("paid", i)))
@@ -177,11 +183,13 @@ func TestMeter_FailuresFromBeforeAPauseNoLongerCount(t *testing.T) {
 		if !replaceable("paid0") {
 			t.Fatal("a dead proxy is not replaceable")
 		}
+
 		m.spent.Store(true)
 		r.pass(45 * time.Second)
 		if replaceable("paid0") {
 			t.Error("a paused proxy is replaceable")
 		}
+
 		r.store.Apply(proxy("free"))
 		r.pass(30 * time.Second)
 		if !replaceable("free") {

@@ -22,8 +22,8 @@ const (
 	DefaultMinReportInterval = time.Minute
 )
 
-// Recorder receives the metrics of probes. Its methods are called with the engine's lock held, so they must
-// neither block nor call the engine.
+// Recorder receives the metrics of probes. Its methods are called with the engine's lock held, so
+// they must neither block nor call the engine.
 type Recorder interface {
 	// ObserveProbe is called for every probe whose result is used.
 	ObserveProbe(namespace, name string, took time.Duration, ok bool, reason string)
@@ -31,14 +31,14 @@ type Recorder interface {
 	Forget(namespace, name string)
 }
 
-// TargetRefusalRecorder is an optional interface of a Recorder. It counts the probes to which the probe URL
-// responded with 401, 403 or 429. ObserveProbe is called for those probes too.
+// TargetRefusalRecorder is an optional interface of a Recorder. It counts the probes to which the
+// probe URL responded with 401, 403 or 429. ObserveProbe is called for those probes too.
 type TargetRefusalRecorder interface {
 	ObserveTargetRefusal(namespace, name string)
 }
 
-// SharedCauseRecorder is an optional interface of a Recorder. It receives the number of probe URLs with held
-// verdicts.
+// SharedCauseRecorder is an optional interface of a Recorder. It receives the number of probe URLs
+// with held verdicts.
 type SharedCauseRecorder interface {
 	SetSharedCauses(urls int)
 }
@@ -50,27 +50,29 @@ type Options struct {
 	Clock  clock.WithTicker
 	// Workers bounds the concurrent probes of working proxies during their first second.
 	Workers int
-	// SlowWorkers bounds the concurrent probes that take longer than a second, and the probes of failing proxies.
+	// SlowWorkers bounds the concurrent probes that take longer than a second, and the probes of
+	// failing proxies.
 	SlowWorkers int
-	// Tick is the longest time that the scheduling loop sleeps. It wakes earlier when a probe is due, but its
-	// timer is never shorter than a twentieth of Tick.
+	// Tick is the longest time that the scheduling loop sleeps. It wakes earlier when a probe is
+	// due, but its timer is never shorter than a twentieth of Tick.
 	Tick time.Duration
-	// MinReportInterval is the least time between two reports about a proxy whose health does not change.
+	// MinReportInterval is the minimum time between two reports about a proxy whose health does not
+	// change.
 	MinReportInterval time.Duration
 	Metrics           Recorder
 	Meter             Meter
 	Logger            logr.Logger
-	// OnTransition is called after the store has a new verdict, and when the verdict in the status no longer
-	// applies. It is called without a lock, and must not block.
+	// OnTransition is called after the store has a new verdict, and when the verdict in the status
+	// no longer applies. It is called without a lock, and must not block.
 	OnTransition func(key types.NamespacedName)
-	// OnLatency is called in the same way, instead of OnTransition, if the new verdict only corrects the latency of a healthy proxy.
-	// The default is OnTransition.
+	// OnLatency is called in the same way, instead of OnTransition, if the new verdict only
+	// corrects the latency of a healthy proxy. The default is OnTransition.
 	OnLatency func(key types.NamespacedName)
-	// JudgeURL is the control URL. It is fetched without a proxy, to tell whether most proxies fail for a shared
-	// reason. An empty value turns that off. See CheckJudgeURL.
+	// JudgeURL is the control URL. It is fetched without a proxy, to tell whether most proxies fail
+	// for a shared reason. An empty value turns that off. See CheckJudgeURL.
 	JudgeURL string
-	// Fetch fetches JudgeURL, and blocks until it has a result or ctx ends. The default requires a 2xx response
-	// within ten seconds.
+	// Fetch fetches JudgeURL, and blocks until it has a result or ctx ends. The default requires a
+	// 2xx response within ten seconds.
 	Fetch func(ctx context.Context, url string) error
 	// Rand spreads probes over time. The caller must not use it after New.
 	Rand *rand.Rand
@@ -84,6 +86,7 @@ func (o *Options) complete() error {
 	if o.Prober == nil {
 		errs = append(errs, errors.New("Prober is required"))
 	}
+
 	positive := func(name string, value, byDefault int64) int64 {
 		if value < 0 {
 			errs = append(errs, fmt.Errorf("%s is %d, must not be negative", name, value))
@@ -96,12 +99,14 @@ func (o *Options) complete() error {
 	o.Workers = int(positive("Workers", int64(o.Workers), DefaultWorkers))
 	o.SlowWorkers = int(positive("SlowWorkers", int64(o.SlowWorkers), DefaultSlowWorkers))
 	o.Tick = time.Duration(positive("Tick", int64(o.Tick), int64(DefaultTick)))
-	o.MinReportInterval = time.Duration(positive("MinReportInterval", int64(o.MinReportInterval), int64(DefaultMinReportInterval)))
+	o.MinReportInterval = time.Duration(positive("MinReportInterval",
+		int64(o.MinReportInterval), int64(DefaultMinReportInterval)))
 	if o.JudgeURL != "" {
 		if err := CheckJudgeURL(o.JudgeURL); err != nil {
 			errs = append(errs, fmt.Errorf("JudgeURL: %w", err))
 		}
 	}
+
 	if o.Fetch == nil {
 		o.Fetch = fetchDirectly
 	}
@@ -123,6 +128,7 @@ func (o *Options) complete() error {
 	if o.Rand == nil {
 		o.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // it only spreads load
 	}
+
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("health engine: %w", err)
 	}

@@ -23,16 +23,19 @@ func TestPerRequest_IsProbedOnlyWhenThatIsNeeded(t *testing.T) {
 				t.Errorf("%s, there were %d probes, want %d", when, got, want)
 			}
 		}
+
 		r.answerAll(Result{OK: true, Bytes: 1})
 		r.store.Apply(proxy("a", pricedPerRequest))
 		r.start()
 		r.pass(time.Hour)
 		wantProbes("in the first hour", 1)
+
 		for range 30 {
 			r.engine.ProbeSoon(keyOf("a"))
 			r.engine.Doubt(keyOf("a"))
 			r.pass(time.Second)
 		}
+
 		wantProbes("while gateways report failures", 1)
 		r.answerAll(Result{Reason: v1alpha1.ReasonTimeout, Bytes: 1})
 		r.pass(4 * time.Minute)

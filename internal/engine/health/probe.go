@@ -32,7 +32,8 @@ type Prober interface {
 type Target struct {
 	// Key names the Proxy for tracing and measuring. It does not affect the probe.
 	Key types.NamespacedName
-	// Due is when the probe should have begun. It is for tracing and measuring, and does not affect the probe.
+	// Due is when the probe should have begun. It is for tracing and measuring, and does not affect
+	// the probe.
 	Due time.Time
 	// Endpoint is the proxy's address.
 	Endpoint fleet.Endpoint
@@ -41,7 +42,8 @@ type Target struct {
 	Credentials *provider.Credentials
 	// Rotating is nil unless the endpoint has many exits.
 	Rotating *rotating.Spec
-	// ReadsTunnels says that the vendor ends TLS itself, so that a response inside a tunnel can be its own error.
+	// ReadsTunnels says that the vendor terminates TLS itself, so that a response inside a tunnel
+	// can be the vendor's own error.
 	ReadsTunnels bool
 	// External says that a user has chosen the endpoint, so the DialPolicy applies to it.
 	External bool
@@ -51,7 +53,8 @@ type Target struct {
 	// ObserveCountry asks for Result.Country. It can be set without Probe.ObserveExit, because a
 	// provider that reports the address reports no country.
 	ObserveCountry bool
-	// OnResponse, unless it is nil, gets each response of the probe URL, whatever its status. It does not influence the result.
+	// OnResponse, unless it is nil, gets each response of the probe URL, whatever its status. It
+	// does not influence the result.
 	OnResponse func(*Response)
 }
 
@@ -67,6 +70,7 @@ func TargetOf(p *fleet.Proxy) Target {
 		Listed:      p.Source != "",
 		Probe:       p.Probe,
 	}
+
 	t.ReadsTunnels = p.Rotating.ReadsTunnels(p.SiteCA, p.Price.PerRequest)
 	t.Probe.ObserveExit = p.Probe.ObserveExit && p.ExitAddress == ""
 	t.ObserveCountry = p.ObservesCountry()
@@ -78,32 +82,37 @@ type Result struct {
 	OK bool
 	// Reason is one of the reasons of the Healthy condition.
 	Reason string
-	// Message is the same for the same outcome, free of secrets, valid UTF-8 and at most MaxMessageBytes long.
+	// Message is the same for the same outcome, free of secrets, valid UTF-8 and at most
+	// MaxMessageBytes long.
 	Message string
 	// Latency is how long the whole probe took, or its last try if it made several.
 	Latency time.Duration
 	// Bytes counts what all tries have sent to the proxy and received from it.
 	Bytes int64
-	// Requests counts the tries that have got as far as asking for the probe URL, apart from the errors that a vendor does not bill.
+	// Requests counts the tries that got as far as sending the request for the probe URL, apart
+	// from those that ended in an error that the vendor does not bill.
 	Requests int64
-	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
+	// Exit is the IP address in the probe URL's response, if Probe.ObserveExit is set.
 	Exit string
 	// Country is the code of the country that the response named beside an address, if
 	// Target.ObserveCountry asked for it.
 	Country string
-	// TargetRefused says that the proxy forwarded the request, and the probe URL responded with 401, 403 or 429.
-	// That is a failure, although it says little about the proxy.
+	// TargetRefused says that the proxy forwarded the request, and the probe URL responded with
+	// 401, 403 or 429. That is a failure, although it says little about the proxy.
 	TargetRefused bool
-	// AtProxy says that the proxy could not be reached or rejected the credentials, which the probe URL cannot be the cause of.
+	// AtProxy says that the proxy could not be reached or rejected the credentials. The probe URL
+	// cannot be the cause of such a failure.
 	AtProxy bool
-	// AtVia says that ProberOptions.Via has failed. The result is then Inconclusive.
+	// AtVia says that ProberOptions.Via, the proxy through which all other proxies are reached, has
+	// failed. The result is then Inconclusive.
 	AtVia bool
-	// Unpaid says that the proxy has asked for payment, or that its vendor has called the account exhausted.
+	// Unpaid says that the proxy has asked for payment, or that its vendor has called the account
+	// exhausted.
 	Unpaid bool
 	// Symptom is set for each failure of a Managed proxy.
 	Symptom fleet.Symptom
-	// Inconclusive says that the probe was interrupted, or that this process ran out of file descriptors. Such a
-	// result says nothing about the proxy.
+	// Inconclusive says that the probe was interrupted, or that this process ran out of file
+	// descriptors. Such a result says nothing about the proxy.
 	Inconclusive bool
 }
 
@@ -112,12 +121,12 @@ func (r *Result) MayBeProbeURL() bool { return !r.AtProxy && !r.Unpaid }
 
 // ProberOptions configure a TunnelProber. The zero value is usable.
 type ProberOptions struct {
-	// DialPolicy can reject the address of an External endpoint. It gets the resolved address just before the
-	// dial, and its errors appear in conditions. nil allows every address.
+	// DialPolicy can reject the address of an External endpoint. It gets the resolved address just
+	// before the dial, and its errors appear in conditions. nil allows every address.
 	DialPolicy func(netip.Addr) error
 	// Resolver resolves the host names of endpoints. nil selects the system's resolver.
 	Resolver *net.Resolver
-	// Via is as in upstream.Dialer.
+	// Via is the proxy through which all other proxies are reached, as in upstream.Dialer.
 	Via *upstream.Via
 	// Clock measures latencies. nil selects the real clock, which timeouts always use.
 	Clock clock.PassiveClock
@@ -140,10 +149,14 @@ func NewProber(o ProberOptions) *TunnelProber {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
-	return &TunnelProber{dialer: upstream.Dialer{Policy: o.DialPolicy, Resolver: o.Resolver, Now: o.Clock.Now, Via: o.Via}, clock: o.Clock}
+	return &TunnelProber{
+		dialer: upstream.Dialer{Policy: o.DialPolicy, Resolver: o.Resolver, Now: o.Clock.Now, Via: o.Via},
+		clock:  o.Clock,
+	}
 }
 
-// withoutObjectAdvice is for the entry of a list, whose user has written no Proxy object.
+// withoutObjectAdvice removes advice about the spec from the message for an entry of an imported
+// list, whose user has written no Proxy object.
 var withoutObjectAdvice = strings.NewReplacer(
 	", or the spec.auth Secret", "",
 	", or set spec.auth", "",
@@ -154,10 +167,17 @@ var withoutObjectAdvice = strings.NewReplacer(
 // Probe implements Prober. The connection is closed when it returns.
 func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 	got, begin, failed := p.probe(ctx, &t)
-	r := Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Message: answered(got.status), Exit: got.exit, Country: got.country}
+	r := Result{
+		OK:      true,
+		Reason:  v1alpha1.ReasonProbeSucceeded,
+		Message: answered(got.status),
+		Exit:    got.exit,
+		Country: got.country,
+	}
 	if t.Probe.ObserveExit && got.exit == "" {
 		r.Message += noExit
 	}
+
 	if failed != nil {
 		r = Result{
 			Reason:        failed.reason,
@@ -175,6 +195,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			r.Message = withoutObjectAdvice.Replace(r.Message)
 		}
 	}
+
 	r.Message = unique.Make(clean(r.Message)).Value() // interned, because most verdicts have the same message
 	r.Bytes = got.bytes
 	r.Requests = got.requests
@@ -187,10 +208,12 @@ func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began 
 	if timeout <= 0 {
 		timeout = v1alpha1.DefaultProbeTimeout
 	}
+
 	deadline := time.Now().Add(timeout)
 	if sooner, ok := ctx.Deadline(); ok && sooner.Before(deadline) {
 		deadline = sooner
 	}
+
 	via := t.Endpoint.Upstream(t.TLS, t.Credentials, t.External)
 	if t.Rotating != nil {
 		return p.tryExits(ctx, t, via, deadline)
@@ -198,17 +221,23 @@ func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began 
 	if t.Listed {
 		return p.tryConnections(ctx, t, via, deadline)
 	}
+
 	began = p.clock.Now()
 	got, failed = p.try(ctx, t, via, deadline)
 	return got, began, failed
 }
 
 // try fetches the probe URL over one connection to via.
-func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, failed *failure) {
+func (p *TunnelProber) try(
+	parent context.Context, t *Target, via proxyspec.Proxy, deadline time.Time,
+) (got answer, failed *failure) {
 	parsed, err := p.parseCached(t.Probe.URL)
 	if err != nil {
 		// The error is not wrapped, because the URL's query may hold a token.
-		return answer{}, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
+		return answer{}, &failure{
+			reason:  v1alpha1.ReasonBadResponse,
+			message: "spec.healthCheck.url is not a valid http or https URL",
+		}
 	}
 	ctx, cancel := context.WithDeadline(parent, deadline)
 	defer cancel()

@@ -37,12 +37,14 @@ func stalls(t *testing.T) (all []stalled) {
 		if origin != nil {
 			h = raw(noted(origin))
 		}
+
 		address, ca := tlsOrigin(t, h)
 		if proxy == nil {
 			proxy = tunnels(established, address)
 		} else {
 			proxy = noted(proxy)
 		}
+
 		all = append(all, stalled{
 			name: name, want: want, reached: reached, prober: NewProber(ProberOptions{}),
 			target: Target{Endpoint: serve(t, proxy), Probe: v1alpha1.Probe{URL: url, CABundle: ca}},
@@ -73,12 +75,16 @@ func stalls(t *testing.T) (all []stalled) {
 	hangs := make(chan struct{}, 100)
 	all = append(all, stalled{
 		name: "resolver hangs", want: stageDial, reached: hangs,
-		prober: NewProber(ProberOptions{Resolver: &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			hangs <- struct{}{}
-			<-ctx.Done()
-			return nil, ctx.Err()
-		}}}),
-		target: Target{Endpoint: fleet.Endpoint{Scheme: "http", Host: "proxy.test", Port: 3128}, Probe: v1alpha1.Probe{URL: tlsURL}},
+		prober: NewProber(ProberOptions{Resolver: &net.Resolver{PreferGo: true,
+			Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				hangs <- struct{}{}
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}}}),
+		target: Target{
+			Endpoint: fleet.Endpoint{Scheme: "http", Host: "proxy.test", Port: 3128},
+			Probe:    v1alpha1.Probe{URL: tlsURL},
+		},
 	})
 	if e, ok := blackHole(t); ok {
 		all = append(all, stalled{
@@ -92,9 +98,13 @@ func stalls(t *testing.T) (all []stalled) {
 func TestASilentPortThatIsTakenForTLSGetsAdviceOnTheScheme(t *testing.T) {
 	t.Parallel()
 	const advice = "use the scheme https only"
-	target := Target{Endpoint: serve(t, swallow), External: true, Probe: v1alpha1.Probe{URL: "http://target.test/", Timeout: 2 * short}}
+	target := Target{
+		Endpoint: serve(t, swallow), External: true,
+		Probe: v1alpha1.Probe{URL: "http://target.test/", Timeout: 2 * short},
+	}
 	target.Endpoint.Scheme = "https"
-	if r := patiently(t, NewProber(ProberOptions{}), target, advice); r.Reason != v1alpha1.ReasonTimeout || !strings.Contains(r.Message, advice) {
+	if r := patiently(t, NewProber(ProberOptions{}), target, advice); r.Reason != v1alpha1.ReasonTimeout ||
+		!strings.Contains(r.Message, advice) {
 		t.Errorf("got %+v, want a timeout that says %q", r, advice)
 	}
 }
@@ -117,7 +127,8 @@ func TestTheDeadlineEndsEveryStage(t *testing.T) {
 	}
 }
 
-// The end of the operator, or of its lead, ends probes at once, whatever stage they are in, and they count for nothing.
+// The end of the operator, or of its lead, ends probes at once, whatever stage they are in, and
+// they count for nothing.
 func TestACancelledProbeIsInconclusiveAtEveryStage(t *testing.T) {
 	t.Parallel()
 	for _, s := range stalls(t) {
@@ -125,12 +136,14 @@ func TestACancelledProbeIsInconclusiveAtEveryStage(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
+
 			go func() {
 				if s.reached != nil {
 					<-s.reached
 				}
 				cancel()
 			}()
+
 			s.target.Probe.Timeout = 2 * enough
 			r := s.prober.Probe(ctx, s.target)
 			if !r.Inconclusive || r.OK || r.Latency > enough {
@@ -157,17 +170,20 @@ func TestStagesShareOneDeadline(t *testing.T) {
 		Endpoint: serve(t, func(c net.Conn) { pause(); forward(c) }),
 		Probe:    v1alpha1.Probe{URL: "https://example.com/", CABundle: ca, Timeout: enough},
 	}
+
 	p := NewProber(ProberOptions{})
 	if r := p.Probe(t.Context(), target); !r.OK || r.Latency < 3*each {
 		t.Fatalf("with time enough: %+v", r)
 	}
+
 	target.Probe.Timeout = 2*each + each/2
 	if r := p.Probe(t.Context(), target); r.Reason != v1alpha1.ReasonTimeout {
 		t.Errorf("got %+v", r)
 	}
 }
 
-// Old and new credentials are tried side by side, each with all of the probe's time: a proxy that needs most of it passes.
+// Old and new credentials are tried side by side, each with all of the probe's time: a proxy that
+// needs most of it passes.
 func TestBothCredentialsHaveTheWholeTimeOut(t *testing.T) {
 	const timeout = 8 * time.Second
 	for takes, want := range map[string]bool{"new": true, "old": false} {
@@ -196,11 +212,13 @@ func (p *slowProxy) Probe(_ context.Context, t Target) Result {
 	if p.asked.Add(1) == 2 {
 		close(p.met)
 	}
+
 	select {
 	case <-p.met:
 	case <-time.After(10 * time.Second):
 		return Result{Reason: v1alpha1.ReasonTimeout, Message: "asked alone"}
 	}
+
 	if t.Credentials.Username == p.takes {
 		return good(time.Second)
 	}

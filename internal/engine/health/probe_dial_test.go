@@ -23,6 +23,7 @@ func TestProbeCannotConnect(t *testing.T) {
 		return fleet.Endpoint{Scheme: "http", Host: host, Port: refusing.Port}
 	}
 	names := resolves(t, map[string][]string{"dead.test": {"127.0.0.1", "::1"}, "empty.test": {}})
+
 	cases := []struct {
 		name     string
 		endpoint fleet.Endpoint
@@ -31,18 +32,26 @@ func TestProbeCannotConnect(t *testing.T) {
 	}{
 		{"connection refused", refusing, nil, "cannot connect to " + refusing.Address() + ": connection refused"},
 		{"by name", named("dead.test"), names, ": connection refused"},
-		{"no such name", named("missing.test"), names, "cannot connect to " + named("missing.test").Address() + ": no such host"},
+		{
+			"no such name", named("missing.test"), names,
+			"cannot connect to " + named("missing.test").Address() + ": no such host",
+		},
 		{"name without address", named("empty.test"), names, ": no such host"},
 		{"resolver fails", named("dead.test"), broken, ": the host name cannot be resolved"},
-		{"the broadcast address", fleet.Endpoint{Scheme: "http", Host: "255.255.255.255", Port: 1}, nil, "cannot connect to 255.255.255.255:1: "},
+		{
+			"the broadcast address", fleet.Endpoint{Scheme: "http", Host: "255.255.255.255", Port: 1},
+			nil, "cannot connect to 255.255.255.255:1: ",
+		},
 	}
+
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			r := NewProber(ProberOptions{Resolver: c.resolver}).Probe(t.Context(), Target{
 				Endpoint: c.endpoint, Probe: v1alpha1.Probe{URL: "https://example.com/", Timeout: enough},
 			})
 			checkMessage(t, r)
-			if r.OK || r.Reason != v1alpha1.ReasonDialFailed || !strings.Contains(r.Message, c.says) || !knownMessage(r.Reason, r.Message) {
+			if r.OK || r.Reason != v1alpha1.ReasonDialFailed ||
+				!strings.Contains(r.Message, c.says) || !knownMessage(r.Reason, r.Message) {
 				t.Errorf("got %+v, want %s with %q", r, v1alpha1.ReasonDialFailed, c.says)
 			}
 		})
@@ -73,7 +82,8 @@ func TestProbeIPv6Only(t *testing.T) {
 	}
 }
 
-// Every host here leads to the test's own listener. TestRefuseInternal checks metadata addresses without dialling.
+// Every host here leads to the test's own listener. TestRefuseInternal checks metadata addresses
+// without dialling.
 func TestDialPolicy(t *testing.T) {
 	dialled := make(chan struct{}, 10)
 	e := serve(t, func(c net.Conn) { dialled <- struct{}{}; says("HTTP/1.1 204 No Content\r\n\r\n")(c) })
@@ -84,20 +94,28 @@ func TestDialPolicy(t *testing.T) {
 		e.Host: "a loopback", "localhost": "a loopback", "inside.test": "a loopback", "mapped.test": "a loopback",
 		"0.0.0.0": "the unspecified",
 	} {
-		r := strict.Probe(t.Context(), Target{Endpoint: fleet.Endpoint{Scheme: "http", Host: host, Port: e.Port}, External: true, Probe: probe})
-		if r.Reason != v1alpha1.ReasonProxyRefused || !strings.Contains(r.Message, "resolves to "+kind+" address") || !knownMessage(r.Reason, r.Message) {
+		r := strict.Probe(t.Context(), Target{
+			Endpoint: fleet.Endpoint{Scheme: "http", Host: host, Port: e.Port}, External: true, Probe: probe,
+		})
+		if r.Reason != v1alpha1.ReasonProxyRefused ||
+			!strings.Contains(r.Message, "resolves to "+kind+" address") || !knownMessage(r.Reason, r.Message) {
 			t.Errorf("%s: %+v", host, r)
 		}
 	}
+
 	select {
 	case <-dialled:
 		t.Error("a refused address was dialled")
 	default:
 	}
+
 	if r := strict.Probe(t.Context(), Target{Endpoint: e, Probe: probe}); !r.OK {
 		t.Errorf("Managed: %+v", r)
 	}
-	lenient := NewProber(ProberOptions{DialPolicy: upstream.RefuseInternal([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")})})
+
+	lenient := NewProber(ProberOptions{
+		DialPolicy: upstream.RefuseInternal([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}),
+	})
 	if r := lenient.Probe(t.Context(), Target{Endpoint: e, External: true, Probe: probe}); !r.OK {
 		t.Errorf("allowed: %+v", r)
 	}
@@ -106,14 +124,19 @@ func TestDialPolicy(t *testing.T) {
 func TestRefuseInternal(t *testing.T) {
 	policy := upstream.RefuseInternal([]netip.Prefix{netip.MustParsePrefix("127.0.0.9/32")})
 	for _, a := range []string{
-		"127.0.0.1", "::1", "::ffff:127.0.0.1", "169.254.169.254", "64:ff9b::a9fe:a9fe", "fe80::1%eth0", "0.0.0.0", "::",
+		"127.0.0.1", "::1", "::ffff:127.0.0.1", "169.254.169.254",
+		"64:ff9b::a9fe:a9fe", "fe80::1%eth0", "0.0.0.0", "::",
 		"fd00:ec2::254", "100.100.100.200", "192.0.0.192",
 	} {
 		if policy(netip.MustParseAddr(a)) == nil {
 			t.Errorf("%s is let through", a)
 		}
 	}
-	for _, a := range []string{"127.0.0.9", "::ffff:127.0.0.9", "192.0.2.1", "10.0.0.1", "2001:db8::1", "64:ff9b::c000:201", "100.100.100.201"} {
+
+	for _, a := range []string{
+		"127.0.0.9", "::ffff:127.0.0.9", "192.0.2.1", "10.0.0.1", "2001:db8::1",
+		"64:ff9b::c000:201", "100.100.100.201",
+	} {
 		if err := policy(netip.MustParseAddr(a)); err != nil {
 			t.Errorf("%s: %v", a, err)
 		}

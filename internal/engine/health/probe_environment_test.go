@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// The proxy variables of the operator's own environment never lead a probe past the proxy, nor through another one. Each
-// environment gets a process of its own: Go reads the variables once.
+// The proxy variables of the operator's own environment never lead a probe past the proxy, nor
+// through another one. Each environment gets a process of its own: Go reads the variables once.
 func TestProbeIgnoresEnvironment(t *testing.T) {
 	tier.Standard(t)
 	const child = "HEALTH_PROBE_CHILD"
@@ -26,6 +26,7 @@ func TestProbeIgnoresEnvironment(t *testing.T) {
 		probeInThisEnvironment(t)
 		return
 	}
+
 	var decoyed atomic.Int64
 	decoy := serve(t, func(c net.Conn) { decoyed.Add(1); says("HTTP/1.1 502 Bad Gateway\r\n\r\n")(c) })
 	variables := func(value string, names ...string) (env []string) {
@@ -44,6 +45,7 @@ func TestProbeIgnoresEnvironment(t *testing.T) {
 		"another proxy in HTTPS_PROXY":   through(decoy.Address()),
 		"a CGI's REQUEST_METHOD as well": append(through("127.0.0.1:1"), "REQUEST_METHOD=GET"),
 	}
+
 	self := t.Name()
 	t.Run("group", func(t *testing.T) {
 		for name, env := range environments {
@@ -51,12 +53,14 @@ func TestProbeIgnoresEnvironment(t *testing.T) {
 				t.Parallel()
 				ctx, cancel := context.WithTimeout(t.Context(), 2*enough)
 				defer cancel()
+
 				cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+self+"$", "-test.v")
 				for _, kv := range os.Environ() {
 					if key, _, _ := strings.Cut(kv, "="); !strings.HasSuffix(strings.ToLower(key), "_proxy") {
 						cmd.Env = append(cmd.Env, kv)
 					}
 				}
+
 				cmd.Env = append(append(cmd.Env, child+"=1"), env...)
 				out, err := cmd.CombinedOutput()
 				if err != nil || !strings.Contains(string(out), "checked in this environment") {
@@ -65,6 +69,7 @@ func TestProbeIgnoresEnvironment(t *testing.T) {
 			})
 		}
 	})
+
 	if decoyed.Load() == 0 {
 		t.Error("the prober that heeds the environment never came to the other proxy: this test could not fail")
 	}
@@ -75,6 +80,7 @@ func probeInThisEnvironment(t *testing.T) {
 	if err := checkThroughProxy(t, NewProber(ProberOptions{})); err != nil {
 		t.Error(err)
 	}
+
 	if err := checkThroughProxy(t, &heedfulProber{t: t}); err == nil {
 		t.Errorf("a prober that heeds HTTPS_PROXY=%q and NO_PROXY=%q passes", before, os.Getenv("NO_PROXY"))
 	} else {
@@ -83,9 +89,9 @@ func probeInThisEnvironment(t *testing.T) {
 	t.Log("checked in this environment")
 }
 
-// checkThroughProxy probes targets of every kind and returns an error unless all went through the proxy, and did once. The
-// targets on the loopback network would also answer whoever came directly; Go's own reading of the environment exempts
-// these from proxying, the others not.
+// checkThroughProxy probes targets of every kind and returns an error unless all went through the
+// proxy, and did once. The targets on the loopback network would also answer whoever came directly;
+// Go's own reading of the environment exempts these from proxying, the others not.
 func checkThroughProxy(t *testing.T, p Prober) error {
 	t.Helper()
 	secure, ca := tlsOrigin(t, status(204))
@@ -115,7 +121,10 @@ func checkThroughProxy(t *testing.T, p Prober) error {
 			}
 			_, _ = io.WriteString(c, "HTTP/1.1 204 No Content\r\n\r\n")
 		})
-		r := p.Probe(t.Context(), Target{Endpoint: e, Probe: v1alpha1.Probe{URL: target, ExpectedStatus: 204, Timeout: enough, CABundle: ca}})
+
+		r := p.Probe(t.Context(), Target{
+			Endpoint: e, Probe: v1alpha1.Probe{URL: target, ExpectedStatus: 204, Timeout: enough, CABundle: ca},
+		})
 		mu.Lock()
 		if !r.OK || len(asked) != 1 || asked[0] != want {
 			errs = append(errs, fmt.Errorf("%s: %s, and the proxy was asked for %q", target, r.Message, asked))

@@ -14,7 +14,8 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// Probers as one would write them at first. The tests that a TunnelProber passes must be able to fail: these do.
+// Probers as one would write them at first. The tests that a TunnelProber passes must be able to
+// fail: these do.
 
 // pooledProber keeps its tunnels, as an http.Client does by itself.
 type pooledProber struct{ transport *http.Transport }
@@ -33,7 +34,8 @@ func (p *pooledProber) Probe(ctx context.Context, to Target) Result {
 	return getWith(ctx, p.transport, to)
 }
 
-// heedfulProber goes by the proxy variables of the environment, and uses the target's proxy where there are none.
+// heedfulProber goes by the proxy variables of the environment, and uses the target's proxy where
+// there are none.
 type heedfulProber struct{ t *testing.T }
 
 func (p *heedfulProber) Probe(ctx context.Context, to Target) Result {
@@ -45,6 +47,7 @@ func (p *heedfulProber) Probe(ctx context.Context, to Target) Result {
 	if env.HTTPSProxy == "" {
 		env.HTTPSProxy = through
 	}
+
 	return getWith(ctx, &http.Transport{
 		Proxy:             func(r *http.Request) (*url.URL, error) { return env.ProxyFunc()(r.URL) },
 		TLSClientConfig:   rootsOf(p.t, to),
@@ -72,10 +75,12 @@ func rootsOf(t *testing.T, to Target) *tls.Config {
 func getWith(ctx context.Context, transport *http.Transport, to Target) Result {
 	ctx, cancel := context.WithTimeout(ctx, to.Probe.Timeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, to.Probe.URL, nil)
 	if err != nil {
 		return Result{Message: err.Error()}
 	}
+
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return Result{Message: err.Error()}

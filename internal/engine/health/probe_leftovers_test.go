@@ -24,6 +24,7 @@ func TestManyProbesLeaveNothing(t *testing.T) {
 	tier.Full(t, "it takes many seconds of CPU")
 	const probes, sideBySide = 2000, 100
 	address, ca := tlsOrigin(t, status(204))
+
 	// Larger than what is read of it; an endless one would keep this machine busy with filling buffers.
 	large := func(text string) func(net.Conn) {
 		return func(c net.Conn) { _, _ = io.WriteString(c, text+strings.Repeat("a", 128<<10)); swallow(c) }
@@ -31,6 +32,7 @@ func TestManyProbesLeaveNothing(t *testing.T) {
 	largeAddress, largeCA := tlsOrigin(t, raw(large("HTTP/1.1 200 OK\r\n\r\n")))
 	closed := serve(t, swallow)
 	closed.Host, closed.Port = "127.0.0.1", 1
+
 	const tlsURL, plainURL = "https://example.com/", "http://target.test/"
 	kinds := []struct {
 		proxy   func(net.Conn)
@@ -52,6 +54,7 @@ func TestManyProbesLeaveNothing(t *testing.T) {
 		{nil, tlsURL, nil, enough, false}, // nobody listens
 		{opens(large("")), tlsURL, nil, enough, false},
 	}
+
 	targets := make([]Target, len(kinds))
 	for i, k := range kinds {
 		targets[i] = Target{Endpoint: closed, Probe: v1alpha1.Probe{URL: k.url, Timeout: k.timeout, CABundle: k.ca}}
@@ -59,6 +62,7 @@ func TestManyProbesLeaveNothing(t *testing.T) {
 			targets[i].Endpoint = serve(t, k.proxy)
 		}
 	}
+
 	p := NewProber(ProberOptions{})
 	run := func(n int) {
 		var wg sync.WaitGroup
@@ -69,6 +73,7 @@ func TestManyProbesLeaveNothing(t *testing.T) {
 				defer func() { <-places }()
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
+
 				k := i % len(kinds)
 				if i%50 == 0 {
 					cancel() // the operator ends
@@ -80,22 +85,26 @@ func TestManyProbesLeaveNothing(t *testing.T) {
 		}
 		wg.Wait()
 	}
+
 	run(2 * len(kinds))
 	goroutines, descriptors := goleak.IgnoreCurrent(), openDescriptors()
 	begin := time.Now()
 	run(probes - sideBySide)
+
 	// The garbage collector closes what was forgotten: not while we look.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+
 	run(sideBySide)
-	t.Logf("%d probes in %v; descriptors before: %d, right after: %d", probes, time.Since(begin), descriptors, openDescriptors())
+	t.Logf("%d probes in %v; descriptors before: %d, right after: %d",
+		probes, time.Since(begin), descriptors, openDescriptors())
 	if err := goleak.Find(goroutines); err != nil {
 		t.Error(err)
 	}
 	eventually.True(t, "the descriptors to be closed", func() bool { return openDescriptors() <= descriptors })
 }
 
-// openDescriptors is always 0 where there is no /proc. Pipes are left out: the runtime keeps those through which the test's
-// own proxies copy.
+// openDescriptors is always 0 where there is no /proc. Pipes are left out: the runtime keeps those
+// through which the test's own proxies copy.
 func openDescriptors() (n int) {
 	const dir = "/proc/self/fd"
 	entries, _ := os.ReadDir(dir)

@@ -27,8 +27,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// messages lists every message of the Healthy condition by its reason; … stands for anything. A message outside this list
-// could be quoting a response or a library's error.
+// messages lists every message of the Healthy condition by its reason; … stands for anything. A
+// message outside this list could be quoting a response or a library's error.
 var messages = map[string][]string{
 	v1alpha1.ReasonDialFailed: {
 		"cannot connect to …: connection refused",
@@ -134,6 +134,7 @@ func stringsOf(t *testing.T, path string) (all []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.ImportSpec:
@@ -159,9 +160,12 @@ func TestEachFailureHasAListedMessageUnderItsReason(t *testing.T) {
 			t.Errorf("%q is not listed under %s", f.message, f.reason)
 		}
 	}
+
 	for reason, patterns := range messages {
 		for _, pattern := range patterns {
-			if !slices.ContainsFunc(all, func(f failure) bool { return f.reason == reason && matches(pattern, f.message) }) {
+			if !slices.ContainsFunc(all, func(f failure) bool {
+				return f.reason == reason && matches(pattern, f.message)
+			}) {
 				t.Errorf("no failure with the reason %s says %q", reason, pattern)
 			}
 		}
@@ -178,7 +182,8 @@ func failures(t *testing.T) (all []failure) {
 	}
 	e := fleet.Endpoint{Scheme: "http", Host: "2001:db8::1", Port: 3128}
 	for _, err := range []error{
-		syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ECONNRESET, syscall.EPERM, syscall.ETIMEDOUT, syscall.EMFILE,
+		syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ENETUNREACH,
+		syscall.ECONNRESET, syscall.EPERM, syscall.ETIMEDOUT, syscall.EMFILE,
 		&net.DNSError{IsNotFound: true}, &net.DNSError{}, &net.DNSError{IsTimeout: true},
 		&upstream.PolicyError{Err: errors.New("the endpoint resolves to something that is not an address")},
 	} {
@@ -188,11 +193,13 @@ func failures(t *testing.T) (all []failure) {
 	cancel()
 	add(dialFailure(ended, e, context.Canceled))
 	for _, address := range []string{"127.0.0.1", "fe80::1", "0.0.0.0", "100.100.100.200"} {
-		add(dialFailure(t.Context(), e, &upstream.PolicyError{Err: upstream.RefuseInternal(nil)(netip.MustParseAddr(address))}))
+		add(dialFailure(t.Context(), e, &upstream.PolicyError{
+			Err: upstream.RefuseInternal(nil)(netip.MustParseAddr(address)),
+		}))
 	}
 	for _, s := range []stage{stageConnect, stageRequest, stageAnswer, stageBody} {
 		for _, err := range []error{
-			os.ErrDeadlineExceeded, errBudget, upstream.ErrInterim, http1.ErrMalformed, io.EOF, io.ErrUnexpectedEOF,
+			os.ErrDeadlineExceeded, errReadLimit, upstream.ErrInterim, http1.ErrMalformed, io.EOF, io.ErrUnexpectedEOF,
 			syscall.ECONNRESET, syscall.EPIPE, syscall.EHOSTUNREACH, syscall.ENETUNREACH,
 		} {
 			add(responseFailure(s, err))
@@ -201,19 +208,33 @@ func failures(t *testing.T) (all []failure) {
 	for _, err := range []error{
 		os.ErrDeadlineExceeded, io.EOF, syscall.ECONNRESET, errors.New("odd"),
 		x509.HostnameError{}, x509.UnknownAuthorityError{}, x509.SystemRootsError{}, tls.RecordHeaderError{},
-		x509.CertificateInvalidError{Reason: x509.Expired}, x509.CertificateInvalidError{Reason: x509.TooManyConstraints},
+		x509.CertificateInvalidError{Reason: x509.Expired},
+		x509.CertificateInvalidError{Reason: x509.TooManyConstraints},
 		&net.OpError{Op: "remote error", Err: tls.AlertError(70)},
 	} {
 		add(tlsFailure("example.com", err))
 	}
-	add(&failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls." + upstream.ErrNoCertificate.Error()})
-	for _, err := range []error{os.ErrDeadlineExceeded, upstream.ErrNoCertificate, upstream.ErrOtherCertificate, io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}}} {
+	add(&failure{
+		reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls." + upstream.ErrNoCertificate.Error(),
+	})
+	for _, err := range []error{
+		os.ErrDeadlineExceeded, upstream.ErrNoCertificate, upstream.ErrOtherCertificate,
+		io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}},
+	} {
 		add(proxyTLSFailure(err))
 	}
-	for _, via := range []proxyspec.Proxy{{}, {Username: "u"}, {Scheme: proxyspec.SOCKS5}, {Scheme: proxyspec.SOCKS5, Username: "u"}} {
+	for _, via := range []proxyspec.Proxy{
+		{},
+		{Username: "u"},
+		{Scheme: proxyspec.SOCKS5},
+		{Scheme: proxyspec.SOCKS5, Username: "u"},
+	} {
 		add(tunnelFailure(&via, upstream.ErrAuth))
 	}
-	for _, err := range []error{upstream.ErrEmptyPassword, upstream.ErrTooLong, upstream.ErrNotSOCKS, os.ErrDeadlineExceeded, &upstream.RefusedError{Reply: "host unreachable"}} {
+	for _, err := range []error{
+		upstream.ErrEmptyPassword, upstream.ErrTooLong, upstream.ErrNotSOCKS,
+		os.ErrDeadlineExceeded, &upstream.RefusedError{Reply: "host unreachable"},
+	} {
 		add(tunnelFailure(&proxyspec.Proxy{Scheme: proxyspec.SOCKS5}, err))
 	}
 	for _, status := range []int{http.StatusForbidden, 799} {
@@ -221,7 +242,10 @@ func failures(t *testing.T) (all []failure) {
 		add(statusFailure(status, 0, true))
 		add(statusFailure(status, 204, false))
 	}
-	for _, meaning := range []proxyspec.Meaning{proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited, proxyspec.SiteLimited, proxyspec.LoginRejected} {
+	for _, meaning := range []proxyspec.Meaning{
+		proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited,
+		proxyspec.SiteLimited, proxyspec.LoginRejected,
+	} {
 		add(tunnelFailure(&proxyspec.Proxy{}, &proxyspec.VendorError{Meaning: meaning, Reason: "status 402"}))
 	}
 	r := NewProber(ProberOptions{}).Probe(t.Context(), Target{Probe: v1alpha1.Probe{URL: "ftp://example.com"}})

@@ -43,15 +43,23 @@ func TestCredentials(t *testing.T) {
 				}{
 					{&c, passes, "204"},
 					{nil, v1alpha1.ReasonProxyAuthFailed, "requires credentials"},
-					{&provider.Credentials{Username: c.Username, Password: c.Password + "x"}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
-					{&provider.Credentials{Username: c.Username + "x", Password: c.Password}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
+					{
+						&provider.Credentials{Username: c.Username, Password: c.Password + "x"},
+						v1alpha1.ReasonProxyAuthFailed, "rejected the credentials",
+					},
+					{
+						&provider.Credentials{Username: c.Username + "x", Password: c.Password},
+						v1alpha1.ReasonProxyAuthFailed, "rejected the credentials",
+					},
 					{&provider.Credentials{Username: "x"}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
 				} {
 					r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
-						Endpoint: e, Credentials: try.with, Probe: v1alpha1.Probe{URL: url, ExpectedStatus: 204, Timeout: enough, CABundle: ca},
+						Endpoint: e, Credentials: try.with,
+						Probe: v1alpha1.Probe{URL: url, ExpectedStatus: 204, Timeout: enough, CABundle: ca},
 					})
 					checkMessage(t, r)
-					if r.Reason != try.want || !strings.Contains(r.Message, try.says) || (!r.OK && !knownMessage(r.Reason, r.Message)) {
+					if r.Reason != try.want || !strings.Contains(r.Message, try.says) ||
+						(!r.OK && !knownMessage(r.Reason, r.Message)) {
 						t.Errorf("%s with %+v: %+v, want %s with %q", url, try.with, r, try.want, try.says)
 					}
 				}
@@ -81,11 +89,13 @@ func TestProbeRequests(t *testing.T) {
 				spy.again()
 				tunnels(established, address)(spy)
 			})
+
 			plain := serve(t, func(conn net.Conn) {
 				request, _ := head(conn)
 				atProxy <- request
 				_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n")
 			})
+
 			p := NewProber(ProberOptions{})
 			auth := "Proxy-Authorization: Basic " + basic(c) + "\r\n"
 			for _, try := range []struct {
@@ -94,18 +104,24 @@ func TestProbeRequests(t *testing.T) {
 				atProxy, atOrigin string
 			}{
 				{"https://example.com?x=1", tunnelling.Port,
-					"CONNECT example.com:443 HTTP/1.1\r\nHost: example.com:443\r\nUser-Agent: egress-proxies-operator\r\n" + auth + "\r\n",
+					"CONNECT example.com:443 HTTP/1.1\r\nHost: example.com:443\r\nUser-Agent: egress-proxies-operator\r\n" +
+						auth + "\r\n",
 					"GET /?x=1 HTTP/1.1\r\nHost: example.com\r\nAccept: */*\r\nAccept-Encoding: identity\r\nConnection: close\r\nUser-Agent: egress-proxies-operator\r\n"},
 				{"https://user:word@example.com:8443/a/b?c=%20#d", tunnelling.Port,
-					"CONNECT example.com:8443 HTTP/1.1\r\nHost: example.com:8443\r\nUser-Agent: egress-proxies-operator\r\n" + auth + "\r\n",
+					"CONNECT example.com:8443 HTTP/1.1\r\nHost: example.com:8443\r\nUser-Agent: egress-proxies-operator\r\n" +
+						auth + "\r\n",
 					"GET /a/b?c=%20 HTTP/1.1\r\nHost: example.com:8443\r\nAccept: */*\r\nAccept-Encoding: identity\r\nConnection: close\r\nUser-Agent: egress-proxies-operator\r\n"},
 				{"http://example.com:8080/p?x=1", plain.Port,
 					"GET http://example.com:8080/p?x=1 HTTP/1.1\r\nHost: example.com:8080\r\nUser-Agent: egress-proxies-operator\r\nAccept: */*\r\n" +
-						"Accept-Encoding: identity\r\n" + auth + "Cache-Control: no-cache\r\nPragma: no-cache\r\nConnection: close\r\n\r\n", ""},
+						"Accept-Encoding: identity\r\n" + auth +
+						"Cache-Control: no-cache\r\nPragma: no-cache\r\nConnection: close\r\n\r\n", ""},
 			} {
 				e := tunnelling
 				e.Port = try.endpoint
-				r := p.Probe(t.Context(), Target{Endpoint: e, Credentials: &c, Probe: v1alpha1.Probe{URL: try.url, ExpectedStatus: 204, Timeout: enough, CABundle: ca}})
+				r := p.Probe(t.Context(), Target{
+					Endpoint: e, Credentials: &c,
+					Probe: v1alpha1.Probe{URL: try.url, ExpectedStatus: 204, Timeout: enough, CABundle: ca},
+				})
 				if !r.OK {
 					t.Fatalf("%s: %+v", try.url, r)
 				}
@@ -115,6 +131,7 @@ func TestProbeRequests(t *testing.T) {
 				if try.atOrigin == "" {
 					continue
 				}
+
 				if got := <-atOrigin; got != try.atOrigin {
 					t.Errorf("%s: the origin is shown\n%q, want\n%q", try.url, got, try.atOrigin)
 				}

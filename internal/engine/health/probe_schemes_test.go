@@ -25,18 +25,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// startProgram runs a real proxy with the credentials user:secret. {port} and {dir} are replaced in args and in the file {dir}/conf.
+// startProgram runs a real proxy with the credentials user:secret. {port} and {dir} are replaced in
+// args and in the file {dir}/conf.
 func startProgram(t *testing.T, name, config string, args ...string) int32 {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
 		t.Skipf("%s is not installed; run hack/install test", name)
 	}
+
 	dir, port := t.TempDir(), ports.Reserve(t)
 	fill := strings.NewReplacer("{port}", fmt.Sprint(port), "{dir}", dir).Replace
 	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(fill(config)), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	cmd := exec.Command(path, strings.Fields(fill(strings.Join(args, " ")))...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -45,6 +48,7 @@ func startProgram(t *testing.T, name, config string, args ...string) int32 {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
+
 	eventually.Succeeds(t, name+" listens", func() error {
 		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err == nil {
@@ -67,10 +71,12 @@ func TestProbe_WorksThroughRealProxiesOfEachScheme(t *testing.T) {
 	defer plain.Close()
 	defer secure.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
-	tiny := startProgram(t, "tinyproxy", "Port {port}\nListen 127.0.0.1\nBasicAuth user secret\nLogLevel Critical\n", "-d -c {dir}/conf")
+	tiny := startProgram(t, "tinyproxy",
+		"Port {port}\nListen 127.0.0.1\nBasicAuth user secret\nLogLevel Critical\n", "-d -c {dir}/conf")
 	socks := startProgram(t, "microsocks", "", "-i 127.0.0.1 -p {port} -u user -P secret")
-	squid := startProgram(t, "squid", "http_port 127.0.0.1:{port}\nhttp_access allow all\naccess_log none\ncache_log /dev/null\npid_filename none\n"+
-		"cache deny all\npinger_enable off\ndns_nameservers 127.0.0.1\nvisible_hostname squid.test\n", "-N -n schemes{port} -f {dir}/conf")
+	squid := startProgram(t, "squid",
+		"http_port 127.0.0.1:{port}\nhttp_access allow all\naccess_log none\ncache_log /dev/null\npid_filename none\n"+
+			"cache deny all\npinger_enable off\ndns_nameservers 127.0.0.1\nvisible_hostname squid.test\n", "-N -n schemes{port} -f {dir}/conf")
 	overTLS := terminateTLS(t, secure.TLS, squid)
 
 	const ok = v1alpha1.ReasonProbeSucceeded
@@ -82,13 +88,16 @@ func TestProbe_WorksThroughRealProxiesOfEachScheme(t *testing.T) {
 		password string
 		want     string
 	}{
-		"tinyproxy":                 {"http", tiny, nil, "secret", ok},
-		"squid":                     {"http", squid, nil, "secret", ok},
-		"squid over TLS":            {"https", overTLS, trusted, "secret", ok},
-		"microsocks":                {"socks5", socks, nil, "secret", ok},
-		"microsocks, bad password":  {"socks5", socks, nil, "wrong", v1alpha1.ReasonProxyAuthFailed},
-		"unknown authority":         {"https", overTLS, nil, "secret", v1alpha1.ReasonTLSFailed},
-		"another server name":       {"https", overTLS, &v1alpha1.EndpointTLS{CABundle: ca, ServerName: "other.test"}, "secret", v1alpha1.ReasonTLSFailed},
+		"tinyproxy":                {"http", tiny, nil, "secret", ok},
+		"squid":                    {"http", squid, nil, "secret", ok},
+		"squid over TLS":           {"https", overTLS, trusted, "secret", ok},
+		"microsocks":               {"socks5", socks, nil, "secret", ok},
+		"microsocks, bad password": {"socks5", socks, nil, "wrong", v1alpha1.ReasonProxyAuthFailed},
+		"unknown authority":        {"https", overTLS, nil, "secret", v1alpha1.ReasonTLSFailed},
+		"another server name": {
+			"https", overTLS, &v1alpha1.EndpointTLS{CABundle: ca, ServerName: "other.test"},
+			"secret", v1alpha1.ReasonTLSFailed,
+		},
 		"plain port taken for TLS":  {"https", squid, trusted, "secret", v1alpha1.ReasonTLSFailed},
 		"HTTP port taken for SOCKS": {"socks5", squid, nil, "secret", v1alpha1.ReasonTimeout},
 	} {
@@ -96,6 +105,7 @@ func TestProbe_WorksThroughRealProxiesOfEachScheme(t *testing.T) {
 		if tc.want == v1alpha1.ReasonTimeout {
 			timeout = 100 * time.Millisecond
 		}
+
 		for _, url := range []string{plain.URL, secure.URL} {
 			r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
 				Endpoint: fleet.Endpoint{Scheme: tc.scheme, Host: "127.0.0.1", Port: tc.port}, TLS: tc.tls,
@@ -112,7 +122,9 @@ func TestProbe_WorksThroughRealProxiesOfEachScheme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pinned, want := range map[string]string{string(ca): ok, string(other.Data["tls.crt"]): v1alpha1.ReasonTLSFailed} {
+	for pinned, want := range map[string]string{
+		string(ca): ok, string(other.Data["tls.crt"]): v1alpha1.ReasonTLSFailed,
+	} {
 		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
 			Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: overTLS, Certificate: pinned},
 			Probe:    v1alpha1.Probe{URL: plain.URL, Timeout: eventually.DefaultLimit},

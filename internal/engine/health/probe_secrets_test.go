@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// everything is what an engine says to the outside: log lines at every level, what metrics are told, and turns.
+// everything is what an engine says to the outside: log lines at every level, what metrics are
+// told, and turns.
 type everything struct {
 	mu     sync.Mutex
 	said   strings.Builder
@@ -43,14 +44,16 @@ func (e *everything) ObserveTargetRefusal(namespace, name string) {
 func (e *everything) Forget(namespace, name string) { e.say("forget %s %s", namespace, name) }
 func (e *everything) SetSharedCauses(urls int)      { e.say("causes %d", urls) }
 
-// Misbehaving proxies and origins of every kind, which repeat whatever they were sent, make an engine show no credential and
-// no probe URL: in no verdict, log line or metric.
+// Misbehaving proxies and origins of every kind, which repeat whatever they were sent, make an
+// engine show no credential and no probe URL: in no verdict, log line or metric.
 func TestNoSecretIsShown(t *testing.T) {
 	all := &everything{probed: map[string]int{}}
 	store := fleet.NewStore()
 	e, err := New(Options{
 		Store: store, Prober: NewProber(ProberOptions{DialPolicy: upstream.RefuseInternal(nil)}), Metrics: all,
-		Logger:       funcr.New(func(prefix, args string) { all.say("%s %s", prefix, args) }, funcr.Options{Verbosity: 10}),
+		Logger: funcr.New(func(prefix, args string) {
+			all.say("%s %s", prefix, args)
+		}, funcr.Options{Verbosity: 10}),
 		OnTransition: func(key types.NamespacedName) { all.say("told %+v", store.Get(key).Verdict) },
 		JudgeURL:     "http://127.0.0.1:1/" + secretQuery,
 	})
@@ -107,7 +110,9 @@ func TestNoSecretIsShown(t *testing.T) {
 			t.Errorf("%q shows in %s", secret, line)
 		}
 	}
-	for _, want := range []string{"Health changed", "The control URL (--judge-url) cannot be fetched", "refusal ns ", "told "} {
+	for _, want := range []string{
+		"Health changed", "The control URL (--judge-url) cannot be fetched", "refusal ns ", "told ",
+	} {
 		if !strings.Contains(all.said.String(), want) {
 			t.Errorf("nothing was said of %q: this test could not fail", want)
 		}

@@ -27,11 +27,13 @@ import (
 // dripPause is between two bytes of what drips.
 const dripPause = short / 10
 
-// drips says text and goes on one byte at a time until the other side has had enough: it is never silent for long.
+// drips says text and goes on one byte at a time until the other side has had enough: it is never
+// silent for long.
 func drips(w io.Writer, text string) {
 	if _, err := io.WriteString(w, text); err != nil {
 		return
 	}
+
 	for {
 		if _, err := io.WriteString(w, "x"); err != nil {
 			return
@@ -55,10 +57,12 @@ func asks(c provider.Credentials, then func(net.Conn)) func(net.Conn) {
 		spy := &replayConn{Conn: conn}
 		request, _ := head(spy)
 		if !strings.Contains(request, "\r\nProxy-Authorization: Basic "+basic(c)+"\r\n") {
-			_, _ = io.WriteString(conn, "HTTP/1.1 407 Proxy Authentication Required\r\nProxy-Authenticate: Basic realm=\"sentinel-pass\"\r\n\r\n")
+			_, _ = io.WriteString(conn,
+				"HTTP/1.1 407 Proxy Authentication Required\r\nProxy-Authenticate: Basic realm=\"sentinel-pass\"\r\n\r\n")
 			swallow(conn)
 			return
 		}
+
 		spy.again()
 		then(spy)
 	}
@@ -99,7 +103,8 @@ func writes(text string) http.HandlerFunc {
 	return raw(func(c net.Conn) { _, _ = io.WriteString(c, text) })
 }
 
-// bombs is an origin that sends a gzip body of a few KiB that unpacks to 32 MiB, again and again for ever.
+// bombs is an origin that sends a gzip body of a few KiB that unpacks to 32 MiB, again and again
+// for ever.
 func bombs() http.HandlerFunc {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -115,15 +120,18 @@ func bombs() http.HandlerFunc {
 	}
 }
 
-// tlsOrigin returns the address of an https server and the PEM of its self-signed certificate, which is valid for
-// example.com, 127.0.0.1 and ::1.
+// tlsOrigin returns the address of an https server and the PEM of its self-signed certificate,
+// which is valid for example.com, 127.0.0.1 and ::1.
 func tlsOrigin(t testing.TB, h http.HandlerFunc) (address string, ca []byte) {
 	t.Helper()
 	return tlsOriginWith(t, h, nil, nil)
 }
 
-// tlsOriginWith is tlsOrigin with another certificate and another configuration, where these are not nil.
-func tlsOriginWith(t testing.TB, h http.HandlerFunc, sign func(*x509.Certificate), configure func(*tls.Config)) (address string, ca []byte) {
+// tlsOriginWith is tlsOrigin with another certificate and another configuration, where these are
+// not nil.
+func tlsOriginWith(
+	t testing.TB, h http.HandlerFunc, sign func(*x509.Certificate), configure func(*tls.Config),
+) (address string, ca []byte) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(h)
 	s.EnableHTTP2 = true
@@ -134,7 +142,9 @@ func tlsOriginWith(t testing.TB, h http.HandlerFunc, sign func(*x509.Certificate
 		configure(s.TLS)
 	}
 	t.Cleanup(s.Close)
-	return s.Listener.Addr().String(), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.TLS.Certificates[0].Certificate[0]})
+	return s.Listener.Addr().String(), pem.EncodeToMemory(&pem.Block{
+		Type: "CERTIFICATE", Bytes: s.TLS.Certificates[0].Certificate[0],
+	})
 }
 
 // certificate returns a self-signed one, changed by sign.
@@ -149,13 +159,15 @@ func certificate(sign func(*x509.Certificate)) tls.Certificate {
 	return selfsigned.New(c).Certificate
 }
 
-// resolves returns a resolver that asks a name server of the test's own, which knows these names and no other.
+// resolves returns a resolver that asks a name server of the test's own, which knows these names
+// and no other.
 func resolves(t testing.TB, names map[string][]string) *net.Resolver {
 	t.Helper()
 	server, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -185,19 +197,23 @@ func answerDNS(query []byte, names map[string][]string) ([]byte, error) {
 	if len(m.Questions) != 1 {
 		return nil, errors.New("not one question")
 	}
+
 	q := m.Questions[0]
 	m.Response, m.Authoritative, m.Additionals = true, true, nil
 	addresses, known := names[strings.TrimSuffix(q.Name.String(), ".")]
 	if !known {
 		m.RCode = dnsmessage.RCodeNameError
 	}
+
 	for _, a := range addresses {
 		h := dnsmessage.ResourceHeader{Name: q.Name, Type: q.Type, Class: q.Class}
 		switch ip := netip.MustParseAddr(a); {
 		case ip.Is4() && q.Type == dnsmessage.TypeA:
 			m.Answers = append(m.Answers, dnsmessage.Resource{Header: h, Body: &dnsmessage.AResource{A: ip.As4()}})
 		case ip.Is6() && q.Type == dnsmessage.TypeAAAA:
-			m.Answers = append(m.Answers, dnsmessage.Resource{Header: h, Body: &dnsmessage.AAAAResource{AAAA: ip.As16()}})
+			m.Answers = append(m.Answers, dnsmessage.Resource{
+				Header: h, Body: &dnsmessage.AAAAResource{AAAA: ip.As16()},
+			})
 		}
 	}
 	return m.Pack()

@@ -28,8 +28,10 @@ func TestProbe_EmptySOCKS5Password(t *testing.T) {
 			}
 		})
 		e.Scheme = "socks5"
+
 		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
-			Endpoint: e, Credentials: &provider.Credentials{Username: "key"}, Probe: v1alpha1.Probe{URL: "http://target.test/", Timeout: enough},
+			Endpoint: e, Credentials: &provider.Credentials{Username: "key"},
+			Probe: v1alpha1.Probe{URL: "http://target.test/", Timeout: enough},
 		})
 		if r.Reason != tc.reason || !strings.Contains(r.Message, tc.says) {
 			t.Errorf("%s: got %+v, want %s with %q", name, r, tc.reason, tc.says)

@@ -73,7 +73,7 @@ type row struct {
 	probe func(*v1alpha1.Probe)
 	// want is the reason, says a part of the message.
 	want, says string
-	// aboutIt: the refusal is the target's.
+	// aboutIt says that the refusal comes from the target.
 	aboutIt bool
 }
 
@@ -87,6 +87,7 @@ func (c row) target(t testing.TB) Target {
 	if c.origin == nil {
 		c.origin = status(http.StatusNoContent)
 	}
+
 	address, ca := tlsOriginWith(t, c.origin, c.sign, c.configure)
 	if c.tunnel == "" {
 		c.tunnel = established
@@ -97,6 +98,7 @@ func (c row) target(t testing.TB) Target {
 	if c.url == "" {
 		c.url = "https://example.com/"
 	}
+
 	target := Target{
 		Endpoint:    serve(t, c.proxy),
 		Credentials: &secrets,
@@ -118,11 +120,13 @@ func TestProbe(t *testing.T) {
 			t.Parallel()
 			target := c.target(t)
 			p := NewProber(ProberOptions{})
+
 			// Twice: what has been seen once must not change what is seen next.
 			for range 2 {
 				r := patiently(t, p, target, c.says)
 				checkMessage(t, r)
-				if r.Reason != c.want || r.OK != (c.want == passes) || !strings.Contains(r.Message, c.says) || r.TargetRefused != c.aboutIt || r.Inconclusive {
+				if r.Reason != c.want || r.OK != (c.want == passes) || !strings.Contains(r.Message, c.says) ||
+					r.TargetRefused != c.aboutIt || r.Inconclusive {
 					t.Errorf("got %+v, want reason %s, message with %q, TargetRefused %v", r, c.want, c.says, c.aboutIt)
 				}
 				if r.Latency <= 0 || r.Latency >= enough+slack {
@@ -136,8 +140,8 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// patiently probes again, with more time, while a time-out comes at an earlier stage than the one that hangs: this machine
-// was too slow to get there.
+// patiently probes again, with more time, while a time-out comes at an earlier stage than the one
+// that hangs: this machine was too slow to get there.
 func patiently(t *testing.T, p Prober, target Target, says string) Result {
 	t.Helper()
 	for {

@@ -36,20 +36,25 @@ func startVendor(t *testing.T, scheme string) (*demovendor.Vendor, Target) {
 		vendorRule(v1alpha1.MeaningNoExit, 502, "no exit"),
 		vendorRule(v1alpha1.MeaningSiteProhibited, 403, "restricted target"),
 	}
+
 	switch scheme {
 	case proxyspec.HTTPS:
 		options.Certificate = new(certificate(nil))
-		target.TLS = &v1alpha1.EndpointTLS{CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: options.Certificate.Certificate[0]})}
+		target.TLS = &v1alpha1.EndpointTLS{
+			CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: options.Certificate.Certificate[0]}),
+		}
 	case proxyspec.SOCKS5:
 		for i := range rules {
 			rules[i].Match.Header = nil
 		}
 	}
+
 	vendor, err := demovendor.Start(t.Context(), options)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(vendor.Close)
+
 	target.Endpoint = endpointOf(t, vendor.Address.String())
 	target.Endpoint.Scheme = scheme
 	target.Rotating = fleet.RotatingSpec(&v1alpha1.Rotating{
@@ -68,6 +73,7 @@ func firstExitsFail(n int32) demovendor.Faults {
 func TestProbe_OfARotatingProxyUsesNewIDsAndNamesTheVendorsReason(t *testing.T) {
 	plain := httptest.NewServer(status(http.StatusNoContent))
 	t.Cleanup(plain.Close)
+
 	secure, ca := tlsOrigin(t, status(http.StatusNoContent))
 	for _, scheme := range []string{proxyspec.HTTP, proxyspec.HTTPS, proxyspec.SOCKS5} {
 		for _, url := range []string{plain.URL, "https://" + secure} {
@@ -82,8 +88,18 @@ func TestProbe_OfARotatingProxyUsesNewIDsAndNamesTheVendorsReason(t *testing.T) 
 				"no fault":        {demovendor.Faults{}, 1, v1alpha1.ReasonProbeSucceeded, "204"},
 				"two bad exits":   {firstExitsFail(2), 3, v1alpha1.ReasonProbeSucceeded, "204"},
 				"three bad exits": {firstExitsFail(3), 3, v1alpha1.ReasonProxyRefused, "no exit available (status 502"},
-				"exhausted":       {demovendor.Faults{Exhausted: true}, 1, v1alpha1.ReasonAccountExhausted, "exhausted or suspended (status 407"},
-				"prohibited":      {demovendor.Faults{Restricted: "127.0.0.1"}, 1, v1alpha1.ReasonProxyRefused, "choose another spec.healthCheck.url"},
+				"exhausted": {
+					demovendor.Faults{Exhausted: true},
+					1,
+					v1alpha1.ReasonAccountExhausted,
+					"exhausted or suspended (status 407",
+				},
+				"prohibited": {
+					demovendor.Faults{Restricted: "127.0.0.1"},
+					1,
+					v1alpha1.ReasonProxyRefused,
+					"choose another spec.healthCheck.url",
+				},
 			} {
 				name = fmt.Sprintf("%s, %s, %s", scheme, url, name)
 				vendor.SetFaults(tc.faults)
@@ -91,12 +107,15 @@ func TestProbe_OfARotatingProxyUsesNewIDsAndNamesTheVendorsReason(t *testing.T) 
 				r := NewProber(ProberOptions{}).Probe(t.Context(), target)
 				used := vendor.Usernames()[before:]
 				if r.Reason != tc.reason || !strings.Contains(r.Message, tc.message) || len(used) != tc.tries {
-					t.Errorf("%s: got %+v after %d tries, want %s with %q after %d", name, r, len(used), tc.reason, tc.message, tc.tries)
+					t.Errorf("%s: got %+v after %d tries, want %s with %q after %d",
+						name, r, len(used), tc.reason, tc.message, tc.tries)
 				}
+
 				for _, username := range used {
 					id := demovendor.ID(username)
 					if ids[id] || username != "customer-demo-sessid-"+id || strings.Contains(r.Message, id) {
-						t.Errorf("%s: the user name %q is wrong, was used before or shows in %q", name, username, r.Message)
+						t.Errorf("%s: the user name %q is wrong, was used before or shows in %q",
+							name, username, r.Message)
 					}
 					ids[id] = true
 				}
@@ -112,6 +131,7 @@ func TestProbe_TriesAnotherExitIfTheProbeURLBlocksOne(t *testing.T) {
 			w.WriteHeader(http.StatusForbidden)
 		}
 	})
+
 	_, target := startVendor(t, proxyspec.HTTP)
 	target.Probe = v1alpha1.Probe{URL: "https://" + origin, CABundle: ca, Timeout: enough}
 	if r := NewProber(ProberOptions{}).Probe(t.Context(), target); !r.OK || requests.Load() != 2 {
@@ -124,7 +144,8 @@ func TestProbe_PointsToTheTemplatesIfTheVendorRejectsTheUserName(t *testing.T) {
 	target.Rotating.Username = "{username}-session-{id}"
 	target.Probe = v1alpha1.Probe{URL: "http://127.0.0.1:1/", Timeout: enough}
 	r := NewProber(ProberOptions{}).Probe(t.Context(), target)
-	if r.Reason != v1alpha1.ReasonProxyAuthFailed || !strings.HasSuffix(r.Message, "spec.rotating") || len(vendor.Usernames()) != 1 {
+	if r.Reason != v1alpha1.ReasonProxyAuthFailed ||
+		!strings.HasSuffix(r.Message, "spec.rotating") || len(vendor.Usernames()) != 1 {
 		t.Errorf("got %+v after %d tries", r, len(vendor.Usernames()))
 	}
 }
@@ -147,19 +168,33 @@ func TestProbe_AppliesTheVendorsRulesToAPlainResponse(t *testing.T) {
 		match          v1alpha1.VendorMatch
 		response, want string
 	}{
-		"reason phrase": {v1alpha1.VendorMatch{ReasonContains: "traffic_exhausted"}, "407 TRAFFIC_EXHAUSTED\r\n\r\n", exhausted},
+		"reason phrase": {
+			v1alpha1.VendorMatch{ReasonContains: "traffic_exhausted"},
+			"407 TRAFFIC_EXHAUSTED\r\n\r\n",
+			exhausted,
+		},
 		"chunked body": {
 			v1alpha1.VendorMatch{BodyContains: "no credit"},
 			"502 Bad\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nno \r\nf\r\ncredit sentinel\r\n0\r\n\r\n", exhausted,
 		},
-		"a proxy's status":           {v1alpha1.VendorMatch{Status: []int32{402}}, "402 sentinel\r\n\r\n", exhausted},
-		"possibly the site's status": {v1alpha1.VendorMatch{Status: []int32{503}}, "503 sentinel\r\n\r\n", v1alpha1.ReasonUnexpectedStatus},
-		"a page with the text":       {v1alpha1.VendorMatch{BodyContains: "no credit"}, "200 OK\r\n\r\nno credit", v1alpha1.ReasonProbeSucceeded},
+		"a proxy's status": {v1alpha1.VendorMatch{Status: []int32{402}}, "402 sentinel\r\n\r\n", exhausted},
+		"possibly the site's status": {
+			v1alpha1.VendorMatch{Status: []int32{503}},
+			"503 sentinel\r\n\r\n",
+			v1alpha1.ReasonUnexpectedStatus,
+		},
+		"a page with the text": {
+			v1alpha1.VendorMatch{BodyContains: "no credit"},
+			"200 OK\r\n\r\nno credit",
+			v1alpha1.ReasonProbeSucceeded,
+		},
 	} {
 		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
 			Endpoint: serve(t, says("HTTP/1.1 "+tc.response)),
-			Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{Errors: []v1alpha1.VendorError{{Match: tc.match, Meaning: v1alpha1.MeaningExhausted}}}),
-			Probe:    v1alpha1.Probe{URL: "http://target.test/", Timeout: enough},
+			Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{
+				Errors: []v1alpha1.VendorError{{Match: tc.match, Meaning: v1alpha1.MeaningExhausted}},
+			}),
+			Probe: v1alpha1.Probe{URL: "http://target.test/", Timeout: enough},
 		})
 		if r.Reason != tc.want || strings.Contains(r.Message, "sentinel") {
 			t.Errorf("%s: got %+v, want %s", name, r, tc.want)
@@ -187,7 +222,9 @@ func TestProbe_AppliesTheRulesInsideATunnelOnlyIfTheVendorEndsTLS(t *testing.T) 
 		target.Probe = v1alpha1.Probe{URL: "https://" + origin, CABundle: ca, Timeout: enough}
 		target.ReadsTunnels = c.readsTunnels
 		target.Rotating.FreeErrors = c.freeErrors
-		target.Rotating.Errors = []proxyspec.ErrorRule{{Match: site.Match{Header: &site.HeaderMatch{Name: "X-Own-Error"}}, Meaning: c.meaning}}
+		target.Rotating.Errors = []proxyspec.ErrorRule{
+			{Match: site.Match{Header: &site.HeaderMatch{Name: "X-Own-Error"}}, Meaning: c.meaning},
+		}
 		if r := NewProber(ProberOptions{}).Probe(t.Context(), target); r.Reason != c.reason || r.Requests != c.billed {
 			t.Errorf("%s: got %+v, want %s and %d billed requests", name, r, c.reason, c.billed)
 		}
@@ -197,16 +234,22 @@ func TestProbe_AppliesTheRulesInsideATunnelOnlyIfTheVendorEndsTLS(t *testing.T) 
 func TestProbe_BlamesNeitherAnExitNorItsURLForTheVendorsAccount(t *testing.T) {
 	rules := []v1alpha1.VendorError{
 		vendorRule(v1alpha1.MeaningExhausted, 402, "traffic limit"),
-		{Meaning: v1alpha1.MeaningNoExit, Match: v1alpha1.VendorMatch{Header: &v1alpha1.HeaderMatch{Name: "X-Error-Description"}}},
+		{
+			Meaning: v1alpha1.MeaningNoExit,
+			Match:   v1alpha1.VendorMatch{Header: &v1alpha1.HeaderMatch{Name: "X-Error-Description"}},
+		},
 	}
+
 	for response, want := range map[string]string{
 		"407 No\r\nX-Error-Description: unknown key sentinel": `rejected the credentials (status 407 and "X-Error-Description: unknown key (hidden)")`,
 		"402 No\r\nX-Error-Description: traffic limit of 5GB": `exhausted or suspended (status 402 and "X-Error-Description: traffic limit of 5GB")`,
 		"402 No": "402 Payment Required; the account may have no traffic or credit left",
 	} {
 		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
-			Endpoint: serve(t, says("HTTP/1.1 "+response+"\r\n\r\n")), Credentials: &provider.Credentials{Username: "sentinel"},
-			Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{Errors: rules}), Probe: v1alpha1.Probe{URL: "https://target.test/", Timeout: enough},
+			Endpoint:    serve(t, says("HTTP/1.1 "+response+"\r\n\r\n")),
+			Credentials: &provider.Credentials{Username: "sentinel"},
+			Rotating:    fleet.RotatingSpec(&v1alpha1.Rotating{Errors: rules}),
+			Probe:       v1alpha1.Probe{URL: "https://target.test/", Timeout: enough},
 		})
 		if !strings.Contains(r.Message, want) || r.MayBeProbeURL() {
 			t.Errorf("got %+v, want %s", r, want)

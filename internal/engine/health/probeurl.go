@@ -43,6 +43,7 @@ func parseProbeURL(raw string) (probeURL, error) {
 	if err != nil {
 		return probeURL{}, errInvalidURL
 	}
+
 	host, port := u.Hostname(), u.Port()
 	if host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return probeURL{}, errInvalidURL
@@ -50,11 +51,13 @@ func parseProbeURL(raw string) (probeURL, error) {
 	if host, err = idna.ToASCII(host); err != nil {
 		return probeURL{}, errInvalidURL
 	}
+
 	parsed := probeURL{https: u.Scheme == "https", host: host, path: u.RequestURI()}
 	defaultPort := "80"
 	if parsed.https {
 		defaultPort = "443"
 	}
+
 	if port == "" {
 		parsed.authority = net.JoinHostPort(host, defaultPort)
 		// Keep the brackets of an IPv6 address, but remove the default port.
@@ -63,6 +66,7 @@ func parseProbeURL(raw string) (probeURL, error) {
 		parsed.authority = net.JoinHostPort(host, port)
 		parsed.hostHeader = parsed.authority
 	}
+
 	parsed.absolute = u.Scheme + "://" + parsed.hostHeader + parsed.path
 	return parsed, nil
 }

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// entry says that something is due for st. Times count from the engine's start, so changes of the wall clock do
-// not affect them.
+// entry is an element of a queue. It says that a probe or the expiry of a verdict is due for st at the
+// time at. Times count from the engine's start, so changes of the wall clock do not affect them.
 type entry struct {
 	at time.Duration
 	st *state
 }
 
-// queue returns entries in the order of their times. When a state is rescheduled, its old entry stays in the heap
-// and is skipped later. The heap therefore needs no back references, and a poll costs only as much as the due
-// entries.
+// queue returns entries in the order of their times. When a state is rescheduled, its old entry
+// stays in the heap and is skipped later. The heap therefore needs no back references, and a poll
+// costs only as much as the due entries.
 type queue struct {
 	entries entries
 	// current reports whether an entry is still valid.
@@ -36,11 +36,13 @@ func (q *queue) first() (entry, bool) {
 
 func (q *queue) pop() { heap.Pop(&q.entries) }
 
-// compact drops the outdated entries once they outnumber the live states.
+// compact drops the outdated entries once they outnumber the live proxy states, of which there are
+// alive.
 func (q *queue) compact(alive int) {
 	if len(q.entries) <= 2*alive+64 {
 		return
 	}
+
 	kept := make(entries, 0, alive)
 	for _, e := range q.entries {
 		if q.current(e) {

@@ -26,9 +26,9 @@ import (
 // MaxMessageBytes bounds the message of a Result.
 const MaxMessageBytes = 512
 
-// failure is why a probe failed. Its message uses only fixed texts and values from the spec. It never quotes an
-// error or a proxy's response, because their socket addresses, times and request IDs change with each probe. The
-// exception is a vendor's own error, whose text says what the user must change.
+// failure is why a probe failed. Its message uses only fixed texts and values from the spec. It never
+// quotes an error or a proxy's response, because their socket addresses, times and request IDs change
+// with each probe. The exception is a vendor's own error, whose text says what the user must change.
 type failure struct {
 	reason        string
 	message       string
@@ -93,7 +93,8 @@ func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 		return &failure{reason: f.reason, message: err.Error()}
 	case errors.As(err, &handshake):
 		return proxyTLSFailure(handshake.Err)
-	case slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}, errno.Of(err)):
+	case slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM},
+		errno.Of(err)):
 		f.message, f.inconclusive = "the operator has run out of sockets", true
 		return f
 	case isTimeout(err):
@@ -105,6 +106,7 @@ func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 	default:
 		f.message = networkMessage(err)
 	}
+
 	f.message = fmt.Sprintf("cannot connect to %s: %s", e.Address(), f.message)
 	return f
 }
@@ -122,6 +124,7 @@ func networkMessage(err error) string {
 	case syscall.ECONNRESET, syscall.EPIPE:
 		return "connection reset"
 	}
+
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "connection closed"
 	}
@@ -132,9 +135,10 @@ func responseFailure(s stage, err error) *failure {
 	if isTimeout(err) {
 		return timedOut(s)
 	}
+
 	f := &failure{reason: v1alpha1.ReasonBadResponse}
 	switch message := networkMessage(err); {
-	case errors.Is(err, errBudget), errors.Is(err, http1.ErrTooLarge):
+	case errors.Is(err, errReadLimit), errors.Is(err, http1.ErrTooLarge):
 		f.message = "the header is larger than 64 KiB"
 	case errors.Is(err, upstream.ErrInterim):
 		f.message = "too many 1xx responses"
@@ -143,15 +147,17 @@ func responseFailure(s stage, err error) *failure {
 	default:
 		f.message = "the response is not valid HTTP/1.1"
 	}
+
 	f.message += " while " + string(s)
 	return f
 }
 
-// firstResponseFailure is responseFailure for the proxy's first response. A SOCKS or TLS server closes the connection or sends
-// something else than HTTP, and vendors list those ports next to the HTTP one.
+// firstResponseFailure is responseFailure for the proxy's first response. A SOCKS or TLS server closes
+// the connection or sends something else than HTTP, and vendors list those ports next to the HTTP one.
 func firstResponseFailure(s stage, err error) *failure {
 	f := responseFailure(s, err)
-	if f.reason == v1alpha1.ReasonBadResponse && !errors.Is(err, errBudget) && !errors.Is(err, http1.ErrTooLarge) && !errors.Is(err, upstream.ErrInterim) {
+	if f.reason == v1alpha1.ReasonBadResponse && !errors.Is(err, errReadLimit) &&
+		!errors.Is(err, http1.ErrTooLarge) && !errors.Is(err, upstream.ErrInterim) {
 		f.message += "; if this is a SOCKS or TLS port, use the scheme socks5 or https, as in socks5://host:port"
 	}
 	return f
@@ -161,6 +167,7 @@ func tlsFailure(host string, err error) *failure {
 	if isTimeout(err) {
 		return timedOut(stageTLS)
 	}
+
 	f := &failure{reason: v1alpha1.ReasonTLSFailed}
 	var (
 		name    x509.HostnameError
@@ -170,6 +177,7 @@ func tlsFailure(host string, err error) *failure {
 		record  tls.RecordHeaderError
 		remote  *net.OpError
 	)
+
 	switch {
 	case errors.As(err, &name):
 		f.message = "the certificate is not valid for " + host
@@ -184,7 +192,7 @@ func tlsFailure(host string, err error) *failure {
 	case errors.As(err, &record):
 		f.message = "the server behind the tunnel did not respond with TLS"
 	case errors.As(err, &remote) && remote.Op == "remote error":
-		// The text of an alert is one of a fixed list.
+		// The text of a TLS alert comes from a fixed list, so the message may quote it.
 		f.message = "the target rejected the TLS handshake: " + remote.Err.Error()
 	default:
 		f.message = networkMessage(err)
@@ -209,7 +217,8 @@ func proxyTLSFailure(err error) *failure {
 	case errors.Is(err, upstream.ErrNoCertificate):
 		f.message = "spec.endpoint.tls.caBundle contains no PEM certificate"
 	case errors.As(err, &invalid):
-		f.message = "the proxy's certificate is not accepted: " + tlsFailure("this endpoint", err).message + "; check spec.endpoint.tls"
+		f.message = "the proxy's certificate is not accepted: " +
+			tlsFailure("this endpoint", err).message + "; check spec.endpoint.tls"
 	default:
 		f.message = "the TLS handshake with the proxy failed; use the scheme https only for a port that speaks TLS itself"
 	}
@@ -223,24 +232,41 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 	case errors.As(err, &explained):
 		return vendorFailure(explained)
 	case errors.Is(err, upstream.ErrEmptyPassword):
-		return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: "the SOCKS5 proxy rejected a login with an empty password; check its entry in the list, or the spec.auth Secret"}
+		return &failure{
+			reason:  v1alpha1.ReasonProxyAuthFailed,
+			message: "the SOCKS5 proxy rejected a login with an empty password; check its entry in the list, or the spec.auth Secret",
+		}
 	case errors.Is(err, upstream.ErrAuth):
 		return proxyAuthFailure(via)
 	case errors.Is(err, upstream.ErrTooLong):
-		return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: "SOCKS5 allows at most 255 bytes each for the user name and the password"}
+		return &failure{
+			reason:  v1alpha1.ReasonProxyAuthFailed,
+			message: "SOCKS5 allows at most 255 bytes each for the user name and the password",
+		}
 	case errors.As(err, &refused) && refused.Reply != "":
-		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the SOCKS5 proxy rejected the connection: " + refused.Reply}
+		return &failure{
+			reason:  v1alpha1.ReasonProxyRefused,
+			message: "the SOCKS5 proxy rejected the connection: " + refused.Reply,
+		}
 	case errors.As(err, &refused):
 		return &failure{
-			reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status) + accountHint(refused.Status),
+			reason:       v1alpha1.ReasonProxyRefused,
+			message:      "the proxy rejected CONNECT with " + statusText(refused.Status) + accountHint(refused.Status),
 			proxyForbids: refused.Status == http.StatusForbidden, unpaid: refused.Status == http.StatusPaymentRequired,
 		}
 	case via.Scheme != proxyspec.SOCKS5:
 		return firstResponseFailure(stageConnect, err)
 	case isTimeout(err): // an HTTP proxy waits for the rest of a request line
-		return &failure{reason: v1alpha1.ReasonTimeout, message: "timed out while waiting for a SOCKS5 response; check that the port is a SOCKS5 port"}
+		return &failure{
+			reason:  v1alpha1.ReasonTimeout,
+			message: "timed out while waiting for a SOCKS5 response; check that the port is a SOCKS5 port",
+		}
 	}
-	return &failure{reason: v1alpha1.ReasonBadResponse, message: "the proxy did not complete the SOCKS5 handshake; check that the port is a SOCKS5 port"}
+
+	return &failure{
+		reason:  v1alpha1.ReasonBadResponse,
+		message: "the proxy did not complete the SOCKS5 handshake; check that the port is a SOCKS5 port",
+	}
 }
 
 func proxyAuthFailure(via *proxyspec.Proxy) *failure {
@@ -263,15 +289,18 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 	if want != 0 {
 		wanted = statusText(want)
 	}
+
 	f := &failure{
 		reason:  v1alpha1.ReasonUnexpectedStatus,
 		message: fmt.Sprintf("%s, expected %s", answered(status), wanted),
 	}
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
-		// Outside a tunnel, the status may come from the proxy itself.
+		// Outside a tunnel, the status may come from the proxy itself, so only a status inside a
+		// tunnel counts as the target's refusal.
 		f.targetRefused = inTunnel
 	}
+
 	if !inTunnel {
 		f.message += accountHint(status)
 		f.unpaid = status == http.StatusPaymentRequired
@@ -279,7 +308,8 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 	return f
 }
 
-// accountHint is for a status that may be the proxy's own.
+// accountHint returns advice about the proxy account for a status that the proxy itself may have
+// sent, or "".
 func accountHint(status int) string {
 	switch status {
 	case http.StatusUnauthorized: // Tinyproxy rejects a wrong password with 401 instead of 407.
@@ -310,6 +340,7 @@ func clean(s string) string {
 	if len(s) <= MaxMessageBytes {
 		return s
 	}
+
 	cut := MaxMessageBytes
 	for !utf8.RuneStart(s[cut]) {
 		cut--

@@ -6,13 +6,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// commonCauseTime is how far apart two proxies can become Unhealthy for the same cause, such as a
-// failure of the user's network. It allows for three probes at the default interval.
+// commonCauseTime is the longest time between two proxies becoming Unhealthy for which the same cause is
+// assumed, such as a failure of the user's network. It allows for three probes at the default interval.
 const commonCauseTime = 2 * time.Minute
 
-// probeAfterRecovery follows the recovery of a proxy, and brings forward the probes of the proxies that
-// have failed together with it. Their backoff would otherwise leave a crawl on a few exits for
-// minutes. A proxy gets only one such probe each time that it becomes Unhealthy.
+// probeAfterRecovery is called when a proxy has recovered, and brings forward the probes of the
+// proxies that have failed together with it. Their backoff would otherwise leave a crawl on a few
+// exits for minutes. A proxy gets only one such probe each time that it becomes Unhealthy.
 func (e *Engine) probeAfterRecovery(recovered *state) {
 	if recovered.fellAt == never || recovered.rechecked {
 		return
@@ -27,7 +27,7 @@ func (e *Engine) probeAfterRecovery(recovered *state) {
 
 		st.rechecked = true
 		switch {
-		case st.running != nil: // that probe has begun while the cause lasted
+		case st.running != nil: // the running probe began before the recovery
 			st.running.repeat = true
 		case at < st.next:
 			e.schedule(st, at)

@@ -13,22 +13,28 @@ import (
 // Response is what the probe URL has sent.
 type Response struct {
 	Head message.Head
-	// Body has about the first 64 KiB.
+	// Body holds about the first 64 KiB of the response's body.
 	Body message.Prefix
 }
 
-// showResponse passes resp to Target.OnResponse unless it is the proxy's own. Afterwards the body can be read as before.
+// showResponse passes resp to Target.OnResponse unless the proxy itself has generated the response.
+// Afterwards the body can be read as before.
 func (x *exchange) showResponse(resp *http.Response) {
 	if x.target.OnResponse == nil {
 		return
 	}
+
 	mayBeOwn := resp.StatusCode == http.StatusProxyAuthRequired || isFromProxy(resp.Header)
 	if mayBeOwn && !x.tunnelled() {
 		return
 	}
-	body, err := io.ReadAll(resp.Body) // the exchange's budget bounds it
+
+	body, err := io.ReadAll(resp.Body) // the exchange's boundedReader limits the size
 	resp.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body), endedReader{cmp.Or(err, io.EOF)}))
-	x.target.OnResponse(&Response{Head: headOf(resp, resp.ContentLength), Body: message.Prefix{Content: body, Complete: err == nil}})
+	x.target.OnResponse(&Response{
+		Head: headOf(resp, resp.ContentLength),
+		Body: message.Prefix{Content: body, Complete: err == nil},
+	})
 }
 
 // endedReader repeats the error with which a body has ended.

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// A fleet whose first probes were slowed by the rush of a start, on a machine that stalls one probe in a hundred: latencies are
-// corrected once, within four probes of when that falls due.
+// A fleet whose first probes were slowed by the rush of a start, on a machine that stalls one probe
+// in a hundred: latencies are corrected once, within four probes of when that falls due.
 func TestLatencyReportsStopSoonAfterSlowFirstProbes(t *testing.T) {
 	by := rules{successThreshold: 1, failureThreshold: 3, minReport: time.Minute}
 	random, start := rand.New(rand.NewPCG(1, 2)), time.Unix(1_800_000_000, 0)
@@ -28,6 +28,7 @@ func TestLatencyReportsStopSoonAfterSlowFirstProbes(t *testing.T) {
 			}
 		}
 	}
+
 	if len(late) > 0 {
 		t.Errorf("later reports, by their time: %v", late)
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// rig is an engine under a fake clock inside a synctest bubble, with probes that end when the test says so.
+// rig is an engine under a fake clock inside a synctest bubble, with probes that end when the test
+// says so.
 type rig struct {
 	t      *testing.T
 	store  *fleet.Store
@@ -46,7 +47,10 @@ type call struct {
 func underTest(t *testing.T, change func(*Options), f func(*rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, store: fleet.NewStore(), clock: clocktesting.NewFakeClock(time.Unix(1_800_000_000, 0)), ended: make(chan error, 1)}
+		r := &rig{
+			t: t, store: fleet.NewStore(),
+			clock: clocktesting.NewFakeClock(time.Unix(1_800_000_000, 0)), ended: make(chan error, 1),
+		}
 		o := Options{
 			Store: r.store, Prober: r, Clock: r.clock, Metrics: r, Logger: logr.Discard(),
 			OnTransition: r.transition, Rand: rand.New(rand.NewPCG(1, 2)),
@@ -54,6 +58,7 @@ func underTest(t *testing.T, change func(*Options), f func(*rig)) {
 		if change != nil {
 			change(&o)
 		}
+
 		var err error
 		if r.engine, err = New(o); err != nil {
 			t.Fatal(err)
@@ -102,6 +107,7 @@ func (r *rig) Probe(ctx context.Context, t Target) Result {
 	if auto != nil {
 		return auto(t)
 	}
+
 	select {
 	case res := <-c.reply:
 		return res
@@ -131,11 +137,13 @@ func (r *rig) transition(key types.NamespacedName) {
 			runtime.Gosched()
 		}
 	}
+
 	if free {
 		r.engine.mu.Unlock()
 	} else {
 		r.t.Error("OnTransition is called with the engine's lock held")
 	}
+
 	says := "gone"
 	if p := r.store.Get(key); p != nil {
 		says = healthName(p.Verdict.Health) + " " + p.Verdict.Reason
@@ -152,9 +160,11 @@ func (r *rig) take() *call {
 	r.t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if len(r.pending) != 1 {
 		r.t.Fatalf("%d probes are pending, want 1", len(r.pending))
 	}
+
 	c := r.pending[0]
 	r.pending = nil
 	return c
@@ -165,9 +175,11 @@ func (r *rig) takeAll() []*call {
 	r.t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if len(r.pending) == 0 {
 		r.t.Fatal("no probe is pending")
 	}
+
 	all := r.pending
 	r.pending = nil
 	return all
@@ -237,7 +249,10 @@ func proxy(name string, change ...func(*fleet.Proxy)) *fleet.Proxy {
 
 func reported(h fleet.Health) func(*fleet.Proxy) {
 	return func(p *fleet.Proxy) {
-		p.Reported = fleet.Verdict{Subject: p.Subject(), Health: h, Reason: v1alpha1.ReasonProbeSucceeded, Latency: 50 * time.Millisecond}
+		p.Reported = fleet.Verdict{
+			Subject: p.Subject(), Health: h, Reason: v1alpha1.ReasonProbeSucceeded,
+			Latency: 50 * time.Millisecond,
+		}
 	}
 }
 

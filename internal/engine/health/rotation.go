@@ -10,29 +10,32 @@ import (
 )
 
 const (
-	// rotationTime is the minimum time for which a proxy stays available with its old credentials, if it still
-	// accepts them. For an External proxy it is also the maximum, because the user has either changed the proxy or
-	// made a mistake. A Managed proxy keeps them until the operator has updated or replaced it.
+	// rotationTime is the minimum time for which a proxy stays available with its old credentials
+	// after a change, if it still accepts them. For an External proxy it is also the maximum,
+	// because the user has either changed the proxy or made a mistake. A Managed proxy keeps the
+	// old credentials until the operator has updated or replaced it.
 	rotationTime = 2 * time.Minute
 	// rotationProbe is the longest time between two probes during rotationTime.
 	rotationProbe = 10 * time.Second
 )
 
-// probe runs the probe of j. During a rotation it tries the new and the old credentials concurrently, because a
-// slow proxy needs the whole timeout for each. rotated is true if the new credentials work. Otherwise r is the
-// result with the old ones.
+// probe runs the probe of j. During a rotation of credentials it tries the new and the old
+// credentials concurrently, because a slow proxy needs the whole timeout for each. rotated is true
+// if the new credentials work. Otherwise r is the result with the old credentials.
 func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 	t := TargetOf(j.proxy)
 	t.Due = e.base.Add(j.due)
 	if j.proxy.Next == nil {
 		return e.probeOnce(ctx, j, t), false
 	}
+
 	old := make(chan Result, 1)
 	go func(t Target) { old <- e.probeOnce(ctx, j, t) }(t) // capturing t would allocate for every probe
 	next := t
 	next.Credentials = j.proxy.Next
 	r = e.probeOnce(ctx, j, next)
-	// Any failure falls back to the old credentials, because not every proxy rejects unknown ones with 407.
+	// Any failure falls back to the old credentials, because not every proxy rejects unknown ones
+	// with 407.
 	if other := <-old; !r.OK {
 		return other, false
 	}
@@ -45,8 +48,9 @@ func (e *Engine) probeOnce(ctx context.Context, j *job, t Target) Result {
 	return r
 }
 
-// rotate activates the new credentials of st once they have worked, or when the old ones have run out of time. It
-// returns false if the result must be dropped, because the credentials have changed again since the probe began.
+// rotate activates the new credentials of st once they have worked, or when the old ones have run
+// out of time. It returns false if the result must be dropped, because the credentials have changed
+// again since the probe began.
 func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 	next := st.proxy.Next
 	switch {
@@ -71,7 +75,7 @@ func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 	case r.Reason == v1alpha1.ReasonProxyAuthFailed, r.OK && st.proxy.Mode == v1alpha1.ModeExternal:
 		subject := st.proxy.Subject()
 		subject.CredentialRevision = next.Revision
-		// The watch will deliver this change as a new subject.
+		// The store's watch will deliver this change to the engine as a new subject.
 		e.opts.Store.Promote(st.proxy.Key, next.Revision, fleet.Verdict{Subject: subject})
 	}
 	return true

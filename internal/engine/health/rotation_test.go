@@ -30,6 +30,7 @@ func underRotation(t *testing.T, f func(*rotationRig)) {
 			}
 			return good(50 * time.Millisecond)
 		}
+
 		r.start()
 		o.secret("old")
 		r.pass(time.Minute)
@@ -77,6 +78,7 @@ func TestAProxyStaysAvailableDuringACredentialRotation(t *testing.T) {
 		if v, _ := o.engine.Verdict(keyOf("a")); v.Subject.CredentialRevision != "new" || v.StandIn != "old" {
 			t.Errorf("meanwhile the verdict is %+v", v)
 		}
+
 		o.heard()
 		o.takes.Store("new")
 		if got := o.over(12 * time.Second); got != `["old" "new"]` {
@@ -85,9 +87,11 @@ func TestAProxyStaysAvailableDuringACredentialRotation(t *testing.T) {
 		if len(o.heard()) == 0 {
 			t.Error("nobody is told that the new ones work")
 		}
-		if v, _ := o.engine.Verdict(keyOf("a")); v.Health != fleet.Healthy || v.Subject.CredentialRevision != "new" || v.StandIn != "" {
+		if v, _ := o.engine.Verdict(keyOf("a")); v.Health != fleet.Healthy ||
+			v.Subject.CredentialRevision != "new" || v.StandIn != "" {
 			t.Errorf("the verdict is %+v", v)
 		}
+
 		o.secret("new") // the informer's next event
 		if got := o.over(10 * time.Minute); got != `["new"]` {
 			t.Errorf("and then with %s", got)
@@ -95,7 +99,8 @@ func TestAProxyStaysAvailableDuringACredentialRotation(t *testing.T) {
 	})
 }
 
-// The reconciler may have read the Secret before the engine, and then has found no verdict about what it knew.
+// The reconciler may have read the Secret before the engine, and then has found no verdict about
+// what it knew.
 func TestAVerdictThatMovesToOtherCredentialsIsReportedOnce(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		for _, c := range []struct {
@@ -122,7 +127,8 @@ func TestNewCredentialsThatWorkAreTakenSoon(t *testing.T) {
 	})
 }
 
-// A proxy that is not ours, or that takes the old ones no longer either, has two minutes.
+// An External proxy, or a proxy that no longer accepts the old credentials either, keeps them for
+// two minutes.
 func TestOldCredentialsLastTwoMinutes(t *testing.T) {
 	outside := func(p *fleet.Proxy) { p.Mode, p.Attempt = v1alpha1.ModeExternal, 0 }
 	underRotation(t, func(o *rotationRig) {
@@ -132,6 +138,7 @@ func TestOldCredentialsLastTwoMinutes(t *testing.T) {
 		if got := o.over(rotationTime - time.Second); got != `["old"]` {
 			t.Errorf("within two minutes offered with %s", got)
 		}
+
 		o.over(rotationProbe + 3*time.Second)
 		if got := o.over(time.Hour); got != `[""]` || o.health("a") != fleet.Unhealthy {
 			t.Errorf("afterwards offered with %s, %v", got, o.health("a"))
@@ -139,7 +146,8 @@ func TestOldCredentialsLastTwoMinutes(t *testing.T) {
 	})
 }
 
-// One of ours goes on until it is handed the new ones, however long that takes, and is not probed faster for it.
+// A Managed proxy keeps the old credentials until it is given the new ones, however long that
+// takes, and is not probed more often meanwhile.
 func TestOldCredentialsLastUntilTheHandover(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
@@ -150,6 +158,7 @@ func TestOldCredentialsLastUntilTheHandover(t *testing.T) {
 		if got := o.over(time.Hour); got != `["old"]` {
 			t.Errorf("offered with %s", got)
 		}
+
 		o.mu.Lock()
 		if n := len(o.probes) - before; n > 2*16 { // two for each interval of five minutes, which varies
 			t.Errorf("%d probes in an hour", n)
@@ -159,6 +168,7 @@ func TestOldCredentialsLastUntilTheHandover(t *testing.T) {
 		if got := o.over(6 * time.Minute); got != `["old" "new"]` {
 			t.Errorf("then with %s", got)
 		}
+
 		o.secret("newer")
 		o.takes.Store("neither")
 		o.over(rotationTime + time.Minute)
@@ -190,6 +200,7 @@ func TestASecondRotationRestartsTheGracePeriodOfTheOldCredentials(t *testing.T) 
 		if got := o.over(rotationTime - 10*time.Second); got != `["old"]` {
 			t.Errorf("offered with %s", got)
 		}
+
 		o.takes.Store("newer")
 		if got := o.over(15 * time.Second); got != `["old" "newer"]` {
 			t.Errorf("then with %s", got)
@@ -197,7 +208,7 @@ func TestASecondRotationRestartsTheGracePeriodOfTheOldCredentials(t *testing.T) 
 	})
 }
 
-// What does not work, or is another instance by now, has nothing that could go on.
+// A proxy that does not work, or that is another instance by now, does not keep the old credentials.
 func TestANewOrUnhealthyInstanceDoesNotKeepTheOldCredentials(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.secret("new", attempt(2))
@@ -205,12 +216,15 @@ func TestANewOrUnhealthyInstanceDoesNotKeepTheOldCredentials(t *testing.T) {
 			t.Errorf("a new instance is offered with %q", got)
 		}
 	})
+
 	underRotation(t, func(o *rotationRig) {
 		o.takes.Store("neither")
 		if got := o.over(time.Hour); got != `["old" ""]` {
 			t.Errorf("before the change it is offered with %s", got)
 		}
-		// The engine probes new credentials at once, so the proxy must accept them before the Secret changes.
+
+		// The engine probes new credentials at once, so the proxy must accept them before the
+		// Secret changes.
 		o.takes.Store("new")
 		o.secret("new")
 		if p := o.store.Get(keyOf("a")); p.Next != nil || p.Credentials.Revision != "new" {
@@ -240,7 +254,7 @@ func TestNewCredentialsThatAreDroppedLeaveTheOldOnes(t *testing.T) {
 	})
 }
 
-// While nothing can be known, the time for the old ones does not run out.
+// During a shared outage, the time for the old credentials does not run out.
 func TestAnOutageEndsNoRotation(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
@@ -254,7 +268,7 @@ func TestAnOutageEndsNoRotation(t *testing.T) {
 	})
 }
 
-// A success with credentials that were taken back meanwhile is about nothing.
+// A successful probe is ignored if its credentials have been reverted meanwhile.
 func TestALateSuccessWithRevertedCredentialsIsIgnored(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.mu.Lock()
@@ -267,9 +281,12 @@ func TestALateSuccessWithRevertedCredentialsIsIgnored(t *testing.T) {
 		if late.target.Credentials.Revision == "old" {
 			late, other = other, late
 		}
+
 		if len(both) != 2 || late.target.Credentials.Revision != "new" || other.target.Credentials.Revision != "old" {
-			t.Fatalf("%d probes, with %s and %s", len(both), late.target.Credentials.Revision, other.target.Credentials.Revision)
+			t.Fatalf("%d probes, with %s and %s",
+				len(both), late.target.Credentials.Revision, other.target.Credentials.Revision)
 		}
+
 		o.secret("old")
 		synctest.Wait()
 		before := o.store.Get(keyOf("a")).Verdict
@@ -278,6 +295,7 @@ func TestALateSuccessWithRevertedCredentialsIsIgnored(t *testing.T) {
 		if p := o.store.Get(keyOf("a")); p.Verdict != before || p.Credentials.Revision != "old" {
 			t.Errorf("counted: %+v", p)
 		}
+
 		o.pass(2 * time.Second)
 		if again := o.take(); again.target.Credentials.Revision != "old" {
 			t.Errorf("then probed with %s", again.target.Credentials.Revision)

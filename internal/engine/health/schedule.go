@@ -13,10 +13,12 @@ import (
 const (
 	// maxBackoff is the largest factor by which a failing proxy's interval grows.
 	maxBackoff = 4
-	// jitter is the share by which each interval varies at random, so that probes do not synchronize.
+	// jitter is the fraction by which each probe interval varies at random, so that probes do not
+	// synchronize.
 	jitter = 0.1
-	// looksPerTick bounds how often the scheduling loop runs. Probes that are due close together start together.
-	looksPerTick = 20
+	// runsPerTick bounds how often the scheduling loop runs within one Options.Tick. Probes that
+	// are due close together start together.
+	runsPerTick = 20
 )
 
 // interval returns the time between two probes of p.
@@ -27,12 +29,12 @@ func interval(p *fleet.Proxy) time.Duration {
 	return p.Probe.Interval
 }
 
-// fraction returns a random share of d.
+// fraction returns a random duration between 0 and d.
 func (e *Engine) fraction(d time.Duration) time.Duration {
 	return time.Duration(e.opts.Rand.Float64() * float64(d))
 }
 
-// delay returns the time from the beginning of the last probe to that of the next.
+// delay returns the time from the beginning of the last probe of st to the beginning of its next probe.
 func (e *Engine) delay(st *state) time.Duration {
 	whole := interval(st.proxy)
 	d := whole * time.Duration(st.judge.backoff(e.rulesFor(st.proxy)))
@@ -40,9 +42,12 @@ func (e *Engine) delay(st *state) time.Duration {
 	if d > maxBackoff*whole {
 		d = maxBackoff * whole
 	}
-	if hasLongInterval := st.proxy.Rotating != nil || billsRequests(st.proxy); hasLongInterval && !st.keepsFailingBilledProbes() {
+
+	if hasLongInterval := st.proxy.Rotating != nil || billsRequests(st.proxy); hasLongInterval &&
+		!st.keepsFailingBilledProbes() {
 		d = e.rotatingDelay(st, d)
 	}
+
 	if st.proxy.Source != "" {
 		d = e.listedDelay(st, d)
 	}
@@ -58,8 +63,9 @@ func (e *Engine) delay(st *state) time.Duration {
 	return d
 }
 
-// delayAfterInconclusive is delay, except for a proxy whose first verdict waits only for
-// ProberOptions.Via. Requests cannot use that proxy yet, and its vendor has not seen the probe.
+// delayAfterInconclusive returns the time until the next probe after an inconclusive result. That is the
+// usual delay, unless the proxy has no verdict yet and ProberOptions.Via has failed. The probe is then
+// repeated soon, because requests cannot use the proxy yet, and its vendor has not seen the probe.
 func (e *Engine) delayAfterInconclusive(st *state, r Result) time.Duration {
 	d := e.delay(st)
 	if !r.AtVia || st.judge.verdict.Health != fleet.HealthUnknown {
@@ -84,16 +90,20 @@ func (e *Engine) scheduleLapse(st *state) {
 	e.lapses.push(entry{at: st.lapseAt, st: st})
 }
 
-// ProbeSoon records that a connection through the Proxy under key has failed, and probes it early. It does not block.
+// ProbeSoon records that a connection through the Proxy under key has failed, and probes it early.
+// It does not block.
 func (e *Engine) ProbeSoon(key types.NamespacedName) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	st := e.states[key]
 	if st == nil {
 		return
 	}
+
 	st.traffic.failed = true
-	if st.running != nil && st.proxy.Rotating != nil && !billsRequests(st.proxy) { // its next regular probe is minutes away
+	if st.running != nil && st.proxy.Rotating != nil && !billsRequests(st.proxy) {
+		// a rotating proxy's next regular probe is minutes away
 		st.running.repeat = true
 	}
 	e.probeEarly(st)
@@ -107,8 +117,9 @@ func (e *Engine) probeEarly(st *state) {
 	}
 }
 
-// look starts the due probes for which the worker pools have room, and returns how long the loop may sleep.
-func (e *Engine) look(ctx context.Context) (wait time.Duration) {
+// startDueProbes starts the due probes for which the worker pools have room, and returns how long
+// the loop may sleep.
+func (e *Engine) startDueProbes(ctx context.Context) (wait time.Duration) {
 	e.mu.Lock()
 	now := e.now()
 	told := e.endLapsed(now)
@@ -117,6 +128,7 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 	if round := e.probeAwaited(now); round != never {
 		next = min(next, round)
 	}
+
 	for pool, q := range e.due {
 		e.blocked[pool] = false
 		for {
@@ -128,6 +140,7 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 				next = min(next, first.at)
 				break
 			}
+
 			if budget, spent := e.opts.Meter.Spent(first.st.proxy); spent {
 				q.pop()
 				if e.skip(first.st, budget, now) {
@@ -135,6 +148,7 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 				}
 				continue
 			}
+
 			if !e.startProbe(ctx, first.st, poolID(pool), now) {
 				e.blocked[pool] = true
 				break
@@ -142,26 +156,30 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 			q.pop()
 		}
 	}
+
 	if first, ok := e.lapses.first(); ok {
 		next = min(next, first.at)
 	}
 	if at, ok := e.workers.nextMove(e.blocked[fast]); ok {
 		next = min(next, at)
 	}
-	e.nextLook = max(next, now+e.opts.Tick/looksPerTick)
-	wait = e.nextLook - now
+	e.nextWake = max(next, now+e.opts.Tick/runsPerTick)
+
+	wait = e.nextWake - now
 	e.mu.Unlock()
 	e.tell(told)
 	return wait
 }
 
-// endLapsed withdraws the seeded verdicts whose time is up.
+// endLapsed withdraws the restored verdicts that no probe has confirmed in time, and returns their
+// Proxies.
 func (e *Engine) endLapsed(now time.Duration) (told []types.NamespacedName) {
 	for {
 		first, ok := e.lapses.first()
 		if !ok || first.at > now {
 			return told
 		}
+
 		e.lapses.pop()
 		st := first.st
 		if c := st.cause; st.paused || c != nil && c.held {
@@ -169,13 +187,16 @@ func (e *Engine) endLapsed(now time.Duration) (told []types.NamespacedName) {
 			e.scheduleLapse(st)
 			continue
 		}
+
 		if st.next != never && st.next <= now { // the probe is due, but still waits for a worker
 			st.lapseAt = now + e.opts.Tick
 			e.lapses.push(entry{at: st.lapseAt, st: st})
 			continue
 		}
+
 		if st.judge.lapse(e.opts.Clock.Now()) && e.publish(st) {
-			e.opts.Logger.Info("Verdict from before the restart expired", "namespace", st.proxy.Key.Namespace, "proxy", st.proxy.Key.Name)
+			e.opts.Logger.Info("Verdict from before the restart expired",
+				"namespace", st.proxy.Key.Namespace, "proxy", st.proxy.Key.Name)
 			told = append(told, st.proxy.Key)
 		}
 	}

@@ -14,10 +14,12 @@ func TestTheVerdictInTheStatusAppliesBeforeTheFirstProbe(t *testing.T) {
 		if _, ok := r.engine.Verdict(keyOf("a")); ok {
 			t.Error("a verdict before the start")
 		}
+
 		r.start()
 		if h := r.health("a"); h != fleet.Healthy {
 			t.Errorf("health %v", h)
 		}
+
 		r.idle() // the first probe is spread over the interval
 		r.pass(10 * time.Second)
 		r.end(r.take(), good(50*time.Millisecond))
@@ -40,6 +42,7 @@ func TestSeededVerdictLapses(t *testing.T) {
 			if h := r.health("a"); h != seed {
 				t.Errorf("health %v too early", h)
 			}
+
 			r.pass(200 * time.Millisecond)
 			r.expect("a Unknown NotProbed")
 			r.end(hanging, good(0))
@@ -48,8 +51,8 @@ func TestSeededVerdictLapses(t *testing.T) {
 	}
 }
 
-// What the status says about another endpoint (edited while nobody watched) is no verdict about this one: it is probed at
-// once instead.
+// What the status says about another endpoint (edited while nobody watched) is no verdict about
+// this one: it is probed at once instead.
 func TestAReportAboutAnotherSubjectIsNotSeeded(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.store.Apply(proxy("a", reported(fleet.Healthy), func(p *fleet.Proxy) { p.Reported.Subject.Endpoint.Port++ }))
@@ -57,6 +60,7 @@ func TestAReportAboutAnotherSubjectIsNotSeeded(t *testing.T) {
 		if h := r.health("a"); h != fleet.HealthUnknown {
 			t.Errorf("health %v", h)
 		}
+
 		r.end(r.take(), good(0))
 		if h := r.health("a"); h != fleet.Healthy {
 			t.Errorf("health %v after the probe", h)

@@ -56,8 +56,8 @@ func says(text string) func(net.Conn) {
 	return func(c net.Conn) {
 		head(c)
 		_, _ = io.WriteString(c, text)
-		// Closed with something unread, the connection would be reset, and which of the two the other side sees first
-		// would be a matter of luck.
+		// Closed with something unread, the connection would be reset, and which of the two the
+		// other side sees first would be a matter of luck.
 		if tcp, ok := c.(*net.TCPConn); ok {
 			_ = tcp.CloseWrite()
 			_, _ = io.Copy(io.Discard, c)
@@ -74,6 +74,7 @@ func tunnels(answer, origin string) func(net.Conn) {
 			return
 		}
 		defer func() { _ = up.Close() }()
+
 		_, _ = io.WriteString(c, answer)
 		done := make(chan struct{})
 		go func() {
@@ -81,6 +82,7 @@ func tunnels(answer, origin string) func(net.Conn) {
 			_, _ = io.Copy(up, r)
 			_ = up.(*net.TCPConn).CloseWrite()
 		}()
+
 		_, _ = io.Copy(c, up)
 		_ = c.Close()
 		<-done

@@ -8,11 +8,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// suspensions holds, for each Proxy with a suspended verdict, the time at which its probes stopped.
+// suspensions holds the time at which probes stopped, for each Proxy whose Healthy verdict is set
+// aside while its credentials are missing.
 type suspensions map[types.NamespacedName]time.Duration
 
-// probedUntil records a change of the Proxy under key, and returns when it was last being probed, or never. st and
-// p may be nil.
+// probedUntil updates s after a change of the Proxy under key, and returns the time until which
+// that Proxy was being probed, or never. st and p may be nil.
 func (s suspensions) probedUntil(key types.NamespacedName, st *state, p *fleet.Proxy, now time.Duration) time.Duration {
 	until, known := s[key]
 	switch {
@@ -21,6 +22,7 @@ func (s suspensions) probedUntil(key types.NamespacedName, st *state, p *fleet.P
 	case !known:
 		until = never
 	}
+
 	if p != nil && p.CredentialsMissing && p.Suspended != nil {
 		s[key] = until
 	} else {
@@ -29,8 +31,9 @@ func (s suspensions) probedUntil(key types.NamespacedName, st *state, p *fleet.P
 	return until
 }
 
-// reinstate handles a Proxy whose credentials have returned unchanged. Its verdict applies again if it is no older than one that
-// survives a restart. Otherwise one successful probe restores it, whatever successThreshold says.
+// reinstate handles a Proxy whose credentials have returned unchanged. Its suspended verdict
+// applies again if it is younger than the age at which a verdict restored after a restart expires.
+// Otherwise one successful probe restores the verdict, whatever successThreshold says.
 func (e *Engine) reinstate(st *state, probedUntil time.Duration) {
 	by := e.rulesFor(st.proxy)
 	if probedUntil != never && e.now()-probedUntil < interval(st.proxy)*time.Duration(by.failureThreshold) {

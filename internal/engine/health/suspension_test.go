@@ -18,7 +18,10 @@ func TestSuspendedVerdict_AppliesBeforeAProbeOnlyIfItIsRecentAndAboutTheSameSubj
 	}{
 		{"the same credentials", func(r *rig) { r.pass(20 * time.Second) }, guarded, fleet.WithheldNot},
 		{"too late", func(r *rig) { r.pass(31 * time.Second) }, guarded, fleet.WithheldUnprobed},
-		{"other credentials", func(*rig) {}, func(p *fleet.Proxy) { guarded(p); p.Credentials.Revision = "r2" }, fleet.WithheldUnprobed},
+		{
+			"other credentials", func(*rig) {},
+			func(p *fleet.Proxy) { guarded(p); p.Credentials.Revision = "r2" }, fleet.WithheldUnprobed,
+		},
 		{"another instance", func(*rig) {}, func(p *fleet.Proxy) { guarded(p); p.Attempt = 2 }, fleet.WithheldUnprobed},
 		{"the instance was gone", func(r *rig) { r.gone(true); r.gone(false) }, guarded, fleet.WithheldUnprobed},
 	} {

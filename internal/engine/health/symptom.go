@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/errno"
 )
 
-// messageNoTLS replaces advice about spec.endpoint, which a Managed proxy does not have.
+// messageNoTLS is the message for a failed TLS handshake with a Managed proxy. It replaces advice
+// about spec.endpoint, which a Managed proxy does not have.
 const messageNoTLS = "the proxy did not complete the TLS handshake"
 
 // symptomOf classifies the failed probe of a Managed proxy.

@@ -13,9 +13,17 @@ import (
 )
 
 func TestAnotherSymptomIsReportedOnce(t *testing.T) {
-	unanswered := Result{Reason: v1alpha1.ReasonTimeout, Message: timedOut(stageDial).message, Symptom: fleet.SymptomNoAnswer}
-	hanging := Result{Reason: v1alpha1.ReasonTimeout, Message: timedOut(stageConnect).message, Symptom: fleet.SymptomOther}
-	j := seededJudge(fleet.Verdict{Health: fleet.Unhealthy, Reason: unanswered.Reason, Message: unanswered.Message + "; likely cause: a firewall"})
+	unanswered := Result{
+		Reason: v1alpha1.ReasonTimeout, Message: timedOut(stageDial).message, Symptom: fleet.SymptomNoAnswer,
+	}
+	hanging := Result{
+		Reason: v1alpha1.ReasonTimeout, Message: timedOut(stageConnect).message, Symptom: fleet.SymptomOther,
+	}
+	j := seededJudge(fleet.Verdict{
+		Health: fleet.Unhealthy, Reason: unanswered.Reason,
+		Message: unanswered.Message + "; likely cause: a firewall",
+	})
+
 	by, at := rules{successThreshold: 1, failureThreshold: 3, minReport: time.Minute}, time.Unix(0, 0)
 	for _, step := range []struct {
 		what   string
@@ -28,7 +36,8 @@ func TestAnotherSymptomIsReportedOnce(t *testing.T) {
 		{"the first symptom again", unanswered, true},
 	} {
 		at = at.Add(time.Hour)
-		if got := j.observe(step.result, at, by); got != step.report || got && j.verdict.Symptom != step.result.Symptom {
+		if got := j.observe(step.result, at, by); got != step.report ||
+			got && j.verdict.Symptom != step.result.Symptom {
 			t.Errorf("%s: reported is %t, and the verdict is %+v", step.what, got, j.verdict)
 		}
 	}
@@ -41,10 +50,16 @@ func TestA403OfTheProxyIsToldFromOneOfTheSite(t *testing.T) {
 		url, response string
 		want          fleet.Symptom
 	}{
-		"CONNECT":                  {"https://example.com/", forbidden, fleet.SymptomForbidden},
-		"a page from egress-proxy": {"http://example.com/", forbidden + "Proxy-Status: egress-proxy; error=destination_ip_prohibited\r\n", fleet.SymptomForbidden},
-		"a page from Squid":        {"http://example.com/", forbidden + "X-Squid-Error: ERR_ACCESS_DENIED 0\r\n", fleet.SymptomForbidden},
-		"a page from the site":     {"http://example.com/", forbidden, fleet.SymptomOther},
+		"CONNECT": {"https://example.com/", forbidden, fleet.SymptomForbidden},
+		"a page from egress-proxy": {
+			"http://example.com/",
+			forbidden + "Proxy-Status: egress-proxy; error=destination_ip_prohibited\r\n",
+			fleet.SymptomForbidden,
+		},
+		"a page from Squid": {
+			"http://example.com/", forbidden + "X-Squid-Error: ERR_ACCESS_DENIED 0\r\n", fleet.SymptomForbidden,
+		},
+		"a page from the site": {"http://example.com/", forbidden, fleet.SymptomOther},
 	} {
 		target := row{url: c.url, proxy: func(conn net.Conn) {
 			if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {

@@ -29,28 +29,43 @@ func TestAProbeIsATrace(t *testing.T) {
 	tp := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(rec))
 	otel.SetTracerProvider(tp)
 	t.Cleanup(func() { otel.SetTracerProvider(noop.NewTracerProvider()) })
+
 	target := health.Target{Key: types.NamespacedName{Namespace: "ns", Name: "a"}}
 	target.Probe.URL = "https://secret.example/?token=secret"
 	above, end := tp.Tracer("test").Start(t.Context(), "above")
 	defer end.End()
-	for _, want := range []health.Result{{OK: true, Reason: "ProbeSucceeded"}, {Reason: "Timeout", Message: "no answer within 3s"}} {
+
+	for _, want := range []health.Result{
+		{OK: true, Reason: "ProbeSucceeded"},
+		{Reason: "Timeout", Message: "no answer within 3s"},
+	} {
 		before := len(rec.Ended())
 		if got := health.Traced(answering(want)).Probe(above, target); got != want {
 			t.Errorf("the result is %v, not %v", got, want)
 		}
+
 		s := rec.Ended()[before]
-		if s.Name() != "health.probe" || s.Parent().IsValid() || (s.Status().Code == codes.Error) == want.OK || s.Status().Description != want.Message {
+		if s.Name() != "health.probe" || s.Parent().IsValid() ||
+			(s.Status().Code == codes.Error) == want.OK || s.Status().Description != want.Message {
 			t.Errorf("span %s below %v with status %v", s.Name(), s.Parent(), s.Status())
 		}
+
 		found := map[attribute]bool{}
 		for _, a := range s.Attributes() {
 			found[attribute{string(a.Key), a.Value.String()}] = true
 		}
-		for _, a := range []attribute{{"proxy.namespace", "ns"}, {"proxy.name", "a"}, {"health.reason", want.Reason}, {"health.inconclusive", "false"}} {
+
+		for _, a := range []attribute{
+			{"proxy.namespace", "ns"},
+			{"proxy.name", "a"},
+			{"health.reason", want.Reason},
+			{"health.inconclusive", "false"},
+		} {
 			if !found[a] {
 				t.Errorf("no attribute %v in %v", a, s.Attributes())
 			}
 		}
+
 		if len(found) != 4 {
 			t.Errorf("attributes %v", s.Attributes())
 		}

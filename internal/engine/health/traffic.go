@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// reportLag is how long a report of traffic can take to arrive. One that follows the first failed probe more closely may be about
-	// the time before the proxy died.
+	// reportLag is how long a report of successful traffic can take to arrive. A report that arrives
+	// within reportLag of the first failed probe may be about traffic from before the proxy died.
 	reportLag = time.Second
-	// reportWait is how long after its first failed probe a busy proxy has to show that it still works.
+	// reportWait is how much time a busy proxy gets after its first failed probe to show through
+	// real traffic that it still works.
 	reportWait = 2 * reportLag
 
 	messageTraffic = "probes are failing (%s), but real traffic succeeds through this proxy or through others that fail the same probe, " +
@@ -25,7 +26,8 @@ const (
 type traffic struct {
 	// workedAt is when traffic through the proxy was last reported to succeed, or never.
 	workedAt time.Duration
-	// failed says that a gateway's connection through the proxy has failed since then, and since the last successful probe.
+	// failed says that a gateway's connection through the proxy has failed since workedAt, and
+	// since the last successful probe.
 	failed bool
 	// firstFailure is when the first probe in the current run of failed probes ended, or never.
 	firstFailure time.Duration
@@ -33,7 +35,8 @@ type traffic struct {
 	lastFailure time.Duration
 	// unexplained counts the failed probes since traffic last showed that the proxy works.
 	unexplained int
-	// atProxy counts the consecutive probes that the proxy itself did not accept.
+	// atProxy counts the consecutive probes in which the proxy could not be reached or rejected the
+	// credentials.
 	atProxy int
 }
 
@@ -49,43 +52,49 @@ func (t *traffic) worksWhileFailing() bool {
 	return t.firstFailure != never && t.workedAt > t.firstFailure+reportLag
 }
 
-// inDoubt reports whether the proxy has failed in a way that the probe URL cannot explain, and further failed probes would make it
-// Unhealthy in spite of its earlier traffic.
+// inDoubt reports whether the proxy has failed in a way that the probe URL cannot explain, and
+// further failed probes would make it Unhealthy in spite of its earlier traffic.
 func (t *traffic) inDoubt(threshold int) bool {
 	return t.atProxy > 0 && t.atProxy < threshold || t.failed && t.unexplained < threshold
 }
 
-// awaitsReport reports whether the proxy was busy when its latest probe failed, and a report about the time since could not have arrived.
+// awaitsReport reports whether the proxy was carrying traffic when its latest probe failed, and it
+// is too early for a report about traffic since the probes began to fail.
 func (t *traffic) awaitsReport() bool {
 	busy := t.workedAt != never && t.lastFailure-t.workedAt < reportWait
 	return t.firstFailure != never && t.atProxy == 0 && busy && t.lastFailure < t.firstFailure+reportWait
 }
 
-// urlEvidence is what the proxies that probe one URL show about that URL.
+// urlEvidence is the evidence about whether one probe URL is down, gathered from all proxies that
+// probe it.
 type urlEvidence struct {
 	// passedAt is when the latest successful probe began, or never.
 	passedAt time.Duration
-	// witnessedAt is when a proxy whose failures the outage explains last carried traffic. It is never after a successful probe.
+	// witnessedAt is when real traffic last succeeded through a proxy whose failed probes an outage
+	// of the URL explains. A successful probe resets it to never.
 	witnessedAt time.Duration
-	// casualties says that a proxy whose failures the outage explains has been Unhealthy since the last successful probe.
+	// casualties says that, since the last successful probe, a proxy has been Unhealthy although an
+	// outage of the URL explains its failures.
 	casualties bool
 }
 
-// explains reports whether the URL can be the cause of a proxy's failed probes: the proxy accepts them, and none through any proxy
-// has succeeded since they began to fail.
+// explains reports whether the URL can be the cause of a proxy's failed probes. That is so if the proxy
+// accepts the probes, and no probe of the URL through any proxy has succeeded since they began to fail.
 func (o *urlEvidence) explains(t *traffic) bool {
 	return t.firstFailure > o.passedAt && t.atProxy == 0
 }
 
-// Working records that real traffic through the Proxy under key has just succeeded. It does not block. Traffic never makes a proxy
-// available that has not been Healthy.
+// Working records that real traffic through the Proxy under key has just succeeded. It does not
+// block. Traffic never makes a proxy available that has not been Healthy.
 func (e *Engine) Working(key types.NamespacedName) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	st := e.states[key]
 	if st == nil {
 		return
 	}
+
 	e.useList(st.list)
 	now, t := e.now(), &st.traffic
 	t.workedAt, t.failed = now, false
@@ -95,6 +104,7 @@ func (e *Engine) Working(key types.NamespacedName) {
 	if st.cause == nil || !t.worksWhileFailing() {
 		return
 	}
+
 	if st.revivable() {
 		e.probeEarly(st)
 	}
@@ -111,7 +121,8 @@ func (st *state) revivable() bool {
 	return st.judge.verdict.Health == fleet.Unhealthy && st.fellAt != never && st.traffic.atProxy == 0
 }
 
-// weighTraffic records a result of st, and reports whether it is a failure that real traffic outweighs.
+// weighTraffic records the probe result r of st, and reports whether r is a failure that successful
+// real traffic outweighs.
 func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
 	t, o := &st.traffic, &st.cause.outage
 	if r.OK {
@@ -120,6 +131,7 @@ func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
 		*o = urlEvidence{passedAt: max(o.passedAt, st.began), witnessedAt: never}
 		return false
 	}
+
 	if t.firstFailure == never {
 		t.firstFailure = e.now()
 	}
@@ -128,6 +140,7 @@ func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
 	} else {
 		t.atProxy = 0
 	}
+
 	evidence := never
 	if t.worksWhileFailing() {
 		evidence = t.workedAt
@@ -135,10 +148,11 @@ func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
 	if o.explains(t) && !t.failed {
 		evidence = max(evidence, o.witnessedAt)
 	}
+
 	threshold := e.rulesFor(st.proxy).failureThreshold
 	t.unexplained++
 	if evidence > t.lastFailure {
-		t.unexplained = min(1, threshold-1) // This failure starts a new count, unless it would complete it too.
+		t.unexplained = min(1, threshold-1) // This failure starts a new count, but must not reach the threshold alone.
 	}
 	t.lastFailure = e.now()
 	return evidence != never && t.unexplained < threshold && t.atProxy < threshold
@@ -151,8 +165,8 @@ func (st *state) noteCasualty() {
 	}
 }
 
-// probeCasualties ends the backoff of the proxies that are Unhealthy in an outage, because the URL works again or has been shown to be
-// at fault.
+// probeCasualties ends the backoff of the proxies that have become Unhealthy during an outage of
+// their probe URL. It is called when the URL works again or has been shown to be at fault.
 func (e *Engine) probeCasualties(c *cause) {
 	if !c.outage.casualties {
 		return
@@ -164,7 +178,8 @@ func (e *Engine) probeCasualties(c *cause) {
 	}
 }
 
-// keepAvailable makes the verdict Healthy in spite of the failed probe r, and says why.
+// keepAvailable makes the verdict Healthy in spite of the failed probe r, with a message that
+// explains that real traffic succeeds.
 func (j *judge) keepAvailable(r Result, at time.Time) (report bool) {
 	if j.verdict.Reason == v1alpha1.ReasonTrafficSucceeded {
 		return false

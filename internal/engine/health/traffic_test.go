@@ -12,8 +12,8 @@ import (
 
 func withoutJudge(o *Options) { o.JudgeURL = "" }
 
-// crawl lets time pass while a gateway reports traffic through the named proxies twice a second. It returns the fewest proxies that
-// were available meanwhile.
+// crawl lets time pass while a gateway reports traffic through the named proxies twice a second. It
+// returns the fewest proxies that were available meanwhile.
 func (r *rig) crawl(d time.Duration, names ...string) (fewest int) {
 	fewest = r.store.Len()
 	for range d / (500 * time.Millisecond) {
@@ -24,6 +24,7 @@ func (r *rig) crawl(d time.Duration, names ...string) (fewest int) {
 				available++
 			}
 		}
+
 		fewest = min(fewest, available)
 		for _, name := range names {
 			r.engine.Working(keyOf(name))
@@ -51,17 +52,22 @@ func TestTraffic_KeepsAProxyAvailableWhileItsProbesFail(t *testing.T) {
 	for _, failures := range []int{1, 2, 3} {
 		for _, every := range []time.Duration{time.Second, 10 * time.Second} {
 			t.Run(fmt.Sprint("threshold ", failures, " interval ", every), func(t *testing.T) {
-				inOutage(t, 1, func(p *fleet.Proxy) { p.Probe.FailureThreshold, p.Probe.Interval = failures, every }, withoutJudge, func(o *outage) {
+				inOutage(t, 1, func(p *fleet.Proxy) {
+					p.Probe.FailureThreshold, p.Probe.Interval = failures, every
+				}, withoutJudge, func(o *outage) {
 					o.crawl(time.Second, "p0")
 					o.heard()
 					o.set(0, 1, true)
 					if o.crawl(time.Minute, "p0") != 1 {
 						t.Error("the proxy was unavailable")
 					}
+
 					o.expect("p0 Healthy TrafficSucceeded")
-					if v := o.store.Get(keyOf("p0")).Verdict; !strings.Contains(v.Message, "probes are failing (broken)") {
+					if v := o.store.Get(keyOf("p0")).Verdict; !strings.Contains(v.Message,
+						"probes are failing (broken)") {
 						t.Errorf("the message is %q", v.Message)
 					}
+
 					o.set(0, 1, false)
 					o.pass(2 * every)
 					o.expect("p0 Healthy ProbeSucceeded")
@@ -77,7 +83,9 @@ func TestTraffic_DoesNotDelayTheVerdictOnADeadProxy(t *testing.T) {
 		// reports is for how long after the first failed probe traffic is still reported.
 		reports time.Duration
 	}{
-		"it cannot reach any site, and the last report is late":        {bad(v1alpha1.ReasonProxyRefused), 500 * time.Millisecond},
+		"it cannot reach any site, and the last report is late": {
+			bad(v1alpha1.ReasonProxyRefused), 500 * time.Millisecond,
+		},
 		"it refuses connections, and an old tunnel still carries data": {refusedConnection(), time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,6 +94,7 @@ func TestTraffic_DoesNotDelayTheVerdictOnADeadProxy(t *testing.T) {
 				r.start()
 				r.end(r.take(), good(time.Millisecond))
 				r.crawl(12*time.Second, "a")
+
 				for i := range 3 {
 					r.withheld("before the third failure", fleet.WithheldNot)
 					r.end(r.take(), tc.result)
@@ -119,9 +128,11 @@ func TestTraffic_SpeaksForIdleProxiesOnlyWhileTheProbeURLFailsForAll(t *testing.
 				}
 				return bad(v1alpha1.ReasonProxyRefused)
 			})
+
 			if fewest := o.crawl(2*time.Minute, "p0"); fewest != 3 {
 				t.Errorf("only %d were available, want 3", fewest)
 			}
+
 			o.then("the one that refuses connections", 3, 4, "1 Unhealthy")
 			o.engine.ProbeSoon(keyOf("p2"))
 			o.crawl(33*time.Second, "p0")
@@ -129,6 +140,7 @@ func TestTraffic_SpeaksForIdleProxiesOnlyWhileTheProbeURLFailsForAll(t *testing.
 			o.then("the others", 0, 2, "2 Healthy offered")
 		})
 	})
+
 	t.Run("the URL blocks the busy proxy", func(t *testing.T) {
 		inOutage(t, 2, nil, withoutJudge, func(o *outage) {
 			o.set(0, 1, true)
@@ -152,6 +164,7 @@ func TestTraffic_BringsBackWhatBecameUnhealthyInTheOutage(t *testing.T) {
 		o.then("those that failed with the URL", 0, 2, "2 Healthy offered")
 		o.then("one that failed before it, and a new one", 2, 4, "2 Unhealthy")
 		o.crawl(time.Minute, "p0")
+
 		for name, want := range map[string]bool{"p0": false, "p1": false, "p2": true, "p3": false} {
 			if got, _ := o.engine.Replaceable(keyOf(name), o.store.Get(keyOf(name)).Subject()); got != want {
 				t.Errorf("%s is replaceable: %t, want %t", name, got, want)

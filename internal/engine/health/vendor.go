@@ -14,17 +14,22 @@ import (
 )
 
 const (
-	// exitsPerProbe is how many exits of a rotating proxy must fail before its probe does. Residential exits often fail.
+	// exitsPerProbe is how many exits of a rotating proxy must fail before its probe does.
+	// Residential exits often fail.
 	exitsPerProbe = 3
-	// undecidedInterval is the longest time between two probes of a rotating proxy while they count towards a threshold.
+	// undecidedInterval is the longest time between two probes of a rotating proxy while its
+	// results count towards the success or failure threshold.
 	undecidedInterval = 5 * time.Second
-	// unhealthyInterval replaces a longer interval while a rotating proxy is Unhealthy. It backs off unless the account is exhausted.
+	// unhealthyInterval replaces a longer probe interval while a rotating proxy is Unhealthy.
+	// Backoff applies to it unless the vendor's account is exhausted.
 	unhealthyInterval = 30 * time.Second
 )
 
-// tryExits probes a rotating proxy through one new exit after another, until one works or another could not help. began is when the
-// last try began.
-func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, began time.Time, failed *failure) {
+// tryExits probes a rotating proxy through one new exit after another, until an exit works or a
+// further one could not help. began is when the last try began.
+func (p *TunnelProber) tryExits(
+	ctx context.Context, t *Target, via proxyspec.Proxy, deadline time.Time,
+) (got answer, began time.Time, failed *failure) {
 	for range exitsPerProbe {
 		began = p.clock.Now()
 		exit := t.Rotating.NewExit(rand.Uint64()) //nolint:gosec // an ID is no secret
@@ -35,6 +40,7 @@ func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via proxyspec.Pr
 			break
 		}
 	}
+
 	hasTemplates := t.Rotating.Username != "{username}" || t.Rotating.Password != "{password}"
 	if failed != nil && failed.reason == v1alpha1.ReasonProxyAuthFailed && t.Credentials != nil && hasTemplates {
 		failed.message += "; also check the templates in spec.rotating"
@@ -42,9 +48,11 @@ func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via proxyspec.Pr
 	return got, began, failed
 }
 
-// dependsOnExit reports whether another exit may succeed within the same probe. A timeout has left no time for one.
+// dependsOnExit reports whether another exit may succeed within the same probe. After a timeout
+// there is no time left for another exit.
 func (f *failure) dependsOnExit() bool {
-	return !f.everyExit && !f.inconclusive && f.reason != v1alpha1.ReasonProxyAuthFailed && f.reason != v1alpha1.ReasonTimeout
+	return !f.everyExit && !f.inconclusive &&
+		f.reason != v1alpha1.ReasonProxyAuthFailed && f.reason != v1alpha1.ReasonTimeout
 }
 
 func vendorFailure(e *proxyspec.VendorError) *failure {
@@ -53,10 +61,12 @@ func vendorFailure(e *proxyspec.VendorError) *failure {
 	case proxyspec.Exhausted:
 		f.reason = v1alpha1.ReasonAccountExhausted
 		f.unpaid = true
-		f.message = "the vendor's account is exhausted or suspended (" + e.Reason + "); add traffic or credit to it, and the proxy returns by itself"
+		f.message = "the vendor's account is exhausted or suspended (" + e.Reason +
+			"); add traffic or credit to it, and the proxy returns by itself"
 	case proxyspec.LoginRejected:
 		f.reason = v1alpha1.ReasonProxyAuthFailed
-		f.message = "the vendor rejected the credentials (" + e.Reason + "); check its entry in the list, or the spec.auth Secret"
+		f.message = "the vendor rejected the credentials (" + e.Reason +
+			"); check its entry in the list, or the spec.auth Secret"
 	case proxyspec.NoExit:
 		f.message = "the vendor has no exit available (" + e.Reason + ")"
 	case proxyspec.AccountLimited, proxyspec.SiteLimited:
@@ -67,13 +77,14 @@ func vendorFailure(e *proxyspec.VendorError) *failure {
 	return f
 }
 
-// explainResponse applies the vendor's rules to a response that can also be the site's, and returns nil if none matches. It may consume
-// the body.
+// explainResponse applies the vendor's error rules to a response that may come from the vendor or
+// from the site, and returns nil if no rule matches. It may consume the body.
 func explainResponse(via *proxyspec.Proxy, resp *http.Response) *failure {
 	if len(via.Errors) == 0 || resp.StatusCode < http.StatusBadRequest {
 		return nil
 	}
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // the bytes before an error count
+
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // the bytes before a read error are still used
 	head := headOf(resp, int64(len(body)))
 	if explained, ok := errors.AsType[*proxyspec.VendorError](via.Explain(&head, func() []byte { return body })); ok {
 		return vendorFailure(explained)
@@ -86,8 +97,9 @@ func (j *judge) exhausted() bool {
 	return j.verdict.Health == fleet.Unhealthy && j.verdict.Reason == v1alpha1.ReasonAccountExhausted
 }
 
-// recordExhausted makes st Unhealthy at once, and reports whether the reconciler is to be told. The vendor has named the cause, so the
-// result is no evidence about the probe URL, and neither traffic nor a shared cause can undo the verdict.
+// recordExhausted makes st Unhealthy at once because the vendor's account is exhausted, and reports
+// whether the reconciler must be notified. The vendor has named the cause, so the result is no
+// evidence about the probe URL, and neither traffic nor a shared cause can undo the verdict.
 func (e *Engine) recordExhausted(st *state, r Result) (tell bool) {
 	e.uncount(st)
 	st.traffic.endRun()
@@ -97,6 +109,7 @@ func (e *Engine) recordExhausted(st *state, r Result) (tell bool) {
 	if j.exhausted() && j.verdict.Message == r.Message {
 		return false
 	}
+
 	v := &j.verdict
 	v.Health, v.Held = fleet.Unhealthy, false
 	v.Reason, v.Message, v.At = r.Reason, r.Message, e.opts.Clock.Now()
@@ -107,8 +120,9 @@ func (e *Engine) recordExhausted(st *state, r Result) (tell bool) {
 	return true
 }
 
-// rotatingDelay shortens d, the time until the next probe of a rotating proxy. Its interval is long in order to save paid traffic, which
-// must not keep a whole account unavailable, or a dead one available.
+// rotatingDelay shortens d, the time until the next probe of a rotating proxy. Such a proxy has a
+// long interval in order to save paid traffic. That interval must not keep a whole working account
+// unavailable, or a dead account available.
 func (e *Engine) rotatingDelay(st *state, d time.Duration) time.Duration {
 	j, by := &st.judge, e.rulesFor(st.proxy)
 	switch {

@@ -49,6 +49,7 @@ func TestVendor_AnExhaustedAccountLeavesAndReturnsWithOneProbe(t *testing.T) {
 		if n := r.probesWithin(4 * time.Minute); n != 0 {
 			t.Fatalf("a healthy account was probed %d times in four minutes", n)
 		}
+
 		r.answer(always(bad(v1alpha1.ReasonAccountExhausted)))
 		r.engine.Working(keyOf("p0"))
 		r.engine.ProbeSoon(keyOf("p0"))
@@ -57,11 +58,13 @@ func TestVendor_AnExhaustedAccountLeavesAndReturnsWithOneProbe(t *testing.T) {
 		if got := r.store.Get(keyOf("p0")).Exhausted(); got != "broken" {
 			t.Errorf("the message is %q", got)
 		}
+
 		for range 10 {
 			if n := r.probesWithin(30100 * time.Millisecond); n != 1 {
 				t.Fatalf("%d probes in 30 s, want 1", n)
 			}
 		}
+
 		r.expect()
 		r.answer(always(good(time.Millisecond)))
 		if n := r.probesWithin(30 * time.Second); n != 1 {
@@ -170,6 +173,7 @@ func TestVendor_AnOutageIsConfirmedSoonAndThenProbedEveryTwoMinutes(t *testing.T
 		r.expect()
 		r.pass(2 * time.Second)
 		r.expect("p0 Unhealthy DialFailed")
+
 		for _, pause := range []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 2 * time.Minute} {
 			if n := r.probesWithin(pause); n != 1 {
 				t.Fatalf("%d probes in %v, want 1", n, pause)
@@ -178,7 +182,8 @@ func TestVendor_AnOutageIsConfirmedSoonAndThenProbedEveryTwoMinutes(t *testing.T
 	})
 }
 
-// Earlier traffic has outweighed the failed probes. It must not keep an account available for minutes after that has stopped working.
+// Earlier traffic has outweighed the failed probes. It must not keep an account available for
+// minutes after that has stopped working.
 func TestVendor_AnOutageIsConfirmedSoonAfterTrafficHasOutweighedProbes(t *testing.T) {
 	rejectedLogin := Result{Reason: v1alpha1.ReasonProxyAuthFailed, AtProxy: true}
 	for name, c := range map[string]struct {
@@ -199,6 +204,7 @@ func TestVendor_AnOutageIsConfirmedSoonAfterTrafficHasOutweighedProbes(t *testin
 				if n := r.probesWithin(time.Minute); n != 0 {
 					t.Fatalf("an account that carries traffic was probed %d times in a minute", n)
 				}
+
 				r.answer(always(c.result))
 				r.engine.ProbeSoon(keyOf("p0"))
 				if c.alsoWorked {
@@ -214,7 +220,9 @@ func TestVendor_AnOutageIsConfirmedSoonAfterTrafficHasOutweighedProbes(t *testin
 func TestVendor_IsProbedSoonAfterARestartIfItIsUnavailable(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.answer(always(good(time.Millisecond)))
-		r.store.Apply(proxy("p0", vendor, reported(fleet.Unhealthy), func(p *fleet.Proxy) { p.Reported.Reason = v1alpha1.ReasonAccountExhausted }))
+		r.store.Apply(proxy("p0", vendor, reported(fleet.Unhealthy), func(p *fleet.Proxy) {
+			p.Reported.Reason = v1alpha1.ReasonAccountExhausted
+		}))
 		r.start()
 		r.pass(5100 * time.Millisecond)
 		r.expect("p0 Healthy ProbeSucceeded")

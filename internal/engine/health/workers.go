@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// youngAge is how long a probe may keep its slot in the fast pool.
+	// youngAge is how long a probe may keep its slot in the fast worker pool.
 	youngAge = time.Second
-	// yieldAge replaces youngAge while other probes wait for a slot. Otherwise many proxies that die at once would
-	// each hold a slot for youngAge, and delay the probes of working proxies.
+	// yieldAge replaces youngAge while other probes wait for a slot. Otherwise many proxies that
+	// die at once would each hold a slot for youngAge, and delay the probes of working proxies.
 	yieldAge = 50 * time.Millisecond
 )
 
@@ -34,20 +34,21 @@ type job struct {
 	began time.Duration
 	pool  poolID
 	young *list.Element
-	// repeat asks for an early probe after this one, which may have begun before the failure that a gateway has
-	// reported, or before another proxy has recovered.
+	// repeat asks for an early probe after this one. This probe may have begun before the failure
+	// that a gateway has reported, or before another proxy has recovered.
 	repeat bool
 }
 
-// workerPools counts the running probes in two pools, so that dead proxies never delay the probes of working ones.
+// workerPools counts the running probes in two pools, so that dead proxies never delay the probes
+// of working ones.
 //
-// The fast pool holds at most fastCap probes. A probe that takes long moves to the slow pool, which holds slowCap.
-// A quarter of the slow pool is reserved for those moves.
+// The fast pool holds at most fastCap probes. A probe that takes long moves to the slow pool, which
+// holds slowCap. A quarter of the slow pool is reserved for those moves.
 type workerPools struct {
 	fastCap int
 	slowCap int
 	inUse   [poolCount]int
-	// young are the jobs of the fast pool, the oldest first.
+	// young holds the jobs of the fast pool, the oldest first.
 	young list.List
 }
 
@@ -68,6 +69,7 @@ func (w *workerPools) enter(j *job) bool {
 			return false
 		}
 	}
+
 	w.inUse[j.pool]++
 	return true
 }
@@ -81,7 +83,8 @@ func (w *workerPools) leave(j *job) {
 	}
 }
 
-// age moves every job that is no longer young out of the fast pool, as far as there is room.
+// age moves the jobs that have run for youngAge from the fast pool to the slow pool, as far as the
+// slow pool has room.
 func (w *workerPools) age(now time.Duration) {
 	for w.move(now, youngAge) {
 	}
@@ -96,7 +99,8 @@ func (w *workerPools) oldest() *job {
 	return front.Value.(*job) //nolint:forcetypeassert // enter puts nothing else in
 }
 
-// move takes the oldest job out of the fast pool if it is at least that old and the slow pool has room.
+// move transfers the oldest job of the fast pool to the slow pool, if the job has run for at least
+// age and the slow pool has room.
 func (w *workerPools) move(now, age time.Duration) bool {
 	j := w.oldest()
 	if j == nil || w.inUse[slow] >= w.slowCap || now-j.began < age {
@@ -108,13 +112,14 @@ func (w *workerPools) move(now, age time.Duration) bool {
 	return true
 }
 
-// nextMove returns when the oldest job of the fast pool may move, which is earlier if other probes are waiting. It
-// returns false if no job can move until a probe ends.
+// nextMove returns when the oldest job of the fast pool may move to the slow pool, which is earlier
+// if other probes are waiting. It returns false if no job can move until a probe ends.
 func (w *workerPools) nextMove(waiting bool) (time.Duration, bool) {
 	j := w.oldest()
 	if j == nil || w.inUse[slow] >= w.slowCap {
 		return 0, false
 	}
+
 	age := youngAge
 	if waiting {
 		age = yieldAge

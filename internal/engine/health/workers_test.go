@@ -30,9 +30,11 @@ func TestLongRunningProbesMoveToTheSlowWorkerPool(t *testing.T) {
 	if at, ok := w.nextMove(true); !ok || at != yieldAge {
 		t.Errorf("next move at %v, %v", at, ok)
 	}
+
 	if _, ok := enter(fast, yieldAge); !ok || w.inUse != [poolCount]int{2, 1} || a.pool != slow {
 		t.Errorf("in use %v", w.inUse)
 	}
+
 	w.age(youngAge)
 	if w.inUse != [poolCount]int{1, 2} {
 		t.Errorf("in use %v after the second one got old", w.inUse)
@@ -43,15 +45,18 @@ func TestLongRunningProbesMoveToTheSlowWorkerPool(t *testing.T) {
 	if _, ok := enter(slow, youngAge); ok {
 		t.Error("a slow probe took the room that is kept for old ones")
 	}
+
 	w.age(10 * youngAge)
 	if w.inUse != [poolCount]int{0, 4} {
 		t.Errorf("in use %v", w.inUse)
 	}
+
 	late, _ := enter(fast, 10*youngAge)
 	w.age(20 * youngAge)
 	if _, ok := w.nextMove(true); ok || late.pool != fast {
 		t.Error("moved into a full pool")
 	}
+
 	w.leave(a)
 	w.leave(late)
 	if w.inUse != [poolCount]int{0, 3} || w.young.Len() != 0 {
@@ -59,7 +64,8 @@ func TestLongRunningProbesMoveToTheSlowWorkerPool(t *testing.T) {
 	}
 }
 
-// simulated stands for a fleet of which some are dead from a moment on. It notes how late live targets were probed.
+// simulated stands for a fleet of which some are dead from a moment on. It notes how late live
+// targets were probed.
 type simulated struct {
 	dead   map[string]bool
 	diesAt time.Time
@@ -77,18 +83,22 @@ func (s *simulated) Probe(ctx context.Context, t Target) Result {
 		s.lateness = append(s.lateness, now.Sub(t.Due))
 	}
 	s.mu.Unlock()
+
 	h := fnv.New32()
 	_, _ = h.Write([]byte(t.Key.Name))
 	takes := 20*time.Millisecond + time.Duration(h.Sum32()%80)*time.Millisecond
 	if dead {
 		takes = t.Probe.Timeout
 	}
+
 	timer := time.NewTimer(takes)
 	defer timer.Stop()
+
 	select {
 	case <-timer.C:
 	case <-ctx.Done():
 	}
+
 	if dead {
 		return Result{Reason: v1alpha1.ReasonTimeout, Latency: takes}
 	}
@@ -105,7 +115,8 @@ func (s *simulated) p99(t *testing.T) time.Duration {
 	return s.lateness[len(s.lateness)*99/100]
 }
 
-// Ten thousand proxies at the default interval in simulated time: 30 % are black holes, dead for long or dying at once.
+// Ten thousand proxies at the default interval in simulated time: 30 % are black holes, dead for
+// long or dying at once.
 func TestDeadTargetsDoNotDelayLiveOnes(t *testing.T) {
 	tier.Full(t, "it simulates a large fleet")
 	const (
@@ -126,10 +137,12 @@ func TestDeadTargetsDoNotDelayLiveOnes(t *testing.T) {
 				}
 				store.Apply(p)
 			}
+
 			e, err := New(Options{Store: store, Prober: s, Rand: rand.New(rand.NewPCG(3, 4))})
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			ctx, cancel := context.WithTimeout(t.Context(), warmUp+minute)
 			defer cancel()
 			if err := e.Start(ctx); err != nil {
@@ -139,6 +152,7 @@ func TestDeadTargetsDoNotDelayLiveOnes(t *testing.T) {
 		})
 		return result
 	}
+
 	t.Run("dead for long", func(t *testing.T) {
 		if got := run(t, 0); got > time.Second {
 			t.Errorf("99%% of live probes began within %v, want 1s", got)
@@ -146,6 +160,7 @@ func TestDeadTargetsDoNotDelayLiveOnes(t *testing.T) {
 			t.Logf("p99 lateness %v", got)
 		}
 	})
+
 	t.Run("dying at once", func(t *testing.T) {
 		if got := run(t, warmUp); got > 2*time.Second {
 			t.Errorf("99%% of live probes began within %v, want 2s", got)
