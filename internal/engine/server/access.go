@@ -14,8 +14,10 @@ func (s *publicAPI) getAccess(x *exchange, r *http.Request) {
 		x.fail(noGateway())
 		return
 	}
+
 	hash, _ := bearerHash(r.Header.Values("Authorization"))
 	x.json(http.StatusOK, accessView{
-		URL: s.o.Gateway.URL, Username: x.principal.Name, Password: gatewayPassword(s.o.Gateway.Token, hash), CACertificate: s.o.Inspection.caCertificate(),
+		URL: s.o.Gateway.URL, Username: x.principal.Name, Password: gatewayPassword(s.o.Gateway.Token, hash),
+		CACertificate: s.o.Inspection.caCertificate(),
 	})
 }

@@ -17,12 +17,14 @@ import (
 )
 
 const (
-	// maxWait is the longest wait for a proxy, well within the time that proxies between client and server allow an answer.
+	// maxWait is the longest time that a lease request may wait for a proxy. It is well within the
+	// response timeouts of the intermediaries between client and server.
 	maxWait     = 30 * time.Second
 	maxKeyBytes = 255
 )
 
-// acquireBody is the body of a request for a lease. A member that is null counts as absent, in the selector too.
+// acquireBody is the body of a request for a lease. A field that is null counts as absent, also
+// inside the selector.
 type acquireBody struct {
 	Selector    map[string]*string `json:"selector"`
 	Namespace   *string            `json:"namespace"`
@@ -40,20 +42,24 @@ func (s *leaseRoutes) acquireLease(x *exchange, r *http.Request) {
 	if x.principal.Hosts != nil {
 		failure = gatewayOnly()
 	}
+
 	if failure != nil {
 		countLeaseRequest(s.o, x, OutcomeInvalid)
 		x.fail(failure)
 		return
 	}
+
 	if !x.principal.admits(&req.Query) {
 		s.noneMatches(x, &lease.NoMatchError{})
 		return
 	}
+
 	budgets := s.o.Budgets.Budgets()
-	if budgets == nil { // any proxy may turn out to be covered
+	if budgets == nil { // the Budgets are not loaded yet, and may cover any proxy
 		s.answerAcquire(x, lease.Lease{}, lease.ErrMayNotGrant)
 		return
 	}
+
 	req.Bars = append(req.Bars, budgets.Bars(x.principal.Name)...) // the traffic of a direct lease cannot be metered
 	req.Principal = x.principal.Name
 	req.Shared = x.shared
@@ -65,28 +71,32 @@ func (s *leaseRoutes) acquireLease(x *exchange, r *http.Request) {
 	s.answerAcquire(x, granted, err)
 }
 
-// acquireWaiting acquires for a client that waits and may be gone, or no longer be who it was, when its turn comes.
+// acquireWaiting acquires a lease for a client that is willing to wait for a proxy. By the end of
+// the wait the client may have disconnected, or the permissions of its token may have changed.
 func (s *leaseRoutes) acquireWaiting(x *exchange, r *http.Request, req lease.Request) {
 	control := http.NewResponseController(x)
-	// The time for reading is over, the body is here: what is left of it must not end the wait.
+	// The body has been read, so the read deadline is cleared. Otherwise it could end the wait.
 	if err := control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return // the connection is gone
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	// With another request in between nobody could tell whether the client is still there.
+	// Cancel the wait if the client sends another request on this connection, because a disconnect
+	// could then no longer be detected.
 	stop := connlimit.Of(r).During(cancel)
 	granted, err := s.o.Ledger.Acquire(ctx, req)
 	stop()
-	// The time for answering begins now. If the connection is gone, writing says so.
+	// The write timeout starts only now, after the wait. If the connection is gone, the write will fail.
 	_ = control.SetWriteDeadline(time.Now().Add(s.o.WriteTimeout))
 
 	now, presented, ok := s.auth.principal(r.Header.Values("Authorization"))
-	isNew := err == nil && x.principal.sees(granted.Proxy) // otherwise it is an earlier lease, by its key
+	isNew := err == nil && x.principal.sees(granted.Proxy) // otherwise an idempotency key has returned an earlier lease
 	lost := now.Name != x.principal.Name || isNew && !now.sees(granted.Proxy)
-	covered := err == nil && granted.Proxy.Clears(req.Bars) && s.metered(granted) // by a Budget that was created during the wait
+	// a Budget that was created during the wait covers the proxy
+	covered := err == nil && granted.Proxy.Clears(req.Bars) && s.metered(granted)
 	if isNew && (lost || covered || now.Hosts != nil) {
-		// Should this fail, the ledger grants no longer and its leases are as good as gone.
+		// The error can be ignored. If the release fails, the ledger has stopped granting leases,
+		// and its leases are effectively gone.
 		_ = s.o.Ledger.Release(granted.ID, req.Principal)
 	}
 	switch {
@@ -105,12 +115,13 @@ func (s *leaseRoutes) acquireWaiting(x *exchange, r *http.Request, req lease.Req
 	}
 }
 
-// answerAcquire answers with what the ledger said.
+// answerAcquire responds to a lease request with the lease or the error that the ledger has returned.
 func (s *leaseRoutes) answerAcquire(x *exchange, granted lease.Lease, err error) {
 	var refused *lease.NoMatchError
 	switch {
 	case err == nil && !x.principal.sees(granted.Proxy):
-		// Earlier, under the same key, the principal saw it.
+		// The ledger has returned an earlier lease with the same idempotency key. The principal
+		// could see its proxy then, but no longer can.
 		countLeaseRequest(s.o, x, OutcomeInvalid)
 		x.fail(proxyGone())
 	case err == nil:
@@ -122,7 +133,8 @@ func (s *leaseRoutes) answerAcquire(x *exchange, granted lease.Lease, err error)
 		}()
 		x.json(http.StatusCreated, s.viewLease(granted))
 	case errors.As(err, &refused):
-		// Who has closed its side may still read: it gets its answer.
+		// A client that has closed its sending side may still be reading, so it gets its response
+		// even if the request was canceled.
 		if errors.Is(err, context.Canceled) {
 			countLeaseRequest(s.o, x, OutcomeGone)
 			s.noMatch(x, refused)
@@ -131,7 +143,10 @@ func (s *leaseRoutes) answerAcquire(x *exchange, granted lease.Lease, err error)
 		}
 	case errors.Is(err, context.Canceled):
 		countLeaseRequest(s.o, x, OutcomeGone)
-		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "the request was canceled while it was waiting for a free proxy"})
+		x.fail(&apiError{
+			http.StatusServiceUnavailable, "overloaded",
+			"the request was canceled while it was waiting for a free proxy",
+		})
 	default:
 		countLeaseRequest(s.o, x, outcomeOf(err))
 		if outcomeOf(err) == OutcomeOverloaded {
@@ -160,6 +175,7 @@ func (s *leaseRoutes) parseAcquire(r *http.Request) (req lease.Request, failure 
 	if req.Key, failure = idempotencyKey(r.Header); failure != nil {
 		return req, failure
 	}
+
 	if req.Key != "" {
 		req.Body = sha256.Sum256(raw)
 	}
@@ -169,39 +185,46 @@ func (s *leaseRoutes) parseAcquire(r *http.Request) (req lease.Request, failure 
 	if req.TTL, failure = s.ttl(body.TTLSeconds); failure != nil {
 		return req, failure
 	}
+
 	req.Selector = make(map[string]string, len(body.Selector))
 	for k, v := range body.Selector {
 		if v != nil {
 			req.Selector[k] = *v
 		}
 	}
+
 	if failure = selector("selector", req.Selector); failure != nil {
 		return req, failure
 	}
+
 	if body.Namespace != nil {
 		if failure = namespace("field /namespace", *body.Namespace); failure != nil {
 			return req, failure
 		}
 		req.Namespaces = []string{*body.Namespace}
 	}
+
 	if body.Target != nil {
 		if failure = target("field /target", *body.Target); failure != nil {
 			return req, failure
 		}
 		req.Target = *body.Target
 	}
+
 	if req.Schemes, failure = schemes(body.Schemes); failure != nil {
 		return req, failure
 	}
 	if req.Bars, failure = body.bars(); failure != nil {
 		return req, failure
 	}
+
 	if body.Session != nil {
 		if !gatewayapi.ValidSession(*body.Session) {
 			return req, invalid("field /session must be 1 to 64 letters, digits and characters of ._~-")
 		}
 		req.Session = lease.Session{ID: *body.Session, Selector: fingerprint(req.Query)}
 	}
+
 	req.Prefer = s.o.Prefer
 	if body.Prefer != nil {
 		if req.Prefer = lease.Prefer(*body.Prefer); !req.Prefer.Valid() {
@@ -219,6 +242,7 @@ func schemes(names []string) (set lease.Schemes, failure *apiError) {
 		}
 		set |= scheme
 	}
+
 	if names != nil && set == 0 {
 		return 0, invalid("field /schemes must not be empty")
 	}
@@ -237,7 +261,7 @@ func (b *acquireBody) wait() (time.Duration, *apiError) {
 	return time.Duration(n) * time.Second, nil
 }
 
-// bars returns what keeps the request from the tiers above its maxTier.
+// bars returns the restriction that keeps the request from using the tiers above its maxTier.
 func (b *acquireBody) bars() (policy.Bars, *apiError) {
 	n, given, failure := wholeNumber("maxTier", b.MaxTier)
 	switch {
@@ -249,16 +273,18 @@ func (b *acquireBody) bars() (policy.Bars, *apiError) {
 	return policy.Bars{{Tiers: policy.Above(policy.Tier(n))}}, nil
 }
 
-// idempotencyKey returns the key that the request is sent under, if any.
+// idempotencyKey returns the validated value of the Idempotency-Key header, or "" if there is none.
 func idempotencyKey(h http.Header) (string, *apiError) {
 	values := h.Values("Idempotency-Key")
 	if len(values) == 0 {
 		return "", nil
 	}
+
 	key := values[0]
 	visible := !strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' })
 	if len(values) > 1 || key == "" || len(key) > maxKeyBytes || !visible {
-		return "", invalid("the header Idempotency-Key must be sent once, with 1 to %d visible ASCII characters", maxKeyBytes)
+		return "", invalid("the header Idempotency-Key must be sent once, with 1 to %d visible ASCII characters",
+			maxKeyBytes)
 	}
 	return key, nil
 }

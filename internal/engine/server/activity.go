@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// maxSummaries bounds the summaries that are added up at one time, half of them for one principal.
+// maxSummaries bounds the activity summaries that are computed concurrently. One principal may use
+// half of them.
 const maxSummaries = 2
 
 func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
@@ -25,7 +26,10 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 	summary, ok := s.summarize(r, &x.principal, q.ActivityQuery)
 	if !ok {
 		x.Header().Set("Retry-After", retryAfter(time.Second))
-		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many activity requests are in progress; retry later"})
+		x.fail(&apiError{
+			http.StatusServiceUnavailable, "overloaded",
+			"too many activity requests are in progress; retry later",
+		})
 		return
 	}
 	if q.wantsExits {
@@ -36,13 +40,15 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 	encode(total, summary.total)
 	window := `"windowSeconds":` + strconv.FormatFloat(summary.window.Seconds(), 'f', 1, 64)
 	rows := summary.rows
-	s.lists.write(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.omitted), window, total.String())
+	s.lists.write(x, r, "activity", len(rows), func(i int) any {
+		return rows[i]
+	}, "", `"omitted":`+strconv.Itoa(summary.omitted), window, total.String())
 }
 
 // activityQuery has the parameters of a request for the activity.
 type activityQuery struct {
 	usage.ActivityQuery
-	// wantsExits says that the gateways are asked which exits the sites can use.
+	// wantsExits says that the gateways must be asked which exits they can use for each site.
 	wantsExits bool
 }
 
@@ -51,18 +57,21 @@ func parseActivity(raw string) (q activityQuery, failure *apiError) {
 	if failure != nil {
 		return q, failure
 	}
+
 	q.By = usage.BySite
 	if by, given := params["by"]; given {
 		if q.By = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByExit, usage.ByPrincipal}, q.By) {
 			return q, invalid("by must be site, exit or principal")
 		}
 	}
+
 	if host, given := params["site"]; given {
 		if failure = target("site", host); failure != nil {
 			return q, failure
 		}
 		q.Host = host
 	}
+
 	if value, given := params["exits"]; given {
 		if value != "true" && value != "false" {
 			return q, invalid("exits must be true or false")
@@ -73,7 +82,7 @@ func parseActivity(raw string) (q activityQuery, failure *apiError) {
 	return q, failure
 }
 
-// summaryView has the parts of the response for a usage.Summary.
+// summaryView has the parts of the activity response that are made from a usage.Summary.
 type summaryView struct {
 	rows    []*activityView
 	total   *activityView
@@ -81,13 +90,15 @@ type summaryView struct {
 	window  time.Duration
 }
 
-// summarize returns the summary for q. It returns false if too many others are being added up.
+// summarize returns the activity summary for q. It returns false if too many other summaries are
+// being computed.
 func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage.ActivityQuery) (summaryView, bool) {
 	leave, ok := s.summaries.enter(r.Context(), principal.Name, listPatience)
 	if !ok {
 		return summaryView{}, false
 	}
 	defer leave()
+
 	q.Principal = principal.observed()
 	q.PerHour = s.o.Archive.PerHour()
 	var states siteStates
@@ -100,6 +111,7 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 	case q.By == usage.ByExit && q.Host != "":
 		q.Waiting = s.exitsInCooldown(principal, q.Host)
 	}
+
 	summary := s.o.Activity.Summary(q)
 	rows := make([]*activityView, len(summary.Rows))
 	keys := make([]string, len(summary.Rows))
@@ -110,10 +122,12 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 			rows[i].OnlyProxyAddress = s.listedAddress(principal, rows[i].OnlyProxy)
 			rows[i].UnappliedSites = unappliedSites(row, s.o.Sites.Index())
 		}
+
 		if q.By == usage.ByExit {
 			rows[i].Address = s.listedAddress(principal, row.Key)
 		}
 	}
+
 	switch {
 	case q.By == usage.BySite:
 		states.describe(rows, s.o.Sites.Index(), s.o.Ledger.InCooldown(keys, principal.sees))
@@ -121,6 +135,7 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 	case q.By == usage.ByExit && q.Host != "":
 		s.describeExits(rows, principal, q.Host)
 	}
+
 	total := activityViewOf(&summary.Total, summary.Window)
 	if q.Host == "" {
 		total.Findings = firstOf(states.aboutCrawls, maxRowFindings)
@@ -128,7 +143,8 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 	return summaryView{rows: rows, total: total, omitted: summary.Omitted, window: summary.Window}, true
 }
 
-// exitsInCooldown returns up to maxLimit exits that have no traffic for host because of a cooldown, each with 0.
+// exitsInCooldown returns up to maxLimit exits that have no traffic for host because of a cooldown.
+// The exits are the keys of the map, and every value is 0.
 func (s *trafficRoutes) exitsInCooldown(principal *Principal, host string) map[string]int {
 	exits := map[string]int{}
 	cooldowns, _ := s.o.Ledger.Cooldowns(lease.CooldownQuery{Keep: principal.sees, Target: host, Limit: maxLimit})
@@ -138,12 +154,13 @@ func (s *trafficRoutes) exitsInCooldown(principal *Principal, host string) map[s
 	return exits
 }
 
-// describeExits adds until when each exit is in cooldown for host.
+// describeExits adds to the row of each exit the time at which its cooldown for host ends.
 func (s *trafficRoutes) describeExits(rows []*activityView, principal *Principal, host string) {
 	listed := map[string]*activityView{}
 	for _, row := range rows {
 		listed[row.Key] = row
 	}
+
 	// A proxy has at most one cooldown for each name that covers the host.
 	names := len(slices.Collect(policy.Target{Host: host}.Names()))
 	keep := func(p *fleet.Proxy) bool { return listed[p.Key.String()] != nil && principal.sees(p) }

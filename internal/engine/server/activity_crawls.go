@@ -9,17 +9,21 @@ import (
 
 // A gateway reports only how many hosts it has given up, so these limits rule out the other hosts.
 const (
-	// givenUpRequests is the largest number of recent requests for a host that counts as given up. A gateway gives up only hosts with few URLs.
+	// givenUpRequests is the largest number of recent requests for a host that counts as given up.
+	// A gateway gives up only hosts with few URLs.
 	givenUpRequests = 50
-	// givenUpWait is the longest wait of a request for a host that counts as given up. A gateway gives up a host within seconds.
+	// givenUpWait is the longest wait of a request for a host that counts as given up. A gateway
+	// gives up a host within seconds.
 	givenUpWait = 30 * time.Second
 )
 
-// crawls relates each host to the rest of the crawls that ask for it. It tells principals apart, so that in an observer's view one
-// principal's crawl does not hide the trouble of another.
+// crawls relates each host to the other hosts that the same principals request. It keeps principals
+// apart, so that one principal's crawl does not hide the problems of another principal's crawl from
+// an observer.
 type crawls struct {
 	hosts map[string]*crawledHost
-	// broad has the principals with the finding NeverServed, which says that a gateway has given up hosts of their broad crawl.
+	// broad has the principals with the finding NeverServed, which says that a gateway has given up
+	// hosts of their broad crawl.
 	broad map[string]bool
 	// served has the principals that have recently got a page.
 	served map[string]bool
@@ -30,11 +34,12 @@ type crawledHost struct {
 	requests    int64
 	served      bool
 	longestWait time.Duration
-	// lacksExit says that a request waits for something other than a pause.
+	// lacksExit says that a request for the host is waiting for a reason other than a pause of the
+	// gateway.
 	lacksExit bool
-	// hasAdvice says that a finding tells the clients what to change.
+	// hasAdvice says that a gateway's finding about the host tells the clients what to change.
 	hasAdvice bool
-	// isExample says that the host stands for a platform.
+	// isExample says that a finding uses the host as the example for all hosts of a platform.
 	isExample bool
 }
 
@@ -49,6 +54,7 @@ func (s *trafficRoutes) crawlsOf(viewer *Principal, now time.Time) *crawls {
 			c.served[use.Principal] = true
 		}
 	}
+
 	for _, r := range s.findings.current(now) {
 		c.addReport(r, viewer.observed())
 	}
@@ -60,20 +66,23 @@ func (s *trafficRoutes) crawlsOf(viewer *Principal, now time.Time) *crawls {
 	return c
 }
 
-// addReport adds what r says about principal, or about all if principal is empty.
+// addReport adds the findings and waiting requests in r that belong to principal, or to any
+// principal if principal is empty.
 func (c *crawls) addReport(r reportedFindings, principal string) {
 	for _, f := range r.findings {
 		if principal != "" && f.Principal != principal {
 			continue
 		}
+
 		host := c.add(f.Principal, f.Host)
-		host.hasAdvice = host.hasAdvice || f.Conclusion == gatewayapi.ClientsLeave || f.Conclusion == gatewayapi.RejectsCA ||
-			f.Conclusion.AdvisesSession()
+		host.hasAdvice = host.hasAdvice || f.Conclusion == gatewayapi.ClientsLeave ||
+			f.Conclusion == gatewayapi.RejectsCA || f.Conclusion.AdvisesSession()
 		host.isExample = host.isExample || f.Platform != ""
 		if f.Conclusion == gatewayapi.NeverServed {
 			c.broad[f.Principal] = true
 		}
 	}
+
 	for _, w := range r.waiting {
 		if principal != "" && w.Principal != principal {
 			continue
@@ -90,6 +99,7 @@ func (c *crawls) add(principal, name string) *crawledHost {
 		host = &crawledHost{}
 		c.hosts[name] = host
 	}
+
 	if !slices.Contains(host.principals, principal) {
 		host.principals = append(host.principals, principal)
 	}
@@ -100,21 +110,26 @@ func (h *crawledHost) askedOnlyBy(principals map[string]bool) bool {
 	return !slices.ContainsFunc(h.principals, func(p string) bool { return !principals[p] })
 }
 
-// othersServe reports whether the host serves no pages now, while each principal that asks for it gets pages from other hosts.
+// othersServe reports whether the host serves no pages now, while each principal that asks for it
+// gets pages from other hosts.
 func (c *crawls) othersServe(name string) bool {
 	host := c.hosts[name]
 	return host != nil && !host.served && host.askedOnlyBy(c.served)
 }
 
-// neverServed reports whether a finding NeverServed stands for the host. lastPage is zero if the host has served no page.
+// neverServed reports whether the named host is among the hosts that a NeverServed finding counts
+// as given up. lastPage is zero if the host has served no page.
 func (c *crawls) neverServed(name string, lastPage time.Time) bool {
 	host := c.hosts[name]
 	if host == nil || !host.askedOnlyBy(c.broad) {
 		return false
 	}
+
 	hasServed := host.served || !lastPage.IsZero()
 	stillTried := host.requests > givenUpRequests || host.longestWait > givenUpWait || host.hasAdvice || host.isExample
-	// If no host gets an exit, the cause is in the proxies, a Budget or the operator.
+
+	// If the crawl's requests get no exit for any host, the cause is in the proxies, a Budget or
+	// the operator, and not in this host.
 	crawlLacksExits := host.lacksExit && !c.othersServe(name)
 	return !hasServed && !stillTried && !crawlLacksExits
 }

@@ -8,26 +8,32 @@ import (
 )
 
 const (
-	// A page that is reported within pageReportDelay of the start of an outage may have been served before the outage.
+	// A page that is reported within pageReportDelay of the start of an outage may have been served
+	// before the outage.
 	pageReportDelay = 3 * time.Second
-	// pageShowsUp is for how long a page shows that its site is not down.
+	// pageShowsUp is how long a served page counts as evidence that its site is not down.
 	pageShowsUp = time.Minute
 )
 
-// correctDown returns the findings without the outages that a later page contradicts. A gateway knows only its own exits in one namespace,
-// and keeps its finding for a while after its last request. lastPage returns the zero time if a target has served no page.
-func correctDown(findings []siteFindingView, lastPage func(target string) time.Time, now time.Time) (corrected []siteFindingView) {
+// correctDown returns the findings without the site outages that a later page contradicts. That is
+// needed because a gateway knows only its own exits in one namespace, and keeps a finding for a
+// while after its last request. lastPage returns the zero time if a target has served no page.
+func correctDown(
+	findings []siteFindingView, lastPage func(target string) time.Time, now time.Time,
+) (corrected []siteFindingView) {
 	for _, f := range findings {
 		if f.Conclusion != string(gatewayapi.Down) {
 			corrected = append(corrected, f)
 			continue
 		}
+
 		sincePage := now.Sub(lastPage(f.Target))
 		alreadyFailing := func(other siteFindingView) bool {
-			return other.Namespace == f.Namespace && other.Target == f.Target && other.Conclusion == string(gatewayapi.Failing)
+			return other.Namespace == f.Namespace && other.Target == f.Target &&
+				other.Conclusion == string(gatewayapi.Failing)
 		}
 		switch {
-		case sincePage.Seconds() >= f.Seconds-pageReportDelay.Seconds(): // no page has come since
+		case sincePage.Seconds() >= f.Seconds-pageReportDelay.Seconds(): // no page has come since the outage began
 		case sincePage > pageShowsUp:
 			f.Seconds = sincePage.Round(time.Millisecond).Seconds()
 		case f.PausedExits > 0 && !slices.ContainsFunc(findings, alreadyFailing):

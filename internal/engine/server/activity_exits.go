@@ -18,20 +18,25 @@ type exitsView struct {
 
 // withExits adds the usable exits to the rows of sites. It blocks until the gateways have
 // responded. only is the host that the query has named, or empty.
-func (s *trafficRoutes) withExits(ctx context.Context, principal *Principal, rows []*activityView, only string) []*activityView {
-	// An exit can be held back for long after the last request. Only an observer may learn that
-	// about a site without traffic of its own.
+func (s *trafficRoutes) withExits(
+	ctx context.Context, principal *Principal, rows []*activityView, only string,
+) []*activityView {
+	// A gateway can avoid an exit for a site long after the last request. Only an observer may
+	// learn about that for a site to which it has sent no traffic itself.
 	if len(rows) == 0 && only != "" && principal.observed() == "" {
 		idle := []*activityView{{Key: only}}
 		s.describeUsable(ctx, principal, idle)
-		return slices.DeleteFunc(idle, func(row *activityView) bool { return row.Exits == nil || len(row.Exits.Unusable) == 0 })
+		return slices.DeleteFunc(idle, func(row *activityView) bool {
+			return row.Exits == nil || len(row.Exits.Unusable) == 0
+		})
 	}
 
 	s.describeUsable(ctx, principal, rows)
 	return rows
 }
 
-// describeUsable leaves out the rows about which no gateway has said anything.
+// describeUsable adds to each row which exits the gateways can use for its site. It skips the rows
+// about which no gateway has responded.
 func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal, rows []*activityView) {
 	unusable := s.askForUnusable(ctx, principal, troubledFirst(rows))
 	if len(unusable) == 0 {
@@ -53,7 +58,8 @@ func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal
 	}
 }
 
-// troubledFirst returns the hosts of rows. A gateway with a large fleet looks only at the first ones.
+// troubledFirst returns the hosts of rows, beginning with the hosts that have problems. A gateway
+// with a large fleet examines only the first hosts.
 func troubledFirst(rows []*activityView) (hosts []string) {
 	var others []string
 	for _, row := range rows {
@@ -68,7 +74,8 @@ func troubledFirst(rows []*activityView) (hosts []string) {
 	return append(hosts, others...)
 }
 
-// askForUnusable returns the sorted names of the proxies that any gateway passes over, by host.
+// askForUnusable asks the gateways which proxies they would not pick for each host. It returns, by
+// host, the sorted names that any gateway has given.
 func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal, hosts []string) map[string][]string {
 	if len(hosts) == 0 {
 		return nil
@@ -80,7 +87,8 @@ func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal
 	defer leave()
 
 	byHost := map[string][]string{}
-	// An older gateway responds with requests, of which the limit allows only one.
+	// An older gateway ignores Hosts and responds with recent requests, so Limit restricts that
+	// response to one request.
 	query := gatewayapi.RecentQuery{Principal: principal.observed(), Hosts: hosts, Limit: 1}
 	s.recent.ask(ctx, query, recentCursor{}, func(reply *recentReply) {
 		for host, names := range reply.Unusable {

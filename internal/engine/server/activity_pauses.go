@@ -9,13 +9,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// maxPausedProxies bounds the paused proxies of all rows of one activity together.
+// maxPausedProxies bounds the total number of paused proxies in all rows of one activity response.
 const maxPausedProxies = 10_000
 
-// pausedProxies has the proxies that gateways have paused, by their namespace and then by the key of the site.
+// pausedProxies has the proxies that gateways have paused, by their namespace and then by the key
+// of the site.
 type pausedProxies map[string]map[string][]string
 
-// pausedProxiesOf returns those that the principal sees and whose rejection it has met. The exits of rotating proxies are left out.
+// pausedProxiesOf returns the paused proxies that the principal may see, and that were paused
+// because a site rejected its requests. The exits of rotating proxies are left out.
 func (s *trafficRoutes) pausedProxiesOf(principal *Principal, now time.Time) pausedProxies {
 	byExit := map[string][]gatewayapi.Pause{}
 	for _, report := range s.findings.current(now) {
@@ -25,10 +27,12 @@ func (s *trafficRoutes) pausedProxiesOf(principal *Principal, now time.Time) pau
 			}
 		}
 	}
+
 	paused := pausedProxies{}
 	if len(byExit) == 0 {
 		return paused
 	}
+
 	for _, p := range s.o.Fleet.Select("", nil) {
 		if p.Rotating == nil && principal.sees(p) {
 			paused.add(p, byExit[p.LeaseKey().ID()])
@@ -46,7 +50,8 @@ func (paused pausedProxies) add(p *fleet.Proxy, pauses []gatewayapi.Pause) {
 	}
 }
 
-// describe adds to each row the proxies that are paused for all of its host. A pause for one path or login leaves a proxy usable.
+// describe adds to each row the proxies that are paused for the whole of its host. A proxy that is
+// paused for only one path or login is still usable, and is left out.
 func (paused pausedProxies) describe(rows []*activityView, index *site.Index) {
 	room := maxPausedProxies
 	for _, row := range rows {

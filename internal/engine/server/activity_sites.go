@@ -21,11 +21,11 @@ type siteStates struct {
 	pages    func(host string) usage.SitePages
 	crawls   func() *crawls
 	now      time.Time
-	// aboutCrawls has the findings that belong to no site.
+	// aboutCrawls has the findings that are about a whole crawl, and so belong to no single site.
 	aboutCrawls []siteFindingView
 }
 
-// siteStatesOf returns everything but the paced sites.
+// siteStatesOf returns what principal may know about sites, except for the field paced.
 func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	now := s.o.Clock.Now()
 	visible := func() map[string]bool { return namespacesWith(s.o.Fleet, principal.sees) }
@@ -33,12 +33,15 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	states.pages = func(host string) usage.SitePages { return s.o.Activity.Pages(principal.observed(), host) }
 	lastPage := func(host string) time.Time { return states.pages(host).Last }
 	states.crawls = sync.OnceValue(func() *crawls { return s.crawlsOf(principal, now) })
+
 	for _, f := range correctDown(s.findings.findings(principal.observed(), visible, now), lastPage, now) {
 		if isAboutCrawl(gatewayapi.Conclusion(f.Conclusion)) {
 			states.aboutCrawls = append(states.aboutCrawls, f)
 			continue
 		}
-		// A rule in the Site for every other host would apply to all of them, so that Site has a field of its own.
+
+		// A Site that matches any host is named in a separate field, because a rule that is added
+		// to that Site would apply to all of its hosts.
 		switch spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; {
 		case spec == nil:
 		case slices.Contains(spec.Hosts, site.AnyHost):
@@ -48,15 +51,22 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 		}
 		states.findings = append(states.findings, f)
 	}
+
 	for _, b := range s.o.Ledger.Blocks(principal.observed(), principal.sees) {
-		view := blockedGroupView{Namespace: b.Group.Namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}
+		view := blockedGroupView{
+			Namespace:   b.Group.Namespace,
+			Group:       b.Group.ID(),
+			Target:      b.Host,
+			NextTrialAt: timestamp(now.Add(b.NextTrial)),
+		}
 		view.NeverServed = states.crawls().neverServed(b.Host, lastPage(b.Host))
 		states.blocks = append(states.blocks, view)
 	}
 	return states
 }
 
-// hosts returns those to list even without traffic, or only the given one, each with the number of requests that wait.
+// hosts returns the hosts that must be listed even without traffic, each with its number of waiting
+// requests. If only is not empty, all other hosts are left out.
 func (h *siteStates) hosts(only string) map[string]int {
 	waiting := map[string]int{}
 	add := func(host string, requests int) {
@@ -64,6 +74,7 @@ func (h *siteStates) hosts(only string) map[string]int {
 			waiting[host] += requests
 		}
 	}
+
 	paced := map[string]usage.Totals{}
 	h.paced.addTargets(paced)
 	for host := range paced {
@@ -73,19 +84,22 @@ func (h *siteStates) hosts(only string) map[string]int {
 			}
 		}
 	}
+
 	for _, w := range h.waiting {
 		add(w.Target, w.Requests)
 	}
 	for _, b := range h.blocks {
 		add(b.Target, 0)
 	}
+
 	for _, f := range h.findings {
 		add(f.Target, 0)
 	}
 	return waiting
 }
 
-// platformHosts returns the hosts that stand for a platform, or only the given one if it does.
+// platformHosts returns the hosts that findings use as the example of a platform. If only is not
+// empty, all other hosts are left out.
 func (h *siteStates) platformHosts(only string) (hosts []string) {
 	for _, f := range h.findings {
 		if wanted := only == "" || f.Target == only; wanted && f.Platform != "" {
@@ -95,7 +109,8 @@ func (h *siteStates) platformHosts(only string) (hosts []string) {
 	return hosts
 }
 
-// describe adds the states to the rows of sites. cooldowns has an entry for each row.
+// describe adds pacing, blocks, findings, waiting requests and cooldowns to the rows of sites.
+// cooldowns has an entry for each row.
 func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns []lease.HostCooldowns) {
 	blocks := bySite(index, h.blocks, func(b blockedGroupView) (string, string) { return b.Namespace, b.Target })
 	findings := bySite(index, h.findings, func(f siteFindingView) (string, string) { return f.Namespace, f.Target })
@@ -103,21 +118,27 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 	for _, w := range h.waiting {
 		waiting[w.Target] = append(waiting[w.Target], w)
 	}
+
 	for i, row := range rows {
 		row.Pacing = h.paced.views(row.Key)
 		row.BlockedGroups = firstOf(blocks(row.Key), maxRowGroups)
 		pages := h.pages(row.Key)
 		row.LastPageAt = pages.Last.UTC()
 		row.PagesPerBan = pages.PerBan
-		// A finding holds for all hosts of its Site, but this host may serve pages while the one that the finding names does not.
+
+		// A finding holds for all hosts of its Site, but this host may serve pages while the one
+		// that the finding names does not.
 		lastPage := func(string) time.Time { return pages.Last }
-		own := slices.DeleteFunc(findings(row.Key), func(f siteFindingView) bool { return f.Target != row.Key && f.aboutOneHost() })
+		own := slices.DeleteFunc(findings(row.Key), func(f siteFindingView) bool {
+			return f.Target != row.Key && f.aboutOneHost()
+		})
 		row.Findings = firstOf(correctDown(own, lastPage, h.now), maxRowFindings)
 		row.Waiting = firstOf(waiting[row.Key], maxRowFindings)
 		if row.PerSecond == 0 {
 			row.NeverServed = h.crawls().neverServed(row.Key, pages.Last)
 			row.OthersServe = h.crawls().othersServe(row.Key)
 		}
+
 		row.ExitsInCooldown = cooldowns[i].Proxies
 		for _, group := range firstOf(cooldowns[i].BannedGroups, maxRowGroups) {
 			row.BannedGroups = append(row.BannedGroups, group.Namespace+"/"+group.ID())
@@ -125,13 +146,15 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 	}
 }
 
-// aboutOneHost reports whether f says nothing about the other hosts of its Site.
+// aboutOneHost reports whether the finding f applies only to the host that it names, and not to the
+// other hosts of the same Site.
 func (f *siteFindingView) aboutOneHost() bool {
 	c := gatewayapi.Conclusion(f.Conclusion)
 	return f.Section != "" || f.Platform != "" || c.IsAboutPrincipal()
 }
 
-// bySite returns a function that finds the entries for a host. An entry names one host, and holds for all hosts of its Site.
+// bySite returns a function that finds the entries for a host. An entry names one host, and holds
+// for all hosts of its Site.
 func bySite[T any](index *site.Index, entries []T, about func(T) (namespace, host string)) func(host string) []T {
 	byNamespace := map[string]map[string][]T{}
 	for _, entry := range entries {
@@ -142,6 +165,7 @@ func bySite[T any](index *site.Index, entries []T, about func(T) (namespace, hos
 		key := index.Find(namespace, host).Key
 		byNamespace[namespace][key] = append(byNamespace[namespace][key], entry)
 	}
+
 	namespaces := slices.Sorted(maps.Keys(byNamespace))
 	return func(host string) (found []T) {
 		for _, namespace := range namespaces {

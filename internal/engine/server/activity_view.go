@@ -11,7 +11,8 @@ import (
 const (
 	// maxRowGroups bounds each list of proxy groups in one row of the activity.
 	maxRowGroups = 8
-	// maxRowFindings bounds the findings in one row of the activity, and also its kinds of waiting requests.
+	// maxRowFindings bounds the findings in one row of the activity, and also its kinds of waiting
+	// requests.
 	maxRowFindings = 16
 )
 
@@ -81,13 +82,22 @@ type groupUseView struct {
 func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView {
 	served := float64(row.Connections) - float64(row.Failures) - float64(row.Results.Banned) - float64(row.Results.RateLimited)
 	view := &activityView{
-		Key: row.Key, Requests: row.Connections, Failures: row.Failures, Refused: row.Refused, PerSecond: ratio(max(served, 0), window.Seconds()),
-		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans, CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
+		Key: row.Key, Requests: row.Connections, Failures: row.Failures,
+		Refused: row.Refused, PerSecond: ratio(max(served, 0), window.Seconds()),
+		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans,
+		CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
 		OnlyProxy: row.OnlyProxy(), SessionMoves: row.SessionMoves,
 	}
+
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {
-		view.Groups = append(view.Groups, groupUseView{Group: use.Group, Tier: int(use.Tier), Rotating: use.Rotating, Requests: use.Requests})
+		view.Groups = append(view.Groups, groupUseView{
+			Group:    use.Group,
+			Tier:     int(use.Tier),
+			Rotating: use.Rotating,
+			Requests: use.Requests,
+		})
 	}
+
 	for _, rejection := range row.Rejections {
 		view.Rejections = append(view.Rejections, rejectionView(rejection))
 	}
@@ -99,10 +109,13 @@ func inspectedViewOf(recent *usage.Recent) *inspectedView {
 	if r == (usage.Results{}) && recent.ServerErrors == 0 && recent.Controls == 0 && recent.InspectedFailures == 0 {
 		return nil
 	}
+
 	ended := float64(r.OK) + float64(r.Banned) + float64(r.RateLimited)
 	blocked := min(r.BlockedTries, r.Tries)
 	limited := min(recent.RateLimitedTries, blocked)
-	// A request whose body broke off is among the failures, and has had a response that was neither blocked nor a page.
+
+	// A request whose body broke off counts as a failure, although it has had a response. That
+	// response is counted neither as blocked nor as a page.
 	failedAfterResponse := max(recent.ServerErrors, min(recent.Failures, r.Tries-blocked-r.OK))
 	view := &inspectedView{
 		OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, Rule: recent.Rule,
@@ -115,6 +128,7 @@ func inspectedViewOf(recent *usage.Recent) *inspectedView {
 
 		UnmirroredRefusals: recent.UnmirroredRefusals,
 	}
+
 	view.FetchMillis = int64(min(ratio(float64(recent.FetchMillis), ended), math.MaxInt32))
 	if timed := ended + float64(recent.InspectedFailures); timed > 0 {
 		total := float64(recent.LatencyMillis) + float64(recent.FailureLatencyMillis)

@@ -24,8 +24,8 @@ func TestARefusedClientKeepsNoConnection(t *testing.T) {
 	}
 }
 
-// Asking for its health makes nobody an honest client, and honest clients stay connected.
-func TestHealthProvesNothing(t *testing.T) {
+// A health check does not authenticate a connection, and authenticated clients stay connected.
+func TestAHealthCheckDoesNotAuthenticateItsConnection(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.MaxConnections = 4 })
 	var conns []net.Conn
 	var readers []*bufio.Reader
@@ -38,9 +38,11 @@ func TestHealthProvesNothing(t *testing.T) {
 		}
 		conns, readers = append(conns, conn), append(readers, r)
 	}
+
 	if _, err := readers[1].Peek(1); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("%v, want the first that shows no token closed", err)
 	}
+
 	for _, i := range []int{0, 2, 3} {
 		write(t, conns[i], health)
 		if got := readStatus(t, readers[i]); got != http.StatusOK {

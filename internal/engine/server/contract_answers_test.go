@@ -33,6 +33,7 @@ func (col *collector) get(f *fixture, text string) answer {
 	if err != nil {
 		col.t.Fatal(err)
 	}
+
 	a := f.raw(col.t, []byte(text))
 	o, _ := col.c.find(r.Method, r.URL)
 	code := ""
@@ -46,7 +47,8 @@ func (col *collector) get(f *fixture, text string) answer {
 // call writes a request with a token and a body.
 func call(name, body string, headers ...string) string {
 	method, path, _ := strings.Cut(name, " ")
-	return fmt.Sprintf("%s %s HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: %d\r\n\r\n%s", method, path, bearer, lines(headers), len(body), body)
+	return fmt.Sprintf("%s %s HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: %d\r\n\r\n%s",
+		method, path, bearer, lines(headers), len(body), body)
 }
 
 // sample is a valid request of each operation.
@@ -81,8 +83,8 @@ var sample = map[string][2]string{
 	"other paths":                           {"GET /v1/nothing", ""},
 }
 
-// The contract promises no answer that the API does not give: each of them is provoked here, and each answer is held
-// against the contract on its way.
+// The contract promises no answer that the API does not give: each of them is provoked here, and
+// each answer is held against the contract on its way.
 func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	col := &collector{t, mustContract(t), map[string]bool{}}
 	f := newFixture(t)
@@ -109,7 +111,8 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 		if strings.HasPrefix(s[0], "POST") {
 			col.get(f, call(s[0], s[1], "Content-Encoding: gzip"))
 		}
-		// A body that ends too early is wrong for everybody who reads it.
+
+		// Every route that reads a body rejects a truncated body.
 		if s[0] != "GET /healthz" && s[0] != "GET /v1/nothing" && !strings.HasPrefix(s[0], "PATCH") {
 			col.get(f, strings.Replace(plain, "Content-Length: ", "Content-Length: 1", 1))
 		}
@@ -143,7 +146,7 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	}
 }
 
-// lives provokes what the operations on a live lease answer, and their own refusals.
+// lives provokes the responses of the operations on an active lease, including their errors.
 func (col *collector) lives(f *fixture) {
 	l := f.acquire(col.t, `{}`)
 	col.get(f, call("GET /v1/leases/"+l.LeaseID, ""))
@@ -161,7 +164,7 @@ func (col *collector) lives(f *fixture) {
 	col.get(f, call("POST /v1/cooldowns", `{"proxy":"ns/a"}`))
 }
 
-// ends provokes what the ends of a lease look like.
+// ends provokes the responses about a lease that has ended.
 func (col *collector) ends(f *fixture) {
 	short, long := f.acquire(col.t, `{"ttlSeconds":1}`), f.acquire(col.t, `{"ttlSeconds":3600}`)
 	f.clock.Step(time.Second)
@@ -218,13 +221,18 @@ func (col *collector) crowdedLists() {
 	for i := range 300 {
 		f.server.o.Usage.Add("default", fmt.Sprint("ns/proxy", i), "shop.example", usage.Totals{Connections: 1})
 		l := f.acquire(col.t, `{}`)
-		f.want(col.t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", fmt.Sprintf(`{"result":"banned","target":"site%d.example"}`, i))
+		f.want(col.t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+l.LeaseID+"/report",
+			fmt.Sprintf(`{"result":"banned","target":"site%d.example"}`, i))
 	}
+
 	for i := range 300 {
-		if _, err := f.ledger.Acquire(col.t.Context(), lease.Request{Principal: fmt.Sprint("crawler-number-", i), TTL: time.Minute}); err != nil {
+		if _, err := f.ledger.Acquire(col.t.Context(), lease.Request{
+			Principal: fmt.Sprint("crawler-number-", i), TTL: time.Minute,
+		}); err != nil {
 			col.t.Fatal(err)
 		}
 	}
+
 	for range maxLists {
 		f.server.public.lists.slots.all <- struct{}{}
 	}
@@ -233,6 +241,7 @@ func (col *collector) crowdedLists() {
 	for i := range 300 {
 		f.server.o.Activity.Add(&usage.Traffic{Principal: "default", Host: fmt.Sprintf("site%d.example", i)})
 	}
+
 	col.get(f, call("GET /v1/activity?limit=1", ""))
 	col.get(f, call("GET /v1/activity", ""))
 	col.get(f, call("GET /v1/holders", ""))

@@ -33,6 +33,7 @@ func (c *apiContract) find(method string, u *url.URL) (*operation, map[string]st
 		}
 		known = known || ok
 	}
+
 	if known {
 		return c.otherMethods, nil
 	}
@@ -43,10 +44,12 @@ func matchPath(template string, u *url.URL) (map[string]string, bool) {
 	if path.Clean(u.Path) != u.Path {
 		return nil, false
 	}
+
 	want, got := strings.Split(template, "/"), strings.Split(u.EscapedPath(), "/")
 	if len(want) != len(got) {
 		return nil, false
 	}
+
 	values := map[string]string{}
 	for i, w := range want {
 		text, err := url.PathUnescape(got[i])
@@ -72,10 +75,15 @@ func checkContract(t *testing.T, method string, u *url.URL, a answer) {
 	}
 }
 
-// ofLibrary reports whether net/http gave the answer by itself; the contract says that it does not speak of those.
+// ofLibrary reports whether net/http gave the answer by itself; the contract says that it does not
+// speak of those.
 func (a answer) ofLibrary() bool {
-	own := []int{http.StatusBadRequest, http.StatusRequestHeaderFieldsTooLarge, http.StatusNotImplemented, http.StatusHTTPVersionNotSupported}
-	return slices.Contains(own, a.StatusCode) && a.Close && strings.HasPrefix(a.Header.Get("Content-Type"), "text/plain") &&
+	own := []int{
+		http.StatusBadRequest, http.StatusRequestHeaderFieldsTooLarge,
+		http.StatusNotImplemented, http.StatusHTTPVersionNotSupported,
+	}
+	return slices.Contains(own, a.StatusCode) && a.Close &&
+		strings.HasPrefix(a.Header.Get("Content-Type"), "text/plain") &&
 		strings.HasPrefix(a.text, fmt.Sprintf("%d %s", a.StatusCode, http.StatusText(a.StatusCode)))
 }
 
@@ -83,6 +91,7 @@ func (c *apiContract) check(method string, u *url.URL, a answer) error {
 	if a.ofLibrary() {
 		return nil
 	}
+
 	o, _ := c.find(method, u)
 	r := o.responses[a.StatusCode]
 	if r == nil {
@@ -114,6 +123,7 @@ func (r *response) checkHeaders(h http.Header) error {
 			return fmt.Errorf("%s is missing", name)
 		}
 	}
+
 	for name := range h {
 		if _, ok := r.headers[name]; !ok && !slices.Contains(ofTransport, name) {
 			return fmt.Errorf("the header %s is unknown", name)
@@ -129,10 +139,12 @@ func (r *response) checkBody(method string, a answer) error {
 		}
 		return nil
 	}
+
 	media, _, err := mime.ParseMediaType(a.Header.Get("Content-Type"))
 	if err != nil {
 		return fmt.Errorf("Content-Type: %w", err)
 	}
+
 	schema := r.content[media]
 	if schema == nil {
 		return fmt.Errorf("no body is of the type %s", media)
@@ -143,6 +155,7 @@ func (r *response) checkBody(method string, a answer) error {
 		}
 		return nil
 	}
+
 	var v any = a.text
 	if media == "application/json" {
 		if v, err = jsonschema.UnmarshalJSON(strings.NewReader(a.text)); err != nil {
@@ -157,8 +170,10 @@ func typed(s *jsonschema.Schema, text string) any {
 	if s.Types == nil {
 		return text
 	}
+
 	for _, name := range s.Types.ToStrings() {
-		if _, err := strconv.ParseInt(text, 10, 64); name == "integer" && (err == nil || errors.Is(err, strconv.ErrRange)) {
+		if _, err := strconv.ParseInt(text, 10, 64); name == "integer" &&
+			(err == nil || errors.Is(err, strconv.ErrRange)) {
 			return json.Number(text)
 		}
 		if name == "boolean" && (text == "true" || text == "false") {
@@ -174,10 +189,12 @@ func (c *apiContract) checkRequest(r *http.Request, body []byte) error {
 	if o == c.otherMethods || o == c.otherPaths {
 		return fmt.Errorf("there is no operation %s %s", r.Method, r.URL.Path)
 	}
+
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return err
 	}
+
 	for _, p := range o.params {
 		var values []string
 		switch p.in {
@@ -192,18 +209,22 @@ func (c *apiContract) checkRequest(r *http.Request, body []byte) error {
 			values = query[p.name]
 			delete(query, p.name)
 		}
+
 		if len(values) > 1 || len(values) == 0 && p.required {
 			return fmt.Errorf("%s comes %d times", p.name, len(values))
 		}
+
 		for _, text := range values {
 			if err := p.schema.Validate(typed(p.schema, text)); err != nil {
 				return fmt.Errorf("%s: %w", p.name, err)
 			}
 		}
 	}
+
 	if err := o.checkRest(query); err != nil || o.body == nil {
 		return err
 	}
+
 	v, err := jsonschema.UnmarshalJSON(bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -216,6 +237,7 @@ func (o *operation) checkRest(query url.Values) error {
 	if len(query) == 0 {
 		return nil
 	}
+
 	members := map[string]any{}
 	for name, values := range query {
 		if len(values) > 1 {
@@ -223,6 +245,7 @@ func (o *operation) checkRest(query url.Values) error {
 		}
 		members[name] = values[0]
 	}
+
 	i := slices.IndexFunc(o.params, func(p parameter) bool { return p.spread })
 	if i < 0 {
 		return fmt.Errorf("unknown parameters %v", slices.Sorted(maps.Keys(members)))
@@ -241,11 +264,13 @@ func (c checkedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := io.ReadAll(resp.Body)
 	resp.Body.Close()
 	if err != nil {
 		return nil, err
 	}
+
 	resp.Body = io.NopCloser(bytes.NewReader(text))
 	checkContract(c.t, req.Method, req.URL, answer{resp, string(text)})
 	return resp, nil

@@ -63,20 +63,24 @@ func loadContract(raw []byte) (c *apiContract, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c = &apiContract{
-		doc: doc.(map[string]any), compiler: jsonschema.NewCompiler(), operations: map[string]*operation{}, used: map[string]bool{},
+		doc: doc.(map[string]any), compiler: jsonschema.NewCompiler(),
+		operations: map[string]*operation{}, used: map[string]bool{},
 	}
 	c.compiler.DefaultDraft(jsonschema.Draft2020)
 	c.compiler.AssertFormat()
 	if err := c.compiler.AddResource(contractURL, doc); err != nil {
 		return nil, err
 	}
+
 	// The walk below panics where the document is not shaped as OpenAPI wants it.
 	defer func() {
 		if v := recover(); v != nil {
 			c, err = nil, fmt.Errorf("openapi.json: %v", v)
 		}
 	}()
+
 	open := len(c.doc["security"].([]any)) == 0
 	for path, item := range c.doc["paths"].(map[string]any) {
 		at := pointer("", "paths", path)
@@ -84,6 +88,7 @@ func loadContract(raw []byte) (c *apiContract, err error) {
 			if method == "parameters" {
 				continue
 			}
+
 			name := strings.ToUpper(method) + " " + path
 			o := c.operation(pointer(at, method), name)
 			if list, own := op.(map[string]any)["security"]; own {
@@ -91,12 +96,14 @@ func loadContract(raw []byte) (c *apiContract, err error) {
 			} else {
 				o.secured = !open
 			}
+
 			if shared, ok := item.(map[string]any)["parameters"]; ok {
 				o.params = append(o.params, c.parameters(pointer(at, "parameters"), len(shared.([]any)))...)
 			}
 			c.operations[name] = o
 		}
 	}
+
 	c.otherMethods = c.operation("/x-other-methods", "other methods")
 	c.otherPaths = c.operation("/x-other-paths", "other paths")
 	c.otherMethods.secured, c.otherPaths.secured = true, true
@@ -127,10 +134,12 @@ func (c *apiContract) node(at string) (map[string]any, string) {
 			v = in[i]
 		}
 	}
+
 	n, ok := v.(map[string]any)
 	if !ok {
 		panic("nothing at " + at)
 	}
+
 	if ref, ok := n["$ref"].(string); ok && len(n) == 1 {
 		target := strings.TrimPrefix(ref, "#")
 		c.used[target] = true
@@ -157,6 +166,7 @@ func (c *apiContract) operation(at, name string) *operation {
 	if _, ok := n["requestBody"]; ok {
 		o.body = c.schema(pointer(at, "requestBody", "content", "application/json", "schema"))
 	}
+
 	for status := range n["responses"].(map[string]any) {
 		number, err := strconv.Atoi(status)
 		if err != nil {
@@ -173,7 +183,10 @@ func (c *apiContract) parameters(at string, n int) []parameter {
 		p, at := c.node(pointer(at, strconv.Itoa(i)))
 		required, _ := p["required"].(bool)
 		spread, _ := p["explode"].(bool)
-		out[i] = parameter{name: p["name"].(string), in: p["in"].(string), required: required, spread: spread, schema: c.schema(pointer(at, "schema"))}
+		out[i] = parameter{
+			name: p["name"].(string), in: p["in"].(string), required: required,
+			spread: spread, schema: c.schema(pointer(at, "schema")),
+		}
 	}
 	return out
 }
@@ -188,6 +201,7 @@ func (c *apiContract) response(at string) *response {
 			r.headers[http.CanonicalHeaderKey(name)] = headerRule{required, c.schema(pointer(at, "schema"))}
 		}
 	}
+
 	if content, ok := n["content"].(map[string]any); ok {
 		for media := range content {
 			schema := pointer(at, "content", media, "schema")
@@ -206,6 +220,7 @@ func (c *apiContract) codes(at string) (codes []string) {
 	if code, ok := e["const"].(string); ok {
 		return []string{code}
 	}
+
 	list, _ := e["enum"].([]any)
 	for _, code := range list {
 		codes = append(codes, code.(string))
@@ -213,7 +228,8 @@ func (c *apiContract) codes(at string) (codes []string) {
 	return codes
 }
 
-// everyAnswer lists operation, status and code of all answers that the contract knows; a success has no code.
+// everyAnswer lists operation, status and code of all answers that the contract knows; a success
+// has no code.
 func (c *apiContract) everyAnswer() []string {
 	var out []string
 	for _, o := range append(slices.Collect(maps.Values(c.operations)), c.otherMethods, c.otherPaths) {
@@ -226,6 +242,7 @@ func (c *apiContract) everyAnswer() []string {
 			}
 		}
 	}
+
 	slices.Sort(out)
 	return out
 }

@@ -8,12 +8,13 @@ import (
 	"testing"
 )
 
-// beyondSchema are requests that the API refuses for reasons that JSON Schema cannot give, in the words of the contract's
-// description or of its operations.
+// beyondSchema are requests that the API refuses for reasons that JSON Schema cannot give, in the
+// words of the contract's description or of its operations.
 var beyondSchema = map[string]string{
 	"ttl/ttl 3601": "the bound is configured, the contract knows the highest one",
 	"ttl/ttl 60.0": "60.0 is an integer in JSON Schema", "ttl/ttl 6e1": "so is 6e1",
-	"body/duplicate member": "a member repeats", "body/duplicate by escape": "a member repeats", "body/duplicate in the selector": "a member repeats",
+	"body/duplicate member": "a member repeats", "body/duplicate by escape": "a member repeats",
+	"body/duplicate in the selector":             "a member repeats",
 	"body/Content-Length too large":              "what was sent is fine, as far as it goes",
 	"target/target \"xn--zzzzzzzzzz99.example\"": "no valid A-label",
 	"target/target \"xn--.example\"":             "no valid A-label",
@@ -38,8 +39,10 @@ var beyondSchema = map[string]string{
 func TestRequestsFollowTheContract(t *testing.T) {
 	c := mustContract(t)
 	groups := map[string][]exchangeCase{
-		"ttl": ttlCases(), "body": bodyCases(), "selector": selectorCases(), "target": targetCases(), "route": routeCases(),
+		"ttl": ttlCases(), "body": bodyCases(), "selector": selectorCases(),
+		"target": targetCases(), "route": routeCases(),
 	}
+
 	met, fine, refused := map[string]bool{}, 0, 0
 	for group, cases := range groups {
 		for _, tc := range cases {
@@ -48,10 +51,12 @@ func TestRequestsFollowTheContract(t *testing.T) {
 			if err != nil || tc.code == "-" || tc.status == http.StatusRequestEntityTooLarge {
 				continue // no HTTP, or an answer about something else than what the request says
 			}
+
 			body, _ := io.ReadAll(r.Body) // as far as it goes
 			err = c.checkRequest(r, body)
 			_, beyond := beyondSchema[name]
 			met[name] = true
+
 			switch want := tc.status < 300 || beyond; {
 			case want && err != nil:
 				t.Errorf("%s: the API answers %d, the contract refuses it: %v", name, tc.status, err)
@@ -64,11 +69,13 @@ func TestRequestsFollowTheContract(t *testing.T) {
 			}
 		}
 	}
+
 	for name := range beyondSchema {
 		if !met[name] {
 			t.Errorf("there is no case %s", name)
 		}
 	}
+
 	if fine < 40 || refused < 100 {
 		t.Errorf("only %d requests were fine and %d refused", fine, refused)
 	}

@@ -31,16 +31,18 @@ func TestContractIsServed(t *testing.T) {
 		if a := f.want(t, http.StatusOK, http.MethodGet, "/openapi.json", ""); a.text != string(contract) {
 			t.Errorf("%s: something else: %.100s", name, a.text)
 		}
+
 		f.want(t, http.StatusOK, http.MethodHead, "/openapi.json", "")
 		f.want(t, http.StatusMethodNotAllowed, http.MethodPost, "/openapi.json", "{}")
-		if a := f.raw(t, []byte("GET /openapi.json HTTP/1.1\r\nHost: x\r\n\r\n")); a.StatusCode != http.StatusUnauthorized {
+		if a := f.raw(t,
+			[]byte("GET /openapi.json HTTP/1.1\r\nHost: x\r\n\r\n")); a.StatusCode != http.StatusUnauthorized {
 			t.Errorf("%s: without a token: %d", name, a.StatusCode)
 		}
 	}
 }
 
-// Every reference leads somewhere (loading fails otherwise), nothing lies about unused, names are unique, and no example
-// departs from the schema beside it.
+// Every reference leads somewhere (loading fails otherwise), nothing lies about unused, names are
+// unique, and no example departs from the schema beside it.
 func TestContractIsSound(t *testing.T) {
 	c := mustContract(t)
 	examples, ids := 0, map[string]bool{}
@@ -74,10 +76,12 @@ func TestContractIsSound(t *testing.T) {
 			}
 		}
 	}
+
 	walk("", c.doc)
 	if examples < 8 {
 		t.Errorf("only %d examples were found", examples)
 	}
+
 	for kind, components := range c.doc["components"].(map[string]any) {
 		for name := range components.(map[string]any) {
 			if kind != "securitySchemes" && !c.used[pointer("", "components", kind, name)] {
@@ -95,6 +99,7 @@ func TestContractKnowsEveryRouteAndNoOther(t *testing.T) {
 			code = append(code, method+" "+path)
 		}
 	}
+
 	slices.Sort(code)
 	if documented := slices.Sorted(maps.Keys(mustContract(t).operations)); !slices.Equal(code, documented) {
 		t.Errorf("the code has\n%s\nthe contract\n%s", strings.Join(code, "\n"), strings.Join(documented, "\n"))
@@ -108,9 +113,11 @@ func TestContractKnowsEveryCodeAndNoOther(t *testing.T) {
 			documented[code[strings.Index(code, " ")+1:]] = true
 		}
 	}
+
 	code := codesInSource(t)
 	if !maps.Equal(code, documented) {
-		t.Errorf("the code answers with\n%v\nthe contract with\n%v", slices.Sorted(maps.Keys(code)), slices.Sorted(maps.Keys(documented)))
+		t.Errorf("the code answers with\n%v\nthe contract with\n%v",
+			slices.Sorted(maps.Keys(code)), slices.Sorted(maps.Keys(documented)))
 	}
 }
 
@@ -122,6 +129,7 @@ func codesInSource(t *testing.T) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	add := func(e ast.Expr) {
 		switch e := e.(type) {
 		case *ast.BasicLit:
@@ -135,19 +143,23 @@ func codesInSource(t *testing.T) map[string]bool {
 			t.Errorf("an error code that is not written as a literal: %v", e)
 		}
 	}
+
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
+
 		tree, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ast.Inspect(tree, func(n ast.Node) bool {
 			literal, ok := n.(*ast.CompositeLit)
 			if !ok {
 				return true
 			}
+
 			name, _ := literal.Type.(*ast.Ident)
 			for i, e := range literal.Elts {
 				pair, named := e.(*ast.KeyValueExpr)
@@ -155,7 +167,8 @@ func codesInSource(t *testing.T) map[string]bool {
 				case name == nil:
 				case named:
 					key, _ := pair.Key.(*ast.Ident)
-					if key != nil && (name.Name == "errorBody" && key.Name == "Error" || name.Name == "apiError" && key.Name == "code") {
+					if key != nil && (name.Name == "errorBody" && key.Name == "Error" ||
+						name.Name == "apiError" && key.Name == "code") {
 						add(pair.Value)
 					}
 				case name.Name == "apiError" && i == 1, name.Name == "errorBody" && i == 0:
@@ -182,21 +195,40 @@ func TestContractCheckRefusesDepartures(t *testing.T) {
 		"GET /healthz":        f.want(t, http.StatusOK, http.MethodGet, "/healthz", ""),
 		"GET /v1/cooldowns":   f.raw(t, []byte("GET /v1/proxies HTTP/1.1\r\nHost: x\r\n\r\n")),
 	}
+
 	for _, tc := range []struct {
 		reason, request string
 		change          func(*answer)
 	}{
 		{"unknown status", "POST /v1/leases", func(a *answer) { a.StatusCode = http.StatusOK }},
 		{"status of another operation", "GET /v1/leases/x", func(a *answer) { a.StatusCode = http.StatusConflict }},
-		{"a member is missing", "POST /v1/leases", func(a *answer) { a.text = strings.Replace(a.text, `"epoch"`, `"era"`, 1) }},
-		{"a member too many", "POST /v1/leases", func(a *answer) { a.text = strings.Replace(a.text, `{"leaseID"`, `{"x":1,"leaseID"`, 1) }},
+		{
+			"a member is missing", "POST /v1/leases",
+			func(a *answer) { a.text = strings.Replace(a.text, `"epoch"`, `"era"`, 1) },
+		},
+		{
+			"a member too many", "POST /v1/leases",
+			func(a *answer) { a.text = strings.Replace(a.text, `{"leaseID"`, `{"x":1,"leaseID"`, 1) },
+		},
 		{"a member of the proxy too many", "GET /v1/proxies", func(a *answer) {
 			a.text = strings.Replace(a.text, `"name"`, `"auth":{"username":"u","password":"p"},"name"`, 1)
 		}},
-		{"an address without a port", "GET /v1/proxies", func(a *answer) { a.text = strings.Replace(a.text, `"port":3128,`, "", 1) }},
-		{"another type", "POST /v1/leases", func(a *answer) { a.text = strings.Replace(a.text, `"ttlSeconds":300`, `"ttlSeconds":"300"`, 1) }},
-		{"another form of time", "POST /v1/leases", func(a *answer) { a.text = strings.Replace(a.text, `.000Z"`, `.000+00:00"`, 1) }},
-		{"another code", "GET /v1/leases/x", func(a *answer) { a.text = strings.Replace(a.text, "unknown_lease", "not_found", 1) }},
+		{
+			"an address without a port", "GET /v1/proxies",
+			func(a *answer) { a.text = strings.Replace(a.text, `"port":3128,`, "", 1) },
+		},
+		{
+			"another type", "POST /v1/leases",
+			func(a *answer) { a.text = strings.Replace(a.text, `"ttlSeconds":300`, `"ttlSeconds":"300"`, 1) },
+		},
+		{
+			"another form of time", "POST /v1/leases",
+			func(a *answer) { a.text = strings.Replace(a.text, `.000Z"`, `.000+00:00"`, 1) },
+		},
+		{
+			"another code", "GET /v1/leases/x",
+			func(a *answer) { a.text = strings.Replace(a.text, "unknown_lease", "not_found", 1) },
+		},
 		{"no message", "GET /v1/leases/x", func(a *answer) { a.text = `{"error":"unknown_lease"}` }},
 		{"no JSON", "GET /v1/leases/x", func(a *answer) { a.text = "unknown_lease" }},
 		{"text behind the JSON", "GET /v1/leases/x", func(a *answer) { a.text += "{}" }},
@@ -205,7 +237,10 @@ func TestContractCheckRefusesDepartures(t *testing.T) {
 		{"no Allow", "PUT /v1/leases", func(a *answer) { a.Header.Del("Allow") }},
 		{"no WWW-Authenticate", "GET /v1/cooldowns", func(a *answer) { a.Header.Del("WWW-Authenticate") }},
 		{"another challenge", "GET /v1/cooldowns", func(a *answer) { a.Header.Set("WWW-Authenticate", "Basic") }},
-		{"an answer that may be stored", "GET /v1/proxies", func(a *answer) { a.Header.Set("Cache-Control", "max-age=60") }},
+		{
+			"an answer that may be stored", "GET /v1/proxies",
+			func(a *answer) { a.Header.Set("Cache-Control", "max-age=60") },
+		},
 		{"an unknown header", "GET /v1/proxies", func(a *answer) { a.Header.Set("Retry-After", "1") }},
 		{"another text", "GET /healthz", func(a *answer) { a.text = "fine" }},
 		{"401 where everybody may", "GET /healthz", func(a *answer) { *a = answers["GET /v1/cooldowns"] }},
@@ -216,10 +251,12 @@ func TestContractCheckRefusesDepartures(t *testing.T) {
 		if err := c.check(method, u, a); err != nil {
 			t.Errorf("%s: %v", tc.request, err)
 		}
+
 		head := *a.Response
 		head.Header = a.Header.Clone()
 		changed := answer{&head, a.text}
-		if tc.change(&changed); changed.text == a.text && changed.StatusCode == a.StatusCode && fmt.Sprint(changed.Header) == fmt.Sprint(a.Header) {
+		if tc.change(&changed); changed.text == a.text && changed.StatusCode == a.StatusCode &&
+			fmt.Sprint(changed.Header) == fmt.Sprint(a.Header) {
 			t.Errorf("%s: nothing was changed", tc.reason)
 		}
 		if err := c.check(method, u, changed); err == nil {

@@ -33,16 +33,19 @@ func (s *cooldownRoutes) listCooldowns(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
+
 	page, more := s.o.Ledger.Cooldowns(q)
 	next := ""
 	if more {
 		last := page[len(page)-1]
 		next = continueAfter(last.Proxy.Key.String() + " " + last.Target)
 	}
+
 	s.lists.write(x, r, "cooldowns", len(page), func(i int) any {
 		c := page[i]
 		return &cooldownView{
-			Proxy: c.Proxy.Key.String(), ExitAddress: c.Proxy.Exit(), Target: c.Target, Result: string(c.Result), Until: timestamp(c.Until),
+			Proxy: c.Proxy.Key.String(), ExitAddress: c.Proxy.Exit(), Target: c.Target,
+			Result: string(c.Result), Until: timestamp(c.Until),
 		}
 	}, next)
 }
@@ -52,55 +55,63 @@ func parseCooldownList(raw string, principal *Principal) (q lease.CooldownQuery,
 	if failure != nil {
 		return q, failure
 	}
+
 	var only types.NamespacedName
 	for name, value := range params {
 		var ok bool
 		switch name {
 		case "proxy":
-			if only, ok = object(value); !ok {
+			if only, ok = parseObjectKey(value); !ok {
 				failure = invalid("proxy must be namespace/name")
 			}
 		case "target":
 			q.Target, failure = value, target("target", value)
 		case "continue":
 			proxy, host, found := strings.Cut(position(value), " ")
-			if q.AfterProxy, ok = object(proxy); !ok || !found {
+			if q.AfterProxy, ok = parseObjectKey(proxy); !ok || !found {
 				failure = badContinue()
 			}
 			q.AfterTarget = host
 		}
+
 		if failure != nil {
 			return q, failure
 		}
 	}
+
 	q.Keep = func(p *fleet.Proxy) bool { return (only.Name == "" || p.Key == only) && principal.sees(p) }
 	q.Limit, failure = pageLimit(params)
 	return q, failure
 }
 
-// clearCooldowns ends the cooldown of one proxy for one target, or all of its cooldowns when no target is named.
+// clearCooldowns ends the cooldown of one proxy for one target, or all of its cooldowns when no
+// target is named.
 func (s *cooldownRoutes) clearCooldowns(x *exchange, r *http.Request) {
 	params, failure := parameters(r.URL.RawQuery, "", "proxy", "target")
 	host, given := params["target"]
 	if given {
 		failure = target("target", host)
 	}
+
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	p, failure := s.named(x, "proxy", params["proxy"])
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	if given {
 		s.forgetRates(host, map[string]bool{p.Key.Namespace: true})
 	}
 	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearCooldowns(r.Context(), p.LeaseKey(), host))
 }
 
-// clearTarget ends the cooldowns for one target on every proxy that the principal may see, and forgets its learned rate in their namespaces.
+// clearTarget ends the cooldowns for one target on every proxy that the principal may see, and
+// forgets its learned rate in their namespaces.
 func (s *cooldownRoutes) clearTarget(x *exchange, r *http.Request) {
 	host := r.PathValue("target")
 	params, failure := parameters(r.URL.RawQuery, "", "namespace")
@@ -108,16 +119,19 @@ func (s *cooldownRoutes) clearTarget(x *exchange, r *http.Request) {
 	if given {
 		failure = namespace("namespace", only)
 	}
+
 	if failure = cmp.Or(failure, target("target", host)); failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	keep := func(p *fleet.Proxy) bool { return (only == "" || p.Key.Namespace == only) && x.principal.sees(p) }
 	s.forgetRates(host, namespacesWith(s.o.Fleet, keep))
 	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearTarget(r.Context(), host, keep))
 }
 
-// forgetRates drops what was learned about the site of host, its sections and its owners in those namespaces.
+// forgetRates drops the learned request rates for the site of host in the given namespaces. That
+// includes the rates for its sections (path prefixes) and its owners (single principals or credentials).
 func (s *cooldownRoutes) forgetRates(host string, namespaces map[string]bool) {
 	index := s.o.Sites.Index()
 	s.o.Pace.Forget(func(key pace.Key, _ string) bool {
@@ -130,9 +144,10 @@ func (s *cooldownRoutes) forgetRates(host string, namespaces map[string]bool) {
 	})
 }
 
-// named returns the proxy that the value of field names as namespace/name, if the principal may see it.
+// named parses value as namespace/name, and returns that proxy if the principal may see it. field
+// is the name of the value in error messages.
 func (s *cooldownRoutes) named(x *exchange, field, value string) (*fleet.Proxy, *apiError) {
-	key, ok := object(value)
+	key, ok := parseObjectKey(value)
 	if !ok {
 		return nil, invalid("%s must be namespace/name", field)
 	}

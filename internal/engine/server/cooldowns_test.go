@@ -15,6 +15,7 @@ func TestCooldowns_ReportWithoutALeaseAndList(t *testing.T) {
 	f.put("a")
 	f.put("b")
 	f.put("c", func(p *fleet.Proxy) { p.ExitAddress = "" })
+
 	for _, body := range []string{
 		`{"proxy":"ns/a","result":"banned","target":"shop.example"}`,
 		`{"proxy":"ns/b","result":"rate_limited","target":"shop.example","cooldownSeconds":1}`,
@@ -23,6 +24,7 @@ func TestCooldowns_ReportWithoutALeaseAndList(t *testing.T) {
 	} {
 		f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns", body)
 	}
+
 	at := func(d time.Duration) string { return timestamp(epoch.Add(d)) }
 	all := []cooldownView{
 		{"ns/a", "198.51.100.7", "shop.example", "banned", at(10 * time.Minute)},
@@ -30,6 +32,7 @@ func TestCooldowns_ReportWithoutALeaseAndList(t *testing.T) {
 		{"ns/c", "", "", "rate_limited", at(30 * time.Second)},
 		{"ns/c", "", "news.example", "banned", at(24 * time.Hour)},
 	}
+
 	for query, want := range map[string][]cooldownView{
 		"limit=1": all, "target=shop.example": all[:3], "proxy=ns/c&limit=1": all[2:], "proxy=ns/nobody": nil,
 	} {
@@ -45,6 +48,7 @@ func TestCooldowns_ReportWithoutALeaseAndList(t *testing.T) {
 				break
 			}
 		}
+
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", query, got, want)
 		}
@@ -75,13 +79,17 @@ func TestCooldowns_BadInputNamesTheField(t *testing.T) {
 }
 
 func TestLists_ShowOnlyWhatThePrincipalMaySee(t *testing.T) {
-	f := newFixture(t, func(o *Options) { o.Tokens = tokens{"other": {Name: "other", Namespaces: []string{"elsewhere"}}} })
+	f := newFixture(t, func(o *Options) {
+		o.Tokens = tokens{"other": {Name: "other", Namespaces: []string{"elsewhere"}}}
+	})
 	f.put("a")
 	l := f.acquire(t, `{"target":"shop.example"}`)
 	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", `{"result":"banned"}`)
-	if a := f.want(t, http.StatusOK, http.MethodGet, "/v1/leases", ""); !strings.Contains(a.text, l.LeaseID) || strings.Contains(a.text, "SENTINEL") {
+	if a := f.want(t, http.StatusOK, http.MethodGet, "/v1/leases", ""); !strings.Contains(a.text, l.LeaseID) ||
+		strings.Contains(a.text, "SENTINEL") {
 		t.Errorf("want the lease without credentials: %s", a.text)
 	}
+
 	asOther := func(name, body string) answer {
 		return f.raw(t, []byte(strings.Replace(call(name, body), testToken, "other", 1)))
 	}
@@ -90,6 +98,7 @@ func TestLists_ShowOnlyWhatThePrincipalMaySee(t *testing.T) {
 			t.Errorf("another principal sees %s", a.text)
 		}
 	}
+
 	if a := asOther("POST /v1/cooldowns", `{"proxy":"ns/a","result":"banned"}`); a.StatusCode != http.StatusNotFound {
 		t.Errorf("another principal's report got %d", a.StatusCode)
 	}
@@ -101,7 +110,9 @@ func TestReport_AnEmptyTargetMeansThatOfTheLease(t *testing.T) {
 	const report = `{"result":"banned","target":""}`
 	f.want(t, http.StatusBadRequest, http.MethodPost, "/v1/cooldowns", `{"proxy":"ns/a","result":"banned","target":""}`)
 	f.want(t, http.StatusBadRequest, http.MethodPost, "/v1/leases/"+f.acquire(t, `{}`).LeaseID+"/report", report)
-	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+f.acquire(t, `{"target":"shop.example"}`).LeaseID+"/report", report)
+	f.want(t, http.StatusNoContent, http.MethodPost,
+		"/v1/leases/"+f.acquire(t, `{"target":"shop.example"}`).LeaseID+"/report", report)
+
 	var page struct {
 		Cooldowns []cooldownView
 		Count     int

@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// The environment of a test binary that is a crowd: of which kind and size, where it connects to and what each of its
-// connlimit says.
+// The environment of a test binary that is a crowd: of which kind and size, where it connects to
+// and what each of its connlimit says.
 const (
 	crowdKind = "DISCOVERY_TEST_CROWD_KIND"
 	crowdSize = "DISCOVERY_TEST_CROWD_SIZE"
@@ -26,7 +26,8 @@ const (
 	crowdText = "DISCOVERY_TEST_CROWD_TEXT"
 )
 
-// crowds are what a crowd may do. Each says that it is there, waits until standard input ends, and says a number.
+// crowds are what a crowd may do. Each says that it is there, waits until standard input ends, and
+// says a number.
 var crowds = map[string]func(addr, text string, size int){"stubborn": stubborn, "sudden": sudden, "patient": patient}
 
 func crowd(kind string) {
@@ -37,8 +38,8 @@ func crowd(kind string) {
 	crowds[kind](os.Getenv(crowdAddr), os.Getenv(crowdText), size)
 }
 
-// stubborn opens those of its connections anew that the server closes. It is there once it has been cut off as often as
-// there are connections, and says how often that was in all.
+// stubborn opens those of its connections anew that the server closes. It is there once it has been
+// cut off as often as there are connections, and says how often that was in all.
 func stubborn(addr, text string, size int) {
 	var ended atomic.Int64
 	var there sync.Once
@@ -52,6 +53,7 @@ func stubborn(addr, text string, size int) {
 				if _, err = io.WriteString(conn, text); err == nil {
 					_, _ = io.Copy(io.Discard, conn)
 				}
+
 				conn.Close()
 				if ended.Add(1) == int64(size) {
 					there.Do(func() { fmt.Println("there") })
@@ -59,11 +61,13 @@ func stubborn(addr, text string, size int) {
 			}
 		}()
 	}
+
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	fmt.Println(ended.Load())
 }
 
-// sudden connects at one moment. It is there once everybody has got an answer or none, and says how many got a good one.
+// sudden connects at one moment. It is there once everybody has got an answer or none, and says how
+// many got a good one.
 func sudden(addr, text string, size int) {
 	var served atomic.Int64
 	var all sync.WaitGroup
@@ -75,10 +79,12 @@ func sudden(addr, text string, size int) {
 				_ = conn.SetDeadline(time.Now().Add(time.Minute))
 				_, err = io.WriteString(conn, text)
 			}
+
 			var resp *http.Response
 			if err == nil {
 				resp, err = http.ReadResponse(bufio.NewReader(conn), nil)
 			}
+
 			if err == nil && resp.StatusCode == http.StatusOK {
 				served.Add(1)
 				return
@@ -86,13 +92,15 @@ func sudden(addr, text string, size int) {
 			fmt.Fprintln(os.Stderr, "not served:", err, resp)
 		})
 	}
+
 	all.Wait()
 	fmt.Println("there")
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	fmt.Println(served.Load())
 }
 
-// patient opens connections one after the other and keeps them. It says how many of them the server has closed at last.
+// patient opens connections one after the other and keeps them. It says how many of them the server
+// has closed at last.
 func patient(addr, text string, size int) {
 	conns := make([]net.Conn, size)
 	for i := range conns {
@@ -104,6 +112,7 @@ func patient(addr, text string, size int) {
 			fmt.Fprintln(os.Stderr, err)
 		}
 	}
+
 	fmt.Println("there")
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	closed := 0
@@ -125,12 +134,15 @@ func gather(t *testing.T, f *fixture, kind string, size int, text string) (dispe
 	t.Helper()
 	tier.Standard(t)
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
-	cmd.Env = append(os.Environ(), crowdKind+"="+kind, crowdSize+"="+strconv.Itoa(size), crowdAddr+"="+f.addr, crowdText+"="+text)
+	cmd.Env = append(os.Environ(), crowdKind+"="+kind,
+		crowdSize+"="+strconv.Itoa(size), crowdAddr+"="+f.addr, crowdText+"="+text)
 	cmd.Stderr = os.Stderr
+
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -138,10 +150,12 @@ func gather(t *testing.T, f *fixture, kind string, size int, text string) (dispe
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	r := bufio.NewReader(out)
 	if line, err := r.ReadString('\n'); err != nil || line != "there\n" {
 		t.Fatalf("the crowd says %q, %v", line, err)
 	}
+
 	return func() (number int) {
 		in.Close()
 		if _, err := fmt.Fscan(r, &number); err != nil {

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// Of a crowd of another process, not everybody has a place at one time; clients with a token get through all the same.
+// A crowd in another process has more connections than there are slots. Clients with a token still
+// get through.
 func TestACrowdKeepsNobodyOut(t *testing.T) {
 	const size = 96
 	for name, text := range map[string]string{
@@ -24,10 +25,11 @@ func TestACrowdKeepsNobodyOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, func(o *Options) {
 				o.MaxConnections, o.ReadTimeout = size, brief
-				// Connections without a request leave only where others need their places.
+				// Connections without a request are closed only if other clients need their slots.
 				o.ReadHeaderTimeout, o.IdleTimeout = time.Minute, time.Minute
 			})
 			f.put("a")
+
 			disperse := gather(t, f, "stubborn", size, text)
 			var good sync.WaitGroup
 			for range 4 {
@@ -40,6 +42,7 @@ func TestACrowdKeepsNobodyOut(t *testing.T) {
 					}
 				})
 			}
+
 			good.Wait()
 			if lost := disperse(); lost < size {
 				t.Errorf("the crowd lost %d connections", lost)
@@ -58,17 +61,20 @@ func leaseAlone(f *fixture) error {
 		return err
 	}
 	defer conn.Close()
+
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return err
 	}
 	if _, err := io.WriteString(conn, post(`{}`)); err != nil {
 		return err
 	}
+
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusCreated {
 		return fmt.Errorf("status %d", resp.StatusCode)
 	}

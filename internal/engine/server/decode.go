@@ -10,10 +10,11 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// read returns the whole body; whatever follows the JSON counts towards its size.
+// read returns the whole body of r. Any bytes after the JSON value count towards the size limit too.
 func read(r *http.Request) ([]byte, *apiError) {
 	b, _ := buffers.Get().(*bytes.Buffer)
 	defer recycle(b)
+
 	b.Reset()
 	_, err := b.ReadFrom(r.Body)
 	if err == nil {
@@ -25,7 +26,7 @@ func read(r *http.Request) ([]byte, *apiError) {
 	return nil, invalid("the request body could not be read completely")
 }
 
-// plain is for routes that take neither a body nor query parameters.
+// plain wraps the handler of a route that takes neither a body nor query parameters.
 func plain(next handler) handler {
 	return bodyless(func(x *exchange, r *http.Request) {
 		if _, failure := parameters(r.URL.RawQuery, ""); failure != nil {
@@ -36,7 +37,8 @@ func plain(next handler) handler {
 	})
 }
 
-// bodyless is for routes that take no body: one is read and ignored, but not beyond the limit.
+// bodyless wraps the handler of a route that takes no body. If a request has a body, it is read up
+// to the size limit and ignored.
 func bodyless(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		if r.ContentLength != 0 {
@@ -49,15 +51,20 @@ func bodyless(next handler) handler {
 	}
 }
 
-// decode reads the body of r into the struct that into points to. It is strict where encoding/json is not: member names
-// count in their exact case, unknown and repeated ones are errors, so are invalid UTF-8, lone surrogates and anything
-// after the object. Routes that take a body take no query parameters. It returns the body.
+// decode reads the body of r into the struct that into points to, and returns the body. It is
+// stricter than encoding/json: field names are case-sensitive, and it rejects unknown and repeated
+// fields, invalid UTF-8, lone surrogates and anything after the object. It also rejects query
+// parameters, which no route with a body takes.
 func decode(r *http.Request, into any) ([]byte, *apiError) {
 	for _, encoding := range r.Header.Values("Content-Encoding") {
 		if encoding != "" && !strings.EqualFold(encoding, "identity") {
-			return nil, &apiError{http.StatusUnsupportedMediaType, "unsupported_encoding", "the body must not be encoded: Content-Encoding may only be identity"}
+			return nil, &apiError{
+				http.StatusUnsupportedMediaType, "unsupported_encoding",
+				"the body must not be encoded: Content-Encoding may only be identity",
+			}
 		}
 	}
+
 	body, failure := read(r)
 	if failure != nil {
 		return nil, failure
@@ -74,7 +81,8 @@ func decode(r *http.Request, into any) ([]byte, *apiError) {
 	return body, nil
 }
 
-// explain says where the body is wrong, in words that do not repeat what the client sent beyond a member's name.
+// explain turns a decoding error into a response that says where the body is wrong. The message
+// repeats nothing that the client sent, apart from a field's name.
 func explain(err error) *apiError {
 	var semantic *json.SemanticError
 	var syntactic *jsontext.SyntacticError
@@ -93,7 +101,7 @@ func explain(err error) *apiError {
 	return invalid("the body is not valid JSON")
 }
 
-// where quotes the place of a member in printable ASCII of bounded length.
+// where returns the JSON pointer of a field in printable ASCII of bounded length.
 func where(p jsontext.Pointer) string {
 	const most = 80
 	var b strings.Builder

@@ -11,16 +11,17 @@ import (
 	"github.com/go-logr/logr"
 )
 
-// exchange is one request's answer and what the middlewares know of it.
+// exchange is the response writer of one request, together with what the middleware knows about
+// that request.
 type exchange struct {
 	http.ResponseWriter
 	log logr.Logger
 	// status is 0 until the header is written.
 	status int
-	// route is the pattern that matched, empty when none did.
+	// route is the route pattern that matched the request, or empty if no pattern did.
 	route     string
 	principal Principal
-	// shared says that there are other principals.
+	// shared says that the API has other principals than the one of this request.
 	shared bool
 	// began is when the request arrived.
 	began time.Time
@@ -33,7 +34,7 @@ type exchange struct {
 // incoming is the body of a request.
 type incoming struct {
 	io.ReadCloser
-	// over: nothing more can come, because that was all or because reading failed.
+	// over says that no more data can come, because the body has ended or reading has failed.
 	over bool
 }
 
@@ -44,47 +45,49 @@ func (b *incoming) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// restTime is for how long net/http waits for the rest of a body that no handler has asked for, to answer and to keep the
-// connection for the next request.
-const restTime = time.Second
+// unreadBodyTime is how long net/http waits for the rest of a request body that no handler has
+// read. It waits in order to respond and to keep the connection for the next request.
+const unreadBodyTime = time.Second
 
-// handler is what middlewares and routes are made of.
+// handler is the function type of the routes and of the middleware around them.
 type handler func(x *exchange, r *http.Request)
 
-// Unwrap serves http.ResponseController.
+// Unwrap gives http.ResponseController access to the underlying writer.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
-// WriteHeader notes the status.
+// WriteHeader records the status and writes the header.
 func (x *exchange) WriteHeader(status int) {
 	x.begin(status)
 	x.ResponseWriter.WriteHeader(status)
 }
 
-// Write notes that a header is implied.
+// Write records the implied status 200 if no header has been written yet, and writes b.
 func (x *exchange) Write(b []byte) (int, error) {
 	x.begin(http.StatusOK)
 	return x.ResponseWriter.Write(b)
 }
 
-// begin is called before anything of the answer is written. A body that does not come must not keep the connection for
-// as long as one that is read.
+// begin records the status, and is called before any part of the response is written. If the
+// request's body is unfinished, begin shortens the read deadline. A body that never arrives must
+// not occupy the connection for as long as a body that a handler reads.
 func (x *exchange) begin(status int) {
 	if x.status != 0 {
 		return
 	}
+
 	x.status = status
 	if x.body != nil && !x.body.over {
-		// Where it cannot be set there is no connection, or none any more.
-		_ = http.NewResponseController(x.ResponseWriter).SetReadDeadline(time.Now().Add(restTime))
+		// Setting the deadline fails only if there is no open connection, so the error is ignored.
+		_ = http.NewResponseController(x.ResponseWriter).SetReadDeadline(time.Now().Add(unreadBodyTime))
 	}
 }
 
-// maxPooled is the largest buffer that is kept for the next answer.
+// maxPooled is the size of the largest buffer that is kept for reuse by a later response.
 const maxPooled = 64 << 10
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// json answers with body, which must be encodable.
+// json responds with body as JSON. body must be encodable.
 func (x *exchange) json(status int, body any) {
 	b, _ := buffers.Get().(*bytes.Buffer)
 	b.Reset()
@@ -99,16 +102,17 @@ func recycle(b *bytes.Buffer) {
 	}
 }
 
-// encoded answers with body, which is JSON already.
+// encoded responds with body, which is already encoded as JSON.
 func (x *exchange) encoded(status int, body []byte) {
 	x.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	x.isJSON()
 	x.WriteHeader(status)
-	// A client that went away is its own affair.
+	// A write error means that the client has disconnected, which needs no handling.
 	_, _ = x.Write(body)
 }
 
-// isJSON sets the headers of a body. No answer may be stored: leases and lists are true only now.
+// isJSON sets the headers of a JSON response. It forbids caching, because leases and lists are
+// valid only at the moment of the response.
 func (x *exchange) isJSON() {
 	h := x.Header()
 	h.Set("Content-Type", "application/json")

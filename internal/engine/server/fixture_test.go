@@ -54,11 +54,15 @@ type fixture struct {
 
 func newFixture(t *testing.T, change ...func(*Options)) *fixture {
 	t.Helper()
-	f := &fixture{fleet: fleet.NewStore(), clock: clocktesting.NewFakeClock(epoch), logs: &logBuffer{}, metrics: &recorder{}}
+	f := &fixture{
+		fleet: fleet.NewStore(), clock: clocktesting.NewFakeClock(epoch),
+		logs: &logBuffer{}, metrics: &recorder{},
+	}
 	ledger, err := lease.New(lease.Options{Fleet: f.fleet, Clock: f.clock})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f.ledger = ledger
 	o := Options{
 		Token: testToken, Fleet: f.fleet, Ledger: ledger, Metrics: f.metrics,
@@ -67,9 +71,11 @@ func newFixture(t *testing.T, change ...func(*Options)) *fixture {
 	for _, c := range change {
 		c(&o)
 	}
+
 	if f.server, err = New(o); err != nil {
 		t.Fatal(err)
 	}
+
 	f.listen(t, nil)
 	transport := &http.Transport{}
 	f.client = &http.Client{Transport: checkedTransport{t, transport}, Timeout: 20 * time.Second}
@@ -89,6 +95,7 @@ func (f *fixture) listen(t *testing.T, secure *tls.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f.listener, f.addr, f.stop, f.wait = l, addr.String(), stop, wait
 	t.Cleanup(func() {
 		stop()
@@ -98,8 +105,9 @@ func (f *fixture) listen(t *testing.T, secure *tls.Config) {
 	})
 }
 
-// brief is for timeouts that a test waits out while its other requests have to keep within them. The kernel's clock runs on while
-// a busy machine lets this process wait, which it does for tenths of a second.
+// brief is for timeouts that a test waits out while its other requests have to keep within them.
+// The kernel's clock runs on while a busy machine lets this process wait, which it does for tenths
+// of a second.
 const brief = time.Second
 
 func open(o *Options) { o.Token = "" }
@@ -107,17 +115,21 @@ func open(o *Options) { o.Token = "" }
 // put makes the fleet hold a proxy that is offered, unless change says otherwise.
 func (f *fixture) put(name string, change ...func(*fleet.Proxy)) {
 	p := &fleet.Proxy{
-		Key: types.NamespacedName{Namespace: "ns", Name: name}, UID: "uid-" + name, Mode: v1alpha1.ModeManaged, Provider: "local", Attempt: 1,
+		Key: types.NamespacedName{Namespace: "ns", Name: name}, UID: "uid-" + name,
+		Mode: v1alpha1.ModeManaged, Provider: "local", Attempt: 1,
 		Endpoint:    fleet.Endpoint{Scheme: "http", Host: "192.0.2.7", Port: 3128},
-		ExitAddress: "198.51.100.7", Attributes: map[string]string{"country": "de"}, Provisioned: true, Phase: v1alpha1.PhaseReady,
+		ExitAddress: "198.51.100.7", Attributes: map[string]string{"country": "de"},
+		Provisioned: true, Phase: v1alpha1.PhaseReady,
 		Credentials: &provider.Credentials{Username: testUser, Password: testPassword, Revision: "1"},
 		ObservedAt:  epoch,
 	}
+
 	// Two Managed proxies may not share an address.
 	p.Endpoint.Host = name + ".proxies.test"
 	for _, c := range change {
 		c(p)
 	}
+
 	key, subject := p.Key, p.Subject()
 	f.fleet.Apply(p)
 	f.fleet.SetVerdict(key, fleet.Verdict{Subject: subject, Health: fleet.Healthy, Latency: 12 * time.Millisecond})
@@ -172,6 +184,7 @@ func (f *fixture) send(t *testing.T, req *http.Request) answer {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -203,25 +216,31 @@ func (f *fixture) raw(t *testing.T, request []byte) answer {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
+
 	// The server may answer and close before it has read everything.
 	go func() {
 		_, _ = io.Copy(conn, bytes.NewReader(request))
 		_ = conn.(*net.TCPConn).CloseWrite()
 	}()
+
 	method, _, _ := strings.Cut(string(request[:min(16, len(request))]), " ")
 	resp, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
 	if err != nil {
 		t.Fatalf("no answer: %v", err)
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
-	// What net/http refuses by itself has no length: the reset for the unread rest may come in place of its end.
+	// What net/http refuses by itself has no length: the reset for the unread rest may come in
+	// place of its end.
 	if err != nil && (resp.ContentLength >= 0 || !errors.Is(err, syscall.ECONNRESET)) {
 		t.Fatalf("answer cut off: %v", err)
 	}
+
 	a := answer{resp, string(text)}
 	if req, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(request))); err == nil {
 		checkContract(t, req.Method, req.URL, a)

@@ -26,20 +26,22 @@ const (
 
 // GatewayOptions configure the routes for gateways.
 type GatewayOptions struct {
-	// Token is what gateways authenticate with. It also keys the passwords of /v1/access.
+	// Token is the token with which gateways authenticate. It is also the key from which the
+	// passwords of /v1/access are derived.
 	Token string
-	// PreviousToken can be empty. Otherwise it is accepted too, with the passwords that it keys, so that Token can change without a gap.
+	// PreviousToken can be empty. Otherwise it is accepted too, as are the passwords derived from
+	// it, so that Token can change without an interruption.
 	PreviousToken string
-	// URL is what /v1/access advertises. It can be empty.
+	// URL is the gateway's URL, which /v1/access advertises. It can be empty.
 	URL string
 	// ExternalAllow are the internal networks in which External proxies may be dialled.
 	ExternalAllow []netip.Prefix
 	// Probe asks for an early probe of a proxy. It must not block, and can be nil.
 	Probe func(types.NamespacedName)
-	// Doubt is like Probe, for a proxy that may only have met sites that are down.
+	// Doubt is like Probe, for a proxy whose failures may only mean that the requested sites are down.
 	Doubt func(types.NamespacedName)
-	// Working is told of a proxy through which a site has just sent data, according to a gateway or to the holder of a lease. It must not
-	// block, and can be nil.
+	// Working is called for a proxy through which a site has just sent data, according to a gateway
+	// or to the holder of a lease. It must not block, and can be nil.
 	Working func(types.NamespacedName)
 	// SiteSupport is told which fields of Sites each connected gateway applies. It can be nil.
 	SiteSupport *site.Support
@@ -49,7 +51,8 @@ func (o *GatewayOptions) check(apiToken string) error {
 	if o.Token == "" && o.PreviousToken != "" {
 		return errors.New("GATEWAY_TOKEN_PREVIOUS is set, but GATEWAY_TOKEN is not")
 	}
-	return errors.Join(checkGatewayToken("GATEWAY_TOKEN", o.Token, apiToken), checkGatewayToken("GATEWAY_TOKEN_PREVIOUS", o.PreviousToken, apiToken))
+	return errors.Join(checkGatewayToken("GATEWAY_TOKEN", o.Token, apiToken),
+		checkGatewayToken("GATEWAY_TOKEN_PREVIOUS", o.PreviousToken, apiToken))
 }
 
 func checkGatewayToken(variable, token, apiToken string) error {
@@ -78,7 +81,8 @@ func (o *GatewayOptions) accepts(tokenHash [sha256.Size]byte) bool {
 	})
 }
 
-// servesGateways is false for an open API, whose clients have no tokens from which to derive gateway passwords.
+// servesGateways reports whether the routes for gateways are enabled. It is false for an API
+// without authentication, whose clients have no tokens from which to derive gateway passwords.
 func (o *Options) servesGateways() bool {
 	return o.Gateway.Token != "" && (o.Token != "" || o.Tokens != nil)
 }
@@ -87,8 +91,8 @@ func noGateway() *apiError {
 	return notFound("this operator serves no gateway; set GATEWAY_TOKEN, and DISCOVERY_TOKEN or --token-file")
 }
 
-// gatewayProtocol serves the private routes that gatewayapi describes. It has its own token, and its requests do not pass the
-// middleware of the public API.
+// gatewayProtocol serves the private routes that gatewayapi describes. It has its own token, and
+// its requests do not pass the middleware of the public API.
 type gatewayProtocol struct {
 	o    *Options
 	auth *authenticator
@@ -100,7 +104,8 @@ type gatewayProtocol struct {
 	relays   relays
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
-	// The public API reads findings and presence, and sends its queries for recent requests through recent.
+	// The public API reads findings and presence, and sends its queries for recent requests through
+	// recent.
 	findings *findingTable
 	presence *gatewayPresence
 	recent   *recentQueries

@@ -49,7 +49,8 @@ type siteFindingView struct {
 // findingViewOf returns the view of a finding that was reported age ago.
 func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	return siteFindingView{
-		Namespace: f.Namespace, Target: f.Host, Section: f.Section, Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
+		Namespace: f.Namespace, Target: f.Host, Section: f.Section,
+		Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
 		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses, Page: f.Page,
 		Platform: f.Platform, Header: f.Header, Unsure: f.Unsure, ForbiddenPath: f.ForbiddenPath,
 		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
@@ -59,7 +60,8 @@ func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	}
 }
 
-// mergeKey returns the fields of f that are equal in the findings that are shown as one.
+// mergeKey returns the key by which the findings of several gateways are merged. Findings with the
+// same key are shown as a single finding.
 func mergeKey(f *gatewayapi.Finding) gatewayapi.Finding {
 	switch { // In each of these cases, every gateway has its own example in Host.
 	case f.Conclusion == gatewayapi.NeverServed:
@@ -69,7 +71,14 @@ func mergeKey(f *gatewayapi.Finding) gatewayapi.Finding {
 	case f.Platform != "":
 		return gatewayapi.Finding{Namespace: f.Namespace, Platform: f.Platform, Conclusion: f.Conclusion}
 	}
-	return gatewayapi.Finding{Namespace: f.Namespace, Host: f.Host, Section: f.Section, Conclusion: f.Conclusion, Login: f.Login}
+
+	return gatewayapi.Finding{
+		Namespace:  f.Namespace,
+		Host:       f.Host,
+		Section:    f.Section,
+		Conclusion: f.Conclusion,
+		Login:      f.Login,
+	}
 }
 
 type waitingView struct {
@@ -79,29 +88,33 @@ type waitingView struct {
 	WaitSeconds float64 `json:"waitSeconds"`
 }
 
-// findingTable has the findings and the waiting requests of each gateway that reports any. The zero value is empty.
+// findingTable has the findings and the waiting requests of each gateway that reports any. The zero
+// value is empty.
 type findingTable struct {
 	mu        sync.Mutex
 	byGateway map[string]reportedFindings
 }
 
-// reportedFindings are the checked parts of one report. They never change.
+// reportedFindings holds the validated parts of one gateway report. They never change.
 type reportedFindings struct {
 	at       time.Time
 	findings []gatewayapi.Finding
 	waiting  []gatewayapi.Waiting
 	proxies  []proxyFinding
-	// pauses are the shared ones and the gateway's own.
+	// pauses has both the pauses that the gateway shares with other gateways and the pauses that
+	// apply only to itself.
 	pauses []gatewayapi.Pause
 }
 
-// record replaces what the gateway has reported before, and forgets silent gateways.
+// record stores the findings of r in place of the gateway's earlier findings, and forgets the
+// gateways that have stopped reporting.
 func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Time) {
 	if !replacesState(r) {
 		return
 	}
-	// Findings about proxies, pages, browsers and whole crawls stay true when their gateway leaves, and the summary of epx run reads
-	// them after that.
+
+	// Findings about proxies, pages, browsers and whole crawls stay true when their gateway leaves,
+	// and the summary of epx run reads them after that.
 	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
 	if r.Leaving {
 		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool {
@@ -111,8 +124,10 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 		reported.waiting = waitingOf(r)
 		reported.pauses = slices.Concat(wellFormed(r.Pauses), wellFormed(r.OwnPauses))
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	maps.DeleteFunc(t.byGateway, func(id string, old reportedFindings) bool { return id == gateway || old.stale(now) })
 	if len(reported.findings)+len(reported.waiting)+len(reported.proxies)+len(reported.pauses) == 0 {
 		return
@@ -123,14 +138,14 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	t.byGateway[gateway] = reported
 }
 
-// isAboutCrawl reports whether c is about many hosts of a crawl, and so belongs to no site.
+// isAboutCrawl reports whether c is about many hosts of a crawl, and so belongs to no single site.
 func isAboutCrawl(c gatewayapi.Conclusion) bool {
 	return c == gatewayapi.NeverServed || c == gatewayapi.SharedLimit
 }
 
 func (r reportedFindings) stale(now time.Time) bool { return now.Sub(r.at) > lease.GatewaySilence }
 
-// current returns the last reports of the gateways that are not silent, in a fixed order.
+// current returns the last report of each gateway that is still reporting, in a fixed order.
 func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,8 +157,9 @@ func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
 	return reports
 }
 
-// findings returns those that principal has met, or all if it is empty, sorted by target. visible returns the namespaces to include, and
-// is called only if there is a finding.
+// findings returns the merged findings about the requests of principal, or of all principals if it
+// is empty, sorted by target. visible returns the namespaces to include, and is called only if
+// there is a finding.
 func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []siteFindingView {
 	namespaces := sync.OnceValue(visible)
 	merged := map[gatewayapi.Finding]siteFindingView{}
@@ -154,6 +170,7 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 			if !isOwn(principal, f.Principal) || !namespaces()[f.Namespace] {
 				continue
 			}
+
 			f.Host = cmp.Or(examples[platformID{f.Namespace, f.Platform}], f.Host)
 			key := mergeKey(&f)
 			view := findingViewOf(&f, now.Sub(r.at))
@@ -163,15 +180,19 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 			merged[key] = view
 		}
 	}
+
 	return slices.SortedFunc(maps.Values(merged), func(a, b siteFindingView) int {
-		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion),
+		return cmp.Or(cmp.Compare(a.Target, b.Target),
+			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion),
 			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign), cmp.Compare(a.Hosts, b.Hosts),
 			cmp.Compare(a.Platform, b.Platform), cmp.Compare(a.Header, b.Header))
 	})
 }
 
-// mergeFindings combines two gateways' equal conclusions. The sign is that of the later stated end, or else that of the older finding.
-// One gateway's certainty is enough, but only for the sign that it has seen.
+// mergeFindings combines two gateways' findings that have the same conclusion. Sign, which says how
+// the site shows the problem, comes from the finding with the later stated end, or else from the
+// older finding. The result is not Unsure if one gateway is certain, but only if that gateway has
+// seen the chosen Sign.
 func mergeFindings(a, b siteFindingView) siteFindingView {
 	sameSign := a.Sign == b.Sign
 	bothUnsure := a.Unsure && b.Unsure
@@ -180,6 +201,7 @@ func mergeFindings(a, b siteFindingView) siteFindingView {
 		a.Page = b.Page
 		a.Unsure = b.Unsure
 	}
+
 	if sameSign {
 		a.Unsure = bothUnsure
 	}
@@ -187,19 +209,22 @@ func mergeFindings(a, b siteFindingView) siteFindingView {
 	a.Seconds = max(a.Seconds, b.Seconds)
 	a.PausedExits = max(a.PausedExits, b.PausedExits)
 	a.EndsInSeconds = max(a.EndsInSeconds, b.EndsInSeconds)
+
 	// The gateways share a crawl's requests, so a sum would count a host several times.
 	a.Hosts = max(a.Hosts, b.Hosts)
-	// The advice must work at every gateway.
+
+	// The advised timeout and number of connections must work at every gateway.
 	a.TimeoutSeconds = leastKnown(a.TimeoutSeconds, b.TimeoutSeconds)
 	a.EnoughTimeoutSeconds = max(a.EnoughTimeoutSeconds, b.EnoughTimeoutSeconds)
 	a.EnoughConnections = leastKnown(a.EnoughConnections, b.EnoughConnections)
 	return a
 }
 
-// leastKnown returns the smaller number that is not 0, if there is one.
+// leastKnown returns the smaller of a and b, ignoring a value of 0. It returns 0 if both are 0.
 func leastKnown[N int | float64](a, b N) N { return cmp.Or(min(a, b), a, b) }
 
-// waiting adds up the waiting requests of principal, or of all if it is empty, by target and cause. The longest wait comes first.
+// waiting adds up the waiting requests of principal, or of all principals if it is empty, by target
+// and cause. The longest wait comes first.
 func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
 	merged := map[waitingView]waitingView{}
 	reports := t.current(now)
@@ -217,15 +242,19 @@ func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
 			merged[key] = sum
 		}
 	}
+
 	return slices.SortedFunc(maps.Values(merged), func(a, b waitingView) int {
-		return cmp.Or(cmp.Compare(b.WaitSeconds, a.WaitSeconds), cmp.Compare(a.Target, b.Target), cmp.Compare(a.Cause, b.Cause))
+		return cmp.Or(cmp.Compare(b.WaitSeconds, a.WaitSeconds),
+			cmp.Compare(a.Target, b.Target), cmp.Compare(a.Cause, b.Cause))
 	})
 }
 
-// findingsOf returns the findings of a report, without malformed ones. It keeps an unknown conclusion, which a newer gateway may have.
+// findingsOf returns the findings of a report, without malformed ones. It keeps an unknown
+// conclusion, which a newer gateway may have.
 func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 	for _, f := range firstOf(r.Findings, gatewayapi.MaxFindings) {
-		if !hostlist.IsCanonical(f.Host) || !isWord(string(f.Conclusion)) || max(len(f.Namespace), len(f.Principal)) > maxNameBytes {
+		if !hostlist.IsCanonical(f.Host) || !isWord(string(f.Conclusion)) ||
+			max(len(f.Namespace), len(f.Principal)) > maxNameBytes {
 			continue
 		}
 		if f.Section != "" && !isSection(f.Section) {
@@ -234,12 +263,14 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 		if f.Platform != "" && !platformName.MatchString(f.Platform) {
 			continue
 		}
+
 		if f.Conclusion != gatewayapi.SharedLimit {
 			f.Header = ""
-		} else if !gatewayapi.IsHeaderText(f.Header) { // A site has written it, and epx puts it into a command.
+		} else if !gatewayapi.IsHeaderText(f.Header) { // A site wrote the header, and epx puts it into a command.
 			continue
 		}
-		if f.ForbiddenPath != site.PlainPrefix(f.ForbiddenPath) { // epx puts it into a command
+
+		if f.ForbiddenPath != site.PlainPrefix(f.ForbiddenPath) { // epx puts the path into a command
 			f.ForbiddenPath = ""
 		}
 		f.Sign = clipped(f.Sign, maxWordBytes)
@@ -263,7 +294,8 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 // waitingOf returns the waiting requests of a report, without malformed entries.
 func waitingOf(r *gatewayapi.Report) (waiting []gatewayapi.Waiting) {
 	for _, w := range firstOf(r.Waiting, gatewayapi.MaxWaiting) {
-		if w.Count <= 0 || !hostlist.IsCanonical(w.Host) || !isWord(string(w.Cause)) || len(w.Principal) > maxNameBytes {
+		if w.Count <= 0 || !hostlist.IsCanonical(w.Host) ||
+			!isWord(string(w.Cause)) || len(w.Principal) > maxNameBytes {
 			continue
 		}
 		w.Count = min(w.Count, maxReportedCount)

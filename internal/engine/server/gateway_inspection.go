@@ -13,14 +13,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
 )
 
-// maxSignBytes is many times the size of a public key.
+// maxSignBytes bounds the body of a signing request. It is many times the size of a public key.
 const maxSignBytes = 4 << 10
 
 // InspectionOptions configure the CA with which gateways inspect HTTPS.
 type InspectionOptions struct {
-	// Authority returns the current CA, and must not block. It is nil if there is none.
+	// Authority returns the current CA, and must not block. The function is nil if there is no CA.
 	Authority func() *authority.Authority
-	// AllowHTTP lets gateways on other hosts get an intermediate over plain HTTP.
+	// AllowHTTP lets gateways on other hosts get an intermediate CA certificate over plain HTTP.
 	AllowHTTP bool
 }
 
@@ -38,8 +38,9 @@ func (o *InspectionOptions) caCertificate() string {
 	return string(o.Authority().PEM())
 }
 
-// sign certifies a gateway's key. The result can impersonate any site to crawlers, so the token that obtains it must not
-// be readable on the network, and the key must not be replaceable there.
+// sign issues an intermediate CA certificate for a gateway's key. That certificate can impersonate
+// any site to crawlers, so an attacker on the network must be able neither to read the gateway's
+// token nor to replace the key.
 func (g *gatewayProtocol) sign(x *exchange, r *http.Request, gateway string) {
 	o := g.o.Inspection
 	if o.Authority == nil {
@@ -50,11 +51,13 @@ func (g *gatewayProtocol) sign(x *exchange, r *http.Request, gateway string) {
 		x.fail(invalid("the operator signs intermediates only over HTTPS or loopback; give the gateway an https --api, or the operator --inspect-allow-http"))
 		return
 	}
+
 	var in gatewayapi.SignRequest
 	if json.UnmarshalRead(http.MaxBytesReader(x.ResponseWriter, r.Body, maxSignBytes), &in) != nil {
 		x.fail(invalid("the body is not a valid message of at most %d bytes", maxSignBytes))
 		return
 	}
+
 	chain, err := o.Authority().Sign(in.PublicKey, g.o.Clock.Now())
 	switch {
 	case errors.Is(err, authority.ErrPublicKey):
@@ -67,8 +70,8 @@ func (g *gatewayProtocol) sign(x *exchange, r *http.Request, gateway string) {
 	}
 }
 
-// fromThisHost reports whether a request has crossed no network. A connection from one of the host's addresses to the same address
-// uses the loopback interface too, as with epx up --api-listen.
+// fromThisHost reports whether a request has crossed no network. A connection from one of the host's
+// addresses to the same address uses the loopback interface too, as with epx up --api-listen.
 func fromThisHost(r *http.Request) bool {
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {

@@ -16,40 +16,52 @@ func (g *gatewayProtocol) acquireLease(x *exchange, r *http.Request, gateway str
 	if !readMessage(x, r, &in) {
 		return
 	}
+
 	req := lease.Request{
 		Query: lease.Query{
-			Namespaces: in.Filter.Namespaces, Selector: in.Filter.Selector, Target: in.Host, Prefer: lease.PreferRotation, Schemes: lease.AllSchemes,
+			Namespaces: in.Filter.Namespaces, Selector: in.Filter.Selector, Target: in.Host,
+			Prefer: lease.PreferRotation, Schemes: lease.AllSchemes,
 		},
-		Principal: in.Principal.Name, Shared: g.auth.shared(), Gateway: gateway, TTL: in.TTL.Duration(), Wait: min(in.Wait.Duration(), maxGatewayWait),
+		Principal: in.Principal.Name, Shared: g.auth.shared(), Gateway: gateway,
+		TTL: in.TTL.Duration(), Wait: min(in.Wait.Duration(), maxGatewayWait),
 		Bars: in.Bars, PerRequest: in.PerRequest,
 	}
 	if len(in.Avoid) > 0 && !in.WaitForOther {
 		req.Wait = 0
 	}
+
 	for _, name := range in.Avoid {
-		key, _ := object(name)
+		key, _ := parseObjectKey(name)
 		req.Avoid = append(req.Avoid, key)
 	}
+
 	for _, name := range in.PassOver {
-		key, _ := object(name)
+		key, _ := parseObjectKey(name)
 		req.PassOver = append(req.PassOver, key)
 	}
-	req.Session.MoveTo, _ = object(in.MoveTo)
+
+	req.Session.MoveTo, _ = parseObjectKey(in.MoveTo)
 	if in.Session != "" {
-		previous, _ := object(in.Previous)
+		previous, _ := parseObjectKey(in.Previous)
 		req.Session = lease.Session{
-			ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target, Strict: in.Strict, Previous: previous, Replaces: in.Replaces,
+			ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target,
+			Strict: in.Strict, Previous: previous, Replaces: in.Replaces,
 			MoveTo: req.Session.MoveTo,
 		}
+
 		if e := in.PreviousExit; e != nil {
 			req.Session.PreviousExit = &lease.VendorExit{Exit: e.Exit, Expires: x.began.Add(e.Left.Duration())}
 		}
 	}
+
 	var granted lease.Lease
 	var err error = &lease.NoMatchError{}
-	if who := (Principal{Namespaces: in.Principal.Namespaces, Selector: in.Principal.Selector}); who.admits(&req.Query) {
+	if who := (Principal{
+		Namespaces: in.Principal.Namespaces,
+		Selector:   in.Principal.Selector,
+	}); who.admits(&req.Query) {
 		control := http.NewResponseController(x)
-		_ = control.SetReadDeadline(time.Time{}) // it would end the wait
+		_ = control.SetReadDeadline(time.Time{}) // a read deadline would end the wait
 		_ = control.SetWriteDeadline(time.Now().Add(max(req.Wait, 0) + g.o.WriteTimeout))
 		x.waits = req.Wait > 0
 		granted, err = g.o.Ledger.Acquire(r.Context(), req)
@@ -65,7 +77,8 @@ func (g *gatewayProtocol) answerAcquire(x *exchange, granted lease.Lease, err er
 		outcome = OutcomeGranted
 		out = gatewayapi.LeaseResponse{
 			Epoch: g.o.Ledger.Epoch(), ID: granted.ID, Proxy: granted.Key.ID(), Name: granted.Proxy.Key.String(),
-			Valid: gatewayapi.MillisOf(granted.GatewayUntil.Sub(x.began)), Target: granted.Target, Resumed: granted.Resumed,
+			Valid:  gatewayapi.MillisOf(granted.GatewayUntil.Sub(x.began)),
+			Target: granted.Target, Resumed: granted.Resumed,
 		}
 		if granted.MovedFrom.Name != "" && !granted.Resumed {
 			out.MovedFrom = granted.MovedFrom.String()
@@ -85,12 +98,14 @@ func (g *gatewayProtocol) answerAcquire(x *exchange, granted lease.Lease, err er
 	case errors.Is(err, lease.ErrOverloaded):
 		out.Refusal = gatewayapi.Overloaded
 	default:
-		if errors.Is(err, lease.ErrStoreUnavailable) { // it is no refusal, so that the gateway keeps trying for as long as the request waits
+		if errors.Is(err, lease.ErrStoreUnavailable) {
+			// an error, not a Refusal, so the gateway retries while its request waits
 			countLeaseRequest(g.o, x, outcome)
 		}
 		x.fail(ofLedger(err))
 		return
 	}
+
 	countLeaseRequest(g.o, x, outcome)
 	x.json(http.StatusOK, out)
 }

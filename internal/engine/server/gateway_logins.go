@@ -10,8 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// gatewayPassword derives the gateway password of an API token. Browsers can leak it to sites, so it is keyed with a secret: it neither
-// opens the API nor lets anyone test guesses of the token.
+// gatewayPassword derives the gateway password of an API token. Browsers can leak the password to
+// sites, so it is an HMAC with a secret key. It neither gives access to the API nor lets anyone
+// test guesses of the token.
 func gatewayPassword(gatewayToken string, tokenHash [sha256.Size]byte) string {
 	mac := hmac.New(sha256.New, []byte(gatewayToken))
 	mac.Write([]byte("gateway password"))
@@ -19,21 +20,26 @@ func gatewayPassword(gatewayToken string, tokenHash [sha256.Size]byte) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// logins returns what gateways need to check the password of each token, in a fixed order. A gateway that does not enforce hosts
-// gets no principal that has them.
+// logins returns what gateways need to check the password of each token, in a fixed order. If the
+// gateway does not enforce host limits, the principals with such a limit are left out.
 func (g *gatewayProtocol) logins(enforcesHosts bool) (logins []gatewayapi.Login) {
 	add := func(hash [sha256.Size]byte, p Principal) {
 		if p.Hosts != nil && !enforcesHosts {
 			return
 		}
+
 		for _, gatewayToken := range g.o.Gateway.tokens() {
 			logins = append(logins, gatewayapi.Login{
-				Digest:    sha256.Sum256([]byte(gatewayPassword(gatewayToken, hash))),
-				Principal: gatewayapi.Principal{Name: p.Name, Filter: gatewayapi.Filter{Namespaces: p.Namespaces, Selector: p.Selector}},
-				Hosts:     p.Hosts,
+				Digest: sha256.Sum256([]byte(gatewayPassword(gatewayToken, hash))),
+				Principal: gatewayapi.Principal{
+					Name:   p.Name,
+					Filter: gatewayapi.Filter{Namespaces: p.Namespaces, Selector: p.Selector},
+				},
+				Hosts: p.Hosts,
 			})
 		}
 	}
+
 	if g.auth.set {
 		add(g.auth.hash, Principal{Name: DefaultPrincipal})
 	}
@@ -42,6 +48,7 @@ func (g *gatewayProtocol) logins(enforcesHosts bool) (logins []gatewayapi.Login)
 			add(hash, p)
 		}
 	}
+
 	slices.SortFunc(logins, func(a, b gatewayapi.Login) int { return bytes.Compare(a.Digest[:], b.Digest[:]) })
 	return logins
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// grantTurns gives a gateway the next turns for the paced sites at which its requests wait.
+// grantTurns gives a gateway its next turns, which are permissions to send a request, for the
+// rate-limited sites at which it has requests waiting.
 func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway string) {
 	var in gatewayapi.PaceRequest
 	if !readMessage(x, r, &in) {
@@ -18,6 +19,7 @@ func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway strin
 		x.fail(invalid("the message has too many sites, lines or exits"))
 		return
 	}
+
 	caller := pace.Caller{Gateway: gateway, Shared: g.auth.shared()}
 	var out gatewayapi.PaceResponse
 	for i := range in.Sites {
@@ -27,7 +29,8 @@ func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway strin
 	x.json(http.StatusOK, out)
 }
 
-// forgetOverruledRates drops the learned rates of the sites whose Sites have turned learning off. A platform keeps its rate for its other hosts.
+// forgetOverruledRates drops the learned request rates of the sites whose Site object has turned
+// learning off. The rate of a platform is kept, because its other hosts still use it.
 func (g *gatewayProtocol) forgetOverruledRates(sites *site.Index) {
 	g.o.Pace.Forget(func(key pace.Key, host string) bool {
 		_, isPlatform := site.ParsePlatformKey(key.Site)

@@ -10,13 +10,16 @@ import (
 )
 
 const (
-	// maxSharedPauses bounds the pauses of all gateways together, and with them each response to a report.
+	// maxSharedPauses bounds the pauses of all gateways together, and thereby the size of each
+	// response to a gateway's report.
 	maxSharedPauses = 10 * gatewayapi.MaxPauses
-	// maxPauseBytes fits the key of a site, and the ID of a proxy with a long host name.
+	// maxPauseBytes bounds each text field of a reported pause. It fits the key of a site, and the
+	// ID of a proxy with a long host name.
 	maxPauseBytes = 512
 )
 
-// pauseTable knows which gateway keeps each pause. The zero value is empty.
+// pauseTable records the pauses that gateways share, during which no gateway uses an exit for a
+// site, and which gateway owns each pause. The zero value is empty.
 type pauseTable struct {
 	mu   sync.Mutex
 	kept map[pauseKey]keptPause
@@ -26,32 +29,36 @@ type pauseTable struct {
 
 type pauseKey struct{ namespace, site, exit, principal string }
 
-// keptPause is a pause as its keeper has last reported it.
+// keptPause is a pause as last reported by keeper, the gateway that owns it.
 type keptPause struct {
 	gatewayapi.Pause
 	keeper string
 }
 
-// exchange takes the pauses of a gateway's report, and returns those that other gateways keep.
+// exchange stores the pauses in a gateway's report, and returns the pauses that other gateways own.
 func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Time) (others []gatewayapi.Pause) {
 	reported := pausesOf(r)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.seen == nil {
 		t.seen = map[string]time.Time{}
 		t.kept = map[pauseKey]keptPause{}
 	}
+
 	maps.DeleteFunc(t.seen, func(_ string, seen time.Time) bool { return now.Sub(seen) > lease.GatewaySilence })
 	maps.DeleteFunc(t.kept, func(_ pauseKey, p keptPause) bool {
 		_, alive := t.seen[p.keeper]
 		return !alive || p.keeper == gateway && replacesState(r)
 	})
+
 	t.seen[gateway] = now
 	for key, p := range reported {
 		if _, isKept := t.kept[key]; !isKept && len(t.kept) < maxSharedPauses {
 			t.kept[key] = keptPause{p, gateway}
 		}
 	}
+
 	for _, p := range t.kept {
 		if p.keeper != gateway {
 			others = append(others, p.Pause)
@@ -60,7 +67,8 @@ func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Tim
 	return others
 }
 
-// replacesState reports whether r replaces the pauses, findings and waiting requests of its gateway.
+// replacesState reports whether r replaces the pauses, findings and waiting requests that its
+// gateway has reported before.
 func replacesState(r *gatewayapi.Report) bool { return !r.Uncounted || r.Leaving }
 
 // pausesOf returns the pauses of a report, without malformed ones.
@@ -75,10 +83,12 @@ func pausesOf(r *gatewayapi.Report) map[pauseKey]gatewayapi.Pause {
 	return pauses
 }
 
-// wellFormed returns one list of pauses of a report within its bounds.
+// wellFormed returns the valid pauses from one list in a gateway's report. It limits their number
+// and their durations.
 func wellFormed(reported []gatewayapi.Pause) (pauses []gatewayapi.Pause) {
 	for _, p := range firstOf(reported, gatewayapi.MaxPauses) {
-		if p.Site != "" && p.Exit != "" && max(len(p.Namespace), len(p.Site), len(p.Exit), len(p.Principal), len(p.Sign.Name)) <= maxPauseBytes {
+		if p.Site != "" && p.Exit != "" &&
+			max(len(p.Namespace), len(p.Site), len(p.Exit), len(p.Principal), len(p.Sign.Name)) <= maxPauseBytes {
 			p.RejectedFor = min(max(p.RejectedFor, 0), maxReportedSpan)
 			pauses = append(pauses, p)
 		}

@@ -12,10 +12,12 @@ var platformName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$`)
 
 type platformID struct{ namespace, name string }
 
-// platformExamples has the one host under which everything about a platform is shown, although each gateway names its own.
+// platformExamples maps each platform to the single host under which everything about the platform
+// is shown. Each gateway names its own example host, so one of them must be chosen.
 type platformExamples map[platformID]string
 
-// examplesOf takes the hosts from the findings of principal, or of all if it is empty.
+// examplesOf chooses the example host of each platform from the findings of principal, or of all
+// principals if it is empty.
 func examplesOf(reports []reportedFindings, principal string) platformExamples {
 	examples := platformExamples{}
 	for _, r := range reports {
@@ -32,7 +34,8 @@ func examplesOf(reports []reportedFindings, principal string) platformExamples {
 // ownHost is a host in the crawl of one principal.
 type ownHost struct{ principal, host string }
 
-// replacements returns the host that takes the place of each example of one gateway.
+// replacements maps each example host in one gateway's findings to the host that was chosen for the
+// same platform.
 func (e platformExamples) replacements(findings []gatewayapi.Finding) map[ownHost]string {
 	hosts := map[ownHost]string{}
 	for _, f := range findings {

@@ -11,12 +11,14 @@ import (
 const (
 	// connectedFor is how long a gateway counts as connected after a report. It reports twice a second.
 	connectedFor = 10 * time.Second
-	// missingAfter lets a gateway restart or find a new leader, and still lets a check notice an outage within 30 seconds.
+	// missingAfter is how long all gateways must be silent before they are reported as missing. It
+	// gives a gateway time to restart or find a new leader, and still lets a check notice an outage
+	// within 30 seconds.
 	missingAfter = 20 * time.Second
 )
 
-// gatewayPresence knows which gateways are alive. It goes by their reports, because the watch of a gateway stays open for minutes
-// if the process is frozen or its node is gone.
+// gatewayPresence tracks which gateways are alive. It relies on their reports, because the watch
+// connection of a gateway stays open for minutes if the process is frozen or its node is gone.
 type gatewayPresence struct {
 	o *Options
 
@@ -41,6 +43,7 @@ func newGatewayPresence(o *Options) *gatewayPresence {
 func (p *gatewayPresence) record(gateway string, r *gatewayapi.Report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	now := p.o.Clock.Now()
 	p.forgetSilent(now)
 	p.lastReport = now
@@ -50,7 +53,8 @@ func (p *gatewayPresence) record(gateway string, r *gatewayapi.Report) {
 	}
 }
 
-// recordRefusal notes that a gateway is alive, although it could not report.
+// recordRefusal notes that a gateway is alive, although this replica has rejected its request
+// because it is not the leader.
 func (p *gatewayPresence) recordRefusal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,22 +65,25 @@ func (p *gatewayPresence) forgetSilent(now time.Time) {
 	maps.DeleteFunc(p.reported, func(_ string, at time.Time) bool { return now.Sub(at) >= connectedFor })
 }
 
-// view returns nil if no gateway is expected, because none has reported and the installation advertises none.
+// view returns the state of the gateways for the status response. It returns nil if no gateway is
+// expected, because none has reported and the installation advertises none.
 func (p *gatewayPresence) view() *gatewaysView {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	advertised := p.o.servesGateways() && p.o.Gateway.URL != ""
 	if !advertised && p.lastReport.IsZero() {
 		return nil
 	}
+
 	now := p.o.Clock.Now()
 	p.forgetSilent(now)
 	silence := min(now.Sub(p.lastReport), now.Sub(p.lastRefusal), now.Sub(p.o.LeadingSince()))
 	return &gatewaysView{Connected: len(p.reported), Missing: silence >= missingAfter}
 }
 
-// ConnectedGateways returns how many gateways are reporting. expected is false on a standby, and in an installation without gateways.
-// It does not block.
+// ConnectedGateways returns how many gateways are reporting. expected is false on a standby, and in
+// an installation without gateways. It does not block.
 func (a *API) ConnectedGateways() (count int, expected bool) {
 	view := a.gateways.presence.view()
 	if view == nil || !a.o.Leading() {

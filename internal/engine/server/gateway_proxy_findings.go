@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// proxyFinding is a checked gatewayapi.ProxyFinding.
+// proxyFinding is a validated gatewayapi.ProxyFinding.
 type proxyFinding struct {
 	proxy types.NamespacedName
 	trait string
@@ -25,11 +25,11 @@ type proxyFindingView struct {
 	Trait     string `json:"trait"`
 }
 
-// proxyFindingsOf returns a report's findings about proxies, without malformed ones. It keeps an unknown trait, which a newer gateway
-// may have.
+// proxyFindingsOf returns a report's findings about proxies, without malformed ones. It keeps an
+// unknown trait, which a newer gateway may have.
 func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 	for _, f := range firstOf(r.ProxyFindings, gatewayapi.MaxProxyFindings) {
-		key, ok := object(f.Proxy)
+		key, ok := parseObjectKey(f.Proxy)
 		if ok && len(f.Proxy) <= maxNameBytes && isWord(string(f.Trait)) {
 			findings = append(findings, proxyFinding{proxy: key, trait: string(f.Trait)})
 		}
@@ -37,7 +37,8 @@ func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 	return findings
 }
 
-// aboutProxies merges the gateways' findings about the proxies that principal may see, and sorts them by trait.
+// aboutProxies merges the gateways' findings about the proxies that principal may see, and sorts
+// them by trait.
 func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, now time.Time) []proxyFindingView {
 	merged := map[proxyFinding]proxyFindingView{}
 	for _, r := range t.current(now) {
@@ -46,6 +47,7 @@ func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, 
 			if p == nil || !principal.sees(p) {
 				continue
 			}
+
 			view := proxyFindingView{Namespace: p.Key.Namespace, Name: p.Key.Name, Trait: f.trait}
 			if p.Endpoint.Host != "" {
 				view.Address = p.Endpoint.Address()
@@ -53,6 +55,7 @@ func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, 
 			merged[f] = view
 		}
 	}
+
 	return slices.SortedFunc(maps.Values(merged), func(a, b proxyFindingView) int {
 		return cmp.Or(cmp.Compare(a.Trait, b.Trait), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})

@@ -18,6 +18,7 @@ func (f *fixture) wantProxyFindings(t *testing.T, principal string, want ...stri
 	for _, finding := range status.ProxyFindings {
 		got = append(got, finding.Name+" "+finding.Trait)
 	}
+
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%s sees %q with the error %v, want %q", principal, got, err, want)
 	}
@@ -49,7 +50,9 @@ func TestProxyFindings_AreMergedAndShownOnlyForVisibleProxies(t *testing.T) {
 
 func TestProxyFindings_BrieflyOutlastTheirGateway(t *testing.T) {
 	f := newPacedFixture(t)
-	f.reportAs(t, "g", gatewayapi.Report{Leaving: true, ProxyFindings: []gatewayapi.ProxyFinding{{Proxy: "ns/near", Trait: gatewayapi.Flaky}}})
+	f.reportAs(t, "g", gatewayapi.Report{
+		Leaving: true, ProxyFindings: []gatewayapi.ProxyFinding{{Proxy: "ns/near", Trait: gatewayapi.Flaky}},
+	})
 	f.wantProxyFindings(t, "a", "near flaky")
 	f.clock.Step(lease.GatewaySilence + time.Second)
 	f.wantProxyFindings(t, "a")

@@ -8,11 +8,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// receiptMemory is how long the receipt of a gateway is kept after its last rows.
+// receiptMemory is how long a gateway's usageReceipt is kept after the gateway last sent rows of usage.
 const receiptMemory = time.Hour
 
-// usageReceipts remembers which rows of usage have been counted, because a gateway repeats them if a response is lost or late. The zero
-// value is empty.
+// usageReceipts remembers which rows of usage have been counted, because a gateway repeats them if
+// a response is lost or late. The zero value is empty.
 type usageReceipts struct {
 	mu        sync.Mutex
 	byGateway map[string]usageReceipt
@@ -24,13 +24,16 @@ type usageReceipt struct {
 	seen time.Time
 }
 
-// uncounted returns the rows of r that no earlier call has returned. Reports can arrive in any order.
+// uncounted returns the usage rows of r that no earlier call has returned. Reports can arrive in
+// any order.
 func (u *usageReceipts) uncounted(gateway string, r *gatewayapi.Report, now time.Time) []gatewayapi.Usage {
 	if r.FirstUsage == 0 || len(r.Usage) == 0 {
 		return r.Usage
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if u.byGateway == nil {
 		u.byGateway = map[string]usageReceipt{}
 	}
@@ -38,6 +41,7 @@ func (u *usageReceipts) uncounted(gateway string, r *gatewayapi.Report, now time
 	if !known {
 		maps.DeleteFunc(u.byGateway, func(_ string, old usageReceipt) bool { return now.Sub(old.seen) > receiptMemory })
 	}
+
 	rows := uint64(len(r.Usage))
 	u.byGateway[gateway] = usageReceipt{next: max(last.next, r.FirstUsage+rows), seen: now}
 	if last.next <= r.FirstUsage {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// maxRecentQueries bounds the queries that wait for gateways at one time, half of them for one principal.
+	// maxRecentQueries bounds the concurrent queries that wait for responses from gateways. One
+	// principal may use half of them.
 	maxRecentQueries = 16
 	// recentTimeout is how long a query waits for the gateways.
 	recentTimeout = time.Second
@@ -26,15 +27,17 @@ type recentReply struct {
 	at      time.Time
 }
 
-// pendingQuery waits for gateways. replies has room for one from each of them.
+// pendingQuery is a query that waits for the responses of gateways. replies has room for one
+// response from each awaited gateway.
 type pendingQuery struct {
 	awaited map[string]bool
 	replies chan *recentReply
 }
 
-// recentQueries passes queries to the watches of gateways, and their responses back.
+// recentQueries passes queries for recent requests to the gateways over their watch streams, and
+// passes the responses back.
 type recentQueries struct {
-	running *readers
+	running *slotLimiter
 	timeout time.Duration
 
 	mu      sync.Mutex
@@ -44,12 +47,13 @@ type recentQueries struct {
 
 func newRecentQueries() *recentQueries {
 	return &recentQueries{
-		running: newReaders(maxRecentQueries), timeout: recentTimeout,
+		running: newSlotLimiter(maxRecentQueries), timeout: recentTimeout,
 		watches: map[string]chan gatewayapi.RecentQuery{}, pending: map[string]*pendingQuery{},
 	}
 }
 
-// subscribe returns the queries for a gateway. They no longer go to its earlier watch.
+// subscribe returns the channel on which a gateway's watch stream receives queries. An earlier
+// stream of the same gateway gets no more queries.
 func (q *recentQueries) subscribe(gateway string) <-chan gatewayapi.RecentQuery {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -65,14 +69,18 @@ func (q *recentQueries) unsubscribe(gateway string, queries <-chan gatewayapi.Re
 	}
 }
 
-// ask sends query to the gateways, each from its position in cursor, and calls each for every response that arrives in time. It returns
-// how many gateways are connected.
-func (q *recentQueries) ask(ctx context.Context, query gatewayapi.RecentQuery, cursor recentCursor, each func(*recentReply)) int {
+// ask sends query to every gateway, together with that gateway's position in cursor. It calls the
+// function each for every response that arrives in time, and returns how many gateways are connected.
+func (q *recentQueries) ask(
+	ctx context.Context, query gatewayapi.RecentQuery, cursor recentCursor, each func(*recentReply),
+) int {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
+
 	query.ID = rand.Text()
 	replies, connected := q.send(query, cursor)
 	defer q.forget(query.ID)
+
 	for range cap(replies) {
 		select {
 		case reply := <-replies:
@@ -84,9 +92,12 @@ func (q *recentQueries) ask(ctx context.Context, query gatewayapi.RecentQuery, c
 	return connected
 }
 
-func (q *recentQueries) send(query gatewayapi.RecentQuery, cursor recentCursor) (replies <-chan *recentReply, connected int) {
+func (q *recentQueries) send(
+	query gatewayapi.RecentQuery, cursor recentCursor,
+) (replies <-chan *recentReply, connected int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	gateways := slices.Sorted(maps.Keys(q.watches))
 	awaited := map[string]bool{}
 	for _, gateway := range gateways[:min(len(gateways), maxCursorGateways)] {
@@ -97,6 +108,7 @@ func (q *recentQueries) send(query gatewayapi.RecentQuery, cursor recentCursor) 
 		default: // the gateway does not read its watch
 		}
 	}
+
 	p := &pendingQuery{awaited: awaited, replies: make(chan *recentReply, len(awaited))}
 	q.pending[query.ID] = p
 	return p.replies, len(gateways)
@@ -108,7 +120,8 @@ func (q *recentQueries) forget(id string) {
 	delete(q.pending, id)
 }
 
-// deliver drops a reply that is late, repeated or from a gateway that was not asked.
+// deliver passes a gateway's reply to the query that waits for it. It drops a reply that is late,
+// repeated or from a gateway that was not asked.
 func (q *recentQueries) deliver(reply *recentReply) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -14,48 +14,58 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 	if !readMessage(x, r, &in) {
 		return
 	}
+
 	g.presence.record(gateway, &in)
 	report := lease.GatewayReport{
-		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
+		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open,
+		Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
 		Extend: map[string]time.Duration{}, Blocked: blocksOf(&in), MovedUp: movedUpOf(&in), Shared: g.auth.shared(),
 		Bans: bansOf(in.Bans), Lifted: bansOf(in.Lifted), Waiting: hostWaitsOf(&in),
 	}
+
 	for _, e := range in.Spent {
 		if rotating.ValidName(e.Name) {
 			report.Spent = append(report.Spent, lease.SpentExit{Name: e.Name, Principal: e.Principal})
 		}
 	}
+
 	for _, u := range in.Usage {
-		if key, ok := object(u.Proxy); ok {
+		if key, ok := parseObjectKey(u.Proxy); ok {
 			report.Used = append(report.Used, key)
 		}
 	}
+
 	if in.Epoch == g.o.Ledger.Epoch() {
 		report.Version = in.Version
 	}
 	for id, ttl := range in.Extend {
 		report.Extend[id] = ttl.Duration()
 	}
+
 	extended, err := g.o.Ledger.ReportGateway(r.Context(), report)
 	if err != nil {
 		x.fail(ofLedger(err))
 		return
 	}
+
 	for _, name := range in.Probe {
-		if key, ok := object(name); ok && g.o.Gateway.Probe != nil {
+		if key, ok := parseObjectKey(name); ok && g.o.Gateway.Probe != nil {
 			g.o.Gateway.Probe(key)
 		}
 	}
+
 	for _, name := range in.Doubted {
-		if key, ok := object(name); ok && g.o.Gateway.Doubt != nil {
+		if key, ok := parseObjectKey(name); ok && g.o.Gateway.Doubt != nil {
 			g.o.Gateway.Doubt(key)
 		}
 	}
+
 	for _, name := range in.Working {
-		if key, ok := object(name); ok {
+		if key, ok := parseObjectKey(name); ok {
 			g.o.Gateway.Working(key)
 		}
 	}
+
 	for _, u := range g.receipts.uncounted(gateway, &in, g.o.Clock.Now()) {
 		g.countUsage(&u)
 	}

@@ -16,12 +16,16 @@ func TestWatch_SendsSitesOnceTheyAreKnownAndThenOnlyAfterAChange(t *testing.T) {
 	if snapshot := nextUpdate(t, watch, always); snapshot.Sites != nil {
 		t.Errorf("the snapshot has %v before the Sites are known", snapshot.Sites)
 	}
+
 	for _, specs := range [][]*site.Spec{{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.example"}}}, nil} {
 		holder.Set(site.NewIndex(specs))
-		if got := nextUpdate(t, watch, func(u gatewayapi.Update) bool { return u.Sites != nil }).Sites.All; len(got) != len(specs) {
+		if got := nextUpdate(t, watch, func(u gatewayapi.Update) bool {
+			return u.Sites != nil
+		}).Sites.All; len(got) != len(specs) {
 			t.Errorf("got %v, want %v", got, specs)
 		}
 	}
+
 	f.put("a")
 	if next := nextUpdate(t, watch, always); next.Sites != nil {
 		t.Error("the Sites were sent again without a change")

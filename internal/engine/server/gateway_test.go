@@ -40,6 +40,7 @@ func (f *fixture) asNamedGateway(t *testing.T, id, method, path string, message 
 	if message != nil {
 		json.MarshalWrite(&body, message)
 	}
+
 	req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+f.addr+path+"?id="+id, &body)
 	req.Header.Set("Authorization", "Bearer "+gatewayToken)
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
@@ -63,6 +64,7 @@ func nextUpdate(t *testing.T, watch *jsontext.Decoder, wanted func(gatewayapi.Up
 			return u
 		}
 	}
+
 	t.Fatal("the update did not come")
 	return gatewayapi.Update{}
 }
@@ -76,6 +78,7 @@ func TestWatch_EndsWhenItsListenerStops(t *testing.T) {
 	for err == nil {
 		err = watch.SkipValue()
 	}
+
 	if err != io.EOF {
 		t.Errorf("the watch ended with %v, want a clean end", err)
 	}
@@ -86,11 +89,14 @@ func TestWatch_NamesTheGroupsAndTheDefaultCooldown(t *testing.T) {
 	f.put("a", member("own", ""))
 	f.put("b", func(p *fleet.Proxy) { p.Source = "list" })
 	f.put("c", func(p *fleet.Proxy) { p.Attributes = map[string]string{"pool": "only-an-attribute"} })
-	snapshot := nextUpdate(t, f.asGateway(t, http.MethodGet, gatewayapi.WatchPath, nil), func(gatewayapi.Update) bool { return true })
+	snapshot := nextUpdate(t, f.asGateway(t, http.MethodGet, gatewayapi.WatchPath, nil), func(gatewayapi.Update) bool {
+		return true
+	})
 	var groups []string
 	for _, p := range snapshot.Proxies {
 		groups = append(groups, p.Group)
 	}
+
 	slices.Sort(groups)
 	if want := []string{gatewayapi.PoolGroup + "own", "proxy/c", "source/list"}; !slices.Equal(groups, want) {
 		t.Errorf("the groups are %q, want %q", groups, want)
@@ -104,7 +110,9 @@ func TestReport_ABanCountsOnceAndOnlyForTheCurrentInstance(t *testing.T) {
 	f := newFixture(t, withGateways)
 	f.put("a", member("own", "198.51.100.1"))
 	f.put("b", member("own", "198.51.100.2"))
-	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns", `{"proxy":"ns/a","result":"rate_limited","target":"shop.example"}`)
+	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns",
+		`{"proxy":"ns/a","result":"rate_limited","target":"shop.example"}`)
+
 	ban := gatewayapi.Ban{Name: "ns/a", ID: "uid-a/1", Principal: "team", Host: "shop.example"}
 	for range 2 {
 		f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Bans: []gatewayapi.Ban{
@@ -115,16 +123,20 @@ func TestReport_ABanCountsOnceAndOnlyForTheCurrentInstance(t *testing.T) {
 			ban, ban,
 		}})
 	}
+
 	var list struct {
 		Cooldowns []cooldownView
 		Count     int
 	}
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/cooldowns", "").into(t, &list)
-	want := cooldownView{"ns/a", "198.51.100.1", "shop.example", "banned", timestamp(epoch.Add(lease.DefaultCooldownWindow))}
+	want := cooldownView{
+		"ns/a", "198.51.100.1", "shop.example", "banned", timestamp(epoch.Add(lease.DefaultCooldownWindow)),
+	}
 	if !slices.Equal(list.Cooldowns, []cooldownView{want}) {
 		t.Errorf("the cooldowns are %v, want %v", list.Cooldowns, want)
 	}
-	pool, _ := object("ns/own")
+
+	pool, _ := parseObjectKey("ns/own")
 	_, uses := f.ledger.Observe(pool, []string{"a", "b"})
 	if reports := f.ledger.Stats().Reports[lease.ResultBanned]; uses[0].Bans != 1 || uses[1].Bans != 0 || reports != 1 {
 		t.Errorf("the pool sees %+v, and the metric counts %d", uses, reports)
@@ -149,8 +161,11 @@ func TestReport_EachNumberedRowOfUsageCountsOnce(t *testing.T) {
 	} {
 		report := gatewayapi.Report{FirstUsage: step.first}
 		for _, n := range step.connections {
-			report.Usage = append(report.Usage, gatewayapi.Usage{Principal: "team", Target: "shop.example", Connections: n})
+			report.Usage = append(report.Usage, gatewayapi.Usage{
+				Principal: "team", Target: "shop.example", Connections: n,
+			})
 		}
+
 		f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, report)
 		if got := requestsByKey(f.activityOf(t, testToken, client.ActivityQuery{})); got != "shop.example="+step.want {
 			t.Errorf("after %s: got %s, want %s", step.what, got, step.want)
@@ -159,11 +174,15 @@ func TestReport_EachNumberedRowOfUsageCountsOnce(t *testing.T) {
 }
 
 func TestReport_ANewGatewayMakesTheOperatorForgetOnlyOldReceipts(t *testing.T) {
-	for silence, want := range map[time.Duration]string{receiptMemory: "new=1", receiptMemory + time.Second: "new=1 old=1"} {
+	for silence, want := range map[time.Duration]string{
+		receiptMemory: "new=1", receiptMemory + time.Second: "new=1 old=1",
+	} {
 		f := newFixture(t, withGateways)
 		report := func(gateway string) {
 			row := gatewayapi.Usage{Principal: "team", Target: gateway, Connections: 1}
-			f.asNamedGateway(t, gateway, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Usage: []gatewayapi.Usage{row}, FirstUsage: 1})
+			f.asNamedGateway(t, gateway, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{
+				Usage: []gatewayapi.Usage{row}, FirstUsage: 1,
+			})
 		}
 		report("old")
 		f.clock.Step(silence) // The activity no longer shows that report.
@@ -179,7 +198,9 @@ func TestClearCooldowns_TellsGatewaysEvenWithoutACooldown(t *testing.T) {
 	f := newFixture(t, withGateways)
 	f.put("a")
 	watch := f.asGateway(t, http.MethodGet, gatewayapi.WatchPath, nil)
-	f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Leaving: true}) // so that nothing waits for its acknowledgement
+
+	// so that nothing waits for its acknowledgement
+	f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Leaving: true})
 	f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/cooldowns?proxy=ns/a&target=shop.example", "")
 	got := nextUpdate(t, watch, func(u gatewayapi.Update) bool { return len(u.Unbans) > 0 }).Unbans
 	if want := []gatewayapi.Unban{{Name: "ns/a", Target: "shop.example"}}; !slices.Equal(got, want) {
@@ -195,22 +216,26 @@ func TestLeaseForGateway_WaitsForAnotherProxyOnlyIfAsked(t *testing.T) {
 		json.UnmarshalDecode(f.asGateway(t, http.MethodPost, gatewayapi.LeasePath, req), &resp)
 		return resp
 	}
+
 	req := gatewayapi.LeaseRequest{Host: "shop.example", TTL: 60_000, Wait: 300_000, Avoid: []string{"ns/a"}}
 	if resp := ask(req); resp.Refusal != gatewayapi.NothingFree {
 		t.Fatalf("a request of a released gateway got %+v", resp)
 	}
+
 	got := make(chan string, 2)
 	go func() {
 		other := req
 		other.WaitForOther = true
 		got <- "avoiding " + ask(other).Name
 	}()
+
 	eventually.True(t, "one request waits", func() bool { return f.ledger.Waiting() == 1 })
 	go func() {
 		plain := req
 		plain.Avoid = nil
 		got <- "plain " + ask(plain).Name
 	}()
+
 	eventually.True(t, "two requests wait", func() bool { return f.ledger.Waiting() == 2 })
 	f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+held.LeaseID, "")
 	first := <-got
@@ -224,7 +249,8 @@ func TestStatus_ShowsABlockedGroupOnlyToWhoMetItAndToObservers(t *testing.T) {
 	f := newFixture(t, withGateways, func(o *Options) {
 		o.Tokens = tokens{
 			"team": {Name: "team"}, "other": {Name: "other"},
-			"observer": {Name: "observer", Observer: true}, "abroad": {Name: "abroad", Observer: true, Selector: map[string]string{"country": "fr"}},
+			"observer": {Name: "observer", Observer: true},
+			"abroad":   {Name: "abroad", Observer: true, Selector: map[string]string{"country": "fr"}},
 		}
 	})
 	f.put("a", member("own", ""))
@@ -233,6 +259,7 @@ func TestStatus_ShowsABlockedGroupOnlyToWhoMetItAndToObservers(t *testing.T) {
 		{Namespace: "ns", Group: "pool/own", Host: "not a host", Principal: "team"},
 		{Namespace: "ns", Group: "pool/deleted", Host: "shop.example", Principal: "team"},
 	}})
+
 	f.clock.Step(10 * time.Second)
 	blocked := []blockedGroupView{{"ns", "pool/own", "shop.example", timestamp(epoch.Add(time.Minute)), false}}
 	check := func(want map[string][]blockedGroupView) {
@@ -245,6 +272,7 @@ func TestStatus_ShowsABlockedGroupOnlyToWhoMetItAndToObservers(t *testing.T) {
 			}
 		}
 	}
+
 	check(map[string][]blockedGroupView{"team": blocked, "observer": blocked, "other": nil, "abroad": nil})
 	f.as(t, "abroad", http.MethodDelete, "/v1/targets/shop.example/cooldowns")
 	f.as(t, "team", http.MethodDelete, "/v1/targets/shop.example/cooldowns?namespace=elsewhere")
@@ -272,7 +300,10 @@ func TestUsage_SumsTheResultsOfInspectedRequests(t *testing.T) {
 	f := newFixture(t, withGateways)
 	results := gatewayapi.Results{OK: 1, Banned: 2, RateLimited: 3, Tries: 9, BlockedTries: 7}
 	inspected := gatewayapi.Usage{Proxy: "ns/a", Principal: DefaultPrincipal, Target: "shop.example", Results: results}
-	f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Usage: []gatewayapi.Usage{inspected, inspected}})
+	f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{
+		Usage: []gatewayapi.Usage{inspected, inspected},
+	})
+
 	for _, by := range []string{"proxy", "principal", "target", "time"} {
 		const want = `"results":{"ok":2,"banned":4,"rateLimited":6,"tries":18,"blockedTries":14}`
 		if a := f.want(t, http.StatusOK, http.MethodGet, "/v1/usage?by="+by, ""); !strings.Contains(a.text, want) {

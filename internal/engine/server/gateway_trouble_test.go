@@ -22,7 +22,8 @@ import (
 
 func (f *fixture) reportAs(t *testing.T, gateway string, r gatewayapi.Report) (response gatewayapi.ReportResponse) {
 	t.Helper()
-	if err := json.UnmarshalDecode(f.asNamedGateway(t, gateway, http.MethodPost, gatewayapi.ReportPath, r), &response); err != nil {
+	if err := json.UnmarshalDecode(f.asNamedGateway(t, gateway, http.MethodPost, gatewayapi.ReportPath, r),
+		&response); err != nil {
 		t.Fatal(err)
 	}
 	return response
@@ -50,6 +51,7 @@ func TestPauses_BelongToTheFirstGatewayThatReportsThem(t *testing.T) {
 		}
 		return r
 	}
+
 	for i, step := range []struct {
 		after   time.Duration
 		gateway string
@@ -98,10 +100,15 @@ func TestLifted_EndsOnlyWhatGatewaysHaveCaused(t *testing.T) {
 	for i, name := range []string{"a", "before", "after"} {
 		f.put(name, member("own", fmt.Sprint("192.0.2.", i)))
 	}
-	bans := []gatewayapi.Ban{banOf("a", "shop.example"), banOf("a", "strict.example"), banOf("before", "news.example"), banOf("after", "news.example")}
-	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns", `{"proxy":"ns/before","result":"rate_limited","target":"news.example"}`)
+	bans := []gatewayapi.Ban{
+		banOf("a", "shop.example"), banOf("a", "strict.example"),
+		banOf("before", "news.example"), banOf("after", "news.example"),
+	}
+	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns",
+		`{"proxy":"ns/before","result":"rate_limited","target":"news.example"}`)
 	f.reportAs(t, "g", gatewayapi.Report{Bans: append(bans, banOf("a", "other.example"))})
-	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns", `{"proxy":"ns/after","result":"banned","target":"news.example"}`)
+	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/cooldowns",
+		`{"proxy":"ns/after","result":"banned","target":"news.example"}`)
 	watch := f.asGateway(t, http.MethodGet, gatewayapi.WatchPath, nil)
 	nextUpdate(t, watch, func(gatewayapi.Update) bool { return true })
 
@@ -111,7 +118,8 @@ func TestLifted_EndsOnlyWhatGatewaysHaveCaused(t *testing.T) {
 		t.Errorf("the cooldowns are %q, want %q", got, want)
 	}
 	update := nextUpdate(t, watch, func(u gatewayapi.Update) bool { return len(u.Cooldowns)+len(u.Unbans) > 0 })
-	if !slices.Contains(update.Cooldowns, gatewayapi.Cooldown{Owner: "uid-a/1", Target: "cdn.example"}) || len(update.Unbans) > 0 {
+	if !slices.Contains(update.Cooldowns, gatewayapi.Cooldown{Owner: "uid-a/1", Target: "cdn.example"}) ||
+		len(update.Unbans) > 0 {
 		t.Errorf("gateways are told %+v", update)
 	}
 	if _, uses := f.ledger.Observe(f.fleet.Select("", nil)[0].Key, []string{"a"}); uses[0].Bans != 2 {
@@ -129,12 +137,17 @@ func TestTrialBans_AreRareInEachPool(t *testing.T) {
 		ban.Trial = true
 		return ban
 	}
-	f.reportAs(t, "g", gatewayapi.Report{Bans: []gatewayapi.Ban{trial("a", "shop.example"), trial("c", "shop.example")}})
+	f.reportAs(t, "g", gatewayapi.Report{
+		Bans: []gatewayapi.Ban{trial("a", "shop.example"), trial("c", "shop.example")},
+	})
 	f.clock.Step(gatewayapi.TrialInterval - time.Second)
-	f.reportAs(t, "h", gatewayapi.Report{Bans: []gatewayapi.Ban{trial("b", "news.example"), banOf("b", "plain.example")}})
+	f.reportAs(t, "h", gatewayapi.Report{
+		Bans: []gatewayapi.Ban{trial("b", "news.example"), banOf("b", "plain.example")},
+	})
 	if got, want := f.cooling(), "a:shop.example b:plain.example c:shop.example"; got != want {
 		t.Errorf("the cooldowns are %q, want %q", got, want)
 	}
+
 	f.clock.Step(time.Second)
 	f.reportAs(t, "h", gatewayapi.Report{Bans: []gatewayapi.Ban{trial("b", "news.example")}})
 	if got := f.cooling(); !strings.Contains(got, "b:news.example") {
@@ -146,8 +159,14 @@ func TestFindings_AreMergedAndShownOnlyToTheirPrincipal(t *testing.T) {
 	f := newPacedFixture(t)
 	f.reportAs(t, "g", gatewayapi.Report{
 		Findings: []gatewayapi.Finding{
-			{Namespace: "ns", Host: "shop.example", Principal: "a", Conclusion: gatewayapi.Down, Sign: "502", For: 40_000, Exits: 1},
-			{Namespace: "far", Host: "far.example", Principal: "a", Conclusion: "new", Sign: strings.Repeat("é", 100), For: math.MaxInt64, Exits: -1},
+			{
+				Namespace: "ns", Host: "shop.example", Principal: "a",
+				Conclusion: gatewayapi.Down, Sign: "502", For: 40_000, Exits: 1,
+			},
+			{
+				Namespace: "far", Host: "far.example", Principal: "a", Conclusion: "new",
+				Sign: strings.Repeat("é", 100), For: math.MaxInt64, Exits: -1,
+			},
 			{Namespace: "ns", Host: "a\x1b.example", Principal: "a", Conclusion: gatewayapi.Down},
 			{Namespace: "ns", Host: "empty.example", Principal: "a"},
 		},
@@ -158,21 +177,30 @@ func TestFindings_AreMergedAndShownOnlyToTheirPrincipal(t *testing.T) {
 		},
 	})
 	f.reportAs(t, "h", gatewayapi.Report{
-		Usage:    []gatewayapi.Usage{{Proxy: "ns/near", Principal: "a", Target: "cdn.example", Connections: 1}},
-		Findings: []gatewayapi.Finding{{Namespace: "ns", Host: "shop.example", Principal: "a", Conclusion: gatewayapi.Down, Sign: "reset", For: 5000, Exits: 4}},
-		Waiting:  []gatewayapi.Waiting{{Principal: "a", Host: "shop.example", Cause: gatewayapi.ForPause, Count: 5, Longest: 1000}},
+		Usage: []gatewayapi.Usage{{Proxy: "ns/near", Principal: "a", Target: "cdn.example", Connections: 1}},
+		Findings: []gatewayapi.Finding{{
+			Namespace: "ns", Host: "shop.example", Principal: "a",
+			Conclusion: gatewayapi.Down, Sign: "reset", For: 5000, Exits: 4,
+		}},
+		Waiting: []gatewayapi.Waiting{
+			{Principal: "a", Host: "shop.example", Cause: gatewayapi.ForPause, Count: 5, Longest: 1000},
+		},
 	})
 	f.reportAs(t, "g", gatewayapi.Report{Uncounted: true})
 	want := client.SiteStatus{
-		Findings: []client.SiteFinding{{Namespace: "ns", Target: "shop.example", Conclusion: "down", Sign: "502", Seconds: 40, PausedExits: 4, Site: "shop"}},
-		Waiting:  []client.WaitingRequests{{Target: "shop.example", Cause: "pause", Requests: 8, WaitSeconds: 2}},
+		Findings: []client.SiteFinding{{
+			Namespace: "ns", Target: "shop.example", Conclusion: "down",
+			Sign: "502", Seconds: 40, PausedExits: 4, Site: "shop",
+		}},
+		Waiting: []client.WaitingRequests{{Target: "shop.example", Cause: "pause", Requests: 8, WaitSeconds: 2}},
 	}
 	got, err := f.clientOf(t, "a").SiteStatus(t.Context())
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Error(diff, err)
 	}
 	rows := f.activityOf(t, "a", client.ActivityQuery{}).Rows
-	if len(rows) != 2 || !slices.Equal(rows[0].Waiting, want.Waiting) || !slices.Equal(rows[1].Findings, want.Findings) || rows[1].Waiting != nil {
+	if len(rows) != 2 || !slices.Equal(rows[0].Waiting, want.Waiting) ||
+		!slices.Equal(rows[1].Findings, want.Findings) || rows[1].Waiting != nil {
 		t.Errorf("the hosts of one Site share findings, but not requests: %+v", rows)
 	}
 	for principal, want := range map[string]string{
@@ -182,7 +210,8 @@ func TestFindings_AreMergedAndShownOnlyToTheirPrincipal(t *testing.T) {
 			t.Errorf("%s sees %q, want %q", principal, got, want)
 		}
 	}
-	for _, path := range []string{"/v1/status", "/v1/activity"} { // The fixture checks these responses against the contract.
+	for _, path := range []string{"/v1/status", "/v1/activity"} {
+		// The fixture checks these responses against the contract.
 		f.raw(t, []byte(strings.Replace(call("GET "+path, ""), testToken, "observer", 1)))
 	}
 
@@ -199,7 +228,10 @@ func TestFindings_AreMergedAndShownOnlyToTheirPrincipal(t *testing.T) {
 func TestFindings_HaveOnlyAForbiddenPathThatIsSafeInACommand(t *testing.T) {
 	f := newPacedFixture(t)
 	for sent, want := range map[string]string{"/admin/auth/": "/admin/auth/", "/a/$(reboot)/": "", "--dry-run": ""} {
-		finding := gatewayapi.Finding{Namespace: "ns", Host: "shop.example", Principal: "a", Conclusion: gatewayapi.Forbids, ForbiddenPath: sent}
+		finding := gatewayapi.Finding{
+			Namespace: "ns", Host: "shop.example", Principal: "a",
+			Conclusion: gatewayapi.Forbids, ForbiddenPath: sent,
+		}
 		f.reportAs(t, "g", gatewayapi.Report{Findings: []gatewayapi.Finding{finding}})
 		got, err := f.clientOf(t, "a").SiteStatus(t.Context())
 		if err != nil || len(got.Findings) != 1 || got.Findings[0].ForbiddenPath != want {
@@ -216,24 +248,34 @@ func TestActivity_CountsRejectionsAndNamesBannedGroups(t *testing.T) {
 	f.put("d", member("half", "192.0.2.4"))
 	f.put("e", member("own", "192.0.2.5"))
 	f.unhealthy("e")
+
 	row := gatewayapi.Usage{
-		Proxy: "ns/a", Principal: "default", Target: "shop.example", Connections: 10, Failures: 2, ServerErrors: 2, Forbidden: 3, Controls: 4,
-		Results: gatewayapi.Results{OK: 5, Banned: 3, Tries: 20}, Rejections: map[string]int64{"403": 6, "503": 9, "negative": -1},
+		Proxy: "ns/a", Principal: "default", Target: "shop.example", Connections: 10,
+		Failures: 2, ServerErrors: 2, Forbidden: 3, Controls: 4,
+		Results:    gatewayapi.Results{OK: 5, Banned: 3, Tries: 20},
+		Rejections: map[string]int64{"403": 6, "503": 9, "negative": -1},
 	}
-	odd := gatewayapi.Usage{Proxy: "ns/b", Principal: "default", Target: "shop.example", Controls: -5, Rejections: map[string]int64{strings.Repeat("x", 99): 1}}
+
+	odd := gatewayapi.Usage{
+		Proxy: "ns/b", Principal: "default", Target: "shop.example", Controls: -5,
+		Rejections: map[string]int64{strings.Repeat("x", 99): 1},
+	}
 	for i := range 20 {
 		odd.Rejections[fmt.Sprint(600+i)] = 1
 	}
+
 	f.reportAs(t, "g", gatewayapi.Report{
 		Usage: []gatewayapi.Usage{row, odd, row},
 		Bans:  []gatewayapi.Ban{banOf("a", "shop.example"), banOf("b", "shop.example"), banOf("c", "shop.example")},
 	})
+
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/activity", "")
 	got := f.activityOf(t, testToken, client.ActivityQuery{}).Rows[0]
 	if i := got.Inspected; i.ServerErrors != 4 || i.Forbidden != 6 || i.Controls != 8 || i.TriesPerRequest != 2 {
 		t.Errorf("the counts are %+v", i)
 	}
-	if text := fmt.Sprint(got.Rejections); !strings.HasPrefix(text, "[{503 18} {403 12} ") || !strings.HasSuffix(text, " {(other) 15}]") {
+	if text := fmt.Sprint(got.Rejections); !strings.HasPrefix(text, "[{503 18} {403 12} ") ||
+		!strings.HasSuffix(text, " {(other) 15}]") {
 		t.Errorf("the rejections are %s", text)
 	}
 	if !slices.Equal(got.BannedGroups, []string{"ns/pool/own"}) {
@@ -248,8 +290,11 @@ func TestReport_TellsPoolsOfTheRequestsThatWaitForABannedMember(t *testing.T) {
 	for cause, want := range map[gatewayapi.WaitCause]bool{
 		gatewayapi.ForExit: true, gatewayapi.ForPause: true, gatewayapi.ForBudget: false, gatewayapi.ForOperator: false,
 	} {
-		f.reportAs(t, "g", gatewayapi.Report{Waiting: []gatewayapi.Waiting{{Principal: "default", Host: "shop.example", Cause: cause, Count: 1}}})
-		if _, uses := f.ledger.Observe(types.NamespacedName{Namespace: "ns", Name: "own"}, []string{"a"}); uses[0].Awaited != want {
+		f.reportAs(t, "g", gatewayapi.Report{
+			Waiting: []gatewayapi.Waiting{{Principal: "default", Host: "shop.example", Cause: cause, Count: 1}},
+		})
+		if _, uses := f.ledger.Observe(types.NamespacedName{Namespace: "ns", Name: "own"},
+			[]string{"a"}); uses[0].Awaited != want {
 			t.Errorf("with the cause %s: got %+v", cause, uses[0])
 		}
 	}

@@ -9,27 +9,31 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// countUsage records one row of a gateway's report.
+// countUsage records one row of usage from a gateway's report.
 func (g *gatewayProtocol) countUsage(u *gatewayapi.Usage) {
 	requests := usage.Totals{
-		Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures, Results: usage.Results(u.Results), Refused: u.Refused,
+		Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown,
+		Failures: u.Failures, Results: usage.Results(u.Results), Refused: u.Refused,
 	}
 	tries := requests
 	if u.OfProxy != nil {
 		tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
 	}
+
 	g.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
 	group := u.Group
-	if group == "" && u.Proxy != "" { // the gateway is older
-		key, _ := object(u.Proxy)
+	if group == "" && u.Proxy != "" { // an older gateway does not report the group
+		key, _ := parseObjectKey(u.Proxy)
 		group = usage.GroupOf(g.o.Fleet.Get(key))
 	}
+
 	figures := usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost, Cache: u.Cache}
 	g.o.Archive.Add(u.Principal, u.Target, group, figures)
 	g.countActivity(u, group, figures)
 }
 
-// countActivity records one row of a gateway's report, which has the given figures.
+// countActivity adds one row of usage from a gateway's report, which has the given figures, to the
+// recent activity.
 func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, group string, f usage.Figures) {
 	namespace, name, _ := strings.Cut(u.Proxy, "/")
 	g.o.Activity.Add(&usage.Traffic{
@@ -37,9 +41,11 @@ func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, group string, f usa
 		Through: g.o.Fleet.Get(types.NamespacedName{Namespace: namespace, Name: name}),
 		Recent: usage.Recent{
 			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
-			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls, Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
+			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls,
+			Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
 			UnmirroredRefusals: u.UnmirroredRefusals, SessionMoves: usage.SessionMovesOf(u.SessionMoves),
-			InspectedFailures: u.InspectedFailures, FailureLatencyMillis: int64(u.FailureLatency), FetchMillis: int64(u.FetchTime),
+			InspectedFailures:    u.InspectedFailures,
+			FailureLatencyMillis: int64(u.FailureLatency), FetchMillis: int64(u.FetchTime),
 			Relayed: u.Relayed, Tunneled: u.Tunneled,
 		},
 	})

@@ -20,32 +20,40 @@ import (
 )
 
 const (
-	// writeTime is how long a gateway may take to receive one part of an update. A whole snapshot can take longer.
+	// writeTime is how long a gateway may take to receive one part of an update. A whole snapshot
+	// can take longer.
 	writeTime = 10 * time.Second
-	// cutOffWatch is how long a watch lasts while the leader is cut off. The next one goes through the Service, and so finds a successor.
+	// cutOffWatch is how long a gateway's watch stream lasts while the leader cannot reach the
+	// Kubernetes API server. The gateway then reconnects through the Service, and so finds a new leader.
 	cutOffWatch = 15 * time.Second
 )
 
 // watch streams the fleet to a gateway until either side stops or this replica no longer leads.
 func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
-	if g.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting
+	if g.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting their cost
 		x.fail(notLeader())
 		return
 	}
+
 	feed := g.o.Ledger.Follow(gateway)
 	defer feed.Close()
+
 	g.watchers.Add(1)
 	defer g.watchers.Add(-1)
+
 	disconnect := g.o.Gateway.SiteSupport.Connect(r.URL.Query()[gatewayapi.SiteFieldParameter])
 	defer disconnect()
+
 	queries := g.recent.subscribe(gateway)
 	defer g.recent.unsubscribe(gateway, queries)
+
 	control := http.NewResponseController(x)
 	encoder := jsontext.NewEncoder(timedWriter{x, control})
-	_ = control.SetReadDeadline(time.Time{}) // it would end the stream
+	_ = control.SetReadDeadline(time.Time{}) // a read deadline would end the stream
 	x.isJSON()
 	heartbeat := time.NewTicker(gatewayapi.Heartbeat)
 	defer heartbeat.Stop()
+
 	var sent *gatewayapi.Settings
 	var sentSites *site.Index
 	var sentBudgets *budget.Set
@@ -54,6 +62,7 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 	var tokensChanged <-chan struct{}
 	var asked []gatewayapi.RecentQuery
 	began := g.o.Clock.Now()
+
 	for beat := true; g.o.Leading(); {
 		update := g.update(feed.Take())
 		if !countsRequests {
@@ -63,28 +72,36 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 		asked = nil
 		if beat {
 			tokensChanged = g.auth.changed()
-			settings := &gatewayapi.Settings{Logins: g.logins(enforcesHosts), ExternalAllow: g.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(g.o.MaxTTL)}
+			settings := &gatewayapi.Settings{
+				Logins:        g.logins(enforcesHosts),
+				ExternalAllow: g.o.Gateway.ExternalAllow,
+				MaxTTL:        gatewayapi.MillisOf(g.o.MaxTTL),
+			}
 			settings.Cooldown = gatewayapi.MillisOf(g.o.Ledger.CooldownWindow())
 			settings.Authority = g.o.Inspection.authorityID()
 			if !reflect.DeepEqual(settings, sent) {
 				update.Settings, sent = settings, settings
 			}
 		}
+
 		sites, sitesChanged := g.o.Sites.Watch()
 		if sites != sentSites {
 			update.Sites = &gatewayapi.Sites{All: sites.Specs()}
 			sentSites = sites
 			g.forgetOverruledRates(sites)
 		}
+
 		budgets, budgetsChanged := g.o.Budgets.Watch()
 		if budgets != sentBudgets {
 			update.Budgets = budgets
 			sentBudgets = budgets
 		}
+
 		update.Reconnect = g.o.isCutOff() && g.o.Clock.Since(began) >= cutOffWatch
 		if json.MarshalEncode(encoder, update) != nil || control.Flush() != nil || update.Reconnect {
 			return
 		}
+
 		select {
 		case <-feed.Ready():
 			beat = false
@@ -123,19 +140,27 @@ func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
 	for _, p := range changes.Proxies {
 		u.Proxies = append(u.Proxies, gatewayProxy(p))
 	}
+
 	for _, name := range changes.Removed {
 		u.Removed = append(u.Removed, name.String())
 	}
 	for _, c := range changes.Cooldowns {
 		left := gatewayapi.MillisOf(c.Left + time.Millisecond - 1)
-		u.Cooldowns = append(u.Cooldowns, gatewayapi.Cooldown{Owner: c.Owner, Target: c.Target, Banned: c.Banned, Left: left})
+		u.Cooldowns = append(u.Cooldowns, gatewayapi.Cooldown{
+			Owner:  c.Owner,
+			Target: c.Target,
+			Banned: c.Banned,
+			Left:   left,
+		})
 	}
+
 	for _, r := range changes.Retired {
 		u.Retired = append(u.Retired, gatewayapi.Retired(r))
 	}
 	for _, unban := range changes.Unbans {
 		u.Unbans = append(u.Unbans, gatewayapi.Unban{Name: unban.Proxy.String(), Target: unban.Target})
 	}
+
 	for _, e := range changes.Spent {
 		spent := gatewayapi.SpentExit{Name: e.Name, Principal: e.Principal, Target: e.Target, Banned: e.Banned}
 		if e.Name == "" {
@@ -146,7 +171,8 @@ func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
 	return u
 }
 
-// withholdPerRequest takes the proxies with a price per request out of service, for a gateway that would not count that price.
+// withholdPerRequest takes the proxies with a price per request out of service, for a gateway that
+// would not count that price.
 func withholdPerRequest(proxies []gatewayapi.Proxy) {
 	for i := range proxies {
 		if p := &proxies[i]; p.PerRequest > 0 {
@@ -159,14 +185,18 @@ func withholdPerRequest(proxies []gatewayapi.Proxy) {
 
 func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
 	out := gatewayapi.Proxy{
-		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
+		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(),
+		Attributes: p.Attributes, Capped: p.Cap > 0,
 		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
-		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(), Rotating: p.Rotating, Exhausted: p.Exhausted(),
-		Tier: p.Tier, PerGB: p.Price.PerGB, PerRequest: p.Price.PerRequest, SiteCA: p.SiteCA, ObservedCountry: p.FallbackCountry(),
+		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(),
+		Rotating: p.Rotating, Exhausted: p.Exhausted(),
+		Tier: p.Tier, PerGB: p.Price.PerGB, PerRequest: p.Price.PerRequest,
+		SiteCA: p.SiteCA, ObservedCountry: p.FallbackCountry(),
 	}
 	if out.Serving {
 		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)
 	}
+
 	for _, key := range p.ExitKeys() {
 		if key != (fleet.ExitKey{}) {
 			out.Exits = append(out.Exits, key.String())

@@ -31,9 +31,13 @@ func TestHeadersOfManyLines(t *testing.T) {
 		first, send string
 		want        int // 0 for cut off
 	}{
-		"as many as may be":           {"", unauthenticated(shortest(connlimit.MaxUnprovenLines - 3)...), http.StatusUnauthorized},
-		"one more":                    {"", unauthenticated(shortest(connlimit.MaxUnprovenLines - 2)...), 0},
-		"one more, with a token":      {"", request("GET", "/v1/proxies", shortest(connlimit.MaxUnprovenLines-3)...), 0},
+		"as many as may be": {
+			"", unauthenticated(shortest(connlimit.MaxUnprovenLines - 3)...), http.StatusUnauthorized,
+		},
+		"one more": {"", unauthenticated(shortest(connlimit.MaxUnprovenLines - 2)...), 0},
+		"one more, with a token": {
+			"", request("GET", "/v1/proxies", shortest(connlimit.MaxUnprovenLines-3)...), 0,
+		},
 		"many in the body":            {"", long, http.StatusCreated},
 		"many in the next body":       {health + "\r\n" + strings.TrimSuffix(long, body), body, http.StatusCreated},
 		"many after a few":            {health + "\r\n", health + many, 0},
@@ -48,6 +52,7 @@ func TestHeadersOfManyLines(t *testing.T) {
 					t.Fatal(got)
 				}
 			}
+
 			_, _ = io.WriteString(conn, tc.send) // it may be cut off on the way
 			resp, err := http.ReadResponse(r, nil)
 			switch {
@@ -81,7 +86,8 @@ func settled() int {
 	return before
 }
 
-// As many connections as there are places for, none with a token, each with the header that costs the most.
+// As many connections as there are places for, none with a token, each with the header that costs
+// the most.
 func TestUnprovenConnectionsCostLittle(t *testing.T) {
 	const most = 24 << 20 // and as much again in what is not collected yet
 	for name, line := range map[string]func(i int) string{
@@ -98,6 +104,7 @@ func TestUnprovenConnectionsCostLittle(t *testing.T) {
 			for i := range connlimit.MaxUnprovenLines - 1 {
 				b.WriteString(line(i) + "\n")
 			}
+
 			text := b.String()[:b.Len()-1]
 			before := memory()
 			conns := make([]net.Conn, connlimit.MaxUnproven)
@@ -105,11 +112,13 @@ func TestUnprovenConnectionsCostLittle(t *testing.T) {
 				conns[i], _ = dial(t, f)
 				write(t, conns[i], text)
 			}
+
 			cost := settled() - before
 			t.Logf("%d connections with headers of %d bytes cost %d KiB", len(conns), len(text), cost>>10)
 			if cost > most {
 				t.Errorf("%d connections cost %d MiB", len(conns), cost>>20)
 			}
+
 			for _, conn := range conns { // all were still there, and one line more was one too many
 				write(t, conn, "\n\n")
 				if !cut(conn) {

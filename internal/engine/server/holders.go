@@ -15,13 +15,15 @@ type holderView struct {
 	SessionIDs []string `json:"sessionIDs,omitempty"`
 }
 
-// listHolders says who holds leases on which proxy. No lease ID appears in it, not even in the continue token.
+// listHolders lists which principals hold leases on which proxy. No lease ID appears in the
+// response, not even in the continue token.
 func (s *leaseRoutes) listHolders(x *exchange, r *http.Request) {
 	q, failure := parseHolderList(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	q.Keep, q.Principal = x.principal.sees, x.principal.observed()
 	page, more := s.o.Ledger.Holders(q)
 	next := ""
@@ -29,9 +31,16 @@ func (s *leaseRoutes) listHolders(x *exchange, r *http.Request) {
 		last := page[len(page)-1]
 		next = continueAfter(last.Proxy.String() + " " + last.Principal)
 	}
+
 	s.lists.write(x, r, "holders", len(page), func(i int) any {
 		h := page[i]
-		return &holderView{Proxy: h.Proxy.String(), Principal: h.Principal, Leases: h.Leases, Sessions: h.Sessions, SessionIDs: h.SessionIDs}
+		return &holderView{
+			Proxy:      h.Proxy.String(),
+			Principal:  h.Principal,
+			Leases:     h.Leases,
+			Sessions:   h.Sessions,
+			SessionIDs: h.SessionIDs,
+		}
 	}, next)
 }
 
@@ -40,14 +49,16 @@ func parseHolderList(raw string) (q lease.HolderQuery, failure *apiError) {
 	if failure != nil {
 		return q, failure
 	}
+
 	if token, given := params["continue"]; given {
 		proxy, principal, found := strings.Cut(position(token), " ")
-		after, ok := object(proxy)
+		after, ok := parseObjectKey(proxy)
 		if !ok || !found {
 			return q, badContinue()
 		}
 		q.AfterProxy, q.AfterPrincipal = after, principal
 	}
+
 	q.Limit, failure = pageLimit(params)
 	return q, failure
 }

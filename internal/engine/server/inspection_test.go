@@ -29,6 +29,7 @@ func newAuthority(t *testing.T, now time.Time) *authority.Authority {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ca, err := authority.Parse(certificate, key)
 	if err != nil {
 		t.Fatal(err)
@@ -44,11 +45,13 @@ func expiredAuthority(t *testing.T) *authority.Authority {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pair.Leaf.NotAfter = epoch.AddDate(-1, 0, 0)
 	der, err := x509.CreateCertificate(rand.Reader, pair.Leaf, pair.Leaf, pair.Leaf.PublicKey, pair.PrivateKey)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ca, err := authority.Parse(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), key)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +77,8 @@ func signBody(t *testing.T) string {
 }
 
 func signRequest(t *testing.T, base, token, body string) *http.Request {
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, base+gatewayapi.SignPath+"?id=g", strings.NewReader(body))
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		base+gatewayapi.SignPath+"?id=g", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,16 +102,21 @@ func TestSign_ChecksTheCallerTheKeyAndTheCA(t *testing.T) {
 		"another host, allowed": {ca, true, "192.0.2.2:1", signingToken, valid, 200, "chain"},
 		"an API token":          {ca, false, "127.0.0.1:1", testToken, valid, 401, "unauthorized"},
 		"no key":                {ca, false, "127.0.0.1:1", signingToken, "{}", 400, "publicKey must be"},
-		"a large body":          {ca, false, "127.0.0.1:1", signingToken, strings.Repeat(" ", 5000) + valid, 400, "4096 bytes"},
-		"no CA":                 {nil, false, "127.0.0.1:1", signingToken, valid, 404, "--inspect-ca-cert-file"},
-		"an expired CA":         {expiredAuthority(t), false, "127.0.0.1:1", signingToken, valid, 500, "valid only from"},
+		"a large body": {
+			ca, false, "127.0.0.1:1", signingToken, strings.Repeat(" ", 5000) + valid, 400, "4096 bytes",
+		},
+		"no CA": {nil, false, "127.0.0.1:1", signingToken, valid, 404, "--inspect-ca-cert-file"},
+		"an expired CA": {
+			expiredAuthority(t), false, "127.0.0.1:1", signingToken, valid, 500, "valid only from",
+		},
 	} {
 		f := newFixture(t, signingWith(c.ca), func(o *Options) { o.Inspection.AllowHTTP = c.allowHTTP })
 		r := signRequest(t, "http://api", c.token, c.body)
 		r.RemoteAddr = c.from
 		r.Header.Set("X-Forwarded-Proto", "https")
 		w := httptest.NewRecorder()
-		f.server.ServeHTTP(w, r.WithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)})))
+		f.server.ServeHTTP(w, r.WithContext(context.WithValue(t.Context(),
+			http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)})))
 		if w.Code != c.status || !strings.Contains(w.Body.String(), c.says) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
@@ -122,7 +131,8 @@ func TestSign_ServesOtherHostsOnTheHTTPSPort(t *testing.T) {
 		f.server.ServeHTTP(w, r)
 	})
 	second := listener.New(fromOtherHost, listener.Options{
-		Address: "127.0.0.1:0", TLS: &tls.Config{Certificates: []tls.Certificate{*certificate}}, Limits: f.server.o.Limits,
+		Address: "127.0.0.1:0", TLS: &tls.Config{Certificates: []tls.Certificate{*certificate}},
+		Limits:   f.server.o.Limits,
 		OnListen: func(net.Addr) {}, OnHandshakeFailure: func(string) {},
 	})
 	stopped := make(chan error)
@@ -163,6 +173,7 @@ func TestWatch_AnnouncesAChangeOfCA(t *testing.T) {
 	f := newFixture(t, signingWith(nil), func(o *Options) { o.Inspection.Authority = ca.Load })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+f.addr+gatewayapi.WatchPath+"?id=g", nil)
 	r.Header.Set("Authorization", "Bearer "+signingToken)
 	response, err := (&http.Transport{}).RoundTrip(r)
@@ -170,6 +181,7 @@ func TestWatch_AnnouncesAChangeOfCA(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	updates := json.NewDecoder(response.Body)
 	for range 2 {
 		var update struct{ Settings *struct{ Authority string } }
@@ -178,6 +190,7 @@ func TestWatch_AnnouncesAChangeOfCA(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if want := ca.Swap(newAuthority(t, epoch)).ID(); update.Settings.Authority != want {
 			t.Fatalf("the authority is %q, want %q", update.Settings.Authority, want)
 		}

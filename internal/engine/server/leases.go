@@ -23,6 +23,7 @@ func (s *leaseRoutes) listLeases(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
+
 	page, next := s.o.Ledger.Leases(x.principal.Name, after, limit)
 	page = slices.DeleteFunc(page, func(l lease.Lease) bool { return !x.principal.sees(l.Proxy) })
 	s.lists.write(x, r, "leases", len(page), func(i int) any {
@@ -37,6 +38,7 @@ func parseLeaseList(raw string) (after string, limit int, failure *apiError) {
 	if failure != nil {
 		return "", 0, failure
 	}
+
 	if token, given := params["continue"]; given {
 		if after = position(token); !lease.ValidID(after) {
 			return "", 0, badContinue()
@@ -55,21 +57,24 @@ func (s *leaseRoutes) getLease(x *exchange, r *http.Request) {
 	s.answerLease(x, l)
 }
 
-// answerLease shows a lease, unless it is on a proxy that the principal sees no longer.
+// answerLease responds with the lease l, or with an error if the principal may no longer see its proxy.
 func (s *leaseRoutes) answerLease(x *exchange, l lease.Lease) {
 	if !x.principal.sees(l.Proxy) {
 		x.fail(proxyGone())
 		return
 	}
+
 	v := s.viewLease(l)
-	// With the credentials, the principal could bypass the gateway that limits its hosts or meters it.
+	// Omit the proxy's credentials if they would let the principal bypass the gateway that limits
+	// its hosts or meters its traffic.
 	if x.principal.Hosts != nil || !l.Direct && s.metered(l) {
 		v.Proxy.Auth = nil
 	}
 	x.json(http.StatusOK, v)
 }
 
-// metered reports whether a Budget covers the traffic of l, or may do so because the Budgets are not known yet.
+// metered reports whether a Budget covers the traffic of l, or may do so because the Budgets are
+// not known yet.
 func (s *leaseRoutes) metered(l lease.Lease) bool {
 	budgets := s.o.Budgets.Budgets()
 	return budgets == nil || !l.Proxy.Clears(budgets.Bars(l.Principal))
@@ -97,16 +102,19 @@ func (s *leaseRoutes) renewLease(x *exchange, r *http.Request) {
 		x.fail(gatewayOnly())
 		return
 	}
+
 	var body renewBody
 	if _, failure := decode(r, &body); failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	ttl, failure := s.ttl(body.TTLSeconds)
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	id := r.PathValue("id")
 	if l, err := s.o.Ledger.Get(id, x.principal.Name); err == nil {
 		if failure = s.checkRenewal(&x.principal, l); failure != nil {
@@ -114,6 +122,7 @@ func (s *leaseRoutes) renewLease(x *exchange, r *http.Request) {
 			return
 		}
 	}
+
 	l, err := s.o.Ledger.Renew(r.Context(), id, x.principal.Name, ttl)
 	if err != nil {
 		x.fail(ofLedger(err))

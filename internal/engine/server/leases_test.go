@@ -21,8 +21,10 @@ func TestLifeOfALease(t *testing.T) {
 	millis := int64(12)
 	want := leasedProxy{
 		proxyView: proxyView{
-			Namespace: "ns", Name: "a", URL: "http://a.proxies.test:3128", IP: "a.proxies.test", Port: 3128, Provider: "local",
-			Mode: "Managed", Attributes: map[string]string{"country": "de"}, Phase: "Ready", Healthy: true, LatencyMillis: &millis,
+			Namespace: "ns", Name: "a", URL: "http://a.proxies.test:3128",
+			IP: "a.proxies.test", Port: 3128, Provider: "local",
+			Mode: "Managed", Attributes: map[string]string{"country": "de"},
+			Phase: "Ready", Healthy: true, LatencyMillis: &millis,
 			ExitAddress: "198.51.100.7", ActiveLeases: 1, MaxConcurrentLeases: 2,
 		},
 		Auth: &authView{testUser, testPassword},
@@ -60,7 +62,8 @@ func TestLifeOfALease(t *testing.T) {
 		f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+l.LeaseID, "")
 	}
 	f.acquire(t, `{"target":"shop.example"}`)
-	if got := f.want(t, http.StatusNotFound, http.MethodGet, "/v1/leases/"+l.LeaseID, "").code(t); got != "unknown_lease" {
+	if got := f.want(t, http.StatusNotFound, http.MethodGet,
+		"/v1/leases/"+l.LeaseID, "").code(t); got != "unknown_lease" {
 		t.Errorf("released: %s", got)
 	}
 	if got := f.metrics.take(); got != "granted no_match granted granted" {
@@ -88,21 +91,25 @@ func TestEndsOfALease(t *testing.T) {
 	f.put("a", func(p *fleet.Proxy) { p.Attempt, p.ExitAddress = 2, "198.51.100.8" })
 	check(http.StatusGone, "proxy_gone", http.MethodGet, "/v1/leases/"+gone.LeaseID, "")
 	check(http.StatusGone, "proxy_gone", http.MethodPost, "/v1/leases/"+gone.LeaseID+"/renew", `{}`)
-	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+gone.LeaseID+"/report", `{"result":"banned","target":"shop.example"}`)
+	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+gone.LeaseID+"/report",
+		`{"result":"banned","target":"shop.example"}`)
 	f.acquire(t, `{"target":"shop.example"}`)
 	f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+gone.LeaseID, "")
 }
 
-// Near its longest life a lease is given for less than a second, which is not nothing.
+// Near its maximum lifetime a lease is granted for less than a second, which must not be shown as 0.
 func TestALeaseIsNeverGivenForNoSeconds(t *testing.T) {
 	f := newFixture(t, func(o *Options) {
-		ledger, err := lease.New(lease.Options{Fleet: o.Fleet, Clock: o.Clock.(clockWithTicker), MaxLifetime: 2500 * time.Millisecond})
+		ledger, err := lease.New(lease.Options{
+			Fleet: o.Fleet, Clock: o.Clock.(clockWithTicker), MaxLifetime: 2500 * time.Millisecond,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		o.Ledger = ledger
 	})
 	f.put("a")
+
 	l := f.acquire(t, `{}`)
 	for _, step := range []struct {
 		passes time.Duration
@@ -133,10 +140,12 @@ func TestKeysDoNotSurviveARestart(t *testing.T) {
 	if same := ask(f, `{}`); same.LeaseID != before.LeaseID || same.Epoch != before.Epoch {
 		t.Errorf("%+v and %+v", before, same)
 	}
+
 	f.stop()
 	if err := f.wait(); err != nil {
 		t.Error(err)
 	}
+
 	for _, body := range []string{`{}`, `{"ttlSeconds":60}`} { // not even that the key stood for another body is known
 		var restarted *lease.Ledger
 		again := newFixture(t, func(o *Options) {
@@ -150,10 +159,12 @@ func TestKeysDoNotSurviveARestart(t *testing.T) {
 		if after.LeaseID == before.LeaseID || after.Epoch == before.Epoch || after.Epoch != restarted.Epoch() {
 			t.Errorf("%s: %+v and %+v", body, before, after)
 		}
+
 		if n := restarted.Live(); n != 1 {
 			t.Errorf("%s: %d live leases", body, n)
 		}
-		if got := again.want(t, http.StatusNotFound, http.MethodGet, "/v1/leases/"+before.LeaseID, "").code(t); got != "unknown_lease" {
+		if got := again.want(t, http.StatusNotFound, http.MethodGet,
+			"/v1/leases/"+before.LeaseID, "").code(t); got != "unknown_lease" {
 			t.Errorf("%s: the old lease: %s", body, got)
 		}
 	}
@@ -173,6 +184,7 @@ func TestRefusalSaysWhyAndWhenToComeBack(t *testing.T) {
 		{"a long way off: five seconds and jitter", 300, 5, 5 + retrySpread},
 		{"soon: then, and jitter", 2, 2, 2 + retrySpread},
 	}
+
 	for _, tc := range cases {
 		l := f.acquire(t, fmt.Sprintf(`{"ttlSeconds":%d}`, tc.ttl))
 		seen := map[int]bool{}
@@ -185,20 +197,24 @@ func TestRefusalSaysWhyAndWhenToComeBack(t *testing.T) {
 			seen[after] = true
 			a.into(t, &body)
 		}
+
 		if len(seen) < 3 {
 			t.Errorf("%s: only %d different times", tc.reason, len(seen))
 		}
-		if body.Error != "no_match" || body.Considered != 2 || body.AtCapacity != 1 || body.Unhealthy != 1 || body.InCooldown != 0 || body.FreeAt != l.ExpiresAt {
+		if body.Error != "no_match" || body.Considered != 2 || body.AtCapacity != 1 ||
+			body.Unhealthy != 1 || body.InCooldown != 0 || body.FreeAt != l.ExpiresAt {
 			t.Errorf("%s: %+v", tc.reason, body)
 		}
 		f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+l.LeaseID, "")
 	}
+
 	a := f.want(t, http.StatusConflict, http.MethodPost, "/v1/leases", `{"selector":{"country":"fr"}}`)
 	body = noMatchBody{}
 	a.into(t, &body)
 	if got := a.Header.Values("Retry-After"); len(got) > 0 || body.Considered != 0 || body.FreeAt != "" {
 		t.Errorf("nothing matches: Retry-After %q, %+v", got, body)
 	}
+
 	f.unhealthy("a")
 	a = f.want(t, http.StatusConflict, http.MethodPost, "/v1/leases", `{}`)
 	if a.Header.Get("Retry-After") == "" {
@@ -216,6 +232,7 @@ func TestOverloaded(t *testing.T) {
 	})
 	f.put("a")
 	f.acquire(t, `{}`)
+
 	a := f.want(t, http.StatusServiceUnavailable, http.MethodPost, "/v1/leases", `{}`)
 	if got := a.code(t); got != "overloaded" || a.Header.Get("Retry-After") == "" {
 		t.Errorf("%s, Retry-After %q", got, a.Header.Get("Retry-After"))
@@ -229,8 +246,10 @@ func TestOnlyTheLeaderAnswers(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Leading = func() bool { return false } })
 	f.put("a")
 	for _, call := range [][3]string{
-		{"GET", "/v1/proxies", ""}, {"GET", "/v1/proxies/ns/a", ""}, {"POST", "/v1/leases", "{}"}, {"GET", "/v1/leases/x", ""},
-		{"DELETE", "/v1/leases/x", ""}, {"POST", "/v1/leases/x/renew", "{}"}, {"POST", "/v1/leases/x/report", `{"result":"ok"}`},
+		{"GET", "/v1/proxies", ""}, {"GET", "/v1/proxies/ns/a", ""},
+		{"POST", "/v1/leases", "{}"}, {"GET", "/v1/leases/x", ""},
+		{"DELETE", "/v1/leases/x", ""}, {"POST", "/v1/leases/x/renew", "{}"},
+		{"POST", "/v1/leases/x/report", `{"result":"ok"}`},
 		{"DELETE", "/v1/cooldowns?proxy=ns/a", ""},
 	} {
 		a := f.want(t, http.StatusServiceUnavailable, call[0], call[1], call[2])
@@ -238,6 +257,7 @@ func TestOnlyTheLeaderAnswers(t *testing.T) {
 			t.Errorf("%v: %s, connection closed %v", call, got, a.Close)
 		}
 	}
+
 	if f.want(t, http.StatusOK, http.MethodGet, "/healthz", "").text != "ok\n" {
 		t.Error("a standby is not unhealthy")
 	}
@@ -249,13 +269,16 @@ func TestOnlyTheLeaderAnswers(t *testing.T) {
 // The ledger has the last word: the server may still believe that it leads.
 func TestLedgerThatMayNotGrant(t *testing.T) {
 	f := newFixture(t, func(o *Options) {
-		ledger, err := lease.New(lease.Options{Fleet: o.Fleet, Clock: o.Clock.(clockWithTicker), MayGrant: func() bool { return false }})
+		ledger, err := lease.New(lease.Options{
+			Fleet: o.Fleet, Clock: o.Clock.(clockWithTicker), MayGrant: func() bool { return false },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		o.Ledger = ledger
 	})
 	f.put("a")
+
 	a := f.want(t, http.StatusServiceUnavailable, http.MethodPost, "/v1/leases", `{}`)
 	if got := a.code(t); got != "not_leader" || !a.Close {
 		t.Errorf("%s, connection closed %v", got, a.Close)
@@ -270,6 +293,7 @@ func TestListPagesInOrder(t *testing.T) {
 	f.put("p9", func(p *fleet.Proxy) { p.Attributes = map[string]string{"country": "fr"} })
 	f.unhealthy("p4")
 	f.acquire(t, `{}`)
+
 	var names []string
 	var pages []int
 	for path := "/v1/proxies?attr.country=de&healthy=true&limit=4"; path != ""; {
@@ -279,20 +303,24 @@ func TestListPagesInOrder(t *testing.T) {
 		for _, p := range page.Proxies {
 			names = append(names, fmt.Sprint(p.Name, p.ActiveLeases))
 		}
+
 		path = ""
 		if page.Continue != "" {
 			path = "/v1/proxies?attr.country=de&healthy=true&limit=4&continue=" + page.Continue
 		}
 	}
+
 	if got := fmt.Sprint(names, pages); got != "[p01 p10 p20 p30 p50 p60] [4 2]" {
 		t.Errorf("got %s", got)
 	}
+
 	var none listView
 	a := f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies?namespace=other", "")
 	a.into(t, &none)
 	if a.text != `{"proxies":[],"count":0}` {
 		t.Errorf("empty list %s", a.text)
 	}
+
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies?healthy=false", "").into(t, &none)
 	if none.Count != 1 || none.Proxies[0].Name != "p4" {
 		t.Errorf("unhealthy ones: %+v", none)
@@ -307,6 +335,7 @@ func TestProxyIsHealthyOnlyOnAVerdictAboutItself(t *testing.T) {
 	if !p.Healthy || !p.Cordoned || p.LatencyMillis == nil {
 		t.Errorf("cordoned and probed: %+v", p)
 	}
+
 	old := f.fleet.Get(types.NamespacedName{Namespace: "ns", Name: "a"})
 	next := *old
 	next.Attempt = 2
@@ -316,6 +345,7 @@ func TestProxyIsHealthyOnlyOnAVerdictAboutItself(t *testing.T) {
 	if p.Healthy || p.LatencyMillis != nil {
 		t.Errorf("another instance: %+v", p)
 	}
+
 	f.fleet.Apply(&fleet.Proxy{Key: old.Key, UID: "uid-a", Mode: v1alpha1.ModeExternal})
 	a := f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies/ns/a", "")
 	if a.text != `{"namespace":"ns","name":"a","mode":"External","attributes":{},"phase":"","healthy":false,"activeLeases":0,"cordoned":false,"unavailable":"not provisioned"}` {

@@ -10,8 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
-// Ledger is what the server needs of a *lease.Ledger, which documents the methods. Those with a context can wait for a proxy, the
-// lease store or gateways. The others use only memory.
+// Ledger is the part of *lease.Ledger that the server needs. That type documents the methods.
+// Methods that take a context can wait for a proxy, the lease store or gateways. The other methods
+// use only memory.
 type Ledger interface {
 	Acquire(context.Context, lease.Request) (lease.Lease, error)
 	Renew(ctx context.Context, id, principal string, ttl time.Duration) (lease.Lease, error)

@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// maxLists bounds the concurrent list responses that are longer than maxPiece. One principal may use half of them.
+	// maxLists bounds the concurrent list responses that are longer than maxPiece. One principal
+	// may use half of them.
 	maxLists = 128
 	// listTime is the longest time for writing one list response.
 	listTime = 15 * time.Second
-	// listPatience is how long one waits for its place among them.
+	// listPatience is how long a request waits for a free slot when too many lists are in progress.
 	listPatience = 2 * time.Second
-	// maxPiece is how much of a list is made before it is written. What it was passed by still fits into pieceBuffer: by
-	// the contract a proxy has at most 13 KB.
+	// maxPiece is how many bytes of a list are encoded before they are written. The entry that exceeds
+	// maxPiece still fits into pieceBuffer, because the API contract limits a proxy to 13 KB.
 	maxPiece    = 18 << 10
 	pieceBuffer = 32 << 10
 )
@@ -28,20 +29,23 @@ var pieces = sync.Pool{New: func() any { return bytes.NewBuffer(make([]byte, 0, 
 
 // listWriter writes the lists of all routes, and bounds how many long lists are in progress.
 type listWriter struct {
-	slots *readers
+	slots *slotLimiter
 	// timeout bounds the writing of one list.
 	timeout time.Duration
 }
 
 func newListWriter(writeTimeout time.Duration) *listWriter {
-	return &listWriter{slots: newReaders(maxLists), timeout: min(listTime, writeTimeout)}
+	return &listWriter{slots: newSlotLimiter(maxLists), timeout: min(listTime, writeTimeout)}
 }
 
-// write responds with a page of a list, {name:[…],"count":count,"continue":next}. The last field is left out
-// when next is empty. item returns the view of each entry, and more has further fields as JSON.
-// The page is encoded in pieces as the client reads it, so that a client that does not read costs little memory.
-func (w *listWriter) write(x *exchange, r *http.Request, name string, count int, item func(i int) any, next string, more ...string) {
-	// Where it cannot be set there is no connection, or none any more.
+// write responds with a page of a list, {name:[…],"count":count,"continue":next}. The last field is
+// left out when next is empty. item returns the view of each entry, and more has further fields as
+// JSON. The page is encoded in pieces as the client reads it, so that a client that does not read
+// costs little memory.
+func (w *listWriter) write(
+	x *exchange, r *http.Request, name string, count int, item func(i int) any, next string, more ...string,
+) {
+	// Setting the deadline fails only if there is no open connection, so the error is ignored.
 	_ = http.NewResponseController(x).SetWriteDeadline(time.Now().Add(w.timeout))
 	b, _ := pieces.Get().(*bytes.Buffer)
 	b.Reset()
@@ -50,6 +54,7 @@ func (w *listWriter) write(x *exchange, r *http.Request, name string, count int,
 			pieces.Put(b)
 		}
 	}()
+
 	b.WriteString(`{"` + name + `":[`)
 	for i := range count {
 		if i > 0 {
@@ -59,35 +64,44 @@ func (w *listWriter) write(x *exchange, r *http.Request, name string, count int,
 		if b.Len() < maxPiece {
 			continue
 		}
+
 		if x.status == 0 && r.Method != http.MethodHead {
 			leave, ok := w.slots.enter(r.Context(), x.principal.Name, listPatience)
 			if !ok {
 				x.Header().Set("Retry-After", retryAfter(time.Second))
-				x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many list requests are in progress; retry later"})
+				x.fail(&apiError{
+					http.StatusServiceUnavailable, "overloaded",
+					"too many list requests are in progress; retry later",
+				})
 				return
 			}
 			defer leave()
 		}
+
 		if x.status == 0 {
 			x.isJSON()
 			x.WriteHeader(http.StatusOK)
 		}
+
 		if r.Method == http.MethodHead {
 			return
 		}
-		// A client that went away is its own affair.
+
+		// A write error means that the client has disconnected, which needs no further handling.
 		if _, err := x.Write(b.Bytes()); err != nil {
 			return
 		}
 		b.Reset()
 	}
+
 	b.WriteString(`],"count":`)
 	b.Write(strconv.AppendInt(b.AvailableBuffer(), int64(count), 10))
 	for _, field := range more {
 		b.WriteString("," + field)
 	}
+
 	if next != "" {
-		b.WriteString(`,"continue":"` + next + `"`) // of letters that JSON need not escape
+		b.WriteString(`,"continue":"` + next + `"`) // the token needs no JSON escaping
 	}
 	b.WriteByte('}')
 	if x.status == 0 {
@@ -97,14 +111,16 @@ func (w *listWriter) write(x *exchange, r *http.Request, name string, count int,
 	_, _ = x.Write(b.Bytes())
 }
 
-// encode appends v, which must be encodable: every body is a struct of this package made of plain values. Not
-// encoding/json: sorting the attributes by reflection costs it more than everything else that a lease takes beside HTTP,
-// and several times its size for a long list.
+// encode appends v to b as JSON. v must be encodable, which holds because every body is a struct of
+// this package made of plain values. The original encoding/json is not used, because it sorts the
+// attributes by reflection. That costs more than all other work for a lease apart from HTTP, and
+// for a long list several times the size of the list.
 func encode(b *bytes.Buffer, v any) {
 	if err := json.MarshalWrite(b, v, deterministic); err != nil {
 		panic(err)
 	}
 }
 
-// Names cannot repeat in structs and maps, so the encoder need not check them.
+// deterministic holds the options of encode. Names cannot repeat in structs and maps, so the
+// encoder need not check for duplicates.
 var deterministic = json.JoinOptions(json.Deterministic(true), jsontext.AllowDuplicateNames(true))

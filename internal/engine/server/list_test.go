@@ -28,8 +28,11 @@ type listView struct {
 func TestListsAreTheSameJSONHoweverLong(t *testing.T) {
 	f := newFixture(t)
 	for i := range 400 {
-		f.put(fmt.Sprintf("p%03d", i), func(p *fleet.Proxy) { p.Attributes = map[string]string{"n": strconv.Itoa(i), "country": "de"} })
+		f.put(fmt.Sprintf("p%03d", i), func(p *fleet.Proxy) {
+			p.Attributes = map[string]string{"n": strconv.Itoa(i), "country": "de"}
+		})
 	}
+
 	for _, limit := range []int{1, 2, 50, 70, 100, 399, 400} {
 		path := fmt.Sprintf("/v1/proxies?limit=%d", limit)
 		a := f.want(t, http.StatusOK, http.MethodGet, path, "")
@@ -41,10 +44,12 @@ func TestListsAreTheSameJSONHoweverLong(t *testing.T) {
 		if same, err := json.Marshal(list); err != nil || string(same) != a.text {
 			t.Errorf("limit %d, %v:\n%.500s\n%.500s", limit, err, a.text, same)
 		}
+
 		small := len(a.text) < maxPiece
 		if (a.ContentLength >= 0) != small || small && a.ContentLength != int64(len(a.text)) {
 			t.Errorf("%d bytes are announced as %d", len(a.text), a.ContentLength)
 		}
+
 		head := f.want(t, http.StatusOK, http.MethodHead, path, "")
 		if small && head.ContentLength != a.ContentLength || head.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("limit %d, HEAD: %d bytes, %v", limit, head.ContentLength, head.Header)
@@ -64,6 +69,7 @@ func TestSlowReadersCostLittle(t *testing.T) {
 	for i := range conns {
 		conns[i] = unread(t, f)
 	}
+
 	eventually.True(t, "all are being written", func() bool { return len(f.server.public.lists.slots.all) == readers })
 	cost := (settled() - before) / readers
 	t.Logf("%d KiB each", cost>>10)
@@ -73,6 +79,7 @@ func TestSlowReadersCostLittle(t *testing.T) {
 	if listAnswered(f) {
 		t.Error("a list was written in whole: this test shows nothing")
 	}
+
 	for _, conn := range conns {
 		conn.Close()
 	}
@@ -91,7 +98,8 @@ func putLong(f *fixture) {
 	}
 }
 
-// Lists of more than a piece are bounded, in all and for each principal; shorter ones, and heads, are not.
+// Lists of more than a piece are bounded, in all and for each principal; shorter ones, and heads,
+// are not.
 func TestListsAreBounded(t *testing.T) {
 	f := newFixture(t)
 	putLong(f)
@@ -102,6 +110,7 @@ func TestListsAreBounded(t *testing.T) {
 			}
 		}
 	}
+
 	refused := func() {
 		t.Helper()
 		a := f.want(t, http.StatusServiceUnavailable, http.MethodGet, "/v1/proxies", "")
@@ -109,16 +118,19 @@ func TestListsAreBounded(t *testing.T) {
 			t.Errorf("%s, Retry-After %q, the connection is closed: %t", got, a.Header.Get("Retry-After"), a.Close)
 		}
 	}
+
 	take(maxLists/2, "one")
 	if _, ok := f.server.public.lists.slots.enter(t.Context(), "one", 0); ok {
 		t.Error("one principal has more than half of the places")
 	}
+
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies", "")
 	take(maxLists/2-1, "two")
 	leave, ok := f.server.public.lists.slots.enter(t.Context(), "three", 0)
 	if !ok {
 		t.Fatal("no place for a third principal")
 	}
+
 	refused()
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies?limit=1", "")
 	f.want(t, http.StatusOK, http.MethodHead, "/v1/proxies", "")
@@ -127,6 +139,7 @@ func TestListsAreBounded(t *testing.T) {
 	for range 2 {
 		f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies", "")
 	}
+
 	if n, of := len(f.server.public.lists.slots.all), len(f.server.public.lists.slots.of); n != maxLists-1 || of != 2 {
 		t.Errorf("%d lists of %d principals are being written", n, of)
 	}
@@ -139,6 +152,7 @@ func TestAHalfClosedClientIsToldThatThereAreTooManyLists(t *testing.T) {
 	for range maxLists {
 		f.server.public.lists.slots.all <- struct{}{}
 	}
+
 	conn, _ := dial(t, f)
 	write(t, conn, request("GET", "/v1/proxies"))
 	_ = conn.(*net.TCPConn).CloseWrite()

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// manyFiles skips the test where so many files may not be open; Go has raised the limit as far as it may.
+// manyFiles skips the test where so many files may not be open; Go has raised the limit as far as
+// it may.
 func manyFiles(t *testing.T, n uint64) {
 	t.Helper()
 	var limit syscall.Rlimit
@@ -29,13 +30,15 @@ func TestASuddenCrowdIsServed(t *testing.T) {
 	const size = 2000
 	manyFiles(t, size+200)
 	f := newFixture(t, func(o *Options) {
-		// Whether the default times are enough depends on the machine's load, so only make bench checks that.
+		// Whether the default times are enough depends on the machine's load, so only make bench
+		// checks that.
 		if !timing.Benchmarking() {
 			o.ProvingTime = time.Minute
 			o.ReadHeaderTimeout = time.Minute
 		}
 	})
 	f.put("a")
+
 	start := time.Now()
 	disperse := gather(t, f, "sudden", size, request("GET", "/v1/proxies/ns/a"))
 	timing.AtMost(t, "api_sudden_crowd", time.Since(start), 10*time.Second)
@@ -44,9 +47,9 @@ func TestASuddenCrowdIsServed(t *testing.T) {
 	}
 }
 
-// More connections than there are places for, with and without a token: they cost no more than is known beforehand,
-// others are served beside them, and all of them end with the server.
-func TestMoreConnectionsThanPlaces(t *testing.T) {
+// More connections than there are places for, with and without a token: they cost no more than is
+// known beforehand, others are served beside them, and all of them end with the server.
+func TestConnectionsBeyondTheLimitHaveABoundedCost(t *testing.T) {
 	tier.Full(t, "it opens thousands of connections")
 	const size = 5000
 	manyFiles(t, size+200)
@@ -63,6 +66,7 @@ func TestMoreConnectionsThanPlaces(t *testing.T) {
 			f.put("a")
 			before := memory()
 			disperse := gather(t, f, "patient", size, tc.text)
+
 			var good sync.WaitGroup
 			for range 4 {
 				good.Go(func() {
@@ -71,19 +75,23 @@ func TestMoreConnectionsThanPlaces(t *testing.T) {
 					}
 				})
 			}
+
 			good.Wait()
 			cost := (settled() - before) >> 20
 			t.Logf("%d connections cost %d MiB", size, cost)
 			if cost > tc.most {
 				t.Errorf("%d connections cost %d MiB, want at most %d", size, cost, tc.most)
 			}
+
 			f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies", "")
 			f.stop()
 			start := time.Now()
 			if err := f.wait(); err != nil {
 				t.Error(err)
 			}
-			timing.AtMost(t, "api_stop_with_idle_connections", time.Since(start), listener.DefaultShutdownTimeout+5*time.Second)
+
+			timing.AtMost(t, "api_stop_with_idle_connections", time.Since(start),
+				listener.DefaultShutdownTimeout+5*time.Second)
 			if closed := disperse(); closed != size {
 				t.Errorf("%d of %d connections were closed", closed, size)
 			}

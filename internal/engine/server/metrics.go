@@ -24,22 +24,28 @@ func (m *middleware) measured(next handler) handler {
 	}
 }
 
-// countLeaseRequest records the outcome and the duration of a request for a lease, from a client or a gateway.
+// countLeaseRequest records the outcome and the duration of a request for a lease, from a client or
+// a gateway.
 func countLeaseRequest(o *Options, x *exchange, outcome string) {
 	o.Metrics.LeaseRequest(outcome, x.waits, o.Clock.Since(x.began))
 }
 
-// causeOf is what keeps most of the proxies back that were considered; of several that keep back as many it is the one that
-// ends soonest by itself.
+// causeOf returns the cause that has excluded the most proxies from a rejected lease request. If
+// several causes exclude equally many, it returns the cause that ends soonest by itself.
 func causeOf(refused *lease.NoMatchError) string {
 	if refused.Expected {
 		return CauseUnavailable
 	}
+
 	cause, most := CauseNoProxy, 0
 	for _, c := range []struct {
 		cause string
 		n     int
-	}{{CauseAtCapacity, refused.AtCapacity}, {CauseCooldown, refused.InCooldown}, {CauseUnavailable, refused.Unhealthy}} {
+	}{
+		{CauseAtCapacity, refused.AtCapacity},
+		{CauseCooldown, refused.InCooldown},
+		{CauseUnavailable, refused.Unhealthy},
+	} {
 		if c.n > most {
 			cause, most = c.cause, c.n
 		}

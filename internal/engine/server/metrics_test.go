@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-func TestWhatKeepsProxiesBackIsCounted(t *testing.T) {
+func TestTheCauseOfARejectedLeaseIsCounted(t *testing.T) {
 	f := newFixture(t)
 	refuse := func(body, want string) {
 		t.Helper()
@@ -25,6 +25,7 @@ func TestWhatKeepsProxiesBackIsCounted(t *testing.T) {
 	refuse(`{}`, CauseNoProxy)
 	f.put("a", withCap(1))
 	refuse(`{"selector":{"country":"fr"}}`, CauseNoProxy)
+
 	l := f.acquire(t, `{"target":"shop.example"}`)
 	refuse(`{}`, CauseAtCapacity)
 	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", `{"result":"banned"}`)
@@ -38,7 +39,7 @@ func TestWhatKeepsProxiesBackIsCounted(t *testing.T) {
 	}
 }
 
-func TestTheCauseIsTheLargestPart(t *testing.T) {
+func TestTheReportedCauseExcludesTheMostProxies(t *testing.T) {
 	for _, c := range []struct {
 		refused lease.NoMatchError
 		want    string
@@ -70,12 +71,16 @@ func TestRequestsAreMeasured(t *testing.T) {
 	f.metrics.panics = "boom"
 	f.metrics.mu.Unlock()
 	f.want(t, http.StatusInternalServerError, http.MethodPost, "/v1/leases", `{}`)
+
 	want := []string{
-		"POST /v1/leases 201 0s", "GET /v1/leases/{id} 200 0s", "GET /v1/leases/{id} 404 0s", "unmatched 404 0s", "other /v1/leases 405 0s",
+		"POST /v1/leases 201 0s", "GET /v1/leases/{id} 200 0s",
+		"GET /v1/leases/{id} 404 0s", "unmatched 404 0s", "other /v1/leases 405 0s",
 		"PUT /v1/leases 405 0s", "POST /v1/leases 400 0s", "POST /v1/leases 500 0s",
 	}
+
 	f.metrics.mu.Lock()
 	defer f.metrics.mu.Unlock()
+
 	if !slices.Equal(f.metrics.requests, want) {
 		t.Errorf("requests %q, want %q", f.metrics.requests, want)
 	}
@@ -84,7 +89,7 @@ func TestRequestsAreMeasured(t *testing.T) {
 	}
 }
 
-// TestWaitsAreMeasuredApart: a request that is ready to wait takes as long as it does.
+// A request that is willing to wait can take long, so its duration is measured separately.
 func TestWaitsAreMeasuredApart(t *testing.T) {
 	f := newWaitFixture(t)
 	f.put("a", withCap(1))
@@ -97,6 +102,7 @@ func TestWaitsAreMeasuredApart(t *testing.T) {
 	if a := <-got; a.StatusCode != http.StatusCreated {
 		t.Fatalf("the wait ended with %d", a.StatusCode)
 	}
+
 	f.metrics.mu.Lock()
 	defer f.metrics.mu.Unlock()
 	if want := []string{"granted true 0s", "granted true 7s"}; !slices.Equal(f.metrics.acquired, want) {
@@ -109,6 +115,7 @@ func TestConnectionsAreCounted(t *testing.T) {
 	if n := f.listener.Connections(); n != 0 {
 		t.Errorf("%d connections at the start", n)
 	}
+
 	first, _ := dial(t, f)
 	_, _ = dial(t, f)
 	eventually.True(t, "two connections", func() bool { return f.listener.Connections() == 2 })

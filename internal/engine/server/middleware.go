@@ -19,12 +19,13 @@ type middleware struct {
 	running runningRequests
 }
 
-// wrap returns routes inside all steps. A request passes them from left to right.
+// wrap returns routes wrapped in all middleware. A request passes the middleware from left to right.
 func (m *middleware) wrap(routes handler) handler {
-	return m.measured(traced(m.logged(bounded(m.authenticated(m.divided(routes))))))
+	return m.measured(traced(m.logged(bounded(m.authenticated(m.fairlyShared(routes))))))
 }
 
-// logged writes one line per request, without path, query and headers: those are the client's.
+// logged writes one log line per request. It omits the path, query and headers, because they are
+// the client's data.
 func (m *middleware) logged(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		log := x.log.V(1)
@@ -32,6 +33,7 @@ func (m *middleware) logged(next handler) handler {
 			next(x, r)
 			return
 		}
+
 		start := m.o.Clock.Now()
 		defer func() {
 			status := x.status
@@ -55,13 +57,15 @@ func knownMethod(method string) string {
 	return "other"
 }
 
-// bounded refuses a body that announces itself as too large and makes reading fail where one turns out to be.
+// bounded rejects a request whose Content-Length is too large, and makes reading fail if a body
+// turns out to be too large.
 func bounded(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		if r.Body != http.NoBody {
 			x.body = &incoming{ReadCloser: r.Body}
 			r.Body = x.body
 		}
+
 		if r.ContentLength > maxBodyBytes {
 			x.Header().Set("Connection", "close")
 			x.fail(tooLarge())
@@ -72,7 +76,7 @@ func bounded(next handler) handler {
 	}
 }
 
-// authenticated lets only known principals through; /healthz is open.
+// authenticated rejects requests that have no known principal. /healthz needs no token.
 func (m *middleware) authenticated(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		if r.URL.Path != healthzPath {

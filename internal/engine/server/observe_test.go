@@ -45,13 +45,15 @@ func (f *fixture) hold(t *testing.T) (ids []string) {
 	f.put("y", func(p *fleet.Proxy) { p.Key.Namespace = "other" })
 	take := func(principal, namespace, session string) {
 		l, err := f.ledger.Acquire(t.Context(), lease.Request{
-			Query: lease.Query{Namespaces: []string{namespace}}, Principal: principal, TTL: time.Minute, Session: lease.Session{ID: session},
+			Query: lease.Query{Namespaces: []string{namespace}}, Principal: principal,
+			TTL: time.Minute, Session: lease.Session{ID: session},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ids = append(ids, l.ID)
 	}
+
 	take("a", "ns", "")
 	take("a", "other", "cart")
 	take("b", "ns", "")
@@ -66,12 +68,16 @@ func TestHolders_ObserverSeesEveryPrincipalButNoLeaseID(t *testing.T) {
 	ids := f.hold(t)
 	want := []client.Holder{
 		{Namespace: "ns", Name: "x", Principal: "a", Leases: 1},
-		{Namespace: "ns", Name: "x", Principal: "b", Leases: 13, Sessions: 12, SessionIDs: strings.Split("abcdefghij", "")},
+		{
+			Namespace: "ns", Name: "x", Principal: "b", Leases: 13, Sessions: 12,
+			SessionIDs: strings.Split("abcdefghij", ""),
+		},
 		{Namespace: "other", Name: "y", Principal: "a", Leases: 1, Sessions: 1, SessionIDs: []string{"cart"}},
 	}
 	if diff := cmp.Diff(want, collected(t, f.goClient(t).Holders(t.Context()))); diff != "" {
 		t.Error(diff)
 	}
+
 	path := "/v1/holders?limit=1"
 	for i, h := range want {
 		var page struct {
@@ -79,11 +85,14 @@ func TestHolders_ObserverSeesEveryPrincipalButNoLeaseID(t *testing.T) {
 			Count    int
 			Continue string
 		}
+
 		a := f.want(t, http.StatusOK, http.MethodGet, path, "").secretless(t)
 		a.into(t, &page)
-		if page.Holders[0].Leases != h.Leases || page.Holders[0].Principal != h.Principal || (page.Continue == "") != (i == len(want)-1) {
+		if page.Holders[0].Leases != h.Leases || page.Holders[0].Principal != h.Principal ||
+			(page.Continue == "") != (i == len(want)-1) {
 			t.Errorf("page %d: %s", i, a.text)
 		}
+
 		for _, id := range ids {
 			if strings.Contains(a.text+position(page.Continue), id) {
 				t.Errorf("page %d contains a lease ID", i)
@@ -112,6 +121,7 @@ func TestUsage_ByTime(t *testing.T) {
 			f.clock.Step(pause)
 		}
 	}
+
 	for _, c := range []struct {
 		f      *fixture
 		proxy  string
@@ -134,6 +144,7 @@ func TestUsage_ByTime(t *testing.T) {
 			t.Errorf("proxy %q, window %s: got %v, want %s", c.proxy, c.window, got, c.want)
 		}
 	}
+
 	observer.want(t, http.StatusBadRequest, http.MethodGet, "/v1/usage?by=time&proxy=x", "")
 	observer.want(t, http.StatusBadRequest, http.MethodGet, "/v1/usage?by=target&proxy=ns/x", "")
 }
@@ -148,6 +159,7 @@ func TestUsage_ByTimeForOneTarget(t *testing.T) {
 			f.clock.Step(pause)
 		}
 	}
+
 	for _, c := range []struct {
 		f      *fixture
 		window time.Duration
@@ -167,8 +179,13 @@ func TestUsage_ByTimeForOneTarget(t *testing.T) {
 			t.Errorf("window %s: got %v, want %s", c.window, got, c.want)
 		}
 	}
-	for _, query := range []string{"by=time&target=", "by=time&target=Shop", "target=shop", "by=time&target=shop&proxy=ns/x", "by=site&target=shop"} {
-		if got := observer.want(t, http.StatusBadRequest, http.MethodGet, "/v1/usage?"+query, "").text; !strings.Contains(got, "target") {
+
+	for _, query := range []string{
+		"by=time&target=", "by=time&target=Shop", "target=shop",
+		"by=time&target=shop&proxy=ns/x", "by=site&target=shop",
+	} {
+		if got := observer.want(t, http.StatusBadRequest, http.MethodGet,
+			"/v1/usage?"+query, "").text; !strings.Contains(got, "target") {
 			t.Errorf("%s: %s", query, got)
 		}
 	}
@@ -191,15 +208,20 @@ func TestProxies_ShowWhyTheyAreUnavailableAndTheirConnections(t *testing.T) {
 	f.put("draining", func(p *fleet.Proxy) { p.Draining = true })
 	busy := f.fleet.Get(types.NamespacedName{Namespace: "ns", Name: "busy"}).LeaseKey().ID()
 	for _, gateway := range []string{"one", "two"} {
-		if _, err := f.ledger.ReportGateway(t.Context(), lease.GatewayReport{Gateway: gateway, Open: map[string]int{busy: 2}}); err != nil {
+		if _, err := f.ledger.ReportGateway(t.Context(), lease.GatewayReport{
+			Gateway: gateway, Open: map[string]int{busy: 2},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	c := f.goClient(t)
-	if got := collected(t, c.Proxies(t.Context(), client.ListOptions{})); got[0].OpenConnections != 4 || got[0].Unavailable != "" ||
+	if got := collected(t, c.Proxies(t.Context(), client.ListOptions{})); got[0].OpenConnections != 4 ||
+		got[0].Unavailable != "" ||
 		got[1].OpenConnections != 0 || got[1].Unavailable != "draining" {
 		t.Errorf("got %+v", got)
 	}
+
 	f.clock.Step(time.Hour)
 	if p, err := c.Proxy(t.Context(), "ns", "busy"); err != nil || p.OpenConnections != 0 {
 		t.Errorf("after the gateways fell silent: %+v, %v", p, err)

@@ -7,7 +7,8 @@ import (
 
 const openapiPath = "/openapi.json"
 
-// contract is the API in the words of OpenAPI 3.1. It is written first and by hand; the tests hold every answer against it.
+// contract is the OpenAPI 3.1 description of the API. It is written by hand, before the code, and
+// the tests check every response against it.
 //
 //go:embed openapi.json
 var contract []byte

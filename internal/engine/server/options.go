@@ -26,29 +26,32 @@ const (
 	DefaultMaxTTL = time.Hour
 )
 
-// Recorder takes in what metrics show of requests. Its methods must not block.
+// Recorder receives the metrics of requests. Its methods must not block.
 type Recorder interface {
-	// LeaseRequest is told of every request for a lease: how it ended, one of the Outcome constants, whether it was ready to
-	// wait for a proxy, and how long it took until the answer was known.
+	// LeaseRequest is called for every request for a lease. outcome is one of the Outcome
+	// constants, waits says whether the request was willing to wait for a proxy, and took is the
+	// time until the response was known.
 	LeaseRequest(outcome string, waits bool, took time.Duration)
-	// NoMatch is told what kept most of the proxies back that a request with OutcomeNoMatch would have had: one of the Cause
-	// constants.
+	// NoMatch is called for a request with OutcomeNoMatch. cause is the Cause constant that has
+	// excluded most of the proxies that the request could have used.
 	NoMatch(cause string)
-	// Request is told of every request: the pattern of its route, UnmatchedRoute where there is none, the status of its
-	// answer and how long it took.
+	// Request is called for every request, with the pattern of its route (or UnmatchedRoute), the
+	// status of its response and its duration.
 	Request(route string, status int, took time.Duration)
-	// HandshakeFailed is told of every client with which TLS does not come about: one of connlimit.HandshakeReasons.
+	// HandshakeFailed is called for every failed TLS handshake with a client. reason is one of
+	// connlimit.HandshakeReasons.
 	HandshakeFailed(reason string)
 }
 
-// UnmatchedRoute stands for a request that no route is for.
+// UnmatchedRoute is the route that metrics show for a request that matches no route.
 const UnmatchedRoute = "unmatched"
 
-// What keeps proxies from being leased.
+// These are the causes that keep proxies from being leased.
 const (
-	// CauseNoProxy: no proxy matches namespace and selector.
+	// CauseNoProxy means that no proxy matches the namespace and the selector.
 	CauseNoProxy = "no_proxy"
-	// CauseUnavailable: they are offered to nobody, see fleet.Withheld.
+	// CauseUnavailable means that the matching proxies are not available to any client. See
+	// fleet.Withheld.
 	CauseUnavailable = "unavailable"
 	CauseAtCapacity  = "at_capacity"
 	CauseCooldown    = "cooldown"
@@ -66,17 +69,18 @@ const (
 
 // Options configure an API. Zero values stand for the defaults.
 type Options struct {
-	// Token is what clients send as bearer to be the default principal; without it and without Tokens the API is open and
-	// gives out no credentials.
+	// Token is the bearer token of the default principal. Without Token and without Tokens, the API
+	// requires no authentication and gives out no proxy credentials.
 	Token string
-	// Tokens are further principals; it may be nil.
+	// Tokens has the tokens of further principals. It may be nil.
 	Tokens Tokens
 	// RequireAuth makes New fail when there is no token.
 	RequireAuth bool
 
-	// Gateway configures what gateways need. They are served only if it has a token and the API is not open.
+	// Gateway configures the routes for gateways. Those routes are served only if Gateway has a
+	// token and the API requires authentication.
 	Gateway GatewayOptions
-	// Inspection configures the CA that signs the gateways' intermediates.
+	// Inspection configures the CA that signs the gateways' intermediate certificates.
 	Inspection InspectionOptions
 	// Activity records the recent traffic for /v1/activity. It may be nil.
 	Activity *usage.Activity
@@ -84,31 +88,37 @@ type Options struct {
 	Usage *usage.Store
 	// Archive records the long-term usage and its costs. It may be nil.
 	Archive *usage.Archive
-	// Pace gives out the turns for paced sites. It may be nil.
+	// Pace gives gateways their turns to send requests to rate-limited sites. It may be nil.
 	Pace *pace.Scheduler
-	// OnPace is called after a gateway has asked for turns. It may be nil, and must not block.
+	// OnPace is called after a gateway has asked Pace for turns to send requests. It may be nil,
+	// and must not block.
 	OnPace func()
-	// Sites may be nil.
+	// Sites holds the current Site objects. It may be nil.
 	Sites *site.Holder
-	// Budgets may be nil.
+	// Budgets holds the current Budgets and settles the gateways' spending. It may be nil.
 	Budgets *budget.Book
-	// Objects may be nil, in which case no Sites and Budgets are listed.
+	// Objects describes Sites and Budgets as resources. It may be nil, in which case no Sites and
+	// Budgets are listed.
 	Objects Objects
-	// Providers may be nil.
+	// Providers runs the checks of a provider. It may be nil.
 	Providers ProviderChecker
 	// Fleet holds the snapshots of the Proxies. It is required.
 	Fleet *fleet.Store
 	// Ledger holds the leases and cooldowns. It is required.
 	Ledger Ledger
-	// Leading says whether this replica serves; the others answer not_leader. nil for always. It must not block.
+	// Leading reports whether this replica serves requests. The other replicas respond with
+	// not_leader. If Leading is nil, this replica always serves. It must not block.
 	Leading func() bool
-	// LeadingSince returns when this replica began to lead. If it is nil, that is the time of New. It must not block.
+	// LeadingSince returns when this replica began to lead. If the function is nil, the time at
+	// which New was called is used. It must not block.
 	LeadingSince func() time.Time
-	// CutOffSince returns since when the leader is cut off from the API server, or the zero time. It can be nil, and must not block.
+	// CutOffSince returns when the leader lost contact with the Kubernetes API server, or the zero
+	// time if it has contact. It can be nil, and must not block.
 	CutOffSince func() time.Time
-	// Unreadable returns the kinds of object that cannot be read. It can be nil, and must not block.
+	// Unreadable returns the kinds of Kubernetes object that the operator cannot read. It can be
+	// nil, and must not block.
 	Unreadable func() []UnreadableKind
-	// Metrics may be nil.
+	// Metrics receives the metrics of requests. It may be nil.
 	Metrics Recorder
 	Log     logr.Logger
 	// Clock is required.
@@ -118,11 +128,13 @@ type Options struct {
 	TTL time.Duration
 	// MaxTTL is the longest lease duration that a request may ask for. It must be whole seconds.
 	MaxTTL time.Duration
-	// Prefer decides when the request does not; lease.PreferLatency when empty.
+	// Prefer says how a proxy is chosen if the lease request has no preference. The default is
+	// lease.PreferLatency.
 	Prefer lease.Prefer
 
-	// Limits apply to each listener. The handlers also use two of them, even without a listener: principals share
-	// MaxConnections requests in progress, and WriteTimeout bounds the writing of a list, or of a lease after a wait.
+	// Limits apply to each listener. The handlers also use two of the limits, even without a
+	// listener. MaxConnections bounds the requests in progress, which the principals share.
+	// WriteTimeout bounds the writing of a list, or of a lease after a wait.
 	listener.Limits
 }
 
@@ -145,19 +157,23 @@ func (o *Options) complete() error {
 	if o.Activity == nil {
 		o.Activity = usage.NewActivity(o.Clock)
 	}
+
 	if o.Archive == nil {
 		o.Archive = usage.NewArchive(o.Clock, o.Log)
 		o.Archive.Loaded()
 	}
+
 	o.TTL = cmp.Or(o.TTL, DefaultTTL)
 	o.MaxTTL = cmp.Or(o.MaxTTL, DefaultMaxTTL)
 	o.Prefer = cmp.Or(o.Prefer, lease.PreferLatency)
 	switch {
 	case o.TTL < time.Second || o.TTL > o.MaxTTL || o.TTL%time.Second != 0 || o.MaxTTL%time.Second != 0:
-		return fmt.Errorf("discovery: the default lease TTL %v must be at least 1s and at most the maximum %v, in whole seconds", o.TTL, o.MaxTTL)
+		return fmt.Errorf("discovery: the default lease TTL %v must be at least 1s and at most the maximum %v, in whole seconds",
+			o.TTL, o.MaxTTL)
 	case !o.Prefer.Valid():
 		return fmt.Errorf("discovery: unknown lease preference %q", o.Prefer)
 	}
+
 	if err := o.Limits.Complete(); err != nil {
 		return err
 	}
@@ -170,10 +186,12 @@ func (o *Options) complete() error {
 	if o.CutOffSince == nil {
 		o.CutOffSince = func() time.Time { return time.Time{} }
 	}
+
 	if o.LeadingSince == nil {
 		started := o.Clock.Now()
 		o.LeadingSince = func() time.Time { return started }
 	}
+
 	if o.Gateway.Working == nil {
 		o.Gateway.Working = func(types.NamespacedName) {}
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// maxHostSections bounds the sections that are listed for one host, and also its platforms.
+// maxHostSections bounds the rate-limited sections (path prefixes) that are listed for one host.
+// The same bound applies to its platforms.
 const maxHostSections = 16
 
 type pacingView struct {
@@ -28,18 +29,20 @@ type pacingView struct {
 	Platform          string  `json:"platform,omitzero"`
 }
 
-// pacedSites are the paced sites of the namespaces in which a principal sees a proxy. The zero value has none.
+// pacedSites has the rate-limited sites of the namespaces in which a principal sees a proxy. The
+// zero value has no sites.
 type pacedSites struct {
-	// principal is "" for an observer.
+	// principal is the name of the principal who views the sites, or "" for an observer.
 	principal  string
 	index      *site.Index
 	statuses   map[pace.Key]pace.Status
 	namespaces []string
-	// sections has the paced sections of each host.
+	// sections has the rate-limited sections (path prefixes) of each host.
 	sections map[string][]pacingView
-	// owned has the limits on one principal or one of its credentials, by the key of their site.
+	// owned has the rate limits that apply to a single principal or to one of its credentials, by
+	// the key of their site.
 	owned map[pace.Key][]pace.Status
-	// platforms has the paced platforms, by the host that stands for each.
+	// platforms has the rate-limited platforms, by the example host under which each platform is shown.
 	platforms map[string][]pacingView
 }
 
@@ -48,6 +51,7 @@ func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 	if len(all) == 0 {
 		return pacedSites{}
 	}
+
 	p := pacedSites{principal: principal.observed(), index: s.o.Sites.Index(), statuses: map[pace.Key]pace.Status{}}
 	p.sections = map[string][]pacingView{}
 	p.owned = map[pace.Key][]pace.Status{}
@@ -68,6 +72,7 @@ func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 			}
 			continue
 		}
+
 		if siteKey, ok := site.ParseOwnerKey(status.Site); ok {
 			if !p.hasAskedFor(status) {
 				continue
@@ -78,18 +83,21 @@ func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 		p.statuses[status.Key] = status
 		used[status.Namespace] = true
 	}
+
 	p.namespaces = slices.Sorted(maps.Keys(used))
 	p.addPlatforms(byPlatform, examplesOf(s.findings.current(s.o.Clock.Now()), p.principal))
 	return p
 }
 
-// hasAskedFor reports whether the principal has recently asked for a turn under that status, or is an observer.
+// hasAskedFor reports whether the principal has recently queued a request under the rate limit that
+// status describes, or is an observer.
 func (p *pacedSites) hasAskedFor(status pace.Status) bool {
 	_, asked := status.Queues[p.principal]
 	return asked || p.principal == ""
 }
 
-// addPlatforms lists each platform under the host that its finding names, or else under the host of a last request.
+// addPlatforms lists each platform under the example host that its finding names, or else under the
+// host of one of its latest requests.
 func (p *pacedSites) addPlatforms(byPlatform map[platformID][]pace.Status, examples platformExamples) {
 	p.platforms = map[string][]pacingView{}
 	for id, statuses := range byPlatform {
@@ -98,6 +106,7 @@ func (p *pacedSites) addPlatforms(byPlatform map[platformID][]pace.Status, examp
 		if !hostlist.IsCanonical(host) || !platformName.MatchString(id.name) {
 			continue
 		}
+
 		var sum usage.Pacing
 		for _, status := range statuses {
 			sum.Add(status, p.principal)
@@ -109,11 +118,13 @@ func (p *pacedSites) addPlatforms(byPlatform map[platformID][]pace.Status, examp
 	}
 }
 
-// addSection leaves out a section that the principal has not asked for, because its name is a part of another principal's URLs.
+// addSection lists a rate-limited section (path prefix) of host. It leaves out a section that the
+// principal has not requested, because the section's name is a part of another principal's URLs.
 func (p *pacedSites) addSection(host, section string, status pace.Status) {
 	if !p.hasAskedFor(status) || !hostlist.IsCanonical(host) || !isSection(section) {
 		return
 	}
+
 	var sum usage.Pacing
 	sum.Add(status, p.principal)
 	view := pacingView{
@@ -126,8 +137,9 @@ func (p *pacedSites) addSection(host, section string, status pace.Status) {
 	p.sections[host] = append(p.sections[host], view)
 }
 
-// addTargets adds the hosts whose requests all still wait, and so have no totals yet. A status names the host of the last request, so it
-// is left out if that may be another principal's.
+// addTargets adds to sums the hosts whose requests are all still waiting, and which therefore have
+// no totals yet. A pace.Status names the host of the last request, so that host is left out if the
+// request may have been another principal's.
 func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
 	for _, byHost := range []map[string][]pacingView{p.sections, p.platforms} {
 		for host := range byHost {
@@ -136,6 +148,7 @@ func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
 			}
 		}
 	}
+
 	for _, status := range p.statuses {
 		_, listed := sums[status.Host]
 		_, asked := status.Queues[p.principal]
@@ -146,7 +159,8 @@ func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
 	}
 }
 
-// views returns the entries for the whole site, and then the platforms and sections of host with the longest queue first.
+// views returns the rate limits that apply to host. The entries for the whole site come first,
+// followed by the platforms and then the sections of host, each with the longest queue first.
 func (p *pacedSites) views(host string) []pacingView {
 	var views []pacingView
 	for _, namespace := range p.namespaces {
@@ -157,16 +171,19 @@ func (p *pacedSites) views(host string) []pacingView {
 		if !paced && !delayed && len(owned) == 0 {
 			continue
 		}
+
 		var sum usage.Pacing
 		sum.Add(status, p.principal)
 		sum.Add(delay, p.principal)
 		for _, status := range owned {
 			sum.Add(status, p.principal)
 		}
+
 		stated := governing.RateLimit()
 		view := pacingView{
-			Namespace: namespace, Total: stated.Total.String(), PerExit: stated.PerExit.String(), LearnedPerExit: site.RateOf(sum.Learned).String(),
-			Waiting: sum.Waiting, WaitSeconds: sum.Wait.Seconds(),
+			Namespace: namespace, Total: stated.Total.String(), PerExit: stated.PerExit.String(),
+			LearnedPerExit: site.RateOf(sum.Learned).String(),
+			Waiting:        sum.Waiting, WaitSeconds: sum.Wait.Seconds(),
 		}
 		if governing.ObeysRobots() {
 			view.CrawlDelaySeconds = delay.RateLimit.Total.Interval().Seconds()

@@ -15,21 +15,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// newPacedFixture has a proxy in ns and one in far. In both, a Site has shop.example and cdn.example. The token of a principal is its name.
+// newPacedFixture has a proxy in ns and one in far. In both, a Site has shop.example and
+// cdn.example. The token of a principal is its name.
 func newPacedFixture(t *testing.T) *fixture {
 	t.Helper()
 	var holder site.Holder
 	shop := func(namespace string) *site.Spec {
 		return &site.Spec{
-			Namespace: namespace, Name: "shop", Hosts: []string{"shop.example", "cdn.example"}, RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: 60}},
+			Namespace: namespace, Name: "shop", Hosts: []string{"shop.example", "cdn.example"},
+			RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: 60}},
 		}
 	}
 	holder.Set(site.NewIndex([]*site.Spec{shop("ns"), shop("far")}))
+
 	f := newFixture(t, withGateways, func(o *Options) {
 		o.Sites = &holder
 		o.Tokens = tokens{
-			"a": {Name: "a", Namespaces: []string{"ns"}}, "b": {Name: "b", Namespaces: []string{"ns"}}, "observer": {Name: "observer", Observer: true},
-			"blind": {Name: "blind", Selector: map[string]string{"country": "us"}},
+			"a": {Name: "a", Namespaces: []string{"ns"}}, "b": {Name: "b", Namespaces: []string{"ns"}},
+			"observer": {Name: "observer", Observer: true},
+			"blind":    {Name: "blind", Selector: map[string]string{"country": "us"}},
 		}
 	})
 	f.put("near")
@@ -37,7 +41,8 @@ func newPacedFixture(t *testing.T) *fixture {
 	return f
 }
 
-// askForTurns reports a limit, which gives the site a learned rate, and that requests have waited for two seconds.
+// askForTurns reports a limit, which gives the site a learned rate, and that requests have waited
+// for two seconds.
 func (f *fixture) askForTurns(t *testing.T, namespace, host string, waiting map[string]int) {
 	t.Helper()
 	governing := f.server.o.Sites.Index().Find(namespace, host)
@@ -46,7 +51,9 @@ func (f *fixture) askForTurns(t *testing.T, namespace, host string, waiting map[
 		Limits: []gatewayapi.Limit{{Accepted: 10, Span: 1000, Pause: 9000, Announced: true}},
 	}
 	for principal, n := range waiting {
-		demand.Lines = append(demand.Lines, gatewayapi.Line{Principal: principal, Waiting: n, Waited: 2000, Inspected: true})
+		demand.Lines = append(demand.Lines, gatewayapi.Line{
+			Principal: principal, Waiting: n, Waited: 2000, Inspected: true,
+		})
 	}
 	f.asGateway(t, http.MethodPost, gatewayapi.PacePath, gatewayapi.PaceRequest{Sites: []gatewayapi.SiteDemand{demand}})
 }
@@ -63,6 +70,7 @@ func (f *fixture) pacingSeenBy(t *testing.T, principal string) map[string][]paci
 		Count int
 	}
 	f.callAs(t, principal, "GET /v1/usage?by=target", "").into(t, &page)
+
 	seen := map[string][]pacingView{}
 	for _, u := range page.Usage {
 		seen[u.Key] = u.Pacing
@@ -72,16 +80,24 @@ func (f *fixture) pacingSeenBy(t *testing.T, principal string) map[string][]paci
 
 func TestUsage_ShowsTheCrawlDelayOfEachHostWithItsQueue(t *testing.T) {
 	f := newPacedFixture(t)
-	index := site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.example", "cdn.example"}, Robots: "examplebot"}})
+	index := site.NewIndex([]*site.Spec{
+		{Namespace: "ns", Name: "shop", Hosts: []string{"shop.example", "cdn.example"}, Robots: "examplebot"},
+	})
 	f.server.o.Sites.Set(index)
 	const year = 365 * 24 * 3600
 	var demands []gatewayapi.SiteDemand
+
 	for host, seconds := range map[string]int64{"shop.example": 2, "cdn.example": year} {
 		demands = append(demands, gatewayapi.SiteDemand{
-			Namespace: "ns", Site: site.CrawlDelayKey(host), Host: host, RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: seconds}},
-			Lines: []gatewayapi.Line{{Principal: "a", Waiting: 3, Waited: 2000}, {Principal: "b", Waiting: 5, Waited: 2000}},
+			Namespace: "ns", Site: site.CrawlDelayKey(host), Host: host,
+			RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: seconds}},
+			Lines: []gatewayapi.Line{
+				{Principal: "a", Waiting: 3, Waited: 2000},
+				{Principal: "b", Waiting: 5, Waited: 2000},
+			},
 		})
 	}
+
 	f.asGateway(t, http.MethodPost, gatewayapi.PacePath, gatewayapi.PaceRequest{Sites: demands})
 	want := map[string][]pacingView{
 		"shop.example": {{Namespace: "ns", Site: "shop", CrawlDelaySeconds: 2, Waiting: 3, WaitSeconds: 2}},
@@ -90,9 +106,11 @@ func TestUsage_ShowsTheCrawlDelayOfEachHostWithItsQueue(t *testing.T) {
 	if got := f.pacingSeenBy(t, "a"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+
 	// The Site's status and the metrics have both queues, and do not take a delay for a stated rate.
 	sums := usage.PacingBySite(f.server.o.Pace.Statuses(f.server.o.Clock.Now()), index)
-	if got := sums[types.NamespacedName{Namespace: "ns", Name: "shop"}]; len(sums) != 1 || got.Waiting != 16 || got.RateLimit != (site.RateLimit{}) {
+	if got := sums[types.NamespacedName{Namespace: "ns", Name: "shop"}]; len(sums) != 1 ||
+		got.Waiting != 16 || got.RateLimit != (site.RateLimit{}) {
 		t.Errorf("the Sites have %+v", sums)
 	}
 }
@@ -103,8 +121,12 @@ func TestUsage_ShowsAPrincipalOnlyItsOwnPacedSitesAndQueues(t *testing.T) {
 	f.askForTurns(t, "far", "shop.example", map[string]int{"default": 7})
 	f.askForTurns(t, "ns", "news.example", map[string]int{"a": 1, "b": 4})
 	shop := func(namespace string, waiting int) pacingView {
-		return pacingView{Namespace: namespace, Site: "shop", Total: "1/m", LearnedPerExit: "52/m", Waiting: waiting, WaitSeconds: 2}
+		return pacingView{
+			Namespace: namespace, Site: "shop", Total: "1/m",
+			LearnedPerExit: "52/m", Waiting: waiting, WaitSeconds: 2,
+		}
 	}
+
 	news := func(waiting int) []pacingView {
 		return []pacingView{{Namespace: "ns", LearnedPerExit: "52/m", Waiting: waiting, WaitSeconds: 2}}
 	}
@@ -138,6 +160,7 @@ func TestUnban_ForgetsTheLearnedRateOfTheSiteWhereThePrincipalSeesAProxy(t *test
 			namespace, host, _ := strings.Cut(name, "/")
 			f.askForTurns(t, namespace, host, map[string]int{"a": 1})
 		}
+
 		f.callAs(t, c.principal, "DELETE "+c.path, "")
 		seen := f.pacingSeenBy(t, "observer")
 		for _, name := range strings.Fields(all) {
@@ -159,8 +182,10 @@ func TestPace_RejectsBadMessagesAndSurvivesAbsurdValues(t *testing.T) {
 		text, _ := json.Marshal(gatewayapi.PaceRequest{Sites: sites})
 		return string(text)
 	}
+
 	post := func(token, body string) int {
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+f.addr+gatewayapi.PacePath+"?id=g", strings.NewReader(body))
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
+			"http://"+f.addr+gatewayapi.PacePath+"?id=g", strings.NewReader(body))
 		req.Header.Set("Authorization", "Bearer "+token)
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 		if err != nil {
@@ -169,9 +194,11 @@ func TestPace_RejectsBadMessagesAndSurvivesAbsurdValues(t *testing.T) {
 		defer resp.Body.Close()
 		return resp.StatusCode
 	}
+
 	if got := post(testToken, encode()); got != http.StatusUnauthorized {
 		t.Errorf("a crawler's token got %d", got)
 	}
+
 	for _, body := range []string{
 		"", "[]", `{"sites":[`, `{"sites":[{"lines":[{"waiting":"many"}]}]}`,
 		encode(make([]gatewayapi.SiteDemand, gatewayapi.MaxLines+1)...),
@@ -182,11 +209,15 @@ func TestPace_RejectsBadMessagesAndSurvivesAbsurdValues(t *testing.T) {
 			t.Errorf("%.60s got %d", body, got)
 		}
 	}
+
 	for _, n := range []int{0, -1, 1 << 62, -1 << 62} {
 		rate, millis := site.Rate{Count: int64(n), Seconds: int64(n)}, gatewayapi.Millis(n)
 		body := encode(gatewayapi.SiteDemand{
-			Namespace: "ns", Site: "odd.example", Host: "odd.example", RateLimit: site.RateLimit{Total: rate, PerExit: rate},
-			Lines:  []gatewayapi.Line{{Principal: "a", Waiting: n, Waited: millis, Inspected: true, Exits: []string{"x"}}},
+			Namespace: "ns", Site: "odd.example", Host: "odd.example",
+			RateLimit: site.RateLimit{Total: rate, PerExit: rate},
+			Lines: []gatewayapi.Line{
+				{Principal: "a", Waiting: n, Waited: millis, Inspected: true, Exits: []string{"x"}},
+			},
 			Limits: []gatewayapi.Limit{{Accepted: n, Span: millis, Pause: millis, Age: millis}},
 		})
 		if got := post(gatewayToken, body); got != http.StatusOK {

@@ -41,6 +41,7 @@ func TestPrincipalsSeeTheirOwnAlone(t *testing.T) {
 	})
 	f.put("german")
 	f.put("french", func(p *fleet.Proxy) { p.Attributes = map[string]string{"country": "fr"} })
+
 	as := func(token, method, path, body string) answer {
 		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+f.addr+path, strings.NewReader(body))
 		if err != nil {
@@ -49,6 +50,7 @@ func TestPrincipalsSeeTheirOwnAlone(t *testing.T) {
 		req.Header.Set("Authorization", "Bearer "+token)
 		return f.send(t, req)
 	}
+
 	for name, tc := range map[string]struct {
 		token, method, path, body string
 		status                    int
@@ -74,11 +76,13 @@ func TestPrincipalsSeeTheirOwnAlone(t *testing.T) {
 			}
 		})
 	}
+
 	var refused noMatchBody
 	as("team-b", "POST", "/v1/leases", `{"namespace":"ns"}`).into(t, &refused)
 	if refused.Considered != 0 {
 		t.Errorf("a refusal tells of %d proxies in a namespace that the principal does not see", refused.Considered)
 	}
+
 	for token, want := range map[string]int{"team-a": 1, "team-b": 0, testToken: 2} {
 		var list listView
 		as(token, "GET", "/v1/proxies", "").into(t, &list)
@@ -86,6 +90,7 @@ func TestPrincipalsSeeTheirOwnAlone(t *testing.T) {
 			t.Errorf("%s lists %d proxies, want %d", token, list.Count, want)
 		}
 	}
+
 	var l leaseView
 	as("team-a", "POST", "/v1/leases", `{}`).into(t, &l)
 	path := "/v1/leases/" + l.LeaseID
@@ -102,6 +107,7 @@ func TestPrincipalsSeeTheirOwnAlone(t *testing.T) {
 			t.Errorf("%s %s by another principal: %d, want %d", tc.method, tc.path, a.StatusCode, tc.status)
 		}
 	}
+
 	if a := as("team-a", "GET", path, ""); a.StatusCode != http.StatusOK {
 		t.Errorf("another principal ended the lease: %d", a.StatusCode)
 	}
@@ -123,6 +129,7 @@ func TestSlowRequestsOfOnePrincipalLeaveConnectionsForAnother(t *testing.T) {
 			t.Fatalf("request %d got %v, %v; want %d", i, resp, err, want)
 		}
 	}
+
 	conn, in := dial(t, f)
 	write(t, conn, request("GET", "/v1/proxies"))
 	if resp, err := http.ReadResponse(in, nil); err != nil || resp.StatusCode != http.StatusOK {

@@ -33,24 +33,30 @@ type findingView struct {
 	Message string `json:"message"`
 }
 
-// checkProvider is only for the holder of DISCOVERY_TOKEN, because it uses the provider's credentials and describes its account.
+// checkProvider runs the checks of a provider. Only the holder of DISCOVERY_TOKEN may call it,
+// because it uses the provider's credentials and describes its account.
 func (s *publicAPI) checkProvider(x *exchange, r *http.Request) {
 	if !s.auth.set || x.principal.Name != DefaultPrincipal {
 		x.fail(&apiError{http.StatusForbidden, "forbidden", "only the operator's DISCOVERY_TOKEN may check a provider"})
 		return
 	}
+
 	req, failure := parseProviderCheck(r)
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	report, err := preflight.Report{}, preflight.ErrUnknownProvider
 	if s.o.Providers != nil {
 		report, err = s.o.Providers.Run(r.Context(), req)
 	}
+
 	switch {
 	case errors.Is(err, preflight.ErrBusy):
-		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "another check of a provider is running; retry later"})
+		x.fail(&apiError{
+			http.StatusServiceUnavailable, "overloaded", "another check of a provider is running; retry later",
+		})
 	case err != nil:
 		x.fail(&apiError{http.StatusNotFound, "unknown_provider", "the operator has no such provider"})
 	default:
@@ -67,13 +73,21 @@ func parseProviderCheck(r *http.Request) (req preflight.Request, failure *apiErr
 	if failure != nil {
 		return req, failure
 	}
+
 	for name, value := range params {
 		if value == "" || len(value) > maxCheckParameter {
 			return req, invalid("%s must have 1 to %d bytes", name, maxCheckParameter)
 		}
 	}
+
 	req.Provider, req.ProxyUID, req.Port = r.PathValue("name"), params["proxyUID"], v1alpha1.DefaultPort
-	req.Placement = provider.Placement{Region: params["region"], Zone: params["zone"], MachineType: params["machineType"], Image: params["image"]}
+	req.Placement = provider.Placement{
+		Region:      params["region"],
+		Zone:        params["zone"],
+		MachineType: params["machineType"],
+		Image:       params["image"],
+	}
+
 	if text, given := params["port"]; given {
 		port, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || port == 0 {

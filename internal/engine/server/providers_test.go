@@ -46,9 +46,12 @@ func TestOnlyTheAdministratorChecksAProvider(t *testing.T) {
 
 	f := newFixture(t, hosts.use)
 	f.want(t, http.StatusNotFound, http.MethodGet, "/v1/providers/other/check", "")
-	for _, query := range []string{"port=0", "port=65536", "port=x", "region=", "image=" + strings.Repeat("a", 1025), "size=1"} {
+	for _, query := range []string{
+		"port=0", "port=65536", "port=x", "region=", "image=" + strings.Repeat("a", 1025), "size=1",
+	} {
 		name, _, _ := strings.Cut(query, "=")
-		if a := f.want(t, http.StatusBadRequest, http.MethodGet, checkHosts+"?"+query, ""); name != "size" && !strings.Contains(a.text, name) {
+		if a := f.want(t, http.StatusBadRequest, http.MethodGet, checkHosts+"?"+query, ""); name != "size" &&
+			!strings.Contains(a.text, name) {
 			t.Errorf("%.20s: %s", query, a.text)
 		}
 	}
@@ -64,6 +67,7 @@ func TestOneProviderCheckRunsAtATime(t *testing.T) {
 		}
 		f.want(t, http.StatusServiceUnavailable, http.MethodGet, checkHosts, "")
 	}}.use)
+
 	close(ready)
 	const want = `"findings":[{"check":"health","result":"failed","message":"b: refused [2J token=…"},{"check":"health","result":"ok","message":"a is reachable"}]`
 	for range 2 {

@@ -16,10 +16,12 @@ func (s *publicAPI) listProxies(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
+
 	wanted := lease.Query{Selector: q.selector}
 	if q.namespace != "" {
 		wanted.Namespaces = []string{q.namespace}
 	}
+
 	var page []*fleet.Proxy
 	var more bool
 	if x.principal.admits(&wanted) {
@@ -28,10 +30,12 @@ func (s *publicAPI) listProxies(x *exchange, r *http.Request) {
 				(q.healthy == nil || healthy(p) == *q.healthy) && x.principal.sees(p)
 		})
 	}
+
 	next := ""
 	if more {
 		next = continueAfter(page[len(page)-1].Key.String())
 	}
+
 	live, open := s.o.Ledger.LiveOnEach(page), s.o.Ledger.OpenOnEach(page)
 	var v proxyView
 	s.lists.write(x, r, "proxies", len(page), func(i int) any {
@@ -41,7 +45,10 @@ func (s *publicAPI) listProxies(x *exchange, r *http.Request) {
 }
 
 func (s *publicAPI) getProxy(x *exchange, r *http.Request) {
-	p, failure := visibleProxy(s.o.Fleet, &x.principal, types.NamespacedName{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")})
+	p, failure := visibleProxy(s.o.Fleet, &x.principal, types.NamespacedName{
+		Namespace: r.PathValue("namespace"),
+		Name:      r.PathValue("name"),
+	})
 	if failure != nil {
 		x.fail(failure)
 		return

@@ -16,20 +16,23 @@ const (
 	maxLimit     = 1000
 )
 
-// parameters reads a query string in which every name is in known or begins with prefix (when that is not empty), and
-// none repeats.
+// parameters parses a query string. Every name must be in known or begin with prefix (unless prefix
+// is empty), and no name may repeat.
 func parameters(raw, prefix string, known ...string) (map[string]string, *apiError) {
 	if raw == "" {
 		return nil, nil
 	}
+
 	values, err := url.ParseQuery(raw)
 	if err != nil {
 		return nil, invalid("the query string is malformed")
 	}
+
 	allowed := map[string]bool{}
 	for _, name := range known {
 		allowed[name] = true
 	}
+
 	out := make(map[string]string, len(values))
 	for name, v := range values {
 		if !allowed[name] && (prefix == "" || !strings.HasPrefix(name, prefix)) {
@@ -46,13 +49,13 @@ func parameters(raw, prefix string, known ...string) (map[string]string, *apiErr
 	return out, nil
 }
 
-// listQuery is what a list is asked for.
+// listQuery has the parameters of a request for the list of proxies.
 type listQuery struct {
 	namespace string
 	selector  map[string]string
 	healthy   *bool
 	limit     int
-	// after is the last proxy of the page before.
+	// after is the last proxy of the previous page.
 	after *types.NamespacedName
 }
 
@@ -62,6 +65,7 @@ func parseList(raw string) (q listQuery, failure *apiError) {
 	if failure != nil {
 		return q, failure
 	}
+
 	q.limit, q.selector = defaultLimit, map[string]string{}
 	for name, value := range params {
 		switch name {
@@ -80,6 +84,7 @@ func parseList(raw string) (q listQuery, failure *apiError) {
 		default:
 			q.selector[strings.TrimPrefix(name, attr)] = value
 		}
+
 		if failure != nil {
 			return q, failure
 		}
@@ -94,11 +99,13 @@ func namespace(member, value string) *apiError {
 	return nil
 }
 
-// selector checks keys and values against what attributes can hold: nothing else could ever match.
+// selector checks that the keys and values of s are valid as attributes of a proxy, because no
+// other selector could ever match.
 func selector(member string, s map[string]string) *apiError {
 	if len(s) > maxSelector {
 		return invalid("%s may name at most %d attributes", member, maxSelector)
 	}
+
 	for k, v := range s {
 		if len(validation.IsQualifiedName(k)) > 0 {
 			return invalid("a key in %s is not a valid label key", member)
@@ -110,19 +117,20 @@ func selector(member string, s map[string]string) *apiError {
 	return nil
 }
 
-// object reads namespace/name.
-func object(value string) (types.NamespacedName, bool) {
+// parseObjectKey parses a value of the form namespace/name, and reports whether it is valid.
+func parseObjectKey(value string) (types.NamespacedName, bool) {
 	ns, name, ok := strings.Cut(value, "/")
 	ok = ok && len(validation.IsDNS1123Label(ns)) == 0 && len(validation.IsDNS1123Subdomain(name)) == 0
 	return types.NamespacedName{Namespace: ns, Name: name}, ok
 }
 
-// pageLimit reads the parameter limit.
+// pageLimit returns the validated query parameter "limit", or the default page size.
 func pageLimit(params map[string]string) (int, *apiError) {
 	value, given := params["limit"]
 	if !given {
 		return defaultLimit, nil
 	}
+
 	n, err := strconv.Atoi(value)
 	if err != nil || n < 1 || n > maxLimit {
 		return 0, invalid("limit must be a whole number between 1 and %d", maxLimit)
@@ -130,12 +138,13 @@ func pageLimit(params map[string]string) (int, *apiError) {
 	return n, nil
 }
 
-// continueAfter returns the token for the page after the entry at position. Clients must not look into it.
+// continueAfter returns the continue token for the page after the entry at position. Clients must
+// treat the token as opaque.
 func continueAfter(position string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(position))
 }
 
-// position returns what continueAfter was given, or "" if token is malformed.
+// position decodes a token that continueAfter has made. It returns "" if the token is malformed.
 func position(token string) string {
 	raw, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil {
@@ -147,7 +156,7 @@ func position(token string) string {
 func badContinue() *apiError { return invalid("continue must be the token from the previous page") }
 
 func parseContinue(token string) (*types.NamespacedName, *apiError) {
-	key, ok := object(position(token))
+	key, ok := parseObjectKey(position(token))
 	if !ok {
 		return nil, badContinue()
 	}

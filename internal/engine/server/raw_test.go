@@ -13,12 +13,14 @@ const bearer = "Authorization: Bearer " + testToken + "\r\n"
 
 // post is an authenticated request for a lease with this body and these further header lines.
 func post(body string, headers ...string) string {
-	return fmt.Sprintf("POST /v1/leases HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: %d\r\n\r\n%s", bearer, lines(headers), len(body), body)
+	return fmt.Sprintf("POST /v1/leases HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: %d\r\n\r\n%s",
+		bearer, lines(headers), len(body), body)
 }
 
 func chunked(body string, headers ...string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "POST /v1/leases HTTP/1.1\r\nHost: x\r\n%s%sTransfer-Encoding: chunked\r\n\r\n", bearer, lines(headers))
+	fmt.Fprintf(&b, "POST /v1/leases HTTP/1.1\r\nHost: x\r\n%s%sTransfer-Encoding: chunked\r\n\r\n",
+		bearer, lines(headers))
 	for len(body) > 0 {
 		n := min(1000, len(body))
 		fmt.Fprintf(&b, "%x\r\n%s\r\n", n, body[:n])
@@ -63,8 +65,10 @@ func ttlCases() []exchangeCase {
 		{"0", 400, out}, {"-1", 400, out}, {"1", 201, ""}, {"3600", 201, ""}, {"3601", 400, out},
 		{"9223372037", 400, out}, {"18446744073", 400, out}, {"18446744074", 400, out},
 		{strconv.Itoa(1 << 62), 400, out}, {strconv.Itoa(math.MaxInt64), 400, out}, {"9223372036854775808", 400, out},
-		{"-9223372036854775809", 400, out}, {"1e400", 400, bad}, {"60.0", 400, bad}, {"6e1", 400, bad}, {`"60"`, 400, bad},
-		{"null", 201, ""}, {"true", 400, bad}, {"[60]", 400, bad}, {"{}", 400, bad}, {"060", 400, bad}, {"+60", 400, bad},
+		{"-9223372036854775809", 400, out}, {"1e400", 400, bad}, {"60.0", 400, bad},
+		{"6e1", 400, bad}, {`"60"`, 400, bad},
+		{"null", 201, ""}, {"true", 400, bad}, {"[60]", 400, bad}, {"{}", 400, bad},
+		{"060", 400, bad}, {"+60", 400, bad},
 		{"0x3c", 400, bad}, {"-0", 400, out},
 	} {
 		cases = append(cases, exchangeCase{"ttl " + c.value, post(`{"ttlSeconds":` + c.value + `}`), c.status, c.code})
@@ -96,9 +100,16 @@ func bodyCases() []exchangeCase {
 		{"lone surrogate", post(`{"target":"\ud800"}`), 400, bad},
 		{"invalid UTF-8", post("{\"target\":\"\xff\"}"), 400, bad},
 		{"NUL", post("{\"target\":\"a\x00b\"}"), 400, bad},
-		{"10,001 nested arrays", post(`{"selector":` + strings.Repeat("[", 10001) + strings.Repeat("]", 10001) + `}`), 400, bad},
+		{
+			"10,001 nested arrays",
+			post(`{"selector":` + strings.Repeat("[", 10001) + strings.Repeat("]", 10001) + `}`), 400, bad,
+		},
 		{"10,001 nested arrays alone", post(strings.Repeat("[", 10001)), 400, bad},
-		{"null members", post(`{"selector":null,"namespace":null,"ttlSeconds":null,"target":null,"prefer":null,"waitSeconds":null}`), 201, ""},
+		{
+			"null members",
+			post(`{"selector":null,"namespace":null,"ttlSeconds":null,"target":null,"prefer":null,"waitSeconds":null}`),
+			201, "",
+		},
 		{"null in the selector", post(`{"selector":{"country":null}}`), 201, ""},
 		{"65,535 bytes", post(sized(65535)), 201, ""},
 		{"65,536 bytes", post(sized(65536)), 201, ""},
@@ -107,10 +118,19 @@ func bodyCases() []exchangeCase {
 		{"chunked", chunked(`{"ttlSeconds":60}`), 201, ""},
 		{"chunked, 65,536 bytes", chunked(sized(65536)), 201, ""},
 		{"chunked, 65,537 bytes", chunked(sized(65537)), 413, large},
-		{"chunked GET, 65,537 bytes", strings.Replace(chunked(sized(65537)), "POST /v1/leases", "GET /v1/proxies", 1), 413, large},
+		{
+			"chunked GET, 65,537 bytes",
+			strings.Replace(chunked(sized(65537)), "POST /v1/leases", "GET /v1/proxies", 1), 413, large,
+		},
 		{"large DELETE", strings.Replace(post(sized(65537)), "POST /v1/leases", "DELETE /v1/leases/x", 1), 413, large},
-		{"Content-Length too small", strings.Replace(post(`{"ttlSeconds":60}`), "Content-Length: 17", "Content-Length: 5", 1), 400, bad},
-		{"Content-Length too large", strings.Replace(post(`{"ttlSeconds":60}`), "Content-Length: 17", "Content-Length: 99", 1), 400, bad},
+		{
+			"Content-Length too small",
+			strings.Replace(post(`{"ttlSeconds":60}`), "Content-Length: 17", "Content-Length: 5", 1), 400, bad,
+		},
+		{
+			"Content-Length too large",
+			strings.Replace(post(`{"ttlSeconds":60}`), "Content-Length: 17", "Content-Length: 99", 1), 400, bad,
+		},
 		{"gzip", post("\x1f\x8b\x08\x00", "Content-Encoding: gzip"), 415, encoding},
 		{"gzip among several", post("{}", "Content-Encoding: identity", "Content-Encoding: gzip"), 415, encoding},
 		{"identity", post("{}", "Content-Encoding: Identity"), 201, ""},
@@ -121,12 +141,18 @@ func bodyCases() []exchangeCase {
 		{"waiting for less than nothing", post(`{"waitSeconds":-1}`), 400, bad},
 		{"waiting for ever", post(`{"waitSeconds":9223372036854775808}`), 400, bad},
 		{"waiting for a fraction", post(`{"waitSeconds":1.5}`), 400, bad},
-		{"waiting for what nothing matches", post(`{"waitSeconds":30,"selector":{"country":"nowhere"}}`), 409, "no_match"},
+		{
+			"waiting for what nothing matches",
+			post(`{"waitSeconds":30,"selector":{"country":"nowhere"}}`), 409, "no_match",
+		},
 		{"not waiting", post(`{"waitSeconds":0}`), 201, ""},
 		{"waiting for a string", post(`{"waitSeconds":"1"}`), 400, bad},
 		{"idempotency key", post(`{}`, "Idempotency-Key: k"), 201, ""},
 		{"idempotency key again", post(`{}`, "Idempotency-Key: k"), 201, ""},
-		{"idempotency key with another body", post(`{"ttlSeconds":5}`, "Idempotency-Key: k"), 422, "idempotency_mismatch"},
+		{
+			"idempotency key with another body",
+			post(`{"ttlSeconds":5}`, "Idempotency-Key: k"), 422, "idempotency_mismatch",
+		},
 		{"two idempotency keys", post(`{}`, "Idempotency-Key: k", "Idempotency-Key: k"), 400, bad},
 		{"longest idempotency key", post(`{}`, "Idempotency-Key: "+strings.Repeat("k", 255)), 201, ""},
 		{"idempotency key too long", post(`{}`, "Idempotency-Key: "+strings.Repeat("k", 256)), 400, bad},
@@ -188,22 +214,34 @@ func targetCases() []exchangeCase {
 	var cases []exchangeCase
 	for target, ok := range map[string]bool{
 		"shop.example": true, "localhost": true, "a-b.example": true, "xn--bcher-kva.example": true, "192.0.2.1": true,
-		"2001:db8::1": true, "r3---sn-4g5e6nez.example": true, "1.example": true, strings.Repeat("a", 63) + ".example": true,
-		"": false, "Shop.example": false, "https://shop.example": false, "shop.example:443": false, "shop.example.": false,
-		".shop.example": false, "shop..example": false, "bücher.example": false, "xn--.example": false, "xn--a-.example": false,
-		"xn--zzzzzzzzzz99.example": false, "shop.example/": false, "-a.example": true, "a-.example": true, "my_shop.example": true, "a b": false,
-		"user@shop.example": false, "*.example": false, "1.2.3": false, "192.0.2.01": false, "0x7f.0x1": false, "010.0.0.1": false,
-		"[2001:db8::1]": false, "2001:DB8::1": false, "2001:db8:0::1": false, "fe80::1%25eth0": false, "fe80::1%eth0": false,
+		"2001:db8::1": true, "r3---sn-4g5e6nez.example": true, "1.example": true,
+		strings.Repeat("a", 63) + ".example": true,
+		"":                                   false, "Shop.example": false, "https://shop.example": false,
+		"shop.example:443": false, "shop.example.": false,
+		".shop.example": false, "shop..example": false, "bücher.example": false,
+		"xn--.example": false, "xn--a-.example": false,
+		"xn--zzzzzzzzzz99.example": false, "shop.example/": false, "-a.example": true,
+		"a-.example": true, "my_shop.example": true, "a b": false,
+		"user@shop.example": false, "*.example": false, "1.2.3": false,
+		"192.0.2.01": false, "0x7f.0x1": false, "010.0.0.1": false,
+		"[2001:db8::1]": false, "2001:DB8::1": false, "2001:db8:0::1": false,
+		"fe80::1%25eth0": false, "fe80::1%eth0": false,
 		"::ffff:192.0.2.1": false, strings.Repeat("a", 64) + ".example": false, strings.Repeat("a.", 127) + "a": false,
 		strings.Repeat("a", 60_000): false,
 	} {
-		c := exchangeCase{reason: fmt.Sprintf("target %.40q", target), send: post(`{"target":"` + target + `"}`), status: 400, code: bad}
+		c := exchangeCase{
+			reason: fmt.Sprintf("target %.40q", target),
+			send:   post(`{"target":"` + target + `"}`), status: 400, code: bad,
+		}
 		if ok {
 			c.status, c.code = 201, ""
 		}
 		cases = append(cases, c)
 	}
-	return append(cases, exchangeCase{"target of 1 MB", post(`{"target":"` + strings.Repeat("a", 1<<20) + `"}`), 413, "too_large"})
+
+	return append(cases, exchangeCase{
+		"target of 1 MB", post(`{"target":"` + strings.Repeat("a", 1<<20) + `"}`), 413, "too_large",
+	})
 }
 
 func routeCases() []exchangeCase {
@@ -212,10 +250,16 @@ func routeCases() []exchangeCase {
 		{"health", "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n", 200, ""},
 		{"health by HEAD", "HEAD /healthz HTTP/1.1\r\nHost: x\r\n\r\n", 200, ""},
 		{"health by POST", "POST /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405, method},
-		{"large body for health", "GET /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 65537\r\n\r\n", 413, "too_large"},
+		{
+			"large body for health",
+			"GET /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 65537\r\n\r\n", 413, "too_large",
+		},
 		{"double slash is not redirected", strings.Replace(post(`{}`), "/v1/leases", "//v1/leases", 1), 404, lost},
 		{"trailing slash is not redirected", strings.Replace(post(`{}`), "/v1/leases", "/v1/leases/", 1), 404, lost},
-		{"dot segments are not redirected", strings.Replace(post(`{}`), "/v1/leases", "/v1/../v1/leases", 1), 404, lost},
+		{
+			"dot segments are not redirected",
+			strings.Replace(post(`{}`), "/v1/leases", "/v1/../v1/leases", 1), 404, lost,
+		},
 		{"encoded dot segments", request("GET", "/v1/%2e%2e/healthz"), 404, lost},
 		{"encoded slash in an ID", request("GET", "/v1/leases/a%2Fb"), 404, "unknown_lease"},
 		{"encoded slashes in an ID", request("GET", "/v1/leases/a%2F%2Fb"), 404, lost},
@@ -238,24 +282,63 @@ func routeCases() []exchangeCase {
 
 		{"unknown lease", request("GET", "/v1/leases/x"), 404, "unknown_lease"},
 		{"releasing an unknown lease", request("DELETE", "/v1/leases/x"), 204, ""},
-		{"renewing an unknown lease", strings.Replace(post(`{}`), "/v1/leases", "/v1/leases/x/renew", 1), 404, "unknown_lease"},
-		{"renewing out of bounds", strings.Replace(post(`{"ttlSeconds":3601}`), "/v1/leases", "/v1/leases/x/renew", 1), 400, "ttl_out_of_range"},
-		{"renewing with an unknown member", strings.Replace(post(`{"ttl":1}`), "/v1/leases", "/v1/leases/x/renew", 1), 400, "invalid_request"},
-		{"reporting on an unknown lease", strings.Replace(post(`{"result":"ok"}`), "/v1/leases", "/v1/leases/x/report", 1), 404, "unknown_lease"},
-		{"reporting nothing", strings.Replace(post(`{}`), "/v1/leases", "/v1/leases/x/report", 1), 400, "invalid_result"},
-		{"reporting something else", strings.Replace(post(`{"result":"OK"}`), "/v1/leases", "/v1/leases/x/report", 1), 400, "invalid_result"},
-		{"reporting a number", strings.Replace(post(`{"result":1}`), "/v1/leases", "/v1/leases/x/report", 1), 400, "invalid_request"},
-		{"reporting an odd target", strings.Replace(post(`{"result":"ok","target":"X"}`), "/v1/leases", "/v1/leases/x/report", 1), 400, "invalid_request"},
+		{
+			"renewing an unknown lease",
+			strings.Replace(post(`{}`), "/v1/leases", "/v1/leases/x/renew", 1), 404, "unknown_lease",
+		},
+		{
+			"renewing out of bounds",
+			strings.Replace(post(`{"ttlSeconds":3601}`), "/v1/leases", "/v1/leases/x/renew", 1),
+			400, "ttl_out_of_range",
+		},
+		{
+			"renewing with an unknown member",
+			strings.Replace(post(`{"ttl":1}`), "/v1/leases", "/v1/leases/x/renew", 1), 400, "invalid_request",
+		},
+		{
+			"reporting on an unknown lease",
+			strings.Replace(post(`{"result":"ok"}`), "/v1/leases", "/v1/leases/x/report", 1),
+			404, "unknown_lease",
+		},
+		{
+			"reporting nothing", strings.Replace(post(`{}`), "/v1/leases", "/v1/leases/x/report", 1),
+			400, "invalid_result",
+		},
+		{
+			"reporting something else",
+			strings.Replace(post(`{"result":"OK"}`), "/v1/leases", "/v1/leases/x/report", 1),
+			400, "invalid_result",
+		},
+		{
+			"reporting a number", strings.Replace(post(`{"result":1}`), "/v1/leases", "/v1/leases/x/report", 1),
+			400, "invalid_request",
+		},
+		{
+			"reporting an odd target",
+			strings.Replace(post(`{"result":"ok","target":"X"}`), "/v1/leases", "/v1/leases/x/report", 1),
+			400, "invalid_request",
+		},
 		{"unknown proxy", request("GET", "/v1/proxies/ns/nobody"), 404, lost},
 		{"query on a lease", request("GET", "/v1/leases/x?x=1"), 400, "invalid_request"},
 		{"query on a release", request("DELETE", "/v1/leases/x?x=1"), 400, "invalid_request"},
-		{"query on a renewal", strings.Replace(post(`{}`), "/v1/leases", "/v1/leases/x/renew?x=1", 1), 400, "invalid_request"},
-		{"query on a report", strings.Replace(post(`{"result":"ok"}`), "/v1/leases", "/v1/leases/x/report?x=1", 1), 400, "invalid_request"},
+		{
+			"query on a renewal", strings.Replace(post(`{}`), "/v1/leases", "/v1/leases/x/renew?x=1", 1),
+			400, "invalid_request",
+		},
+		{
+			"query on a report",
+			strings.Replace(post(`{"result":"ok"}`), "/v1/leases", "/v1/leases/x/report?x=1", 1),
+			400, "invalid_request",
+		},
 		{"query on a proxy", request("GET", "/v1/proxies/ns/a?x=1"), 400, "invalid_request"},
 		{"query on the contract", request("GET", "/openapi.json?x=1"), 400, "invalid_request"},
 		{"malformed query on a lease", request("GET", "/v1/leases/x?%zz"), 400, "invalid_request"},
 		{"bare question mark", request("GET", "/v1/leases/x?"), 404, "unknown_lease"},
-		{"encoding before query", strings.Replace(post(`{}`, "Content-Encoding: gzip"), "/v1/leases", "/v1/leases?x=1", 1), 415, "unsupported_encoding"},
+		{
+			"encoding before query",
+			strings.Replace(post(`{}`, "Content-Encoding: gzip"), "/v1/leases", "/v1/leases?x=1", 1),
+			415, "unsupported_encoding",
+		},
 		{"encoding before key", post(`{}`, "Content-Encoding: gzip", "Idempotency-Key:"), 415, "unsupported_encoding"},
 		{"cooldowns of a proxy", request("DELETE", "/v1/cooldowns?proxy=ns/a&target=shop.example"), 204, ""},
 		{"cooldowns of no proxy", request("DELETE", "/v1/cooldowns"), 400, "invalid_request"},
@@ -279,13 +362,24 @@ func authCases() []exchangeCase {
 		{"token in capitals", unauthenticated("Authorization: Bearer " + strings.ToUpper(testToken)), 401, denied},
 		{"tab between", unauthenticated("Authorization: Bearer\t" + testToken), 401, denied},
 		{"right and something", unauthenticated("Authorization: Bearer " + testToken + " x"), 401, denied},
-		{"two headers", unauthenticated("Authorization: Bearer "+testToken, "Authorization: Bearer "+testToken), 401, denied},
+		{
+			"two headers",
+			unauthenticated("Authorization: Bearer "+testToken, "Authorization: Bearer "+testToken),
+			401, denied,
+		},
 		{"comma", unauthenticated("Authorization: Bearer " + testToken + ", Bearer " + testToken), 401, denied},
 		{"lower case", unauthenticated("authorization: bearer " + testToken), 200, ""},
 		{"upper case", unauthenticated("AUTHORIZATION: BEARER " + testToken), 200, ""},
 		{"several spaces", unauthenticated("Authorization:   Bearer   " + testToken + "  "), 200, ""},
-		{"token in the query", strings.Replace(unauthenticated(), "/v1/proxies", "/v1/proxies?access_token="+testToken, 1), 401, denied},
-		{"unknown path tells nothing", strings.Replace(unauthenticated(), "/v1/proxies", "/v1/nothing", 1), 401, denied},
+		{
+			"token in the query",
+			strings.Replace(unauthenticated(), "/v1/proxies", "/v1/proxies?access_token="+testToken, 1),
+			401, denied,
+		},
+		{
+			"unknown path tells nothing",
+			strings.Replace(unauthenticated(), "/v1/proxies", "/v1/nothing", 1), 401, denied,
+		},
 		{"health is not a prefix", strings.Replace(unauthenticated(), "/v1/proxies", "/healthz/x", 1), 401, denied},
 	}
 }
@@ -294,7 +388,8 @@ func TestRawExchanges(t *testing.T) {
 	f := newFixture(t)
 	f.put("a")
 	groups := map[string][]exchangeCase{
-		"ttl": ttlCases(), "body": bodyCases(), "selector": selectorCases(), "target": targetCases(), "route": routeCases(), "auth": authCases(),
+		"ttl": ttlCases(), "body": bodyCases(), "selector": selectorCases(),
+		"target": targetCases(), "route": routeCases(), "auth": authCases(),
 	}
 	for group, cases := range groups {
 		for _, tc := range cases {
@@ -309,8 +404,8 @@ func TestRawExchanges(t *testing.T) {
 	}
 }
 
-// checkAnswer checks what holds for every answer of that status. The code "-" stands for answers of net/http itself and
-// answers without a body.
+// checkAnswer checks what holds for every answer of that status. The code "-" stands for answers of
+// net/http itself and answers without a body.
 func checkAnswer(t *testing.T, a answer, tc exchangeCase) {
 	t.Helper()
 	if tc.code != "" && tc.code != "-" {
@@ -321,9 +416,11 @@ func checkAnswer(t *testing.T, a answer, tc exchangeCase) {
 			t.Errorf("Content-Type %q", got)
 		}
 	}
+
 	if strings.Contains(a.text, testToken) || len(tc.send) > 1000 && len(a.text) > 1000 {
 		t.Errorf("the answer repeats the request: %.200s", a.text)
 	}
+
 	switch a.StatusCode {
 	case http.StatusCreated:
 		var l leaseView
@@ -344,6 +441,7 @@ func checkAnswer(t *testing.T, a answer, tc exchangeCase) {
 			t.Errorf("204 with a body %q", a.text)
 		}
 	}
+
 	if a.Header.Get("Location") != "" || a.StatusCode >= 500 {
 		t.Errorf("status %d, Location %q", a.StatusCode, a.Header.Get("Location"))
 	}

@@ -6,68 +6,74 @@ import (
 	"time"
 )
 
-// readers bounds how many long lists are written at one time, and how many of them to one principal: those who do not read
-// what they asked for keep the others from nothing.
-type readers struct {
+// slotLimiter bounds how many long lists are written concurrently, in total and to each principal.
+// Clients that do not read their responses therefore cannot block other principals.
+type slotLimiter struct {
 	all chan struct{}
 
 	mu sync.Mutex
-	of map[string]*readerShare
+	of map[string]*principalSlots
 }
 
-// readerShare is one principal's; it is kept while somebody uses it.
-type readerShare struct {
-	places chan struct{}
-	users  int
+// principalSlots has the slots of one principal. It is kept while a request uses it.
+type principalSlots struct {
+	slots chan struct{}
+	users int
 }
 
-func newReaders(most int) *readers {
-	return &readers{all: make(chan struct{}, most), of: map[string]*readerShare{}}
+func newSlotLimiter(most int) *slotLimiter {
+	return &slotLimiter{all: make(chan struct{}, most), of: map[string]*principalSlots{}}
 }
 
-// enter waits for a place for up to patience. It is false when there was none, or ctx ended; otherwise leave gives it back.
-func (r *readers) enter(ctx context.Context, principal string, patience time.Duration) (leave func(), ok bool) {
+// enter waits up to patience for a free slot. ok is false if no slot became free or ctx has ended.
+// Otherwise leave releases the slot.
+func (r *slotLimiter) enter(ctx context.Context, principal string, patience time.Duration) (leave func(), ok bool) {
 	share := r.share(principal)
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
-	for i, places := range []chan struct{}{share.places, r.all} {
+
+	for i, slots := range []chan struct{}{share.slots, r.all} {
 		select {
-		case places <- struct{}{}:
+		case slots <- struct{}{}:
 			continue
 		default:
 		}
+
 		select {
-		case places <- struct{}{}:
+		case slots <- struct{}{}:
 			continue
 		case <-ctx.Done():
 		case <-timer.C:
 		}
+
 		if i > 0 {
-			<-share.places
+			<-share.slots
 		}
 		r.done(principal, share)
 		return nil, false
 	}
+
 	return func() {
 		<-r.all
-		<-share.places
+		<-share.slots
 		r.done(principal, share)
 	}, true
 }
 
-func (r *readers) share(principal string) *readerShare {
+func (r *slotLimiter) share(principal string) *principalSlots {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	s := r.of[principal]
 	if s == nil {
-		s = &readerShare{places: make(chan struct{}, max(1, cap(r.all)/2))}
+		s = &principalSlots{slots: make(chan struct{}, max(1, cap(r.all)/2))}
 		r.of[principal] = s
 	}
 	s.users++
 	return s
 }
 
-func (r *readers) done(principal string, s *readerShare) {
+func (r *slotLimiter) done(principal string, s *principalSlots) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.users--; s.users == 0 {

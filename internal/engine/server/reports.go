@@ -20,15 +20,19 @@ type reportBody struct {
 	CooldownSeconds jsontext.Value `json:"cooldownSeconds"`
 }
 
-// read decodes the request into body, which is b or embeds it, and returns the report. An empty target stands for leaseTarget.
-// Without one it is rejected, because a client's unset variable must not start a cooldown for all targets.
-func (b *reportBody) read(x *exchange, r *http.Request, body any, leaseTarget string) (report lease.Report, failure *apiError) {
+// read decodes the request into body, which is b or embeds b, and returns the report. An empty
+// target stands for leaseTarget. If leaseTarget is empty too, the request is rejected, because a
+// client's unset variable must not start a cooldown for all targets.
+func (b *reportBody) read(
+	x *exchange, r *http.Request, body any, leaseTarget string,
+) (report lease.Report, failure *apiError) {
 	if _, failure = decode(r, body); failure != nil {
 		return report, failure
 	}
 	if b.Result == nil || !lease.Result(*b.Result).Valid() {
 		return report, &apiError{http.StatusBadRequest, "invalid_result", "result must be ok, rate_limited or banned"}
 	}
+
 	report = lease.Report{Principal: x.principal.Name, Shared: x.shared, Result: lease.Result(*b.Result)}
 	if b.Target != nil {
 		report.Target = cmp.Or(*b.Target, leaseTarget)
@@ -39,22 +43,26 @@ func (b *reportBody) read(x *exchange, r *http.Request, body any, leaseTarget st
 			return report, failure
 		}
 	}
+
 	if b.Exit != nil {
 		if !rotating.ValidName(*b.Exit) {
 			return report, invalid("field /exit must be the value of X-Egress-Exit or of a lease's field exit")
 		}
 		report.Exit = *b.Exit
 	}
+
 	seconds, present, failure := wholeNumber("cooldownSeconds", b.CooldownSeconds)
 	if present && seconds < 1 {
 		return report, invalid("field /cooldownSeconds must be at least 1")
 	}
-	// A long one is shortened by the ledger and not rejected: it comes from the site, and the ban must not be lost over it.
+
+	// A cooldown that is too long is not rejected here, but shortened by the ledger. The value
+	// comes from the site, and the report of the ban must not be lost because of it.
 	report.Cooldown = time.Duration(min(seconds, math.MaxInt32)) * time.Second
 	return report, failure
 }
 
-// targetOf returns the target of the caller's active lease id, or "".
+// targetOf returns the target of the caller's active lease with the given ID, or "".
 func (s *cooldownRoutes) targetOf(x *exchange, id string) string {
 	l, err := s.o.Ledger.Get(id, x.principal.Name)
 	if err != nil {
@@ -73,7 +81,7 @@ func (s *cooldownRoutes) reportLease(x *exchange, r *http.Request) {
 	s.reportOn(x, r, r.PathValue("id"), report)
 }
 
-// reportOn applies report to the lease id.
+// reportOn applies report to the lease with the given ID.
 func (s *cooldownRoutes) reportOn(x *exchange, r *http.Request, id string, report lease.Report) {
 	err := s.o.Ledger.Report(r.Context(), id, report)
 	if err == nil && report.Result == lease.ResultOK {
@@ -84,12 +92,14 @@ func (s *cooldownRoutes) reportOn(x *exchange, r *http.Request, id string, repor
 	x.doneOnceApplied(r, s.o.Ledger, err)
 }
 
-// reportSession takes a report on the proxy that the body names, or else on the one that the session is on.
+// reportSession handles a report about the proxy that the body names, or else about the session's
+// current proxy.
 func (s *cooldownRoutes) reportSession(x *exchange, r *http.Request) {
 	var body struct {
 		Proxy *string `json:"proxy"`
 		reportBody
 	}
+
 	session := r.PathValue("id")
 	report, failure := body.read(x, r, &body, s.targetOf(x, s.o.Ledger.SessionLease(x.principal.Name, session)))
 	if failure != nil {
@@ -100,21 +110,26 @@ func (s *cooldownRoutes) reportSession(x *exchange, r *http.Request) {
 		s.reportOn(x, r, s.o.Ledger.SessionLease(report.Principal, session), report)
 		return
 	}
-	name, ok := object(*body.Proxy)
+
+	name, ok := parseObjectKey(*body.Proxy)
 	if !ok {
 		x.fail(invalid("field /proxy must be namespace/name"))
 		return
 	}
+
 	current, _ := visibleProxy(s.o.Fleet, &x.principal, name)
 	err := s.o.Ledger.ReportSession(r.Context(), session, name, current, report)
 	if errors.Is(err, lease.ErrProxyGone) {
-		x.fail(&apiError{http.StatusNotFound, "unknown_lease", "field /proxy names neither a recent proxy of this session nor an existing one"})
+		x.fail(&apiError{
+			http.StatusNotFound, "unknown_lease",
+			"field /proxy names neither a recent proxy of this session nor an existing one",
+		})
 		return
 	}
 	x.doneOnceApplied(r, s.o.Ledger, err)
 }
 
-// reportProxy takes a report from a client that has no lease.
+// reportProxy handles a report about a proxy from a client that has no lease.
 func (s *cooldownRoutes) reportProxy(x *exchange, r *http.Request) {
 	var body struct {
 		Proxy string `json:"proxy"`
@@ -125,11 +140,13 @@ func (s *cooldownRoutes) reportProxy(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
+
 	p, failure := s.named(x, "field /proxy", body.Proxy)
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
+
 	if err := s.o.Ledger.ReportProxy(r.Context(), p.LeaseKey(), report); errors.Is(err, lease.ErrProxyGone) {
 		x.fail(noSuchProxy())
 	} else {

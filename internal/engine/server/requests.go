@@ -19,26 +19,35 @@ func (s *trafficRoutes) listRequests(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
+
 	query.Principal = x.principal.observed()
 	page := recentPage{query: query, cursor: cursor}
 	if !s.collect(r, x.principal.Name, &page) {
 		x.Header().Set("Retry-After", retryAfter(time.Second))
-		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many queries for recent requests are in progress; retry later"})
+		x.fail(&apiError{
+			http.StatusServiceUnavailable, "overloaded",
+			"too many queries for recent requests are in progress; retry later",
+		})
 		return
 	}
+
 	for _, request := range page.requests {
 		for i := range request.Tries {
 			request.Tries[i].Address = s.listedAddress(&x.principal, request.Tries[i].Proxy)
 		}
 	}
+
 	gateways := fmt.Sprintf(`"gateways":%d,"silentGateways":%d`, page.connected, page.connected-page.responded)
-	s.lists.write(x, r, "requests", len(page.requests), func(i int) any { return page.requests[i] }, page.cursor.token(), gateways)
+	s.lists.write(x, r, "requests", len(page.requests), func(i int) any {
+		return page.requests[i]
+	}, page.cursor.token(), gateways)
 }
 
-// listedAddress returns the host and port of a proxy that was imported from a list, because its name is only a hash. It returns "" for
-// other proxies, and for one that is gone or that the principal may not see.
+// listedAddress returns the host and port of a proxy that was imported from a list, because the
+// name of such a proxy is only a hash. It returns "" for other proxies, and for a proxy that is
+// gone or that the principal may not see.
 func (s *trafficRoutes) listedAddress(principal *Principal, proxy string) string {
-	key, _ := object(proxy)
+	key, _ := parseObjectKey(proxy)
 	p := s.o.Fleet.Get(key)
 	if p == nil || p.Source == "" || p.Endpoint.Host == "" || !principal.sees(p) {
 		return ""
@@ -46,7 +55,8 @@ func (s *trafficRoutes) listedAddress(principal *Principal, proxy string) string
 	return p.Endpoint.Address()
 }
 
-// collect fills page, or returns false if too many other queries are in progress.
+// collect fills page with the gateways' recent requests, or returns false if too many other queries
+// are in progress.
 func (s *trafficRoutes) collect(r *http.Request, principal string, page *recentPage) bool {
 	leave, ok := s.recent.running.enter(r.Context(), principal, listPatience)
 	if !ok {
@@ -57,7 +67,7 @@ func (s *trafficRoutes) collect(r *http.Request, principal string, page *recentP
 	return true
 }
 
-// recentPage merges the responses of gateways.
+// recentPage merges the gateways' responses into one page of recent requests.
 type recentPage struct {
 	query     gatewayapi.RecentQuery
 	cursor    recentCursor
@@ -74,6 +84,7 @@ func (p *recentPage) add(reply *recentReply) {
 			p.requests = append(p.requests, viewOfRequest(&request, reply))
 		}
 	}
+
 	slices.SortStableFunc(p.requests, func(a, b *requestView) int {
 		return cmp.Or(a.ended.Compare(b.ended), cmp.Compare(a.Gateway, b.Gateway))
 	})
@@ -87,6 +98,7 @@ func parseRequests(raw string) (q gatewayapi.RecentQuery, cursor recentCursor, f
 	if failure != nil {
 		return q, nil, failure
 	}
+
 	q.Limit = defaultRecent
 	for name, value := range params {
 		switch name {
@@ -106,6 +118,7 @@ func parseRequests(raw string) (q gatewayapi.RecentQuery, cursor recentCursor, f
 		case "continue":
 			cursor, failure = parseRecentCursor(value)
 		}
+
 		if failure != nil {
 			return q, nil, failure
 		}

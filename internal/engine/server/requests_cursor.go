@@ -8,22 +8,25 @@ import (
 )
 
 const (
-	// maxCursorGateways bounds the gateways that a cursor remembers, and so those that one query asks.
+	// maxCursorGateways bounds the gateways that a cursor remembers, and therefore the gateways
+	// that one query asks.
 	maxCursorGateways = 256
-	// cursorPrefix tells a cursor from the tokens of other lists.
+	// cursorPrefix distinguishes a recentCursor from the continue tokens of other lists.
 	cursorPrefix = "r1\x00"
 	// positionBytes is the size of an encoded gatewayPosition.
 	positionBytes = 16
 )
 
-// gatewayPosition is the number of the last request of a gateway that a client has been told about.
+// gatewayPosition records, for one gateway, the number of the last request that a client has
+// already received.
 type gatewayPosition struct {
-	// gateway is a hash of the ID, which is new each time that a gateway starts.
+	// gateway is a hash of the gateway's ID. The ID is new each time that a gateway starts.
 	gateway uint64
 	last    uint64
 }
 
-// recentCursor is the continue token of /v1/requests. The gateways that have responded last come first. The others stay while there is
+// recentCursor is the continue token of /v1/requests, with one position for each gateway. The
+// gateways that have responded most recently come first. The other gateways stay while there is
 // room, because a gateway that reconnects still has its requests.
 type recentCursor []gatewayPosition
 
@@ -32,7 +35,8 @@ func gatewayHash(id string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// after returns 0 for an unknown gateway.
+// after returns the number of the gateway's last request that the client has received, or 0 for an
+// unknown gateway.
 func (c recentCursor) after(gateway string) uint64 {
 	hash := gatewayHash(gateway)
 	for _, p := range c {
@@ -64,6 +68,7 @@ func parseRecentCursor(token string) (recentCursor, *apiError) {
 	if !ok || len(raw)%positionBytes != 0 || len(raw) > maxCursorGateways*positionBytes {
 		return nil, badContinue()
 	}
+
 	var c recentCursor
 	for p := range slices.Chunk([]byte(raw), positionBytes) {
 		c = append(c, gatewayPosition{binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[positionBytes/2:])})

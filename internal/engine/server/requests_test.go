@@ -16,10 +16,13 @@ import (
 )
 
 // scriptedGateway watches as the gateway id, and posts what respond returns for each query.
-func (f *fixture) scriptedGateway(t *testing.T, id string, respond func(gatewayapi.RecentQuery) []gatewayapi.RecentResponse) {
+func (f *fixture) scriptedGateway(
+	t *testing.T, id string, respond func(gatewayapi.RecentQuery) []gatewayapi.RecentResponse,
+) {
 	t.Helper()
 	send := func(method, path, body string) (*http.Response, error) {
-		req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+f.addr+path+"?id="+id, strings.NewReader(body))
+		req, _ := http.NewRequestWithContext(t.Context(), method,
+			"http://"+f.addr+path+"?id="+id, strings.NewReader(body))
 		req.Header.Set("Authorization", "Bearer "+gatewayToken)
 		return (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	}
@@ -27,6 +30,7 @@ func (f *fixture) scriptedGateway(t *testing.T, id string, respond func(gatewaya
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	go func() {
 		defer watch.Body.Close()
 		for updates := jsontext.NewDecoder(watch.Body); ; {
@@ -34,6 +38,7 @@ func (f *fixture) scriptedGateway(t *testing.T, id string, respond func(gatewaya
 			if json.UnmarshalDecode(updates, &u) != nil {
 				return
 			}
+
 			for _, q := range u.Recent {
 				for _, response := range respond(q) {
 					response.ID = q.ID
@@ -55,7 +60,10 @@ func having(requests ...gatewayapi.RecentRequest) func(gatewayapi.RecentQuery) [
 }
 
 func pageOf(principal, path string, age gatewayapi.Millis) gatewayapi.RecentRequest {
-	return gatewayapi.RecentRequest{Age: age, Principal: principal, Method: "GET", Host: "shop.example", Path: path, Ending: gatewayapi.Ending{Result: gatewayapi.OK}}
+	return gatewayapi.RecentRequest{
+		Age: age, Principal: principal, Method: "GET", Host: "shop.example",
+		Path: path, Ending: gatewayapi.Ending{Result: gatewayapi.OK},
+	}
 }
 
 func newRecentFixture(t *testing.T) *fixture {
@@ -69,10 +77,12 @@ func (f *fixture) wantPaths(t *testing.T, token, query, want string) (page clien
 	if err := json.Unmarshal([]byte(f.as(t, token, http.MethodGet, "/v1/requests?"+query).text), &page); err != nil {
 		t.Fatal(err)
 	}
+
 	var paths []string
 	for _, r := range page.Requests {
 		paths = append(paths, r.Path)
 	}
+
 	if got := strings.Join(paths, " "); got != want {
 		t.Fatalf("%s: the paths are %q, want %q", query, got, want)
 	}
@@ -104,7 +114,8 @@ func TestRequests_MergesGatewaysAndContinuesAcrossOperators(t *testing.T) {
 func TestRequests_PassesTheFiltersOn(t *testing.T) {
 	f := newRecentFixture(t)
 	f.scriptedGateway(t, "a", func(q gatewayapi.RecentQuery) []gatewayapi.RecentResponse {
-		return having(pageOf("team", fmt.Sprintf("%s,%s,%s,%s,%d", q.Principal, q.Site, q.Result, q.Session, q.Limit), 0))(q)
+		return having(pageOf("team",
+			fmt.Sprintf("%s,%s,%s,%s,%d", q.Principal, q.Site, q.Result, q.Session, q.Limit), 0))(q)
 	})
 	f.wantPaths(t, testToken, "", ",,,,100")
 	f.wantPaths(t, "token-of-team", "site=shop.example&result=banned&session=s&limit=7", "team,shop.example,banned,s,7")
@@ -113,7 +124,9 @@ func TestRequests_PassesTheFiltersOn(t *testing.T) {
 func TestRequests_CountsASilentGatewayAndNoRepeatedResponse(t *testing.T) {
 	f := newFixture(t, withGateways)
 	f.scriptedGateway(t, "old", func(gatewayapi.RecentQuery) []gatewayapi.RecentResponse { return nil })
-	f.scriptedGateway(t, "twice", func(gatewayapi.RecentQuery) []gatewayapi.RecentResponse { return make([]gatewayapi.RecentResponse, 2) })
+	f.scriptedGateway(t, "twice", func(gatewayapi.RecentQuery) []gatewayapi.RecentResponse {
+		return make([]gatewayapi.RecentResponse, 2)
+	})
 	if page := f.wantPaths(t, testToken, "", ""); page.Gateways != 2 || page.SilentGateways == 0 {
 		t.Errorf("got %+v", page)
 	}
@@ -122,12 +135,16 @@ func TestRequests_CountsASilentGatewayAndNoRepeatedResponse(t *testing.T) {
 func TestRequests_BoundsWhatAGatewaySends(t *testing.T) {
 	f := newRecentFixture(t)
 	long := pageOf("team", "/"+strings.Repeat("é", 500), 0)
-	long.Tries = slices.Repeat([]gatewayapi.RecentTry{{Proxy: strings.Repeat("p", 5000), Ending: long.Ending, Kind: gatewayapi.SecondTry}}, 20)
+	long.Tries = slices.Repeat([]gatewayapi.RecentTry{
+		{Proxy: strings.Repeat("p", 5000), Ending: long.Ending, Kind: gatewayapi.SecondTry},
+	}, 20)
 	long.Omitted = 1
 	long.Moved = gatewayapi.MoveCause(strings.Repeat("m", 5000))
 	f.scriptedGateway(t, "a", having(pageOf("team", "/dropped", 2), pageOf("team", "/a?secret", 1), long))
+
 	got := f.wantPaths(t, testToken, "limit=2", "/a /"+strings.Repeat("é", 127)).Requests[1]
-	if len(got.Tries) != 16 || got.OmittedTries != 5 || len(got.Tries[0].Proxy) != maxNameBytes || got.Tries[0].Kind != "second" || got.Moved != "other" {
+	if len(got.Tries) != 16 || got.OmittedTries != 5 || len(got.Tries[0].Proxy) != maxNameBytes ||
+		got.Tries[0].Kind != "second" || got.Moved != "other" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -145,11 +162,14 @@ func TestRequests_OnePrincipalLeavesRoomForOthers(t *testing.T) {
 func TestRequests_NamesTheInvalidParameter(t *testing.T) {
 	f := newFixture(t)
 	for _, query := range []string{
-		"site=", "site=https://shop.example", "result=blocked", "session=a/b", "limit=1001", "continue=", "continue=" + continueAfter("ns/a"),
-		"continue=" + continueAfter(cursorPrefix+"short"), "continue=" + make(recentCursor, maxCursorGateways+1).token(),
+		"site=", "site=https://shop.example", "result=blocked", "session=a/b",
+		"limit=1001", "continue=", "continue=" + continueAfter("ns/a"),
+		"continue=" + continueAfter(cursorPrefix+"short"),
+		"continue=" + make(recentCursor, maxCursorGateways+1).token(),
 	} {
 		name, _, _ := strings.Cut(query, "=")
-		if a := f.want(t, http.StatusBadRequest, http.MethodGet, "/v1/requests?"+query, ""); !strings.Contains(a.text, name+" must") {
+		if a := f.want(t, http.StatusBadRequest, http.MethodGet,
+			"/v1/requests?"+query, ""); !strings.Contains(a.text, name+" must") {
 			t.Errorf("%.40s: %s", query, a.text)
 		}
 	}

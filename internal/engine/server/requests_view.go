@@ -9,10 +9,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// Bounds of the texts that a gateway sends. A longer one is cut, so that one odd request cannot hide the others.
+// These constants bound the texts that a gateway sends. A longer text is truncated, so that one odd
+// request cannot hide the other requests.
 const (
 	maxWordBytes = 64
-	// maxNameBytes fits namespace/name.
+	// maxNameBytes is large enough for a key of the form namespace/name.
 	maxNameBytes = 320
 )
 
@@ -52,24 +53,29 @@ type tryView struct {
 }
 
 func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView {
-	// The gateway sends an age, so that its clock need not agree with the others.
+	// The gateway sends the request's age and not a time, so that its clock need not agree with
+	// other clocks.
 	ended := from.at.Add(-max(r.Age.Duration(), 0))
 	path, _, _ := strings.Cut(r.Path, "?")
 	tries := lastOf(r.Tries, gatewayapi.MaxRecentTries)
 	v := &requestView{
 		ended: ended, Time: timestamp(ended), DurationMillis: max(int64(r.Took), 0), Gateway: from.gateway,
 		Principal: clipped(r.Principal, maxNameBytes), Session: clipped(r.Session, maxWordBytes),
-		Method: clipped(r.Method, maxWordBytes), Host: clipped(r.Host, maxNameBytes), Path: clipped(path, gatewayapi.MaxRecentPath),
+		Method: clipped(r.Method, maxWordBytes), Host: clipped(r.Host, maxNameBytes),
+		Path:       clipped(path, gatewayapi.MaxRecentPath),
 		endingView: viewOfEnding(r.Ending), OmittedTries: max(r.Omitted, 0) + len(r.Tries) - len(tries),
 	}
 	v.WaitMillis = min(max(int64(r.Waited), 0), v.DurationMillis)
 	if r.Moved != "" {
 		v.Moved = string(usage.KnownMoveCause(r.Moved))
 	}
+
 	for _, t := range tries {
 		v.Tries = append(v.Tries, tryView{
-			Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes), Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
-			endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes), Kind: clipped(string(t.Kind), maxWordBytes),
+			Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes),
+			Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
+			endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
+			Kind: clipped(string(t.Kind), maxWordBytes),
 		})
 	}
 	return v
@@ -77,7 +83,8 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 
 func viewOfEnding(e gatewayapi.Ending) endingView {
 	return endingView{
-		Result: clipped(string(e.Result), maxWordBytes), Status: e.Status, Rule: clipped(e.Rule, maxNameBytes), Error: clipped(e.Error, maxWordBytes),
+		Result: clipped(string(e.Result), maxWordBytes), Status: e.Status,
+		Rule: clipped(e.Rule, maxNameBytes), Error: clipped(e.Error, maxWordBytes),
 	}
 }
 

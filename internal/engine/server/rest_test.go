@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// Who announces a body and does not send it is answered soon and keeps its connection no longer, whatever the answer.
-func TestABodyThatDoesNotComeHoldsNoPlace(t *testing.T) {
+// A client that announces a body and does not send it soon gets its response and loses its
+// connection, whatever the response is.
+func TestAMissingBodyDoesNotKeepItsConnection(t *testing.T) {
 	// The read timeout is out of reach, so it cannot be what closes a connection.
 	patient := func(o *Options) { o.ReadTimeout = time.Hour }
 	f := newFixture(t, patient)
@@ -25,17 +26,26 @@ func TestABodyThatDoesNotComeHoldsNoPlace(t *testing.T) {
 		send   string
 		status int
 	}{
-		"no token":        {f, unauthenticated("Content-Length: 50"), http.StatusUnauthorized},
-		"chunked":         {f, unauthenticated("Transfer-Encoding: chunked"), http.StatusUnauthorized},
-		"half of it":      {f, unauthenticated("Content-Length: 50") + "half", http.StatusUnauthorized},
-		"health":          {f, "GET /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 50\r\n\r\n", http.StatusOK},
-		"no such path":    {f, request("POST", "/v1/nothing", "Content-Length: 50"), http.StatusNotFound},
-		"odd path":        {f, request("POST", "/v1//leases", "Content-Length: 50"), http.StatusNotFound},
-		"no such way":     {f, request("PUT", "/v1/leases", "Content-Length: 50"), http.StatusMethodNotAllowed},
-		"not leading":     {standby, request("POST", "/v1/leases", "Content-Length: 50"), http.StatusServiceUnavailable},
-		"too large":       {f, request("POST", "/v1/leases", "Content-Length: 65537"), http.StatusRequestEntityTooLarge},
-		"found too large": {f, strings.TrimSuffix(chunked(sized(65537)), "0\r\n\r\n"), http.StatusRequestEntityTooLarge},
-		"encoded":         {f, request("POST", "/v1/leases", "Content-Length: 50", "Content-Encoding: gzip"), http.StatusUnsupportedMediaType},
+		"no token":     {f, unauthenticated("Content-Length: 50"), http.StatusUnauthorized},
+		"chunked":      {f, unauthenticated("Transfer-Encoding: chunked"), http.StatusUnauthorized},
+		"half of it":   {f, unauthenticated("Content-Length: 50") + "half", http.StatusUnauthorized},
+		"health":       {f, "GET /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 50\r\n\r\n", http.StatusOK},
+		"no such path": {f, request("POST", "/v1/nothing", "Content-Length: 50"), http.StatusNotFound},
+		"odd path":     {f, request("POST", "/v1//leases", "Content-Length: 50"), http.StatusNotFound},
+		"no such way":  {f, request("PUT", "/v1/leases", "Content-Length: 50"), http.StatusMethodNotAllowed},
+		"not leading": {
+			standby, request("POST", "/v1/leases", "Content-Length: 50"), http.StatusServiceUnavailable,
+		},
+		"too large": {
+			f, request("POST", "/v1/leases", "Content-Length: 65537"), http.StatusRequestEntityTooLarge,
+		},
+		"found too large": {
+			f, strings.TrimSuffix(chunked(sized(65537)), "0\r\n\r\n"), http.StatusRequestEntityTooLarge,
+		},
+		"encoded": {
+			f, request("POST", "/v1/leases", "Content-Length: 50", "Content-Encoding: gzip"),
+			http.StatusUnsupportedMediaType,
+		},
 	} {
 		all.Go(func() {
 			conn, r := dial(t, tc.f)
@@ -43,6 +53,7 @@ func TestABodyThatDoesNotComeHoldsNoPlace(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 				return
 			}
+
 			resp, err := http.ReadResponse(r, nil)
 			if err != nil || resp.StatusCode != tc.status {
 				t.Errorf("%s: %v, %v, want %d", name, resp, err, tc.status)
@@ -64,8 +75,9 @@ type hurried struct {
 
 func (h *hurried) SetReadDeadline(time.Time) error { h.times++; return nil }
 
-// Who has sent everything is not hurried: while the answer is written, net/http reads to notice when the client hangs up.
-func TestOnlyTheRestOfABodyIsHurried(t *testing.T) {
+// The read deadline stays if the client has sent everything: while the response is written,
+// net/http reads to notice a disconnect.
+func TestOnlyAnUnfinishedBodyShortensTheReadDeadline(t *testing.T) {
 	f := newFixture(t, open)
 	f.put("a")
 	for want, requests := range [][]*http.Request{
@@ -101,6 +113,7 @@ func TestABodyThatNobodyReadsEndsNoConnection(t *testing.T) {
 			if got := readStatus(t, r); got != http.StatusNotFound && got != http.StatusMethodNotAllowed {
 				t.Fatal(got)
 			}
+
 			write(t, conn, post(`{}`))
 			if got := readStatus(t, r); got != http.StatusConflict {
 				t.Fatal(got)
@@ -109,7 +122,8 @@ func TestABodyThatNobodyReadsEndsNoConnection(t *testing.T) {
 	}
 }
 
-// The limit on a body that was not asked for does not outlive it: the next request has the time it always had.
+// The limit on a body that was not asked for does not outlive it: the next request has the time it
+// always had.
 func TestTheNextRequestHasItsOwnTime(t *testing.T) {
 	f := newFixture(t)
 	conn, r := dial(t, f)
@@ -117,8 +131,9 @@ func TestTheNextRequestHasItsOwnTime(t *testing.T) {
 	if got := readStatus(t, r); got != http.StatusMethodNotAllowed {
 		t.Fatal(got)
 	}
+
 	write(t, conn, strings.TrimSuffix(post(`{}`), "}"))
-	if err := conn.SetReadDeadline(time.Now().Add(restTime + 100*time.Millisecond)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(unreadBodyTime + 100*time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := r.Peek(1); err == nil {
@@ -127,6 +142,7 @@ func TestTheNextRequestHasItsOwnTime(t *testing.T) {
 	if err := conn.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, conn, "}")
 	if got := readStatus(t, r); got != http.StatusConflict {
 		t.Error(got)

@@ -18,11 +18,13 @@ func TestSecretsAppearInLeasesAlone(t *testing.T) {
 	if l.Proxy.Auth == nil || l.Proxy.Auth.Password != testPassword {
 		t.Fatalf("the lease carries no credentials: %+v", l)
 	}
+
 	f.metrics.panics = "panic about " + testToken + " and " + testPassword
 	answers := []answer{
 		f.want(t, http.StatusInternalServerError, http.MethodPost, "/v1/leases", `{}`),
 	}
 	f.metrics.panics = nil
+
 	answers = append(answers,
 		f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies", ""),
 		f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies/ns/a", ""),
@@ -36,6 +38,7 @@ func TestSecretsAppearInLeasesAlone(t *testing.T) {
 		f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+l.LeaseID, ""),
 		f.raw(t, []byte(unauthenticated("Authorization: Bearer "+testToken+"x"))),
 	)
+
 	for _, a := range answers {
 		headers := strings.Builder{}
 		if err := a.Header.Write(&headers); err != nil {
@@ -45,16 +48,21 @@ func TestSecretsAppearInLeasesAlone(t *testing.T) {
 			t.Errorf("status %d carries a secret: %s", a.StatusCode, a.text)
 		}
 	}
+
 	if a := answers[0]; a.code(t) != "internal" || strings.Contains(a.text, "panic") {
 		t.Errorf("after a panic: %s", a.text)
 	}
+
 	logs := f.logs.String()
 	for _, secret := range []string{"SENTINEL", l.LeaseID} {
 		if strings.Contains(logs, secret) {
 			t.Errorf("%s is in the logs:\n%s", secret, logs)
 		}
 	}
-	for _, want := range []string{`"panic in an HTTP handler"`, `"route"="/v1/leases/{id}"`, `"method"="other"`, `"status"=500`} {
+
+	for _, want := range []string{
+		`"panic in an HTTP handler"`, `"route"="/v1/leases/{id}"`, `"method"="other"`, `"status"=500`,
+	} {
 		if !strings.Contains(logs, want) {
 			t.Errorf("%s is not in the logs:\n%s", want, logs)
 		}
@@ -95,13 +103,17 @@ func TestOptionsAreChecked(t *testing.T) {
 		"connections":      {func(o *Options) { o.MaxConnections = -1 }, "connections"},
 		"timeout":          {func(o *Options) { o.ReadTimeout = -1 }, "timeouts"},
 	} {
-		o := Options{Token: testToken, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: f.clock, Log: logr.Discard(), Prefer: lease.PreferRotation}
+		o := Options{
+			Token: testToken, RequireAuth: true, Fleet: store, Ledger: ledger,
+			Clock: f.clock, Log: logr.Discard(), Prefer: lease.PreferRotation,
+		}
 		tc.change(&o)
 		_, err := New(o)
 		if err == nil || !strings.Contains(err.Error(), tc.want) || strings.Contains(err.Error(), "SENTINEL") {
 			t.Errorf("%s: error %v, want one about %q", name, err, tc.want)
 		}
 	}
+
 	if _, err := New(Options{Fleet: store, Ledger: ledger, Clock: f.clock}); err != nil {
 		t.Errorf("defaults: %v", err)
 	}

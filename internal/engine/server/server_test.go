@@ -67,10 +67,12 @@ func TestShutdownLetsRequestsFinish(t *testing.T) {
 		}
 	})
 	f.put("a")
+
 	conn, r := dial(t, f)
 	write(t, conn, post(`{}`))
 	<-entered
 	f.stop()
+
 	// The listener closes before Start waits for the request.
 	for {
 		probe, err := net.Dial("tcp", f.addr)
@@ -79,6 +81,7 @@ func TestShutdownLetsRequestsFinish(t *testing.T) {
 		}
 		probe.Close()
 	}
+
 	close(proceed)
 	if got := readStatus(t, r); got != http.StatusCreated {
 		t.Errorf("the request in flight got %d, want 201", got)
@@ -88,7 +91,7 @@ func TestShutdownLetsRequestsFinish(t *testing.T) {
 	}
 }
 
-// A connection that is in use keeps its place, one that is idle gives it to who needs it.
+// A connection that is in use keeps its slot. An idle connection gives its slot to a new one.
 func TestConnectionsAreBounded(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.MaxConnections = 2 })
 	begin := func(conn net.Conn, r *bufio.Reader) {
@@ -98,6 +101,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 			t.Fatalf("%q, %v", line, err)
 		}
 	}
+
 	busy, r := dial(t, f)
 	begin(busy, r)
 	served := func(conn net.Conn, r *bufio.Reader) {
@@ -109,6 +113,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	last, r := dial(t, f)
 	served(last, r)
 	for n := range 5 { // each takes the place of the one before, which is idle
@@ -119,6 +124,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		}
 		last, r = next, nextReader
 	}
+
 	begin(last, r) // so now both are in use
 	late, r := dial(t, f)
 	write(t, late, request("GET", "/v1/proxies"))
@@ -128,6 +134,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	if _, err := r.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("served beside as many as may be (%v)", err)
 	}
+
 	busy.Close()
 	if err := late.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
@@ -137,7 +144,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}
 }
 
-// One that falls idle while another waits for a place gives it up right away.
+// A connection that becomes idle while another waits for a slot gives up its slot at once.
 func TestAConnectionThatFallsIdleMakesRoom(t *testing.T) {
 	var calls atomic.Int64
 	f := newFixture(t, func(o *Options) {
@@ -146,6 +153,7 @@ func TestAConnectionThatFallsIdleMakesRoom(t *testing.T) {
 	first, r := dial(t, f)
 	write(t, first, strings.TrimSuffix(post(`{}`), "}"))
 	eventually.True(t, "the first is served", func() bool { return calls.Load() == 1 })
+
 	second, r2 := dial(t, f)
 	write(t, second, request("GET", "/v1/proxies"))
 	write(t, first, "}")
@@ -173,6 +181,7 @@ func TestSlowAndIdleConnectionsEnd(t *testing.T) {
 			t.Errorf("%s: still connected", reason)
 		}
 	}
+
 	if got := f.ledger.Live(); got != 0 {
 		t.Errorf("%d leases came out of it", got)
 	}
@@ -183,6 +192,7 @@ func TestStartFailsClearly(t *testing.T) {
 	if err := f.listener.Start(t.Context()); err == nil {
 		t.Error("started twice without an error")
 	}
+
 	other := f.server.Listener(f.addr, nil)
 	if err := other.Start(t.Context()); err == nil || !strings.Contains(err.Error(), f.addr) {
 		t.Errorf("taken address: %v", err)
@@ -201,6 +211,7 @@ func TestTakersOverHTTP(t *testing.T) {
 	f.put("a", withCap(1))
 	old := f.acquire(t, `{"ttlSeconds":60}`)
 	f.clock.Step(time.Minute - time.Millisecond)
+
 	for step, want := range []int64{0, 1, 0} {
 		var granted, refused atomic.Int64
 		failures := make(chan error, takers)
@@ -208,17 +219,20 @@ func TestTakersOverHTTP(t *testing.T) {
 		for range takers {
 			go func() {
 				<-gate
-				req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+f.addr+"/v1/leases", strings.NewReader(`{}`))
+				req, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+					"http://"+f.addr+"/v1/leases", strings.NewReader(`{}`))
 				if err != nil {
 					failures <- err
 					return
 				}
+
 				req.Header.Set("Authorization", "Bearer "+testToken)
 				resp, err := f.client.Do(req)
 				if err != nil {
 					failures <- err
 					return
 				}
+
 				resp.Body.Close()
 				switch resp.StatusCode {
 				case http.StatusCreated:
@@ -231,18 +245,21 @@ func TestTakersOverHTTP(t *testing.T) {
 				failures <- err
 			}()
 		}
+
 		close(gate)
 		for range takers {
 			if err := <-failures; err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		if granted.Load() != want || refused.Load() != takers-want {
 			t.Errorf("step %d: %d granted and %d refused, want %d granted", step, granted.Load(), refused.Load(), want)
 		}
+
 		f.clock.Step(time.Millisecond)
 		if step > 0 {
-			// Late, so without effect on who holds the proxy now.
+			// This report is late, so it has no effect on the current holder of the proxy.
 			f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+old.LeaseID, "")
 		}
 	}

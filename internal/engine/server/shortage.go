@@ -11,7 +11,8 @@ import (
 
 const (
 	maxRetryAfter = 5 * time.Second
-	// retrySpread is over how many seconds those come back who were refused at the same moment.
+	// retrySpread is the number of seconds over which Retry-After spreads the retries of clients
+	// that were rejected at the same moment.
 	retrySpread = 3
 )
 
@@ -27,18 +28,21 @@ type noMatchBody struct {
 	FreeAt     string `json:"freeAt,omitzero"`
 }
 
-// noneMatches answers a request for a lease that no proxy can serve now, and counts it.
+// noneMatches responds to a request for a lease that no proxy can serve now, and counts the request
+// in the metrics.
 func (s *leaseRoutes) noneMatches(x *exchange, refused *lease.NoMatchError) {
 	countLeaseRequest(s.o, x, OutcomeNoMatch)
 	s.o.Metrics.NoMatch(causeOf(refused))
 	s.noMatch(x, refused)
 }
 
-// noMatch answers a request that no proxy can serve now. It sets Retry-After only if waiting can help.
+// noMatch responds to a request that no proxy can serve now. It sets Retry-After only if waiting
+// can help.
 func (s *leaseRoutes) noMatch(x *exchange, refused *lease.NoMatchError) {
 	body := noMatchBody{
 		errorBody:  errorBody{Error: "no_match", Message: "no proxy matches the request"},
-		Considered: refused.Considered, AtCapacity: refused.AtCapacity, InCooldown: refused.InCooldown, Unhealthy: refused.Unhealthy,
+		Considered: refused.Considered, AtCapacity: refused.AtCapacity,
+		InCooldown: refused.InCooldown, Unhealthy: refused.Unhealthy,
 	}
 	if refused.Expected {
 		body.Message = "no proxy matches the request yet, but a pool that scales on demand can start one"
@@ -48,11 +52,12 @@ func (s *leaseRoutes) noMatch(x *exchange, refused *lease.NoMatchError) {
 		wait := maxRetryAfter
 		if !refused.FreeAt.IsZero() {
 			wait = min(wait, refused.FreeAt.Sub(s.o.Clock.Now()))
-			// Up to the next millisecond: at the time given it is free.
+			// Round up to the next millisecond, so that the proxy is free at the stated time.
 			body.FreeAt = timestamp(refused.FreeAt.Add(time.Millisecond - time.Nanosecond))
 		}
 		x.Header().Set("Retry-After", retryAfter(wait))
 	}
+
 	if refused.CountryHint != "" {
 		body.Message += ": " + refused.CountryHint
 	}

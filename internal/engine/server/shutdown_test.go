@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// Each request in flight gets the answer that it would have got, those who wait are dismissed, and nobody who is slow or
-// idle keeps the server longer than the limits on reading do.
+// Each request in flight gets its usual response, waiting requests are rejected, and no slow or
+// idle client delays the shutdown beyond the read timeouts.
 func TestShutdownWithEverythingInFlight(t *testing.T) {
 	const each = 10
 	var gated atomic.Bool
@@ -33,6 +33,7 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 			return true
 		}
 	})
+
 	f.put("full", withCap(1))
 	f.acquire(t, `{}`)
 	type client struct {
@@ -40,6 +41,7 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 		r      *bufio.Reader
 		status int
 	}
+
 	var clients []client
 	add := func(what, text string, status int) (finish func(string)) {
 		conn, r := dial(t, f)
@@ -47,6 +49,7 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 		clients = append(clients, client{what, r, status})
 		return func(rest string) { write(t, conn, rest) }
 	}
+
 	var finish []func(string)
 	halfBody := strings.TrimSuffix(post(`{}`), "}")
 	for range each {
@@ -54,10 +57,12 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 		finish = append(finish, add("ends its body later", halfBody, http.StatusConflict))
 		add("never ends its body", halfBody, http.StatusBadRequest)
 	}
+
 	for range each {
 		_, r := dial(t, f) // silent
 		clients = append(clients, client{"is silent", r, 0})
 	}
+
 	eventually.True(t, "all wait", func() bool { return f.ledger.Waiting() == each })
 	// The first lease, and three kinds of request: none of them may be the one that the gate holds.
 	eventually.True(t, "all have begun", func() bool { return calls.Load() >= 1+3*each })
@@ -65,6 +70,7 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 	for range each {
 		add("is in flight", request("GET", "/v1/proxies/ns/full"), http.StatusOK)
 	}
+
 	eventually.True(t, "all are in flight", func() bool { return entered.Load() == each })
 	f.stop()
 	eventually.True(t, "the listener is closed", func() bool { return leaseRefused(f) })
@@ -73,6 +79,7 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 	for _, end := range finish {
 		end("}")
 	}
+
 	for _, c := range clients {
 		if c.status == 0 {
 			if _, err := c.r.Peek(1); err == nil {
@@ -84,6 +91,7 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 			t.Errorf("who %s got %d, want %d", c.what, got, c.status)
 		}
 	}
+
 	eventually.Returns(t, "the server to stop", func() {
 		if err := f.wait(); err != nil {
 			t.Errorf("Start = %v", err)
@@ -101,7 +109,8 @@ func leaseRefused(f *fixture) bool {
 	return false
 }
 
-// What does not end by itself is cut off in time, and the log says so once. A client that does not read is no failure.
+// What does not end by itself is cut off in time, and the log says so once. A client that does not
+// read is no failure.
 func TestShutdownCutsOffWhatDoesNotEnd(t *testing.T) {
 	tier.Standard(t)
 	f := newFixture(t)
@@ -112,12 +121,14 @@ func TestShutdownCutsOffWhatDoesNotEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	dial(t, f) // silent, so no request
 	start := time.Now()
 	f.stop()
 	if err := f.wait(); err != nil {
 		t.Errorf("Start = %v", err)
 	}
+
 	timing.AtMost(t, "api_stop_with_stuck_requests", time.Since(start), 10*time.Second)
 	if logs := f.logs.String(); strings.Count(logs, `cut off`) != 1 || !strings.Contains(logs, `"requests"=3`) {
 		t.Errorf("the log says\n%s", logs)

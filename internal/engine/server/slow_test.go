@@ -41,8 +41,9 @@ func unread(t *testing.T, f *fixture) net.Conn {
 	return conn
 }
 
-// serveNarrowly moves the fixture to sockets on which an unread answer stalls within its first pieces, and stays so until the client
-// leaves. Filling the megabytes that the kernel otherwise takes can last longer than listTime on a busy machine.
+// serveNarrowly moves the fixture to sockets on which an unread answer stalls within its first
+// pieces, and stays so until the client leaves. Filling the megabytes that the kernel otherwise
+// takes can last longer than listTime on a busy machine.
 func serveNarrowly(t *testing.T, f *fixture) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(f.server)
@@ -80,10 +81,12 @@ func TestAnAnswerThatNobodyReadsHoldsNoLock(t *testing.T) {
 	if _, err := conn.Read(make([]byte, 1)); err != nil { // so it is being written
 		t.Fatal(err)
 	}
+
 	for range 10 {
 		l := f.acquire(t, `{"selector":{"country":"de"}}`)
 		f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+l.LeaseID, "")
 	}
+
 	if listAnswered(f) {
 		t.Fatal("the list was written in whole: this test shows nothing")
 	}
@@ -92,7 +95,7 @@ func TestAnAnswerThatNobodyReadsHoldsNoLock(t *testing.T) {
 }
 
 // The only place becomes free although the client is there and has most of its answer to come.
-func TestWhoReadsTooSlowlyIsCutOff(t *testing.T) {
+func TestASlowReaderIsDisconnected(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.WriteTimeout, o.MaxConnections = brief, 1 })
 	putLarge(f)
 	unread(t, f)
@@ -100,7 +103,7 @@ func TestWhoReadsTooSlowlyIsCutOff(t *testing.T) {
 	f.want(t, http.StatusOK, http.MethodGet, "/healthz", "")
 }
 
-// Who has closed its own side gets the whole answer, however large.
+// A client that has closed its sending side gets the whole response, however large.
 func TestHalfClosedConnectionsAreAnswered(t *testing.T) {
 	f := newFixture(t)
 	putLarge(f)
@@ -109,11 +112,13 @@ func TestHalfClosedConnectionsAreAnswered(t *testing.T) {
 	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	if n, err := io.Copy(io.Discard, resp.Body); err != nil || n < largeBytes {
 		t.Errorf("%d bytes came, %v", n, err)
 	}
@@ -122,7 +127,8 @@ func TestHalfClosedConnectionsAreAnswered(t *testing.T) {
 	}
 }
 
-// One that waits is answered at once: whether it would still read at the end of the wait is not to be known.
+// A waiting request on a half-closed connection gets its response at once, because the server
+// cannot know whether the client would still read after the wait.
 func TestAHalfClosedConnectionWaitsNoLonger(t *testing.T) {
 	f := newWaitFixture(t)
 	f.put("a", withCap(1))
@@ -136,6 +142,7 @@ func TestAHalfClosedConnectionWaitsNoLonger(t *testing.T) {
 	if got := readStatus(t, r); got != http.StatusConflict {
 		t.Errorf("%d, want 409", got)
 	}
+
 	if n := f.ledger.Waiting(); n != 0 {
 		t.Errorf("%d still wait", n)
 	}

@@ -25,7 +25,7 @@ type statusView struct {
 type UnreadableKind struct {
 	Kind  string    `json:"kind"`
 	Since time.Time `json:"since"`
-	// Effect says what does not happen meanwhile.
+	// Effect says what the operator does not do while the kind is unreadable.
 	Effect string `json:"effect"`
 	Error  string `json:"error,omitempty"`
 }
@@ -49,8 +49,13 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view.CutOffSince = s.o.CutOffSince().UTC().Truncate(time.Second)
 	view.Unreadable = s.unreadableFor(&x.principal)
 	if store := s.o.Ledger.Stats().Store; store != nil {
-		view.LeaseStore = &leaseStoreView{Available: store.Up, LostAt: store.LostAt.UTC(), EvictionPolicy: store.EvictionPolicy}
+		view.LeaseStore = &leaseStoreView{
+			Available:      store.Up,
+			LostAt:         store.LostAt.UTC(),
+			EvictionPolicy: store.EvictionPolicy,
+		}
 	}
+
 	states := s.siteStatesOf(&x.principal)
 	view.BlockedGroups = firstOf(states.blocks, maxLimit)
 	view.Findings = firstOf(slices.Concat(states.aboutCrawls, states.findings), maxLimit)
@@ -60,7 +65,8 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	x.json(http.StatusOK, view)
 }
 
-// unreadableFor gives the errors only to an observer, because they can name objects of any namespace.
+// unreadableFor returns the kinds of object that the operator cannot read. Only an observer gets
+// the error texts, because they can name objects of any namespace.
 func (s *trafficRoutes) unreadableFor(pr *Principal) []UnreadableKind {
 	var kinds []UnreadableKind
 	for _, kind := range s.o.Unreadable() {

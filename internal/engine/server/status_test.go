@@ -7,7 +7,9 @@ import (
 )
 
 func TestStatus_OnlyAnObserverLearnsWhyAKindCannotBeRead(t *testing.T) {
-	secrets := UnreadableKind{Kind: "Secret", Since: epoch, Effect: "nothing is delivered", Error: "cannot decrypt other/name"}
+	secrets := UnreadableKind{
+		Kind: "Secret", Since: epoch, Effect: "nothing is delivered", Error: "cannot decrypt other/name",
+	}
 	f := newFixture(t, func(o *Options) {
 		o.Tokens = tokens{"team": {Name: "team"}, "observer": {Name: "observer", Observer: true}}
 		o.Unreadable = func() []UnreadableKind { return []UnreadableKind{secrets} }
@@ -16,7 +18,8 @@ func TestStatus_OnlyAnObserverLearnsWhyAKindCannotBeRead(t *testing.T) {
 	for token, wantError := range map[string]string{"team": "", "observer": secrets.Error} {
 		var got statusView
 		f.as(t, token, http.MethodGet, "/v1/status").into(t, &got)
-		if len(got.Unreadable) != 1 || got.Unreadable[0].Effect != secrets.Effect || got.Unreadable[0].Error != wantError {
+		if len(got.Unreadable) != 1 || got.Unreadable[0].Effect != secrets.Effect ||
+			got.Unreadable[0].Error != wantError {
 			t.Errorf("%s sees %+v", token, got.Unreadable)
 		}
 	}
@@ -25,7 +28,9 @@ func TestStatus_OnlyAnObserverLearnsWhyAKindCannotBeRead(t *testing.T) {
 func TestStatus_AReplicaThatDoesNotServeNamesTheKindsThatItCannotRead(t *testing.T) {
 	f := newFixture(t, func(o *Options) {
 		o.Leading = func() bool { return false }
-		o.Unreadable = func() []UnreadableKind { return []UnreadableKind{{Kind: "Site", Error: "cannot decrypt other/name"}} }
+		o.Unreadable = func() []UnreadableKind {
+			return []UnreadableKind{{Kind: "Site", Error: "cannot decrypt other/name"}}
+		}
 	})
 
 	text := f.want(t, http.StatusServiceUnavailable, http.MethodGet, "/v1/status", "").text

@@ -28,12 +28,16 @@ type secure struct {
 	certificate atomic.Pointer[tls.Certificate]
 }
 
-func newSecureFixture(t *testing.T, with func(*testing.T, ...func(*Options)) *fixture, change ...func(*Options)) *secure {
+func newSecureFixture(
+	t *testing.T, with func(*testing.T, ...func(*Options)) *fixture, change ...func(*Options),
+) *secure {
 	t.Helper()
 	s := &secure{}
 	s.certificate.Store(newCertificate())
 	s.fixture = with(t, change...)
-	s.listen(t, &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.Load(), nil }})
+	s.listen(t, &tls.Config{
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.Load(), nil },
+	})
 	return s
 }
 
@@ -63,10 +67,12 @@ func TestHTTPS(t *testing.T) {
 	if p := conn.ConnectionState().NegotiatedProtocol; p != "http/1.1" {
 		t.Errorf("negotiated %q", p)
 	}
+
 	write(t, conn, post(`{}`))
 	if status := readStatus(t, r); status != http.StatusCreated {
 		t.Errorf("status %d", status)
 	}
+
 	write(t, conn, "GET /v1/proxies HTTP/1.1\r\nHost: x\r\n"+bearer+"\r\n")
 	if status := readStatus(t, r); status != http.StatusOK {
 		t.Errorf("status %d on the same connection", status)
@@ -76,7 +82,8 @@ func TestHTTPS(t *testing.T) {
 	}
 }
 
-// TestFailedHandshakesAreSeen: each with its reason, and none where nobody has begun one.
+// Each failed handshake is recorded with its reason. Nothing is recorded if the client has begun no
+// handshake.
 func TestFailedHandshakesAreSeen(t *testing.T) {
 	var metrics recorder
 	s := newSecureFixture(t, newFixture, func(o *Options) { o.Metrics, o.ReadHeaderTimeout = &metrics, 2*time.Second })
@@ -86,12 +93,15 @@ func TestFailedHandshakesAreSeen(t *testing.T) {
 	}{
 		{"plain HTTP", connlimit.HandshakeNotTLS, func(raw net.Conn) {
 			write(t, raw, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
-			if got, _ := io.ReadAll(raw); !strings.HasPrefix(string(got), "HTTP/1.0 400 ") || !strings.Contains(string(got), "HTTPS") {
+			if got, _ := io.ReadAll(raw); !strings.HasPrefix(string(got), "HTTP/1.0 400 ") ||
+				!strings.Contains(string(got), "HTTPS") {
 				t.Errorf("it is answered with %q", got)
 			}
 		}},
 		{"a client that does not trust it", connlimit.HandshakeRejected, func(raw net.Conn) {
-			if err := tls.Client(raw, &tls.Config{ServerName: "127.0.0.1", RootCAs: x509.NewCertPool(), MaxVersion: tls.VersionTLS12}).HandshakeContext(t.Context()); err == nil {
+			if err := tls.Client(raw, &tls.Config{
+				ServerName: "127.0.0.1", RootCAs: x509.NewCertPool(), MaxVersion: tls.VersionTLS12,
+			}).HandshakeContext(t.Context()); err == nil {
 				t.Error("it trusts it")
 			}
 		}},
@@ -101,7 +111,10 @@ func TestFailedHandshakesAreSeen(t *testing.T) {
 				t.Error("it is spoken")
 			}
 		}},
-		{"silence after the first bytes", connlimit.HandshakeTimeout, func(raw net.Conn) { write(t, raw, "\x16\x03\x01") }},
+		{
+			"silence after the first bytes", connlimit.HandshakeTimeout,
+			func(raw net.Conn) { write(t, raw, "\x16\x03\x01") },
+		},
 		{"a port scan", "", func(raw net.Conn) { _ = raw.Close() }},
 		{"a request", "", func(raw net.Conn) {
 			config := trusting(s.certificate.Load())
@@ -116,7 +129,9 @@ func TestFailedHandshakesAreSeen(t *testing.T) {
 		before := metrics.handshakes()
 		raw, _ := dial(t, s.fixture)
 		tc.client(raw)
-		eventually.True(t, tc.reason, func() bool { return strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)) == tc.want })
+		eventually.True(t, tc.reason, func() bool {
+			return strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)) == tc.want
+		})
 		_ = raw.Close()
 		eventually.True(t, "it has gone", func() bool { return s.listener.Connections() == 0 })
 		if got := strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)); got != tc.want {
@@ -135,6 +150,7 @@ func TestANewCertificateIsShownAtOnce(t *testing.T) {
 	if !conn.ConnectionState().PeerCertificates[0].Equal(next.Leaf) {
 		t.Error("a new connection gets the old certificate")
 	}
+
 	write(t, old, "GET /v1/proxies HTTP/1.1\r\nHost: x\r\n"+bearer+"\r\n")
 	if status := readStatus(t, r); status != http.StatusOK {
 		t.Errorf("status %d on the old connection", status)
@@ -152,7 +168,7 @@ func TestOldVersionsOfTLSAreRefused(t *testing.T) {
 	}
 }
 
-// TestAWaitEndsWithItsSecureConnection: who is gone gets no lease.
+// A client that has disconnected gets no lease.
 func TestAWaitEndsWithItsSecureConnection(t *testing.T) {
 	s := newSecureFixture(t, newWaitFixture)
 	s.put("a", withCap(1))
@@ -180,8 +196,9 @@ func (s *secure) acquireOver(t *testing.T) (id string) {
 	return l.LeaseID
 }
 
-// TestThoseWhoNeverShakeHandsKeepNobodyOut: they have no place for good, like all who show no token.
-func TestThoseWhoNeverShakeHandsKeepNobodyOut(t *testing.T) {
+// Like all clients without a token, clients that never complete a handshake cannot keep their
+// connection slots.
+func TestClientsWithoutAHandshakeDoNotBlockOthers(t *testing.T) {
 	s := newSecureFixture(t, newFixture, func(o *Options) {
 		o.MaxConnections = 4
 		o.ReadHeaderTimeout, o.ReadTimeout, o.WriteTimeout = time.Hour, time.Hour, time.Hour // no timeout frees a slot
@@ -189,6 +206,7 @@ func TestThoseWhoNeverShakeHandsKeepNobodyOut(t *testing.T) {
 	for range 4 {
 		dial(t, s.fixture)
 	}
+
 	conn, r := s.dialTLS(t)
 	write(t, conn, "GET /v1/proxies HTTP/1.1\r\nHost: x\r\n"+bearer+"\r\n")
 	if status := readStatus(t, r); status != http.StatusOK {
@@ -200,7 +218,8 @@ func TestThoseWhoNeverShakeHandsKeepNobodyOut(t *testing.T) {
 func TestAHeaderOfManyLinesIsCutOffInsideOfTLS(t *testing.T) {
 	s := newSecureFixture(t, newFixture)
 	conn, r := s.dialTLS(t)
-	write(t, conn, "GET /v1/proxies HTTP/1.1\r\nHost: x\r\n"+strings.Repeat("A: b\r\n", connlimit.MaxUnprovenLines+10)+"\r\n")
+	write(t, conn,
+		"GET /v1/proxies HTTP/1.1\r\nHost: x\r\n"+strings.Repeat("A: b\r\n", connlimit.MaxUnprovenLines+10)+"\r\n")
 	if line, err := r.ReadString('\n'); err == nil && strings.Contains(line, " 401") {
 		t.Errorf("answered %q", line)
 	}

@@ -12,9 +12,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// traced makes a server span of each request but the health check's, below the client's own where it sends a W3C
-// traceparent. The span has the route's pattern, never path, query, headers or address: those are the client's. Log lines of
-// the request name the span if it is recorded.
+// traced records a server span for each request except the health check. If the client sends a W3C
+// traceparent, the span is a child of the client's span. The span has the route's pattern, but
+// never the path, query, headers or address, which are the client's data. Log lines of the request
+// name the span if it is recorded.
 func traced(next handler) handler {
 	var w3c propagation.TraceContext
 	return func(x *exchange, r *http.Request) {
@@ -22,11 +23,14 @@ func traced(next handler) handler {
 			next(x, r)
 			return
 		}
+
 		ctx := logf.IntoContext(r.Context(), x.log)
 		method := knownMethod(r.Method)
 		ctx, span := tracing.StartSpan(w3c.Extract(ctx, propagation.HeaderCarrier(r.Header)), method,
-			trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(attribute.String("http.request.method", method)))
+			trace.WithSpanKind(trace.SpanKindServer),
+			trace.WithAttributes(attribute.String("http.request.method", method)))
 		defer span.End()
+
 		if span.IsRecording() {
 			x.log = logf.FromContext(ctx)
 			defer func() { describe(span, method, x) }()
@@ -35,7 +39,7 @@ func traced(next handler) handler {
 	}
 }
 
-// describe adds what is known once a request has been answered.
+// describe adds the status and the route to span, once the response has been written.
 func describe(span trace.Span, method string, x *exchange) {
 	status := x.status
 	if status == 0 { // a panic, to which recoverPanic responds
@@ -46,7 +50,8 @@ func describe(span trace.Span, method string, x *exchange) {
 		span.SetName(method + " " + x.route)
 		span.SetAttributes(attribute.String("http.route", x.route))
 	}
-	if status >= http.StatusInternalServerError { // a client's own mistake is no failure of ours
+
+	if status >= http.StatusInternalServerError { // a 4xx status is the client's mistake, not a failure of the server
 		span.SetStatus(codes.Error, "")
 	}
 }

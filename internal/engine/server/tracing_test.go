@@ -40,6 +40,7 @@ func TestARequestIsASpan(t *testing.T) {
 		}
 	})
 	f.put("a")
+
 	const caller = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	do := func(method, path, token, traceparent string) int {
 		t.Helper()
@@ -47,6 +48,7 @@ func TestARequestIsASpan(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		req.Header.Set("Authorization", "Bearer "+token)
 		req.Header.Set("Traceparent", traceparent)
 		req.Header.Set("Tracestate", "vendor=x")
@@ -57,6 +59,7 @@ func TestARequestIsASpan(t *testing.T) {
 		_ = resp.Body.Close()
 		return resp.StatusCode
 	}
+
 	do(http.MethodGet, "/healthz", testToken, caller)
 	for _, tc := range []struct {
 		method, path, token, traceparent string
@@ -75,10 +78,12 @@ func TestARequestIsASpan(t *testing.T) {
 		if got := do(tc.method, tc.path, tc.token, tc.traceparent); got != tc.status {
 			t.Fatalf("%s %s: %d, want %d", tc.method, tc.path, got, tc.status)
 		}
+
 		spans := rec.Ended()[before:]
 		if len(spans) != 1 {
 			t.Fatalf("%s %s: %d spans", tc.method, tc.path, len(spans))
 		}
+
 		s := spans[0]
 		if s.Name() != tc.name || s.SpanKind() != trace.SpanKindServer {
 			t.Errorf("%s %s is the span %q of kind %v, want %q", tc.method, tc.path, s.Name(), s.SpanKind(), tc.name)
@@ -89,11 +94,14 @@ func TestARequestIsASpan(t *testing.T) {
 		if got := s.Status().Code == codes.Error; got != (tc.status >= 500) {
 			t.Errorf("%s that ends with %d has the status %v", tc.name, tc.status, s.Status())
 		}
+
 		text := fmt.Sprint(s.Attributes())
-		if !strings.Contains(text, fmt.Sprint(tc.status)) || strings.Contains(text+s.Name(), "SENTINEL") || strings.Contains(text+s.Name(), "secret") {
+		if !strings.Contains(text, fmt.Sprint(tc.status)) ||
+			strings.Contains(text+s.Name(), "SENTINEL") || strings.Contains(text+s.Name(), "secret") {
 			t.Errorf("%s has the attributes %s", tc.name, text)
 		}
 	}
+
 	if logs := f.logs.String(); !strings.Contains(logs, `"traceID"="0af7651916cd43dd8448eb211c80319c"`) {
 		t.Errorf("no line names the trace:\n%s", logs)
 	}
@@ -106,12 +114,14 @@ func TestNoSpansWithoutATracer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("Authorization", "Bearer "+testToken)
 	req.Header.Set("Traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
 	resp, err := f.client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_ = resp.Body.Close()
 	if logs := f.logs.String(); strings.Contains(logs, "traceID") || !strings.Contains(logs, `"route"="/v1/proxies"`) {
 		t.Errorf("log:\n%s", logs)

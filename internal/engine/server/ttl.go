@@ -9,8 +9,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// wholeNumber reads member, whose raw value is raw; present is false when it is absent or null. A number that is whole
-// but does not fit comes back as an extreme of int64, so that the caller's bounds refuse it.
+// wholeNumber parses raw, the value of the JSON field named member, as an integer. present is false
+// if the field is absent or null. An integer that does not fit is returned as the minimum or
+// maximum of int64, so that the caller's bounds reject it.
 func wholeNumber(member string, raw jsontext.Value) (n int64, present bool, failure *apiError) {
 	if len(raw) == 0 || raw.Kind() == 'n' {
 		return 0, false, nil
@@ -22,8 +23,8 @@ func wholeNumber(member string, raw jsontext.Value) (n int64, present bool, fail
 	return n, true, nil
 }
 
-// ttl returns the duration asked for, or the default. The bounds are checked on the number itself: as a duration it
-// could have overflowed into them.
+// ttl returns the requested lease duration, or the default. The bounds are checked on the number of
+// seconds, because the conversion to a duration could overflow into the valid range.
 func (s *leaseRoutes) ttl(raw jsontext.Value) (time.Duration, *apiError) {
 	n, present, failure := wholeNumber("ttlSeconds", raw)
 	if failure != nil {
@@ -33,7 +34,10 @@ func (s *leaseRoutes) ttl(raw jsontext.Value) (time.Duration, *apiError) {
 		return s.o.TTL, nil
 	}
 	if most := int64(s.o.MaxTTL / time.Second); n < 1 || n > most {
-		return 0, &apiError{http.StatusBadRequest, "ttl_out_of_range", "ttlSeconds must be between 1 and " + strconv.FormatInt(most, 10)}
+		return 0, &apiError{
+			http.StatusBadRequest, "ttl_out_of_range",
+			"ttlSeconds must be between 1 and " + strconv.FormatInt(most, 10),
+		}
 	}
 	return time.Duration(n) * time.Second, nil
 }

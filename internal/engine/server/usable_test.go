@@ -12,10 +12,12 @@ import (
 
 func (f *fixture) acquireWithKey(t *testing.T) answer {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+f.addr+"/v1/leases", strings.NewReader(`{}`))
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		"http://"+f.addr+"/v1/leases", strings.NewReader(`{}`))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("Authorization", "Bearer "+testToken)
 	req.Header.Set("Idempotency-Key", "one")
 	return f.send(t, req)
@@ -27,13 +29,17 @@ func TestLease_EndsWhenItsAddressIsLost(t *testing.T) {
 		"the status has no address": func(f *fixture) {
 			f.put("a", func(p *fleet.Proxy) { p.Endpoint, p.Provisioned = fleet.Endpoint{Scheme: "http"}, false })
 		},
-		"the backend reports the instance gone": func(f *fixture) { f.fleet.SetGone(key, f.fleet.Get(key).Instance(), true) },
+		"the backend reports the instance gone": func(f *fixture) {
+			f.fleet.SetGone(key, f.fleet.Get(key).Instance(), true)
+		},
 		"another proxy has the address": func(f *fixture) {
 			f.put("b", func(p *fleet.Proxy) { p.Endpoint, p.ObservedAt = f.fleet.Get(key).Endpoint, epoch.Add(1) })
 		},
 	} {
 		for call, ask := range map[string]func(*testing.T, *fixture, string) answer{
-			"get": func(t *testing.T, f *fixture, id string) answer { return f.do(t, http.MethodGet, "/v1/leases/"+id, "") },
+			"get": func(t *testing.T, f *fixture, id string) answer {
+				return f.do(t, http.MethodGet, "/v1/leases/"+id, "")
+			},
 			"renew": func(t *testing.T, f *fixture, id string) answer {
 				return f.do(t, http.MethodPost, "/v1/leases/"+id+"/renew", "{}")
 			},
@@ -48,6 +54,7 @@ func TestLease_EndsWhenItsAddressIsLost(t *testing.T) {
 				if a := ask(t, f, l.LeaseID); a.StatusCode != http.StatusGone || a.code(t) != "proxy_gone" {
 					t.Errorf("%d %s", a.StatusCode, a.text)
 				}
+
 				// Clients do not release a lease that is gone, so it must not count against the cap.
 				if live := f.ledger.Live(); live != 0 {
 					t.Errorf("%d leases are live", live)

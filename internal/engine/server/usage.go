@@ -31,7 +31,7 @@ type usageQuery struct {
 	// until is the end of the queried period, or zero for no bound.
 	until time.Time
 	site  string
-	// from is the first key of the page.
+	// from is the first key of the requested page.
 	from  string
 	limit int
 }
@@ -55,6 +55,7 @@ func (s *trafficRoutes) listUsage(x *exchange, r *http.Request) {
 		s.listUsageRange(x, r, q)
 		return
 	}
+
 	var sums map[string]usage.Totals
 	switch {
 	case q.target != "":
@@ -64,32 +65,41 @@ func (s *trafficRoutes) listUsage(x *exchange, r *http.Request) {
 	default:
 		sums = s.o.Usage.Sum(q.by, x.principal.observed(), q.window)
 	}
+
 	var paced pacedSites
 	if q.by == usage.ByTarget {
 		paced = s.pacedSitesOf(&x.principal)
 		paced.addTargets(sums)
 	}
+
 	keys, next := q.page(slices.Sorted(maps.Keys(sums)))
-	s.lists.write(x, r, "usage", len(keys), func(i int) any { return &usageView{keys[i], sums[keys[i]], paced.views(keys[i])} }, next)
+	s.lists.write(x, r, "usage", len(keys), func(i int) any {
+		return &usageView{keys[i], sums[keys[i]], paced.views(keys[i])}
+	}, next)
 }
 
 func parseUsage(raw string) (q usageQuery, failure *apiError) {
-	params, failure := parameters(raw, "", "by", "proxy", "target", "window", "since", "until", "site", "limit", "continue")
+	params, failure := parameters(raw, "", "by", "proxy", "target", "window",
+		"since", "until", "site", "limit", "continue")
 	if failure != nil {
 		return q, failure
 	}
+
 	_, since := params["since"]
 	_, until := params["until"]
 	_, site := params["site"]
-	q.ranged = since || until || site || slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByDay, usage.ByHour}, usage.By(params["by"]))
+	q.ranged = since || until || site ||
+		slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByDay, usage.ByHour}, usage.By(params["by"]))
 	if q.ranged {
 		failure = q.parseRange(params)
 	} else {
 		failure = q.parseWindow(params)
 	}
+
 	if failure != nil {
 		return q, failure
 	}
+
 	if token, given := params["continue"]; given {
 		if q.from = position(token); q.from == "" {
 			return q, badContinue()
@@ -102,16 +112,19 @@ func parseUsage(raw string) (q usageQuery, failure *apiError) {
 func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 	q.by, q.window = usage.ByProxy, time.Hour
 	if by, given := params["by"]; given {
-		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.ByProxy, usage.ByPrincipal, usage.ByTarget, byTime}, q.by) {
+		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.ByProxy, usage.ByPrincipal, usage.ByTarget, byTime},
+			q.by) {
 			return invalid("by must be proxy, principal, target, time, site, group, day or hour")
 		}
 	}
+
 	if proxy, given := params["proxy"]; given {
-		if _, ok := object(proxy); !ok || q.by != byTime {
+		if _, ok := parseObjectKey(proxy); !ok || q.by != byTime {
 			return invalid("proxy must be namespace/name, and needs by=time")
 		}
 		q.proxy = proxy
 	}
+
 	if host, given := params["target"]; given {
 		if q.by != byTime || q.proxy != "" {
 			return invalid("target needs by=time, and cannot be combined with proxy")
@@ -121,9 +134,11 @@ func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 		}
 		q.target = host
 	}
+
 	if window, given := params["window"]; given {
 		var err error
-		if q.window, err = time.ParseDuration(window); err != nil || q.window < time.Second || q.window > usage.Retention {
+		if q.window, err = time.ParseDuration(window); err != nil ||
+			q.window < time.Second || q.window > usage.Retention {
 			return invalid("window must be a duration between 1s and 24h, such as 15m")
 		}
 	}
@@ -136,12 +151,16 @@ func (q *usageQuery) parseRange(params map[string]string) (failure *apiError) {
 			return invalid("%s cannot be combined with since, until, site, by=site, by=group, by=day or by=hour", name)
 		}
 	}
+
 	q.by = usage.BySite
 	if by, given := params["by"]; given {
-		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByPrincipal, usage.ByDay, usage.ByHour}, q.by) {
+		if q.by = usage.By(by); !slices.Contains([]usage.By{
+			usage.BySite, usage.ByGroup, usage.ByPrincipal, usage.ByDay, usage.ByHour,
+		}, q.by) {
 			return invalid("with since or until, by must be site, group, principal, day or hour")
 		}
 	}
+
 	if host, given := params["site"]; given {
 		if q.by == usage.ByGroup {
 			return invalid("site cannot be combined with by=group")
@@ -151,6 +170,7 @@ func (q *usageQuery) parseRange(params map[string]string) (failure *apiError) {
 		}
 		q.site = host
 	}
+
 	if q.since, failure = timeParameter(params, "since"); failure != nil {
 		return failure
 	}

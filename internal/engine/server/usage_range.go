@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// maxReports bounds the reports that are added up at one time, half of them for one principal.
+	// maxReports bounds the usage reports that are computed concurrently. One principal may use
+	// half of them.
 	maxReports = 2
-	// reportLife is how long a report is kept for its next page.
+	// reportLife is how long a usage report is kept for the request for its next page.
 	reportLife = time.Minute
 )
 
@@ -30,7 +31,7 @@ type costView struct {
 	Cache         gatewayapi.CacheUse `json:"cache,omitzero"`
 }
 
-// listUsageRange responds with a page of the usage that lasts.
+// listUsageRange responds with a page of the long-term usage, which comes from the archive.
 func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuery) {
 	query := usage.Query{By: q.by, Principal: x.principal.observed(), Site: q.site, Since: q.since, Until: q.until}
 	report := s.reports.take(x.principal.Name, query)
@@ -42,27 +43,36 @@ func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuer
 			return
 		}
 	}
+
 	keys, next := q.page(report.keys)
 	if next != "" {
 		s.reports.keep(x.principal.Name, report)
 	}
+
 	view := func(i int) any {
 		f := report.Sums[keys[i]]
 		return &costView{keys[i], f.Totals, f.LatencyMillis, f.Cost(), f.TrafficCost, f.HourlyCost, f.Cache}
 	}
-	covered := fmt.Sprintf(`"since":%q,"until":%q`, report.Since.UTC().Format(time.RFC3339), report.Until.UTC().Format(time.RFC3339))
+
+	covered := fmt.Sprintf(`"since":%q,"until":%q`, report.Since.UTC().Format(time.RFC3339),
+		report.Until.UTC().Format(time.RFC3339))
 	s.lists.write(x, r, "usage", len(keys), view, next, covered)
 }
 
 func (s *trafficRoutes) addUp(r *http.Request, principal string, q usage.Query) (*report, *apiError) {
 	leave, ok := s.reports.adding.enter(r.Context(), principal, listPatience)
 	if !ok {
-		return nil, &apiError{http.StatusServiceUnavailable, "overloaded", "too many usage requests are in progress; retry later"}
+		return nil, &apiError{
+			http.StatusServiceUnavailable, "overloaded", "too many usage requests are in progress; retry later",
+		}
 	}
 	defer leave()
+
 	sums, err := s.o.Archive.Report(q)
 	if err != nil {
-		return nil, &apiError{http.StatusServiceUnavailable, "overloaded", err.Error() + "; check the lease store if this lasts"}
+		return nil, &apiError{
+			http.StatusServiceUnavailable, "overloaded", err.Error() + "; check the lease store if this lasts",
+		}
 	}
 	return &report{Report: sums, query: q, keys: slices.Sorted(maps.Keys(sums.Sums))}, nil
 }
@@ -70,14 +80,15 @@ func (s *trafficRoutes) addUp(r *http.Request, principal string, q usage.Query) 
 type report struct {
 	usage.Report
 	query usage.Query
-	// keys is sorted.
+	// keys has the keys of the report's sums, sorted.
 	keys []string
 }
 
-// usageReports keeps the last report of each principal that has further pages. Those then cost little, and show the same moment as
-// the first. A page whose report is gone comes from a new one.
+// usageReports keeps each principal's last usage report while that report has further pages. Those
+// pages then cost little, and show the same moment as the first page. If the report is gone, a page
+// comes from a new report.
 type usageReports struct {
-	adding *readers
+	adding *slotLimiter
 
 	mu   sync.Mutex
 	kept map[string]*keptReport
@@ -89,7 +100,7 @@ type keptReport struct {
 }
 
 func newUsageReports() *usageReports {
-	return &usageReports{adding: newReaders(maxReports), kept: map[string]*keptReport{}}
+	return &usageReports{adding: newSlotLimiter(maxReports), kept: map[string]*keptReport{}}
 }
 
 func (u *usageReports) keep(principal string, r *report) {
@@ -99,7 +110,8 @@ func (u *usageReports) keep(principal string, r *report) {
 	u.kept[principal] = &keptReport{r, time.AfterFunc(reportLife, func() { u.take(principal, r.query) })}
 }
 
-// take removes and returns the principal's report if it answers q, and returns nil otherwise.
+// take removes and returns the principal's kept report if it was made for the query q, and returns
+// nil otherwise.
 func (u *usageReports) take(principal string, q usage.Query) *report {
 	u.mu.Lock()
 	defer u.mu.Unlock()

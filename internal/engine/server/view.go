@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
-// proxyView is a proxy as clients see it. Members without a value are left out.
+// proxyView is a proxy as clients see it. Fields without a value are left out.
 type proxyView struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
@@ -28,7 +28,8 @@ type proxyView struct {
 	Mode       string     `json:"mode"`
 	Attributes attributes `json:"attributes"`
 	Phase      string     `json:"phase"`
-	// Healthy: the last verdict speaks of this instance, address and credentials, and is good.
+	// Healthy says that the last verdict is Healthy, and is about the current instance, address and
+	// credentials.
 	Healthy         bool   `json:"healthy"`
 	LatencyMillis   *int64 `json:"latencyMillis,omitzero"`
 	ExitAddress     string `json:"exitAddress,omitzero"`
@@ -41,7 +42,7 @@ type proxyView struct {
 	Rotating *rotatingView `json:"rotating,omitzero"`
 	Tier     policy.Tier   `json:"tier,omitzero"`
 	Price    priceView     `json:"price,omitzero"`
-	// Only the routes under /v1/proxies set these.
+	// Only the routes under /v1/proxies set the fields from here on.
 	Unavailable     string `json:"unavailable,omitzero"`
 	Exhausted       string `json:"exhausted,omitzero"`
 	Failure         string `json:"failure,omitzero"`
@@ -50,7 +51,8 @@ type proxyView struct {
 	Group           string `json:"group,omitzero"`
 }
 
-// priceView has decimal strings. A price of 0 is left out.
+// priceView is the price of a proxy, with amounts that are encoded as decimal strings. An amount of
+// 0 is left out.
 type priceView struct {
 	PerGB      money.Amount `json:"perGB,omitzero"`
 	PerHour    money.Amount `json:"perHour,omitzero"`
@@ -62,7 +64,8 @@ type rotatingView struct {
 	Sessions bool    `json:"sessions"`
 }
 
-// choices are encoded sorted by key, so that a list's entity tag stays the same.
+// choices are the selector values that a rotating proxy offers. They are encoded sorted by key, so
+// that a list's entity tag stays the same.
 type choices map[string][]string
 
 // MarshalJSONTo implements json.MarshalerTo.
@@ -74,7 +77,8 @@ func healthy(p *fleet.Proxy) bool {
 	return p.Verdict.Health == fleet.Healthy && p.Verdict.Subject == p.Subject()
 }
 
-// listedProxy is viewProxy for the routes under /v1/proxies. Released clients reject a whole list that contains a socks5 URL.
+// listedProxy is viewProxy with the further fields of the routes under /v1/proxies. It omits a
+// socks5 URL, because released clients reject a whole list that contains such a URL.
 func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v := viewProxy(p, live)
 	v.Unavailable, v.OpenConnections = string(p.Withheld()), open
@@ -107,6 +111,7 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	if spec := p.Rotating; spec != nil {
 		v.Rotating = &rotatingView{Choices: choices(spec.Choices), Sessions: spec.KeepsSessions()}
 	}
+
 	if p.Latency() > 0 && p.Verdict.Subject == p.Subject() {
 		millis := p.Latency().Milliseconds()
 		v.LatencyMillis = &millis
@@ -122,7 +127,8 @@ type leaseView struct {
 	Session string      `json:"session,omitzero"`
 	// Exit names the exit of a rotating proxy.
 	Exit string `json:"exit,omitzero"`
-	// ExpiresAt is cut to the millisecond, so a client that trusts it never trusts a dead lease.
+	// ExpiresAt is rounded down to the millisecond, so that a client never considers an expired
+	// lease valid.
 	ExpiresAt  string `json:"expiresAt"`
 	TTLSeconds int64  `json:"ttlSeconds"`
 	Epoch      string `json:"epoch"`
@@ -152,19 +158,21 @@ func (s *leaseRoutes) viewLease(l lease.Lease) *leaseView {
 		v.Proxy.URL = via.String()
 		v.Proxy.Port = int32(via.Port)
 	}
+
 	if l.Proxy.Credentials != nil && s.auth.required() {
 		v.Proxy.Auth = &authView{Username: via.Username, Password: via.Password}
 	}
 	return v
 }
 
-// timestamp formats t as RFC 3339 in UTC with milliseconds, cut rather than rounded.
+// timestamp formats t as RFC 3339 in UTC, truncated to milliseconds.
 func timestamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z07:00") }
 
-// attributes are encoded sorted by key, and as {} if there are none.
+// attributes are the attributes of a proxy. They are encoded sorted by key, and as {} if there are none.
 type attributes map[string]string
 
-// MarshalJSONTo avoids reflection, with which the attributes cost twice as much as the rest of a proxy.
+// MarshalJSONTo encodes the attributes without reflection. With reflection they would cost twice as
+// much as the rest of a proxy.
 func (a attributes) MarshalJSONTo(e *jsontext.Encoder) error {
 	keys := make([]string, 0, maxSelector)
 	for key := range a {

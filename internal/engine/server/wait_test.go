@@ -26,6 +26,7 @@ func newWaitFixture(t *testing.T, change ...func(*Options)) *fixture {
 		go func() { ended <- ledger.Start(ctx) }()
 	}}, change...)...)
 	f.ledger = f.server.o.Ledger.(*lease.Ledger)
+
 	shut := f.stop
 	f.stop = func() { stop(); shut() } // the manager ends both at one time
 	t.Cleanup(func() {
@@ -49,14 +50,17 @@ func TestARequestWaitsForAProxy(t *testing.T) {
 		write(t, conn, post(`{"waitSeconds":30}`))
 		got <- readStatus(t, r)
 	}()
+
 	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	timer := time.NewTimer(2 * brief) // beyond both
 	defer timer.Stop()
+
 	select {
 	case status := <-got:
 		t.Fatalf("the wait ended with %d", status)
 	case <-timer.C:
 	}
+
 	f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+held.LeaseID, "")
 	if status := <-got; status != http.StatusCreated {
 		t.Errorf("the wait ended with %d", status)
@@ -68,7 +72,8 @@ func TestAWaitEndsWithItsTime(t *testing.T) {
 	f.put("a", withCap(1))
 	f.acquire(t, `{}`)
 	start := time.Now()
-	if a := f.want(t, http.StatusConflict, http.MethodPost, "/v1/leases", `{"waitSeconds":2}`); a.Header.Get("Retry-After") == "" {
+	if a := f.want(t, http.StatusConflict, http.MethodPost, "/v1/leases",
+		`{"waitSeconds":2}`); a.Header.Get("Retry-After") == "" {
 		t.Error("no Retry-After")
 	}
 	if waited := time.Since(start); waited < 2*time.Second {
@@ -76,7 +81,7 @@ func TestAWaitEndsWithItsTime(t *testing.T) {
 	}
 }
 
-func TestWhoHangsUpWaitsNoLonger(t *testing.T) {
+func TestADisconnectEndsTheWait(t *testing.T) {
 	f := newWaitFixture(t)
 	f.put("a", withCap(1))
 	held := f.acquire(t, `{}`)
@@ -91,7 +96,8 @@ func TestWhoHangsUpWaitsNoLonger(t *testing.T) {
 	}
 }
 
-// With a byte behind the request that waits, net/http would not notice any more that the client hangs up.
+// With a byte behind the request that waits, net/http would not notice any more that the client
+// hangs up.
 func TestARequestBehindAWaitingOneEndsItsWait(t *testing.T) {
 	f := newWaitFixture(t)
 	f.put("a", withCap(1))
@@ -109,6 +115,7 @@ func TestARequestBehindAWaitingOneEndsItsWait(t *testing.T) {
 		if got := f.metrics.take(); got != OutcomeGone {
 			t.Errorf("outcome %s", got)
 		}
+
 		write(t, conn, next[1:])
 		if got := readStatus(t, r); got != http.StatusOK {
 			t.Fatalf("the next request got %d", got)
@@ -117,7 +124,7 @@ func TestARequestBehindAWaitingOneEndsItsWait(t *testing.T) {
 }
 
 // A request that came together with the one that waits ends nothing, but then hanging up is noticed.
-func TestWhoHangsUpBehindTwoRequestsWaitsNoLonger(t *testing.T) {
+func TestADisconnectAfterTwoPipelinedRequestsEndsTheWait(t *testing.T) {
 	f := newWaitFixture(t)
 	f.put("a", withCap(1))
 	f.acquire(t, `{}`)
@@ -129,7 +136,7 @@ func TestWhoHangsUpBehindTwoRequestsWaitsNoLonger(t *testing.T) {
 }
 
 // Shutting down takes no longer because somebody waits.
-func TestShutdownDismissesThoseWhoWait(t *testing.T) {
+func TestShutdownEndsWaitingRequests(t *testing.T) {
 	f := newWaitFixture(t)
 	f.put("a", withCap(1))
 	f.acquire(t, `{}`)
@@ -137,6 +144,7 @@ func TestShutdownDismissesThoseWhoWait(t *testing.T) {
 	write(t, conn, post(`{"waitSeconds":30}`))
 	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	f.stop()
+
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -19,8 +19,8 @@ const (
 
 // Limits bound the connections of one Listener.
 type Limits struct {
-	// MaxConnections bounds the open connections. At the limit, a new connection replaces an idle or unauthenticated
-	// connection, or waits.
+	// MaxConnections bounds the open connections. At the limit, a new connection replaces an idle
+	// or unauthenticated connection, or waits.
 	MaxConnections int
 	// ReadHeaderTimeout bounds the time for reading the header of one request.
 	ReadHeaderTimeout time.Duration
@@ -28,7 +28,8 @@ type Limits struct {
 	ReadTimeout time.Duration
 	// WriteTimeout bounds the time for writing the response to one request.
 	WriteTimeout time.Duration
-	// ProvingTime is as in connlimit.Options.
+	// ProvingTime, if not 0, replaces the grace period of an unauthenticated connection, as in
+	// connlimit.Options.
 	ProvingTime time.Duration
 	// IdleTimeout bounds the time between two requests on one connection.
 	IdleTimeout time.Duration
@@ -44,6 +45,7 @@ func (l *Limits) Complete() error {
 	l.WriteTimeout = cmp.Or(l.WriteTimeout, DefaultWriteTimeout)
 	l.IdleTimeout = cmp.Or(l.IdleTimeout, DefaultIdleTimeout)
 	l.ShutdownTimeout = cmp.Or(l.ShutdownTimeout, DefaultShutdownTimeout)
+
 	switch {
 	case l.MaxConnections < 0:
 		return fmt.Errorf("discovery: the maximum of connections %d must be positive", l.MaxConnections)

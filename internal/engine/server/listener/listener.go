@@ -1,5 +1,5 @@
-// Package listener serves the API's handler on one address. It owns the socket, TLS, the limits on connections and the
-// graceful shutdown, and knows nothing about routes or tokens.
+// Package listener serves the API's handler on one address. It owns the socket, TLS, the limits on
+// connections and the graceful shutdown, and knows nothing about routes or tokens.
 package listener
 
 import (
@@ -54,7 +54,8 @@ func New(handler http.Handler, o Options) *Listener {
 	return &Listener{o: o, handler: handler, bound: make(chan struct{})}
 }
 
-// NeedLeaderElection returns false. A standby responds with not_leader, so that a client never hangs on it.
+// NeedLeaderElection returns false. A standby responds with not_leader, so that a client never
+// hangs on it.
 func (l *Listener) NeedLeaderElection() bool { return false }
 
 // Connections returns the number of open connections. It does not block.
@@ -75,24 +76,32 @@ func (l *Listener) Addr(ctx context.Context) (net.Addr, error) {
 	}
 }
 
-// Start listens and serves until ctx ends. It then stops accepting connections, gives requests in flight ShutdownTimeout
-// to finish, closes the remaining connections, and returns nil. It returns an error if it cannot listen, if serving fails,
-// or if it is called twice.
+// Start listens and serves until ctx ends. It then stops accepting connections, gives requests in
+// flight ShutdownTimeout to finish, closes the remaining connections, and returns nil. It returns
+// an error if it cannot listen, if serving fails, or if it is called twice.
 func (l *Listener) Start(ctx context.Context) error {
 	if l.started.Swap(true) {
 		return errors.New("discovery: started twice")
 	}
+
 	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", l.o.Address)
 	if err != nil {
 		l.bindErr = fmt.Errorf("discovery: listening on %s: %w", l.o.Address, err)
 		close(l.bound)
 		return l.bindErr
 	}
+
 	l.addr = socket.Addr()
 	close(l.bound)
 	l.o.OnListen(l.addr)
-	limited := connlimit.New(socket, connlimit.Options{Most: l.o.MaxConnections, ProvingTime: l.o.ProvingTime, TLS: l.o.TLS, HandshakeFailed: l.handshakeFailed})
+	limited := connlimit.New(socket, connlimit.Options{
+		Most:            l.o.MaxConnections,
+		ProvingTime:     l.o.ProvingTime,
+		TLS:             l.o.TLS,
+		HandshakeFailed: l.handshakeFailed,
+	})
 	l.limited.Store(limited)
+
 	server := &http.Server{
 		Handler:           l.handler,
 		ReadHeaderTimeout: l.o.ReadHeaderTimeout,
@@ -110,6 +119,7 @@ func (l *Listener) Start(ctx context.Context) error {
 		// "OPTIONS *" goes through authentication like everything else.
 		DisableGeneralOptionsHandler: true,
 	}
+
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(limited) }()
 	select {
@@ -117,6 +127,7 @@ func (l *Listener) Start(ctx context.Context) error {
 		return fmt.Errorf("discovery: serving: %w", err)
 	case <-ctx.Done():
 	}
+
 	err = l.drain(ctx, server, limited)
 	<-served //nolint:errcheck // it only says that the server was shut down
 	return err
@@ -124,24 +135,27 @@ func (l *Listener) Start(ctx context.Context) error {
 
 type stoppingKey struct{}
 
-// Stopping returns a channel that is closed when the Listener that accepted r begins to shut down. A handler that streams
-// must then return, or it delays the shutdown. The channel is nil if r did not come through a Listener.
+// Stopping returns a channel that is closed when the Listener that accepted r begins to shut down.
+// A handler that streams must then return, or it delays the shutdown. The channel is nil if r did
+// not come through a Listener.
 func Stopping(r *http.Request) <-chan struct{} {
 	stopping, _ := r.Context().Value(stoppingKey{}).(<-chan struct{})
 	return stopping
 }
 
-// handshakeFailed logs only at debug level, because any client can make a handshake fail.
+// handshakeFailed counts and logs a failed TLS handshake. It logs only at debug level, because any
+// client can make a handshake fail.
 func (l *Listener) handshakeFailed(client net.Addr, reason string, err error) {
 	l.o.OnHandshakeFailure(reason)
 	l.o.Log.V(1).Info("TLS handshake failed", "client", client.String(), "reason", reason, "error", err.Error())
 }
 
-// drain shuts the server down. Reaching the timeout is not an error, because a client may never finish its request or read
-// its response.
+// drain shuts the server down. Reaching the timeout is not an error, because a client may never
+// finish its request or read its response.
 func (l *Listener) drain(ctx context.Context, server *http.Server, limited *connlimit.Listener) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.o.ShutdownTimeout)
 	defer cancel()
+
 	err := server.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		if n := limited.Busy(); n > 0 {
@@ -149,6 +163,7 @@ func (l *Listener) drain(ctx context.Context, server *http.Server, limited *conn
 		}
 		err = server.Close()
 	}
+
 	if err != nil {
 		return fmt.Errorf("discovery: shutting down: %w", err)
 	}

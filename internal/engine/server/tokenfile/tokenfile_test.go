@@ -31,6 +31,7 @@ func TestParse(t *testing.T) {
 	for i := range tokenlist.MaxEntries + 1 {
 		many += fmt.Sprintf("- {name: n%d, token: token-number-%010d}\n", i, i)
 	}
+
 	withHosts := func(hosts string) string {
 		return "tokens:\n- name: a\n  token: " + secret + "\n  hosts: " + hosts + "\n"
 	}
@@ -38,61 +39,100 @@ func TestParse(t *testing.T) {
 		text  string
 		wants string // in the error; empty for none
 	}{
-		"one":                  {"tokens:\n- {name: a, token: " + secret + "}\n", ""},
-		"with a scope":         {"tokens:\n- name: a\n  token: " + secret + "\n  namespaces: [crawl, prod]\n  selector: {country: de}\n", ""},
-		"two tokens of one":    {"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-next}\n", ""},
-		"as JSON":              {`{"tokens":[{"name":"a","token":"` + secret + `"}]}`, ""},
-		"empty":                {"", "0 entries"},
-		"no entries":           {"tokens:\n", "0 entries"},
-		"namespaces of null":   {"tokens:\n- name: a\n  token: " + secret + "\n  namespaces:\n  # - crawl\n", "tokens[0].namespaces"},
-		"no selector":          {"tokens:\n- {name: a, token: " + secret + ", selector: {}}\n", "tokens[0].selector"},
-		"a selector of null":   {"tokens:\n- name: a\n  token: " + secret + "\n  selector:\n", "tokens[0].selector"},
-		"no namespaces":        {"tokens:\n- {name: a, token: " + secret + ", namespaces: []}\n", "tokens[0].namespaces"},
-		"null":                 {"null\n", "0 entries"},
-		"too many":             {many, "1001 entries"},
-		"not YAML":             {"tokens: [" + secret, "not valid YAML"},
-		"a marked document":    {"---\ntokens:\n- {name: a, token: " + secret + "}\n", ""},
-		"two documents":        {"tokens:\n- {name: a, token: " + secret + "}\n---\ntokens: []\n", "line 3: a second document"},
-		"a broken second one":  {"tokens:\n- {name: a, token: " + secret + "}\n---\n[" + secret, "not valid YAML"},
-		"a list":               {"- " + secret + "\n", "wrong type"},
-		"unknown member":       {"tokens:\n- {name: a, tokn: " + secret + "}\n", "/tokens/0/?"},
-		"other casing":         {"tokens:\n- {Name: a, token: " + secret + "}\n", "/tokens/0/?"},
-		"a token as member":    {"tokens:\n- {" + secret + ": alice}\n", "/tokens/0/?"},
-		"a token as namespace": {"tokens:\n- {name: a, token: " + secret + "-x, namespaces: [" + secret + "/]}\n", "namespaces[0]"},
-		"a key twice":          {"tokens:\n- {name: a, name: b, token: " + secret + "}\n", "line 2: duplicate key"},
-		"a tab":                {"tokens:\n- name: a\n\ttoken: " + secret + "\n", "line 2: not valid YAML"},
-		"a slipped indent":     {"tokens:\n- name: a\n  token: " + secret + "\n   namespaces: [x]\n", "line 4: not valid YAML"},
-		"a misspelt key":       {"tokens:\n- name: a\n  token: " + secret + "\n  namespace: [x]\n", "line 4: /tokens/0/?"},
-		"a bad second entry":   {"tokens:\n- {name: a, token: " + secret + "}\n\n- {name: b}\n", "line 4: tokens[1].token"},
-		"a token with a star":  {"tokens:\n- name: a\n  token: *" + secret + "\n", "must be quoted"},
-		"a closing separator":  {"tokens:\n- {name: a, token: " + secret + "}\n---\n# nothing more\n", ""},
-		"saved on Windows":     {"\ufefftokens:\r\n- name: a\r\n  token: " + secret + "\r\n", ""},
-		"no name":              {"tokens:\n- {token: " + secret + "}\n", "tokens[0].name"},
-		"odd name":             {"tokens:\n- {name: A B, token: " + secret + "}\n", "tokens[0].name"},
-		"name of the default":  {"tokens:\n- {name: default, token: " + secret + "}\n", "already used"},
-		"no token":             {"tokens:\n- {name: a}\n", "tokens[0].token"},
-		"short token":          {"tokens:\n- {name: a, token: short}\n", "tokens[0].token: 5 characters"},
-		"long token":           {"tokens:\n- {name: a, token: " + strings.Repeat("x", 513) + "}\n", "tokens[0].token: 513 characters"},
+		"one": {"tokens:\n- {name: a, token: " + secret + "}\n", ""},
+		"with a scope": {
+			"tokens:\n- name: a\n  token: " + secret + "\n  namespaces: [crawl, prod]\n  selector: {country: de}\n",
+			"",
+		},
+		"two tokens of one": {
+			"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-next}\n", "",
+		},
+		"as JSON":    {`{"tokens":[{"name":"a","token":"` + secret + `"}]}`, ""},
+		"empty":      {"", "0 entries"},
+		"no entries": {"tokens:\n", "0 entries"},
+		"namespaces of null": {
+			"tokens:\n- name: a\n  token: " + secret + "\n  namespaces:\n  # - crawl\n", "tokens[0].namespaces",
+		},
+		"no selector":        {"tokens:\n- {name: a, token: " + secret + ", selector: {}}\n", "tokens[0].selector"},
+		"a selector of null": {"tokens:\n- name: a\n  token: " + secret + "\n  selector:\n", "tokens[0].selector"},
+		"no namespaces": {
+			"tokens:\n- {name: a, token: " + secret + ", namespaces: []}\n", "tokens[0].namespaces",
+		},
+		"null":              {"null\n", "0 entries"},
+		"too many":          {many, "1001 entries"},
+		"not YAML":          {"tokens: [" + secret, "not valid YAML"},
+		"a marked document": {"---\ntokens:\n- {name: a, token: " + secret + "}\n", ""},
+		"two documents": {
+			"tokens:\n- {name: a, token: " + secret + "}\n---\ntokens: []\n", "line 3: a second document",
+		},
+		"a broken second one": {"tokens:\n- {name: a, token: " + secret + "}\n---\n[" + secret, "not valid YAML"},
+		"a list":              {"- " + secret + "\n", "wrong type"},
+		"unknown member":      {"tokens:\n- {name: a, tokn: " + secret + "}\n", "/tokens/0/?"},
+		"other casing":        {"tokens:\n- {Name: a, token: " + secret + "}\n", "/tokens/0/?"},
+		"a token as member":   {"tokens:\n- {" + secret + ": alice}\n", "/tokens/0/?"},
+		"a token as namespace": {
+			"tokens:\n- {name: a, token: " + secret + "-x, namespaces: [" + secret + "/]}\n", "namespaces[0]",
+		},
+		"a key twice": {"tokens:\n- {name: a, name: b, token: " + secret + "}\n", "line 2: duplicate key"},
+		"a tab":       {"tokens:\n- name: a\n\ttoken: " + secret + "\n", "line 2: not valid YAML"},
+		"a slipped indent": {
+			"tokens:\n- name: a\n  token: " + secret + "\n   namespaces: [x]\n", "line 4: not valid YAML",
+		},
+		"a misspelt key": {
+			"tokens:\n- name: a\n  token: " + secret + "\n  namespace: [x]\n", "line 4: /tokens/0/?",
+		},
+		"a bad second entry": {
+			"tokens:\n- {name: a, token: " + secret + "}\n\n- {name: b}\n", "line 4: tokens[1].token",
+		},
+		"a token with a star": {"tokens:\n- name: a\n  token: *" + secret + "\n", "must be quoted"},
+		"a closing separator": {"tokens:\n- {name: a, token: " + secret + "}\n---\n# nothing more\n", ""},
+		"saved on Windows":    {"\ufefftokens:\r\n- name: a\r\n  token: " + secret + "\r\n", ""},
+		"no name":             {"tokens:\n- {token: " + secret + "}\n", "tokens[0].name"},
+		"odd name":            {"tokens:\n- {name: A B, token: " + secret + "}\n", "tokens[0].name"},
+		"name of the default": {"tokens:\n- {name: default, token: " + secret + "}\n", "already used"},
+		"no token":            {"tokens:\n- {name: a}\n", "tokens[0].token"},
+		"short token":         {"tokens:\n- {name: a, token: short}\n", "tokens[0].token: 5 characters"},
+		"long token": {
+			"tokens:\n- {name: a, token: " + strings.Repeat("x", 513) + "}\n",
+			"tokens[0].token: 513 characters",
+		},
 		"token with a newline": {"tokens:\n- {name: a, token: \"" + secret + "\\n\"}\n", "visible ASCII"},
 		"number as token":      {"tokens:\n- {name: a, token: 12345678901234567}\n", "/tokens/0/token"},
-		"same token":           {"tokens:\n- {name: a, token: " + secret + "}\n- {name: b, token: " + secret + "}\n", "tokens[1].token"},
-		"same name elsewhere":  {"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-b, namespaces: [x]}\n", "tokens[1].name"},
-		"the default token":    {"tokens:\n- {name: a, token: " + secret + "-default, namespaces: [x]}\n", "tokens[0].token: must differ from DISCOVERY_TOKEN"},
-		"an alias":             {"tokens:\n- {name: &n a, token: " + secret + "}\n- {name: *n, token: " + secret + "-b}\n", "line 3: aliases"},
-		"odd namespace":        {"tokens:\n- {name: a, token: " + secret + ", namespaces: [\"*\"]}\n", "namespaces[0]"},
-		"hosts":                {withHosts("{allow: [Shop.Example., bücher.example, 192.0.2.1, '[2001:db8::1]'], deny: [ads.shop.example]}"), ""},
-		"only denied hosts":    {withHosts("{deny: [ads.example]}"), ""},
-		"hosts of null":        {withHosts(""), "tokens[0].hosts.allow"},
-		"no hosts":             {withHosts("{}"), "tokens[0].hosts.allow"},
-		"no allowed host":      {withHosts("{allow: [], deny: [ads.example]}"), "hosts.allow: the list is empty"},
-		"allowed of null":      {withHosts("{allow: null, deny: [ads.example]}"), "hosts.allow: the list is empty"},
-		"no denied host":       {withHosts("{allow: [shop.example], deny: []}"), "hosts.deny: the list is empty"},
-		"an empty host":        {withHosts("{allow: [null]}"), "hosts.allow[0]"},
-		"hosts as a list":      {withHosts("[shop.example]"), "/tokens/0/hosts"},
-		"a misspelt list":      {withHosts("{allow: [shop.example], denied: [ads.shop.example]}"), "/tokens/0/hosts/?"},
-		"a token as host":      {withHosts("{deny: [a.example, " + secret + "/]}"), "hosts.deny[1]"},
-		"other hosts of one":   {withHosts("{allow: [a.example]}") + "- {name: a, token: " + secret + "-b}\n", "tokens[1].name"},
-		"odd selector":         {"tokens:\n- {name: a, token: " + secret + ", selector: {\"a b\": c}}\n", "selector"},
+		"same token": {
+			"tokens:\n- {name: a, token: " + secret + "}\n- {name: b, token: " + secret + "}\n",
+			"tokens[1].token",
+		},
+		"same name elsewhere": {
+			"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-b, namespaces: [x]}\n",
+			"tokens[1].name",
+		},
+		"the default token": {
+			"tokens:\n- {name: a, token: " + secret + "-default, namespaces: [x]}\n",
+			"tokens[0].token: must differ from DISCOVERY_TOKEN",
+		},
+		"an alias": {
+			"tokens:\n- {name: &n a, token: " + secret + "}\n- {name: *n, token: " + secret + "-b}\n",
+			"line 3: aliases",
+		},
+		"odd namespace": {"tokens:\n- {name: a, token: " + secret + ", namespaces: [\"*\"]}\n", "namespaces[0]"},
+		"hosts": {
+			withHosts("{allow: [Shop.Example., bücher.example, 192.0.2.1, '[2001:db8::1]'], deny: [ads.shop.example]}"),
+			"",
+		},
+		"only denied hosts": {withHosts("{deny: [ads.example]}"), ""},
+		"hosts of null":     {withHosts(""), "tokens[0].hosts.allow"},
+		"no hosts":          {withHosts("{}"), "tokens[0].hosts.allow"},
+		"no allowed host":   {withHosts("{allow: [], deny: [ads.example]}"), "hosts.allow: the list is empty"},
+		"allowed of null":   {withHosts("{allow: null, deny: [ads.example]}"), "hosts.allow: the list is empty"},
+		"no denied host":    {withHosts("{allow: [shop.example], deny: []}"), "hosts.deny: the list is empty"},
+		"an empty host":     {withHosts("{allow: [null]}"), "hosts.allow[0]"},
+		"hosts as a list":   {withHosts("[shop.example]"), "/tokens/0/hosts"},
+		"a misspelt list":   {withHosts("{allow: [shop.example], denied: [ads.shop.example]}"), "/tokens/0/hosts/?"},
+		"a token as host":   {withHosts("{deny: [a.example, " + secret + "/]}"), "hosts.deny[1]"},
+		"other hosts of one": {
+			withHosts("{allow: [a.example]}") + "- {name: a, token: " + secret + "-b}\n", "tokens[1].name",
+		},
+		"odd selector": {"tokens:\n- {name: a, token: " + secret + ", selector: {\"a b\": c}}\n", "selector"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			set, err := parse([]byte(tc.text), sha256.Sum256([]byte(secret+"-default")))
@@ -206,6 +246,7 @@ func TestTokensAreRotatedLive(t *testing.T) {
 		if !r.knows(secret + "-3") {
 			t.Errorf("%s: the tokens before are out of force", what)
 		}
+
 		again := strings.Count(r.logged(), "was read again")
 		must(t, os.RemoveAll(path))
 		must(t, os.WriteFile(path, content(secret+"-3"), 0o600))
@@ -218,7 +259,7 @@ func TestTokensAreRotatedLive(t *testing.T) {
 	}
 }
 
-// The kubelet exchanges a folder behind a symbolic link; neither the file nor its link is written.
+// The kubelet swaps a directory behind a symbolic link. Neither the file nor its link is written.
 func TestASecretVolumeIsFollowed(t *testing.T) {
 	root := t.TempDir()
 	publish := func(version, token string) {
@@ -230,6 +271,7 @@ func TestASecretVolumeIsFollowed(t *testing.T) {
 	}
 	publish("..1", secret)
 	must(t, os.Symlink(filepath.Join("..data", "tokens.yaml"), filepath.Join(root, "tokens.yaml")))
+
 	r := start(t, filepath.Join(root, "tokens.yaml"))
 	for i := range 3 {
 		token := fmt.Sprintf("%s-%d", secret, i)
@@ -243,8 +285,10 @@ func TestLoadFailsClearly(t *testing.T) {
 	if _, err := Load(path, "", clock.RealClock{}, logr.Discard()); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("no file: %v", err)
 	}
+
 	must(t, os.WriteFile(path, nil, 0o600))
-	if _, err := Load(path, "", clock.RealClock{}, logr.Discard()); err == nil || !strings.Contains(err.Error(), "0 entries") {
+	if _, err := Load(path, "", clock.RealClock{}, logr.Discard()); err == nil ||
+		!strings.Contains(err.Error(), "0 entries") {
 		t.Errorf("an empty file: %v", err)
 	}
 }
