@@ -15,7 +15,10 @@ import (
 
 func TestActivity_ForgetsThePagesOfADeletedProxy(t *testing.T) {
 	clock := clocktesting.NewFakeClock(time.Unix(1e9, 0))
-	e, err := engine.New(engine.Options{Fleet: fleet.NewStore(), Clock: clock, Health: health.Options{Prober: health.NewProber(health.ProberOptions{})}})
+	e, err := engine.New(engine.Options{
+		Fleet: fleet.NewStore(), Clock: clock,
+		Health: health.Options{Prober: health.NewProber(health.ProberOptions{})},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

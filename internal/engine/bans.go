@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// banCounter passes the ledger's cooldowns on to the usage, the pools and the log.
+// banCounter logs the cooldowns that the ledger starts, and passes the bans among them on to the
+// usage statistics and the pools.
 type banCounter struct {
 	usage    *usage.Store
 	archive  *usage.Archive
@@ -23,21 +24,25 @@ type banCounter struct {
 	log      logr.Logger
 }
 
-// observe counts a ban and tells the proxy's pool of it. It logs who put which proxy into cooldown, because a metric would need a
-// series for each proxy and target.
+// observe logs a cooldown. If the cooldown is a ban, observe also counts it and notifies the
+// proxy's pool. Who put which proxy into cooldown is logged because a metric would need a series
+// for each proxy and target.
 func (b *banCounter) observe(cd lease.Cooldown) {
 	b.log.V(1).Info("a proxy rests", "namespace", cd.Proxy.Namespace, "proxy", cd.Proxy.Name,
 		"principal", cd.Principal, "result", string(cd.Result), "target", cd.Target, "until", cd.Until)
 	if cd.Result != lease.ResultBanned {
 		return
 	}
+
 	b.usage.Add(cd.Principal, cd.Proxy.String(), cmp.Or(cd.Target, gatewayapi.Other), usage.Totals{Bans: 1})
 	p := b.fleet.Get(cd.Proxy)
 	ban := usage.Figures{Totals: usage.Totals{Bans: 1}}
 	b.archive.Add(cd.Principal, cd.Target, usage.GroupOf(p), ban)
 	b.activity.Add(&usage.Traffic{
-		Principal: cd.Principal, Host: cd.Target, Proxy: cd.Proxy.String(), Group: usage.GroupOf(p), Through: p, Recent: usage.Recent{Figures: ban},
+		Principal: cd.Principal, Host: cd.Target, Proxy: cd.Proxy.String(),
+		Group: usage.GroupOf(p), Through: p, Recent: usage.Recent{Figures: ban},
 	})
+
 	if p != nil && p.Attributes[v1alpha1.AttributePool] != "" {
 		b.wakePool(types.NamespacedName{Namespace: cd.Proxy.Namespace, Name: p.Attributes[v1alpha1.AttributePool]})
 	}

@@ -1,8 +1,9 @@
-// Package engine wires the components that serve crawlers: the fleet, its health checks, the ledger, usage, Budgets, Sites, pacing and
-// the HTTP API.
+// Package engine wires the components that serve crawlers: the fleet, its health checks, the
+// ledger, usage, Budgets, Sites, pacing and the HTTP API.
 //
-// An Engine gets its objects from one of two sources. In the operator, informers feed it, and controllers write its state back to the
-// cluster. In epx run and epx serve, a Loader (loader.go) gives it the objects of files and lists.
+// An Engine gets its objects from one of two sources. In the operator, informers feed it, and
+// controllers write its state back to the cluster. In epx run and epx serve, a Loader (loader.go)
+// gives it the objects of files and lists.
 package engine
 
 import (
@@ -32,19 +33,23 @@ type Options struct {
 	Fleet *fleet.Store
 	Clock clock.WithTicker
 	Log   logr.Logger
-	// Leading reports whether this process serves crawlers, which it also does while it is cut off from the API server. InTerm reports
-	// whether it is certain that no other replica does. Nil means always for both.
+	// Leading reports whether this process serves crawlers, which it also does while it is cut off
+	// from the API server. InTerm reports whether it is certain that no other replica does. Nil
+	// means always for both.
 	Leading, InTerm func() bool
-	// CutOffSince returns the zero time unless this process is cut off. It can be nil.
+	// CutOffSince returns when this process was cut off from the API server, or the zero time if it
+	// is not cut off. The function can be nil.
 	CutOffSince func() time.Time
-	// Lease and Health have the settings of those components. New sets the fields that refer to other components.
+	// Lease and Health are the options of the lease ledger and of the health checks. New sets their
+	// fields that refer to other components.
 	Lease  lease.Options
 	Health health.Options
-	// UsageStore keeps the usage and the accounts of Budgets. It is nil if they stay in memory.
+	// UsageStore saves the usage and the accounts of Budgets. It is nil if they are kept only in memory.
 	UsageStore store.Store
 }
 
-// Engine has the components. Its owner must start Ledger, Keeper, Health and Meter, the last two only once Fleet is complete.
+// Engine holds the components that serve crawlers. Its owner must start Ledger, Keeper, Health and
+// Meter. Health and Meter must be started only once Fleet has all proxies.
 type Engine struct {
 	Fleet    *fleet.Store
 	Health   *health.Engine
@@ -52,12 +57,13 @@ type Engine struct {
 	Usage    *usage.Store
 	Archive  *usage.Archive
 	Activity *usage.Activity
-	// Meter charges the prices per hour.
+	// Meter charges the hourly prices of the proxies to Archive.
 	Meter *usage.Meter
-	// Sites holds the current Sites, and SiteSupport knows which of their fields the connected gateways ignore.
+	// Sites holds the current Sites, and SiteSupport knows which of their fields the connected
+	// gateways ignore.
 	Sites       site.Holder
 	SiteSupport site.Support
-	// Pace gives out the turns for paced sites.
+	// Pace decides when each request to a rate-limited site may be sent.
 	Pace pace.Scheduler
 	// Budgets has the Budgets and what they have spent. Keeper saves that and the usage.
 	Budgets budget.Book
@@ -74,16 +80,21 @@ func New(o Options) (e *Engine, err error) {
 		o.Leading = func() bool { return true }
 	}
 	e = &Engine{
-		Fleet: o.Fleet, Usage: usage.New(o.Clock), Activity: usage.NewActivity(o.Clock), Archive: usage.NewArchive(o.Clock, o.Log.WithName("usage")),
-		clock: o.Clock, leading: o.Leading, cutOffSince: o.CutOffSince,
+		Fleet: o.Fleet, Usage: usage.New(o.Clock), Activity: usage.NewActivity(o.Clock),
+		Archive: usage.NewArchive(o.Clock, o.Log.WithName("usage")),
+		clock:   o.Clock, leading: o.Leading, cutOffSince: o.CutOffSince,
 	}
 	e.Activity.Fleet = o.Fleet
 	e.SiteSupport.Changed = func() {}
 	e.Meter = &usage.Meter{Archive: e.Archive, Fleet: o.Fleet}
 	e.Keeper = keeper.New(keeper.Options{
 		Store: o.UsageStore, Leading: o.Leading, InTerm: o.InTerm, Clock: o.Clock, Log: o.Log.WithName("usage"),
-		Parts: []keeper.Part{{Content: &e.Budgets, Every: 2 * time.Second}, {Content: e.Archive, Every: 10 * time.Second}},
+		Parts: []keeper.Part{
+			{Content: &e.Budgets, Every: 2 * time.Second},
+			{Content: e.Archive, Every: 10 * time.Second},
+		},
 	})
+
 	o.Health.Store = o.Fleet
 	o.Health.Clock = o.Clock
 	o.Health.Logger = o.Log.WithName("health")
@@ -91,6 +102,7 @@ func New(o Options) (e *Engine, err error) {
 	if e.Health, err = health.New(o.Health); err != nil {
 		return nil, err
 	}
+
 	o.Lease.InTerm = o.InTerm
 	if e.Ledger, err = lease.New(e.completeLease(o.Lease, o.Log.WithName("lease"))); err != nil {
 		return nil, err
@@ -99,10 +111,18 @@ func New(o Options) (e *Engine, err error) {
 }
 
 func (e *Engine) completeLease(o lease.Options, log logr.Logger) lease.Options {
-	bans := &banCounter{usage: e.Usage, archive: e.Archive, activity: e.Activity, fleet: e.Fleet, wakePool: o.OnDemand, log: log}
+	bans := &banCounter{
+		usage:    e.Usage,
+		archive:  e.Archive,
+		activity: e.Activity,
+		fleet:    e.Fleet,
+		wakePool: o.OnDemand,
+		log:      log,
+	}
 	if bans.wakePool == nil {
 		bans.wakePool = func(types.NamespacedName) {}
 	}
+
 	o.Fleet = e.Fleet
 	o.Clock = e.clock
 	o.Log = log
@@ -112,19 +132,21 @@ func (e *Engine) completeLease(o lease.Options, log logr.Logger) lease.Options {
 	o.OnShortage = e.Health.Wanted
 	o.OnWait = e.Health.Awaited
 	o.MayGrant = e.leading
-	if o.Store != nil { // it must be loaded after the fleet, and the health checks start after the fleet too
+	if o.Store != nil { // the store must be loaded after the fleet, and Synced implies that the fleet is loaded
 		o.MayGrant = func() bool { return e.leading() && e.Health.Synced() }
 	}
 	return o
 }
 
-// Ready reports whether the API may serve. Earlier, every proxy would seem absent or unhealthy, which clients take as final, and a request
-// could escape a Site or a Budget. It does not block.
+// Ready reports whether the API may serve requests. Before that, every proxy would seem absent or
+// unhealthy, which clients take as final, and a request could bypass a Site or a Budget. Ready does
+// not block.
 func (e *Engine) Ready() bool {
 	return e.leading() && e.Health.Synced() && e.Ledger.Ready() && e.Budgets.Budgets() != nil && e.Sites.Index() != nil
 }
 
-// API returns the HTTP API with the settings of o. It sets the fields that refer to components.
+// API returns the HTTP API with the settings of o. It sets the fields of o that refer to the
+// Engine's components.
 func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Fleet = e.Fleet
 	o.Ledger = e.Ledger

@@ -39,26 +39,36 @@ func parse[T any](t *testing.T, documents ...string) (all []*T) {
 	return all
 }
 
-// start returns an engine with a proxy in each of two namespaces, and its API. The team sees only the first.
+// start returns an engine with a proxy in each of two namespaces, and its API. The team sees only
+// the first.
 func start(t *testing.T) (*engine.Loader, http.Handler) {
 	t.Helper()
-	e, err := engine.New(engine.Options{Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{Prober: health.NewProber(health.ProberOptions{})}})
+	e, err := engine.New(engine.Options{
+		Fleet: fleet.NewStore(), Clock: clock.RealClock{},
+		Health: health.Options{Prober: health.NewProber(health.ProberOptions{})},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	loader := engine.NewLoader(e, nil)
 	const unprobed = "spec: {mode: External, attributes: {kind: own}, endpoint: {host: proxy.test, port: 1}, auth: {secretRef: {name: missing}}}}"
-	loader.SetProxies("test", parse[v1alpha1.Proxy](t, "{metadata: {namespace: a, name: p}, "+unprobed, "{metadata: {namespace: b, name: p}, "+unprobed), nil)
+	loader.SetProxies("test", parse[v1alpha1.Proxy](t, "{metadata: {namespace: a, name: p}, "+unprobed,
+		"{metadata: {namespace: b, name: p}, "+unprobed), nil)
 	go e.Health.Start(t.Context())
 	eventually.True(t, "the engine is ready", e.Ready)
+
 	path := filepath.Join(t.TempDir(), "tokens.yaml")
-	if err := os.WriteFile(path, []byte("tokens: [{name: team, token: "+teamToken+", namespaces: [a]}]"), 0o600); err != nil {
+	if err := os.WriteFile(path,
+		[]byte("tokens: [{name: team, token: "+teamToken+", namespaces: [a]}]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	tokens, err := tokenfile.Load(path, "admin", clock.RealClock{}, logr.Discard())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	api, err := e.API(server.Options{Token: "admin", Tokens: tokens})
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +80,8 @@ func start(t *testing.T) (*engine.Loader, http.Handler) {
 func list(t *testing.T, api http.Handler, token, route string) (all []client.Object) {
 	t.Helper()
 	for query := "?limit=1"; ; {
-		req, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/"+route+query, nil), httptest.NewRecorder()
+		req, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet,
+			"/v1/"+route+query, nil), httptest.NewRecorder()
 		req.Header.Set("Authorization", "Bearer "+token)
 		api.ServeHTTP(w, req)
 		var page struct {
@@ -101,16 +112,20 @@ func TestSites_AreListedWithEveryFieldToThoseWhoUseTheirNamespace(t *testing.T) 
   expect: [{text: price, pathPrefix: /p}],
   repeatablePosts: [/q], mirror: true, streaming: true, learning: Disabled, insecureSkipVerify: true, refuse: [image], robots: {userAgent: bot}, rateLimit: {total: 5/s, perExit: 30/m},
   rules: [{result: banned, match: {status: [418], pathPrefix: /p, bodyContains: x, header: {name: Server, contains: z}}}]}}`,
-		"{metadata: {namespace: a, name: late}, spec: {hosts: [shop.example], passthrough: true}}", "{metadata: {namespace: b, name: other}, spec: {hosts: [b.example]}}")
-	sites = slices.Insert(sites, 2, parse[v1alpha1.Site](t, "{metadata: {namespace: a, name: shops}, spec: {hostsWithHeader: {name: Server, contains: z}}}")...)
+		"{metadata: {namespace: a, name: late}, spec: {hosts: [shop.example], passthrough: true}}",
+		"{metadata: {namespace: b, name: other}, spec: {hosts: [b.example]}}")
+	sites = slices.Insert(sites, 2, parse[v1alpha1.Site](t,
+		"{metadata: {namespace: a, name: shops}, spec: {hostsWithHeader: {name: Server, contains: z}}}")...)
 	loader.SetSites(sites)
 	if got := names(list(t, api, "admin", "sites")); got != "a/all a/late a/shops b/other" {
 		t.Errorf("the administrator sees %s", got)
 	}
+
 	seen := list(t, api, teamToken, "sites")
 	if names(seen) != "a/all a/late a/shops" || !strings.Contains(string(seen[1].Status), `"reason":"Shadowed"`) {
 		t.Fatalf("the team sees %s", seen)
 	}
+
 	for i, o := range seen {
 		var got v1alpha1.SiteSpec
 		if err := json.Unmarshal(o.Spec, &got); err != nil || !cmp.Equal(got, sites[i].Spec) {
@@ -127,12 +142,16 @@ func TestBudgets_AreListedToThoseWhomTheyLimit(t *testing.T) {
 		"{metadata: {namespace: a, name: theirs}, spec: {period: Day, maxBytes: 1G, principals: [rival]}}",
 		"{metadata: {namespace: a, name: unmatched}, spec: {period: Day, maxBytes: 1G, selector: {kind: other}}}",
 		"{metadata: {namespace: b, name: elsewhere}, spec: {period: Day, maxBytes: 1G}}"))
+
 	all := list(t, api, "admin", "budgets")
-	if names(all) != "a/everybody a/ours a/theirs a/unmatched b/elsewhere" || !strings.Contains(string(all[0].Status), "the proxy p has no price") {
+	if names(all) != "a/everybody a/ours a/theirs a/unmatched b/elsewhere" ||
+		!strings.Contains(string(all[0].Status), "the proxy p has no price") {
 		t.Errorf("the administrator sees %s", all)
 	}
+
 	seen := list(t, api, teamToken, "budgets")
-	if names(seen) != "a/everybody a/ours" || strings.Contains(string(seen[0].Status), "the proxy p") || !strings.Contains(string(seen[0].Status), "less than 80% of 2.5") ||
+	if names(seen) != "a/everybody a/ours" || strings.Contains(string(seen[0].Status), "the proxy p") ||
+		!strings.Contains(string(seen[0].Status), "less than 80% of 2.5") ||
 		string(seen[1].Spec) != `{"selector":{"kind":"own"},"principals":["team"],"period":"Month","maxBytes":"5G"}` {
 		t.Errorf("the team sees %s", seen)
 	}
@@ -141,7 +160,8 @@ func TestBudgets_AreListedToThoseWhomTheyLimit(t *testing.T) {
 // The stores of epx serve hold these UIDs, so another derivation would lose their sessions and spending.
 func TestLoader_DerivesTheUIDsThatAreStored(t *testing.T) {
 	loader, _ := start(t)
-	budgets := parse[v1alpha1.Budget](t, "{metadata: {namespace: default, name: vendor}, spec: {period: Day, maxCost: '1'}}")
+	budgets := parse[v1alpha1.Budget](t,
+		"{metadata: {namespace: default, name: vendor}, spec: {period: Day, maxCost: '1'}}")
 	loader.SetBudgets(budgets)
 	if got := budgets[0].UID; got != "e26ed23da511ccb1a9b68453aa2ac388" {
 		t.Errorf("the UID is %s", got)

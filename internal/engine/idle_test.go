@@ -26,9 +26,9 @@ type idleRig struct {
 	loader *engine.Loader
 
 	mu sync.Mutex
-	// probes counts by the name of the list.
+	// probes counts the probes by the name of their list.
 	probes map[string]int
-	// fails decides the nth probe of a list.
+	// fails reports whether the nth probe of a list fails.
 	fails func(list, entry string, nth int) bool
 }
 
@@ -37,12 +37,14 @@ func withIdleRig(t *testing.T, test func(*idleRig)) {
 		r := &idleRig{t: t, probes: map[string]int{}}
 		r.kill("")
 		var err error
-		r.Engine, err = engine.New(engine.Options{Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{
-			Prober: r, Tick: 10 * time.Second,
-		}})
+		r.Engine, err = engine.New(engine.Options{Fleet: fleet.NewStore(),
+			Clock: clock.RealClock{}, Health: health.Options{
+				Prober: r, Tick: 10 * time.Second,
+			}})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r.loader = engine.NewLoader(r.Engine, nil)
 		go r.Health.Start(t.Context())
 		go r.Ledger.Start(t.Context())
@@ -75,8 +77,12 @@ func (r *idleRig) kill(dead string) {
 func (r *idleRig) load(list string, entries int, changes ...func(*v1alpha1.Proxy)) {
 	var all []*v1alpha1.Proxy
 	for i := range entries {
-		p := parse[v1alpha1.Proxy](r.t, fmt.Sprintf("spec: {mode: External, attributes: {list: %s}, endpoint: {host: %[1]s.test, port: %d}}", list, i+1))[0]
-		p.ObjectMeta = metav1.ObjectMeta{Namespace: "ns", Name: fmt.Sprint(list, i), Labels: map[string]string{v1alpha1.LabelSource: list}}
+		p := parse[v1alpha1.Proxy](r.t,
+			fmt.Sprintf("spec: {mode: External, attributes: {list: %s}, endpoint: {host: %[1]s.test, port: %d}}",
+				list, i+1))[0]
+		p.ObjectMeta = metav1.ObjectMeta{
+			Namespace: "ns", Name: fmt.Sprint(list, i), Labels: map[string]string{v1alpha1.LabelSource: list},
+		}
 		for _, change := range changes {
 			change(p)
 		}
@@ -142,7 +148,7 @@ func TestIdle_AHundredEntriesTakeLessThanAGigabyteAMonth(t *testing.T) {
 			r.failIf(fails)
 			r.load("a", 100)
 			r.pass(untilIdle)
-			r.load("a", 100) // A refresh is no use.
+			r.load("a", 100) // Loading a list again does not count as using it.
 			probes := r.pass(hours * time.Hour)["a"]
 			gigabytes := float64(probes) * bytesPerProbe * 30 * 24 / hours / 1e9
 			r.t.Logf("%s: %d probes, which is %.2f GB a month", name, probes, gigabytes)
@@ -173,7 +179,9 @@ func TestIdle_AUseRestoresTheIntervalOfItsListForTenMinutes(t *testing.T) {
 		"a renewal":      func(r *idleRig, l lease.Lease) { r.Ledger.Renew(r.t.Context(), l.ID, "", time.Hour) },
 		"a report of ok": func(r *idleRig, l lease.Lease) { r.Health.Working(l.Proxy.Key) },
 		"a request": func(r *idleRig, l lease.Lease) {
-			r.Ledger.ReportGateway(r.t.Context(), lease.GatewayReport{Gateway: "g", Used: []types.NamespacedName{l.Proxy.Key}})
+			r.Ledger.ReportGateway(r.t.Context(), lease.GatewayReport{
+				Gateway: "g", Used: []types.NamespacedName{l.Proxy.Key},
+			})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -200,6 +208,7 @@ func TestIdle_TheDeathAndTheReturnOfAWholeListAreSoonFound(t *testing.T) {
 		if n := r.available("a"); n != 0 {
 			r.t.Errorf("%d dead entries are available", n)
 		}
+
 		r.pass(untilIdle)
 		r.kill("")
 		r.pass(9 * time.Minute)

@@ -20,20 +20,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Loader is the source of an Engine without a cluster. The objects that it is given must be valid, and have their namespaces. It sets
-// their UIDs and changes nothing else. It is safe for concurrent use.
+// Loader gives an Engine its Proxies, Sites and Budgets when there is no cluster. The objects that
+// it is given must be valid, and must have their namespaces set. It sets their UIDs and changes
+// nothing else. It is safe for concurrent use.
 type Loader struct {
 	engine *Engine
-	// siteCA has the PEM certificates that probes trust besides the system's.
+	// siteCA has the PEM certificates that probes trust besides the system's root certificates.
 	siteCA    []byte
 	converter *fleet.Converter
 
 	mu sync.Mutex
-	// origins has the origin of each Proxy.
+	// origins maps each Proxy to the origin, such as a list, that SetProxies was given for it.
 	origins map[types.NamespacedName]string
 }
 
-// NewLoader returns a Loader that has given e no Proxies, Sites or Budgets. siteCA can be nil.
+// NewLoader returns a Loader for e, and starts e with no Proxies, Sites or Budgets. siteCA can be nil.
 func NewLoader(e *Engine, siteCA []byte) *Loader {
 	l := &Loader{engine: e, siteCA: siteCA, converter: fleet.NewConverter(), origins: map[types.NamespacedName]string{}}
 	l.SetSites(nil)
@@ -41,8 +42,8 @@ func NewLoader(e *Engine, siteCA []byte) *Loader {
 	return l
 }
 
-// setUID derives the UID from the kind, the namespace and the name, so that sessions, cooldowns and spending outlast an edit and a restart.
-// Stores hold these UIDs, so the derivation must not change.
+// setUID derives the UID from the kind, the namespace and the name, so that sessions, cooldowns and
+// spending outlast an edit and a restart. Stores hold these UIDs, so the derivation must not change.
 func setUID(kind string, o metav1.Object) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%s/%s", kind, o.GetNamespace(), o.GetName()))
 	o.SetUID(types.UID(hex.EncodeToString(sum[:16])))
@@ -52,16 +53,18 @@ func keyOf(o metav1.Object) types.NamespacedName {
 	return types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}
 }
 
-// SetProxies replaces the Proxies that have come from origin, such as a list. It adds the new ones before it removes any. A Proxy whose
-// Secret is missing or invalid gets no requests.
+// SetProxies replaces the Proxies that have come from origin, such as a list. It adds the new ones
+// before it removes any. A Proxy whose Secret is missing or invalid gets no requests.
 func (l *Loader) SetProxies(origin string, proxies []*v1alpha1.Proxy, secrets []*corev1.Secret) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	credentials := map[types.NamespacedName]*provider.Credentials{}
 	for _, s := range secrets {
 		setUID("Secret", s)
 		credentials[keyOf(s)], _ = fleet.CredentialsFromSecret(s, true)
 	}
+
 	present := make(map[types.NamespacedName]bool, len(proxies))
 	for _, p := range proxies {
 		setUID("Proxy", p)
@@ -73,6 +76,7 @@ func (l *Loader) SetProxies(origin string, proxies []*v1alpha1.Proxy, secrets []
 		l.origins[keyOf(p)] = origin
 		present[keyOf(p)] = true
 	}
+
 	for key, from := range l.origins {
 		if from == origin && !present[key] {
 			l.engine.Fleet.Remove(key, l.engine.Fleet.Get(key).UID)
@@ -81,7 +85,8 @@ func (l *Loader) SetProxies(origin string, proxies []*v1alpha1.Proxy, secrets []
 	}
 }
 
-// snapshot trusts the siteCA of p, because the only tenant is the user who has written it.
+// snapshot converts p into the form that the fleet holds. It trusts the siteCA that p specifies,
+// because without a cluster the only tenant is the user who has written p.
 func (l *Loader) snapshot(p *v1alpha1.Proxy, credentials *provider.Credentials) *fleet.Proxy {
 	next := l.converter.Snapshot(p, credentials, true)
 	next.HasNoStatus = true
@@ -103,6 +108,7 @@ func (l *Loader) SetSites(all []*v1alpha1.Site) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("Site %s: %s", s.Name, omission))
 		}
 	}
+
 	l.engine.Sites.Set(site.NewIndex(specs))
 	return warnings
 }

@@ -12,12 +12,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
-// exhausted leaves the amount out of the message, because a changed condition is written at once.
+// exhausted returns the Budget's Exhausted condition for the level l. The message leaves out the
+// spent amount, because every change of a condition is written to the status at once.
 func exhausted(b *v1alpha1.Budget, f Facts, l level) metav1.Condition {
 	field, limit := "maxCost", string(b.Spec.MaxCost)
 	if f.Spec.Measure == budget.Bytes {
 		field, limit = "maxBytes", string(b.Spec.MaxBytes)
 	}
+
 	_, end := f.Spec.Period.Around(f.Account.PeriodStart)
 	refill := end.Format(time.RFC3339)
 	c := metav1.Condition{Type: v1alpha1.BudgetConditionExhausted, Status: metav1.ConditionFalse}
@@ -27,11 +29,13 @@ func exhausted(b *v1alpha1.Budget, f Facts, l level) metav1.Condition {
 		c.Message = fmt.Sprintf("less than 80%% of %s is spent; the Budget refills at %s", limit, refill)
 	case nearlySpent:
 		c.Reason = v1alpha1.BudgetReasonNearlySpent
-		c.Message = fmt.Sprintf("at least 80%% of %s is spent; raise spec.%s if the rest will not last until %s", limit, field, refill)
+		c.Message = fmt.Sprintf("at least 80%% of %s is spent; raise spec.%s if the rest will not last until %s",
+			limit, field, refill)
 	case spent:
 		c.Status = metav1.ConditionTrue
 		c.Reason = v1alpha1.BudgetReasonSpent
-		c.Message = fmt.Sprintf("all of %s is spent, so the traffic that the Budget covers is stopped until %s; raise spec.%s to resume it sooner", limit, refill, field)
+		c.Message = fmt.Sprintf("all of %s is spent, so the traffic that the Budget covers is stopped until %s; raise spec.%s to resume it sooner",
+			limit, refill, field)
 	}
 	return c
 }
@@ -63,10 +67,11 @@ func effective(f Facts) metav1.Condition {
 	return c
 }
 
-// unnamedList is the source of the one list of epx run and epx serve.
+// unnamedList is the Source of the proxies from the single, unnamed proxy list of epx run and epx serve.
 const unnamedList = "list"
 
-// noPriceMessage names a pool or a list instead of its member, because that would undo an edit of the member.
+// noPriceMessage says which proxy has no price per GB, and how to set one. For a member of a pool
+// or a list it names the pool or the list, because they would undo an edit of the member.
 func noPriceMessage(c Coverage) string {
 	subject, remedy := "the proxy "+c.unpriced.Key.Name, "set its spec.price.perGB"
 	switch {
@@ -77,11 +82,18 @@ func noPriceMessage(c Coverage) string {
 	case c.unpriced.Source != "":
 		subject, remedy = "the list "+c.unpriced.Source, "pass --price-per-gb with the list"
 	}
-	return fmt.Sprintf("%s has no price per GB, so its traffic does not count towards maxCost; %s, narrow spec.selector, or use maxBytes", subject, remedy)
+
+	return fmt.Sprintf("%s has no price per GB, so its traffic does not count towards maxCost; %s, narrow spec.selector, or use maxBytes",
+		subject, remedy)
 }
 
 func durable(f Facts) metav1.Condition {
-	c := metav1.Condition{Type: v1alpha1.BudgetConditionDurable, Status: metav1.ConditionFalse, Reason: v1alpha1.BudgetReasonStoreUnavailable}
+	c := metav1.Condition{
+		Type:   v1alpha1.BudgetConditionDurable,
+		Status: metav1.ConditionFalse,
+		Reason: v1alpha1.BudgetReasonStoreUnavailable,
+	}
+
 	const remedy = "; restore the store of --lease-store, whose error is in the operator's log"
 	switch {
 	case f.Storage == keeper.NoStore:
@@ -99,8 +111,8 @@ func durable(f Facts) metav1.Condition {
 	return c
 }
 
-// progressOf says whether the Budget does what its spec asks. A spent Budget does, and so does one without proxies, because its pool
-// may be scaled to zero.
+// progressOf returns whether the Budget works as its spec asks. A spent Budget counts as working.
+// So does a Budget that covers no proxies, because their pool may be scaled to zero.
 func progressOf(b *v1alpha1.Budget, f Facts) progress.State {
 	if c := effective(f); c.Reason == v1alpha1.BudgetReasonNoPrice {
 		return progress.StalledUnlessCured(&c, b.Status.Conditions, b.Generation, f.Now)

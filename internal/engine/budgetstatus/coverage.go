@@ -8,14 +8,16 @@ import (
 // Coverage describes the proxies that a Budget covers.
 type Coverage struct {
 	matches bool
-	// unpriced is the first by name that has no price per GB, or nil.
+	// unpriced is the first covered proxy, by name, that has no price per GB. It is nil if all have
+	// a price.
 	unpriced *fleet.Proxy
 }
 
 // CoverageOf searches the fleet for the proxies that spec covers.
 func CoverageOf(spec *budget.Spec, proxies *fleet.Store) (c Coverage) {
 	for _, p := range proxies.Select(spec.Namespace, spec.Selector) {
-		if !spec.Covers(p.Key.Namespace, p.Attributes) { // Select also matches the choices of a rotating proxy
+		if !spec.Covers(p.Key.Namespace, p.Attributes) {
+			// Select also matches attributes that a rotating proxy offers as choices
 			continue
 		}
 		c.matches = true

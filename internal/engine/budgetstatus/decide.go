@@ -14,14 +14,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
 )
 
-// Facts are what the status of one Budget is decided from.
+// Facts are the inputs from which the status of one Budget is decided.
 type Facts struct {
 	Spec *budget.Spec
-	// Account is nil while the stored accounts are not loaded.
+	// Account says what the Budget has spent. It is nil while the stored accounts are not loaded.
 	Account  *budget.Status
 	Coverage Coverage
 	Storage  keeper.State
-	// AmountsDue says that the status may be written even if only the amounts have changed.
+	// AmountsDue says that the status may be written even if only the spent amounts have changed.
 	AmountsDue bool
 	Now        time.Time
 }
@@ -35,11 +35,13 @@ type Plan struct {
 // Warning is the text of an Event.
 type Warning struct{ Reason, Note string }
 
-// Decide returns nil if there is nothing to write now.
+// Decide returns the status to write for b and the Events to record, or nil if there is nothing to
+// write now.
 func Decide(b *v1alpha1.Budget, f Facts) *Plan {
 	if f.Account == nil && f.Storage != keeper.Unavailable {
 		return nil // the accounts are about to be loaded
 	}
+
 	p := &Plan{Status: *b.Status.DeepCopy()}
 	p.Status.ObservedGeneration = b.Generation
 	conditions := []metav1.Condition{effective(f), durable(f)}
@@ -52,24 +54,27 @@ func Decide(b *v1alpha1.Budget, f Facts) *Plan {
 		}
 		conditions = slices.Insert(conditions, 0, state)
 	}
+
 	for _, c := range conditions {
 		c.ObservedGeneration = b.Generation
 		c.LastTransitionTime = metav1.NewTime(f.Now)
 		meta.SetStatusCondition(&p.Status.Conditions, c)
 	}
+
 	progressOf(b, f).Set(&p.Status.Conditions, b.Generation, f.Now)
 	urgent := !equality.Semantic.DeepEqual(p.Status, b.Status)
 	if f.Account != nil {
 		p.Status.SpentCost = f.Account.Spent.Cost.String()
 		p.Status.SpentBytes = f.Account.Spent.Bytes
 	}
+
 	if urgent || f.AmountsDue && !equality.Semantic.DeepEqual(p.Status, b.Status) {
 		return p
 	}
 	return nil
 }
 
-// level is how far a Budget is spent.
+// level says how much of a Budget's limit is spent.
 type level uint8
 
 const (
@@ -88,7 +93,8 @@ func levelOf(f Facts) level {
 	return available
 }
 
-// announcedLevel returns the level that the status shows for the current period.
+// announcedLevel returns the level of spending that the Budget's status already shows for the
+// current period.
 func announcedLevel(b *v1alpha1.Budget, f Facts) level {
 	c := meta.FindStatusCondition(b.Status.Conditions, v1alpha1.BudgetConditionExhausted)
 	switch {
@@ -102,7 +108,8 @@ func announcedLevel(b *v1alpha1.Budget, f Facts) level {
 	return available
 }
 
-// warnings has one entry for each level that the Budget has reached since its status was written.
+// warnings returns one Warning for each level of spending that the Budget has reached since its
+// status was last written.
 func warnings(b *v1alpha1.Budget, f Facts) (out []Warning) {
 	for l := announcedLevel(b, f) + 1; l <= levelOf(f); l++ {
 		c := exhausted(b, f, l)

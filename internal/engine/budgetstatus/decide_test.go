@@ -22,7 +22,9 @@ var noon = time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
 
 func daily(spec v1alpha1.BudgetSpec) *v1alpha1.Budget {
 	spec.Period = v1alpha1.BudgetPeriodDay
-	return &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "b", UID: "uid", Generation: 1}, Spec: spec}
+	return &v1alpha1.Budget{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "b", UID: "uid", Generation: 1}, Spec: spec,
+	}
 }
 
 func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) {
@@ -45,7 +47,10 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 		{what: "100%", gigabytes: 1, want: "10 Spent Jan 31 [Spent]"},
 		{what: "an overshoot", gigabytes: 1, amountsDue: true, want: "11 Spent Jan 31 []"},
 		{what: "a higher limit", limit: "12.5", want: "11 NearlySpent Jan 31 []"},
-		{what: "a new day that is spent between two passes", wait: 12 * time.Hour, gigabytes: 13, want: "13 Spent Feb 1 [NearlySpent Spent]"},
+		{
+			what: "a new day that is spent between two passes", wait: 12 * time.Hour,
+			gigabytes: 13, want: "13 Spent Feb 1 [NearlySpent Spent]",
+		},
 		{what: "a new day without traffic", wait: 24 * time.Hour, want: "0 Available Feb 2 []"},
 		{what: "a limit of zero", limit: "0", want: "0 Spent Feb 2 [NearlySpent Spent]"},
 	} {
@@ -53,6 +58,7 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 			b.Spec.MaxCost = step.limit
 			b.Generation++
 		}
+
 		now = now.Add(step.wait)
 		spec := SpecOf(b)
 		book.SetBudgets([]*budget.Spec{spec})
@@ -66,8 +72,10 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 				warned = append(warned, w.Reason)
 			}
 			exhausted := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.BudgetConditionExhausted)
-			got = fmt.Sprintf("%s %s %s %v", p.Status.SpentCost, exhausted.Reason, p.Status.PeriodStart.Format("Jan 2"), warned)
+			got = fmt.Sprintf("%s %s %s %v",
+				p.Status.SpentCost, exhausted.Reason, p.Status.PeriodStart.Format("Jan 2"), warned)
 		}
+
 		if got != step.want {
 			t.Fatalf("%s: wrote %q, want %q", step.what, got, step.want)
 		}
@@ -76,23 +84,33 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 
 func TestDecide_KeepsTheAmountsWhileTheStoreCannotBeLoaded(t *testing.T) {
 	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1Ki"})
-	f := Facts{Spec: SpecOf(b), Account: &budget.Status{Spent: budget.Spend{Bytes: 1024}}, Storage: keeper.Stored, Now: noon}
+	f := Facts{
+		Spec: SpecOf(b), Account: &budget.Status{Spent: budget.Spend{Bytes: 1024}},
+		Storage: keeper.Stored, Now: noon,
+	}
 	b.Status = Decide(b, f).Status
 	f.Account = nil
 	if p := Decide(b, f); p != nil {
 		t.Errorf("wrote %+v during the load", p.Status)
 	}
+
 	f.Storage = keeper.Unavailable
 	status := Decide(b, f).Status
 	durable := meta.FindStatusCondition(status.Conditions, v1alpha1.BudgetConditionDurable)
-	if status.SpentBytes != 1024 || !meta.IsStatusConditionTrue(status.Conditions, v1alpha1.BudgetConditionExhausted) || durable.Reason != v1alpha1.BudgetReasonStoreUnavailable {
+	if status.SpentBytes != 1024 ||
+		!meta.IsStatusConditionTrue(status.Conditions, v1alpha1.BudgetConditionExhausted) ||
+		durable.Reason != v1alpha1.BudgetReasonStoreUnavailable {
 		t.Errorf("%+v", status)
 	}
 }
 
 func TestDecide_SaysWhenTheRestIsReserved(t *testing.T) {
 	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1000"})
-	f := Facts{Spec: SpecOf(b), Account: &budget.Status{Spent: budget.Spend{Bytes: 500}, Remaining: 500, Reserved: true}, Storage: keeper.Stored, Now: noon}
+	f := Facts{
+		Spec:    SpecOf(b),
+		Account: &budget.Status{Spent: budget.Spend{Bytes: 500}, Remaining: 500, Reserved: true},
+		Storage: keeper.Stored, Now: noon,
+	}
 	c := meta.FindStatusCondition(Decide(b, f).Status.Conditions, v1alpha1.BudgetConditionExhausted)
 	if c.Status != "True" || c.Reason != v1alpha1.BudgetReasonReserved {
 		t.Errorf("%+v", c)
@@ -106,6 +124,7 @@ func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 		p.Attributes = map[string]string{"group": group}
 		proxies.Apply(&p)
 	}
+
 	priced := fleet.Proxy{Price: money.Price{PerGB: 1}}
 	add("ns", "paid", "paid", priced)
 	add("ns", "a", "mixed", priced)
@@ -114,8 +133,11 @@ func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 	add("ns", "de-1", "pool", fleet.Proxy{Pool: "de"})
 	add("ns", "acme-1a", "list", fleet.Proxy{Source: "acme"})
 	add("ns", "list-1a", "unnamed", fleet.Proxy{Source: "list"})
-	add("ns", "vendor", "vendor", fleet.Proxy{Rotating: &rotating.Spec{Choices: map[string][]string{"country": {"de"}}}})
+	add("ns", "vendor", "vendor", fleet.Proxy{
+		Rotating: &rotating.Spec{Choices: map[string][]string{"country": {"de"}}},
+	})
 	add("other", "a", "foreign", priced)
+
 	for _, c := range []struct {
 		key, value string
 		maxBytes   v1alpha1.Size
@@ -125,12 +147,18 @@ func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 		{"group", "mixed", "1G", "True InUse"},
 		{"group", "mixed", "", "False NoPrice the proxy b has no price"},
 		{"group", "pool", "", "False NoPrice the pool de has no price"},
-		{"group", "list", "", "False NoPrice the list acme has no price per GB, so its traffic does not count towards maxCost; pass --price-per-gb"},
+		{
+			"group", "list", "",
+			"False NoPrice the list acme has no price per GB, so its traffic does not count towards maxCost; pass --price-per-gb",
+		},
 		{"group", "unnamed", "", "False NoPrice the list has no price per GB"},
 		{"group", "foreign", "", "False NoProxies"},
 		{"country", "de", "", "False NoProxies"},
 	} {
-		spec := SpecOf(daily(v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{c.key: v1alpha1.AttributeValue(c.value)}, MaxBytes: c.maxBytes}))
+		spec := SpecOf(daily(v1alpha1.BudgetSpec{
+			Selector: map[string]v1alpha1.AttributeValue{c.key: v1alpha1.AttributeValue(c.value)},
+			MaxBytes: c.maxBytes,
+		}))
 		got := effective(Facts{Spec: spec, Coverage: CoverageOf(spec, proxies)})
 		if !strings.HasPrefix(fmt.Sprint(got.Status, " ", got.Reason, " ", got.Message), c.want) {
 			t.Errorf("%s=%s: got %+v, want %s", c.key, c.value, got, c.want)
@@ -140,7 +168,10 @@ func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 
 func TestDecide_AMissingPriceStallsOnlyAfterItHasLastedUnderOneSpec(t *testing.T) {
 	b := &v1alpha1.Budget{}
-	f := Facts{Spec: &budget.Spec{Measure: budget.Cost}, Account: &budget.Status{}, Coverage: Coverage{matches: true, unpriced: &fleet.Proxy{}}}
+	f := Facts{
+		Spec: &budget.Spec{Measure: budget.Cost}, Account: &budget.Status{},
+		Coverage: Coverage{matches: true, unpriced: &fleet.Proxy{}},
+	}
 	for _, step := range []struct {
 		second     int
 		generation int64

@@ -9,8 +9,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
 )
 
-// Describe returns the Budget of spec with the status that it has now. The status is empty while the stored accounts are being loaded.
-func Describe(spec *budget.Spec, book *budget.Book, proxies *fleet.Store, storage keeper.State, now time.Time) v1alpha1.Budget {
+// Describe returns the Budget object for spec, with its current status. The status is empty while
+// the stored accounts are being loaded.
+func Describe(
+	spec *budget.Spec, book *budget.Book, proxies *fleet.Store, storage keeper.State, now time.Time,
+) v1alpha1.Budget {
 	b := objectOf(spec)
 	f := Facts{Spec: spec, Coverage: CoverageOf(spec, proxies), Storage: storage, AmountsDue: true, Now: now}
 	if account, loaded := book.Status(spec, now); loaded {

@@ -13,13 +13,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// SpecOf returns the form in which b is applied. It relies on admission, which has checked the limit. One that did not parse would be 0, and so allow nothing.
+// SpecOf converts b into the form that the budget.Book enforces. It relies on admission, which has
+// validated the limit. A limit that did not parse would be 0, and so allow no traffic.
 func SpecOf(b *v1alpha1.Budget) *budget.Spec {
-	spec := &budget.Spec{ID: string(b.UID), Namespace: b.Namespace, Name: b.Name, Principals: b.Spec.Principals, Period: budget.Period(b.Spec.Period)}
+	spec := &budget.Spec{
+		ID:         string(b.UID),
+		Namespace:  b.Namespace,
+		Name:       b.Name,
+		Principals: b.Spec.Principals,
+		Period:     budget.Period(b.Spec.Period),
+	}
 	spec.Selector = make(map[string]string, len(b.Spec.Selector))
 	for key, value := range b.Spec.Selector {
 		spec.Selector[key] = string(value)
 	}
+
 	if b.Spec.MaxBytes != "" {
 		size, _ := resource.ParseQuantity(string(b.Spec.MaxBytes))
 		spec.Measure = budget.Bytes
@@ -34,10 +42,15 @@ func SpecOf(b *v1alpha1.Budget) *budget.Spec {
 
 // objectOf is the inverse of SpecOf.
 func objectOf(spec *budget.Spec) v1alpha1.Budget {
-	out := v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{}, Principals: spec.Principals, Period: v1alpha1.BudgetPeriod(spec.Period)}
+	out := v1alpha1.BudgetSpec{
+		Selector:   map[string]v1alpha1.AttributeValue{},
+		Principals: spec.Principals,
+		Period:     v1alpha1.BudgetPeriod(spec.Period),
+	}
 	for key, value := range spec.Selector {
 		out.Selector[key] = v1alpha1.AttributeValue(value)
 	}
+
 	if spec.Measure == budget.Bytes {
 		out.MaxBytes = v1alpha1.Size(resource.NewQuantity(spec.Limit, resource.DecimalSI).String())
 	} else {
@@ -46,7 +59,8 @@ func objectOf(spec *budget.Spec) v1alpha1.Budget {
 	return v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: spec.Namespace, Name: spec.Name}, Spec: out}
 }
 
-// Publish gives the Book those Budgets. It skips a list that the Book has already. Every new one is sent to every gateway, so a change of status must not cause one.
+// Publish sets specs as the Budgets of book, unless book already has the same list. Every new list
+// is sent to every gateway, so a mere change of a Budget's status must not publish a new list.
 func Publish(book *budget.Book, specs []*budget.Spec) {
 	slices.SortFunc(specs, func(a, b *budget.Spec) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))

@@ -1,5 +1,6 @@
-// Package keeper keeps the accounts of Budgets and the usage in a store, so that they survive a restart. It loads the store when this
-// process becomes the leader, and from then on only writes. No request waits for a write.
+// Package keeper keeps the accounts of Budgets and the usage in a store, so that they survive a
+// restart. It loads the store when this process becomes the leader, and from then on only writes.
+// No request waits for a write.
 package keeper
 
 import (
@@ -16,51 +17,58 @@ import (
 )
 
 const (
-	// leadingPoll is how often a standby asks whether it has become the leader.
+	// leadingPoll is how often a standby replica checks whether it has become the leader.
 	leadingPoll = 20 * time.Millisecond
 	// loadRetry is the pause after a failed load.
 	loadRetry = 500 * time.Millisecond
-	// callTimeout is how long a load may stall or a write may take. A large batch gets it again for each bytesPerTimeout.
+	// callTimeout is how long a load may stall or a write may take. A large write gets another
+	// callTimeout for every bytesPerTimeout bytes.
 	callTimeout     = 5 * time.Second
 	bytesPerTimeout = 4 << 20
 )
 
-// Content is what a Keeper keeps. Its methods are called from one goroutine.
+// Content is state that a Keeper saves in the store and restores from it. Its methods are called
+// from one goroutine.
 type Content interface {
-	// Restore takes in stored entries, and ignores those of other contents. An entry can be passed again.
+	// Restore takes in entries that were read from the store, and ignores the entries that belong
+	// to another Content. The same entry can be passed more than once.
 	Restore([]store.Entry)
 	// Loaded says that all stored entries have been passed to Restore, or that there is no store.
 	Loaded()
-	// Changes returns the entries that have changed since the last call, or all. Their values must not change afterwards.
+	// Changes returns the entries that have changed since the last call, or every entry if all is
+	// true. Their values must not change afterwards.
 	Changes(all bool, now time.Time) []store.Entry
 }
 
-// Part is a content and how often its changes are written.
+// Part is a Content together with the interval at which its changes are written.
 type Part struct {
 	Content
-	// Every must be positive. It is rounded down to a multiple of the shortest one among the parts.
+	// Every is the interval between writes, and must be positive. It is rounded down to a multiple
+	// of the shortest interval among the parts.
 	Every time.Duration
 }
 
 // Options configure a Keeper.
 type Options struct {
-	// Store is nil if everything stays in memory. The Keeper closes it.
+	// Store is where the parts are saved, or nil if they are kept only in memory. The Keeper closes it.
 	Store store.Store
 	// Parts must not be empty.
 	Parts []Part
 	// Leading reports whether this process may write now. Nil means always.
 	Leading func() bool
-	// InTerm reports whether this process may load the store, which would shut out a leader that has followed it. Nil means Leading.
+	// InTerm reports whether this process may load the store. A load by a former leader would lock
+	// its successor out of the store. If InTerm is nil, Leading is used.
 	InTerm func() bool
 	Clock  clock.PassiveClock
 	Log    logr.Logger
 }
 
-// Keeper is a manager runnable.
+// Keeper loads its parts from the store and then saves their changes periodically. It is a runnable
+// for the controller-runtime manager.
 type Keeper struct {
 	o      Options
 	health health
-	// rewrite says that the next batch must have everything.
+	// rewrite says that the next write must contain all entries, not only the changed ones.
 	rewrite bool
 	unsaved unsaved
 }
@@ -73,6 +81,7 @@ func New(o Options) *Keeper {
 	if o.InTerm == nil {
 		o.InTerm = o.Leading
 	}
+
 	k := &Keeper{o: o, health: health{log: o.Log}, unsaved: unsaved{}}
 	if o.Store == nil {
 		k.loaded()
@@ -88,7 +97,8 @@ func (k *Keeper) State() State {
 	return k.health.state(time.Now())
 }
 
-// NeedLeaderElection is true. The manager therefore stops the Keeper after the API, and the last write includes the last report.
+// NeedLeaderElection returns true. The manager therefore stops the Keeper after the API, so that
+// the Keeper's last write includes the last report that the API has received.
 func (*Keeper) NeedLeaderElection() bool { return true }
 
 // Start runs until ctx ends, or fails if the store has another format or another operator uses it.
@@ -96,6 +106,7 @@ func (k *Keeper) Start(ctx context.Context) error {
 	if k.o.Store == nil {
 		return k.keep(ctx)
 	}
+
 	loaded, err := k.load(ctx)
 	if loaded {
 		err = k.keep(ctx)
@@ -109,7 +120,8 @@ func (k *Keeper) Start(ctx context.Context) error {
 	return nil
 }
 
-// load waits until this process leads, and then until the store has been read. It returns false if it gives up.
+// load waits until this process is the leader, and then reads the store, retrying after failures.
+// It returns false if it gives up.
 func (k *Keeper) load(ctx context.Context) (bool, error) {
 	for pause := time.Duration(0); ; {
 		select {
@@ -117,10 +129,12 @@ func (k *Keeper) load(ctx context.Context) (bool, error) {
 			return false, nil
 		case <-time.After(pause):
 		}
+
 		pause = leadingPoll
 		if !k.o.InTerm() {
 			continue
 		}
+
 		k.health.expect(callTimeout)
 		found, err := k.o.Store.Load(ctx, k.restore)
 		var format *store.FormatError
@@ -129,7 +143,8 @@ func (k *Keeper) load(ctx context.Context) (bool, error) {
 			return false, err
 		case err == nil:
 			if found.SetAside != "" {
-				k.o.Log.Info("WARNING: the usage store was damaged and has been set aside; spending and usage may be lost", "file", found.SetAside)
+				k.o.Log.Info("WARNING: the usage store was damaged and has been set aside; spending and usage may be lost",
+					"file", found.SetAside)
 			}
 			k.rewrite = found.Epoch == ""
 			k.health.record(nil)
@@ -155,19 +170,22 @@ func (k *Keeper) loaded() {
 	}
 }
 
-// keep saves each part when it is due, and all of them when ctx ends.
+// keep saves each part at its own interval, and saves all parts once more when ctx ends.
 func (k *Keeper) keep(ctx context.Context) error {
 	step := k.o.Parts[0].Every
 	for _, p := range k.o.Parts {
 		step = min(step, p.Every)
 	}
+
 	tick := time.NewTicker(step)
 	defer tick.Stop()
+
 	for round, last := int64(0), false; ; round++ {
 		due := func(p Part) bool { return last || round%int64(p.Every/step) == 0 }
 		if err := k.save(context.WithoutCancel(ctx), due); err != nil || last {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			last = true
@@ -176,7 +194,8 @@ func (k *Keeper) keep(ctx context.Context) error {
 	}
 }
 
-// save writes the parts that are due, and what earlier writes have failed to. It returns an error only if the Keeper must stop.
+// save writes the changes of the parts that are due, together with the changes whose earlier writes
+// have failed. It returns an error only if the Keeper must stop.
 func (k *Keeper) save(ctx context.Context, due func(Part) bool) error {
 	now := k.o.Clock.Now()
 	for _, p := range k.o.Parts {
@@ -184,17 +203,20 @@ func (k *Keeper) save(ctx context.Context, due func(Part) bool) error {
 			k.unsaved.add(p.Changes(k.rewrite, now), now)
 		}
 	}
+
 	if k.o.Store == nil {
 		clear(k.unsaved)
 		return nil
 	}
+
 	batch := store.Batch{Entries: k.unsaved.entries(now)}
 	if !k.o.Leading() {
 		return nil
 	}
 	if k.rewrite {
-		batch.Epoch = rand.Text() // it only marks the store as complete
+		batch.Epoch = rand.Text() // the epoch only marks the store as complete, so any value will do
 	}
+
 	err := k.write(ctx, batch)
 	switch {
 	case errors.Is(err, store.ErrFenced):
@@ -207,6 +229,7 @@ func (k *Keeper) save(ctx context.Context, due func(Part) bool) error {
 		k.rewrite = false
 		clear(k.unsaved)
 	}
+
 	k.health.record(err)
 	return nil
 }
@@ -216,6 +239,7 @@ func (k *Keeper) write(ctx context.Context, b store.Batch) error {
 	for _, e := range b.Entries {
 		size += len(e.Value)
 	}
+
 	limit := callTimeout * time.Duration(1+size/bytesPerTimeout)
 	k.health.expect(limit)
 	ctx, cancel := context.WithTimeout(ctx, limit)

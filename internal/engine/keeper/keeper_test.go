@@ -46,6 +46,7 @@ func (f *faulty) Write(ctx context.Context, b store.Batch) error {
 		f.failed.Add(int64(len(b.Entries)))
 		return errDown
 	}
+
 	err := f.Store.Write(ctx, b)
 	if err == nil {
 		f.written.Add(int64(len(b.Entries)))
@@ -53,7 +54,7 @@ func (f *faulty) Write(ctx context.Context, b store.Batch) error {
 	return err
 }
 
-// stopped keeps a test from crossing the end of a Budget's period.
+// stopped is a clock that stands still, so that a test does not cross the end of a Budget's period.
 type stopped struct{ clock.RealClock }
 
 var now = time.Now()
@@ -78,6 +79,7 @@ func lead(t *testing.T, s store.Store, leading func() bool) *leader {
 		Store: s, Leading: leading, Clock: stopped{},
 		Parts: []keeper.Part{{Content: &l.book, Every: 5 * time.Millisecond}, {Content: l.archive, Every: time.Hour}},
 	})
+
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
@@ -112,6 +114,7 @@ func (l *leader) want(spent, used int64) {
 	for _, f := range report.Sums {
 		total.Add(f)
 	}
+
 	if !known || status.Spent.Bytes != spent || total.BytesDown != used {
 		l.t.Fatalf("the Budget has %+v, and the usage %+v; want %d and %d bytes", status, total, spent, used)
 	}
@@ -136,6 +139,7 @@ func eachStore(t *testing.T, test func(t *testing.T, open func() *faulty, flush 
 		path := filepath.Join(t.TempDir(), "leases.db.usage")
 		test(t, func() *faulty { return &faulty{Store: file.New(path)} }, func() { os.Remove(path) })
 	})
+
 	t.Run("valkey", func(t *testing.T) {
 		t.Parallel()
 		server := valkeytest.New(t, "")
@@ -216,6 +220,7 @@ func TestKeeper_ALeaderThatIsCutOffDoesNotLoad(t *testing.T) {
 		Store: openValkey(server), InTerm: func() bool { return asked.Add(1) < 0 }, Clock: stopped{},
 		Parts: []keeper.Part{{Content: &book, Every: time.Second}},
 	})
+
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- cutOff.Start(ctx) }()
@@ -230,7 +235,10 @@ func TestKeeper_ALeaderThatIsCutOffDoesNotLoad(t *testing.T) {
 func TestKeeper_StopsAtClusterMode(t *testing.T) {
 	t.Parallel()
 	server := valkeytest.NewCluster(t)
-	k := keeper.New(keeper.Options{Store: openValkey(server), Clock: stopped{}, Parts: []keeper.Part{{Content: &budget.Book{}, Every: time.Hour}}})
+	k := keeper.New(keeper.Options{
+		Store: openValkey(server), Clock: stopped{},
+		Parts: []keeper.Part{{Content: &budget.Book{}, Every: time.Hour}},
+	})
 	eventually.Returns(t, "the keeper", func() {
 		if err := k.Start(t.Context()); !errors.Is(err, store.ErrClusterMode) {
 			t.Errorf("the keeper ended with %v", err)
@@ -242,7 +250,10 @@ func TestKeeper_StopsAtAnotherFormat(t *testing.T) {
 	t.Parallel()
 	server := valkeytest.New(t, "")
 	server.Do(t, "HSET", "egress-proxies:test:usage:meta", "format", "2")
-	k := keeper.New(keeper.Options{Store: openValkey(server), Clock: stopped{}, Parts: []keeper.Part{{Content: &budget.Book{}, Every: time.Hour}}})
+	k := keeper.New(keeper.Options{
+		Store: openValkey(server), Clock: stopped{},
+		Parts: []keeper.Part{{Content: &budget.Book{}, Every: time.Hour}},
+	})
 	if _, ok := errors.AsType[*store.FormatError](k.Start(t.Context())); !ok {
 		t.Error("the keeper did not fail with the format")
 	}
@@ -253,6 +264,7 @@ func TestKeeper_WithoutAStoreEverythingIsLoadedAtOnce(t *testing.T) {
 	if !l.loaded() || l.State() != keeper.NoStore {
 		t.Errorf("the state is %v", l.State())
 	}
+
 	l.spend(1)
 	l.mustStop()
 	if changes := l.book.Changes(false, now); len(changes) > 0 {

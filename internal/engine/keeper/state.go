@@ -11,35 +11,39 @@ import (
 type State int
 
 const (
-	// NoStore says that everything stays in memory.
+	// NoStore says that there is no store, so spending and usage are kept only in memory.
 	NoStore State = iota
-	// Stored says that there is a store, and that it is not known to fail. It may not have been loaded yet.
+	// Stored says that there is a store, and that it is not known to fail. It may not have been
+	// loaded yet.
 	Stored
-	// Unavailable says that the last load or write has failed, or that the current one is overdue. The Keeper keeps trying.
+	// Unavailable says that the last load or write has failed, or that the current one is overdue.
+	// The Keeper keeps trying.
 	Unavailable
 )
 
-// health follows the calls of the store. It is safe for concurrent use.
+// health tracks whether the calls to the store succeed in time. It is safe for concurrent use.
 type health struct {
 	log logr.Logger
 
 	mu      sync.Mutex
 	failing bool
-	// deadline is when the current call is overdue, or zero. A call to a hung disk never returns an error.
+	// deadline is when the running call to the store becomes overdue, or zero if no call is
+	// running. It is needed because a call to a hung disk never returns an error.
 	deadline time.Time
 }
 
-// expect says that the store has to respond within limit.
+// expect sets the deadline of the current call: the store has to respond within limit.
 func (h *health) expect(limit time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.deadline = time.Now().Add(limit)
 }
 
-// record takes the outcome of a call, and logs when an outage begins or ends.
+// record notes the outcome of a call to the store, and logs when an outage begins or ends.
 func (h *health) record(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	switch {
 	case err != nil && !h.failing:
 		h.log.Error(err, "the usage store is unavailable; spending and usage are not saved until it is back")

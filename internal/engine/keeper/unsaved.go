@@ -6,7 +6,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )
 
-// unsaved has the latest value of each key that the store has not confirmed.
+// unsaved holds the latest value of each key whose write the store has not confirmed.
 type unsaved map[string]change
 
 type change struct {
@@ -20,7 +20,8 @@ func (u unsaved) add(entries []store.Entry, now time.Time) {
 	}
 }
 
-// entries returns what has to be written. It forgets the values that have expired, which bounds u during a long outage.
+// entries returns the entries that have to be written. It forgets the values that have expired,
+// which bounds the size of u during a long outage.
 func (u unsaved) entries(now time.Time) (entries []store.Entry) {
 	for key, c := range u {
 		if c.value != nil && !c.expires.After(now) {

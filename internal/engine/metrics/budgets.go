@@ -10,15 +10,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 )
 
-// maxBudgets bounds the Budgets that have series.
+// maxBudgets limits how many Budgets are exported as metric series.
 const maxBudgets = 500
 
-// RegisterBudgets registers the spent share of the Budgets with r. Only the leader has series, because only its book is current.
+// RegisterBudgets registers with r a gauge of the share of each Budget that is spent. Only the
+// leader exports series, because only the leader's book is up to date.
 func RegisterBudgets(r prometheus.Registerer, book *budget.Book, c clock.PassiveClock, leading func() bool) error {
 	s := &set{r: r}
 	s.add(budgets{
 		book: book, clock: c, leading: leading,
-		spent: described("budget_spent_ratio", "Share of a Budget's limit that is spent in the current period. "+
+		spent: newDesc("budget_spent_ratio", "Share of a Budget's limit that is spent in the current period. "+
 			"At 1 or above, the traffic that it covers is stopped.", "namespace", "budget"),
 	})
 	return s.err()
@@ -38,16 +39,19 @@ func (c budgets) Collect(ch chan<- prometheus.Metric) {
 	if known == nil || !c.leading() {
 		return
 	}
+
 	type series struct {
 		spec  *budget.Spec
 		ratio float64
 	}
+
 	var all []series
 	for _, spec := range known.All {
 		if status, loaded := c.book.Status(spec, c.clock.Now()); loaded {
 			all = append(all, series{spec, spentRatio(spec, status)})
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b series) int { return cmp.Compare(b.ratio, a.ratio) })
 	for _, s := range all[:min(len(all), maxBudgets)] {
 		ch <- prometheus.MustNewConstMetric(c.spent, prometheus.GaugeValue, s.ratio, s.spec.Namespace, s.spec.Name)

@@ -16,11 +16,14 @@ import (
 func TestBudgets_TheLeaderShowsTheMostSpentOnceTheyAreLoaded(t *testing.T) {
 	specs := []*budget.Spec{}
 	add := func(name string, measure budget.Measure, limit int64) {
-		specs = append(specs, &budget.Spec{ID: name, Namespace: "ns", Name: name, Period: budget.Day, Measure: measure, Limit: limit})
+		specs = append(specs, &budget.Spec{
+			ID: name, Namespace: "ns", Name: name, Period: budget.Day, Measure: measure, Limit: limit,
+		})
 	}
 	for i := range 600 {
 		add(fmt.Sprint("large-", i), budget.Bytes, 1e15)
 	}
+
 	add("cost", budget.Cost, int64(5*money.Unit))
 	add("bytes", budget.Bytes, 5e8)
 	add("zero", budget.Bytes, 0)
@@ -29,6 +32,7 @@ func TestBudgets_TheLeaderShowsTheMostSpentOnceTheyAreLoaded(t *testing.T) {
 	if err := metrics.RegisterBudgets(f.noting, book, clock, func() bool { return leading }); err != nil {
 		t.Fatal(err)
 	}
+
 	wantSeries := func(when string, n int) {
 		t.Helper()
 		if got := strings.Count(strings.Join(f.scrape(t), "\n"), "budget_spent_ratio{"); got != n {

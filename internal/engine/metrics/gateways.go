@@ -2,11 +2,12 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// RegisterGateways registers the number of connected gateways with r. connected is called at every scrape.
+// RegisterGateways registers the number of connected gateways with r. connected is called at every
+// scrape.
 func RegisterGateways(r prometheus.Registerer, connected func() (count int, expected bool)) error {
 	return r.Register(gateways{
 		connected: connected,
-		desc: described("gateways_connected", "Gateways that have reported in the last ten seconds. "+
+		desc: newDesc("gateways_connected", "Gateways that have reported in the last ten seconds. "+
 			"Only the leader has this series, and only if it has --gateway-url or a gateway has reported to it."),
 	})
 }

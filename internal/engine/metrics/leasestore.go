@@ -6,17 +6,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
-// leaseStore shows the state of the lease store. It has no series with --lease-store=memory.
+// leaseStore describes the metrics about the state of the lease store. They have no series with
+// --lease-store=memory.
 type leaseStore struct{ up, pending, writes, writeTime, failures, lost *prometheus.Desc }
 
 func newLeaseStore() leaseStore {
 	return leaseStore{
-		up:        described("lease_store_up", "1 if this replica has loaded the lease store and its last write succeeded. It is 0 on a standby."),
-		pending:   described("lease_store_pending_entries", "Changes that the lease store does not have yet."),
-		writes:    described("lease_store_writes_total", "Batches written to the lease store."),
-		writeTime: described("lease_store_write_seconds_total", "Time spent writing those batches."),
-		failures:  described("lease_store_failures_total", "Loads and writes of the lease store that failed or timed out."),
-		lost:      described("lease_store_lost_timestamp_seconds", "Time at which this leader found the lease store damaged, or empty although there were proxies; otherwise 0."),
+		up: newDesc("lease_store_up",
+			"1 if this replica has loaded the lease store and its last write succeeded. It is 0 on a standby."),
+		pending:   newDesc("lease_store_pending_entries", "Changes that the lease store does not have yet."),
+		writes:    newDesc("lease_store_writes_total", "Batches written to the lease store."),
+		writeTime: newDesc("lease_store_write_seconds_total", "Time spent writing those batches."),
+		failures: newDesc("lease_store_failures_total",
+			"Loads and writes of the lease store that failed or timed out."),
+		lost: newDesc("lease_store_lost_timestamp_seconds",
+			"Time at which this leader found the lease store damaged, or empty although there were proxies; otherwise 0."),
 	}
 }
 
@@ -30,6 +34,7 @@ func (d leaseStore) collect(out chan<- prometheus.Metric, s *lease.StoreStats) {
 	if s == nil {
 		return
 	}
+
 	up, lost := 0, 0.0
 	if s.Up {
 		up = 1
@@ -37,6 +42,7 @@ func (d leaseStore) collect(out chan<- prometheus.Metric, s *lease.StoreStats) {
 	if !s.LostAt.IsZero() {
 		lost = seconds(s.LostAt)
 	}
+
 	out <- gaugeOf(d.up, up)
 	out <- gaugeOf(d.pending, s.Pending)
 	out <- counterOf(d.writes, s.Writes)

@@ -6,7 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Lists are the metrics of what is observed of instances in the steady state.
+// Lists holds the metrics of the listings with which the operator observes each provider's
+// instances in the steady state.
 type Lists struct {
 	instances *prometheus.GaugeVec
 	at        *prometheus.GaugeVec
@@ -15,20 +16,24 @@ type Lists struct {
 
 func newLists(s *set) *Lists {
 	return &Lists{
-		instances: s.gauge("observed_instances", "Instances of this installation in a provider's last successful listing. Other installations' instances are not counted.", "provider"),
-		at:        s.gauge("observation_timestamp_seconds", "Start time of the last successful listing of a provider's instances.", "provider"),
-		failures:  s.counter("observation_failures_total", "Failed attempts to list a provider's instances.", "provider"),
+		instances: s.gauge("observed_instances",
+			"Instances of this installation in a provider's last successful listing. Other installations' instances are not counted.",
+			"provider"),
+		at: s.gauge("observation_timestamp_seconds",
+			"Start time of the last successful listing of a provider's instances.", "provider"),
+		failures: s.counter("observation_failures_total",
+			"Failed attempts to list a provider's instances.", "provider"),
 	}
 }
 
-// Listed notes a list that succeeded.
+// Listed records a successful listing of a provider's instances.
 func (l *Lists) Listed(provider string, instances int, began time.Time) {
 	l.instances.WithLabelValues(provider).Set(float64(instances))
 	l.at.WithLabelValues(provider).Set(seconds(began))
-	l.failures.WithLabelValues(provider) // a first failure is a change from 0
+	l.failures.WithLabelValues(provider) // start at 0, so that rate() sees the first failure
 }
 
-// ListFailed counts a list that did not.
+// ListFailed counts a failed listing of a provider's instances.
 func (l *Lists) ListFailed(provider string) { l.failures.WithLabelValues(provider).Inc() }
 
 func (l *Lists) gone(name string) {

@@ -1,9 +1,9 @@
-// Package metrics registers the operator's own metrics and feeds them. Only cmd imports it: every consumer declares the
-// few-method recorder it needs, and Metrics satisfies them all.
+// Package metrics registers the operator's own metrics and updates them. Only cmd imports it: every
+// consumer declares the small recorder interface that it needs, and Metrics satisfies them all.
 //
-// What changes by itself is counted as it happens; what is, is looked up when it is scraped, for gauges that every event
-// adjusts drift sooner or later. Labels have few values, none of which comes from a request; series that are about an object
-// or an entry end with it.
+// Events are counted as they happen. Current state is computed at each scrape, because a gauge that
+// every event adjusts drifts sooner or later. Labels have few values, and no value comes from a
+// request. The series about an object or a provider are removed with it.
 package metrics
 
 import (
@@ -17,7 +17,8 @@ import (
 
 const prefix = "proxy_operator_"
 
-// Metrics are those that are fed.
+// Metrics holds the metrics that components update as events happen, rather than those that are
+// computed at each scrape.
 type Metrics struct {
 	*Leases
 	*Requests
@@ -30,19 +31,21 @@ type Metrics struct {
 	*Pools
 }
 
-// New registers with r all metrics that are fed, and those about the fleet and its leases. stats is asked at every scrape.
-// The series of single proxies are shown by Handler alone.
+// New registers with r all metrics that components update, and the metrics about the fleet and its
+// leases. stats is called at every scrape. The series of individual proxies are not registered;
+// only Handler serves them.
 func New(r prometheus.Registerer, store *fleet.Store, stats func() lease.Stats) (*Metrics, error) {
 	s := &set{r: r}
 	m := &Metrics{
-		Leases: newLeases(s), Requests: newRequests(s), Probes: newProbes(s), Passes: newPasses(s), Calls: newCalls(s), Lists: newLists(s),
+		Leases: newLeases(s), Requests: newRequests(s), Probes: newProbes(s),
+		Passes: newPasses(s), Calls: newCalls(s), Lists: newLists(s),
 		Collection: newCollection(s), Events: newEvents(s), Pools: newPools(s),
 	}
 	s.add(proxies{store}, ledger{stats})
 	return m, s.err()
 }
 
-// ProviderGone drops the series of an entry that was taken out.
+// ProviderGone drops the series of a provider that was removed from the configuration.
 func (m *Metrics) ProviderGone(name string) {
 	m.Calls.gone(name)
 	m.Lists.gone(name)
@@ -50,7 +53,7 @@ func (m *Metrics) ProviderGone(name string) {
 	m.Collection.ProviderGone(name)
 }
 
-// set registers metrics and keeps what went wrong.
+// set registers metrics and collects the errors of the registrations.
 type set struct {
 	r    prometheus.Registerer
 	errs []error
@@ -84,13 +87,13 @@ func (s *set) histogram(name, help string, buckets []float64, labels ...string) 
 	return v
 }
 
-// value registers a gauge that is looked up at every scrape.
+// value registers a gauge whose value is computed by calling of at every scrape.
 func (s *set) value(name, help string, of func() float64) {
 	s.add(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + name, Help: help}, of))
 }
 
-// described is the description of a metric that a collector of our own makes.
-func described(name, help string, labels ...string) *prometheus.Desc {
+// newDesc returns the description of a metric that one of this package's custom collectors exports.
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(prefix+name, help, labels, nil)
 }
 

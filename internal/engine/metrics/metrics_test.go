@@ -115,19 +115,25 @@ func (f *fixture) feed() {
 	f.Suppressed("Normal")
 	f.stats = lease.Stats{
 		Live: 7, Waiting: 3, Cooldowns: 9, Proxies: lease.Standings{Free: 1, AtCapacity: 2, Cooling: 3, Unoffered: 4},
-		Ended: lease.Ended{Released: 10, Expired: 11, Gone: 12}, Reports: map[lease.Result]uint64{lease.ResultBanned: 13},
+		Ended:   lease.Ended{Released: 10, Expired: 11, Gone: 12},
+		Reports: map[lease.Result]uint64{lease.ResultBanned: 13},
 	}
 }
 
 func TestEveryMethodShowsInAScrape(t *testing.T) {
 	f := newFixture(t)
 	want(t, "at the start", f.scrape(t), true, "leases_active 0", "healthcheck_duration_seconds_count 0",
-		`lease_requests_total{outcome="no_match"} 0`, `lease_no_match_total{cause="at_capacity"} 0`, `gc_failures_total{op="proxies",provider=""} 0`,
-		`proxies_withheld{reason="instance_gone"} 0`, `proxies{phase="Ready"} 0`, `events_suppressed_total{type="Warning"} 0`,
+		`lease_requests_total{outcome="no_match"} 0`, `lease_no_match_total{cause="at_capacity"} 0`,
+		`gc_failures_total{op="proxies",provider=""} 0`,
+		`proxies_withheld{reason="instance_gone"} 0`, `proxies{phase="Ready"} 0`,
+		`events_suppressed_total{type="Warning"} 0`,
 		`reconcile_passes_total{result="error",seen="external"} 0`)
+
 	for _, result := range []string{proxy.PassOK, proxy.PassDropped, proxy.PassError} {
-		want(t, "at the start", f.scrape(t), true, fmt.Sprintf("reconcile_passes_total{result=%q,seen=%q} 0", result, proxy.ObservedStates()[0]))
+		want(t, "at the start", f.scrape(t), true,
+			fmt.Sprintf("reconcile_passes_total{result=%q,seen=%q} 0", result, proxy.ObservedStates()[0]))
 	}
+
 	f.feed()
 	want(t, "after one of each", f.scrape(t), true,
 		`provider_requests_total{op="get",provider="cloud",result="ok"} 1`,
@@ -151,8 +157,10 @@ func TestEveryMethodShowsInAScrape(t *testing.T) {
 		`leases_active 7`,
 		`lease_requests_waiting 3`,
 		`lease_cooldowns 9`,
-		`lease_proxies{state="free"} 1`, `lease_proxies{state="at_capacity"} 2`, `lease_proxies{state="cooling"} 3`, `lease_proxies{state="unoffered"} 4`,
-		`leases_ended_total{how="released"} 10`, `leases_ended_total{how="expired"} 11`, `leases_ended_total{how="gone"} 12`,
+		`lease_proxies{state="free"} 1`, `lease_proxies{state="at_capacity"} 2`,
+		`lease_proxies{state="cooling"} 3`, `lease_proxies{state="unoffered"} 4`,
+		`leases_ended_total{how="released"} 10`, `leases_ended_total{how="expired"} 11`,
+		`leases_ended_total{how="gone"} 12`,
 		`lease_reports_total{result="banned"} 13`,
 		`discovery_requests_total{code="200",route="GET /v1/proxies"} 1`,
 		`discovery_request_duration_seconds_count{route="GET /v1/proxies"} 1`,
@@ -181,6 +189,7 @@ func TestForgetRemovesTheSeriesOfOneProxy(t *testing.T) {
 		f.ObserveProbe("ns", n, time.Second, false, v1alpha1.ReasonTimeout)
 		f.ObserveTargetRefusal("ns", n)
 	}
+
 	f.Forget("ns", "a")
 	f.Forget("ns", "never seen")
 	lines := f.scrape(t)
@@ -189,11 +198,13 @@ func TestForgetRemovesTheSeriesOfOneProxy(t *testing.T) {
 			t.Errorf("left behind: %s", l)
 		}
 	}
-	want(t, "the other", lines, true, `healthcheck_failures_total{namespace="ns",proxy="b"} 1`, "healthcheck_duration_seconds_count 2")
+
+	want(t, "the other", lines, true, `healthcheck_failures_total{namespace="ns",proxy="b"} 1`,
+		"healthcheck_duration_seconds_count 2")
 }
 
-// TestNothingIsLeftOfAnEntry: every series with the label of a provider ends with it, and no other's.
-func TestNothingIsLeftOfAnEntry(t *testing.T) {
+// Removing a provider drops every series with its label, and no series of another provider.
+func TestProviderGone_RemovesOnlyThatProvidersSeries(t *testing.T) {
 	f := newFixture(t)
 	f.feed()
 	of := func(name string) (out []string) {
@@ -207,6 +218,7 @@ func TestNothingIsLeftOfAnEntry(t *testing.T) {
 	if len(of("cloud")) < 14 {
 		t.Errorf("series with the entry: %q", of("cloud"))
 	}
+
 	f.ProviderRequest("other", "get", "ok", time.Second)
 	f.ProviderGone("cloud")
 	if left := of("cloud"); len(left) > 0 {
@@ -231,20 +243,28 @@ func TestTheFleetIsCountedAtTheScrape(t *testing.T) {
 	put("e", func(p *fleet.Proxy) { p.Phase, p.Missing = "Written by others", "Written by others" })
 	put("f", func(p *fleet.Proxy) { p.Mode, p.Phase = v1alpha1.ModeExternal, v1alpha1.PhaseUnhealthy })
 	want(t, "six Proxies", f.scrape(t), true,
-		`proxies{phase="Ready"} 2`, `proxies{phase="Failed"} 1`, `proxies{phase="Pending"} 2`, `proxies{phase="Unhealthy"} 1`, `proxies{phase="Deleting"} 0`,
-		`proxies_withheld{reason="not_probed"} 1`, `proxies_withheld{reason="cordoned"} 1`, `proxies_withheld{reason="not_provisioned"} 4`,
-		`proxies_not_provisioned{reason="QuotaExceeded"} 1`, `proxies_not_provisioned{reason="Provisioning"} 1`, `proxies_not_provisioned{reason="other"} 1`)
+		`proxies{phase="Ready"} 2`, `proxies{phase="Failed"} 1`, `proxies{phase="Pending"} 2`,
+		`proxies{phase="Unhealthy"} 1`, `proxies{phase="Deleting"} 0`,
+		`proxies_withheld{reason="not_probed"} 1`, `proxies_withheld{reason="cordoned"} 1`,
+		`proxies_withheld{reason="not_provisioned"} 4`,
+		`proxies_not_provisioned{reason="QuotaExceeded"} 1`,
+		`proxies_not_provisioned{reason="Provisioning"} 1`, `proxies_not_provisioned{reason="other"} 1`)
 	put("a", func(p *fleet.Proxy) { p.Phase, p.Provisioned = v1alpha1.PhaseUnhealthy, true })
 	f.store.Remove(types.NamespacedName{Namespace: "ns", Name: "c"}, "c")
+
 	lines := f.scrape(t)
-	want(t, "after changes", lines, true, `proxies{phase="Ready"} 1`, `proxies{phase="Unhealthy"} 2`, `proxies{phase="Failed"} 0`)
+	want(t, "after changes", lines, true, `proxies{phase="Ready"} 1`,
+		`proxies{phase="Unhealthy"} 2`, `proxies{phase="Failed"} 0`)
 	want(t, "after changes", lines, false, `proxies_not_provisioned{reason="QuotaExceeded"} 1`)
 }
 
 type fakeProbeEngine struct{ up, known bool }
 
 func (fakeProbeEngine) WorkerPools() []health.WorkerPoolStats {
-	return []health.WorkerPoolStats{{Name: "fast", InFlight: 1, Limit: 64, Overdue: 2, Delay: 1500 * time.Millisecond}, {Name: "slow", Limit: 1024}}
+	return []health.WorkerPoolStats{
+		{Name: "fast", InFlight: 1, Limit: 64, Overdue: 2, Delay: 1500 * time.Millisecond},
+		{Name: "slow", Limit: 1024},
+	}
 }
 func (e fakeProbeEngine) JudgeUp() (up, known bool) { return e.up, e.known }
 
@@ -254,7 +274,6 @@ func (e entries) All() []registry.Handle { return e }
 
 type idle struct{ provider.Provider }
 
-// gauges registers what is looked up besides the fleet and its leases.
 // spans has one number for each result.
 type spans struct{}
 
@@ -268,22 +287,31 @@ func (f *fixture) gauges(t *testing.T, engine fakeProbeEngine) {
 	book := &budget.Book{}
 	book.SetBudgets([]*budget.Spec{{Namespace: "ns", Name: "acme", Limit: 1}})
 	book.Loaded()
+
 	for _, err := range []error{
 		metrics.RegisterBudgets(f.noting, book, clock.RealClock{}, func() bool { return true }),
 		metrics.RegisterEngine(f.noting, engine),
 		metrics.RegisterGuards(f.noting, entries{{Name: "cloud", Provider: guarded}, {Name: "bare", Provider: idle{}}}),
-		metrics.RegisterManaged(f.noting, f.store, func(namespace, provider string) bool { return namespace == "ns" && provider == "cloud" }),
+		metrics.RegisterManaged(f.noting, f.store, func(namespace, provider string) bool {
+			return namespace == "ns" && provider == "cloud"
+		}),
 		metrics.RegisterConnections(f.noting, func() int { return 12 }),
-		metrics.RegisterProcess(f.noting, metrics.Build{Version: "v1.2.3", Revision: "abc"}, func() bool { return true }),
+		metrics.RegisterProcess(f.noting, metrics.Build{Version: "v1.2.3", Revision: "abc"}, func() bool {
+			return true
+		}),
 		metrics.RegisterCutOff(f.noting, func() time.Time { return time.Unix(1_800_000_000, 0) }),
-		metrics.RegisterUnreadable(f.noting, func() map[string]time.Time { return map[string]time.Time{"Secret": time.Unix(1_800_000_000, 0)} }),
+		metrics.RegisterUnreadable(f.noting, func() map[string]time.Time {
+			return map[string]time.Time{"Secret": time.Unix(1_800_000_000, 0)}
+		}),
 		metrics.RegisterGateways(f.noting, func() (int, bool) { return 2, true }),
 		metrics.RegisterSpans(f.noting, spans{}),
 		metrics.RegisterPacing(f.noting, func() map[types.NamespacedName]usage.Pacing {
 			return map[types.NamespacedName]usage.Pacing{{Namespace: "ns", Name: "shop"}: {Learned: 4.5}}
 		}),
 		metrics.RegisterTokens(f.noting, func() bool { return false }),
-		metrics.RegisterCertificates(f.noting, map[string]metrics.Certificate{"metrics": certificate{time.Unix(300, 0), true}, "discovery": certificate{}}),
+		metrics.RegisterCertificates(f.noting, map[string]metrics.Certificate{
+			"metrics": certificate{time.Unix(300, 0), true}, "discovery": certificate{},
+		}),
 	} {
 		if err != nil {
 			t.Fatal(err)
@@ -299,18 +327,29 @@ type certificate struct {
 func (c certificate) NotAfter() time.Time { return c.notAfter }
 func (c certificate) Accepted() bool      { return c.accepted }
 
-func TestWhatIsLookedUp(t *testing.T) {
+func TestRegisteredCollectorsShowTheCurrentStateInAScrape(t *testing.T) {
 	f := newFixture(t)
 	f.gauges(t, fakeProbeEngine{up: true, known: true})
 	want(t, "looked up", f.scrape(t), true,
-		`healthcheck_probes_in_flight{lane="fast"} 1`, `healthcheck_probes_limit{lane="slow"} 1024`, `healthcheck_probes_overdue{lane="fast"} 2`,
+		`healthcheck_probes_in_flight{lane="fast"} 1`, `healthcheck_probes_limit{lane="slow"} 1024`,
+		`healthcheck_probes_overdue{lane="fast"} 2`,
 		`healthcheck_delay_seconds{lane="fast"} 1.5`, `healthcheck_judge_up 1`,
-		`provider_calls_in_flight{provider="cloud"} 0`, `provider_gates_shut{cause="denied",provider="cloud"} 0`, `provider_gates_shut{cause="unreachable",provider="cloud"} 0`,
-		`discovery_connections 12`, `gateways_connected 2`, `leader 1`, `token_file_last_reload_successful 0`, `trace_spans_total{result="sent"} 7`, `trace_spans_total{result="refused"} 8`, `trace_spans_total{result="dropped"} 9`,
-		`certificate_expiry_timestamp_seconds{use="metrics"} 300`, `certificate_last_reload_successful{use="metrics"} 1`, `certificate_last_reload_successful{use="discovery"} 0`)
-	if lines := strings.Join(f.scrape(t), "\n"); strings.Contains(lines, `"bare"`) || strings.Contains(lines, `seconds{use="discovery"`) || !strings.Contains(lines, `revision="abc",version="v1.2.3"} 1`) {
-		t.Errorf("an entry without a guard shows, or a certificate that there is not, or what was built does not:\n%s", lines)
+		`provider_calls_in_flight{provider="cloud"} 0`,
+		`provider_gates_shut{cause="denied",provider="cloud"} 0`,
+		`provider_gates_shut{cause="unreachable",provider="cloud"} 0`,
+		`discovery_connections 12`, `gateways_connected 2`, `leader 1`,
+		`token_file_last_reload_successful 0`, `trace_spans_total{result="sent"} 7`,
+		`trace_spans_total{result="refused"} 8`, `trace_spans_total{result="dropped"} 9`,
+		`certificate_expiry_timestamp_seconds{use="metrics"} 300`,
+		`certificate_last_reload_successful{use="metrics"} 1`,
+		`certificate_last_reload_successful{use="discovery"} 0`)
+	if lines := strings.Join(f.scrape(t), "\n"); strings.Contains(lines, `"bare"`) ||
+		strings.Contains(lines, `seconds{use="discovery"`) ||
+		!strings.Contains(lines, `revision="abc",version="v1.2.3"} 1`) {
+		t.Errorf("an entry without a guard shows, or a certificate that there is not, or what was built does not:\n%s",
+			lines)
 	}
+
 	down, none := newFixture(t), newFixture(t)
 	down.gauges(t, fakeProbeEngine{known: true})
 	none.gauges(t, fakeProbeEngine{})

@@ -2,7 +2,7 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Passes are the metrics of the reconciler.
+// Passes holds the metrics of the Proxy reconciler. A pass is one reconcile.
 type Passes struct {
 	passes       *prometheus.CounterVec
 	failures     *prometheus.CounterVec
@@ -12,22 +12,28 @@ type Passes struct {
 
 func newPasses(s *set) *Passes {
 	p := &Passes{
-		passes: s.counter("reconcile_passes_total", "Proxy reconciles by observed instance state and result: ok, dropped (write conflict) or error "+
-			"(API server failure).", "seen", "result"),
-		failures: s.counter("reconcile_failures_total", "Provider failures during reconciles, including calls blocked by the circuit breaker, by the "+
-			"corresponding Provisioned condition reason.", "provider", "reason"),
-		replacements: s.counter("replacements_total", "Instances withdrawn for replacement, by cause: spec, annotation, unhealthy or stopped.",
+		passes: s.counter("reconcile_passes_total",
+			"Proxy reconciles by observed instance state and result: ok, dropped (write conflict) or error "+
+				"(API server failure).", "seen", "result"),
+		failures: s.counter("reconcile_failures_total",
+			"Provider failures during reconciles, including calls blocked by the circuit breaker, by the "+
+				"corresponding Provisioned condition reason.", "provider", "reason"),
+		replacements: s.counter("replacements_total",
+			"Instances withdrawn for replacement, by cause: spec, annotation, unhealthy or stopped.",
 			"provider", "cause"),
-		lost: s.counter("instances_lost_total", "Instances that disappeared without the operator deleting them.", "provider"),
+		lost: s.counter("instances_lost_total",
+			"Instances that disappeared without the operator deleting them.", "provider"),
 	}
-	// A first error must be a change from 0. A test compares these labels with the reconciler's, which epx does not link.
+
+	// The counters start at 0, so that rate() sees the first error. The labels are repeated here because
+	// epx does not link the reconciler, and a test compares them with the reconciler's labels.
 	for _, result := range []string{"ok", "dropped", "error"} {
 		p.passes.WithLabelValues("external", result)
 	}
 	return p
 }
 
-// Pass counts one pass.
+// Pass counts one reconcile of a Proxy.
 func (p *Passes) Pass(seen, result string) { p.passes.WithLabelValues(seen, result).Inc() }
 
 // Failure counts one failure at a provider.
@@ -38,7 +44,7 @@ func (p *Passes) Replacement(provider, cause string) {
 	p.replacements.WithLabelValues(provider, cause).Inc()
 }
 
-// InstanceLost counts one instance that is gone.
+// InstanceLost counts one instance that disappeared without the operator deleting it.
 func (p *Passes) InstanceLost(provider string) { p.lost.WithLabelValues(provider).Inc() }
 
 func (p *Passes) gone(name string) {

@@ -17,12 +17,13 @@ type Probes struct {
 	shared   prometheus.Gauge
 
 	mu sync.Mutex
-	of map[types.NamespacedName]*probed
+	of map[types.NamespacedName]*probeStats
 }
 
-// probed is what is shown of one proxy's probes. Vectors would take half a KiB of each for as long as the proxy lives.
-type probed struct {
-	last     time.Duration // 0 before the first one
+// probeStats holds the values of one proxy's probe metrics. Prometheus metric vectors would take
+// half a KiB per proxy for as long as the proxy lives.
+type probeStats struct {
+	last     time.Duration // 0 before the first probe
 	failures uint64
 	refusals uint64
 }
@@ -30,14 +31,18 @@ type probed struct {
 func newProbes(s *set) *Probes {
 	p := &Probes{
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: prefix + "healthcheck_duration_seconds", Help: "Duration of probes across all proxies.", Buckets: prometheus.ExponentialBuckets(0.005, 2, 12),
+			Name: prefix + "healthcheck_duration_seconds", Help: "Duration of probes across all proxies.",
+			Buckets: prometheus.ExponentialBuckets(0.005, 2, 12),
 		}),
-		results: s.counter("healthcheck_results_total", "Probe results across all proxies, by Healthy condition reason.", "reason"),
+		results: s.counter("healthcheck_results_total",
+			"Probe results across all proxies, by Healthy condition reason.", "reason"),
 		shared: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: prefix + "healthcheck_shared_causes", Help: "Probe URLs for which failures are ignored because most proxies and the control URL are failing together.",
+			Name: prefix + "healthcheck_shared_causes",
+			Help: "Probe URLs for which failures are ignored because most proxies and the control URL are failing together.",
 		}),
 	}
-	p.of = map[types.NamespacedName]*probed{}
+
+	p.of = map[types.NamespacedName]*probeStats{}
 	s.add(p.duration, p.shared)
 	return p
 }
@@ -46,7 +51,7 @@ func newProbes(s *set) *Probes {
 func (p *Probes) ObserveProbe(namespace, name string, took time.Duration, ok bool, reason string) {
 	p.duration.Observe(took.Seconds())
 	p.results.WithLabelValues(reason).Inc()
-	p.with(namespace, name, func(one *probed) {
+	p.with(namespace, name, func(one *probeStats) {
 		one.last = max(took, 1)
 		if !ok {
 			one.failures++
@@ -54,13 +59,14 @@ func (p *Probes) ObserveProbe(namespace, name string, took time.Duration, ok boo
 	})
 }
 
-func (p *Probes) with(namespace, name string, f func(*probed)) {
+func (p *Probes) with(namespace, name string, f func(*probeStats)) {
 	key := types.NamespacedName{Namespace: namespace, Name: name}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	one := p.of[key]
 	if one == nil {
-		one = &probed{}
+		one = &probeStats{}
 		p.of[key] = one
 	}
 	f(one)
@@ -68,10 +74,11 @@ func (p *Probes) with(namespace, name string, f func(*probed)) {
 
 // ObserveTargetRefusal counts one probe that passed through the proxy to a target that refused it.
 func (p *Probes) ObserveTargetRefusal(namespace, name string) {
-	p.with(namespace, name, func(one *probed) { one.refusals++ })
+	p.with(namespace, name, func(one *probeStats) { one.refusals++ })
 }
 
-// SetSharedCauses shows for how many probe URLs verdicts are held.
+// SetSharedCauses sets the gauge of probe URLs for which health verdicts are held back, because the
+// failures seem to have a shared cause.
 func (p *Probes) SetSharedCauses(urls int) { p.shared.Set(float64(urls)) }
 
 // Forget drops the series of one proxy.
@@ -81,13 +88,14 @@ func (p *Probes) Forget(namespace, name string) {
 	delete(p.of, types.NamespacedName{Namespace: namespace, Name: name})
 }
 
-// Engine is what is looked up of the health engine.
+// Engine is the part of the health engine that the metrics query.
 type Engine interface {
 	WorkerPools() []health.WorkerPoolStats
 	JudgeUp() (up, known bool)
 }
 
-// RegisterEngine registers with r how busy the engine is; it is asked at every scrape.
+// RegisterEngine registers with r the gauges of how busy the health engine is. e is queried at
+// every scrape.
 func RegisterEngine(r prometheus.Registerer, e Engine) error {
 	s := &set{r: r}
 	s.add(engine{e})
@@ -97,23 +105,26 @@ func RegisterEngine(r prometheus.Registerer, e Engine) error {
 type engine struct{ Engine }
 
 func inFlightDesc() *prometheus.Desc {
-	return described("healthcheck_probes_in_flight", "Running probes by worker pool: slow for failing proxies and long-running probes, fast for the rest.", "lane")
+	return newDesc("healthcheck_probes_in_flight",
+		"Running probes by worker pool: slow for failing proxies and long-running probes, fast for the rest.",
+		"lane")
 }
 
 func limitDesc() *prometheus.Desc {
-	return described("healthcheck_probes_limit", "Maximum number of concurrent probes, by worker pool.", "lane")
+	return newDesc("healthcheck_probes_limit", "Maximum number of concurrent probes, by worker pool.", "lane")
 }
 
 func overdueDesc() *prometheus.Desc {
-	return described("healthcheck_probes_overdue", "Probes that are due but have not started, by worker pool.", "lane")
+	return newDesc("healthcheck_probes_overdue", "Probes that are due but have not started, by worker pool.", "lane")
 }
 
 func delayDesc() *prometheus.Desc {
-	return described("healthcheck_delay_seconds", "Delay of the most overdue probe, by worker pool.", "lane")
+	return newDesc("healthcheck_delay_seconds", "Delay of the most overdue probe, by worker pool.", "lane")
 }
 
 func judgeDesc() *prometheus.Desc {
-	return described("healthcheck_judge_up", "1 if the control URL (--judge-url) responds successfully, otherwise 0. Absent if none is configured.")
+	return newDesc("healthcheck_judge_up",
+		"1 if the control URL (--judge-url) responds successfully, otherwise 0. Absent if none is configured.")
 }
 
 // Describe implements prometheus.Collector.
@@ -131,6 +142,7 @@ func (e engine) Collect(out chan<- prometheus.Metric) {
 		out <- gaugeOf(overdueDesc(), pool.Overdue, pool.Name)
 		out <- prometheus.MustNewConstMetric(delayDesc(), prometheus.GaugeValue, pool.Delay.Seconds(), pool.Name)
 	}
+
 	up, known := e.JudgeUp()
 	switch {
 	case known && up:

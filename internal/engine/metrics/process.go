@@ -7,10 +7,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Build says what the process was built from.
+// Build identifies the version and the source revision of the running program.
 type Build struct{ Version, Revision string }
 
-// RegisterProcess registers with r what the process is. leading is asked at every scrape.
+// RegisterProcess registers with r the gauges of the process's build and of whether it is the
+// leader. leading is called at every scrape.
 func RegisterProcess(r prometheus.Registerer, b Build, leading func() bool) error {
 	s := &set{r: r}
 	s.value("leader", "1 if this replica is the leader and may grant leases and change instances, otherwise 0. It is 0 while the leader is cut off, or its Proxies or pools are stale.", func() float64 {
@@ -19,12 +20,14 @@ func RegisterProcess(r prometheus.Registerer, b Build, leading func() bool) erro
 		}
 		return 0
 	})
+
 	s.gauge("build_info", "Always 1. The labels identify the operator's build.", "version", "revision", "goversion").
 		WithLabelValues(b.Version, b.Revision, runtime.Version()).Set(1)
 	return s.err()
 }
 
-// RegisterCutOff registers with r since when the leader is cut off. since is asked at every scrape.
+// RegisterCutOff registers with r a gauge of the time since which the leader has been cut off from
+// the API server. since is called at every scrape.
 func RegisterCutOff(r prometheus.Registerer, since func() time.Time) error {
 	s := &set{r: r}
 	s.value("cut_off_since_timestamp_seconds", "Since when this leader is cut off from the API server and serves from its last state, or 0 if it is not.", func() float64 {
@@ -36,11 +39,12 @@ func RegisterCutOff(r prometheus.Registerer, since func() time.Time) error {
 	return s.err()
 }
 
-// RegisterUnreadable registers with r since when each kind of object cannot be read. since is asked at
-// every scrape, and has the zero time for a kind that can be read.
+// RegisterUnreadable registers with r a gauge of the time since which each kind of object cannot be
+// read from the API server. since is called at every scrape, and returns the zero time for a kind
+// that can be read.
 func RegisterUnreadable(r prometheus.Registerer, since func() map[string]time.Time) error {
 	s := &set{r: r}
-	s.add(unreadable{since: since, desc: described("objects_unreadable_since_timestamp_seconds",
+	s.add(unreadable{since: since, desc: newDesc("objects_unreadable_since_timestamp_seconds",
 		"Since when this replica cannot read a kind of object from the API server, or 0 if it can. A fault shows after ten seconds.", "kind")})
 	return s.err()
 }
@@ -64,8 +68,9 @@ func (u unreadable) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// RegisterElection takes the place of controller-runtime's gauge in r, which only client-go's elector
-// sets. A registry accepts the name again only with the same help text and label.
+// RegisterElection replaces controller-runtime's leader election gauge in r, because only
+// client-go's elector sets that gauge. A registry accepts the same name again only with the same
+// help text and label.
 func RegisterElection(r prometheus.Registerer, lease string, holds func() bool) error {
 	const name = "leader_election_master_status"
 	const help = "Gauge of if the reporting system is master of the relevant lease, 0 indicates backup, 1 indicates master. " +
@@ -93,7 +98,8 @@ func (e election) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(e.desc, prometheus.GaugeValue, value, e.lease)
 }
 
-// RegisterTokens registers with r whether the token file's last content is in force; accepted is asked at every scrape.
+// RegisterTokens registers with r a gauge of whether the latest content of the token file was
+// loaded successfully. accepted is called at every scrape.
 func RegisterTokens(r prometheus.Registerer, accepted func() bool) error {
 	s := &set{r: r}
 	s.value("token_file_last_reload_successful", "1 if the current token file was loaded successfully, otherwise 0. Absent if none is configured.", func() float64 {
@@ -105,15 +111,17 @@ func RegisterTokens(r prometheus.Registerer, accepted func() bool) error {
 	return s.err()
 }
 
-// Certificate is one that a server shows and that follows files. Its methods do not block.
+// Certificate is a TLS certificate that a server presents and reloads from files. Its methods do
+// not block.
 type Certificate interface {
-	// NotAfter is when the one in force ends; zero where that is not known.
+	// NotAfter returns when the active certificate expires, or the zero time if that is not known.
 	NotAfter() time.Time
-	// Accepted reports whether what the files had last is in force.
+	// Accepted reports whether the latest content of the certificate's files is the active certificate.
 	Accepted() bool
 }
 
-// RegisterCertificates registers with r the state of each certificate, by what it is for. byUse is asked at every scrape and not changed.
+// RegisterCertificates registers with r the expiry and reload state of each certificate, labelled
+// by its use. byUse is read at every scrape and is not modified.
 func RegisterCertificates(r prometheus.Registerer, byUse map[string]Certificate) error {
 	s := &set{r: r}
 	s.add(certificates(byUse))
@@ -123,9 +131,11 @@ func RegisterCertificates(r prometheus.Registerer, byUse map[string]Certificate)
 type certificates map[string]Certificate
 
 func certificateDescs() (expiry, reload *prometheus.Desc) {
-	expiry = described("certificate_expiry_timestamp_seconds",
+	expiry = newDesc("certificate_expiry_timestamp_seconds",
 		"Expiry time of a TLS certificate loaded from files, by use: discovery, gateway-api, inspection (the CA) or metrics.", "use")
-	reload = described("certificate_last_reload_successful", "1 if the current certificate files were loaded successfully, otherwise 0. Absent if no files are configured.", "use")
+	reload = newDesc("certificate_last_reload_successful",
+		"1 if the current certificate files were loaded successfully, otherwise 0. Absent if no files are configured.",
+		"use")
 	return expiry, reload
 }
 
@@ -151,14 +161,15 @@ func (c certificates) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// Spans tells what became of spans.
+// Spans counts the trace spans that were sent, refused by the collector or dropped.
 type Spans interface {
 	Sent() uint64
 	Refused() uint64
 	Dropped() uint64
 }
 
-// RegisterSpans registers with r what became of spans; it is asked at every scrape.
+// RegisterSpans registers with r the counters of sent, refused and dropped trace spans. spans is
+// queried at every scrape.
 func RegisterSpans(r prometheus.Registerer, spans Spans) error {
 	s := &set{r: r}
 	s.add(traces{spans})
@@ -168,8 +179,9 @@ func RegisterSpans(r prometheus.Registerer, spans Spans) error {
 type traces struct{ Spans }
 
 func spansDesc() *prometheus.Desc {
-	return described("trace_spans_total", "Trace spans by result: sent, refused (the collector rejected them or was unreachable) or "+
-		"dropped (the export queue was full).", "result")
+	return newDesc("trace_spans_total",
+		"Trace spans by result: sent, refused (the collector rejected them or was unreachable) or "+
+			"dropped (the export queue was full).", "result")
 }
 
 // Describe implements prometheus.Collector.

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// ProviderHealth are the metrics of the checks of providers. They are apart from the others because the leader alone feeds
-// them.
+// ProviderHealth holds the metrics of the health checks of providers. They are separate from
+// Metrics because only the leader updates them.
 type ProviderHealth struct {
 	up       *prometheus.GaugeVec
 	duration *prometheus.GaugeVec
@@ -17,8 +17,10 @@ type ProviderHealth struct {
 // NewProviderHealth registers the metrics with r.
 func NewProviderHealth(r prometheus.Registerer) (*ProviderHealth, error) {
 	gauge := func(name, help string) *prometheus.GaugeVec {
-		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: prefix + name, Help: help}, []string{"provider", "target"})
+		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: prefix + name, Help: help},
+			[]string{"provider", "target"})
 	}
+
 	p := &ProviderHealth{
 		up:       gauge("provider_target_up", "1 if a provider's backend is ready, otherwise 0."),
 		duration: gauge("provider_check_duration_seconds", "Duration of the last check of a backend."),
@@ -36,7 +38,8 @@ func (p *ProviderHealth) all() []*prometheus.GaugeVec {
 	return []*prometheus.GaugeVec{p.up, p.duration, p.checked}
 }
 
-// TargetChecked shows how a target is, how long it took to answer, and when that was.
+// TargetChecked records whether a provider's backend (target) is up, how long its check took, and
+// when it was checked.
 func (p *ProviderHealth) TargetChecked(provider, target string, up bool, took time.Duration, at time.Time) {
 	value := 0.0
 	if up {
@@ -47,14 +50,14 @@ func (p *ProviderHealth) TargetChecked(provider, target string, up bool, took ti
 	p.checked.WithLabelValues(provider, target).Set(float64(at.Unix()))
 }
 
-// TargetGone drops the series of a target.
+// TargetGone drops the series of one backend (target) of a provider.
 func (p *ProviderHealth) TargetGone(provider, target string) {
 	for _, v := range p.all() {
 		v.DeleteLabelValues(provider, target)
 	}
 }
 
-// ProviderGone drops the series of all targets of a provider.
+// ProviderGone drops the series of all backends of a provider.
 func (p *ProviderHealth) ProviderGone(provider string) {
 	for _, v := range p.all() {
 		v.DeletePartialMatch(prometheus.Labels{"provider": provider})

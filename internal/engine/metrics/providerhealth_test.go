@@ -15,7 +15,7 @@ import (
 
 var _ providerhealth.Recorder = (*metrics.ProviderHealth)(nil)
 
-func TestProviderHealth(t *testing.T) {
+func TestProviderHealth_ShowsEachTargetUntilItIsGone(t *testing.T) {
 	r := prometheus.NewPedanticRegistry()
 	p, err := metrics.NewProviderHealth(r)
 	if err != nil {
@@ -25,11 +25,14 @@ func TestProviderHealth(t *testing.T) {
 	p.TargetChecked("kvm-a", "two", false, 0, time.Unix(1700000000, 0))
 	p.TargetChecked("cloud", "project", true, 0, time.Unix(1700000060, 0))
 	want := []string{
-		"proxy_operator_provider_check_duration_seconds cloud/project 0", "proxy_operator_provider_check_duration_seconds kvm-a/one 1.5",
+		"proxy_operator_provider_check_duration_seconds cloud/project 0",
+		"proxy_operator_provider_check_duration_seconds kvm-a/one 1.5",
 		"proxy_operator_provider_check_duration_seconds kvm-a/two 0",
-		"proxy_operator_provider_check_timestamp_seconds cloud/project 1.70000006e+09", "proxy_operator_provider_check_timestamp_seconds kvm-a/one 1.7e+09",
+		"proxy_operator_provider_check_timestamp_seconds cloud/project 1.70000006e+09",
+		"proxy_operator_provider_check_timestamp_seconds kvm-a/one 1.7e+09",
 		"proxy_operator_provider_check_timestamp_seconds kvm-a/two 1.7e+09",
-		"proxy_operator_provider_target_up cloud/project 1", "proxy_operator_provider_target_up kvm-a/one 1", "proxy_operator_provider_target_up kvm-a/two 0",
+		"proxy_operator_provider_target_up cloud/project 1", "proxy_operator_provider_target_up kvm-a/one 1",
+		"proxy_operator_provider_target_up kvm-a/two 0",
 	}
 	if got := seriesOf(t, r); !slices.Equal(got, want) {
 		t.Errorf("series: %q", got)
@@ -57,13 +60,15 @@ func seriesOf(t *testing.T, r *prometheus.Registry) (out []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			labels := map[string]string{}
 			for _, l := range m.GetLabel() {
 				labels[l.GetName()] = l.GetValue()
 			}
-			out = append(out, fmt.Sprintf("%s %s/%s %v", f.GetName(), labels["provider"], labels["target"], m.GetGauge().GetValue()))
+			out = append(out,
+				fmt.Sprintf("%s %s/%s %v", f.GetName(), labels["provider"], labels["target"], m.GetGauge().GetValue()))
 		}
 	}
 	return out

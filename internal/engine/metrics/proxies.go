@@ -10,18 +10,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// proxies counts the fleet at scrape time, on standbys too.
+// proxies is a collector that counts the Proxies of the fleet at each scrape, on standby replicas too.
 type proxies struct{ store *fleet.Store }
 
-func phaseDesc() *prometheus.Desc { return described("proxies", "Proxies by phase.", "phase") }
+func phaseDesc() *prometheus.Desc { return newDesc("proxies", "Proxies by phase.", "phase") }
 
 func withheldDesc() *prometheus.Desc {
-	return described("proxies_withheld", "Proxies unavailable for leasing, by reason: deleting, draining, cordoned, not_provisioned, "+
-		"credentials_unreadable, instance_gone, address_claimed_by_another_proxy, not_probed or unhealthy.", "reason")
+	return newDesc("proxies_withheld",
+		"Proxies unavailable for leasing, by reason: deleting, draining, cordoned, not_provisioned, "+
+			"credentials_unreadable, instance_gone, address_claimed_by_another_proxy, not_probed or unhealthy.", "reason")
 }
 
 func missingDesc() *prometheus.Desc {
-	return described("proxies_not_provisioned", "Managed Proxies that are not provisioned, by Provisioned condition reason.", "reason")
+	return newDesc("proxies_not_provisioned",
+		"Managed Proxies that are not provisioned, by Provisioned condition reason.", "reason")
 }
 
 // Describe implements prometheus.Collector.
@@ -37,22 +39,24 @@ func (p proxies) Collect(out chan<- prometheus.Metric) {
 	for _, phase := range allPhases() {
 		phases[string(phase)] = 0
 	}
+
 	for _, why := range fleet.WithheldAll() {
-		withheld[word(string(why))] = 0
+		withheld[labelValue(string(why))] = 0
 	}
 	for _, proxy := range p.store.Select("", nil) {
 		phase := proxy.Phase
-		if !slices.Contains(allPhases(), phase) { // none yet; nor does a status that others wrote make a label
+		if !slices.Contains(allPhases(), phase) { // no phase yet, or an unknown one, which must not become a label
 			phase = v1alpha1.PhasePending
 		}
 		phases[string(phase)]++
 		if why := proxy.Withheld(); why != fleet.WithheldNot {
-			withheld[word(string(why))]++
+			withheld[labelValue(string(why))]++
 		}
 		if proxy.Mode == v1alpha1.ModeManaged && !proxy.Provisioned {
 			missing[missingReason(proxy.Missing)]++
 		}
 	}
+
 	emit(out, phaseDesc(), phases)
 	emit(out, withheldDesc(), withheld)
 	emit(out, missingDesc(), missing)
@@ -64,30 +68,35 @@ func emit(out chan<- prometheus.Metric, d *prometheus.Desc, counts map[string]in
 	}
 }
 
-// word makes a phrase the value of a label.
-func word(phrase string) string { return strings.ReplaceAll(phrase, " ", "_") }
+// labelValue turns a phrase into a label value by replacing its spaces with underscores.
+func labelValue(phrase string) string { return strings.ReplaceAll(phrase, " ", "_") }
 
 func allPhases() []v1alpha1.Phase {
 	return []v1alpha1.Phase{
-		v1alpha1.PhasePending, v1alpha1.PhaseProvisioning, v1alpha1.PhaseReady, v1alpha1.PhaseUnhealthy, v1alpha1.PhaseFailed, v1alpha1.PhaseDeleting,
+		v1alpha1.PhasePending, v1alpha1.PhaseProvisioning, v1alpha1.PhaseReady,
+		v1alpha1.PhaseUnhealthy, v1alpha1.PhaseFailed, v1alpha1.PhaseDeleting,
 	}
 }
 
-// missingReason bounds the values of the label to the reasons that there are.
+// missingReason returns the label value for why a Proxy is not provisioned. Unknown reasons become
+// "other", which bounds the values of the label.
 func missingReason(reason string) string {
 	switch reason {
-	case "": // no pass yet
+	case "": // not reconciled yet
 		return v1alpha1.ReasonProvisioning
-	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting, v1alpha1.ReasonQuotaExceeded,
-		v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict, v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonCloudInitError, v1alpha1.ReasonAuthError,
-		v1alpha1.ReasonOpenProxyRefused, v1alpha1.ReasonProviderNotConfigured, v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonUnobserved:
+	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing,
+		v1alpha1.ReasonDeleting, v1alpha1.ReasonQuotaExceeded,
+		v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict, v1alpha1.ReasonScopeMismatch,
+		v1alpha1.ReasonCloudInitError, v1alpha1.ReasonAuthError,
+		v1alpha1.ReasonOpenProxyRefused, v1alpha1.ReasonProviderNotConfigured,
+		v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonUnobserved:
 		return reason
 	}
 	return "other"
 }
 
-// RegisterManaged registers with r how many Proxies nobody looks after. managed is asked at every scrape for each Managed one,
-// by its namespace and spec.provider.
+// RegisterManaged registers with r a gauge of the Managed Proxies that no provider manages. At
+// every scrape, managed is called for each Managed Proxy with its namespace and spec.provider.
 func RegisterManaged(r prometheus.Registerer, store *fleet.Store, managed func(namespace, provider string) bool) error {
 	s := &set{r: r}
 	s.value("proxies_unmanaged", "Managed Proxies whose provider is not configured or does not allow their namespace. Their "+

@@ -57,14 +57,15 @@ The operator also exports the controller-runtime, client-go and Go runtime metri
 `
 )
 
-// TestMetricsReference keeps docs/reference/metrics.md what the metrics are. What is registered and not fed here would be missing there,
-// so that is an error.
+// TestMetricsReference checks that docs/reference/metrics.md matches the metrics. A metric that is
+// registered but not given a value here would be missing from that page, so that is an error.
 func TestMetricsReference(t *testing.T) {
 	f := newFixture(t)
 	f.feed()
 	f.stats.Store = &lease.StoreStats{}
 	f.PoolObserved(types.NamespacedName{Name: "de"}, &v1alpha1.ProxyPoolStatus{
-		Placements: []v1alpha1.PlacementStatus{{Name: "default"}}, Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady}},
+		Placements: []v1alpha1.PlacementStatus{{Name: "default"}},
+		Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady}},
 	}, 0)
 	f.PoolMemberDeleted(types.NamespacedName{Name: "de"}, "banned")
 	f.gauges(t, fakeProbeEngine{known: true})
@@ -78,7 +79,9 @@ func TestMetricsReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	checks.TargetChecked("cloud", "project", true, time.Second, time.Unix(200, 0))
-	f.store.Apply(&fleet.Proxy{Key: types.NamespacedName{Namespace: "ns", Name: "a"}, UID: "a", Mode: v1alpha1.ModeManaged})
+	f.store.Apply(&fleet.Proxy{
+		Key: types.NamespacedName{Namespace: "ns", Name: "a"}, UID: "a", Mode: v1alpha1.ModeManaged,
+	})
 
 	families := f.gather(t)
 	var b bytes.Buffer
@@ -86,7 +89,8 @@ func TestMetricsReference(t *testing.T) {
 	shown := map[string]bool{}
 	for _, family := range families {
 		shown[family.GetName()] = true
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", family.GetName(), strings.ToLower(family.GetType().String()), labelsOf(family), family.GetHelp())
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
+			family.GetName(), strings.ToLower(family.GetType().String()), labelsOf(family), family.GetHelp())
 	}
 	b.WriteString(afterword)
 	for _, name := range slices.Sorted(maps.Keys(f.noting.names)) {
@@ -113,6 +117,7 @@ func labelsOf(family *dto.MetricFamily) string {
 			names["`"+l.GetName()+"`"] = true
 		}
 	}
+
 	if len(names) == 0 {
 		return "–"
 	}
@@ -132,8 +137,9 @@ func (n *noting) Register(c prometheus.Collector) error {
 		defer close(all)
 		c.Describe(all)
 	}()
+
 	for d := range all {
-		_, rest, _ := strings.Cut(d.String(), `fqName: "`) // it has no other way to tell
+		_, rest, _ := strings.Cut(d.String(), `fqName: "`) // a Desc has no accessor for its name
 		name, _, _ := strings.Cut(rest, `"`)
 		n.names[name] = true
 	}

@@ -36,7 +36,10 @@ func (f *fixture) gather(t *testing.T) []*dto.MetricFamily {
 	if err != nil || expfmt.ResponseFormat(w.Header()).FormatType() != expfmt.TypeTextPlain {
 		t.Fatalf("%d %v: %v", w.Code, w.Header(), err)
 	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })
+
+	return slices.SortedFunc(maps.Values(byName), func(a, b *dto.MetricFamily) int {
+		return strings.Compare(a.GetName(), b.GetName())
+	})
 }
 
 func TestAScrapeAllocatesNothingForEachProxy(t *testing.T) {
@@ -45,6 +48,7 @@ func TestAScrapeAllocatesNothingForEachProxy(t *testing.T) {
 	for i := range n {
 		f.ObserveProbe("ns", fmt.Sprint("proxy-", i), time.Second, true, v1alpha1.ReasonProbeSucceeded)
 	}
+
 	h := f.Handler(prometheus.NewRegistry())
 	if got := strings.Count(ask(t, h).Body.String(), `{namespace="ns",proxy="proxy-`); got != 2*n {
 		t.Errorf("%d series, want %d", got, 2*n)
@@ -62,14 +66,17 @@ func TestScrapesAreBoundedAndFailAsAWhole(t *testing.T) {
 		<-leave
 		return nil, errors.New("broken")
 	}))
+
 	var all sync.WaitGroup
 	for range places {
 		all.Go(func() { ask(t, h) })
 		<-entered
 	}
+
 	if w := ask(t, h); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("one too many: %d", w.Code)
 	}
+
 	close(leave)
 	all.Wait()
 	if w := ask(t, h); w.Code != http.StatusInternalServerError || !strings.Contains(w.Body.String(), "broken") {

@@ -1,5 +1,6 @@
-// Package progress writes the conditions Reconciling and Stalled, from which Helm, Flux and other users of kstatus tell whether a
-// deployment has succeeded. Such a tool may give up as soon as it sees Stalled, so a fault that usually ends by itself is Reconciling.
+// Package progress writes the conditions Reconciling and Stalled, from which Helm, Flux and other
+// users of kstatus tell whether a deployment has succeeded. Such a tool may give up as soon as it
+// sees Stalled, so a fault that usually ends by itself is reported as Reconciling.
 package progress
 
 import (
@@ -14,33 +15,40 @@ import (
 // State says whether an object has reached its spec.
 type State struct {
 	condition, reason, message string
-	// begins says that the condition gets a new transition time, even if the object already has it.
-	begins bool
+	// resetsTime says that the condition gets a new transition time, even if the object already has it.
+	resetsTime bool
 }
 
-// Done is the state of an object that has neither condition.
+// Done returns the state of an object that has reached its spec, and so is neither Reconciling nor
+// Stalled.
 func Done() State { return State{} }
 
-// Reconciling is the state of an object that may only need time. It takes the reason and message of cause.
+// Reconciling returns the state of an object that may only need more time to reach its spec. It
+// takes the reason and message of cause.
 func Reconciling(cause *metav1.Condition) State {
 	return State{condition: v1alpha1.ConditionReconciling, reason: cause.Reason, message: cause.Message}
 }
 
-// Stalled is the state of an object that needs a person. It takes the reason and message of cause.
+// Stalled returns the state of an object that cannot reach its spec until a person acts. It takes
+// the reason and message of cause.
 func Stalled(cause *metav1.Condition) State {
 	return State{condition: v1alpha1.ConditionStalled, reason: cause.Reason, message: cause.Message}
 }
 
-// Patience is how long the other objects of a release have to cure a fault.
+// Patience is how long an object with a fault stays Reconciling before it becomes Stalled. In that
+// time, the other objects of the same release may be applied and fix the fault.
 const Patience = 30 * time.Second
 
-// StalledUnlessCured is the state of an object with a fault that a change of another object can cure. A tool applies the objects of
-// a release one by one, so the state is Reconciling until the fault has lasted for Patience under this generation. stored are the
-// object's conditions so far. An object without a generation is not stored in Kubernetes, so no deployment waits for it.
+// StalledUnlessCured returns the state of an object with a fault that a change of another object
+// can fix. A deployment tool applies the objects of a release one by one, so the state is
+// Reconciling until the fault has lasted for Patience under this generation, and Stalled after
+// that. stored has the object's current conditions. An object without a generation is Stalled at
+// once: it is not stored in Kubernetes, so no deployment waits for it.
 func StalledUnlessCured(cause *metav1.Condition, stored []metav1.Condition, generation int64, now time.Time) State {
 	if generation == 0 {
 		return Stalled(cause)
 	}
+
 	for _, c := range stored {
 		switch {
 		case c.ObservedGeneration != generation, c.Reason != cause.Reason:
@@ -52,14 +60,16 @@ func StalledUnlessCured(cause *metav1.Condition, stored []metav1.Condition, gene
 			return Reconciling(cause)
 		}
 	}
+
 	state := Reconciling(cause)
-	state.begins = true
+	state.resetsTime = true
 	return state
 }
 
-// Set puts s into conditions. A condition that does not apply is removed, so that a healthy object needs no write and no memory for it.
+// Set writes s into conditions as Reconciling or Stalled. A condition that does not apply is
+// removed rather than set to False, so that a healthy object needs no write and no memory for it.
 func (s State) Set(conditions *[]metav1.Condition, generation int64, now time.Time) {
-	if s.begins {
+	if s.resetsTime {
 		meta.RemoveStatusCondition(conditions, s.condition)
 	}
 	for _, kind := range []string{v1alpha1.ConditionReconciling, v1alpha1.ConditionStalled} {
@@ -74,8 +84,8 @@ func (s State) Set(conditions *[]metav1.Condition, generation int64, now time.Ti
 	}
 }
 
-// Readiness returns the condition that says why p is Ready or not, or nil. That is Healthy while p has no Ready condition because of
-// v1alpha1.AnnotationTolerateOutage.
+// Readiness returns the condition that says why p is Ready or not, or nil if there is none. It returns
+// the Healthy condition while p has no Ready condition because of v1alpha1.AnnotationTolerateOutage.
 func Readiness(p *v1alpha1.Proxy) *metav1.Condition {
 	ready := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionReady)
 	if ready == nil && p.Status.Phase == v1alpha1.PhaseUnhealthy {

@@ -1,4 +1,4 @@
-// Package sitestatus converts Sites for the index, and decides their status. It does no I/O.
+// Package sitestatus converts Site objects for the site.Index, and decides their status. It does no I/O.
 package sitestatus
 
 import (
@@ -16,45 +16,54 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// Site is what its status depends on.
+// Site holds the parts of a Site object on which its status depends.
 type Site struct {
 	Spec       *site.Spec
 	Generation int64
-	// Conditions are those of the stored status.
+	// Conditions are the conditions in the Site's stored status.
 	Conditions []metav1.Condition
-	// Omissions are what the operator has left out of Spec.
+	// Omissions are the parts of the object's spec that the operator has left out of Spec.
 	Omissions []Omission
 }
 
-// Decide returns the status that s should have. The index must contain it. ignored are its fields that a gateway ignores.
-func Decide(s Site, index *site.Index, paced map[types.NamespacedName]usage.Pacing, ignored []string, now time.Time) v1alpha1.SiteStatus {
+// Decide returns the status that s should have. index must contain s. ignored lists the fields of s
+// that a connected gateway ignores.
+func Decide(
+	s Site, index *site.Index, paced map[types.NamespacedName]usage.Pacing, ignored []string, now time.Time,
+) v1alpha1.SiteStatus {
 	status := v1alpha1.SiteStatus{ObservedGeneration: s.Generation, Conditions: slices.Clone(s.Conditions)}
 	if p, found := paced[types.NamespacedName{Namespace: s.Spec.Namespace, Name: s.Spec.Name}]; found {
 		status.Pacing = pacingOf(s.Spec.RateLimit, p)
 	}
+
 	hosts := slices.Compact(slices.Sorted(slices.Values(s.Spec.Hosts)))
 	for _, host := range hosts {
 		if winner := index.Find(s.Spec.Namespace, host).Spec; winner != nil && winner.Name != s.Spec.Name {
 			status.Shadowed = append(status.Shadowed, v1alpha1.ShadowedHost{Host: host, By: winner.Name})
 		}
 	}
+
 	ready := metav1.Condition{
-		Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, ObservedGeneration: s.Generation, LastTransitionTime: metav1.NewTime(now),
+		Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue,
+		ObservedGeneration: s.Generation, LastTransitionTime: metav1.NewTime(now),
 		Reason: v1alpha1.SiteReasonInUse, Message: "the Site governs all of its hosts",
 	}
 	if s.Spec.HostsWithHeader != nil {
 		ready.Message = "the hosts with this header field are a platform"
 	}
+
 	if len(status.Shadowed) > 0 {
 		ready.Reason = v1alpha1.SiteReasonPartlyShadowed
 		ready.Message = shadowMessage(status.Shadowed)
 	}
+
 	state := progress.Done()
 	if len(hosts) > 0 && len(status.Shadowed) == len(hosts) {
 		ready.Status = metav1.ConditionFalse
 		ready.Reason = v1alpha1.SiteReasonShadowed
 		state = progress.StalledUnlessCured(&ready, s.Conditions, s.Generation, now)
 	}
+
 	meta.SetStatusCondition(&status.Conditions, ready)
 	if omissions := slices.Concat(s.Omissions, ignoredByGateways(ignored)); len(omissions) > 0 {
 		applied := notApplied(omissions)
@@ -64,12 +73,14 @@ func Decide(s Site, index *site.Index, paced map[types.NamespacedName]usage.Paci
 	} else {
 		meta.RemoveStatusCondition(&status.Conditions, v1alpha1.ConditionApplied)
 	}
+
 	state.Set(&status.Conditions, s.Generation, now)
 	return status
 }
 
 func shadowMessage(shadowed []v1alpha1.ShadowedHost) string {
-	message := fmt.Sprintf("the Site %s governs %s, because its name sorts first; remove the host from one of them", shadowed[0].By, shadowed[0].Host)
+	message := fmt.Sprintf("the Site %s governs %s, because its name sorts first; remove the host from one of them",
+		shadowed[0].By, shadowed[0].Host)
 	if len(shadowed) > 1 {
 		message += fmt.Sprintf(" (status.shadowed lists all %d such hosts)", len(shadowed))
 	}
@@ -79,7 +90,8 @@ func shadowMessage(shadowed []v1alpha1.ShadowedHost) string {
 func pacingOf(stated site.RateLimit, p usage.Pacing) *v1alpha1.SitePacing {
 	text := func(rate site.Rate) v1alpha1.Rate { return v1alpha1.Rate(rate.String()) }
 	return &v1alpha1.SitePacing{
-		SiteRateLimit: v1alpha1.SiteRateLimit{Total: text(stated.Total), PerExit: text(stated.PerExit)}, LearnedPerExit: text(site.RateOf(p.Learned)),
-		Waiting: int64(p.Waiting), WaitSeconds: int64(p.Wait.Round(time.Second) / time.Second),
+		SiteRateLimit:  v1alpha1.SiteRateLimit{Total: text(stated.Total), PerExit: text(stated.PerExit)},
+		LearnedPerExit: text(site.RateOf(p.Learned)),
+		Waiting:        int64(p.Waiting), WaitSeconds: int64(p.Wait.Round(time.Second) / time.Second),
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// TrustedSpec returns the spec of a Site whose author may skip verification, and a message for each part that still has no effect.
+// TrustedSpec converts a Site whose author is allowed to skip TLS verification. It returns the
+// spec, and a message for each part of the Site that still has no effect.
 func TrustedSpec(s *v1alpha1.Site) (spec *site.Spec, messages []string) {
 	spec = siteobject.Spec(s)
 	var omissions []Omission
@@ -22,8 +23,15 @@ func TrustedSpec(s *v1alpha1.Site) (spec *site.Spec, messages []string) {
 	return spec, messages
 }
 
-// Describe returns the Sites of those specs, which index must contain, with the status that they have now.
-func Describe(specs []*site.Spec, index *site.Index, paced map[types.NamespacedName]usage.Pacing, support *site.Support, now time.Time) []v1alpha1.Site {
+// Describe returns the Site object for each of specs, with its current status. index must contain
+// the specs.
+func Describe(
+	specs []*site.Spec,
+	index *site.Index,
+	paced map[types.NamespacedName]usage.Pacing,
+	support *site.Support,
+	now time.Time,
+) []v1alpha1.Site {
 	all := make([]v1alpha1.Site, len(specs))
 	for i, spec := range specs {
 		all[i] = siteobject.Object(spec)

@@ -8,11 +8,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// checkPlain rejects repeated keys, and aliases before anything expands them: 60 KiB of those take more memory than the operator has.
+// checkPlain rejects repeated keys and YAML aliases. It must run before anything expands the
+// aliases, because 60 KiB of aliases can expand to more memory than the operator has.
 func checkPlain(n *yaml.Node) error {
 	if n.Kind == yaml.AliasNode {
 		return fmt.Errorf("line %d: aliases are not supported", n.Line)
 	}
+
 	keys := map[string]int{}
 	for i, child := range n.Content {
 		if err := checkPlain(child); err != nil {
@@ -29,7 +31,8 @@ func checkPlain(n *yaml.Node) error {
 	return nil
 }
 
-// lineOf returns the line of what p points to below n, or of its closest ancestor that exists.
+// lineOf returns the line number of the YAML node that p points to below n. If that node does not
+// exist, it returns the line of the closest ancestor that does.
 func lineOf(n *yaml.Node, p jsontext.Pointer) int {
 	line := n.Line
 	for token := range p.Tokens() {
@@ -42,6 +45,7 @@ func lineOf(n *yaml.Node, p jsontext.Pointer) int {
 				n, line = parent.Content[i+1], child.Line
 			}
 		}
+
 		if n == parent {
 			break
 		}

@@ -11,10 +11,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
 )
 
-// DefaultPrincipal is the name of the holder of DISCOVERY_TOKEN.
+// DefaultPrincipal is the name of the principal that authenticates with DISCOVERY_TOKEN.
 const DefaultPrincipal = "default"
 
-// Principal has the fields of server.Principal.
+// Principal is the identity and the permissions of a token's holder. It has the same fields as
+// server.Principal.
 type Principal struct {
 	Name       string            `json:"name" yaml:"name"`
 	Namespaces []string          `json:"namespaces,omitempty" yaml:"namespaces,omitempty"`
@@ -23,13 +24,14 @@ type Principal struct {
 	Hosts      *hostlist.List    `json:"hosts,omitempty" yaml:"hosts,omitempty"`
 }
 
-// Entry is one token and whose it is.
+// Entry is one token and the principal that it authenticates.
 type Entry struct {
 	Principal `yaml:",inline"`
 	Token     string `json:"token,omitempty" yaml:"token"`
 }
 
-// Format returns the file for entries. It fails if Parse would reject that.
+// Format returns the content of a token file with the given entries. It fails if Parse would reject
+// that content.
 func Format(entries []Entry) ([]byte, error) {
 	var file bytes.Buffer
 	encoder := yaml.NewEncoder(&file)

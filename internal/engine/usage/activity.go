@@ -15,26 +15,31 @@ import (
 )
 
 const (
-	// An Activity keeps activitySteps steps, of which the newest is incomplete. It therefore covers 24 to 32 seconds.
+	// An Activity keeps activitySteps steps, of which the newest is incomplete. It therefore covers
+	// 24 to 32 seconds.
 	activityStep  = 8 * time.Second
 	activitySteps = 4
-	// Beyond these numbers of cells in one step, new hosts count as gatewayapi.Other. A busy site keeps its name, because it is among
-	// the first of every step. With spareCells more, proxies and groups lose their names too. A cell takes about 500 bytes.
+	// Beyond these numbers of cells in one step, new hosts count as gatewayapi.Other. A busy site
+	// keeps its name, because it is among the first of every step. With spareCells more, proxies
+	// and groups lose their names too. A cell takes about 500 bytes.
 	maxSiteCells, maxExitCells, spareCells = 20_000, 10_000, 4_000
 )
 
-// NoProxy is the exit of the requests that got none.
+// NoProxy is the proxy name under which an Activity counts the requests that got no proxy.
 const NoProxy = "(none)"
 
-// Activity has the traffic of about the last 30 seconds, for live views. It is safe for concurrent use.
+// Activity holds the traffic of about the last 30 seconds, for live views. It is safe for
+// concurrent use.
 type Activity struct {
-	// Fleet, if it is set before the first use, lets the Activity forget the proxies that have been deleted.
+	// Fleet, if it is set before the first use, lets the Activity forget the proxies that have been
+	// deleted.
 	Fleet *fleet.Store
 
 	clock clock.PassiveClock
 
 	mu sync.Mutex
-	// steps has the newest last. The others never change, so a query reads them without the lock.
+	// steps holds the traffic in consecutive intervals, with the newest last. Only the newest step
+	// changes, so a query reads the older steps without the lock.
 	steps  []*step
 	banned recentBans
 	pages  pageTable
@@ -43,9 +48,10 @@ type Activity struct {
 
 type step struct {
 	start time.Time
-	// first is when each principal was first counted.
+	// first maps each principal to the time of its first traffic in this step.
 	first map[string]time.Time
-	// The cells of sites have no proxy, so that a crawl through many exits does not use up the room for its sites.
+	// The cells of sites have no proxy, so that a crawl through many exits does not use up the room
+	// for its sites.
 	sites, exits cells
 }
 
@@ -59,7 +65,8 @@ type cell struct {
 	used     proxiesUsed
 }
 
-// proxiesUsed tells traffic through one proxy from traffic through several, without a list of them.
+// proxiesUsed records whether some traffic went through a single proxy or through several, without
+// keeping a list of the proxies.
 type proxiesUsed struct {
 	first   string
 	several bool
@@ -70,12 +77,12 @@ func (u *proxiesUsed) add(more proxiesUsed) {
 	u.several = u.several || more.several || more.first != "" && more.first != u.first
 }
 
-// Recent is what an Activity adds up.
+// Recent holds the counters that an Activity adds up for recent traffic.
 type Recent struct {
 	Figures
-	// RateLimitedTries is the part of the blocked tries that was not banned.
+	// RateLimitedTries counts the blocked tries that were rate limited rather than banned.
 	RateLimitedTries int64
-	// Rule names a rule that has found a response to be banned.
+	// Rule is the name of a rule that has classified one of the responses as a ban.
 	Rule string
 	// Rejections and the counts after it are as in gatewayapi.Usage.
 	Rejections                                            Rejections
@@ -103,24 +110,26 @@ func (r *Recent) add(more *Recent) {
 	r.SessionMoves = r.SessionMoves.plus(more.SessionMoves)
 }
 
-// cells is one table of a step. The zero value is empty.
+// cells is a table of the traffic counters in one step of an Activity, with one cell for each key.
+// The zero value is an empty table.
 type cells struct {
 	all   []cell
 	index map[cellKey]int
-	// named counts the cells that have a host, and spare the others. They are apart so that one principal's spare cells take no names
-	// from another.
+	// named counts the cells that have a host, and spare the others. They are apart so that one
+	// principal's spare cells take no names from another.
 	named, spare fair.Counts
 }
 
-// Traffic is one entry for an Activity.
+// Traffic is one record of a principal's traffic to a host, as it is passed to Activity.Add.
 type Traffic struct {
 	Principal, Host string
 	// Proxy and Group are empty for requests that got no proxy.
 	Proxy, Group string
-	// Through is nil if the proxy is not in the fleet.
+	// Through is the proxy that carried the traffic. It is nil if that proxy is not in the fleet.
 	Through *fleet.Proxy
 	Recent
-	// OfProxy, if set, replaces the connections and failures in the view by exit.
+	// OfProxy, if set, holds the connections and failures that count for the proxy. When traffic is
+	// grouped by exit, they replace the connections and failures in Recent.
 	OfProxy *gatewayapi.Tries
 }
 
@@ -131,9 +140,9 @@ func NewActivity(c clock.PassiveClock) *Activity {
 
 // Add records t at the current time.
 func (a *Activity) Add(t *Traffic) {
-	c := cell{cellKey: cellKey{principal: usable(t.Principal), host: usable(t.Host)}, Recent: t.Recent}
+	c := cell{cellKey: cellKey{principal: nameOrOther(t.Principal), host: nameOrOther(t.Host)}, Recent: t.Recent}
 	if c.Rule != "" {
-		c.Rule = usable(c.Rule)
+		c.Rule = nameOrOther(c.Rule)
 	}
 	if t.Through != nil {
 		c.tier = t.Through.Tier
@@ -142,9 +151,9 @@ func (a *Activity) Add(t *Traffic) {
 	exit := c
 	exit.proxy = NoProxy
 	if t.Proxy != "" {
-		c.group = usable(t.Group)
+		c.group = nameOrOther(t.Group)
 		exit.group = c.group
-		exit.proxy = usable(t.Proxy)
+		exit.proxy = nameOrOther(t.Proxy)
 		c.used.first = exit.proxy
 		if t.OfProxy != nil {
 			exit.Connections = t.OfProxy.Connections
@@ -177,10 +186,12 @@ func (t *cells) add(c *cell, most int) {
 		c.host = gatewayapi.Other
 		i, known = t.index[c.cellKey]
 	}
+
 	if !known && counts == &t.spare && !counts.HasRoom(c.principal, spareCells, true) {
 		*c = cell{cellKey: cellKey{c.principal, gatewayapi.Other, gatewayapi.Other, gatewayapi.Other}, Recent: c.Recent}
 		i, known = t.index[c.cellKey]
 	}
+
 	if !known {
 		if t.index == nil {
 			t.index = map[cellKey]int{}
@@ -190,6 +201,7 @@ func (t *cells) add(c *cell, most int) {
 		t.all = append(t.all, cell{cellKey: c.cellKey})
 		counts.Add(c.principal, 1)
 	}
+
 	sum := &t.all[i]
 	sum.add(&c.Recent)
 	sum.tier = max(sum.tier, c.tier)
@@ -197,7 +209,8 @@ func (t *cells) add(c *cell, most int) {
 	sum.used.add(c.used)
 }
 
-// advanceLocked drops what is too old, and returns the current step. If the clock has been set back, it starts again.
+// advanceLocked drops the steps and bans that are too old, and returns the step that contains now.
+// If the clock has been set back, it starts a new step and drops the steps that lie ahead.
 func (a *Activity) advanceLocked(now time.Time) *step {
 	start := now.Truncate(activityStep)
 	if n := len(a.steps); n > 0 {
@@ -208,6 +221,7 @@ func (a *Activity) advanceLocked(now time.Time) *step {
 		last.sites.index = nil
 		last.exits.index = nil
 	}
+
 	a.steps = slices.DeleteFunc(a.steps, func(s *step) bool {
 		return !s.start.Before(start) || start.Sub(s.start) >= activitySteps*activityStep
 	})
@@ -215,6 +229,7 @@ func (a *Activity) advanceLocked(now time.Time) *step {
 	if a.Fleet != nil {
 		a.pages.keepOnly(a.Fleet)
 	}
+
 	s := &step{start: start, first: map[string]time.Time{}}
 	a.steps = append(a.steps, s)
 	return s

@@ -8,17 +8,18 @@ import (
 )
 
 const (
-	// banMemory is for how long a site stays listed after a ban. Its requests may wait that long for a new exit, and are counted only
-	// when they end.
+	// banMemory is how long a site stays listed after a ban. The site's requests may wait that long
+	// for a new exit, and a request is counted only when it ends.
 	banMemory = 5 * time.Minute
-	// maxBannedSites bounds the sites that are remembered for that reason.
+	// maxBannedSites limits how many sites are remembered because of a recent ban.
 	maxBannedSites = 1_000
 )
 
-// recentBans has the time of the last ban by principal, then by host.
+// recentBans holds the time of the last ban, keyed by principal and then by host.
 type recentBans map[string]map[string]time.Time
 
-// add records a ban. If there are then too many sites, the principal that has the most loses the one whose last ban is the oldest.
+// add records a ban. If more than maxBannedSites sites are then remembered, it takes the principal
+// with the most sites and forgets the site whose last ban is the oldest.
 func (r recentBans) add(principal, host string, now time.Time) {
 	if r[principal] == nil {
 		r[principal] = map[string]time.Time{}
@@ -28,9 +29,11 @@ func (r recentBans) add(principal, host string, now time.Time) {
 	for _, hosts := range r {
 		count += len(hosts)
 	}
+
 	if count <= maxBannedSites {
 		return
 	}
+
 	largest := r[fair.Largest(r, func(hosts map[string]time.Time) int { return len(hosts) }, principal)]
 	oldest := ""
 	for candidate, at := range largest {

@@ -7,7 +7,8 @@ type HostUse struct {
 	Requests, Served int64
 }
 
-// HostUses returns the recent traffic of principal, or of all if principal is empty. A host can have several entries.
+// HostUses returns the recent traffic of principal, or of all principals if principal is empty. A
+// host can have several entries.
 func (a *Activity) HostUses(principal string) (uses []HostUse) {
 	q := ActivityQuery{By: ByPrincipal, Principal: principal}
 	tables, _, _ := a.selected(&q)
@@ -17,8 +18,14 @@ func (a *Activity) HostUses(principal string) (uses []HostUse) {
 			if !q.selects(c.principal, c.host) {
 				continue
 			}
+
 			unserved := plus(c.Failures, plus(c.Results.Banned, c.Results.RateLimited))
-			uses = append(uses, HostUse{Principal: c.principal, Host: c.host, Requests: c.Connections, Served: max(c.Connections-unserved, 0)})
+			uses = append(uses, HostUse{
+				Principal: c.principal,
+				Host:      c.host,
+				Requests:  c.Connections,
+				Served:    max(c.Connections-unserved, 0),
+			})
 		}
 	}
 	return uses

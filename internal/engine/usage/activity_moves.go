@@ -7,13 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// maxMovingPrincipals bounds the principals that have a total of their own. The moves of further ones count only in the total of all.
+// maxMovingPrincipals limits how many principals get their own total of session moves. The moves of
+// further principals count only in the overall total.
 const maxMovingPrincipals = 10_000
 
-// SessionMoves counts the moves of sessions by their cause. A value never changes, so copies of a cell can share it.
+// SessionMoves counts, by cause, how often sessions have moved to another proxy. The map is never
+// modified once it is built, so copies of a cell can share it.
 type SessionMoves map[gatewayapi.MoveCause]int64
 
-// SessionMovesOf converts what a gateway has reported. An unknown cause counts as gatewayapi.MovedOther.
+// SessionMovesOf converts the counts of session moves that a gateway has reported. An unknown cause
+// counts as gatewayapi.MovedOther.
 func SessionMovesOf(reported map[gatewayapi.MoveCause]int64) (all SessionMoves) {
 	for cause, moves := range reported {
 		if moves > 0 {
@@ -42,7 +45,7 @@ func (m SessionMoves) plus(more SessionMoves) SessionMoves {
 	return sum
 }
 
-// moveTotals has the moves of each principal, and those of all principals under "".
+// moveTotals holds the session moves of each principal. The key "" holds the total of all principals.
 type moveTotals map[string]SessionMoves
 
 func (t moveTotals) add(principal string, moves SessionMoves) {
@@ -55,7 +58,8 @@ func (t moveTotals) add(principal string, moves SessionMoves) {
 	}
 }
 
-// SessionMoves returns the moves of principal, or of all if it is empty, since the Activity was created. The caller must not change them.
+// SessionMoves returns the session moves of principal since the Activity was created, or the moves
+// of all principals if principal is empty. The caller must not change the result.
 func (a *Activity) SessionMoves(principal string) SessionMoves {
 	a.mu.Lock()
 	defer a.mu.Unlock()

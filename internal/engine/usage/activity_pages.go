@@ -13,31 +13,36 @@ import (
 )
 
 const (
-	// pageMemory is for how long the last page of a site is remembered.
+	// pageMemory is how long an Activity remembers when a site last served a page.
 	pageMemory = 24 * time.Hour
-	// Beyond these numbers of records, the least recently used are forgotten. A record takes about 400 bytes.
+	// Beyond these numbers of records, the least recently used are forgotten. A record takes about
+	// 400 bytes.
 	maxSiteRecords, maxExitRecords = 10_000, 20_000
 	// A site's pages per ban come from at most maxBansKept bans within banSampleAge.
 	maxBansKept  = 15
 	banSampleAge = time.Hour
-	// latePages is for how long after a ban the pages of its exit still count as before it, because gateways report with a delay.
+	// latePages is how long after an exit's ban its reported pages still count as served before the
+	// ban, because gateways report with a delay.
 	latePages = 3 * time.Second
 )
 
-// SitePages is what an Activity remembers of a site's pages beyond its window. A page is an inspected request with the result ok.
+// SitePages is what an Activity remembers about a site's pages for longer than its window of recent
+// traffic. A page is an inspected request with the result ok.
 type SitePages struct {
 	// Last is when the last page was reported. It is zero if no page is remembered.
 	Last time.Time
-	// PerBan is the median of the pages that the recently banned exits had each delivered, or 0 if there are no such exits.
+	// PerBan is the median number of pages that a recently banned exit had delivered before its
+	// ban. It is 0 if there are no such exits.
 	PerBan int64
 }
 
-// pageKey names a site as one principal sees it, or as all do if principal is empty. proxy is set for the record of one exit.
+// pageKey identifies the page counts of one principal at one host, or of all principals if
+// principal is empty. proxy is set only in the key of a single exit's record.
 type pageKey struct{ principal, host, proxy string }
 
 type siteRecord struct {
 	lastPage time.Time
-	// banned has the oldest ban first.
+	// banned holds the records of the site's banned exits, with the oldest ban first.
 	banned []*exitRecord
 }
 
@@ -47,10 +52,11 @@ type exitRecord struct {
 	bannedAt time.Time
 }
 
-// pageTable has a *siteRecord for each site, and an *exitRecord for each exit of a site.
+// pageTable holds the page counts: a *siteRecord for each site, and an *exitRecord for each exit
+// that is used for a site.
 type pageTable struct {
 	sites, exits *lru.Cache
-	// keysOf has the keys of exits, by proxy.
+	// keysOf maps each proxy to the keys of its records in the exits cache.
 	keysOf map[string]sets.Set[pageKey]
 }
 
@@ -62,10 +68,15 @@ func newPageTable() pageTable {
 			delete(keysOf, key.proxy)
 		}
 	}
-	return pageTable{sites: lru.New(maxSiteRecords), exits: lru.NewWithEvictionFunc(maxExitRecords, unindex), keysOf: keysOf}
+	return pageTable{
+		sites:  lru.New(maxSiteRecords),
+		exits:  lru.NewWithEvictionFunc(maxExitRecords, unindex),
+		keysOf: keysOf,
+	}
 }
 
-// keepOnly drops the exit records of the proxies that are not in the fleet. A site keeps its own references to its banned exits.
+// keepOnly drops the exit records of the proxies that are not in the fleet. Past bans are not lost,
+// because a siteRecord keeps its own references to the records of its banned exits.
 func (t pageTable) keepOnly(proxies *fleet.Store) {
 	for proxy, keys := range t.keysOf {
 		namespace, name, _ := strings.Cut(proxy, "/")
@@ -88,21 +99,25 @@ func recordIn[T any](records *lru.Cache, key pageKey) *T {
 // add counts the pages and the bans of c, which is the cell of an exit, for principal.
 func (t pageTable) add(principal string, c *cell, now time.Time) {
 	key := pageKey{principal: principal, host: c.host}
-	// The lookup also keeps the record of a site that is still crawled, but no longer serves pages.
+	// The lookup comes first because it marks the record as recently used. The cache therefore
+	// keeps a site that is still crawled but no longer serves pages.
 	site := recordIn[siteRecord](t.sites, key)
 	if c.Results.OK <= 0 && c.Bans <= 0 {
 		return
 	}
+
 	if site == nil {
 		site = &siteRecord{}
 		t.sites.Add(key, site)
 	}
+
 	if c.Results.OK > 0 {
 		site.lastPage = now
 	}
-	if c.rotating || c.proxy == NoProxy { // a vendor's pages come from many exits
+	if c.rotating || c.proxy == NoProxy { // a rotating proxy's pages come from many exits
 		return
 	}
+
 	key.proxy = c.proxy
 	exit := t.currentExit(key, now)
 	exit.pages = plus(exit.pages, c.Results.OK)
@@ -113,7 +128,8 @@ func (t pageTable) add(principal string, c *cell, now time.Time) {
 	}
 }
 
-// currentExit returns the record that counts the pages of an exit now. An exit that is used again after its ban gets a new record.
+// currentExit returns the record that counts the pages of an exit now. An exit that is used again
+// after its ban gets a new record.
 func (t pageTable) currentExit(key pageKey, now time.Time) *exitRecord {
 	exit := recordIn[exitRecord](t.exits, key)
 	if exit == nil || !exit.bannedAt.IsZero() && now.Sub(exit.bannedAt) > latePages {
@@ -127,22 +143,27 @@ func (t pageTable) currentExit(key pageKey, now time.Time) *exitRecord {
 	return exit
 }
 
-// Pages returns what principal has got from host, or what all principals have if principal is empty.
+// Pages returns the page statistics of principal at host, or those of all principals if principal
+// is empty.
 func (a *Activity) Pages(principal, host string) SitePages {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	now := a.clock.Now()
 	site := recordIn[siteRecord](a.pages.sites, pageKey{principal: principal, host: host})
 	if site == nil || now.Sub(site.lastPage) > pageMemory {
 		return SitePages{}
 	}
+
 	var counts []int64
 	for _, exit := range site.banned {
-		// An exit without pages was banned before it was used, so it does not show how many pages the site allows.
+		// An exit that delivered no pages was banned before it was used, so it does not show how
+		// many pages the site allows.
 		if exit.pages > 0 && now.Sub(exit.bannedAt) <= banSampleAge {
 			counts = append(counts, exit.pages)
 		}
 	}
+
 	if len(counts) == 0 {
 		return SitePages{Last: site.lastPage}
 	}

@@ -7,20 +7,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// maxSignBytes fits a status, and the name of a challenge or a rule.
+// maxSignBytes limits the length of a Rejection's Sign. It is enough for an HTTP status, or for the
+// name of a challenge or a rule.
 const maxSignBytes = 64
 
-// Rejection counts the tries that were not normal and had one sign.
+// Rejection counts the tries that did not get a normal response and showed the same sign of that,
+// such as an HTTP status or the name of a challenge or a rule.
 type Rejection struct {
 	Sign  string
 	Tries int64
 }
 
-// Rejections has the most frequent sign first. Beyond gatewayapi.MaxRejections signs, the rarest count as gatewayapi.Other. A value never
-// changes, so copies of a cell can share it.
+// Rejections counts rejected tries by their sign (such as an HTTP status), with the most frequent
+// sign first. Beyond gatewayapi.MaxRejections signs, the rarest count as gatewayapi.Other. The
+// slice is never modified once it is built, so copies of a cell can share it.
 type Rejections []Rejection
 
-// RejectionsOf converts what a gateway has reported.
+// RejectionsOf converts the counts of rejected tries that a gateway has reported.
 func RejectionsOf(bySign map[string]int64) (all Rejections) {
 	for sign, tries := range bySign {
 		if sign == "" || len(sign) > maxSignBytes {
@@ -37,11 +40,15 @@ func (r Rejections) plus(more Rejections) Rejections {
 	if len(more) == 0 {
 		return r
 	}
+
 	sum := slices.Clone(r)
 	for _, rejection := range more {
 		sum = sum.count(rejection)
 	}
-	slices.SortFunc(sum, func(a, b Rejection) int { return cmp.Or(cmp.Compare(b.Tries, a.Tries), cmp.Compare(a.Sign, b.Sign)) })
+	slices.SortFunc(sum, func(a, b Rejection) int {
+		return cmp.Or(cmp.Compare(b.Tries, a.Tries), cmp.Compare(a.Sign, b.Sign))
+	})
+
 	named := 0
 	kept := sum[:0]
 	var rest int64
@@ -53,13 +60,15 @@ func (r Rejections) plus(more Rejections) Rejections {
 		named++
 		kept = append(kept, rejection)
 	}
+
 	if rest > 0 {
 		kept = append(kept, Rejection{gatewayapi.Other, rest})
 	}
 	return kept
 }
 
-// count adds one entry in place.
+// count adds the tries of more to the entry with the same Sign, or appends a new entry. It modifies
+// r in place.
 func (r Rejections) count(more Rejection) Rejections {
 	i := slices.IndexFunc(r, func(known Rejection) bool { return known.Sign == more.Sign })
 	if i < 0 {

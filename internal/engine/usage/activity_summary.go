@@ -24,37 +24,41 @@ type ActivityQuery struct {
 	// Principal and Host are empty for all.
 	Principal, Host string
 	Limit           int
-	// Waiting names keys to list even if none of their requests has ended, and counts those that wait.
+	// Waiting has the number of waiting requests for each row key. These keys are listed even if
+	// none of their requests has ended.
 	Waiting map[string]int
-	// First names keys to list before the busiest.
+	// First has the keys of the rows to list first, ahead of the busiest rows.
 	First []string
-	// PerHour has the hourly price of each group.
+	// PerHour has the hourly price of each proxy group.
 	PerHour map[string]money.Amount
 }
 
-// Summary is the traffic of the last Window.
+// Summary is the result of an ActivityQuery: the traffic during the most recent period of length Window.
 type Summary struct {
 	Window time.Duration
-	// Rows has the busiest first. Omitted counts those beyond the limit, which Total includes.
+	// Rows is sorted with the busiest row first. Omitted counts the rows beyond the query's limit,
+	// whose traffic Total still includes.
 	Rows    []*ActivityRow
 	Omitted int
 	Total   ActivityRow
 }
 
-// ActivityRow is the traffic of one key.
+// ActivityRow is the recent traffic of one site, exit or principal, which Key names.
 type ActivityRow struct {
 	Key string
 	Recent
-	// CostPerHour is the traffic's cost over an hour, plus a share of each group's hourly price by requests.
+	// CostPerHour is the cost of the row's traffic extrapolated to an hour, plus a share of each
+	// proxy group's hourly price in proportion to the row's requests.
 	CostPerHour money.Amount
-	// Groups has the busiest first.
+	// Groups lists the proxy groups that carried the traffic, with the busiest first.
 	Groups []*GroupUse
 
 	byGroup map[string]*GroupUse
 	used    proxiesUsed
 }
 
-// OnlyProxy returns the proxy that has carried all of the row's traffic. It returns "" if several have, and for a row of an exit.
+// OnlyProxy returns the proxy that has carried all of the row's traffic. It returns "" if several
+// proxies have carried it, or if the rows are grouped by exit.
 func (r *ActivityRow) OnlyProxy() string {
 	if r.used.several {
 		return ""
@@ -62,7 +66,8 @@ func (r *ActivityRow) OnlyProxy() string {
 	return r.used.first
 }
 
-// GroupUse is the part of a row that went through one group. Tier is the highest that was used.
+// GroupUse is the part of a row's traffic that went through one proxy group. Tier is the highest
+// tier among the proxies that were used.
 type GroupUse struct {
 	Group    string
 	Tier     policy.Tier
@@ -70,7 +75,8 @@ type GroupUse struct {
 	Requests int64
 }
 
-// Summary takes time in proportion to the cells, but does not block other calls meanwhile.
+// Summary adds up the recent traffic that q selects. It takes time in proportion to the number of
+// cells in the Activity, but does not block other calls meanwhile.
 func (a *Activity) Summary(q ActivityQuery) Summary {
 	tables, banned, window := a.selected(&q)
 	busy := map[string]int64{}
@@ -119,10 +125,12 @@ func (a *Activity) Summary(q ActivityQuery) Summary {
 	return s
 }
 
-// selected returns the cells of all principals, the hosts that q lists because of a recent ban, and the time that the cells cover.
+// selected returns the traffic cells of all principals, the hosts that q must list because of a
+// recent ban, and the length of time that the cells cover.
 func (a *Activity) selected(q *ActivityQuery) (tables [][]cell, banned []string, window time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	now := a.clock.Now()
 	current := a.advanceLocked(now)
 	for _, s := range a.steps {
@@ -133,6 +141,7 @@ func (a *Activity) selected(q *ActivityQuery) (tables [][]cell, banned []string,
 		if s == current {
 			table = slices.Clone(table)
 		}
+
 		tables = append(tables, table)
 		for principal, first := range s.first {
 			if q.Principal == "" || principal == q.Principal {
@@ -140,6 +149,7 @@ func (a *Activity) selected(q *ActivityQuery) (tables [][]cell, banned []string,
 			}
 		}
 	}
+
 	for principal, hosts := range a.banned {
 		for host := range hosts {
 			if q.By == BySite && q.selects(principal, host) {
@@ -166,17 +176,21 @@ func (q *ActivityQuery) keyOf(c *cell) (key string, selected bool) {
 	return key, q.selects(c.principal, c.host)
 }
 
-// busiest returns up to limit keys, by falling count and then by name.
+// busiest returns up to limit keys of counts, sorted by descending count and then by name.
 func busiest(counts map[string]int64, limit int) []string {
 	type entry struct {
 		key   string
 		count int64
 	}
+
 	entries := make([]entry, 0, len(counts))
 	for key, count := range counts {
 		entries = append(entries, entry{key, count})
 	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(cmp.Compare(b.count, a.count), cmp.Compare(a.key, b.key)) })
+	slices.SortFunc(entries, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(b.count, a.count), cmp.Compare(a.key, b.key))
+	})
+
 	keys := make([]string, min(limit, len(entries)))
 	for i := range keys {
 		keys[i] = entries[i].key
@@ -190,6 +204,7 @@ func (r *ActivityRow) count(c *cell) {
 	if c.group == "" {
 		return
 	}
+
 	use := r.byGroup[c.group]
 	if use == nil {
 		if r.byGroup == nil {
@@ -198,17 +213,20 @@ func (r *ActivityRow) count(c *cell) {
 		use = &GroupUse{Group: c.group}
 		r.byGroup[c.group] = use
 	}
+
 	use.Tier = max(use.Tier, c.tier)
 	use.Rotating = use.Rotating || c.rotating
 	use.Requests = plus(use.Requests, c.Connections)
 }
 
-// settle sets the groups and the cost. ofGroup has the requests of all principals through each group with an hourly price.
+// settle fills in the row's Groups and CostPerHour once its traffic has been counted. For each group
+// with an hourly price, ofGroup has the number of requests that all principals sent through it.
 func (r *ActivityRow) settle(window time.Duration, perHour map[string]money.Amount, ofGroup map[string]int64) {
 	r.Groups = slices.SortedFunc(maps.Values(r.byGroup), func(a, b *GroupUse) int {
 		return cmp.Or(cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Group, b.Group))
 	})
 	r.CostPerHour = new(money.Till).Share(r.TrafficCost, time.Hour.Milliseconds(), window.Milliseconds())
+
 	for _, use := range r.Groups {
 		if all := ofGroup[use.Group]; all > 0 {
 			r.CostPerHour = r.CostPerHour.Plus(new(money.Till).Share(perHour[use.Group], use.Requests, all))
@@ -216,7 +234,8 @@ func (r *ActivityRow) settle(window time.Duration, perHour map[string]money.Amou
 	}
 }
 
-// PerHour returns the hourly price of each group that has one. The caller must not change the map.
+// PerHour returns the hourly price of each proxy group that has such a price. The caller must not
+// change the map.
 func (a *Archive) PerHour() map[string]money.Amount {
 	a.mu.Lock()
 	defer a.mu.Unlock()

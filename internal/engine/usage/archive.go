@@ -16,17 +16,19 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// An Archive keeps hours for keepHours, and then adds each to its day in UTC, which it keeps for keepDays.
+	// An Archive keeps hours for keepHours, and then adds each to its day in UTC, which it keeps
+	// for keepDays.
 	keepHours, keepDays = 2 * day, 35 * day
-	// maxName is the most bytes in the name of a principal, site or group.
+	// maxName is the maximum length in bytes of the name of a principal, site or group.
 	maxName = 512
 )
 
-// These stand in for the principal and the site of costs that no request has caused.
+// These names take the place of the principal and the site for costs that no request has caused.
 const (
-	// Idle has the hourly prices of the hours in which a group had no requests.
+	// Idle is charged with a proxy group's hourly price for the hours in which the group had no
+	// requests.
 	Idle = "(idle)"
-	// Probes has the traffic of the operator's health probes.
+	// Probes is charged with the traffic of the operator's health probes.
 	Probes = "(probes)"
 )
 
@@ -34,28 +36,31 @@ const (
 const (
 	BySite  By = "site"
 	ByGroup By = "group"
-	// ByDay has UTC dates such as 2030-01-31 as its keys.
+	// ByDay groups usage by day. The keys are UTC dates such as 2030-01-31.
 	ByDay By = "day"
-	// ByHour has times in RFC 3339 as its keys. It leaves out the days whose hours are no longer kept.
+	// ByHour groups usage by hour. The keys are times in RFC 3339. It leaves out the older days,
+	// for which only daily totals are kept.
 	ByHour By = "hour"
 )
 
-// Archive keeps 35 days of usage and its cost, by principal and site and by principal and group. It is a keeper.Content, and is safe
-// for concurrent use. The first call in an hour packs the previous one, which takes time in proportion to its series.
+// Archive keeps 35 days of usage and its cost, by principal and site and by principal and group. It
+// is a keeper.Content, and is safe for concurrent use. The first call in each hour compresses the
+// previous hour, which takes time in proportion to that hour's number of series.
 type Archive struct {
 	clock clock.PassiveClock
 	log   logr.Logger
 
 	mu      sync.Mutex
 	current *hour
-	// blocks has the earlier hours and days, and the part of the current hour that an earlier leader has counted. A block never changes.
+	// blocks holds the compressed usage of earlier hours and days, and of the part of the current
+	// hour that an earlier leader has counted. The bytes of a block are never modified.
 	blocks map[period][]byte
 	meter  meter
 	probes money.Till
 	saving saving
 }
 
-// period names a block.
+// period identifies a block of usage by its grouping and by the hour or day that it covers.
 type period struct {
 	by By
 	// start is a Unix time, and span is an hour or a day.
@@ -65,7 +70,8 @@ type period struct {
 
 func (p period) end() time.Time { return time.Unix(p.start, 0).Add(p.span) }
 
-// NewArchive returns an empty Archive. It counts at once, but answers no query before Loaded has been called.
+// NewArchive returns an empty Archive. The Archive counts usage at once, but answers no query
+// before Loaded has been called.
 func NewArchive(c clock.PassiveClock, log logr.Logger) *Archive {
 	return &Archive{
 		clock: c, log: log, current: newHour(c.Now()), blocks: map[period][]byte{},
@@ -73,7 +79,8 @@ func NewArchive(c clock.PassiveClock, log logr.Logger) *Archive {
 	}
 }
 
-// GroupOf returns the key of a proxy's group, as gateways report it, or gatewayapi.Other for nil.
+// GroupOf returns the key of a proxy's group, in the form that gateways report. It returns
+// gatewayapi.Other if p is nil.
 func GroupOf(p *fleet.Proxy) string {
 	if p == nil {
 		return gatewayapi.Other
@@ -85,17 +92,20 @@ func GroupOf(p *fleet.Proxy) string {
 func (a *Archive) Add(principal, site, group string, f Figures) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.addLocked(usable(principal), usable(site), usable(group), &f)
+	a.addLocked(nameOrOther(principal), nameOrOther(site), nameOrOther(group), &f)
 }
 
 // AddProbe records the traffic of a health probe through p.
 func (a *Archive) AddProbe(p *fleet.Proxy, used money.Traffic) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.addLocked(Probes, Probes, GroupOf(p), &Figures{Totals: Totals{BytesDown: used.Bytes}, TrafficCost: a.probes.Traffic(used, p.Price)})
+	a.addLocked(Probes, Probes, GroupOf(p), &Figures{
+		Totals:      Totals{BytesDown: used.Bytes},
+		TrafficCost: a.probes.Traffic(used, p.Price),
+	})
 }
 
-func usable(name string) string {
+func nameOrOther(name string) string {
 	if name == "" || len(name) > maxName || !utf8.ValidString(name) {
 		return gatewayapi.Other
 	}
@@ -108,11 +118,13 @@ func (a *Archive) addLocked(principal, site, group string, f *Figures) {
 	a.saving.counted = true
 }
 
-// advanceLocked closes the hours that have ended. If the clock has been set back, the current hour lasts longer.
+// advanceLocked closes the hours that have ended, and starts counting the hour that contains now.
+// If the clock has been set back, the current hour lasts longer.
 func (a *Archive) advanceLocked(now time.Time) {
 	if now.Before(a.current.end()) {
 		return
 	}
+
 	a.accrueLocked(a.current.end())
 	a.closeLocked(a.current)
 	a.current = newHour(now)
@@ -140,11 +152,14 @@ func (a *Archive) putLocked(p period, block []byte) {
 	}
 }
 
-// firstHourLocked and firstDayLocked return the start of the oldest hour and the oldest day that are kept.
+// firstHourLocked returns the start of the oldest hour that is kept.
 func (a *Archive) firstHourLocked() time.Time { return a.current.start.Add(-keepHours) }
-func (a *Archive) firstDayLocked() time.Time  { return a.current.start.Add(-keepDays).Truncate(day) }
 
-// ageLocked moves old hours into their days, and drops old days.
+// firstDayLocked returns the start of the oldest day that is kept.
+func (a *Archive) firstDayLocked() time.Time { return a.current.start.Add(-keepDays).Truncate(day) }
+
+// ageLocked merges the hourly blocks that are older than keepHours into daily blocks, and drops the
+// blocks that are older than keepDays.
 func (a *Archive) ageLocked() {
 	moved := map[period][][]byte{}
 	for p, block := range maps.Clone(a.blocks) {
@@ -157,6 +172,7 @@ func (a *Archive) ageLocked() {
 			a.putLocked(p, nil)
 		}
 	}
+
 	for p, hours := range moved {
 		a.putLocked(p, combine(nil, append(hours, a.blocks[p])...))
 	}

@@ -80,7 +80,8 @@ func requests(n int64) Figures { return Figures{Totals: Totals{Connections: n}} 
 
 func member(pool string, perHour money.Amount) *fleet.Proxy {
 	return &fleet.Proxy{
-		Key: types.NamespacedName{Namespace: "ns", Name: "p"}, Pool: pool, ProviderID: "id", Endpoint: fleet.Endpoint{Host: "192.0.2.1"},
+		Key: types.NamespacedName{Namespace: "ns", Name: "p"}, Pool: pool,
+		ProviderID: "id", Endpoint: fleet.Endpoint{Host: "192.0.2.1"},
 		Price: money.Price{PerHour: perHour},
 	}
 }
@@ -93,10 +94,12 @@ func TestArchive_KeepsHoursForTwoDaysAndDaysFor35(t *testing.T) {
 		r.clock.Step(6 * time.Hour)
 		r.save(false)
 	}
+
 	r.clock.Step(30 * time.Minute)
 	if len(r.stored) != 2*(34+8) {
 		t.Errorf("the store has %d entries", len(r.stored))
 	}
+
 	r.start()
 	r.load()
 	at := func(days int, d time.Duration) time.Time { return midnight.AddDate(0, 0, days).Add(d) }
@@ -107,8 +110,14 @@ func TestArchive_KeepsHoursForTwoDaysAndDaysFor35(t *testing.T) {
 		requests               int64
 	}{
 		{"everything", time.Time{}, time.Time{}, at(5, 0), now, 35*4 + 1},
-		{"hours", at(39, 6*time.Hour+time.Minute), at(39, 12*time.Hour+time.Minute), at(39, 6*time.Hour), at(39, 13*time.Hour), 2},
-		{"the end is left out", at(39, 6*time.Hour), at(39, 12*time.Hour), at(39, 6*time.Hour), at(39, 12*time.Hour), 1},
+		{
+			"hours", at(39, 6*time.Hour+time.Minute), at(39, 12*time.Hour+time.Minute),
+			at(39, 6*time.Hour), at(39, 13*time.Hour), 2,
+		},
+		{
+			"the end is left out", at(39, 6*time.Hour), at(39, 12*time.Hour),
+			at(39, 6*time.Hour), at(39, 12*time.Hour), 1,
+		},
 		{"days", at(10, 23*time.Hour), at(11, time.Minute), at(10, 0), at(12, 0), 8},
 		{"the day that has hours too", at(38, time.Hour), at(38, 2*time.Hour), at(38, 0), at(38, 6*time.Hour), 1},
 		{"too old", at(0, 0), at(1, 0), at(5, 0), at(5, 0), 0},
@@ -132,17 +141,25 @@ func TestArchive_SharesHourlyPricesExactlyByRequests(t *testing.T) {
 	r.Add("a", "shop.example", own, requests(1))
 	r.Add("b", "shop.example", own, requests(1))
 	r.Add("b", "hard.example", vendor, Figures{Totals: Totals{Connections: 97}, TrafficCost: 5 * money.Unit})
-	r.AddProbe(&fleet.Proxy{Key: types.NamespacedName{Namespace: "ns"}, Source: "acme", Price: money.Price{PerGB: 4 * money.Unit}}, money.Traffic{Bytes: 1e6})
+	r.AddProbe(&fleet.Proxy{
+		Key: types.NamespacedName{Namespace: "ns"}, Source: "acme", Price: money.Price{PerGB: 4 * money.Unit},
+	}, money.Traffic{Bytes: 1e6})
+
 	for range 7 {
 		r.clock.Step(time.Hour / 7)
 		r.save(false)
 	}
+
 	r.clock.SetTime(midnight.Add(3 * time.Hour))
 	r.want(Query{By: BySite}, map[string]string{
-		"news.example": "1 for 0.333333333", "shop.example": "2 for 0.666666667", "hard.example": "97 for 5", Idle: "0 for 2.3", Probes: "0 for 0.004",
+		"news.example": "1 for 0.333333333", "shop.example": "2 for 0.666666667",
+		"hard.example": "97 for 5", Idle: "0 for 2.3", Probes: "0 for 0.004",
 	})
+
 	r.want(Query{By: ByGroup}, map[string]string{own: "3 for 3", "ns/pool/spare": "0 for 0.3", vendor: "97 for 5.004"})
-	r.want(Query{By: ByPrincipal}, map[string]string{"a": "2 for 0.666666666", "b": "98 for 5.333333334", Idle: "0 for 2.3", Probes: "0 for 0.004"})
+	r.want(Query{By: ByPrincipal}, map[string]string{
+		"a": "2 for 0.666666666", "b": "98 for 5.333333334", Idle: "0 for 2.3", Probes: "0 for 0.004",
+	})
 	r.want(Query{By: ByGroup, Principal: "a"}, map[string]string{own: "2 for 0.666666666"})
 }
 
@@ -153,16 +170,21 @@ func TestArchive_HourlyPricesCountWhileThereIsAnInstance(t *testing.T) {
 		p.Endpoint, p.ProviderID, p.Missing = fleet.Endpoint{}, id, reason
 		return p
 	}
+
 	external := member("external", money.Unit)
 	external.ProviderID = ""
 	r.SetFleet([]*fleet.Proxy{
-		external, without("booting", "id", v1alpha1.ReasonProvisioning), without("draining", "id", v1alpha1.ReasonDraining),
+		external, without("booting", "id", v1alpha1.ReasonProvisioning),
+		without("draining", "id", v1alpha1.ReasonDraining),
 		without("queued", "", v1alpha1.ReasonProvisioning), without("failed", "id", v1alpha1.ReasonQuotaExceeded),
 	})
+
 	r.clock.Step(90 * time.Minute)
 	r.SetFleet(nil)
 	r.clock.Step(day)
-	r.want(Query{By: ByGroup}, map[string]string{"ns/pool/external": "0 for 1.5", "ns/pool/booting": "0 for 1.5", "ns/pool/draining": "0 for 1.5"})
+	r.want(Query{By: ByGroup}, map[string]string{
+		"ns/pool/external": "0 for 1.5", "ns/pool/booting": "0 for 1.5", "ns/pool/draining": "0 for 1.5",
+	})
 }
 
 func TestArchive_ARestartAddsToTheStoredTotalsAndChargesTheOutage(t *testing.T) {
@@ -187,10 +209,12 @@ func TestArchive_ARestartAddsToTheStoredTotalsAndChargesTheOutage(t *testing.T) 
 		if c.fleetFirst {
 			r.SetFleet(proxies)
 		}
+
 		r.clock.Step(c.loading)
 		if _, err := r.Report(Query{By: BySite}); !errors.Is(err, ErrNotLoaded) {
 			t.Errorf("before the load, a report returns %v", err)
 		}
+
 		r.load()
 		r.save(false)
 		r.SetFleet(proxies)
@@ -243,14 +267,17 @@ func TestArchive_ABroadCrawlHidesNeitherItsLargestSitesNorAnotherPrincipal(t *te
 	for i := range 100 {
 		r.Add("narrow", fmt.Sprint("narrow", i), own, requests(1))
 	}
+
 	r.Add("broad", "costly.example", vendor, Figures{TrafficCost: money.Unit})
 	for i := range broad {
 		r.Add("broad", fmt.Sprint("once", i), own, requests(5))
-		// It begins when the table is full, and gains less between two trims than any other site has.
+		// The busy site begins when the table is full, and gains less between two trims than any
+		// other site has.
 		if i >= fullWeight && i%1000 == 0 {
 			r.Add("broad", "steady.example", own, requests(1))
 		}
 	}
+
 	r.clock.Step(time.Hour)
 	r.SetFleet(nil)
 	r.clock.Step(3 * day)
@@ -259,13 +286,16 @@ func TestArchive_ABroadCrawlHidesNeitherItsLargestSitesNorAnotherPrincipal(t *te
 	for _, f := range got {
 		total.Add(f)
 	}
+
 	if len(got) > fullWeight+1 || total.Connections != 100+5*broad+32 || total.Cost() != 2*money.Unit {
 		t.Errorf("%d sites have %+v", len(got), total)
 	}
-	if f := got["steady.example"]; f == nil || f.Connections != 32 || f.HourlyCost == 0 || got["costly.example"] == nil {
+	if f := got["steady.example"]; f == nil || f.Connections != 32 ||
+		f.HourlyCost == 0 || got["costly.example"] == nil {
 		t.Errorf("the steady site has %+v, and the costly one %+v", f, got["costly.example"])
 	}
-	if narrow := r.report(Query{By: BySite, Principal: "narrow"}).Sums; len(narrow) != 100 || narrow[gatewayapi.Other] != nil {
+	if narrow := r.report(Query{By: BySite, Principal: "narrow"}).Sums; len(narrow) != 100 ||
+		narrow[gatewayapi.Other] != nil {
 		t.Errorf("the other principal has %d sites", len(narrow))
 	}
 }
@@ -283,6 +313,7 @@ func TestArchive_TooManyPairsOfSiteAndGroupLoseNoCost(t *testing.T) {
 	for i := range maxShares {
 		r.Add("a", fmt.Sprint("site", i/200), GroupOf(proxies[i%200]), requests(1))
 	}
+
 	r.clock.Step(59 * time.Minute)
 	r.want(Query{By: ByPrincipal}, map[string]string{"a": fmt.Sprint(maxShares, " for 200")})
 	if other := r.report(Query{By: BySite}).Sums[gatewayapi.Other]; other == nil || other.HourlyCost == 0 {
@@ -306,7 +337,8 @@ func TestArchive_ABusySiteGetsItsHourlyCostAfterABroadCrawl(t *testing.T) {
 
 func TestProbes_CostTheirBytesAndTheirRequests(t *testing.T) {
 	r := newRig(t)
-	r.AddProbe(&fleet.Proxy{Price: money.Price{PerGB: 4 * money.Unit, PerRequest: money.Unit / 10}}, money.Traffic{Bytes: 1e6, Requests: 3})
+	r.AddProbe(&fleet.Proxy{Price: money.Price{PerGB: 4 * money.Unit, PerRequest: money.Unit / 10}},
+		money.Traffic{Bytes: 1e6, Requests: 3})
 	if got := r.report(Query{By: BySite}).Sums[Probes].TrafficCost.String(); got != "0.304" {
 		t.Errorf("the probes have cost %s", got)
 	}

@@ -13,47 +13,54 @@ import (
 	"unicode/utf8"
 )
 
-// A block has the series of one hour or day, and is the same in memory and in the store. It is the byte blockVersion followed by
-// this, compressed with DEFLATE:
+// A block encodes the usage series of one hour or day, and is the same in memory and in the store.
+// It is the byte blockVersion followed by these values, compressed with DEFLATE:
 //
 //	the number of series
 //	for each series, its principal and its key, each as a length and that many bytes of UTF-8
 //	for each of Figures.columns, its value in each series
 //
-// Every number is an unsigned varint. Similar values are next to each other, so a series takes about 30 bytes with its name.
+// Every number is an unsigned varint. Similar values are next to each other, so a series takes
+// about 30 bytes with its name.
 //
-// If some series has refusals, a second DEFLATE stream follows with those of each series. If some series has used the cache, both that
-// stream and a third follow, which has Figures.cacheColumns of each series in turn. An older operator stops after the streams that it knows.
+// If any series has refusals, a second DEFLATE stream follows with the refusals of each series. If any
+// series has used the cache, both that stream and a third stream follow. The third has
+// Figures.cacheColumns of each series in turn. An older operator stops after the streams that it knows.
 const blockVersion = 1
 
-// maxBlock bounds a block after decompression. A full sheet takes less than a quarter of it.
+// maxBlock limits the size in bytes of a block after decompression. A block with the maximum number
+// of series takes less than a quarter of this size.
 const maxBlock = 16 << 20
 
 var errBlock = errors.New("the value is damaged or has another version")
 
-// pack returns the block of lines, which it sorts, or nil if there are none.
+// pack sorts lines and encodes them as a compressed block. It returns nil if there are no lines.
 func pack(lines []line) []byte {
 	if len(lines) == 0 {
 		return nil
 	}
+
 	slices.SortFunc(lines, func(a, b line) int {
 		return cmp.Or(strings.Compare(a.principal, b.principal), strings.Compare(a.key, b.key))
 	})
 	out := bytes.NewBuffer([]byte{blockVersion})
 	w, _ := flate.NewWriter(out, flate.DefaultCompression) // the level is valid, and a buffer accepts every write
+
 	part := binary.AppendUvarint(nil, uint64(len(lines)))
 	for i := range lines {
 		part = appendText(part, lines[i].principal)
 		part = appendText(part, lines[i].key)
 	}
+
 	for column := range columnCount {
 		_, _ = w.Write(part)
-		_ = w.Flush() // each column gets a code of its own
+		_ = w.Flush() // each column gets its own Huffman code
 		part = part[:0]
 		for i := range lines {
 			part = binary.AppendUvarint(part, uint64(*lines[i].columns()[column])) //nolint:gosec // no figure is negative
 		}
 	}
+
 	_, _ = w.Write(part)
 	_ = w.Close()
 	hasCacheUse := slices.ContainsFunc(lines, func(l line) bool { return l.hasCacheUse() })
@@ -62,12 +69,13 @@ func pack(lines []line) []byte {
 		_, _ = w.Write(appendRefusals(part[:0], lines))
 		_ = w.Close()
 	}
+
 	if hasCacheUse {
 		w.Reset(out)
 		_, _ = w.Write(appendCacheUse(part[:0], lines))
 		_ = w.Close()
 	}
-	return bytes.Clone(out.Bytes()) // without the buffer's spare capacity
+	return bytes.Clone(out.Bytes()) // the copy drops the buffer's spare capacity
 }
 
 func appendRefusals(to []byte, lines []line) []byte {
@@ -90,7 +98,8 @@ func appendText(to []byte, text string) []byte {
 	return append(binary.AppendUvarint(to, uint64(len(text))), text...)
 }
 
-// unpacker reads blocks, and reuses its memory from one to the next. The zero value is ready.
+// unpacker decodes blocks, and reuses its memory from one block to the next. The zero value is
+// ready to use.
 type unpacker struct {
 	plain   bytes.Buffer
 	lines   []line
@@ -100,20 +109,24 @@ type unpacker struct {
 	failed bool
 }
 
-// unpack returns the series of a block, which are valid until the next call. It returns none with an error.
+// unpack decodes a block and returns its series, which are valid until the next call. If it returns
+// an error, it returns no series.
 func (u *unpacker) unpack(block []byte) ([]line, error) {
 	if len(block) == 0 || block[0] != blockVersion {
 		return nil, errBlock
 	}
+
 	streams := bytes.NewReader(block[1:])
 	if !u.inflate(streams) {
 		return nil, errBlock
 	}
+
 	u.failed = false
 	count := u.number()
 	if count > int64(len(u.rest)/(2+columnCount)) {
 		return nil, errBlock
 	}
+
 	u.lines = slices.Grow(u.lines[:0], int(count))[:count]
 	principal := ""
 	for i := range u.lines {
@@ -122,6 +135,7 @@ func (u *unpacker) unpack(block []byte) ([]line, error) {
 		}
 		u.lines[i] = line{principal: principal, key: string(u.text())}
 	}
+
 	u.readColumns()
 	if len(u.rest) == 0 && streams.Len() > 0 {
 		u.readRefusals(streams)
@@ -135,7 +149,8 @@ func (u *unpacker) unpack(block []byte) ([]line, error) {
 	return u.lines, nil
 }
 
-// inflate puts the next stream into rest. It reads no further, because streams is an io.ByteReader.
+// inflate decompresses the next DEFLATE stream into u.rest. The decompressor does not read past the
+// end of that stream, because streams is an io.ByteReader.
 func (u *unpacker) inflate(streams *bytes.Reader) (ok bool) {
 	u.plain.Reset()
 	n, err := u.plain.ReadFrom(io.LimitReader(flate.NewReader(streams), maxBlock))
@@ -158,6 +173,7 @@ func (u *unpacker) readCacheUse(streams *bytes.Reader) {
 		u.failed = true
 		return
 	}
+
 	for i := range u.lines {
 		for _, to := range u.lines[i].cacheColumns() {
 			*to = u.number()
@@ -170,6 +186,7 @@ func (u *unpacker) readColumns() {
 	for range columnCount * len(u.lines) {
 		u.numbers = append(u.numbers, u.number())
 	}
+
 	for i := range u.lines {
 		for column, to := range u.lines[i].columns() {
 			*to = u.numbers[column*len(u.lines)+i]
@@ -198,7 +215,8 @@ func (u *unpacker) text() []byte {
 	return text
 }
 
-// combine returns the block that has the sum of blocks and lines. The blocks must be valid or nil.
+// combine adds up the series in lines and blocks, and returns the sum as a new block. Each of the
+// blocks must be valid or nil.
 func combine(lines []line, blocks ...[]byte) []byte {
 	var sum sheet
 	var u unpacker

@@ -26,12 +26,16 @@ func inflated(block []byte) []byte {
 	return plain
 }
 
-func TestStoredFormat(t *testing.T) {
+func TestStoredFormat_MatchesTheReleasedOne(t *testing.T) {
 	const path = "testdata/stored-v1.json"
 	each := Figures{
-		Totals:        Totals{Connections: 1, BytesUp: 200, BytesDown: 3e10, Failures: 4, Bans: 5, Results: Results{6, 7, 8, 9, 10}},
+		Totals: Totals{
+			Connections: 1, BytesUp: 200, BytesDown: 3e10, Failures: 4, Bans: 5,
+			Results: Results{6, 7, 8, 9, 10},
+		},
 		LatencyMillis: 11, TrafficCost: 12 * money.Unit,
 	}
+
 	r := newRig(t)
 	r.Add("a", "old.example", vendor, each)
 	r.clock.Step(3 * day)
@@ -45,22 +49,26 @@ func TestStoredFormat(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	written := r.stored
 	r.stored = nil
 	data, err := os.ReadFile(path)
 	if err != nil || json.Unmarshal(data, &r.stored) != nil {
 		t.Fatalf("reading %s: %v", path, err)
 	}
+
 	// The compressed bytes depend on the version of Go.
 	same := func(a, b []byte) bool { return a[0] == b[0] && bytes.Equal(inflated(a), inflated(b)) }
 	if !maps.EqualFunc(written, r.stored, same) || !bytes.Equal(written[chargedKey], r.stored[chargedKey]) {
 		t.Errorf("the format has changed; give it another version, and keep reading %s", path)
 	}
+
 	r.start()
 	r.load()
 	rented := each
 	rented.HourlyCost = 13 * money.Unit
-	if diff := cmp.Diff(map[string]*Figures{"old.example": &each, "new.example": &rented}, r.report(Query{By: BySite}).Sums); diff != "" {
+	if diff := cmp.Diff(map[string]*Figures{"old.example": &each, "new.example": &rented},
+		r.report(Query{By: BySite}).Sums); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -74,7 +82,8 @@ func TestRefusals_SurviveARestartAndLeaveTheReleasedFormatReadable(t *testing.T)
 	r.save(false)
 	r.start()
 	r.load()
-	if diff := cmp.Diff(map[string]*Figures{"old.example": &refused, "new.example": &served}, r.report(Query{By: BySite}).Sums); diff != "" {
+	if diff := cmp.Diff(map[string]*Figures{"old.example": &refused, "new.example": &served},
+		r.report(Query{By: BySite}).Sums); diff != "" {
 		t.Error(diff)
 	}
 
@@ -96,7 +105,9 @@ func TestRefusals_SurviveARestartAndLeaveTheReleasedFormatReadable(t *testing.T)
 
 func TestCacheUse_SurvivesARestartAndLeavesTheReleasedStreamsAsTheyAre(t *testing.T) {
 	r := newRig(t)
-	cached := Figures{Cache: gatewayapi.CacheUse{Hits: 1, SavedBytes: 2, SavedCost: 3, AvoidableBytes: 4, AvoidableCost: 5}}
+	cached := Figures{
+		Cache: gatewayapi.CacheUse{Hits: 1, SavedBytes: 2, SavedCost: 3, AvoidableBytes: 4, AvoidableCost: 5},
+	}
 	r.Add("a", "shop.example", vendor, cached)
 	r.save(false)
 	r.start()
@@ -106,7 +117,9 @@ func TestCacheUse_SurvivesARestartAndLeavesTheReleasedStreamsAsTheyAre(t *testin
 	}
 
 	cached.Refused = 7
-	with, without := pack([]line{{"a", "shop.example", cached}}), pack([]line{{"a", "shop.example", Figures{Totals: cached.Totals}}})
+	with, without := pack([]line{{"a", "shop.example", cached}}), pack([]line{
+		{"a", "shop.example", Figures{Totals: cached.Totals}},
+	})
 	if !bytes.HasPrefix(with, without) {
 		t.Error("the figures of the cache change what an older operator reads")
 	}
@@ -128,6 +141,7 @@ func FuzzUnpack(f *testing.F) {
 		w, _ := flate.NewWriter(wrapped, flate.NoCompression)
 		w.Write(data)
 		w.Close()
+
 		for _, block := range [][]byte{data, wrapped.Bytes()} {
 			lines, err := new(unpacker).unpack(block)
 			if err != nil || len(lines) == 0 {
@@ -138,6 +152,7 @@ func FuzzUnpack(f *testing.F) {
 				t.Errorf("%v became %v, %v", lines, again, err)
 			}
 		}
+
 		parseCharged(data)
 		if p, ok := parsePeriod(string(data)); ok && p.key() != string(data) {
 			t.Errorf("%q is read as %+v", data, p)

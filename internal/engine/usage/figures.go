@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// Figures are what an Archive adds up. None is negative, and a sum stops at the largest int64.
+// Figures are the counters and costs that an Archive adds up. No figure is negative, and a sum
+// stops at the largest int64.
 type Figures struct {
 	Totals
 	// LatencyMillis adds up how long the inspected requests took until their client got a response.
@@ -17,14 +18,15 @@ type Figures struct {
 	Cache                   gatewayapi.CacheUse
 }
 
-// columnCount is the number of figures, apart from Refused and Cache.
+// columnCount is the number of counters and costs in Figures, apart from Refused and Cache.
 const columnCount = 13
 
 // columns returns the figures in the order of the stored format.
 func (f *Figures) columns() [columnCount]*int64 {
 	r := &f.Results
 	return [...]*int64{
-		&f.Connections, &f.BytesUp, &f.BytesDown, &f.Failures, &f.Bans, &r.OK, &r.Banned, &r.RateLimited, &r.Tries, &r.BlockedTries,
+		&f.Connections, &f.BytesUp, &f.BytesDown, &f.Failures, &f.Bans, &r.OK,
+		&r.Banned, &r.RateLimited, &r.Tries, &r.BlockedTries,
 		&f.LatencyMillis, (*int64)(&f.TrafficCost), (*int64)(&f.HourlyCost),
 	}
 }
@@ -52,17 +54,19 @@ func (f *Figures) Add(more *Figures) {
 
 func (f *Figures) hasCacheUse() bool { return f.Cache != gatewayapi.CacheUse{} }
 
-// Cost returns the sum of both costs.
+// Cost returns the sum of TrafficCost and HourlyCost.
 func (f *Figures) Cost() money.Amount { return f.TrafficCost.Plus(f.HourlyCost) }
 
-// size says how much a series matters, in bytes. A request, a refusal or a ban counts like a small page.
+// size measures the traffic in bytes, so that series can be ranked by importance. Each request,
+// refusal or ban counts as the bytes of a small page.
 func (t *Totals) size() int64 {
 	const requestBytes = 10_000
 	requests := min(plus(plus(t.Connections, t.Refused), t.Bans), math.MaxInt64/requestBytes) * requestBytes
 	return plus(plus(t.BytesUp, t.BytesDown), requests)
 }
 
-// size also counts a byte that costs 1 per GB like a hundred free ones, so that an expensive series keeps its name.
+// size is Totals.size plus a weight for the cost, so that an expensive series is not merged into
+// gatewayapi.Other. A byte that costs 1 per GB counts like a hundred free bytes.
 func (f *Figures) size() int64 {
 	const costFactor = 100
 	return plus(f.Totals.size(), min(int64(f.Cost()), math.MaxInt64/costFactor)*costFactor)

@@ -9,7 +9,8 @@ import (
 const (
 	// recentStep is the resolution of the last hour of each principal's history.
 	recentStep = 10 * time.Second
-	// latestStep is the resolution of the last latestSpan of each target's history, which takes at most 7 KiB.
+	// latestStep is the resolution of the last latestSpan of each target's history, which takes at
+	// most 7 KiB.
 	latestStep, latestSpan = 30 * time.Second, 15 * time.Minute
 )
 
@@ -25,7 +26,7 @@ func (s *Store) addLatest(key ownedKey, now time.Time, t Totals) {
 	s.latest[key] = merge(s.latest[key], bucket{start.Unix(), start.Add(latestStep).Unix(), t})
 }
 
-// dropUntil drops the buckets that have ended by then, and the series that are left empty.
+// dropUntil drops the buckets that end at or before the time then, and the series that are left empty.
 func dropUntil[K comparable](series map[K][]bucket, then time.Time) {
 	for key, buckets := range series {
 		series[key] = slices.DeleteFunc(buckets, func(b bucket) bool { return b.end <= then.Unix() })
@@ -33,8 +34,9 @@ func dropUntil[K comparable](series map[K][]bucket, then time.Time) {
 	maps.DeleteFunc(series, func(_ K, buckets []bucket) bool { return len(buckets) == 0 })
 }
 
-// History returns the totals of the last window by the start of their step, in RFC 3339. Empty values of principal and proxy select
-// all. Steps last ten seconds if the window is at most an hour and no proxy is named, and are otherwise those of Sum.
+// History returns the totals of the last window as a time series, keyed by the start of each step in RFC
+// 3339. An empty principal or proxy selects all principals or proxies. Steps last ten seconds if the
+// window is at most an hour and no proxy is named. Otherwise they are the buckets that Sum uses.
 func (s *Store) History(principal, proxy string, window time.Duration) map[string]Totals {
 	return s.history(principal, window, func(owner string) [][]bucket {
 		switch {
@@ -47,7 +49,8 @@ func (s *Store) History(principal, proxy string, window time.Duration) map[strin
 	})
 }
 
-// TargetHistory is History for one target. Steps last 30 seconds if the window is at most 15 minutes, and are otherwise those of Sum.
+// TargetHistory is like History, but for one target. Steps last 30 seconds if the window is at most
+// 15 minutes. Otherwise they are the buckets that Sum uses.
 func (s *Store) TargetHistory(principal, target string, window time.Duration) map[string]Totals {
 	return s.history(principal, window, func(owner string) [][]bucket {
 		if window <= latestSpan {
@@ -57,15 +60,20 @@ func (s *Store) TargetHistory(principal, target string, window time.Duration) ma
 	})
 }
 
-// history adds up the series of one principal or of all. It holds s.mu while it calls seriesOf.
-func (s *Store) history(principal string, window time.Duration, seriesOf func(owner string) [][]bucket) map[string]Totals {
+// history adds up the series of one principal, or of all principals if principal is empty. It holds
+// s.mu while it calls seriesOf.
+func (s *Store) history(
+	principal string, window time.Duration, seriesOf func(owner string) [][]bucket,
+) map[string]Totals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	since, sums := s.clock.Now().Add(-window).Unix(), map[int64]Totals{}
 	for owner := range s.targets.series {
 		if principal != "" && owner != principal {
 			continue
 		}
+
 		for _, buckets := range seriesOf(owner) {
 			for _, b := range buckets {
 				if b.end > since {
@@ -76,6 +84,7 @@ func (s *Store) history(principal string, window time.Duration, seriesOf func(ow
 			}
 		}
 	}
+
 	history := make(map[string]Totals, len(sums))
 	for start, sum := range sums {
 		history[time.Unix(start, 0).UTC().Format(time.RFC3339)] = sum

@@ -10,25 +10,27 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// maxShares bounds the pairs of a site and a group in one hour. Beyond it, hourly costs go to gatewayapi.Other.
+// maxShares limits how many pairs of a site and a proxy group have their requests counted in one
+// hour. The hourly costs of further pairs go to gatewayapi.Other.
 const maxShares = 200_000
 
-// hour is the hour that is still being counted.
+// hour holds the usage of an hour that is still being counted.
 type hour struct {
 	start         time.Time
 	sites, groups sheet
-	// rent is what the hourly prices of each group have cost so far.
+	// rent is the cost that each proxy group's hourly prices have accrued so far in this hour.
 	rent  map[string]money.Amount
 	tills map[string]money.Till
 }
 
-// share is how many requests for a site went through one group.
+// share counts the requests for a site that went through one proxy group.
 type share struct {
 	group    string
 	requests int64
 }
 
-// shares is sorted by group. A map for each site would take several times the memory.
+// shares holds a site's request counts, sorted by proxy group. It is a slice because a map for each
+// site would take several times the memory.
 type shares []share
 
 func (s shares) find(group string) (int, bool) {
@@ -55,11 +57,12 @@ func (h *hour) add(principal, site, group string, f *Figures) {
 	if f.Connections <= 0 {
 		return
 	}
+
 	_, known := r.via.find(group)
 	switch {
 	case known:
 	case h.rent[group] == 0 && !h.sites.shares.HasRoom(principal, maxShares/2, true):
-		return // a group may still get a price in this hour, but those that have one come first
+		return // the group may still get a price this hour, but the remaining room is for priced groups
 	case h.sites.shares.HasRoom(principal, maxShares, true):
 		h.sites.shares.Add(principal, 1)
 	default:
@@ -68,14 +71,17 @@ func (h *hour) add(principal, site, group string, f *Figures) {
 	r.via.add(group, f.Connections)
 }
 
-// settled returns a copy of the series, with the rent of each group divided by the requests that went through it. The lines are in no
-// order, and a series can have several.
+// settled returns a copy of the hour's series, in which each proxy group's hourly cost is divided
+// among the requests that went through the group. The lines are in no order, and one series can
+// have several lines.
 func (h *hour) settled() map[By][]line {
 	requests := h.requestsByGroup()
 	tills := map[string]money.Till{}
 	sites := make([]line, 0, h.sites.weight+len(h.sites.pages))
 	groups := h.groups.lines()
-	// The order decides who gets the billionths that are left over, and must not change from one call to the next.
+
+	// The order of iteration decides which series gets the billionths that are left over from
+	// dividing a cost, so it must not change from one call to the next.
 	for _, principal := range slices.Sorted(maps.Keys(h.sites.pages)) {
 		rows := h.sites.pages[principal].rows
 		paid := map[string]money.Amount{}
@@ -90,10 +96,12 @@ func (h *hour) settled() map[By][]line {
 			}
 			sites = append(sites, l)
 		}
+
 		for group, cost := range paid {
 			groups = append(groups, line{principal, group, Figures{HourlyCost: cost}})
 		}
 	}
+
 	for group, rent := range h.rent {
 		if requests[group] == 0 {
 			sites = append(sites, line{Idle, Idle, Figures{HourlyCost: rent}})

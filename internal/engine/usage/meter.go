@@ -9,10 +9,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// meterInterval is how often a Meter looks at the fleet, and so how exactly the life of an instance is known.
+// meterInterval is how often a Meter reads the fleet. It is therefore the precision with which the
+// billed lifetime of an instance is known.
 const meterInterval = 10 * time.Second
 
-// Meter is a manager runnable that tells an Archive what the fleet costs per hour. Start it once the fleet has been read.
+// Meter is a manager runnable that tells an Archive what the fleet costs per hour. Start it once
+// the fleet has been read.
 type Meter struct {
 	Archive *Archive
 	Fleet   *fleet.Store
@@ -22,6 +24,7 @@ type Meter struct {
 func (m *Meter) Start(ctx context.Context) error {
 	tick := time.NewTicker(meterInterval)
 	defer tick.Stop()
+
 	for {
 		m.Archive.SetFleet(m.Fleet.Select("", nil))
 		select {
@@ -35,20 +38,22 @@ func (m *Meter) Start(ctx context.Context) error {
 // NeedLeaderElection is true, because only the leader counts usage.
 func (*Meter) NeedLeaderElection() bool { return true }
 
-// rates are the prices per hour of each group.
+// rates holds the price per hour of each proxy group.
 type rates map[string]money.Amount
 
-// meter is the state of the hourly costs of an Archive.
+// meter tracks how far an Archive has charged the hourly prices of proxies.
 type meter struct {
 	rates rates
 	// until is the time up to which the rates have been charged.
 	until time.Time
-	// The outage lasts from when the previous leader stopped charging until this one began. It is charged once both times are known.
+	// The outage lasts from when the previous leader stopped charging until this one began. It is
+	// charged once both times are known.
 	outageFrom, outageTo time.Time
 	outageRates          rates
 }
 
-// SetFleet says which proxies exist from now on. The first call also says what existed while there was no leader.
+// SetFleet tells the Archive which proxies exist from now on, so that it charges their hourly
+// prices. The proxies of the first call are also taken to have existed while there was no leader.
 func (a *Archive) SetFleet(proxies []*fleet.Proxy) {
 	next := rates{}
 	for _, p := range proxies {
@@ -57,8 +62,10 @@ func (a *Archive) SetFleet(proxies []*fleet.Proxy) {
 			next[group] = next[group].Plus(p.Price.PerHour)
 		}
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	now := a.clock.Now()
 	a.updateLocked(now)
 	m := &a.meter
@@ -71,23 +78,26 @@ func (a *Archive) SetFleet(proxies []*fleet.Proxy) {
 	}
 }
 
-// billed reports whether p costs its hourly price. An External proxy always has an endpoint. A Managed one has an instance if it has an
-// endpoint, and also while that is being created, drained or deleted, or cannot be observed.
+// billed reports whether p currently costs its hourly price. An External proxy always does, because it
+// always has an endpoint. A Managed proxy does while it has an instance: when it has an endpoint, and
+// also while its instance is being created, drained or deleted, or cannot be observed.
 func billed(p *fleet.Proxy) bool {
 	switch p.Missing {
-	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonUnobserved, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting:
+	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonUnobserved,
+		v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting:
 		return p.ProviderID != ""
 	}
 	return p.Endpoint.Host != ""
 }
 
-// updateLocked brings the hours and their costs up to now.
+// updateLocked closes the hours that have ended, and charges the hourly prices up to now.
 func (a *Archive) updateLocked(now time.Time) {
 	a.advanceLocked(now)
 	a.accrueLocked(now)
 }
 
-// accrueLocked charges the current hour up to a time within it.
+// accrueLocked charges the hourly prices to the current hour, up to the time until, which must lie
+// within that hour.
 func (a *Archive) accrueLocked(until time.Time) {
 	if m := &a.meter; until.After(m.until) {
 		a.chargeLocked(a.current, m.rates, until.Sub(m.until))
@@ -104,7 +114,8 @@ func (a *Archive) chargeLocked(h *hour, r rates, d time.Duration) {
 	}
 }
 
-// chargeOutageLocked charges the time without a leader, during which the instances went on running.
+// chargeOutageLocked charges the hourly prices for the time without a leader, during which the
+// instances went on running.
 func (a *Archive) chargeOutageLocked() {
 	if m := &a.meter; !m.outageFrom.IsZero() && !m.outageTo.IsZero() {
 		a.catchUpLocked(m.outageFrom, m.outageTo, m.outageRates)
@@ -112,7 +123,7 @@ func (a *Archive) chargeOutageLocked() {
 	}
 }
 
-// catchUpLocked charges a time in which no requests were counted.
+// catchUpLocked charges the hourly prices r for a past interval in which no requests were counted.
 func (a *Archive) catchUpLocked(from, to time.Time, r rates) {
 	for from = later(from, a.firstDayLocked()); len(r) > 0 && from.Before(to); {
 		h := newHour(from)

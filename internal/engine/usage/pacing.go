@@ -14,17 +14,20 @@ type Pacing struct {
 	RateLimit site.RateLimit
 	// Learned is the lowest learned rate in requests per second and exit, or 0 if there is none.
 	Learned float64
-	// Waiting counts the requests that wait for their turn, and Wait is for how long the first has waited.
+	// Waiting counts the requests that wait for their turn, and Wait is for how long the first has
+	// waited.
 	Waiting int
 	Wait    time.Duration
 }
 
-// Add includes a site with the queue of one principal, or of all if principal is "".
+// Add includes the status of one paced site in p. It counts the site's queue for principal, or all
+// of its queues if principal is "".
 func (p *Pacing) Add(s pace.Status, principal string) {
 	p.RateLimit = s.RateLimit
 	if s.Learned > 0 && (p.Learned == 0 || s.Learned < p.Learned) {
 		p.Learned = s.Learned
 	}
+
 	for owner, queue := range s.Queues {
 		if principal == "" || owner == principal {
 			p.Waiting += queue.Waiting
@@ -33,9 +36,10 @@ func (p *Pacing) Add(s pace.Status, principal string) {
 	}
 }
 
-// PacingBySite sums up statuses by the Site that governs them. The hosts of a namespace that have no Site share the name "". The queues
-// for the Crawl-delay, the sections and the owners of a host count for its Site, and those of a platform for the Site that names it. Their
-// learned rates do not.
+// PacingBySite sums up the pacing statuses by the Site that governs them. The hosts of a namespace
+// that have no Site share the name "". The separate queues for a host's Crawl-delay, sections and
+// owners count for the host's Site, and the queues of a platform count for the Site that names the
+// platform. The learned rates of all these separate queues are left out.
 func PacingBySite(statuses []pace.Status, index *site.Index) map[types.NamespacedName]Pacing {
 	sums := map[types.NamespacedName]Pacing{}
 	for _, s := range statuses {
@@ -53,6 +57,7 @@ func PacingBySite(statuses []pace.Status, index *site.Index) map[types.Namespace
 		case governing.Key != s.Site && !isDelay: // the Sites have changed since the last request
 			continue
 		}
+
 		name := types.NamespacedName{Namespace: s.Namespace}
 		if governing.Spec != nil {
 			name.Name = governing.Spec.Name
@@ -65,7 +70,8 @@ func PacingBySite(statuses []pace.Status, index *site.Index) map[types.Namespace
 	return sums
 }
 
-// platformSite has no Spec for a built-in platform.
+// platformSite returns the Site that names the platform in the namespace. For a built-in platform,
+// the result has no Spec.
 func platformSite(index *site.Index, namespace, platform string) site.Site {
 	for _, spec := range index.Specs() {
 		if spec.HostsWithHeader != nil && spec.Namespace == namespace && spec.Name == platform {

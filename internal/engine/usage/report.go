@@ -22,21 +22,24 @@ type Query struct {
 	Since, Until time.Time
 }
 
-// Report has the usage from Since to Until. That is the range of the query, widened to the hours and days in which usage is kept, and
-// limited to the last 35 days.
+// Report has the usage from Since to Until. That is the range of the query, widened to the hours
+// and days in which usage is kept, and limited to the last 35 days.
 type Report struct {
 	Since, Until time.Time
-	// Sums has as many keys as one hour can have. The smallest beyond that count as gatewayapi.Other.
+	// Sums holds the totals by key. It has the same limit on its keys as a single hour of the
+	// Archive. Beyond that limit, the smallest totals count as gatewayapi.Other.
 	Sums map[string]*Figures
 }
 
-// Report takes time in proportion to the series in the range, but does not block other calls meanwhile. Its only error is ErrNotLoaded.
+// Report adds up the usage that q selects. It takes time in proportion to the number of series in
+// the range, but does not block other calls meanwhile. Its only error is ErrNotLoaded.
 func (a *Archive) Report(q Query) (Report, error) {
 	s, err := a.selected(q)
 	if err != nil {
 		return Report{}, err
 	}
-	// Most of the time goes into decompression, so two goroutines share the blocks.
+
+	// Most of the time goes into decompression, so two goroutines each take half of the blocks.
 	order := slices.SortedFunc(maps.Keys(s.blocks), func(a, b period) int { return cmp.Compare(a.start, b.start) })
 	var sum, older sheet
 	var wg sync.WaitGroup
@@ -45,6 +48,7 @@ func (a *Archive) Report(q Query) (Report, error) {
 	wg.Wait()
 	sum.addLines(older.lines())
 	sum.addLines(q.selectLines(s.current, s.currentStart))
+
 	r := Report{Since: s.since, Until: s.until, Sums: map[string]*Figures{}}
 	for _, l := range sum.lines() {
 		if q.By == ByPrincipal {
@@ -58,7 +62,7 @@ func (a *Archive) Report(q Query) (Report, error) {
 	return r, nil
 }
 
-// selection is what a query has to add up.
+// selection holds the packed blocks and the series of the current hour that a query has to add up.
 type selection struct {
 	since, until time.Time
 	blocks       map[period][]byte
@@ -69,12 +73,13 @@ type selection struct {
 func (s *selection) addBlocks(to *sheet, periods []period, q *Query) {
 	var u unpacker
 	for _, p := range periods {
-		lines, _ := u.unpack(s.blocks[p]) // Loaded has checked the stored ones
+		lines, _ := u.unpack(s.blocks[p]) // Loaded has already checked the blocks from the store
 		to.addLines(q.selectLines(lines, time.Unix(p.start, 0)))
 	}
 }
 
-// selectLines turns the lines of the hour or day that begins at start into those that q adds up. It changes them in place.
+// selectLines takes the series of the hour or day that begins at start, keeps those that q selects,
+// and gives them the keys by which q groups. It changes lines in place.
 func (q *Query) selectLines(lines []line, start time.Time) []line {
 	if q.Principal != "" {
 		lines = slices.DeleteFunc(lines, func(l line) bool { return l.principal != q.Principal })
@@ -82,13 +87,14 @@ func (q *Query) selectLines(lines []line, start time.Time) []line {
 	if q.Site != "" {
 		lines = slices.DeleteFunc(lines, func(l line) bool { return l.key != q.Site })
 	}
+
 	if q.By == ByDay || q.By == ByHour {
 		key := start.UTC().Format(time.DateOnly)
 		if q.By == ByHour {
 			key = start.UTC().Format(time.RFC3339)
 		}
 		for i := range lines {
-			lines[i].principal = "" // so that many principals cannot fill the sheet
+			lines[i].principal = "" // so that many principals cannot exhaust the limit on series
 			lines[i].key = key
 		}
 	}
@@ -98,18 +104,21 @@ func (q *Query) selectLines(lines []line, start time.Time) []line {
 func (a *Archive) selected(q Query) (selection, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if !a.saving.loaded {
 		return selection{}, ErrNotLoaded
 	}
+
 	now := later(a.clock.Now(), a.current.start)
 	a.updateLocked(now)
-	by := ByGroup // both have every principal's total, and there are usually fewer groups
+	by := ByGroup // either grouping has every principal's total, and groups are usually fewer than sites
 	if q.By == BySite || q.Site != "" {
 		by = BySite
 	}
 	if q.By == ByHour {
 		q.Since = later(q.Since, a.firstHourLocked())
 	}
+
 	s := selection{blocks: map[period][]byte{}, currentStart: a.current.start}
 	s.since, s.until = a.widenLocked(q.Since, cmp.Or(q.Until, a.current.end()))
 	covers := func(start time.Time) bool { return !start.Before(s.since) && start.Before(s.until) }
@@ -118,6 +127,7 @@ func (a *Archive) selected(q Query) (selection, error) {
 			s.blocks[p] = block
 		}
 	}
+
 	if covers(a.current.start) {
 		s.current = a.current.settled()[by]
 	}
@@ -126,13 +136,15 @@ func (a *Archive) selected(q Query) (selection, error) {
 	return s, nil
 }
 
-// widenLocked moves both ends of a range outwards to where blocks begin. The last day ends where the hours begin.
+// widenLocked moves both ends of a time range outwards to the boundaries of the stored hours and
+// days. The last daily block ends where the hourly blocks begin.
 func (a *Archive) widenLocked(since, until time.Time) (_, _ time.Time) {
 	firstHour := a.firstHourLocked()
 	since = later(since, a.firstDayLocked()).Truncate(time.Hour)
 	if since.Before(firstHour) {
 		since = since.Truncate(day)
 	}
+
 	until = until.Add(time.Hour - 1).Truncate(time.Hour)
 	if until.Before(firstHour) {
 		until = earlier(until.Add(day-1).Truncate(day), firstHour)

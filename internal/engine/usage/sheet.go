@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// A sheet that weighs more than fullWeight is trimmed to trimmedWeight. The difference makes trimming rare.
+	// A sheet that weighs more than fullWeight is trimmed to trimmedWeight. The difference makes
+	// trimming rare.
 	fullWeight, trimmedWeight = 16_000, 12_000
-	// A series weighs 1, and 1 more for every bytesPerWeight of its key, so that long names cannot multiply the memory.
+	// bytesPerWeight makes long keys count for more against a sheet's limit, so that long names cannot
+	// multiply the memory. A series weighs 1, and 1 more for every bytesPerWeight bytes of its key.
 	bytesPerWeight = 48
 )
 
@@ -23,29 +25,31 @@ type line struct {
 	Figures
 }
 
-// sheet adds up a bounded number of series. When it is full, the principals with the most series fold their smallest ones into
-// gatewayapi.Other. The zero value is empty.
+// sheet adds up a bounded number of usage series. When the sheet is full, the smallest series of
+// the principals with the most series are merged into gatewayapi.Other. The zero value is empty.
 type sheet struct {
 	pages  map[string]*page
 	weight int
-	// shares counts the entries in the via of the rows, apart from those that folding has added to gatewayapi.Other.
+	// shares counts the entries in the via fields of all rows, by principal. It leaves out the
+	// entries that were added to gatewayapi.Other when rows were merged into it.
 	shares fair.Counts
 }
 
-// page has the series of one principal.
+// page holds the series of one principal within a sheet.
 type page struct {
 	rows map[string]*row
-	// weight leaves out gatewayapi.Other.
+	// weight is the sum of weightOf over the keys of the rows, not counting gatewayapi.Other.
 	weight int
-	// floor is the highest rank that has been folded. A new row starts from it, as in the Space-Saving algorithm, because it may have
-	// been folded before. Otherwise a site that grows slowly would never displace the many that were visited once.
+	// floor is the highest rank of any row that has been merged into gatewayapi.Other. A new row's rank
+	// starts from floor, as in the Space-Saving algorithm, because its key may have been merged before.
+	// Otherwise a site that grows slowly would never displace the many sites that were visited once.
 	floor int64
 }
 
 type row struct {
 	Figures
 	headStart int64
-	// via is used only for the sites of the current hour.
+	// via counts the row's requests by proxy group. It is used only for the sites of the current hour.
 	via shares
 }
 
@@ -58,7 +62,8 @@ func weightOf(key string) int {
 	return 1 + len(key)/bytesPerWeight
 }
 
-// add adds f to a series and returns its row, which is valid until the next call with another key than gatewayapi.Other.
+// add adds f to a series and returns the row of that series. The row is valid until add is next
+// called with a key other than gatewayapi.Other.
 func (s *sheet) add(principal, key string, f *Figures) *row {
 	p := s.page(principal)
 	r := p.rows[key]
@@ -68,10 +73,11 @@ func (s *sheet) add(principal, key string, f *Figures) *row {
 			s.trim()
 		}
 		r = &row{headStart: p.floor}
-		p.rows[strings.Clone(key)] = r // key can be part of a large string
+		p.rows[strings.Clone(key)] = r // key can be a slice of a large string, which must not be retained
 		p.weight += weight
 		s.weight += weight
 	}
+
 	r.Add(f)
 	return r
 }
@@ -94,10 +100,14 @@ func (s *sheet) page(principal string) *page {
 	return p
 }
 
-// trim gives each principal an equal part of trimmedWeight. What one does not need goes to the others.
+// trim shrinks the sheet by giving each principal an equal part of trimmedWeight. What one
+// principal does not need goes to the others.
 func (s *sheet) trim() {
-	principals := slices.SortedFunc(maps.Keys(s.pages), func(a, b string) int { return cmp.Compare(s.pages[a].weight, s.pages[b].weight) })
+	principals := slices.SortedFunc(maps.Keys(s.pages), func(a, b string) int {
+		return cmp.Compare(s.pages[a].weight, s.pages[b].weight)
+	})
 	s.weight = 0
+
 	for i, principal := range principals {
 		p := s.pages[principal]
 		freed := p.trim((trimmedWeight - s.weight) / (len(principals) - i))
@@ -106,27 +116,34 @@ func (s *sheet) trim() {
 	}
 }
 
-// trim returns how many shares the folded rows had.
+// trim merges the lowest-ranked rows into gatewayapi.Other until the page weighs at most weight. It
+// returns how many via entries the merged rows had.
 func (p *page) trim(weight int) (freed int) {
 	if p.weight <= weight {
 		return 0
 	}
+
 	type ranked struct {
 		key  string
 		rank int64
 	}
+
 	order := make([]ranked, 0, len(p.rows))
 	for key, r := range p.rows {
 		if key != gatewayapi.Other {
 			order = append(order, ranked{key, r.rank()})
 		}
 	}
-	slices.SortFunc(order, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.rank, b.rank), strings.Compare(a.key, b.key)) })
+
+	slices.SortFunc(order, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(a.rank, b.rank), strings.Compare(a.key, b.key))
+	})
 	other := p.rows[gatewayapi.Other]
 	for _, smallest := range order {
 		if p.weight <= weight {
 			break
 		}
+
 		r := p.rows[smallest.key]
 		freed += len(r.via)
 		other.Add(&r.Figures)

@@ -11,20 +11,25 @@ import (
 )
 
 const (
-	// keyPrefix begins every key. That of a block goes on with its grouping, its hours and its Unix time, as in usage/site/24/1893456000.
+	// keyPrefix begins every key of an Archive in the store. The key of a block continues with the
+	// block's grouping, its length in hours and its start as a Unix time, as in
+	// usage/site/24/1893456000.
 	keyPrefix = "usage/"
-	// chargedKey has blockVersion and then meter.until, as a varint of Unix nanoseconds.
+	// chargedKey stores the time up to which hourly prices have been charged. Its value is the byte
+	// blockVersion and then meter.until, as a varint of Unix nanoseconds.
 	chargedKey = keyPrefix + "charged"
-	// storeTTL is how long an entry outlives its end. It also covers the rest of the oldest day.
+	// storeTTL is how long the store keeps an entry after the end of the period that the entry
+	// covers. The extra day covers the rest of the oldest day that is kept.
 	storeTTL = keepDays + day
 )
 
-// saving is what an Archive knows about its store.
+// saving tracks what an Archive has loaded from its store, and what it still has to write.
 type saving struct {
-	// restored has the stored entries until they are all there.
+	// restored collects the entries that are read from the store, until all of them have arrived.
 	restored map[string][]byte
 	loaded   bool
-	// dirty has the blocks that have been replaced or deleted, and counted says that the current hour has changed.
+	// dirty has the blocks that have been replaced or deleted, and counted says that the current
+	// hour has changed.
 	dirty   map[period]struct{}
 	counted bool
 }
@@ -67,7 +72,8 @@ func (a *Archive) Restore(entries []store.Entry) {
 	}
 }
 
-// Loaded implements keeper.Content. It adds the stored usage to what has been counted meanwhile, and must be called only once.
+// Loaded implements keeper.Content. It adds the stored usage to what has been counted meanwhile,
+// and must be called only once.
 func (a *Archive) Loaded() {
 	var u unpacker
 	var charged time.Time
@@ -81,6 +87,7 @@ func (a *Archive) Loaded() {
 		} else {
 			ok = false
 		}
+
 		if !ok {
 			a.log.Info("WARNING: an entry of the usage store cannot be read and is ignored", "key", key)
 		}
@@ -99,6 +106,7 @@ func (a *Archive) takeRestored() map[string][]byte {
 func (a *Archive) adopt(blocks map[period][]byte, charged time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.advanceLocked(a.clock.Now())
 	for p, block := range blocks {
 		if own := a.blocks[p]; own != nil {
@@ -107,6 +115,7 @@ func (a *Archive) adopt(blocks map[period][]byte, charged time.Time) {
 			a.blocks[p] = block
 		}
 	}
+
 	a.saving.loaded = true
 	a.meter.outageFrom = charged
 	a.chargeOutageLocked()
@@ -124,21 +133,28 @@ func (a *Archive) Changes(all bool, now time.Time) []store.Entry {
 			delete(c.blocks, p)
 		}
 	}
+
 	var entries []store.Entry
 	for p, block := range c.blocks {
 		entries = append(entries, store.Entry{Key: p.key(), Value: block, TTL: p.end().Add(storeTTL).Sub(now)})
 	}
+
 	if !c.charged.IsZero() {
-		entries = append(entries, store.Entry{Key: chargedKey, Value: binary.AppendVarint([]byte{blockVersion}, c.charged.UnixNano()), TTL: storeTTL})
+		entries = append(entries, store.Entry{
+			Key:   chargedKey,
+			Value: binary.AppendVarint([]byte{blockVersion}, c.charged.UnixNano()),
+			TTL:   storeTTL,
+		})
 	}
 	return entries
 }
 
-// changes is what has to be written. It is packed without the lock.
+// changes holds the usage that has to be written to the store. It is compressed without holding the
+// Archive's lock.
 type changes struct {
-	// blocks has nil for those that are to be deleted.
+	// blocks holds the blocks to write. A nil value means that the block is to be deleted.
 	blocks map[period][]byte
-	// current has the series of the hour that begins at start, or is nil if that has not changed.
+	// current holds the series of the hour that begins at start. It is nil if that hour has not changed.
 	current map[By][]line
 	start   time.Time
 	charged time.Time
@@ -147,10 +163,12 @@ type changes struct {
 func (a *Archive) takeChanges(all bool, now time.Time) changes {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.updateLocked(now)
 	if all {
 		a.markAllLocked()
 	}
+
 	c := changes{blocks: map[period][]byte{}, start: a.current.start}
 	if a.saving.counted {
 		c.current = a.current.settled()
@@ -158,6 +176,7 @@ func (a *Archive) takeChanges(all bool, now time.Time) changes {
 			a.saving.dirty[period{by, c.start.Unix(), time.Hour}] = struct{}{}
 		}
 	}
+
 	for p := range a.saving.dirty {
 		c.blocks[p] = a.blocks[p]
 	}
@@ -169,13 +188,15 @@ func (a *Archive) takeChanges(all bool, now time.Time) changes {
 	return c
 }
 
-// markAllLocked also marks the hours that days have taken in. A store that has gone back to an earlier state can still have them, and
-// they would count twice after the next load.
+// markAllLocked marks every block as needing a write. It also marks the hourly blocks that have
+// been merged into days, so that they are deleted. A store that has gone back to an earlier state
+// can still have those hours, and they would count twice after the next load.
 func (a *Archive) markAllLocked() {
 	a.saving.counted = true
 	for p := range a.blocks {
 		a.saving.dirty[p] = struct{}{}
-		for at := time.Unix(p.start, 0); p.span == day && at.Before(earlier(p.end(), a.firstHourLocked())); at = at.Add(time.Hour) {
+		for at := time.Unix(p.start, 0); p.span == day &&
+			at.Before(earlier(p.end(), a.firstHourLocked())); at = at.Add(time.Hour) {
 			a.saving.dirty[period{p.by, at.Unix(), time.Hour}] = struct{}{}
 		}
 	}

@@ -10,15 +10,18 @@ import (
 )
 
 const (
-	// A full table folds one in foldedShare of a principal's series at once, so that a broad crawl rarely has them sorted.
+	// A full table merges one in every foldedShare of a principal's series into gatewayapi.Other at
+	// once, so that the series rarely have to be sorted during a broad crawl.
 	foldedShare = 8
-	// One in keptShare of them stays for its size over the whole retention, however idle it is now.
+	// When a full table makes room, one in every keptShare of a principal's series is kept for
+	// having the most traffic over the whole retention period, however idle it is now.
 	keptShare = 4
 )
 
-// table has a bounded number of series. A new one always gets its name, and the least busy ones make room for it.
+// table holds a bounded number of time series. A new series is always stored under its own key, and
+// the least busy series are merged into gatewayapi.Other to make room for it.
 type table struct {
-	// series are by principal, then by proxy or target.
+	// series is keyed by principal, and then by proxy or target.
 	series map[string]map[string][]bucket
 	// count includes the gatewayapi.Other of each principal, which may exceed the limits.
 	count, most, mostPerOne int
@@ -38,6 +41,7 @@ func (t *table) add(principal, key string, b bucket) {
 		series = map[string][]bucket{}
 		t.series[principal] = series
 	}
+
 	if series[key] == nil {
 		t.count++
 	}
@@ -49,27 +53,32 @@ func (t *table) remove(principal, key string) {
 	t.count--
 }
 
-// makeRoom prepares for add, and returns the series that it has folded into gatewayapi.Other. They are those of the asking principal if
-// that is at its own limit, and otherwise those of the principal that has the most.
+// makeRoom frees space for a new series before add is called, and returns the keys of the series
+// that it has merged into gatewayapi.Other. It takes them from the asking principal if that
+// principal is at its own limit, and otherwise from the principal that has the most series.
 func (t *table) makeRoom(asking, key string, now time.Time) (folded []ownedKey) {
 	own := t.series[asking]
 	if own[key] != nil || len(own) < t.mostPerOne && t.count < t.most {
 		return nil
 	}
+
 	owner := asking
 	if len(own) < t.mostPerOne {
 		owner = fair.Largest(t.series, func(series map[string][]bucket) int { return len(series) }, asking)
 	}
+
 	var buckets []bucket
 	for _, idle := range leastBusy(t.series[owner], now) {
 		buckets = append(buckets, t.series[owner][idle]...)
 		t.remove(owner, idle)
 		folded = append(folded, ownedKey{owner, idle})
 	}
+
 	if other := t.series[owner][gatewayapi.Other]; other != nil {
 		buckets = append(buckets, other...)
 		t.remove(owner, gatewayapi.Other)
 	}
+
 	slices.SortFunc(buckets, func(a, b bucket) int { return cmp.Compare(a.start, b.start) })
 	for _, b := range buckets {
 		t.add(owner, gatewayapi.Other, b)
@@ -77,19 +86,22 @@ func (t *table) makeRoom(asking, key string, now time.Time) (folded []ownedKey) 
 	return folded
 }
 
-// leastBusy returns the keys to fold: those with the least traffic in the last five to ten minutes. Totals alone would let yesterday's
-// sites keep out a crawl that has just begun.
+// leastBusy returns the keys of the series to merge into gatewayapi.Other, which are the series
+// with the least traffic in the last five to ten minutes. Ranking by totals alone would let
+// yesterday's sites keep out a crawl that has just begun.
 func leastBusy(series map[string][]bucket, now time.Time) []string {
 	type ranked struct {
 		key           string
 		recent, total int64
 	}
+
 	since := now.Add(-fine).Unix()
 	order := make([]ranked, 0, len(series))
 	for key, buckets := range series {
 		if key == gatewayapi.Other {
 			continue
 		}
+
 		r := ranked{key: key}
 		for _, b := range buckets {
 			r.total = plus(r.total, b.size())
@@ -99,17 +111,20 @@ func leastBusy(series map[string][]bucket, now time.Time) []string {
 		}
 		order = append(order, r)
 	}
+
 	keys := make([]string, (len(order)+foldedShare-1)/foldedShare)
 	slices.SortFunc(order, func(a, b ranked) int { return cmp.Compare(b.total, a.total) })
 	order = order[len(order)/keptShare:]
-	slices.SortFunc(order, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.recent, b.recent), cmp.Compare(a.total, b.total)) })
+	slices.SortFunc(order, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(a.recent, b.recent), cmp.Compare(a.total, b.total))
+	})
 	for i := range keys {
 		keys[i] = order[i].key
 	}
 	return keys
 }
 
-// merge adds b to the last bucket if that starts at the same time, and otherwise appends it.
+// merge adds b to the last bucket if both start at the same time, and otherwise appends b.
 func merge(buckets []bucket, b bucket) []bucket {
 	if n := len(buckets); n > 0 && buckets[n-1].start >= b.start {
 		buckets[n-1].add(b.Totals)
@@ -119,7 +134,8 @@ func merge(buckets []bucket, b bucket) []bucket {
 	return append(buckets, b)
 }
 
-// compact drops what is past the retention, and merges what is older than an hour into one bucket per hour.
+// compact drops the buckets that are older than Retention, and merges the buckets that are older
+// than an hour into one bucket per hour.
 func (t *table) compact(now time.Time) {
 	const hour = int64(time.Hour / time.Second)
 	for principal, series := range t.series {
@@ -133,11 +149,13 @@ func (t *table) compact(now time.Time) {
 					kept = merge(kept, b)
 				}
 			}
+
 			series[key] = kept
 			if len(kept) == 0 {
 				t.remove(principal, key)
 			}
 		}
+
 		if len(series) == 0 {
 			delete(t.series, principal)
 		}

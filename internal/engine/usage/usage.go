@@ -1,5 +1,5 @@
-// Package usage adds up the traffic that gateways report. A Store has the last 24 hours in fine steps, in memory. An Archive has 35
-// days with their cost, and survives a restart.
+// Package usage adds up the traffic that gateways report. A Store has the last 24 hours in fine
+// steps, in memory. An Archive has 35 days with their cost, and survives a restart.
 package usage
 
 import (
@@ -16,15 +16,17 @@ import (
 const Retention = 24 * time.Hour
 
 const (
-	// The last hour is kept in steps of fine, and older totals in steps of an hour.
+	// fine is the length of the buckets in which a Store keeps the last hour. Older totals are kept
+	// in buckets of an hour.
 	fine = 5 * time.Minute
-	// Beyond these numbers of series, the least busy proxies and targets count as gatewayapi.Other. A series takes at most 4 KiB.
+	// Beyond these numbers of series, the least busy proxies and targets count as gatewayapi.Other.
+	// A series takes at most 4 KiB.
 	maxProxies, maxTargets = 10_000, 4_000
 	// maxTargetsPerPrincipal keeps one broad crawl from using up the series of all principals.
 	maxTargetsPerPrincipal = 1_000
 )
 
-// Totals are sums over a time.
+// Totals are the sums of the traffic counters over a period of time.
 type Totals struct {
 	Connections int64   `json:"connections"`
 	BytesUp     int64   `json:"bytesUp"`
@@ -32,7 +34,7 @@ type Totals struct {
 	Failures    int64   `json:"failures"`
 	Bans        int64   `json:"bans"`
 	Results     Results `json:"results,omitzero"`
-	// Refused is as in gatewayapi.Usage.
+	// Refused counts the requests that a Site or a token does not allow, as in gatewayapi.Usage.
 	Refused int64 `json:"refused,omitzero"`
 }
 
@@ -58,22 +60,22 @@ func (t *Totals) add(more Totals) {
 // By is what totals are grouped by.
 type By string
 
-// The groupings.
+// The groupings that Store.Sum accepts.
 const (
 	ByProxy     By = "proxy"
 	ByPrincipal By = "principal"
 	ByTarget    By = "target"
 )
 
-// Store is safe for concurrent use.
+// Store keeps the traffic totals of the last 24 hours in memory. It is safe for concurrent use.
 type Store struct {
 	clock clock.PassiveClock
 
 	mu               sync.Mutex
 	proxies, targets table
-	// recent is the last hour of each principal, for History.
+	// recent holds the last hour of each principal's traffic, for History.
 	recent map[string][]bucket
-	// latest is the last quarter of an hour of each series in targets, for TargetHistory.
+	// latest holds the last 15 minutes of each series in targets, for TargetHistory.
 	latest    map[ownedKey][]bucket
 	compacted time.Time
 }
@@ -94,11 +96,13 @@ func (s *Store) Add(principal, proxy, target string, t Totals) {
 	s.AddTraffic(principal, proxy, target, t, t)
 }
 
-// AddTraffic records requests for the principal and the target, and tries for the proxy. They differ because one request can take several
-// tries, and because not every failed request is the proxy's fault. proxy is empty for requests that got none.
+// AddTraffic records requests for the principal and the target, and tries for the proxy. The two
+// totals differ because one request can take several tries, and because not every failed request is
+// the proxy's fault. proxy is empty for requests that got no proxy.
 func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Totals) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := s.clock.Now()
 	if now.Sub(s.compacted) >= fine {
 		s.compacted = now
@@ -107,12 +111,14 @@ func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Tota
 		dropUntil(s.recent, now.Add(-time.Hour))
 		dropUntil(s.latest, now.Add(-latestSpan))
 	}
+
 	s.addRecent(principal, now, requests)
 	start := now.Truncate(fine)
 	if proxy != "" {
 		s.proxies.makeRoom(principal, proxy, now)
 		s.proxies.add(principal, proxy, bucket{start.Unix(), start.Add(fine).Unix(), tries})
 	}
+
 	for _, folded := range s.targets.makeRoom(principal, target, now) {
 		delete(s.latest, folded)
 	}
@@ -120,20 +126,24 @@ func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Tota
 	s.addLatest(ownedKey{principal, target}, now, requests)
 }
 
-// Sum returns the totals of the last window for one principal, or for all if principal is empty. The window starts at the beginning
-// of a bucket, so it can be up to five minutes longer, or up to an hour if it exceeds one.
+// Sum returns the totals of the last window for one principal, or for all principals if principal
+// is empty. The window starts at the beginning of a bucket, so it can be up to five minutes longer
+// than requested, or up to an hour longer if window exceeds an hour.
 func (s *Store) Sum(by By, principal string, window time.Duration) map[string]Totals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	t, since := &s.targets, s.clock.Now().Add(-window).Unix()
 	if by == ByProxy {
 		t = &s.proxies
 	}
+
 	sums := map[string]Totals{}
 	for owner, series := range t.series {
 		if principal != "" && owner != principal {
 			continue
 		}
+
 		for key, buckets := range series {
 			if by == ByPrincipal {
 				key = owner

@@ -18,11 +18,15 @@ func TestSum_CoversTheWindowAndForgetsAfterADay(t *testing.T) {
 		s.Add("b", "ns/p", "shop.example", Totals{Bans: 1})
 		clock.Step(time.Minute)
 	}
-	for window, want := range map[time.Duration]int64{time.Minute: 5, 15 * time.Minute: 15, time.Hour: 60, 3 * time.Hour: 180, Retention: 1440} {
+
+	for window, want := range map[time.Duration]int64{
+		time.Minute: 5, 15 * time.Minute: 15, time.Hour: 60, 3 * time.Hour: 180, Retention: 1440,
+	} {
 		if got := s.Sum(ByProxy, "", window)["ns/p"]; got != (Totals{Connections: want, Bans: want}) {
 			t.Errorf("%v: got %+v, want %d of each", window, got, want)
 		}
 	}
+
 	if got := s.Sum(ByPrincipal, "a", time.Hour); len(got) != 1 || got["a"] != (Totals{Connections: 60}) {
 		t.Errorf("one principal sees %+v", got)
 	}
@@ -35,6 +39,7 @@ func TestSum_CoversTheWindowAndForgetsAfterADay(t *testing.T) {
 	if n := len(s.latest[ownedKey{"a", "shop.example"}]); n > 15+5 {
 		t.Errorf("the history of a target has %d buckets", n)
 	}
+
 	clock.Step(Retention + time.Hour)
 	if s.Add("c", "ns/q", "", Totals{}); s.proxies.count != 1 {
 		t.Errorf("%d series are left", s.proxies.count)
@@ -49,7 +54,8 @@ func TestAdd_BroadCrawlLosesNoTotalAndLeavesRoom(t *testing.T) {
 	s.Add("narrow", "ns/p", "shop.example", Totals{Connections: 1})
 	got := s.Sum(ByTarget, "", time.Hour)
 	named := len(got) - 2
-	if named > maxTargetsPerPrincipal || got[gatewayapi.Other].Connections != int64(2*maxTargets-named) || got["shop.example"].Connections != 1 {
+	if named > maxTargetsPerPrincipal || got[gatewayapi.Other].Connections != int64(2*maxTargets-named) ||
+		got["shop.example"].Connections != 1 {
 		t.Errorf("%d targets, with %+v under other", len(got), got[gatewayapi.Other])
 	}
 	if len(s.latest) > len(got) {
@@ -62,6 +68,7 @@ func TestAdd_AFullTableMakesRoomForAnotherPrincipalAndLosesNoTraffic(t *testing.
 	for i := range maxProxies {
 		s.Add(fmt.Sprint("greedy", i%4), fmt.Sprint("ns/p", i), fmt.Sprint("site", i), Totals{Connections: 1})
 	}
+
 	for i := range 10 {
 		s.Add("late", fmt.Sprint("ns/p", i), fmt.Sprint("site", i), Totals{Connections: 1})
 	}
@@ -69,6 +76,7 @@ func TestAdd_AFullTableMakesRoomForAnotherPrincipalAndLosesNoTraffic(t *testing.
 		if got := s.Sum(by, "late", time.Hour); len(got) != 10 {
 			t.Errorf("by %s, the late principal has %v", by, got)
 		}
+
 		var connections int64
 		series := 0
 		for _, principal := range []string{"greedy0", "greedy1", "greedy2", "greedy3", "late"} {
@@ -77,6 +85,7 @@ func TestAdd_AFullTableMakesRoomForAnotherPrincipalAndLosesNoTraffic(t *testing.
 				series++
 			}
 		}
+
 		if connections != maxProxies+10 || series > most+4 { // each principal's (other) comes on top
 			t.Errorf("by %s, there are %d connections in %d series", by, connections, series)
 		}
@@ -91,6 +100,7 @@ func TestAdd_ABusySiteDisplacesIdleOnes(t *testing.T) {
 		s.Add("a", "ns/p", fmt.Sprint("earlier", i), Totals{Connections: 1000})
 	}
 	clock.Step(time.Hour)
+
 	const rounds = 3 * maxTargetsPerPrincipal / 50
 	for round := range rounds {
 		s.Add("a", "ns/p", "busy.example", Totals{Connections: 2})
@@ -99,15 +109,19 @@ func TestAdd_ABusySiteDisplacesIdleOnes(t *testing.T) {
 			s.Add("a", "ns/p", fmt.Sprint("once", round, "-", i), Totals{Connections: 1})
 		}
 	}
+
 	got := s.Sum(ByTarget, "a", Retention)
 	for host, want := range map[string]Totals{
-		"busy.example": {Connections: 2 * rounds}, "leased.example": {Bans: 2 * rounds}, "largest.example": {Connections: 1e6},
+		"busy.example": {Connections: 2 * rounds}, "leased.example": {Bans: 2 * rounds},
+		"largest.example": {Connections: 1e6},
 	} {
 		if got[host] != want {
 			t.Errorf("%s has %+v, want %+v", host, got[host], want)
 		}
 	}
-	if history := s.TargetHistory("a", "busy.example", latestSpan); history["2030-01-01T01:00:00Z"].Connections != 2*rounds {
+
+	if history := s.TargetHistory("a", "busy.example",
+		latestSpan); history["2030-01-01T01:00:00Z"].Connections != 2*rounds {
 		t.Errorf("the history of the busy site is %v", history)
 	}
 }
@@ -136,6 +150,7 @@ func TestActivity_ANewBanDisplacesTheOldestOfTheLargestPrincipal(t *testing.T) {
 	for i := range maxBannedSites {
 		ban("broad", fmt.Sprint("site", i))
 	}
+
 	ban("broad", "last.example")
 	clock.Step(time.Minute)
 	for host, want := range map[string]int{"shop.example": 1, "last.example": 1, "site0": 0} {
