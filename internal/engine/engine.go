@@ -34,15 +34,16 @@ type Options struct {
 	Clock clock.WithTicker
 	Log   logr.Logger
 	// Leading reports whether this process serves crawlers, which it also does while it is cut off
-	// from the API server. InTerm reports whether it is certain that no other replica does. Nil
-	// means always for both.
-	Leading, InTerm func() bool
+	// from the API server. Nil means always.
+	Leading func() bool
+	// InTerm reports whether it is certain that no other replica serves crawlers. Nil means always.
+	InTerm func() bool
 	// CutOffSince returns when this process was cut off from the API server, or the zero time if it
 	// is not cut off. The function can be nil.
 	CutOffSince func() time.Time
-	// Lease and Health are the options of the lease ledger and of the health checks. New sets their
-	// fields that refer to other components.
-	Lease  lease.Options
+	// Lease has the options of the ledger. New sets the fields that refer to other components.
+	Lease lease.Options
+	// Health has the options of the health checks. New sets the fields that refer to other components.
 	Health health.Options
 	// UsageStore saves the usage and the accounts of Budgets. It is nil if they are kept only in memory.
 	UsageStore store.Store
@@ -59,15 +60,16 @@ type Engine struct {
 	Activity *usage.Activity
 	// Meter charges the hourly prices of the proxies to Archive.
 	Meter *usage.Meter
-	// Sites holds the current Sites, and SiteSupport knows which of their fields the connected
-	// gateways ignore.
-	Sites       site.Holder
+	// Sites holds the current Sites.
+	Sites site.Holder
+	// SiteSupport knows which fields of a Site the connected gateways ignore.
 	SiteSupport site.Support
 	// Pace decides when each request to a rate-limited site may be sent.
 	Pace pace.Scheduler
-	// Budgets has the Budgets and what they have spent. Keeper saves that and the usage.
+	// Budgets has the Budgets and what they have spent.
 	Budgets budget.Book
-	Keeper  *keeper.Keeper
+	// Keeper saves the spending of the Budgets and the usage.
+	Keeper *keeper.Keeper
 
 	clock       clock.WithTicker
 	leading     func() bool

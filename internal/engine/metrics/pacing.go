@@ -32,8 +32,10 @@ func RegisterPacing(r prometheus.Registerer, bySite func() map[types.NamespacedN
 }
 
 type pacing struct {
-	bySite              func() map[types.NamespacedName]usage.Pacing
-	rate, waiting, wait *prometheus.Desc
+	bySite  func() map[types.NamespacedName]usage.Pacing
+	rate    *prometheus.Desc
+	waiting *prometheus.Desc
+	wait    *prometheus.Desc
 }
 
 func (c pacing) Describe(ch chan<- *prometheus.Desc) {

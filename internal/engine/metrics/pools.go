@@ -11,8 +11,11 @@ import (
 
 // Pools are the metrics of ProxyPools.
 type Pools struct {
-	members, load, condition, failing *prometheus.Desc
-	deleted                           *prometheus.CounterVec
+	members   *prometheus.Desc
+	load      *prometheus.Desc
+	condition *prometheus.Desc
+	failing   *prometheus.Desc
+	deleted   *prometheus.CounterVec
 
 	mu       sync.Mutex
 	observed map[types.NamespacedName]observedPool

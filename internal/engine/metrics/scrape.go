@@ -62,7 +62,9 @@ func (m *Metrics) Handler(g prometheus.Gatherer) http.Handler {
 
 // proxyFamily is a metric that has a series for each proxy.
 type proxyFamily struct {
-	name, kind, help string
+	name string
+	kind string
+	help string
 	// value returns a proxy's value of the metric, or false if the proxy has no such series.
 	value func(probeStats) (float64, bool)
 }

@@ -14,7 +14,9 @@ import (
 
 // State says whether an object has reached its spec.
 type State struct {
-	condition, reason, message string
+	condition string
+	reason    string
+	message   string
 	// resetsTime says that the condition gets a new transition time, even if the object already has it.
 	resetsTime bool
 }

@@ -15,14 +15,20 @@ import (
 )
 
 const (
-	// An Activity keeps activitySteps steps, of which the newest is incomplete. It therefore covers
-	// 24 to 32 seconds.
-	activityStep  = 8 * time.Second
+	// activityStep is the length of the intervals (steps) in which an Activity adds up traffic.
+	activityStep = 8 * time.Second
+	// activitySteps is how many steps an Activity keeps. The newest step is incomplete, so an
+	// Activity covers 24 to 32 seconds.
 	activitySteps = 4
-	// Beyond these numbers of cells in one step, new hosts count as gatewayapi.Other. A busy site
-	// keeps its name, because it is among the first of every step. With spareCells more, proxies
-	// and groups lose their names too. A cell takes about 500 bytes.
-	maxSiteCells, maxExitCells, spareCells = 20_000, 10_000, 4_000
+	// maxSiteCells limits the cells by site in one step. Beyond it, new hosts count as
+	// gatewayapi.Other. A busy site keeps its name, because it is among the first sites of every
+	// step. A cell takes about 500 bytes.
+	maxSiteCells = 20_000
+	// maxExitCells limits the cells by exit in one step. Beyond it, new hosts count as gatewayapi.Other.
+	maxExitCells = 10_000
+	// spareCells is how many more cells a full table may have for traffic whose host counts as
+	// gatewayapi.Other. Beyond that, the proxy and the group count as gatewayapi.Other too.
+	spareCells = 4_000
 )
 
 // NoProxy is the proxy name under which an Activity counts the requests that got no proxy.
@@ -50,9 +56,11 @@ type step struct {
 	start time.Time
 	// first maps each principal to the time of its first traffic in this step.
 	first map[string]time.Time
-	// The cells of sites have no proxy, so that a crawl through many exits does not use up the room
-	// for its sites.
-	sites, exits cells
+	// sites holds the traffic by host. Its keys have no proxy, so that a crawl through many exits
+	// does not use up the room for its sites.
+	sites cells
+	// exits holds the same traffic by host and proxy.
+	exits cells
 }
 
 type cellKey struct{ principal, host, group, proxy string }
@@ -84,13 +92,18 @@ type Recent struct {
 	RateLimitedTries int64
 	// Rule is the name of a rule that has classified one of the responses as a ban.
 	Rule string
-	// Rejections and the counts after it are as in gatewayapi.Usage.
-	Rejections                                            Rejections
-	Controls, Forbidden, ServerErrors, UnmirroredRefusals int64
-	InspectedFailures, FailureLatencyMillis               int64
-	FetchMillis                                           int64
-	SessionMoves                                          SessionMoves
-	Relayed, Tunneled                                     bool
+	// Rejections and the fields after it mean the same as their counterparts in gatewayapi.Usage.
+	Rejections           Rejections
+	Controls             int64
+	Forbidden            int64
+	ServerErrors         int64
+	UnmirroredRefusals   int64
+	InspectedFailures    int64
+	FailureLatencyMillis int64
+	FetchMillis          int64
+	SessionMoves         SessionMoves
+	Relayed              bool
+	Tunneled             bool
 }
 
 func (r *Recent) add(more *Recent) {
@@ -115,16 +128,21 @@ func (r *Recent) add(more *Recent) {
 type cells struct {
 	all   []cell
 	index map[cellKey]int
-	// named counts the cells that have a host, and spare the others. They are apart so that one
-	// principal's spare cells take no names from another.
-	named, spare fair.Counts
+	// named counts each principal's cells that have a host name.
+	named fair.Counts
+	// spare counts each principal's cells whose host was replaced by gatewayapi.Other. They are
+	// counted separately, so that one principal's spare cells do not cost another its host names.
+	spare fair.Counts
 }
 
 // Traffic is one record of a principal's traffic to a host, as it is passed to Activity.Add.
 type Traffic struct {
-	Principal, Host string
-	// Proxy and Group are empty for requests that got no proxy.
-	Proxy, Group string
+	Principal string
+	Host      string
+	// Proxy names the proxy that was used. It is empty for requests that got no proxy.
+	Proxy string
+	// Group is the key of the proxy's group. It is empty for requests that got no proxy.
+	Group string
 	// Through is the proxy that carried the traffic. It is nil if that proxy is not in the fleet.
 	Through *fleet.Proxy
 	Recent

@@ -2,9 +2,11 @@ package usage
 
 // HostUse is a part of one principal's recent traffic to one host.
 type HostUse struct {
-	Principal, Host string
+	Principal string
+	Host      string
+	Requests  int64
 	// Served counts the Requests that neither failed nor ended blocked.
-	Requests, Served int64
+	Served int64
 }
 
 // HostUses returns the recent traffic of principal, or of all principals if principal is empty. A

@@ -15,11 +15,15 @@ import (
 const (
 	// pageMemory is how long an Activity remembers when a site last served a page.
 	pageMemory = 24 * time.Hour
-	// Beyond these numbers of records, the least recently used are forgotten. A record takes about
-	// 400 bytes.
-	maxSiteRecords, maxExitRecords = 10_000, 20_000
-	// A site's pages per ban come from at most maxBansKept bans within banSampleAge.
-	maxBansKept  = 15
+	// maxSiteRecords limits the page records of sites. Beyond it, the least recently used record is
+	// forgotten. A record takes about 400 bytes.
+	maxSiteRecords = 10_000
+	// maxExitRecords limits the page records of single exits. Beyond it, the least recently used
+	// record is forgotten. A record takes about 400 bytes.
+	maxExitRecords = 20_000
+	// maxBansKept is the maximum number of recent bans from which a site's pages per ban are computed.
+	maxBansKept = 15
+	// banSampleAge is how long a ban counts towards a site's pages per ban.
 	banSampleAge = time.Hour
 	// latePages is how long after an exit's ban its reported pages still count as served before the
 	// ban, because gateways report with a delay.
@@ -55,7 +59,8 @@ type exitRecord struct {
 // pageTable holds the page counts: a *siteRecord for each site, and an *exitRecord for each exit
 // that is used for a site.
 type pageTable struct {
-	sites, exits *lru.Cache
+	sites *lru.Cache
+	exits *lru.Cache
 	// keysOf maps each proxy to the keys of its records in the exits cache.
 	keysOf map[string]sets.Set[pageKey]
 }

@@ -21,9 +21,11 @@ const reportDelay = 500 * time.Millisecond
 type ActivityQuery struct {
 	// By is BySite, ByExit or ByPrincipal.
 	By By
-	// Principal and Host are empty for all.
-	Principal, Host string
-	Limit           int
+	// Principal selects the traffic of one principal, or of all principals if it is empty.
+	Principal string
+	// Host selects the traffic to one host, or to all hosts if it is empty.
+	Host  string
+	Limit int
 	// Waiting has the number of waiting requests for each row key. These keys are listed even if
 	// none of their requests has ended.
 	Waiting map[string]int
@@ -36,9 +38,9 @@ type ActivityQuery struct {
 // Summary is the result of an ActivityQuery: the traffic during the most recent period of length Window.
 type Summary struct {
 	Window time.Duration
-	// Rows is sorted with the busiest row first. Omitted counts the rows beyond the query's limit,
-	// whose traffic Total still includes.
-	Rows    []*ActivityRow
+	// Rows is sorted with the busiest row first.
+	Rows []*ActivityRow
+	// Omitted counts the rows beyond the query's limit. Total still includes their traffic.
 	Omitted int
 	Total   ActivityRow
 }

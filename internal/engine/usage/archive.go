@@ -16,9 +16,11 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// An Archive keeps hours for keepHours, and then adds each to its day in UTC, which it keeps
-	// for keepDays.
-	keepHours, keepDays = 2 * day, 35 * day
+	// keepHours is how long an Archive keeps usage by the hour. After that, it adds each hour to
+	// its day in UTC.
+	keepHours = 2 * day
+	// keepDays is how long an Archive keeps usage by the day.
+	keepDays = 35 * day
 	// maxName is the maximum length in bytes of the name of a principal, site or group.
 	maxName = 512
 )
@@ -63,9 +65,10 @@ type Archive struct {
 // period identifies a block of usage by its grouping and by the hour or day that it covers.
 type period struct {
 	by By
-	// start is a Unix time, and span is an hour or a day.
+	// start is the beginning of the period, as a Unix time.
 	start int64
-	span  time.Duration
+	// span is the length of the period: an hour or a day.
+	span time.Duration
 }
 
 func (p period) end() time.Time { return time.Unix(p.start, 0).Add(p.span) }

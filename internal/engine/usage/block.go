@@ -104,8 +104,9 @@ type unpacker struct {
 	plain   bytes.Buffer
 	lines   []line
 	numbers []int64
-	// rest is what has not been read yet, and failed says that something could not be.
-	rest   []byte
+	// rest holds the decompressed bytes that have not been read yet.
+	rest []byte
+	// failed says that a part of the block could not be decoded.
 	failed bool
 }
 

@@ -13,9 +13,11 @@ type Figures struct {
 	Totals
 	// LatencyMillis adds up how long the inspected requests took until their client got a response.
 	LatencyMillis int64
-	// TrafficCost comes from prices per GB and per request, and HourlyCost from prices per hour.
-	TrafficCost, HourlyCost money.Amount
-	Cache                   gatewayapi.CacheUse
+	// TrafficCost is the cost that comes from prices per GB and per request.
+	TrafficCost money.Amount
+	// HourlyCost is the cost that comes from prices per hour.
+	HourlyCost money.Amount
+	Cache      gatewayapi.CacheUse
 }
 
 // columnCount is the number of counters and costs in Figures, apart from Refused and Cache.

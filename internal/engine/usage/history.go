@@ -9,9 +9,11 @@ import (
 const (
 	// recentStep is the resolution of the last hour of each principal's history.
 	recentStep = 10 * time.Second
-	// latestStep is the resolution of the last latestSpan of each target's history, which takes at
-	// most 7 KiB.
-	latestStep, latestSpan = 30 * time.Second, 15 * time.Minute
+	// latestStep is the resolution of the most recent part of each target's history.
+	latestStep = 30 * time.Second
+	// latestSpan is how much of each target's history is kept in steps of latestStep. That part
+	// takes at most 7 KiB.
+	latestSpan = 15 * time.Minute
 )
 
 // addRecent records t in the history of principal. s.mu is held.

@@ -16,8 +16,9 @@ const maxShares = 200_000
 
 // hour holds the usage of an hour that is still being counted.
 type hour struct {
-	start         time.Time
-	sites, groups sheet
+	start  time.Time
+	sites  sheet
+	groups sheet
 	// rent is the cost that each proxy group's hourly prices have accrued so far in this hour.
 	rent  map[string]money.Amount
 	tills map[string]money.Till

@@ -46,10 +46,12 @@ type meter struct {
 	rates rates
 	// until is the time up to which the rates have been charged.
 	until time.Time
-	// The outage lasts from when the previous leader stopped charging until this one began. It is
-	// charged once both times are known.
-	outageFrom, outageTo time.Time
-	outageRates          rates
+	// outageFrom is when the previous leader stopped charging the hourly prices. The time without a
+	// leader is charged once both outageFrom and outageTo are known.
+	outageFrom time.Time
+	// outageTo is when this leader began to charge the hourly prices.
+	outageTo    time.Time
+	outageRates rates
 }
 
 // SetFleet tells the Archive which proxies exist from now on, so that it charges their hourly

@@ -14,10 +14,10 @@ type Pacing struct {
 	RateLimit site.RateLimit
 	// Learned is the lowest learned rate in requests per second and exit, or 0 if there is none.
 	Learned float64
-	// Waiting counts the requests that wait for their turn, and Wait is for how long the first has
-	// waited.
+	// Waiting counts the requests that are queued because of the rate limit.
 	Waiting int
-	Wait    time.Duration
+	// Wait is how long the oldest queued request has waited.
+	Wait time.Duration
 }
 
 // Add includes the status of one paced site in p. It counts the site's queue for principal, or all

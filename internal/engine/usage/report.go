@@ -16,16 +16,22 @@ var ErrNotLoaded = errors.New("the stored usage has not been loaded")
 type Query struct {
 	// By is BySite, ByGroup, ByPrincipal, ByDay or ByHour.
 	By By
-	// Principal and Site are empty for all. Site must be empty with ByGroup, because no series has both.
-	Principal, Site string
-	// Since and Until are zero for no bound.
-	Since, Until time.Time
+	// Principal selects the usage of one principal, or of all principals if it is empty.
+	Principal string
+	// Site selects the usage of one site, or of all sites if it is empty. It must be empty with
+	// ByGroup, because no series has both a site and a group.
+	Site string
+	// Since is the start of the time range, or zero for no lower bound.
+	Since time.Time
+	// Until is the end of the time range, or zero for no upper bound.
+	Until time.Time
 }
 
 // Report has the usage from Since to Until. That is the range of the query, widened to the hours
 // and days in which usage is kept, and limited to the last 35 days.
 type Report struct {
-	Since, Until time.Time
+	Since time.Time
+	Until time.Time
 	// Sums holds the totals by key. It has the same limit on its keys as a single hour of the
 	// Archive. Beyond that limit, the smallest totals count as gatewayapi.Other.
 	Sums map[string]*Figures
@@ -64,7 +70,8 @@ func (a *Archive) Report(q Query) (Report, error) {
 
 // selection holds the packed blocks and the series of the current hour that a query has to add up.
 type selection struct {
-	since, until time.Time
+	since        time.Time
+	until        time.Time
 	blocks       map[period][]byte
 	current      []line
 	currentStart time.Time

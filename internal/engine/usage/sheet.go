@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// A sheet that weighs more than fullWeight is trimmed to trimmedWeight. The difference makes
-	// trimming rare.
-	fullWeight, trimmedWeight = 16_000, 12_000
+	// fullWeight is the total weight of series (see bytesPerWeight) above which a sheet is trimmed.
+	fullWeight = 16_000
+	// trimmedWeight is the total weight of series to which a full sheet is trimmed. It is well
+	// below fullWeight, so that trimming is rare.
+	trimmedWeight = 12_000
 	// bytesPerWeight makes long keys count for more against a sheet's limit, so that long names cannot
 	// multiply the memory. A series weighs 1, and 1 more for every bytesPerWeight bytes of its key.
 	bytesPerWeight = 48
@@ -21,7 +23,8 @@ const (
 
 // line is one series: the figures of a principal for a site or a group.
 type line struct {
-	principal, key string
+	principal string
+	key       string
 	Figures
 }
 

@@ -28,9 +28,9 @@ type saving struct {
 	// restored collects the entries that are read from the store, until all of them have arrived.
 	restored map[string][]byte
 	loaded   bool
-	// dirty has the blocks that have been replaced or deleted, and counted says that the current
-	// hour has changed.
-	dirty   map[period]struct{}
+	// dirty names the blocks that have been replaced or deleted since the last write.
+	dirty map[period]struct{}
+	// counted says that the current hour has changed since the last write.
 	counted bool
 }
 

@@ -23,15 +23,22 @@ const (
 type table struct {
 	// series is keyed by principal, and then by proxy or target.
 	series map[string]map[string][]bucket
-	// count includes the gatewayapi.Other of each principal, which may exceed the limits.
-	count, most, mostPerOne int
+	// count is the number of series. It includes each principal's gatewayapi.Other series, which
+	// may exceed the limits.
+	count int
+	// most is the limit on the series of all principals together.
+	most int
+	// mostPerOne is the limit on the series of one principal.
+	mostPerOne int
 }
 
 type ownedKey struct{ principal, key string }
 
 type bucket struct {
-	// start and end are Unix times.
-	start, end int64
+	// start is the beginning of the bucket's interval, as a Unix time.
+	start int64
+	// end is the end of the bucket's interval, as a Unix time.
+	end int64
 	Totals
 }
 

@@ -19,9 +19,12 @@ const (
 	// fine is the length of the buckets in which a Store keeps the last hour. Older totals are kept
 	// in buckets of an hour.
 	fine = 5 * time.Minute
-	// Beyond these numbers of series, the least busy proxies and targets count as gatewayapi.Other.
-	// A series takes at most 4 KiB.
-	maxProxies, maxTargets = 10_000, 4_000
+	// maxProxies limits the series by proxy. Beyond it, the least busy proxies count as
+	// gatewayapi.Other. A series takes at most 4 KiB.
+	maxProxies = 10_000
+	// maxTargets limits the series by target. Beyond it, the least busy targets count as
+	// gatewayapi.Other. A series takes at most 4 KiB.
+	maxTargets = 4_000
 	// maxTargetsPerPrincipal keeps one broad crawl from using up the series of all principals.
 	maxTargetsPerPrincipal = 1_000
 )
@@ -71,8 +74,9 @@ const (
 type Store struct {
 	clock clock.PassiveClock
 
-	mu               sync.Mutex
-	proxies, targets table
+	mu      sync.Mutex
+	proxies table
+	targets table
 	// recent holds the last hour of each principal's traffic, for History.
 	recent map[string][]bucket
 	// latest holds the last 15 minutes of each series in targets, for TargetHistory.
