@@ -154,7 +154,7 @@ func mutants() []mutant {
 		{rule: "R26", what: "a repeated request gets another lease", file: "internal/engine/lease/granter_existing.go",
 			from: "	if first == nil {", to: "	if first == nil || c.Key != \"?\" {", pkg: leases, test: "TestARequestWithAKeyYieldsOneLease"},
 		{rule: "R27", what: "the last to come is the first served", file: "internal/engine/lease/lines.go",
-			from: "l.first > first.came", to: "l.first < first.came", pkg: leases, test: "TestAFreedProxyGoesToTheOldestWaiterThatItMatches"},
+			from: "l.first > first.arrival", to: "l.first < first.arrival", pkg: leases, test: "TestAFreedProxyGoesToTheOldestWaiterThatItMatches"},
 		{rule: "R27", what: "a newcomer is faster than those who wait", file: "internal/engine/lease/ledger.go",
 			from: "	err = change(now)\n	l.granter.serve(now)", to: "	err = change(now)\n	l.waiters.free = nil",
 			pkg: leases, test: "TestWaitersAreServedInTheOrderTheyCame"},

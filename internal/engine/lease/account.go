@@ -7,27 +7,32 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// account is what the ledger keeps for one lease key. The ledger's mutex guards it.
+// account holds the leases, cooldowns and bans of one lease key, which identifies one instance or
+// endpoint of a proxy. The ledger's mutex guards it.
 type account struct {
 	key fleet.LeaseKey
-	// namespace is that of the proxy. It is empty if this ledger has never seen the proxy in the fleet.
+	// namespace is the proxy's namespace. It is empty if this ledger has never seen the proxy in
+	// the fleet.
 	namespace string
-	// held are the live leases.
+	// held holds the live leases on the key, ordered by expiry.
 	held queue[*record]
-	// withdrawn refuses grants and renewals until the key is readmitted or leaves the fleet.
+	// withdrawn says that grants and renewals on the key are refused, until the key is readmitted
+	// or leaves the fleet.
 	withdrawn bool
-	// withdrawnAt is the version of the change that tells gateways so.
+	// withdrawnAt is the feed version of the change that tells gateways of the withdrawal.
 	withdrawnAt uint64
-	// lastLeased numbers the grants of the ledger; 0 for never.
+	// lastLeased is the sequence number of the last grant on this key, among all grants of the
+	// ledger. It is 0 if the key was never leased.
 	lastLeased uint64
-	// cooldowns are those that were reported on this key. Their one seat is the proxy's, while the fleet holds the key.
+	// cooldowns holds the cooldowns that were reported on this key. While the fleet holds the key,
+	// cooldowns.seats has one element: the ledger's record of the proxy.
 	cooldowns cooldownSet
 	// exits are the last known exits of the proxy.
 	exits [2]fleet.ExitKey
 	bans  banList
-	// ids gives out the exits of a rotating proxy, and holds those of its live leases.
+	// ids generates the exit IDs of a rotating proxy, and reserves the IDs that its live leases use.
 	ids rotating.Sequence
-	// strayUntil is when an account whose key the fleet does not hold is dropped.
+	// strayUntil is when the account is dropped if the fleet still does not hold its key.
 	strayUntil time.Time
 	inStrays   int
 }
@@ -39,7 +44,8 @@ func newAccount(key fleet.LeaseKey) *account {
 	return a
 }
 
-// seat returns the proxy's seat, or nil while the fleet does not hold the key.
+// seat returns the ledger's record of the account's proxy, or nil while the fleet does not hold the
+// account's key.
 func (a *account) seat() *seat {
 	if len(a.cooldowns.seats) == 0 {
 		return nil
@@ -47,7 +53,7 @@ func (a *account) seat() *seat {
 	return a.cooldowns.seats[0]
 }
 
-// attach makes a the account of s.
+// attach links the account a with s, the ledger's record of its proxy.
 func (a *account) attach(s *seat) {
 	a.cooldowns.seats = []*seat{s}
 	a.namespace = s.proxy.Key.Namespace
@@ -55,10 +61,10 @@ func (a *account) attach(s *seat) {
 	s.rememberExits()
 }
 
-// full reports whether no further lease fits under limit; 0 is no limit.
+// full reports whether the account already has limit or more live leases. A limit of 0 means no limit.
 func (a *account) full(limit int32) bool { return limit > 0 && a.held.Len() >= int(limit) }
 
-// capped reports whether the fleet holds the key, and its proxy has a cap.
+// capped reports whether the account's proxy is in the fleet and has a cap on its concurrent leases.
 func (a *account) capped() bool {
 	s := a.seat()
 	return s != nil && s.proxy.Cap > 0

@@ -7,15 +7,19 @@ import (
 	"time"
 )
 
-// Acquire leases the best proxy that matches the request. Pick, check and record are one critical section: no other
-// grant, release, report or withdrawal falls between them. When none is free it waits for one for up to Request.Wait,
-// behind everybody who has waited longer for a proxy that would do for both; it needs Start to be running for that. It
-// gives up when ctx ends, and then holds no lease; the error is ctx's and, where nothing is free, says so too.
+// Acquire leases the best proxy that matches the request. Picking the proxy, checking it and
+// recording the lease are one critical section: no other grant, release, report or withdrawal
+// happens between them.
 //
-// A request with a key whose earlier answer was a lease that is still live gets that lease again.
+// If no proxy is free, Acquire waits for up to Request.Wait, behind every earlier request that could use
+// the same proxy. Waiting needs Start to be running. Acquire gives up when ctx ends, and then holds no
+// lease. The error is then ctx's error, joined with a *NoMatchError if no proxy is free.
 //
-// Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ErrProxyGone (of the earlier lease),
-// ErrSessionMismatch, ErrSessionLost, ErrStoreUnavailable, ctx's error.
+// A request that repeats an idempotency key gets the lease that the key got before, if that lease
+// is still live.
+//
+// Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ErrProxyGone (of the
+// earlier lease), ErrSessionMismatch, ErrSessionLost, ErrStoreUnavailable, ctx's error.
 func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	if req.TTL <= 0 {
 		return Lease{}, ErrTTL
@@ -23,19 +27,22 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	if req.Prefer == "" {
 		req.Prefer = PreferLatency
 	}
+
 	a := acquisition{ledger: l}
 	result := a.start(req)
 	if noMatch, refused := errors.AsType[*NoMatchError](result.err); refused {
 		l.o.OnShortage(req.filter())
-		if !noMatch.Temporary() { // The hint goes through the fleet, so it is made outside the ledger's lock.
+		if !noMatch.Temporary() { // The hint scans the fleet, so it is built outside the ledger's lock.
 			noMatch.CountryHint = l.o.Fleet.CountryHint(req.filter())
 		}
 	}
+
 	if a.waiter != nil {
 		done := l.o.OnWait(req.filter())
 		result = a.await(ctx)
 		done()
 	}
+
 	result = a.acknowledge(ctx, result)
 	if result.err == nil {
 		l.o.OnUse(result.lease.Proxy)
@@ -43,7 +50,8 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	return result.lease, result.err
 }
 
-// acquisition is one call of Acquire. Each of its steps takes the ledger's lock, and it holds none while it waits.
+// acquisition holds the state of one call of Acquire. Each of its steps takes the ledger's lock,
+// and it does not hold the lock while it waits.
 type acquisition struct {
 	ledger *Ledger
 	claim  claim
@@ -56,18 +64,21 @@ func (a *acquisition) start(req Request) outcome {
 	l, c := a.ledger, &a.claim
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	*c = l.granter.claimOf(req, now)
 	result := l.granter.acquire(c, now)
 	if refused, ok := errors.AsType[*NoMatchError](result.err); !ok || !refused.Temporary() {
 		return result
 	}
+
 	if c.Wait > 0 {
 		if l.waiters.closed {
 			return outcome{err: ErrMayNotGrant}
 		}
 		a.waiter = l.waiters.join(c, l.roster.picker.ClassName(c.class()), l.o.Fleet.Fewest)
 	}
+
 	if a.waiter != nil {
 		l.demand.noteWaiting(c.need())
 	} else {
@@ -80,6 +91,7 @@ func (a *acquisition) start(req Request) outcome {
 func (a *acquisition) await(ctx context.Context) outcome {
 	timer := a.ledger.o.Clock.NewTimer(a.claim.Wait)
 	defer timer.Stop()
+
 	select {
 	case result := <-a.waiter.done:
 		if !errors.Is(result.err, errDisplaced) {
@@ -92,11 +104,13 @@ func (a *acquisition) await(ctx context.Context) outcome {
 	return a.lastTry()
 }
 
-// lastTry ends the wait with what there is now.
+// lastTry takes the request out of the queue. Unless the request has already been served, lastTry
+// then tries once more to grant it, without waiting.
 func (a *acquisition) lastTry() outcome {
 	l := a.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	l.waiters.leave(a.waiter)
 	if result, served := a.waiter.served(); served {
@@ -105,11 +119,12 @@ func (a *acquisition) lastTry() outcome {
 	return l.granter.acquire(&a.claim, now)
 }
 
-// giveUp leaves the queue, and gives back a lease that was granted meanwhile.
+// giveUp takes the request out of the queue, and gives back a lease that was granted to it meanwhile.
 func (a *acquisition) giveUp(because error) error {
 	l := a.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	l.waiters.leave(a.waiter)
 	if result, served := a.waiter.served(); served {
@@ -121,7 +136,8 @@ func (a *acquisition) giveUp(because error) error {
 	return because
 }
 
-// giveBack ends a lease that the client will not learn of, unless it can ask for it again by its key or session. The ledger's lock is held.
+// giveBack ends a lease that was granted but will not reach the client. It keeps the lease if the
+// client can ask for it again by its idempotency key or session. The ledger's lock is held.
 func (a *acquisition) giveBack(id string, now time.Time) {
 	l := a.ledger
 	if r := l.leases.byID[id]; r != nil && a.claim.keyName() == (keyName{}) {
@@ -130,7 +146,8 @@ func (a *acquisition) giveBack(id string, now time.Time) {
 	}
 }
 
-// acknowledge holds back a lease until the store has it, and gives a refusal its real reason if capped proxies are withheld.
+// acknowledge delays returning a granted lease until the store has saved it. If the request was refused
+// while capped proxies are withheld, it replaces the refusal with the reason why they are withheld.
 func (a *acquisition) acknowledge(ctx context.Context, result outcome) outcome {
 	l := a.ledger
 	if result.err != nil {
@@ -139,25 +156,30 @@ func (a *acquisition) acknowledge(ctx context.Context, result outcome) outcome {
 		}
 		return result
 	}
+
 	err := l.awaitStore(ctx, result.lease.version, durabilityOn(result.lease.Proxy))
 	if err == nil {
 		return result
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a.giveBack(result.lease.ID, l.begin())
 	return outcome{err: err}
 }
 
-// whyWithheld returns why capped proxies are withheld, if one of them is among those that were refused. Otherwise it returns nil.
+// whyWithheld returns why proxies with a cap cannot be leased now, if such a proxy is among the
+// proxies that matched the refused request. Otherwise it returns nil.
 func (a *acquisition) whyWithheld(refused *NoMatchError) error {
 	l := a.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	reason := l.journal.whyWithheld()
 	if reason == nil {
 		return nil
 	}
+
 	uncapped := a.claim.query()
 	uncapped.Uncapped = true
 	best, refusal := l.roster.pick(uncapped, nil, l.begin())

@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-func TestOrderOfPicks(t *testing.T) {
+func TestPicksFollowLoadThenLatencyThenName(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		prefer Prefer
@@ -55,6 +55,7 @@ func TestOrderOfPicks(t *testing.T) {
 			want:   []string{"a", "b", "b"},
 		},
 	}
+
 	for n, tc := range cases {
 		t.Run(n, func(t *testing.T) {
 			f := newFixture(t)
@@ -75,6 +76,7 @@ func TestRotationTakesTheLeastRecentlyLeased(t *testing.T) {
 	f.put("a")
 	f.put("b")
 	f.put("c")
+
 	for i, want := range []string{"a", "b", "c", "a", "b"} {
 		req := ask("")
 		req.Prefer = PreferRotation
@@ -93,6 +95,7 @@ func TestRotationComesAfterTheNumberOfLeases(t *testing.T) {
 	req := ask("")
 	req.Prefer = PreferRotation
 	f.acquire(t, req)
+
 	second := f.acquire(t, req)
 	wantErr(t, "Release", f.ledger.Release(second.ID, second.Principal), nil)
 	if got := f.acquire(t, req).Proxy.Key.Name; got != "b" {
@@ -109,6 +112,7 @@ func TestSelectorAndNamespaceRestrict(t *testing.T) {
 	if got := f.acquire(t, req).Proxy.Key.Name; got != "b" {
 		t.Errorf("leased %s, want b", got)
 	}
+
 	req.Namespaces = []string{"elsewhere"}
 	if got := f.refused(t, req); got != (NoMatchError{}) {
 		t.Errorf("in another namespace: %+v, want nothing considered", got)
@@ -125,10 +129,17 @@ func TestOnlyAvailableProxiesAreLeased(t *testing.T) {
 		"Draining":  {"it is about to be replaced", func(f *fixture) { f.put("a", draining) }},
 		"Unprobed": {"the verdict is about the instance before", func(f *fixture) {
 			f.put("a")
-			f.fleet.Apply(&fleet.Proxy{Key: name("a"), UID: "uid-a", Attempt: 2, Provisioned: true, Endpoint: fleet.Endpoint{Host: "x", Port: 1}})
+			f.fleet.Apply(&fleet.Proxy{
+				Key: name("a"), UID: "uid-a", Attempt: 2, Provisioned: true,
+				Endpoint: fleet.Endpoint{Host: "x", Port: 1},
+			})
 		}},
-		"Withdrawn": {"the reconciler withdrew it before any informer said so", func(f *fixture) { f.ledger.Withdraw(f.put("a")) }},
+		"Withdrawn": {
+			"the reconciler withdrew it before any informer said so",
+			func(f *fixture) { f.ledger.Withdraw(f.put("a")) },
+		},
 	}
+
 	for n, tc := range cases {
 		t.Run(n, func(t *testing.T) {
 			f := newFixture(t)
@@ -148,16 +159,23 @@ func TestRefusalCountsAddUpAndNameTheEarliestTime(t *testing.T) {
 	f.latency("full", time.Millisecond)
 	first := f.acquire(t, ask("shop.example"))
 	f.clock.Step(10 * time.Second)
-	second := f.acquire(t, Request{Query: Query{Target: "shop.example", Selector: map[string]string{"country": "de"}}, TTL: time.Second, Principal: "crawler"})
+
+	second := f.acquire(t, Request{
+		Query: Query{Target: "shop.example", Selector: map[string]string{"country": "de"}},
+		TTL:   time.Second, Principal: "crawler",
+	})
+
 	f.unhealthy("sick")
 	if first.Proxy.Key.Name != "full" || second.Proxy.Key.Name != "cooling" {
 		t.Fatalf("leased %s and %s", first.Proxy.Key, second.Proxy.Key)
 	}
+
 	f.report(t, second, "")
 	want := NoMatchError{Considered: 3, AtCapacity: 1, InCooldown: 1, Unhealthy: 1, FreeAt: first.ExpiresAt}
 	if got := f.refused(t, ask("shop.example")); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+
 	f.clock.SetTime(first.ExpiresAt.Add(-time.Nanosecond))
 	f.refused(t, ask("shop.example"))
 	f.clock.SetTime(first.ExpiresAt)
@@ -166,29 +184,36 @@ func TestRefusalCountsAddUpAndNameTheEarliestTime(t *testing.T) {
 	}
 }
 
-func TestBoundsOfAcquire(t *testing.T) {
+func TestAcquireEnforcesItsLimitsAndTheRightToGrant(t *testing.T) {
 	leading := true
-	f := newFixture(t, func(o *Options) { o.MaxLive, o.MaxLifetime, o.MayGrant = 1, time.Hour, func() bool { return leading } })
+	f := newFixture(t, func(o *Options) {
+		o.MaxLive, o.MaxLifetime, o.MayGrant = 1, time.Hour, func() bool { return leading }
+	})
 	f.put("a")
 	long := ask("")
 	long.TTL = 1 << 62
+
 	l := f.acquire(t, long)
 	if want := epoch.Add(time.Hour); !l.ExpiresAt.Equal(want) || l.TTL != time.Hour {
 		t.Errorf("a lease longer than any lease may live expires at %v (ttl %v), want %v", l.ExpiresAt, l.TTL, want)
 	}
+
 	_, err := f.ledger.Acquire(context.Background(), ask(""))
 	wantErr(t, "beyond MaxLive", err, ErrOverloaded)
 	none := ask("")
 	none.TTL = 0
 	_, err = f.ledger.Acquire(context.Background(), none)
 	wantErr(t, "without ttl", err, ErrTTL)
+
 	leading = false
 	_, err = f.ledger.Acquire(context.Background(), ask(""))
 	wantErr(t, "not leading", err, ErrMayNotGrant)
 	_, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 	wantErr(t, "renewing while not leading", err, ErrMayNotGrant)
 	wantErr(t, "releasing while not leading", f.ledger.Release(l.ID, l.Principal), ErrMayNotGrant)
-	wantErr(t, "reporting while not leading", f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned}), ErrMayNotGrant)
+	wantErr(t, "reporting while not leading",
+		f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned}),
+		ErrMayNotGrant)
 	if got := f.ledger.Live(); got != 1 {
 		t.Errorf("%d live leases, want 1: nothing is committed while not leading", got)
 	}
@@ -225,7 +250,8 @@ func TestTheFleetIsAskedAgainAtTheGrant(t *testing.T) {
 	}
 }
 
-// The fleet takes up one key after the operation has looked at it, and leaves it again before the next one looks.
+// A lease key joins the fleet after the operation has read the fleet, and leaves it before the next
+// operation reads it.
 func TestALeaseEndsWithAnInstanceThatOnlyItsGrantSaw(t *testing.T) {
 	var during func()
 	f := newFixture(t, func(o *Options) {
@@ -239,10 +265,12 @@ func TestALeaseEndsWithAnInstanceThatOnlyItsGrantSaw(t *testing.T) {
 	})
 	f.put("a")
 	f.ledger.Live()
+
 	during = func() { f.put("a", attempt(2)) }
 	if got := f.acquire(t, ask("")).Key.Attempt; got != 2 {
 		t.Fatalf("leased attempt %d, want 2", got)
 	}
+
 	f.put("a", attempt(3))
 	if got := f.ledger.Live(); got != 0 || len(f.ledger.roster.accounts) != 0 {
 		t.Errorf("%d live and %d accounts of an instance that is gone", got, len(f.ledger.roster.accounts))
@@ -261,6 +289,7 @@ func TestLeaseIDsAreLongAndIDsAndEpochsAreUnique(t *testing.T) {
 		}
 		seen[id] = true
 	}
+
 	if len(seen) != 1002 {
 		t.Errorf("%d distinct IDs and epochs, want 1002", len(seen))
 	}

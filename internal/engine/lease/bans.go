@@ -5,19 +5,20 @@ import (
 	"time"
 )
 
-// maxBans bounds the reports that are remembered for one proxy. It is the largest value of a pool's rotation.afterBans.
+// maxBans limits how many reports of a ban are remembered for one proxy. It is the largest value of
+// a pool's rotation.afterBans.
 const maxBans = 100
 
-// ban is one banned report. lease is empty for a report without a lease.
+// ban is one report with the result "banned". lease is empty for a report without a lease.
 type ban struct {
 	lease, target string
 	at            time.Time
 }
 
-// banList has the recent banned reports on one proxy, the oldest first.
+// banList holds the recent reports of a ban on one proxy, with the oldest first.
 type banList []ban
 
-// add records b, unless its lease has been counted since windowStart.
+// add drops the bans up to windowStart, and then records b unless a ban of the same lease remains.
 func (bs *banList) add(b ban, windowStart time.Time) {
 	*bs = slices.DeleteFunc(*bs, func(old ban) bool { return !old.at.After(windowStart) })
 	if b.lease != "" && slices.ContainsFunc(*bs, func(old ban) bool { return old.lease == b.lease }) {
@@ -29,7 +30,7 @@ func (bs *banList) add(b ban, windowStart time.Time) {
 	*bs = append(*bs, b)
 }
 
-// forget drops the reports whose target is selected.
+// forget drops the bans for whose target selected returns true.
 func (bs *banList) forget(selected func(target string) bool) {
 	*bs = slices.DeleteFunc(*bs, func(b ban) bool { return selected(b.target) })
 }
@@ -43,11 +44,13 @@ func (bs *banList) countAfter(start time.Time) (n int) {
 	return n
 }
 
-// exitBannedSince returns the start of the oldest ban of the seat's exit address that was reported on another proxy, or zero.
+// exitBannedSince returns the start of the oldest ban that applies to this proxy's exit address but
+// was reported on another proxy. It returns the zero time if there is no such ban.
 func (s *seat) exitBannedSince() (since time.Time) {
 	if s.exits[0] == nil {
 		return since
 	}
+
 	for _, c := range s.exits[0].cooldowns.byTarget {
 		own := s.account != nil && s.account.cooldowns.byTarget.get(c.target) != nil
 		if c.result == ResultBanned && !own && (since.IsZero() || c.since.Before(since)) {

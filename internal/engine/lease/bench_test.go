@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// The shapes of a fleet and a request over which the cost of an acquisition must not grow with the fleet.
+// The shapes of a fleet and a request over which the cost of an acquisition must not grow with the
+// fleet.
 type shape struct {
 	name    string
 	req     Request
@@ -22,7 +23,10 @@ type shape struct {
 
 func shapes() []shape {
 	request := func(target string, selector map[string]string) Request {
-		return Request{Query: Query{Target: target, Selector: selector, Prefer: PreferLatency}, TTL: time.Hour, Principal: "crawler"}
+		return Request{
+			Query: Query{Target: target, Selector: selector, Prefer: PreferLatency},
+			TTL:   time.Hour, Principal: "crawler",
+		}
 	}
 	return []shape{
 		{name: "no-selector", req: request("", nil)},
@@ -32,12 +36,20 @@ func shapes() []shape {
 			b.Helper()
 			eachPercent(f, func(percent int, a *account, now time.Time) {
 				if percent != 0 {
-					f.ledger.roster.startCooldown(&a.cooldowns, cooldownRequest{target: "shop.example", result: ResultBanned, until: now.Add(time.Hour)}, now)
+					f.ledger.roster.startCooldown(&a.cooldowns,
+						cooldownRequest{target: "shop.example", result: ResultBanned, until: now.Add(time.Hour)},
+						now)
 				}
 			})
 		}},
-		{name: "half-full", req: request("", nil), cap: 1, prepare: func(b *testing.B, f *fixture) { b.Helper(); take(b, f, f.fleet.Len()/2) }},
-		{name: "all-full", req: request("", nil), cap: 1, refused: true, prepare: func(b *testing.B, f *fixture) { b.Helper(); take(b, f, f.fleet.Len()) }},
+		{
+			name: "half-full", req: request("", nil), cap: 1,
+			prepare: func(b *testing.B, f *fixture) { b.Helper(); take(b, f, f.fleet.Len()/2) },
+		},
+		{
+			name: "all-full", req: request("", nil), cap: 1, refused: true,
+			prepare: func(b *testing.B, f *fixture) { b.Helper(); take(b, f, f.fleet.Len()) },
+		},
 	}
 }
 
@@ -68,6 +80,7 @@ func BenchmarkAcquire(b *testing.B) {
 				if s.prepare != nil {
 					s.prepare(b, f)
 				}
+
 				ctx := context.Background()
 				_, _ = f.ledger.Acquire(ctx, s.req)
 				b.ReportAllocs()
@@ -76,6 +89,7 @@ func BenchmarkAcquire(b *testing.B) {
 					if (err != nil) != s.refused {
 						b.Fatal(err)
 					}
+
 					if err == nil {
 						if err := f.ledger.Release(l.ID, l.Principal); err != nil {
 							b.Fatal(err)

@@ -11,16 +11,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// Block says that a site refuses every exit of a group.
+// Block says that a site refuses every exit of a group of proxies.
 type Block struct {
 	Group fleet.Group
 	// Host is one canonical host of the site, and Principal made the request that showed the block.
 	Host, Principal string
-	// NextTrial is how long it is until a request tries the group again.
+	// NextTrial is the time left until a request tests again whether the site accepts the group.
 	NextTrial time.Duration
 }
 
-// blockKey names a group and, by its site.Site.Key, a site.
+// blockKey identifies a Block by the group of proxies and by the site's site.Site.Key.
 type blockKey struct {
 	group fleet.Group
 	site  string
@@ -30,13 +30,14 @@ func keyOfBlock(sites *site.Index, group fleet.Group, host string) blockKey {
 	return blockKey{group, sites.Find(group.Namespace, host).Key}
 }
 
-// reportedBlocks are the blocks of one gateway's report.
+// reportedBlocks holds the Blocks (groups of proxies that a site refuses) from one gateway's report.
 type reportedBlocks struct {
 	at    time.Time
 	byKey map[blockKey]Block
 }
 
-// blockTable has the blocks of each gateway that reports any. They are not stored, because every counted report repeats them.
+// blockTable holds, by gateway, the groups of proxies that the gateway reports as blocked by a
+// site. They are not saved in the store, because every report that is not Uncounted repeats them.
 type blockTable map[string]reportedBlocks
 
 // record replaces the blocks of the gateway that has sent r.
@@ -48,6 +49,7 @@ func (t blockTable) record(r *GatewayReport, sites *site.Index, now time.Time) {
 		delete(t, r.Gateway)
 		return
 	}
+
 	byKey := make(map[blockKey]Block, len(r.Blocked))
 	for _, b := range r.Blocked {
 		byKey[keyOfBlock(sites, b.Group, b.Host)] = b
@@ -55,7 +57,7 @@ func (t blockTable) record(r *GatewayReport, sites *site.Index, now time.Time) {
 	t[r.Gateway] = reportedBlocks{at: now, byKey: byKey}
 }
 
-// expire forgets the blocks of silent gateways.
+// expire forgets the blocks of gateways that have not reported for GatewaySilence.
 func (t blockTable) expire(now time.Time) {
 	if len(t) > 0 {
 		maps.DeleteFunc(t, func(_ string, r reportedBlocks) bool { return now.Sub(r.at) > GatewaySilence })
@@ -82,12 +84,13 @@ func (t blockTable) has(key blockKey) bool {
 	return false
 }
 
-// covers reports whether group is blocked for target.
+// covers reports whether a gateway has reported that the site of target blocks the proxies of group.
 func (t blockTable) covers(sites *site.Index, group fleet.Group, target policy.Target) bool {
 	if len(t) == 0 || target.Host == "" {
 		return false
 	}
-	return t.has(keyOfBlock(sites, group, target.Host)) || target.Site != "" && t.has(keyOfBlock(sites, group, target.Site))
+	return t.has(keyOfBlock(sites, group, target.Host)) ||
+		target.Site != "" && t.has(keyOfBlock(sites, group, target.Site))
 }
 
 // blockedFor returns a function that reports whether a proxy's group is blocked for target.
@@ -95,7 +98,8 @@ func (t blockTable) blockedFor(sites *site.Index, target policy.Target) func(*fl
 	return func(p *fleet.Proxy) bool { return t.covers(sites, p.Group(), target) }
 }
 
-// of returns the blocks that principal has met, or all if it is empty. Of several gateways' blocks, the one with the first trial counts.
+// of returns the blocks that principal's requests have run into, or all blocks if principal is
+// empty. If several gateways report the same block, the report with the earliest NextTrial is used.
 func (t blockTable) of(principal string, now time.Time) map[blockKey]Block {
 	merged := map[blockKey]Block{}
 	for _, r := range t {
@@ -112,28 +116,34 @@ func (t blockTable) of(principal string, now time.Time) map[blockKey]Block {
 	return merged
 }
 
-// Blocks returns the blocks that principal has met, or all if it is empty, sorted by host and group. It leaves out the groups in which
-// keep selects no proxy. keep must be quick and must not call the ledger.
+// Blocks returns the blocks that principal's requests have run into, or all blocks if principal is
+// empty, sorted by host and group. It leaves out the groups in which keep selects no proxy. keep
+// must be quick and must not call the ledger.
 func (l *Ledger) Blocks(principal string, keep func(*fleet.Proxy) bool) (blocks []Block) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	met := l.roster.blocks.of(principal, l.begin())
 	if len(met) == 0 {
 		return nil
 	}
+
 	visible := map[fleet.Group]bool{}
 	for _, s := range l.roster.seats {
 		if group := s.proxy.Group(); !visible[group] && keep(s.proxy) {
 			visible[group] = true
 		}
 	}
+
 	for _, b := range met {
 		if visible[b.Group] {
 			blocks = append(blocks, b)
 		}
 	}
+
 	slices.SortFunc(blocks, func(a, b Block) int {
-		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Group.Namespace, b.Group.Namespace), cmp.Compare(a.Group.ID(), b.Group.ID()))
+		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Group.Namespace, b.Group.Namespace),
+			cmp.Compare(a.Group.ID(), b.Group.ID()))
 	})
 	return blocks
 }

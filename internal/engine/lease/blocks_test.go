@@ -11,7 +11,8 @@ import (
 
 func inPool(pool string) func(*fleet.Proxy) { return func(p *fleet.Proxy) { p.Pool = pool } }
 
-// withSites gives the fixture's namespace a Site with two hosts and one for all other hosts, and another namespace a Site of its own.
+// withSites gives the fixture's namespace a Site with two hosts and one for all other hosts, and
+// another namespace a Site of its own.
 func withSites(o *Options) {
 	index := site.NewIndex([]*site.Spec{
 		{Namespace: "ns", Name: "shop", Hosts: []string{"shop.example", "cdn.example"}, CooldownSeconds: 1800},
@@ -98,6 +99,7 @@ func TestABlockLastsWhileAGatewayReportsIt(t *testing.T) {
 		f.reportGateway(t, GatewayReport{Gateway: "g", Blocked: ownBlocked})
 		f.reportGateway(t, c.then)
 		f.clock.Step(c.after)
+
 		listed := f.ledger.Blocks("", func(*fleet.Proxy) bool { return true })
 		if got := f.next(t, ask("shop.example")); (got == "vendor") != c.remains || (len(listed) == 1) != c.remains {
 			t.Errorf("after %s, a lease got %s and the blocks are %v", what, got, listed)
@@ -117,6 +119,7 @@ func TestTheHostsOfASiteShareCooldowns(t *testing.T) {
 		for _, c := range page {
 			got += fmt.Sprintf("%s=%v ", c.Target, c.Until.Sub(epoch))
 		}
+
 		if _, uses := f.ledger.Observe(name("pool"), []string{"a"}); got != cooldowns || uses[0].Bans != bans {
 			t.Errorf("after %s there are %d bans and %q, want %d and %q", after, uses[0].Bans, got, bans, cooldowns)
 		}
@@ -124,7 +127,8 @@ func TestTheHostsOfASiteShareCooldowns(t *testing.T) {
 	report := func(r Report) { wantErr(t, "ReportProxy", f.ledger.ReportProxy(t.Context(), key, r), nil) }
 
 	f.reportGateway(t, GatewayReport{Gateway: "g", Bans: []GatewayBan{
-		{Proxy: name("a"), ID: key.ID(), Host: "www.shop.example"}, {Proxy: name("a"), ID: key.ID(), Host: "cdn.example"},
+		{Proxy: name("a"), ID: key.ID(), Host: "www.shop.example"},
+		{Proxy: name("a"), ID: key.ID(), Host: "cdn.example"},
 	}})
 	want("a ban on two hosts", 1, "cdn.example=30m0s shop.example=30m0s ")
 	if told != 1 {
@@ -136,7 +140,8 @@ func TestTheHostsOfASiteShareCooldowns(t *testing.T) {
 	want("an unban of one host", 1, "news.example=2m0s ")
 	report(Report{Result: ResultRateLimited, Target: "shop.example", Cooldown: time.Minute})
 	report(Report{Result: ResultRateLimited})
-	want("reports with a length and without a target", 1, "=10m0s cdn.example=1m0s news.example=2m0s shop.example=1m0s ")
+	want("reports with a length and without a target", 1,
+		"=10m0s cdn.example=1m0s news.example=2m0s shop.example=1m0s ")
 }
 
 func TestALateReportCoversTheSiteOnTheSuccessorWithThatExit(t *testing.T) {
@@ -154,11 +159,16 @@ func TestOnlyAGatewaysBanIsLiftedAfterARestart(t *testing.T) {
 	t.Parallel()
 	f := newStoredFixture(t, inFile(t.TempDir()))
 	defer f.crash()
+
 	key := f.put("a")
 	f.start(false)
-	bans := []GatewayBan{{Proxy: name("a"), ID: key.ID(), Host: "shop.example"}, {Proxy: name("a"), ID: key.ID(), Host: "news.example"}}
+	bans := []GatewayBan{
+		{Proxy: name("a"), ID: key.ID(), Host: "shop.example"},
+		{Proxy: name("a"), ID: key.ID(), Host: "news.example"},
+	}
 	f.reportGateway(t, GatewayReport{Gateway: "g", Bans: bans})
-	wantErr(t, "ReportProxy", f.ledger.ReportProxy(t.Context(), key, Report{Result: ResultBanned, Target: "news.example"}), nil)
+	wantErr(t, "ReportProxy",
+		f.ledger.ReportProxy(t.Context(), key, Report{Result: ResultBanned, Target: "news.example"}), nil)
 	f.shutDown()
 	f.start(false)
 	f.reportGateway(t, GatewayReport{Gateway: "g", Lifted: bans})

@@ -8,16 +8,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// durability says whether a change stands while the store cannot be reached.
+// durability says whether a change may be acknowledged while the store cannot be reached.
 type durability uint8
 
 const (
 	mayStayInMemory durability = iota
-	// mustBeStored is for changes without which the next leader could exceed a cap.
+	// mustBeStored is for changes that the next leader must know of, because it could otherwise
+	// exceed a proxy's cap.
 	mustBeStored
 )
 
-// durabilityOn returns what a lease on p needs.
+// durabilityOn returns whether a lease on p must be stored before it is acknowledged, which is so
+// if p has a cap.
 func durabilityOn(p *fleet.Proxy) durability {
 	if p.Cap > 0 {
 		return mustBeStored
@@ -25,13 +27,15 @@ func durabilityOn(p *fleet.Proxy) durability {
 	return mayStayInMemory
 }
 
-// awaitStore blocks until the store has every change up to version, or cannot be reached. l.mu must not be held.
+// awaitStore blocks until the store has saved every change up to version, or until the store turns
+// out to be unreachable. l.mu must not be held.
 //
 // Errors: ErrStoreUnavailable (only for mustBeStored), ErrMayNotGrant, ctx's error.
 func (l *Ledger) awaitStore(ctx context.Context, version uint64, need durability) error {
 	if l.writer == nil {
 		return nil
 	}
+
 	for {
 		l.mu.Lock()
 		progress, err := l.journal.progressToward(version, l.o.MayGrant)
@@ -44,6 +48,7 @@ func (l *Ledger) awaitStore(ctx context.Context, version uint64, need durability
 		case ctx.Err() != nil:
 			return ctx.Err()
 		}
+
 		select {
 		case <-progress:
 		case <-ctx.Done():
@@ -51,7 +56,8 @@ func (l *Ledger) awaitStore(ctx context.Context, version uint64, need durability
 	}
 }
 
-// commit is update followed by awaitStore, for a change that may stay in memory.
+// commit applies change with update, and then waits for the store with awaitStore. It is for a
+// change that may stay in memory if the store is unreachable.
 func (l *Ledger) commit(ctx context.Context, change func(now time.Time) error) error {
 	version, err := l.update(change)
 	if err != nil {

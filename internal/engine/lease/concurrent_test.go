@@ -28,6 +28,7 @@ func together(n int, f func(i int)) {
 			f(i)
 		})
 	}
+
 	ready.Wait()
 	close(gate)
 	done.Wait()
@@ -52,6 +53,7 @@ func TestOnlyOneOfManyRequestsGetsTheSlotOfAnExpiredLease(t *testing.T) {
 		})
 		return count.Load()
 	}
+
 	for _, step := range []struct {
 		at   time.Duration
 		want int64
@@ -66,7 +68,7 @@ func TestOnlyOneOfManyRequestsGetsTheSlotOfAnExpiredLease(t *testing.T) {
 	}
 }
 
-// The clock passes the expiry while the takers are at it: still nobody gets in twice.
+// The lease expires while concurrent requests compete for its slot, and still only one of them gets it.
 func TestAnExpiryDuringConcurrentRequestsGrantsAtMostOneLease(t *testing.T) {
 	for range 20 {
 		f := newFixture(t)
@@ -82,6 +84,7 @@ func TestAnExpiryDuringConcurrentRequestsGrantsAtMostOneLease(t *testing.T) {
 				granted.Add(1)
 			}
 		})
+
 		if got := granted.Load(); got > 1 {
 			t.Fatalf("%d takers were granted, want at most 1", got)
 		}
@@ -102,26 +105,30 @@ func TestWithdrawalIsExactUnderAcquisitions(t *testing.T) {
 				granted.Add(1)
 			}
 		})
+
 		if granted.Load() != atWithdrawal.Load() {
-			t.Fatalf("%d were granted, but Withdraw counted %d: somebody got in after it", granted.Load(), atWithdrawal.Load())
+			t.Fatalf("%d were granted, but Withdraw counted %d: somebody got in after it",
+				granted.Load(), atWithdrawal.Load())
 		}
 	}
 }
 
-// Distinct targets, principals, proxies and reports without end leave the ledger within its bounds, and an idle window
-// leaves it empty.
+// An unbounded stream of distinct targets, principals, proxies and reports leaves the ledger within
+// its limits, and an idle cooldown window leaves it empty.
 func TestMemoryIsBounded(t *testing.T) {
 	const remembered, cooldowns, live = 500, 300, 400
 	operations := 1_000_000
 	if tier.Race || !tier.All() { // make test-full does the million
 		operations = 20_000
 	}
+
 	f := newFixture(t, func(o *Options) { o.MaxRemembered, o.MaxCooldowns, o.MaxLive = remembered, cooldowns, live })
 	rng := rand.New(rand.NewPCG(1, 2))
 	gone, give := context.WithCancel(t.Context())
 	give()
 	var mine []Lease
 	goroutines := runtime.NumGoroutine()
+
 	for i := range operations {
 		n := fmt.Sprintf("p%d", rng.IntN(20))
 		switch rng.IntN(12) {
@@ -136,7 +143,9 @@ func TestMemoryIsBounded(t *testing.T) {
 		case 4, 5, 6:
 			if len(mine) > 0 {
 				l := mine[rng.IntN(len(mine))]
-				_ = f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: fmt.Sprintf("t%d.example", i)})
+				_ = f.ledger.Report(context.Background(), l.ID, Report{
+					Principal: l.Principal, Result: ResultBanned, Target: fmt.Sprintf("t%d.example", i),
+				})
 			}
 		case 7:
 			if len(mine) > 0 {
@@ -144,8 +153,11 @@ func TestMemoryIsBounded(t *testing.T) {
 				_ = f.ledger.Release(l.ID, l.Principal)
 			}
 		default:
-			req := Request{Query: Query{Target: fmt.Sprintf("u%d.example", i)}, TTL: time.Minute, Principal: fmt.Sprint(i), Key: fmt.Sprint("k", i)}
-			if i%10 == 0 { // classes without end
+			req := Request{
+				Query: Query{Target: fmt.Sprintf("u%d.example", i)},
+				TTL:   time.Minute, Principal: fmt.Sprint(i), Key: fmt.Sprint("k", i),
+			}
+			if i%10 == 0 { // ever new classes of queries
 				req.Selector = map[string]string{"country": "de", fmt.Sprint("odd", i): "x"}
 			}
 			if i%7 == 0 { // waiters who give up at once
@@ -157,6 +169,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			}
 		}
 	}
+
 	l := f.ledger
 	if got := runtime.NumGoroutine(); got > goroutines {
 		t.Errorf("%d goroutines, %d before", got, goroutines)
@@ -170,20 +183,25 @@ func TestMemoryIsBounded(t *testing.T) {
 	if got, most := l.roster.picker.Rankings(), picker.DefaultLimits().Rankings; got > most {
 		t.Errorf("%d rankings kept, want at most %d", got, most)
 	}
+
 	if got := len(l.leases.byKey); got > l.Live() {
 		t.Errorf("%d keys kept for %d live leases", got, l.Live())
 	}
 	if q := l.waiters; q.count != 0 || len(q.lines.groups) != 0 || len(q.free) != 0 {
 		t.Errorf("%d waiters in %d lines, %d seats free for them", q.count, len(q.lines.groups), len(q.free))
 	}
+
 	f.clock.Step(time.Hour)
 	if got := l.Live(); got != 0 {
 		t.Errorf("%d live after an idle hour", got)
 	}
-	if n := len(l.leases.byID) + len(l.leases.ended.byPrincipal) + l.cooldowns.byEnd.Len() + l.roster.strays.Len() + len(l.leases.byKey) + len(l.cooldowns.byTarget); n != 0 {
+	if n := len(l.leases.byID) + len(l.leases.ended.byPrincipal) + l.cooldowns.byEnd.Len() +
+		l.roster.strays.Len() + len(l.leases.byKey) + len(l.cooldowns.byTarget); n != 0 {
 		t.Errorf("%d leases, cooldowns, strays and keys after an idle hour, want 0", n)
 	}
-	if fleetSize := f.fleet.Len(); len(l.roster.accounts) > fleetSize || len(l.roster.seats) != fleetSize || len(l.roster.known) != fleetSize {
-		t.Errorf("%d accounts, %d and %d keys for a fleet of %d", len(l.roster.accounts), len(l.roster.seats), len(l.roster.known), fleetSize)
+	if fleetSize := f.fleet.Len(); len(l.roster.accounts) > fleetSize ||
+		len(l.roster.seats) != fleetSize || len(l.roster.known) != fleetSize {
+		t.Errorf("%d accounts, %d and %d keys for a fleet of %d",
+			len(l.roster.accounts), len(l.roster.seats), len(l.roster.known), fleetSize)
 	}
 }

@@ -16,34 +16,38 @@ type cooldown struct {
 	target       string
 	result       Result
 	since, until time.Time
-	// principal is the one that a cooldown for a single target counts for.
+	// principal is the principal against whose share of the limits the cooldown counts, if it is
+	// for a single target.
 	principal string
-	// liftable says that only gateways' bans have asked for it, so that a gateway may end it.
+	// liftable says that only bans found by gateways have started or extended the cooldown, so a
+	// gateway may end it early.
 	liftable bool
 	// place and amongOwn are its positions among all cooldowns and among those of its principal.
 	place, amongOwn int
 }
 
-// ended reports whether c has left its table.
+// ended reports whether c has been removed from the cooldowns of its owner.
 func (c *cooldown) ended() bool { return c.owner.byTarget.get(c.target) != c }
 
-// cooldownSet has the cooldowns of one account or one exit.
+// cooldownSet holds the cooldowns of one owner, which is either a proxy's account or an exit.
 type cooldownSet struct {
-	// id names the account or exit to gateways. It is set with the first cooldown.
+	// id identifies the owning account or exit to gateways. It is set when the first cooldown starts.
 	id       string
 	byTarget targetSet
-	// seats are the proxies that they apply to now: at most one for an account, any number for an exit.
+	// seats are the proxies to which the cooldowns currently apply: at most one proxy for an
+	// account, and any number for an exit.
 	seats []*seat
 	// The set belongs to either an exit or an account.
 	exit    *exit
 	account *account
 }
 
-// addTo adds the cooldowns of the set that apply to target to sum.
+// addTo returns sum combined with those cooldowns of the set that apply to target.
 func (set *cooldownSet) addTo(sum policy.Cooldown, target policy.Target, now time.Time) policy.Cooldown {
 	if len(set.byTarget) == 0 {
 		return sum
 	}
+
 	for name := range target.Names() {
 		if c := set.byTarget.get(name); c != nil {
 			sum = sum.Add(policy.Cooldown{Until: c.until, Banned: c.result == ResultBanned}, now)
@@ -52,7 +56,8 @@ func (set *cooldownSet) addTo(sum policy.Cooldown, target policy.Target, now tim
 	return sum
 }
 
-// firstOfLargest returns the cooldown for a single target that ends first, of the principal that has the most in the set.
+// firstOfLargest finds the principal that has the most single-target cooldowns in the set, and
+// returns its cooldown that ends first.
 func (set *cooldownSet) firstOfLargest(asking string) *cooldown {
 	byPrincipal := map[string][]*cooldown{}
 	for _, c := range set.byTarget {
@@ -64,14 +69,16 @@ func (set *cooldownSet) firstOfLargest(asking string) *cooldown {
 	return slices.MinFunc(byPrincipal[largest], func(a, b *cooldown) int { return a.until.Compare(b.until) })
 }
 
-// cooldownTable indexes the cooldowns of all sets by their end and by their target.
+// cooldownTable indexes the cooldowns of all proxies and exits by their end time and by their target.
 type cooldownTable struct {
-	// most bounds the cooldowns for single targets.
+	// most limits the number of cooldowns for single targets.
 	most  int
 	byEnd queue[*cooldown]
-	// byTarget leaves out the cooldowns for every target.
+	// byTarget maps a target to the sets that have a cooldown for it. It leaves out the cooldowns
+	// that apply to every target.
 	byTarget map[string]map[*cooldownSet]struct{}
-	// byPrincipal leaves them out too.
+	// byPrincipal holds each principal's cooldowns. It leaves out the cooldowns that apply to every
+	// target.
 	byPrincipal holdings[*cooldown]
 }
 
@@ -85,19 +92,20 @@ func newCooldownTable(most int) *cooldownTable {
 	}
 }
 
-// overflow says what happens to a cooldown for which there is no room.
+// overflow says what happens to a new cooldown when a limit on the number of cooldowns is reached.
 type overflow uint8
 
 const (
-	// widen makes it a cooldown for every target, which loses no ban.
+	// widen turns the new cooldown into a cooldown for every target, so that no ban is lost.
 	widen overflow = iota
-	// displace removes a cooldown of the principal that has the most, because widening would hurt the other principals.
+	// displace makes room by removing a cooldown of the principal that has the most cooldowns. It
+	// is used because a cooldown for every target would hurt the other principals.
 	displace
-	// exceed keeps it anyway.
+	// exceed adds the new cooldown although that exceeds the limit.
 	exceed
 )
 
-// cooldownRequest asks for a cooldown.
+// cooldownRequest describes a cooldown to start or extend.
 type cooldownRequest struct {
 	principal string
 	overflow  overflow
@@ -107,7 +115,8 @@ type cooldownRequest struct {
 	liftable  bool
 }
 
-// start starts or extends a cooldown of set, and returns it. displaced is the cooldown that it has removed to make room, or nil.
+// start starts or extends a cooldown of set, and returns it. displaced is the cooldown that it has
+// removed to make room, or nil.
 func (t *cooldownTable) start(set *cooldownSet, req cooldownRequest, now time.Time) (c, displaced *cooldown) {
 	switch {
 	case req.overflow == exceed, req.target == policy.EveryTarget, set.byTarget.get(req.target) != nil:
@@ -120,6 +129,7 @@ func (t *cooldownTable) start(set *cooldownSet, req cooldownRequest, now time.Ti
 	case t.byPrincipal.total >= t.most:
 		displaced = t.byPrincipal.firstOfLargest(req.principal)
 	}
+
 	if displaced != nil {
 		t.remove(displaced)
 	}
@@ -127,13 +137,23 @@ func (t *cooldownTable) start(set *cooldownSet, req cooldownRequest, now time.Ti
 		t.extend(c, req)
 		return c, nil
 	}
-	c = &cooldown{owner: set, target: req.target, result: req.result, since: now, until: req.until, principal: req.principal, liftable: req.liftable}
+
+	c = &cooldown{
+		owner:     set,
+		target:    req.target,
+		result:    req.result,
+		since:     now,
+		until:     req.until,
+		principal: req.principal,
+		liftable:  req.liftable,
+	}
 	t.add(c)
 	return c, displaced
 }
 
-// extend applies a further report to c. It then counts for whichever of the two principals holds less, so that the other cannot have it
-// displaced.
+// extend applies a further report to the cooldown c. Of c's principal and the reporting principal,
+// c then counts for the one that has fewer cooldowns, so that the other principal cannot cause c to
+// be displaced.
 func (t *cooldownTable) extend(c *cooldown, req cooldownRequest) {
 	t.remove(c)
 	if req.until.After(c.until) {
@@ -155,6 +175,7 @@ func (t *cooldownTable) add(c *cooldown) {
 	if c.target == policy.EveryTarget {
 		return
 	}
+
 	t.byPrincipal.push(c.principal, c)
 	if t.byTarget[c.target] == nil {
 		t.byTarget[c.target] = map[*cooldownSet]struct{}{}
@@ -168,6 +189,7 @@ func (t *cooldownTable) remove(c *cooldown) {
 	if c.target == policy.EveryTarget {
 		return
 	}
+
 	t.byPrincipal.remove(c.principal, c)
 	delete(t.byTarget[c.target], c.owner)
 	if len(t.byTarget[c.target]) == 0 {
@@ -185,12 +207,14 @@ func (t *cooldownTable) takeExpired(now time.Time) *cooldown {
 	return c
 }
 
-// setsFor returns the sets with a cooldown that applies to target, apart from cooldowns for every target. Beyond limit sets it can be
-// incomplete. The result must not be changed.
+// setsFor returns the sets that have a cooldown which applies to target, apart from cooldowns for
+// every target. If there are more than limit such sets, the result can be incomplete. The result
+// must not be changed.
 func (t *cooldownTable) setsFor(target policy.Target, limit int) (sets map[*cooldownSet]struct{}) {
 	if len(t.byTarget) == 0 {
 		return nil
 	}
+
 	for name := range target.Names() {
 		more := t.byTarget[name]
 		if len(more) > len(sets) {

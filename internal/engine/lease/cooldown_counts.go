@@ -10,13 +10,15 @@ import (
 
 // HostCooldowns sums up the cooldowns that apply to one host.
 type HostCooldowns struct {
-	// Proxies counts those that have one.
+	// Proxies counts the proxies that are in cooldown for the host.
 	Proxies int
-	// BannedGroups are the pools and sources in which every available proxy has one for a ban, sorted by namespace and ID.
+	// BannedGroups are the pools and sources in which every available proxy is in cooldown for the
+	// host because of a ban. They are sorted by namespace and ID.
 	BannedGroups []fleet.Group
 }
 
-// hostTally counts the cooldowns of one host. It must get those of one proxy in a row.
+// hostTally counts the proxies that are in cooldown for one host. All cooldowns of one proxy must
+// be added consecutively.
 type hostTally struct {
 	proxies int
 	banned  map[fleet.Group]int
@@ -29,9 +31,11 @@ func (t *hostTally) add(s *seat, c *cooldown) {
 		t.last = s
 		t.proxies++
 	}
+
 	if t.lastBanned == s || c.result != ResultBanned || !s.offered {
 		return
 	}
+
 	t.lastBanned = s
 	if group := s.proxy.Group(); group.Kind != fleet.GroupProxy {
 		if t.banned == nil {
@@ -41,7 +45,7 @@ func (t *hostTally) add(s *seat, c *cooldown) {
 	}
 }
 
-// sum takes the number of available proxies in each group.
+// sum returns the result of the tally. available has the number of available proxies in each group.
 func (t *hostTally) sum(available map[fleet.Group]int) HostCooldowns {
 	sum := HostCooldowns{Proxies: t.proxies}
 	for group, banned := range t.banned {
@@ -49,13 +53,15 @@ func (t *hostTally) sum(available map[fleet.Group]int) HostCooldowns {
 			sum.BannedGroups = append(sum.BannedGroups, group)
 		}
 	}
+
 	slices.SortFunc(sum.BannedGroups, func(a, b fleet.Group) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.ID(), b.ID()))
 	})
 	return sum
 }
 
-// InCooldown sums up the cooldowns for each host, of the proxies that keep selects. keep must be quick and must not call the ledger.
+// InCooldown returns a summary of the cooldowns for each of hosts, counting only the proxies that
+// keep selects. keep must be quick and must not call the ledger.
 func (l *Ledger) InCooldown(hosts []string, keep func(*fleet.Proxy) bool) []HostCooldowns {
 	tallies := make([]hostTally, len(hosts))
 	covered := map[string][]*hostTally{}
@@ -76,6 +82,7 @@ func (l *Ledger) InCooldown(hosts []string, keep func(*fleet.Proxy) bool) []Host
 		if s.offered {
 			available[s.proxy.Group()]++
 		}
+
 		for set := range s.cooldownSets() {
 			for _, c := range set.byTarget {
 				for _, tally := range covered[c.target] {

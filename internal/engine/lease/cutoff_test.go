@@ -27,7 +27,9 @@ func TestCutOff_OnlyCappedProxiesAreWithheldAndTheStoreIsStillWritten(t *testing
 	wantErr(t, "a capped lease", f.try(askKind("capped")), ErrCutOff)
 	_, err := f.ledger.Renew(t.Context(), held.ID, "crawler", time.Hour)
 	wantErr(t, "a capped renewal", err, ErrCutOff)
-	extended, err := f.ledger.ReportGateway(t.Context(), GatewayReport{Gateway: "g", Extend: map[string]time.Duration{held.ID: time.Hour}})
+	extended, err := f.ledger.ReportGateway(t.Context(), GatewayReport{
+		Gateway: "g", Extend: map[string]time.Duration{held.ID: time.Hour},
+	})
 	if ttl, known := extended[held.ID]; err != nil || !known || ttl != 0 {
 		t.Errorf("the gateway got %v, %v", extended, err)
 	}
@@ -52,10 +54,13 @@ func TestCutOff_ALeaderDoesNotLoadTheStore(t *testing.T) {
 	f := newStoredFixture(t, nil)
 	var asked atomic.Int64
 	l, err := New(Options{
-		Fleet: f.fleet, Clock: f.clock, Store: valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test"), StoreSecret: "cluster",
-		MayGrant: func() bool { return asked.Add(1) > 0 }, InTerm: func() bool { return false },
+		Fleet: f.fleet, Clock: f.clock,
+		Store:       valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test"),
+		StoreSecret: "cluster",
+		MayGrant:    func() bool { return asked.Add(1) > 0 }, InTerm: func() bool { return false },
 	})
 	wantErr(t, "New", err, nil)
+
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
@@ -73,7 +78,9 @@ func TestCutOff_WithoutASharedStoreOnlyAStartupHoldWithholdsCappedProxies(t *tes
 		inTerm := true
 		f := newStoredFixture(t, nil)
 		var err error
-		f.ledger, err = New(Options{Fleet: f.fleet, Clock: f.clock, StartupHold: hold, InTerm: func() bool { return inTerm }})
+		f.ledger, err = New(Options{
+			Fleet: f.fleet, Clock: f.clock, StartupHold: hold, InTerm: func() bool { return inTerm },
+		})
 		wantErr(t, "New", err, nil)
 		f.put("capped", kind("capped"), withCap(2))
 		f.ledger.Stats() // The hold begins with the first operation.

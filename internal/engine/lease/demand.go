@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// Pool is a pool that grows on demand. Requests that it could serve may wait even if no proxy matches them yet.
+// Pool describes a pool of proxies that grows on demand. A request that the pool could serve may
+// wait even if no proxy matches it yet.
 type Pool struct {
 	Key  types.NamespacedName
 	Tier policy.Tier
@@ -28,37 +29,46 @@ type Pool struct {
 	Encrypted bool
 }
 
-// Demand is what requests want from a pool beyond the leases and connections of its members.
+// Demand is the need for more members of a pool, beyond the leases and connections that its members
+// already have.
 type Demand struct {
-	// Waiting counts the requests that wait now, and the leases and connections that have moved up to a higher tier. Each counts for one pool.
+	// Waiting counts the requests that wait now, plus the leases and connections that use a proxy
+	// of a higher tier instead of this pool. Each of them counts for only one pool.
 	Waiting int
-	// LastRefused is when a request that the pool could have served was last turned away, or moved up, while the pool was empty.
+	// LastRefused is the last time at which the pool was empty and a request that it could have
+	// served was refused or went to a higher tier.
 	LastRefused time.Time
-	// Placements are those whose members could serve the request that has waited longest, or else those that have moved up, or
-	// else the last refused one.
+	// Placements names the placements whose members could serve the request that has waited
+	// longest. If no request waits, they are the placements for the requests that went to a higher
+	// tier, or else for the last refused request.
 	Placements []string
 }
 
-// pool is a Pool with the requests that it has turned away.
+// pool is a Pool together with the last request that it could not serve.
 type pool struct {
 	Pool
 	lastRefused time.Time
-	// refusedFor are the placements that could have served that request.
+	// refusedFor names the placements that could have served the last refused request.
 	refusedFor []string
 	// woken says that OnDemand has been called since the last Observe.
 	woken bool
 }
 
-// matches reports whether a member with those attributes would match c.
+// matches reports whether a member of the pool with the given attributes would match the class c.
 func (p *pool) matches(c *picker.Class, attributes map[string]string) bool {
 	scheme := proxyspec.HTTP
 	if p.Encrypted {
 		scheme = proxyspec.HTTPS
 	}
-	return c.Matches(&fleet.Proxy{Key: p.Key, Endpoint: fleet.Endpoint{Scheme: scheme}, Attributes: attributes, Tier: p.Tier})
+	return c.Matches(&fleet.Proxy{
+		Key:        p.Key,
+		Endpoint:   fleet.Endpoint{Scheme: scheme},
+		Attributes: attributes,
+		Tier:       p.Tier,
+	})
 }
 
-// serves reports whether the members of some placement would match c.
+// serves reports whether the members of at least one of the pool's placements would match the class c.
 func (p *pool) serves(c *picker.Class) bool {
 	for _, attributes := range p.Placements {
 		if p.matches(c, attributes) {
@@ -84,7 +94,8 @@ func (p *pool) group() fleet.Group {
 
 func canGrow(p *pool) bool { return !p.Full }
 
-// demandTable has the pools that grow on demand, and assigns to one of them each request that is unserved or has moved up.
+// demandTable holds the pools that grow on demand. It attributes each request that is unserved, or
+// that went to a higher tier, to one of these pools.
 type demandTable struct {
 	// onDemand is Options.OnDemand.
 	onDemand func(types.NamespacedName)
@@ -99,7 +110,8 @@ func (t *demandTable) set(p Pool) {
 	t.remove(p.Key)
 	kept.Pool = p
 	i, _ := slices.BinarySearchFunc(t.pools, kept, func(a, b *pool) int {
-		return cmp.Or(cmp.Compare(a.Tier, b.Tier), strings.Compare(a.Key.Name, b.Key.Name), strings.Compare(a.Key.Namespace, b.Key.Namespace))
+		return cmp.Or(cmp.Compare(a.Tier, b.Tier), strings.Compare(a.Key.Name, b.Key.Name),
+			strings.Compare(a.Key.Namespace, b.Key.Namespace))
 	})
 	t.pools = slices.Insert(t.pools, i, kept)
 }
@@ -116,12 +128,13 @@ func (t *demandTable) find(key types.NamespacedName) *pool {
 	return nil
 }
 
-// expects reports whether some pool could serve c.
+// expects reports whether some pool could create a member that matches the class c.
 func (t *demandTable) expects(c picker.Class) bool {
 	return slices.ContainsFunc(t.pools, func(p *pool) bool { return p.serves(&c) })
 }
 
-// choose returns the first pool that is eligible and preferred, or else the first that is eligible, or nil.
+// choose returns the first pool that is both eligible and preferred. If there is none, it returns
+// the first eligible pool, or nil.
 func (t *demandTable) choose(eligible, preferred func(*pool) bool) (first *pool) {
 	for _, p := range t.pools {
 		if !eligible(p) {
@@ -135,32 +148,38 @@ func (t *demandTable) choose(eligible, preferred func(*pool) bool) (first *pool)
 	return first
 }
 
-// poolForWaiting returns the pool that waiting requests count for, or nil.
+// poolForWaiting returns the pool for which the waiting requests n count as demand, or nil.
 func (t *demandTable) poolForWaiting(n *need) *pool {
 	serves := func(p *pool) bool { return p.serves(&n.class) }
 	return t.choose(serves, func(p *pool) bool { return canGrow(p) && !t.blocked(p.group(), n.target) })
 }
 
-// poolForMove returns the pool of a lower tier that m counts for, or nil. More members do not help a pool that the site has blocked.
+// poolForMove returns the pool of a lower tier for which m, traffic on a higher tier, counts as
+// demand, or nil. It skips a pool that the site has blocked, because more members would not help.
 func (t *demandTable) poolForMove(m *move) *pool {
-	return t.choose(func(p *pool) bool { return p.Tier < m.tier && p.serves(&m.class) && !t.blocked(p.group(), m.target) }, canGrow)
+	return t.choose(func(p *pool) bool {
+		return p.Tier < m.tier && p.serves(&m.class) && !t.blocked(p.group(), m.target)
+	}, canGrow)
 }
 
-// noteWaiting tells the pool that could serve n that a request waits for it.
+// noteWaiting wakes the pool that could serve the waiting request n.
 func (t *demandTable) noteWaiting(n need) {
 	if p := t.poolForWaiting(&n); p != nil {
 		t.wake(p)
 	}
 }
 
-// noteRefused tells an empty pool that could serve c that a request has been turned away.
+// noteRefused tells an empty pool that could serve the class c that a request of that class has
+// been refused.
 func (t *demandTable) noteRefused(c picker.Class, now time.Time) {
 	if i := slices.IndexFunc(t.pools, func(p *pool) bool { return p.Empty && p.serves(&c) }); i >= 0 {
 		t.missed(t.pools[i], &c, now)
 	}
 }
 
-// noteMove reports whether m counts for a pool, and tells that pool if it is empty, because m may be over before the next Observe.
+// noteMove reports whether m, traffic that went to a higher tier, counts as demand for a pool. If
+// that pool is empty, noteMove also records the demand and wakes the pool, because m may be over
+// before the next Observe.
 func (t *demandTable) noteMove(m *move, now time.Time) bool {
 	p := t.poolForMove(m)
 	if p != nil && p.Empty {
@@ -183,19 +202,23 @@ func (t *demandTable) wake(p *pool) {
 	}
 }
 
-// observe returns the demand on the pool under key, and the needs that count for it, those of waiting requests first. Further demand
-// wakes the pool again.
-func (t *demandTable) observe(key types.NamespacedName, waiting *lines, moves iter.Seq[*move]) (demand Demand, own []need) {
+// observe returns the demand on the pool under key, and the groups of requests that make up this
+// demand, with the waiting requests first. After the call, further demand wakes the pool again.
+func (t *demandTable) observe(
+	key types.NamespacedName, waiting *lines, moves iter.Seq[*move],
+) (demand Demand, own []need) {
 	p := t.find(key)
 	if p == nil {
 		return Demand{}, nil
 	}
+
 	p.woken = false
 	own = append(t.waitingFor(p, waiting), t.movedFrom(p, moves)...)
 	demand.LastRefused = p.lastRefused
 	for i := range own {
 		demand.Waiting += own[i].count
 	}
+
 	if len(own) > 0 {
 		demand.Placements = p.serving(&own[0].class)
 	} else if p.Empty {
@@ -204,7 +227,7 @@ func (t *demandTable) observe(key types.NamespacedName, waiting *lines, moves it
 	return demand, own
 }
 
-// waitingFor returns the needs of the waiting requests that count for p, the oldest first.
+// waitingFor returns the groups of waiting requests that count as demand for p, with the oldest first.
 func (t *demandTable) waitingFor(p *pool, waiting *lines) (needs []need) {
 	var served []*line
 	for _, g := range waiting.groups {
@@ -212,6 +235,7 @@ func (t *demandTable) waitingFor(p *pool, waiting *lines) (needs []need) {
 			served = slices.AppendSeq(served, maps.Values(g.lines))
 		}
 	}
+
 	slices.SortFunc(served, func(a, b *line) int { return cmp.Compare(a.first, b.first) })
 	for _, ln := range served {
 		if n := (need{ln.group.class, ln.target, ln.queue.Len()}); t.poolForWaiting(&n) == p {
@@ -221,13 +245,15 @@ func (t *demandTable) waitingFor(p *pool, waiting *lines) (needs []need) {
 	return needs
 }
 
-// movedFrom returns the needs of the moves that count for p, the largest first.
+// movedFrom returns the groups of requests that went to a higher tier and count as demand for p,
+// with the largest group first.
 func (t *demandTable) movedFrom(p *pool, moves iter.Seq[*move]) (needs []need) {
 	for m := range moves {
 		if p.serves(&m.class) && t.poolForMove(m) == p {
 			needs = append(needs, m.need)
 		}
 	}
+
 	slices.SortFunc(needs, func(a, b need) int {
 		return cmp.Or(cmp.Compare(b.count, a.count), strings.Compare(a.target.Host, b.target.Host))
 	})

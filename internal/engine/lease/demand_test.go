@@ -12,7 +12,10 @@ import (
 )
 
 func poolIn(country, poolName string) Pool {
-	return Pool{Key: name(poolName), Empty: true, Placements: map[string]map[string]string{"default": {"country": country}}}
+	return Pool{
+		Key: name(poolName), Empty: true,
+		Placements: map[string]map[string]string{"default": {"country": country}},
+	}
 }
 
 func askIn(country string) Request {
@@ -28,6 +31,7 @@ func TestDemand_AWaitingRequestCountsForTheFirstPoolThatCanGrow(t *testing.T) {
 	for _, p := range []Pool{c, hidden, poolIn("fr", "a"), b} {
 		f.ledger.SetPool(p)
 	}
+
 	req := askIn("de")
 	req.Namespaces, req.Wait = []string{"ns"}, time.Minute
 	ctx, cancel := context.WithCancel(t.Context())
@@ -36,9 +40,11 @@ func TestDemand_AWaitingRequestCountsForTheFirstPoolThatCanGrow(t *testing.T) {
 		_, err := f.ledger.Acquire(ctx, req)
 		done <- err
 	}()
+
 	if got := eventually.Receive(t, "a pool is woken", woken); got != b.Key {
 		t.Errorf("%s was woken, want %s", got, b.Key)
 	}
+
 	wantWaiting := func(want ...int) {
 		t.Helper()
 		var got []int
@@ -46,10 +52,12 @@ func TestDemand_AWaitingRequestCountsForTheFirstPoolThatCanGrow(t *testing.T) {
 			demand, _ := f.ledger.Observe(key, nil)
 			got = append(got, demand.Waiting)
 		}
+
 		if !slices.Equal(got, want) {
 			t.Errorf("the pools have %v waiting requests, want %v", got, want)
 		}
 	}
+
 	wantWaiting(0, 0, 1, 0)
 	b.Full = true
 	f.ledger.SetPool(b)
@@ -72,11 +80,13 @@ func TestDemand_ARefusalWakesOnlyAnEmptyPool(t *testing.T) {
 	if refused := f.refused(t, askIn("de")); !refused.Temporary() {
 		t.Error("waiting is said to be useless although a pool matches")
 	}
+
 	for _, p := range []Pool{busy, empty} {
 		if demand, _ := f.ledger.Observe(p.Key, nil); demand.LastRefused.IsZero() == p.Empty {
 			t.Errorf("%s has the demand %+v", p.Key, demand)
 		}
 	}
+
 	f.ledger.RemovePool(busy.Key)
 	f.ledger.RemovePool(empty.Key)
 	if refused := f.refused(t, askIn("de")); refused.Temporary() {
@@ -94,6 +104,7 @@ func TestDemand_AnEncryptedPoolGrowsOnlyForRequestsThatCanUseIt(t *testing.T) {
 	if refused := f.refused(t, req); refused.Expected || !refused.OtherScheme {
 		t.Errorf("a request for http got %#v", refused)
 	}
+
 	req.Schemes = SchemeHTTPS
 	if refused := f.refused(t, req); !refused.Expected || refused.OtherScheme {
 		t.Errorf("a request for https got %#v", refused)
@@ -105,8 +116,10 @@ func TestUse_ClearingACooldownForgetsItsBans(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("p")
 	for _, target := range []string{"a.example", "b.example", "b.example"} {
-		wantErr(t, "report", f.ledger.ReportProxy(context.Background(), key, Report{Result: ResultBanned, Target: target}), nil)
+		wantErr(t, "report",
+			f.ledger.ReportProxy(context.Background(), key, Report{Result: ResultBanned, Target: target}), nil)
 	}
+
 	wantErr(t, "clearing", f.ledger.ClearCooldowns(context.Background(), key, "b.example"), nil)
 	if _, uses := f.ledger.Observe(name("pool"), []string{"p"}); uses[0].Bans != 1 {
 		t.Errorf("the proxy has %d bans, want 1", uses[0].Bans)

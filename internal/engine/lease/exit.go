@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// exit is what a site bans. It exists while a proxy uses it or a cooldown applies to it.
+// exit is the identity that a site sees and bans, such as an IP address, with its cooldowns. The
+// record exists while a proxy uses the exit or a cooldown applies to it.
 type exit struct {
 	key       fleet.ExitKey
 	cooldowns cooldownSet
@@ -26,7 +27,8 @@ func (t exitTable) get(key fleet.ExitKey) *exit {
 	return e
 }
 
-// move moves s to the exits under keys, and reports whether it left one that is in cooldown.
+// move assigns the proxy s to the exits under keys, and reports whether s has thereby left an exit
+// that is in cooldown.
 func (t exitTable) move(s *seat, keys [2]fleet.ExitKey) (leftCooldown bool) {
 	for i, key := range keys {
 		if old := s.exits[i]; old != nil && old.key != key {
@@ -35,12 +37,14 @@ func (t exitTable) move(s *seat, keys [2]fleet.ExitKey) (leftCooldown bool) {
 			old.cooldowns.seats = slices.DeleteFunc(old.cooldowns.seats, func(other *seat) bool { return other == s })
 			t.dropIfUnused(old)
 		}
+
 		if s.exits[i] == nil && key != (fleet.ExitKey{}) {
 			e := t.get(key)
 			e.cooldowns.seats = append(e.cooldowns.seats, s)
 			s.exits[i] = e
 		}
 	}
+
 	s.rememberExits()
 	return leftCooldown
 }

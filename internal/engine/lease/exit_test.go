@@ -54,7 +54,7 @@ func TestReport_ExitCooldownStaysInItsNamespace(t *testing.T) {
 
 func TestReport_OneExitOfManyProxies(t *testing.T) {
 	f := newFixture(t)
-	const n = 3 * passedOver
+	const n = 3 * maxSkipped
 	for i := range n {
 		f.put(fmt.Sprint("nat", i), exitAt("198.51.100.1"))
 	}
@@ -62,6 +62,7 @@ func TestReport_OneExitOfManyProxies(t *testing.T) {
 	if got := f.refused(t, ask("shop.example")); got.InCooldown != n {
 		t.Errorf("got %+v, want %d in cooldown", got, n)
 	}
+
 	f.put("other", exitAt("198.51.100.2"))
 	if got := f.acquire(t, ask("shop.example")).Proxy.Key.Name; got != "other" {
 		t.Errorf("leased %s", got)
@@ -72,7 +73,10 @@ func TestWaiters_AreServedWhenAProxyMovesToAnotherExit(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("a", exitAt("198.51.100.1"))
 	f.put("b", exitAt("198.51.100.1"))
-	wantErr(t, "ReportProxy", f.ledger.ReportProxy(context.Background(), key, Report{Result: ResultBanned, Target: "shop.example"}), nil)
+	wantErr(t, "ReportProxy",
+		f.ledger.ReportProxy(context.Background(), key, Report{Result: ResultBanned, Target: "shop.example"}),
+		nil)
+
 	granted := make(chan Lease, 1)
 	go func() {
 		req := ask("shop.example")
@@ -80,6 +84,7 @@ func TestWaiters_AreServedWhenAProxyMovesToAnotherExit(t *testing.T) {
 		l, _ := f.ledger.Acquire(t.Context(), req)
 		granted <- l
 	}()
+
 	eventually.True(t, "the request waits", func() bool { return f.ledger.Waiting() == 1 })
 	f.put("b", exitAt("198.51.100.2"))
 	f.ledger.Live()
@@ -101,14 +106,17 @@ func TestWaiters_AreServedByAProxyWhoseCountryIsObserved(t *testing.T) {
 	}()
 	eventually.True(t, "the request waits", func() bool { return f.ledger.Waiting() == 1 })
 
-	f.fleet.SetVerdict(name("observed"), fleet.Verdict{Subject: f.fleet.Get(name("observed")).Subject(), Health: fleet.Healthy, Country: "de"})
+	f.fleet.SetVerdict(name("observed"), fleet.Verdict{
+		Subject: f.fleet.Get(name("observed")).Subject(), Health: fleet.Healthy, Country: "de",
+	})
 	f.ledger.Live()
 	if got := eventually.Receive(t, "the lease", granted); got.Proxy == nil || got.Proxy.Key.Name != "observed" {
 		t.Errorf("got %+v, want a lease on observed", got)
 	}
 }
 
-// cooldownModel states the rules directly: a report marks the proxy, its exit address, and its endpoint with credentials.
+// cooldownModel states the rules directly: a report marks the proxy, its exit address, and its
+// endpoint with credentials.
 type cooldownModel map[[2]string]time.Time
 
 func identities(p *fleet.Proxy) []string {
@@ -155,6 +163,7 @@ func TestCooldowns_AgreeWithAModel(t *testing.T) {
 				if host := oneOf("", "v.test", "w.test"); host != "" {
 					kind = external(host)
 				}
+
 				old, exit := f.fleet.Get(name(n)), oneOf("", "198.51.100.1", "198.51.100.2")
 				if key := f.put(n, kind, exitAt(exit), func(p *fleet.Proxy) {
 					if password("x")(p); p.Key.Name == "r" {
@@ -172,7 +181,10 @@ func TestCooldowns_AgreeWithAModel(t *testing.T) {
 			"report": func(t *rapid.T) {
 				p, target := some(), oneOf(targets...)
 				d := rapid.SampledFrom([]time.Duration{time.Minute, time.Hour, 2 * time.Hour}).Draw(t, "cooldown")
-				wantErr(t, "ReportProxy", f.ledger.ReportProxy(context.Background(), p.LeaseKey(), Report{Result: ResultBanned, Target: target, Cooldown: d}), nil)
+				wantErr(t, "ReportProxy", f.ledger.ReportProxy(context.Background(), p.LeaseKey(), Report{
+					Result: ResultBanned, Target: target, Cooldown: d,
+				}), nil)
+
 				for _, id := range identities(p) {
 					if k, until := [2]string{id, target}, f.clock.Now().Add(min(d, time.Hour)); until.After(model[k]) {
 						model[k] = until
@@ -184,14 +196,18 @@ func TestCooldowns_AgreeWithAModel(t *testing.T) {
 				wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(context.Background(), p.LeaseKey(), target), nil)
 				model.clear(identities(p), target)
 			},
-			"wait": func(t *rapid.T) { f.clock.Step(time.Duration(rapid.IntRange(1, 40).Draw(t, "minutes")) * time.Minute) },
-			"":     func(t *rapid.T) { model.check(t, f, targets) },
+			"wait": func(t *rapid.T) {
+				f.clock.Step(time.Duration(rapid.IntRange(1, 40).Draw(t, "minutes")) * time.Minute)
+			},
+			"": func(t *rapid.T) { model.check(t, f, targets) },
 		})
+
 		for _, p := range f.fleet.List("", nil) {
 			f.fleet.Remove(p.Key, p.UID)
 		}
 		f.clock.Step(time.Hour)
-		if f.ledger.Live(); len(f.ledger.roster.exits)+len(f.ledger.cooldowns.byTarget)+f.ledger.cooldowns.byEnd.Len() > 0 {
+		if f.ledger.Live(); len(f.ledger.roster.exits)+
+			len(f.ledger.cooldowns.byTarget)+f.ledger.cooldowns.byEnd.Len() > 0 {
 			t.Errorf("%d exits and %d cooldowns are left", len(f.ledger.roster.exits), f.ledger.cooldowns.byEnd.Len())
 		}
 	})
@@ -208,6 +224,7 @@ func (m cooldownModel) check(t *rapid.T, f *fixture, targets []string) {
 			}
 		}
 	}
+
 	for q := (CooldownQuery{Keep: everyProxy, Limit: 2}); ; {
 		page, more := f.ledger.Cooldowns(q)
 		if got = append(got, page...); !more {
@@ -215,12 +232,15 @@ func (m cooldownModel) check(t *rapid.T, f *fixture, targets []string) {
 		}
 		q.AfterProxy, q.AfterTarget = page[1].Proxy.Key, page[1].Target
 	}
+
 	if !slices.Equal(got, want) || f.ledger.Stats().Cooldowns != len(want) {
 		t.Fatalf("listed %+v and counted %d, want %+v", got, f.ledger.Stats().Cooldowns, want)
 	}
+
 	for _, target := range targets {
 		free := slices.DeleteFunc(slices.Clone(proxies), func(p *fleet.Proxy) bool {
-			return m.until(p, "").After(now) || m.until(p, target).After(now) || m.until(p, strings.TrimPrefix(target, "www.")).After(now)
+			return m.until(p, "").After(now) || m.until(p, target).After(now) ||
+				m.until(p, strings.TrimPrefix(target, "www.")).After(now)
 		})
 		if len(free) == 0 {
 			if refused := f.refused(t, ask(target)); refused.InCooldown != len(proxies) {
@@ -228,6 +248,7 @@ func (m cooldownModel) check(t *rapid.T, f *fixture, targets []string) {
 			}
 			continue
 		}
+
 		l, err := f.ledger.Acquire(context.Background(), ask(target))
 		if err != nil || !slices.Contains(free, l.Proxy) {
 			t.Fatalf("for %q: got %+v, %v; want one of %d free proxies", target, l.Proxy, err, len(free))

@@ -10,11 +10,15 @@ import (
 
 func reportAs(t *testing.T, f *fixture, principal string, key fleet.LeaseKey, target string) {
 	t.Helper()
-	wantErr(t, "ReportProxy", f.ledger.ReportProxy(t.Context(), key, Report{Principal: principal, Shared: true, Result: ResultBanned, Target: target}), nil)
+	wantErr(t, "ReportProxy", f.ledger.ReportProxy(t.Context(), key, Report{
+		Principal: principal, Shared: true, Result: ResultBanned, Target: target,
+	}), nil)
 }
 
 func TestCooldowns_AFloodOfReportsNeitherWidensNorEndsThoseOfOthers(t *testing.T) {
-	for table, c := range map[string]struct{ most, reports int }{"of the ledger": {20, 40}, "of one proxy": {DefaultMaxCooldowns, MaxTargets + 20}} {
+	for table, c := range map[string]struct{ most, reports int }{
+		"of the ledger": {20, 40}, "of one proxy": {DefaultMaxCooldowns, MaxTargets + 20},
+	} {
 		t.Run(table, func(t *testing.T) {
 			f := newFixture(t, func(o *Options) { o.MaxCooldowns = c.most })
 			key := f.put("a", exitAt("198.51.100.1"))
@@ -26,10 +30,15 @@ func TestCooldowns_AFloodOfReportsNeitherWidensNorEndsThoseOfOthers(t *testing.T
 				f.clock.Step(time.Millisecond)
 				reportAs(t, f, "greedy", key, fmt.Sprintf("site-%d.example", i))
 			}
+
 			reportAs(t, f, "modest", key, "after.example")
-			for _, target := range []string{"before.example", "site-0.example", "after.example", fmt.Sprintf("site-%d.example", c.reports-1)} {
+			for _, target := range []string{
+				"before.example", "site-0.example", "after.example",
+				fmt.Sprintf("site-%d.example", c.reports-1),
+			} {
 				f.refused(t, ask(target))
 			}
+
 			f.acquire(t, ask("other.example"))
 			f.acquire(t, ask("site-1.example"))
 			if got := f.ledger.cooldowns.byEnd.Len(); got != min(c.most, 2*MaxTargets) {
@@ -46,6 +55,7 @@ func TestCooldowns_KeepTheirPrincipalThroughARestart(t *testing.T) {
 	key := f.put("a")
 	f.start(false)
 	defer f.crash()
+
 	reportAs(t, f.fixture, "modest", key, "shop.example")
 	for i := range 8 {
 		f.clock.Step(time.Second)
@@ -55,6 +65,7 @@ func TestCooldowns_KeepTheirPrincipalThroughARestart(t *testing.T) {
 			f.start(false)
 		}
 	}
+
 	f.refused(t, ask("shop.example"))
 	f.acquire(t, ask("site-0.example"))
 }
@@ -64,15 +75,18 @@ func TestSession_MovesAlthoughItsPrincipalHasItsShareOfLeases(t *testing.T) {
 	key := f.put("a")
 	req := ask("shop.example")
 	req.Shared = true
+
 	for i := range 3 {
 		req.Session.ID = fmt.Sprint(i)
 		f.acquire(t, req)
 	}
+
 	f.put("b")
 	reportAs(t, f, "crawler", key, "shop.example")
 	if got := f.acquire(t, req).Proxy.Key.Name; got != "b" {
 		t.Errorf("the session is on %s", got)
 	}
+
 	req.Session.ID = "new"
 	_, err := f.ledger.Acquire(t.Context(), req)
 	wantErr(t, "a further session", err, ErrOverloaded)
@@ -91,6 +105,7 @@ func TestEndedLeasesAndSessions_AreNotForgottenBecauseOfAnotherPrincipal(t *test
 	for i := range maxDormant + 1 {
 		use("greedy", fmt.Sprint(i))
 	}
+
 	wantErr(t, "a late report", f.ledger.Report(t.Context(), id, Report{Principal: "modest", Result: ResultOK}), nil)
 	if f.ledger.SessionLease("modest", "s") != id || f.ledger.sessions.dormant.Len() != maxDormant {
 		t.Errorf("the session is forgotten, or %d are too many", f.ledger.sessions.dormant.Len())

@@ -10,8 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// Feed collects what one gateway must learn. Several changes of one thing between two calls of Take are one, so a slow gateway
-// never blocks the ledger. The ledger's mutex guards it.
+// Feed collects the changes that one gateway has not been sent yet. Several changes of the same
+// proxy or cooldown between two calls of Take are merged, so a slow gateway never blocks the
+// ledger. The ledger's mutex guards the Feed.
 type Feed struct {
 	ledger    *Ledger
 	gateway   string
@@ -23,47 +24,58 @@ type Feed struct {
 	spent     []SpentExit
 }
 
-// Changes are the current states of what has changed.
+// Changes holds the current state of everything that has changed since a gateway's last Feed.Take.
 type Changes struct {
-	// Version is what the gateway reports once it has applied them.
+	// Version is the number that the gateway reports back once it has applied these changes.
 	Version uint64
 	Proxies []ProxyState
 	Removed []types.NamespacedName
-	// Cooldowns has those that have ended first.
+	// Cooldowns lists the changed cooldowns, with the ended cooldowns before the active ones.
 	Cooldowns []CooldownState
 	Retired   []Retired
 	Unbans    []Unban
 	Spent     []SpentExit
 }
 
-// ProxyState is a proxy with what the ledger adds to it.
+// ProxyState is a proxy of the fleet, together with whether the ledger has withdrawn it.
 type ProxyState struct {
 	*fleet.Proxy
 	Withdrawn bool
 }
 
-// CooldownState is one cooldown. Owner is a fleet.LeaseKey.ID or a fleet.ExitKey as text. Left is 0 if it has ended.
+// CooldownState describes one cooldown to a gateway. Owner is a fleet.LeaseKey.ID, or a
+// fleet.ExitKey as text. Left is the remaining time, or 0 if the cooldown has ended.
 type CooldownState struct {
 	Owner, Target string
 	Banned        bool
 	Left          time.Duration
 }
 
-// Retired names a lease that must not be used for new connections. Cut asks to close the open ones.
+// Retired names a lease that a gateway must not use for new connections. Cut asks the gateway to
+// close the lease's open connections too.
 type Retired struct {
 	ID  string
 	Cut bool
 }
 
-// Follow returns a feed for a gateway, whose first Take returns everything. It must be closed.
+// Follow returns a new Feed for the gateway id. Its first Take returns the complete state. The
+// caller must close the Feed.
 func (l *Ledger) Follow(id string) *Feed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
-	f := &Feed{ledger: l, gateway: id, ready: make(chan struct{}, 1), proxies: map[types.NamespacedName]struct{}{}, cooldowns: map[*cooldown]struct{}{}}
+	f := &Feed{
+		ledger:    l,
+		gateway:   id,
+		ready:     make(chan struct{}, 1),
+		proxies:   map[types.NamespacedName]struct{}{},
+		cooldowns: map[*cooldown]struct{}{},
+	}
 	for name := range l.roster.seats {
 		f.proxies[name] = struct{}{}
 	}
+
 	for c := range l.cooldowns.byEnd.all() {
 		f.cooldowns[c] = struct{}{}
 	}
@@ -72,22 +84,23 @@ func (l *Ledger) Follow(id string) *Feed {
 			f.retired = append(f.retired, Retired{ID: r.id})
 		}
 	}
+
 	l.gateways.connect(id, now)
 	l.feeds.all = append(l.feeds.all, f)
 	return f
 }
 
-// Close stops collecting.
+// Close stops the Feed from collecting changes.
 func (f *Feed) Close() {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
 	f.ledger.feeds.all = slices.DeleteFunc(f.ledger.feeds.all, func(other *Feed) bool { return other == f })
 }
 
-// Ready receives a value when there may be something to Take.
+// Ready returns a channel that receives a value when Take may have changes to return.
 func (f *Feed) Ready() <-chan struct{} { return f.ready }
 
-func (f *Feed) ring() {
+func (f *Feed) notify() {
 	select {
 	case f.ready <- struct{}{}:
 	default:
@@ -99,6 +112,7 @@ func (f *Feed) Take() Changes {
 	l := f.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	out := Changes{Version: l.feeds.version, Retired: f.retired, Unbans: f.unbans, Spent: f.spent}
 	for name := range f.proxies {
@@ -108,6 +122,7 @@ func (f *Feed) Take() Changes {
 			out.Removed = append(out.Removed, name)
 		}
 	}
+
 	var active []CooldownState
 	for c := range f.cooldowns {
 		state := CooldownState{Owner: c.owner.id, Target: c.target}
@@ -118,6 +133,7 @@ func (f *Feed) Take() Changes {
 			active = append(active, state)
 		}
 	}
+
 	out.Cooldowns = append(out.Cooldowns, active...)
 	f.proxies, f.cooldowns, f.retired = map[types.NamespacedName]struct{}{}, map[*cooldown]struct{}{}, nil
 	f.unbans = nil
@@ -128,10 +144,12 @@ func (f *Feed) Take() Changes {
 // feedSet numbers the changes that gateways must learn, and passes them to the open feeds.
 type feedSet struct {
 	all []*Feed
-	// version counts the changes. It starts at a random multiple of 2^40, because the epoch does not tell a gateway's versions from
-	// those that it got from the last leader.
+	// version counts the changes. It starts at a random multiple of 2^40, so that a version which a
+	// gateway got from the previous leader is not mistaken for one of this leader's. The epoch
+	// cannot tell the two apart.
 	version uint64
-	// urgent is the version of the last change of a cooldown or session.
+	// urgent is the version of the last change of a cooldown or session, which is the version that
+	// AwaitGateways waits for.
 	urgent uint64
 }
 
@@ -143,7 +161,7 @@ func (fs *feedSet) proxyChanged(name types.NamespacedName) {
 	fs.version++
 	for _, f := range fs.all {
 		f.proxies[name] = struct{}{}
-		f.ring()
+		f.notify()
 	}
 }
 
@@ -152,17 +170,18 @@ func (fs *feedSet) cooldownChanged(c *cooldown) {
 	fs.urgent = fs.version
 	for _, f := range fs.all {
 		f.cooldowns[c] = struct{}{}
-		f.ring()
+		f.notify()
 	}
 }
 
-// leaseRetired tells every gateway, not only the holders, because each must acknowledge the version.
+// leaseRetired tells every gateway that a lease is retired, not only the gateways that hold the
+// lease, because each gateway must acknowledge the new version.
 func (fs *feedSet) leaseRetired(r Retired) {
 	fs.version++
 	fs.urgent = fs.version
 	for _, f := range fs.all {
 		f.retired = append(f.retired, r)
-		f.ring()
+		f.notify()
 	}
 }
 
@@ -171,7 +190,7 @@ func (fs *feedSet) unbanned(u Unban) {
 	fs.urgent = fs.version
 	for _, f := range fs.all {
 		f.unbans = append(f.unbans, u)
-		f.ring()
+		f.notify()
 	}
 }
 
@@ -180,6 +199,6 @@ func (fs *feedSet) exitSpent(e SpentExit) {
 	fs.urgent = fs.version
 	for _, f := range fs.all {
 		f.spent = append(f.spent, e)
-		f.ring()
+		f.notify()
 	}
 }

@@ -28,6 +28,7 @@ func newFixture(tb failer, change ...func(*Options)) *fixture {
 	for _, c := range change {
 		c(&o)
 	}
+
 	ledger, err := New(o)
 	if err != nil {
 		tb.Fatalf("New: %v", err)
@@ -48,6 +49,7 @@ func (f *fixture) put(n string, change ...func(*fleet.Proxy)) fleet.LeaseKey {
 	for _, c := range change {
 		c(p)
 	}
+
 	key := p.LeaseKey()
 	subject := p.Subject()
 	f.fleet.Apply(p)
@@ -103,12 +105,15 @@ func (f *fixture) refused(tb failer, req Request) NoMatchError {
 
 func (f *fixture) report(tb failer, l Lease, target string) {
 	tb.Helper()
-	if err := f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: target}); err != nil {
+	if err := f.ledger.Report(context.Background(), l.ID, Report{
+		Principal: l.Principal, Result: ResultBanned, Target: target,
+	}); err != nil {
 		tb.Fatalf("Report: %v", err)
 	}
 }
 
-// tryOrQueue, giveUp and lastTry are the steps of Acquire, for tests that need a waiting request without a goroutine.
+// tryOrQueue, giveUp and lastTry are the steps of Acquire, for tests that need a waiting request
+// without a goroutine.
 func (f *fixture) tryOrQueue(req Request) (Lease, *waiter, error) {
 	a := acquisition{ledger: f.ledger}
 	result := a.start(req)

@@ -22,10 +22,17 @@ func TestLeasesEndWithTheirInstance(t *testing.T) {
 		change func(*fixture)
 		back   bool
 	}{
-		"Replaced": {"another attempt is another instance", attempt(1), func(f *fixture) { f.put("a", attempt(2)) }, true},
-		"Deleted":  {"the object is gone", attempt(1), func(f *fixture) { f.fleet.Remove(name("a"), "uid-a") }, false},
-		"Moved":    {"an External proxy is its endpoint", external("one.test"), func(f *fixture) { f.put("a", external("two.test")) }, true},
+		"Replaced": {
+			"another attempt is another instance", attempt(1),
+			func(f *fixture) { f.put("a", attempt(2)) }, true,
+		},
+		"Deleted": {"the object is gone", attempt(1), func(f *fixture) { f.fleet.Remove(name("a"), "uid-a") }, false},
+		"Moved": {
+			"an External proxy is its endpoint", external("one.test"),
+			func(f *fixture) { f.put("a", external("two.test")) }, true,
+		},
 	}
+
 	for n, tc := range cases {
 		t.Run(n, func(t *testing.T) {
 			f := newFixture(t)
@@ -35,6 +42,7 @@ func TestLeasesEndWithTheirInstance(t *testing.T) {
 			tc.change(f)
 			_, err := f.ledger.Get(l.ID, l.Principal)
 			wantErr(t, tc.reason, err, ErrProxyGone)
+
 			_, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 			wantErr(t, tc.reason, err, ErrProxyGone)
 			if got := f.ledger.LiveOn(key) + f.ledger.Live(); got != 0 {
@@ -43,6 +51,7 @@ func TestLeasesEndWithTheirInstance(t *testing.T) {
 			if got := f.ledger.Stats().Cooldowns; got != 0 {
 				t.Errorf("%s: %d cooldowns are kept", tc.reason, got)
 			}
+
 			if tc.back {
 				f.acquire(t, ask("shop.example"))
 			}
@@ -60,16 +69,19 @@ func TestWithdrawHoldsUntilTheKeyIsGone(t *testing.T) {
 	if got := f.ledger.Withdraw(key); got != 1 {
 		t.Errorf("Withdraw = %d, want 1", got)
 	}
+
 	f.refused(t, ask(""))
 	_, err := f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 	wantErr(t, "Renew", err, ErrDraining)
 	if _, err := f.ledger.Get(l.ID, l.Principal); err != nil {
 		t.Errorf("Get of a lease on a withdrawn proxy: %v", err)
 	}
+
 	wantErr(t, "Release", f.ledger.Release(l.ID, l.Principal), nil)
 	if got := f.ledger.Withdraw(key); got != 0 {
 		t.Errorf("Withdraw after the release = %d, want 0", got)
 	}
+
 	f.clock.Step(24 * time.Hour)
 	f.refused(t, ask(""))
 	f.put("a", attempt(2))
@@ -113,6 +125,7 @@ func TestWithdrawingWhatTheFleetDoesNotKnowIsForgotten(t *testing.T) {
 	if got := len(f.ledger.roster.accounts); got != 1 {
 		t.Errorf("%d accounts, want that of the proxy alone", got)
 	}
+
 	f.ledger.Withdraw(fleet.LeaseKey{UID: "never", Attempt: 7})
 	f.ledger.Readmit(fleet.LeaseKey{UID: "never", Attempt: 7})
 	if got := len(f.ledger.roster.accounts) + f.ledger.roster.strays.Len(); got != 1 {
@@ -135,6 +148,7 @@ func TestSweepNeedsNoCaller(t *testing.T) {
 		defer f.ledger.mu.Unlock()
 		return len(f.ledger.leases.byID) == 0
 	})
+
 	stop()
 	if err := <-done; err != nil {
 		t.Errorf("Start = %v", err)

@@ -7,10 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// GatewaySilence is for how long the last report of a gateway stays valid, and so holds up drains.
+// GatewaySilence is how long the last report of a gateway stays valid. Until then, the connections
+// in that report delay the end of a drain.
 const GatewaySilence = 15 * time.Second
 
-// gatewayLag is for how long a gateway that has stopped reporting holds up responses to reports.
+// gatewayLag is how long after a gateway's last report AwaitGateways still waits for that gateway,
+// which delays the responses to clients' reports.
 const gatewayLag = 3 * time.Second
 
 // gateway is what a gateway last reported.
@@ -20,7 +22,8 @@ type gateway struct {
 	counts
 }
 
-// counts are the connections of a gateway, which it counted after it had applied the version countedAt.
+// counts holds a gateway's reported connections. The gateway counted them after it had applied the
+// changes up to the version countedAt.
 type counts struct {
 	countedAt      uint64
 	open, unleased map[string]int
@@ -33,9 +36,11 @@ func (g *gateway) silent(now time.Time) bool { return now.Sub(g.seen) > GatewayS
 // gatewayTable has what each gateway last reported.
 type gatewayTable struct {
 	byID map[string]*gateway
-	// reported is closed and replaced with each report.
+	// reported is closed and replaced with each report of a gateway, which wakes the goroutines
+	// that wait for one.
 	reported chan struct{}
-	// grace is Options.GatewayGrace. It counts from leadingSince, which is zero until the ledger may grant.
+	// grace is Options.GatewayGrace. It counts from leadingSince, which is zero until the ledger
+	// may grant.
 	grace        time.Duration
 	leadingSince time.Time
 }
@@ -44,14 +49,16 @@ func newGatewayTable(grace time.Duration) *gatewayTable {
 	return &gatewayTable{byID: map[string]*gateway{}, reported: make(chan struct{}), grace: grace}
 }
 
-// beginGrace starts the time that gateways get to reconnect, once mayGrant is true.
+// beginGrace starts the grace period in which gateways can reconnect to a new leader. It does so
+// the first time that mayGrant returns true.
 func (t *gatewayTable) beginGrace(mayGrant func() bool, now time.Time) {
 	if t.grace > 0 && t.leadingSince.IsZero() && mayGrant() {
 		t.leadingSince = now
 	}
 }
 
-// connect adds a gateway that has started to watch, and forgets the silent ones.
+// connect adds a gateway that has started to watch for changes, and forgets the gateways that have
+// stopped reporting.
 func (t *gatewayTable) connect(id string, now time.Time) {
 	maps.DeleteFunc(t.byID, func(_ string, g *gateway) bool { return g.silent(now) })
 	if t.byID[id] == nil {
@@ -59,13 +66,15 @@ func (t *gatewayTable) connect(id string, now time.Time) {
 	}
 }
 
-// record takes the version and the counts from r, of which moved are the moves.
+// record stores the version and the connection counts of the report r. moved is r.MovedUp in
+// converted form.
 func (t *gatewayTable) record(r *GatewayReport, moved []move, now time.Time) {
 	g := t.byID[r.Gateway]
 	if g == nil {
 		g = &gateway{}
 		t.byID[r.Gateway] = g
 	}
+
 	g.seen = now
 	g.version = r.Version
 	if !r.Uncounted {
@@ -74,18 +83,21 @@ func (t *gatewayTable) record(r *GatewayReport, moved []move, now time.Time) {
 	if r.Leaving {
 		delete(t.byID, r.Gateway)
 	}
+
 	close(t.reported)
 	t.reported = make(chan struct{})
 }
 
-// behind reports whether the gateway id is worth waiting for until it has applied version.
+// behind reports whether the gateway id has not applied version yet, and has reported recently
+// enough to be worth waiting for.
 func (t *gatewayTable) behind(id string, version uint64, now time.Time) bool {
 	g := t.byID[id]
 	return g != nil && g.version < version && now.Sub(g.seen) < gatewayLag
 }
 
-// users counts the connections through key, which was withdrawn in the change withdrawnAt. A gateway that may not know of the
-// withdrawal yet counts as one, and so do all that may still reconnect.
+// users counts the gateways' connections through key, which was withdrawn in the feed version
+// withdrawnAt. A gateway that may not know of the withdrawal yet counts as one connection. During
+// the grace period, one more is added for all gateways that may still reconnect.
 func (t *gatewayTable) users(key fleet.LeaseKey, withdrawnAt uint64, now time.Time) (n int) {
 	if t.grace > 0 && (t.leadingSince.IsZero() || now.Sub(t.leadingSince) < t.grace) {
 		n++
@@ -102,7 +114,7 @@ func (t *gatewayTable) users(key fleet.LeaseKey, withdrawnAt uint64, now time.Ti
 	return n
 }
 
-// openOn counts the connections through key.
+// openOn counts the connections that gateways have reported through the proxy with that key.
 func (t *gatewayTable) openOn(key fleet.LeaseKey, now time.Time) (n int) {
 	for _, g := range t.byID {
 		if len(g.open) > 0 && !g.silent(now) {
@@ -112,7 +124,8 @@ func (t *gatewayTable) openOn(key fleet.LeaseKey, now time.Time) (n int) {
 	return n
 }
 
-// unleasedOn counts the connections through key that have no lease.
+// unleasedOn counts the connections without a lease that gateways have reported through the proxy
+// with that key.
 func (t *gatewayTable) unleasedOn(key fleet.LeaseKey, now time.Time) (n int) {
 	for _, g := range t.byID {
 		if len(g.unleased) > 0 && !g.silent(now) {

@@ -20,25 +20,30 @@ type GatewayBan struct {
 	Principal string
 	// Host is a canonical host name.
 	Host string
-	// Trial says that the ban only serves to get a new address, which tells a firewall from an outage.
+	// Trial says that the ban only serves to get a new address, in order to test whether the site's
+	// firewall blocks the old address or the site is down.
 	Trial bool
 	// TrialAfter is as in gatewayapi.Ban.
 	TrialAfter time.Duration
 }
 
-// longestTrialInterval is for how long a trial is remembered. Gateways wait no longer between two.
+// longestTrialInterval is how long the ledger remembers a trial ban, which tests a site from a new
+// address. Gateways never wait longer than this between two trials.
 const longestTrialInterval = time.Hour
 
-// trialKey has the key of a site that refuses the group. That is empty for the trials that a group gets whatever the site.
+// trialKey identifies the trial bans of a group of proxies. site is the key of a site that refuses
+// the group. It is empty for the trials that are limited per group, whatever the site.
 type trialKey struct {
 	group fleet.Group
 	site  string
 }
 
-// trialTable has the time of the last trial bans. It is not stored, so a new leader allows one more.
+// trialTable holds the time of the last trial ban (see GatewayBan.Trial) for each group and site.
+// It is not saved in the store, so a new leader allows one extra trial.
 type trialTable map[trialKey]time.Time
 
-// admit records a trial, unless there has been one within interval.
+// admit reports whether a trial ban is allowed under key, and records it if so. It is not allowed
+// if there has been another within interval.
 func (t trialTable) admit(key trialKey, interval time.Duration, now time.Time) bool {
 	if last, tried := t[key]; tried && now.Sub(last) < interval {
 		return false
@@ -48,20 +53,23 @@ func (t trialTable) admit(key trialKey, interval time.Duration, now time.Time) b
 	return true
 }
 
-// admitsBan reports whether b is no trial, or one that is due. It records the latter.
+// admitsBan reports whether the ban b may be applied. An ordinary ban always may. A trial ban may
+// only if the previous trial is long enough ago, and it is then recorded.
 func (ro *roster) admitsBan(b GatewayBan, group fleet.Group, now time.Time) bool {
 	switch {
 	case b.Trial:
 		return ro.trials.admit(trialKey{group: group}, gatewayapi.TrialInterval, now)
 	case b.TrialAfter > 0:
-		// The report of the gateway's own last trial may have been delayed.
+		// The interval is shortened by a tenth, because the report of the gateway's own last trial
+		// may have been delayed.
 		interval := min(b.TrialAfter, longestTrialInterval) * 9 / 10
 		return ro.trials.admit(trialKey{group, ro.o.Sites().Find(b.Proxy.Namespace, b.Host).Key}, interval, now)
 	}
 	return true
 }
 
-// seatOf returns the seat that b is about. It is nil if the instance has been replaced, or has many exits.
+// seatOf returns the ledger's record of the proxy that b is about. It returns nil if the banned
+// instance has been replaced, or if the proxy rotates between many exits.
 func (ro *roster) seatOf(b GatewayBan) *seat {
 	s := ro.seats[b.Proxy]
 	if s == nil || s.key.ID() != b.ID || s.proxy.Rotating != nil {
@@ -70,8 +78,9 @@ func (ro *roster) seatOf(b GatewayBan) *seat {
 	return s
 }
 
-// applyBans applies the bans of r as banned reports, and returns the cooldowns that they have started. It leaves out a ban that is
-// already in effect, because several gateways can find the same one.
+// applyBans applies each ban of r like a client's report with the result "banned", and returns the
+// cooldowns that the bans have started. It skips a ban that is already in effect, because several
+// gateways can find the same ban.
 func (ro *roster) applyBans(r *GatewayReport, now time.Time) (started []Cooldown) {
 	for _, b := range r.Bans {
 		s := ro.seatOf(b)
@@ -81,28 +90,40 @@ func (ro *roster) applyBans(r *GatewayReport, now time.Time) (started []Cooldown
 		if !ro.admitsBan(b, s.proxy.Group(), now) {
 			continue
 		}
-		report := Report{Principal: b.Principal, Shared: r.Shared, Result: ResultBanned, Target: b.Host, fromGateway: true}
+
+		report := Report{
+			Principal:   b.Principal,
+			Shared:      r.Shared,
+			Result:      ResultBanned,
+			Target:      b.Host,
+			fromGateway: true,
+		}
 		started = append(started, *ro.applyReport(report, subject{account: ro.account(s.key)}, now))
 	}
 	return started
 }
 
-// liftBans ends the liftable cooldowns of exits that work again. Their bans no longer count, so that a pool does not replace such an exit.
+// liftBans ends the cooldowns that gateways' bans have started, for exits that work again. It also
+// forgets these bans, so that a pool does not replace such an exit because of them.
 func (ro *roster) liftBans(lifted []GatewayBan, now time.Time) {
 	for _, b := range lifted {
 		s := ro.seatOf(b)
 		if s == nil {
 			continue
 		}
+
 		ofSite := sameSite(ro.o.Sites(), b.Proxy.Namespace, b.Host)
 		for set := range s.cooldownSets() {
 			for _, c := range slices.Clone(set.byTarget) {
 				if !c.liftable || !ofSite(c.target) {
 					continue
 				}
+
 				ro.endCooldown(c, now)
 				if a := set.account; a != nil {
-					a.bans = slices.DeleteFunc(a.bans, func(old ban) bool { return ofSite(old.target) && !old.at.Before(c.since) })
+					a.bans = slices.DeleteFunc(a.bans, func(old ban) bool {
+						return ofSite(old.target) && !old.at.Before(c.since)
+					})
 					ro.journal.bans(a)
 				}
 			}

@@ -15,38 +15,44 @@ import (
 // GatewayReport is what a gateway tells the ledger regularly.
 type GatewayReport struct {
 	Gateway string
-	// Version is that of the last Changes that the gateway had applied, which was before it counted Open.
+	// Version is the version of the last Changes that the gateway had applied before it counted the
+	// connections in Open.
 	Version uint64
 	// Uncounted says that Open and Unleased are left out. The earlier counts then still apply.
 	Uncounted bool
-	// Open counts connections by fleet.LeaseKey.ID.
+	// Open counts the gateway's open connections by the proxy's fleet.LeaseKey.ID.
 	Open map[string]int
-	// Unleased counts the connections that have no lease, by the same ID.
+	// Unleased counts the open connections that have no lease, by the proxy's fleet.LeaseKey.ID.
 	Unleased map[string]int
 	// Used are the proxies that have carried traffic since the last report.
 	Used []types.NamespacedName
-	// Extend says how much longer the gateway needs leases, by ID. Release are those under which it has no connection any more.
+	// Extend says how much longer the gateway needs leases, by ID. Release are those under which it
+	// has no connection any more.
 	Extend  map[string]time.Duration
 	Release []string
 	// Leaving says that the gateway has closed all connections and is exiting.
 	Leaving bool
-	// Bans are applied like reports, with Shared as in Report. ReportGateway does not wait until they are stored.
+	// Bans are applied like reports, with Shared as in Report. ReportGateway does not wait until
+	// they are stored.
 	Bans   []GatewayBan
 	Shared bool
-	// Lifted are bans of exits that work again. They are applied before Bans, so that an exit which is in both stays banned.
+	// Lifted are earlier bans whose exits work again. They are applied before Bans, so that an exit
+	// which is in both lists stays banned.
 	Lifted []GatewayBan
-	// Spent are exits of sessions that the gateway has given up.
+	// Spent are the exits of rotating proxies that the gateway has stopped using for their sessions.
 	Spent []SpentExit
-	// Blocked replaces the gateway's blocks, unless the report is Uncounted.
+	// Blocked lists the groups of proxies that a site refuses. It replaces the gateway's previous
+	// list, unless the report is Uncounted.
 	Blocked []Block
 	// MovedUp and Waiting replace what the gateway has reported before, unless the report is Uncounted.
 	MovedUp []MovedUp
 	Waiting []HostWait
 }
 
-// ReportGateway applies r, and returns for how long the gateway may use each lease in r.Extend; a lease that has ended is left out. A lease is
-// extended even while its proxy drains, so that downloads can finish. One that the store cannot record gets
-// 0, which leaves the gateway with what it had.
+// ReportGateway applies r, and returns how long the gateway may use each lease in r.Extend. A lease
+// that has ended is left out. A lease is extended even while its proxy drains, so that downloads
+// can finish. If the store cannot record an extension, that lease gets 0, which means that the
+// gateway keeps the time that it already had.
 //
 // Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string]time.Duration, error) {
@@ -55,7 +61,7 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 	var used []*fleet.Proxy
 	version, err := l.update(func(now time.Time) error {
 		if r.Version > l.feeds.version {
-			r.Version = 0 // it is from the last leader
+			r.Version = 0 // the version comes from the previous leader
 		}
 		moved := movesOf(r.MovedUp, l.o.Sites())
 		l.gateways.record(&r, moved, now)
@@ -63,12 +69,14 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 		for i := range moved {
 			l.demand.noteMove(&moved[i], now)
 		}
+
 		for _, name := range r.Used {
 			if s := l.roster.seats[name]; s != nil {
 				s.lastUsed = now
 				used = append(used, s.proxy)
 			}
 		}
+
 		for _, id := range r.Release {
 			l.leases.releaseBy(id, r.Gateway, now)
 		}
@@ -76,20 +84,24 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 			l.leases.spend(e)
 		}
 		l.roster.liftBans(r.Lifted, now)
+
 		started = l.roster.applyBans(&r, now)
 		l.reports[ResultBanned] += uint64(len(started))
 		granted = l.leases.extend(r.Gateway, r.Extend, now)
 		return nil
 	})
+
 	for _, p := range used {
 		l.o.OnUse(p)
 	}
 	for _, c := range started {
 		l.o.OnCooldown(c)
 	}
+
 	if err != nil || len(granted.ttls) == 0 {
 		return granted.ttls, err
 	}
+
 	err = l.awaitStore(ctx, version, mustBeStored)
 	if errors.Is(err, ErrStoreUnavailable) {
 		for _, id := range granted.capped {
@@ -100,13 +112,14 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 	return granted.ttls, err
 }
 
-// extensions say for how long a gateway may use leases, by ID, and which of them are on capped proxies.
+// extensions is the result of extending a gateway's leases. ttls says by lease ID how long the
+// gateway may use each lease, and capped lists the leases that are on capped proxies.
 type extensions struct {
 	ttls   map[string]time.Duration
 	capped []string
 }
 
-// extend extends those of the wanted leases that gateway holds.
+// extend extends each lease in wanted by its duration, provided that gateway holds the lease.
 func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now time.Time) extensions {
 	granted := extensions{ttls: make(map[string]time.Duration, len(wanted))}
 	for id, ttl := range wanted {
@@ -114,6 +127,7 @@ func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now
 		if r == nil || !slices.Contains(r.gateways, gateway) {
 			continue
 		}
+
 		if r.account.capped() {
 			granted.capped = append(granted.capped, id)
 			if t.journal.withholds(r.account.seat().proxy) {
@@ -121,7 +135,8 @@ func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now
 				continue
 			}
 		}
-		if r.retired { // the gateway may not know yet, and ask for the whole time of the session
+
+		if r.retired { // the gateway may not know that yet, and may ask for the session's whole time
 			ttl = min(ttl, gatewayapi.CappedValidity)
 		}
 		t.setTTL(r, ttl, now)
@@ -131,22 +146,27 @@ func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now
 	return granted
 }
 
-// AwaitGateways blocks until the connected gateways have applied all changes of cooldowns and sessions so far, for at most a second.
-// A client that reports a ban and reconnects at once then never gets the banned exit again.
+// AwaitGateways blocks until the connected gateways have applied all changes of cooldowns and
+// sessions so far, for at most a second. A client that reports a ban and reconnects at once then
+// never gets the banned exit again.
 func (l *Ledger) AwaitGateways(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+
 	l.mu.Lock()
 	version, now := l.feeds.urgent, l.begin()
 	l.mu.Unlock()
 	for {
 		l.mu.Lock()
-		behind := slices.ContainsFunc(l.feeds.all, func(f *Feed) bool { return l.gateways.behind(f.gateway, version, now) })
+		behind := slices.ContainsFunc(l.feeds.all, func(f *Feed) bool {
+			return l.gateways.behind(f.gateway, version, now)
+		})
 		reported := l.gateways.reported
 		l.mu.Unlock()
 		if !behind {
 			return
 		}
+
 		select {
 		case <-reported:
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ func TestReportGateway_OnlyACountAfterTheWithdrawalEndsADrain(t *testing.T) {
 	f, key := twoKinds(t, inFile(t.TempDir()))
 	feed := f.ledger.Follow("g")
 	defer feed.Close()
+
 	usersAfter := func(what string, r GatewayReport, want int) {
 		t.Helper()
 		r.Gateway, r.Version = "g", feed.Take().Version
@@ -33,18 +34,24 @@ func TestEndSession_FreesTheSlotOfADeadGatewayAsSoonAsItCannotBeInUse(t *testing
 		f.put("a", withCap(1))
 		f.start(false)
 		defer f.crash()
+
 		req := ask("")
 		req.Gateway, req.Session.ID, req.TTL = "dead", "s", 10*time.Minute
 		l := f.acquire(t, req)
 		f.clock.Step(5 * time.Second)
-		valid, err := f.ledger.ReportGateway(t.Context(), GatewayReport{Gateway: "dead", Extend: map[string]time.Duration{l.ID: req.TTL}})
-		if err != nil || l.GatewayUntil != epoch.Add(15*time.Second) || valid[l.ID] != 15*time.Second || l.ExpiresAt != epoch.Add(req.TTL) {
+		valid, err := f.ledger.ReportGateway(t.Context(), GatewayReport{
+			Gateway: "dead", Extend: map[string]time.Duration{l.ID: req.TTL},
+		})
+		if err != nil || l.GatewayUntil != epoch.Add(15*time.Second) ||
+			valid[l.ID] != 15*time.Second || l.ExpiresAt != epoch.Add(req.TTL) {
 			t.Fatalf("granted %+v, and extended by %v, %v", l, valid, err)
 		}
+
 		if restart {
 			f.crash()
 			f.start(false)
 		}
+
 		wantErr(t, "EndSession", f.ledger.EndSession(t.Context(), "crawler", "s"), nil)
 		f.clock.Step(valid[l.ID] - time.Millisecond)
 		f.refused(t, ask(""))

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The backend reports the loss before the status does. Leases and cooldowns are left alone, because the same instance
-// may return. Only a holder that asks meanwhile loses its lease.
+// The backend reports the loss before the status does. Leases and cooldowns are left alone, because
+// the same instance may return. Only a holder that asks meanwhile loses its lease.
 func TestAProxyWhoseInstanceIsGoneGetsNoNewLease(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("a")
@@ -50,6 +50,7 @@ func TestAWaiterIsServedOnlyAfterAReturnedInstancePassesAProbe(t *testing.T) {
 		w.fleet.SetGone(name("a"), inst, true)
 		out := make(chan served, 1)
 		w.send(t.Context(), "client", patient("", time.Minute), out)
+
 		for what, change := range []func(){
 			func() { w.latency("a", time.Millisecond) },
 			func() { w.fleet.SetGone(name("a"), inst, false) },
@@ -61,6 +62,7 @@ func TestAWaiterIsServedOnlyAfterAReturnedInstancePassesAProbe(t *testing.T) {
 				t.Fatalf("served after change %d", what)
 			}
 		}
+
 		w.latency("a", time.Millisecond)
 		if got := <-out; got.err != nil || got.lease.Proxy.Gone || got.after > 3*time.Second {
 			t.Errorf("got %v of %+v after %s", got.err, got.lease.Proxy, got.after)

@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// maxPicks bounds how often one acquisition picks again because the fleet has changed meanwhile.
+// maxPicks limits how often one request for a lease picks a proxy again because the fleet has
+// changed meanwhile.
 const maxPicks = 32
 
 // granter decides which lease a request gets. It has no state of its own.
@@ -27,14 +28,17 @@ type granter struct {
 	journal  *journal
 }
 
-// claim is a request together with the targets that follow from it and from its session. Its Bars include those of their Sites.
+// claim is a request for a lease, together with the targets that follow from the request and from
+// its session. Its Bars include the restrictions on cost that the Sites of these targets impose.
 type claim struct {
 	Request
-	// target is what a new proxy must suit. The proxy that a session already has must suit only target.Host.
+	// target is the target for which a newly picked proxy must be usable. The proxy that a session
+	// already has must be usable only for target.Host.
 	target policy.Target
 	// leaseTarget is the default target of reports on the lease.
 	leaseTarget string
-	// restored is the exit that the lease must get, or nil for a new one.
+	// restored is the exit of a rotating proxy that a restored session must get back. It is nil if
+	// the lease gets a new exit.
 	restored *VendorExit
 }
 
@@ -53,7 +57,8 @@ type outcome struct {
 	err   error
 }
 
-// claimOf works out the targets and the bars of req.
+// claimOf completes req with its targets, and with the restrictions on cost (Bars) that their Sites
+// impose.
 func (g *granter) claimOf(req Request, now time.Time) claim {
 	c := claim{Request: req, leaseTarget: cmp.Or(req.Session.Target, req.Target)}
 	if s := g.sessions.alive(req.keyName(), now); s != nil {
@@ -63,17 +68,19 @@ func (g *granter) claimOf(req Request, now time.Time) claim {
 	if req.Gateway != "" && c.leaseTarget != c.target.Host {
 		c.target.Site = c.leaseTarget
 	}
+
 	c.Bars = withSiteBars(c.Bars, g.o.Sites(), c.target)
 	return c
 }
 
-// withSiteBars returns bars and those of the Sites of target. It does not change bars.
+// withSiteBars returns bars plus the restrictions on cost that the Sites of target impose. It does
+// not modify bars.
 func withSiteBars(bars policy.Bars, sites *site.Index, target policy.Target) policy.Bars {
 	bars = append(slices.Clip(bars), sites.Bars(target.Host)...)
 	return append(bars, sites.Bars(target.Site)...)
 }
 
-// acquire grants or refuses c, without waiting.
+// acquire grants a lease for the request c or refuses it, without waiting.
 func (g *granter) acquire(c *claim, now time.Time) outcome {
 	if !g.o.MayGrant() {
 		return outcome{err: ErrMayNotGrant}
@@ -81,13 +88,16 @@ func (g *granter) acquire(c *claim, now time.Time) outcome {
 	if result, decided := g.existing(c, now); decided {
 		return result
 	}
+
 	if g.waiters.missed {
-		// The right to grant has come back since this operation began, and waiting requests come first.
+		// The ledger has regained the right to grant since this operation began, so the waiting
+		// requests are served first.
 		g.serve(now)
 		if g.waiters.missed {
 			return outcome{err: ErrMayNotGrant}
 		}
 	}
+
 	if result, decided := g.restoreSession(c, now); decided {
 		return result
 	}
@@ -104,12 +114,14 @@ func (g *granter) grantBest(c *claim, now time.Time) outcome {
 		best, refusal := g.pick(c, now)
 		if best == nil {
 			err = g.noMatch(c, refusal, now)
-			// A refusal must be true of one instant: nothing may have changed since the fleet was last taken in.
+			// A refusal must describe a single instant, so pick again if the fleet has changed
+			// since the roster last applied its changes.
 			if !g.roster.follow(now) {
 				break
 			}
 			continue
 		}
+
 		err = ErrOverloaded
 		if w := g.waiters.aheadFor(best, now); w != nil {
 			if g.give(best, w, now) {
@@ -120,13 +132,15 @@ func (g *granter) grantBest(c *claim, now time.Time) outcome {
 		if result, decided := g.grantOn(best, c, now); decided {
 			return result
 		}
-		// The fleet changed between the pick and the check, and maybe not this proxy alone.
+		// The fleet changed between the pick and the check. Other proxies may have changed too, so
+		// apply all changes.
 		g.roster.follow(now)
 	}
 	return outcome{err: err}
 }
 
-// pick returns the best seat for c, or nil and the reason why there is none. It prefers a proxy whose group the site has not blocked.
+// pick returns the best proxy for the request c, or nil and the reason why there is none. It
+// prefers a proxy whose group the site has not blocked.
 func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
 	if len(g.roster.blocks) > 0 && c.target.Host != "" {
 		unblocked := c.query()
@@ -138,33 +152,38 @@ func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
 	return g.pickAmong(c.query(), c, now)
 }
 
-// pickAmong picks among the proxies of q. Within a tier, it prefers those that are not passed over. After EndSession, it passes over the
-// proxy that the session had.
+// pickAmong picks among the proxies that match q. Within a tier, it prefers the proxies that are not in
+// c.PassOver. After EndSession, it instead prefers any proxy to the one that the session had.
 func (g *granter) pickAmong(q picker.Query, c *claim, now time.Time) (*seat, picker.Refusal) {
 	passOver := c.PassOver
 	if left, ended := g.sessions.leftProxy(c.keyName()); ended {
 		passOver = []types.NamespacedName{left}
 	}
+
 	var other *seat
 	if len(passOver) > 0 {
 		other, _ = g.pickExcept(q, c, slices.Concat(c.Avoid, passOver), now)
 	}
-	return unlessDearer(other, func() (*seat, picker.Refusal) { return g.pickExcept(q, c, c.Avoid, now) })
+	return preferUnlessCheaper(other, func() (*seat, picker.Refusal) { return g.pickExcept(q, c, c.Avoid, now) })
 }
 
-// pickExcept leaves out the proxies in avoid. For a gateway, it prefers a proxy without a cap within a tier, as the gateway itself does.
-func (g *granter) pickExcept(q picker.Query, c *claim, avoid []types.NamespacedName, now time.Time) (*seat, picker.Refusal) {
+// pickExcept picks among the proxies that match q and are not in avoid. For a gateway's request, it
+// prefers a proxy without a cap within a tier, as the gateway itself does.
+func (g *granter) pickExcept(
+	q picker.Query, c *claim, avoid []types.NamespacedName, now time.Time,
+) (*seat, picker.Refusal) {
 	var preferred *seat
 	if c.Gateway != "" {
 		uncapped := q
 		uncapped.Uncapped = true
 		preferred, _ = g.roster.pick(uncapped, avoid, now)
 	}
-	return unlessDearer(preferred, func() (*seat, picker.Refusal) { return g.roster.pick(q, avoid, now) })
+	return preferUnlessCheaper(preferred, func() (*seat, picker.Refusal) { return g.roster.pick(q, avoid, now) })
 }
 
-// unlessDearer returns preferred, unless it is nil or pickAny finds a seat of a lower tier.
-func unlessDearer(preferred *seat, pickAny func() (*seat, picker.Refusal)) (*seat, picker.Refusal) {
+// preferUnlessCheaper returns preferred, unless preferred is nil or pickAny finds a proxy of a
+// lower, cheaper tier. In those cases it returns the result of pickAny.
+func preferUnlessCheaper(preferred *seat, pickAny func() (*seat, picker.Refusal)) (*seat, picker.Refusal) {
 	if preferred != nil && preferred.proxy.Tier == 0 {
 		return preferred, picker.Refusal{}
 	}
@@ -177,13 +196,15 @@ func unlessDearer(preferred *seat, pickAny func() (*seat, picker.Refusal)) (*sea
 
 func (g *granter) noMatch(c *claim, refusal picker.Refusal, now time.Time) *NoMatchError {
 	return &NoMatchError{
-		Considered: refusal.Considered, AtCapacity: refusal.Full, InCooldown: refusal.Cooling, Unhealthy: refusal.Unavailable,
+		Considered: refusal.Considered, AtCapacity: refusal.Full,
+		InCooldown: refusal.Cooling, Unhealthy: refusal.Unavailable,
 		FreeAt: refusal.FreeAt, Expected: refusal.Considered == 0 && g.demand.expects(c.class()),
 		Barred: g.barred(c, refusal, now), OtherScheme: refusal.Considered == 0 && g.otherScheme(c, now),
 	}
 }
 
-// otherScheme reports whether c would match something if it accepted every scheme.
+// otherScheme reports whether the request c would match a proxy or a pool if it accepted every
+// proxy scheme.
 func (g *granter) otherScheme(c *claim, now time.Time) bool {
 	q := c.query()
 	if q.Schemes == AllSchemes || g.demand.expects(q.Class) {
@@ -194,7 +215,8 @@ func (g *granter) otherScheme(c *claim, now time.Time) bool {
 	return best != nil || refusal.Considered > 0 || g.demand.expects(q.Class)
 }
 
-// barred reports whether the bars of a direct request are the reason for refusal. A gateway knows its own reasons.
+// barred reports whether the request's restrictions on cost (Bars) are the reason for refusal. It
+// is always false for a gateway's request, because a gateway works out its own reasons.
 func (g *granter) barred(c *claim, refusal picker.Refusal, now time.Time) bool {
 	if len(c.Bars) == 0 || c.Gateway != "" {
 		return false
@@ -205,24 +227,29 @@ func (g *granter) barred(c *claim, refusal picker.Refusal, now time.Time) bool {
 	return best != nil || refusal.Considered == 0 && (without.Considered > 0 || g.demand.expects(q.Class))
 }
 
-// grantOn grants a lease on exactly the instance at s. It decides nothing if that is not free.
+// grantOn grants a lease on exactly the instance that s stands for. decided is false if that
+// instance has changed or is not free.
 func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided bool) {
 	if fresh := g.o.Fleet.Get(s.proxy.Key); fresh != s.proxy {
-		g.roster.takeIn(s.proxy.Key, fresh, now)
+		g.roster.applyChange(s.proxy.Key, fresh, now)
 		return outcome{}, false
 	}
 	if !s.freeFor(c.target, now) {
 		return outcome{}, false
 	}
-	// A session that moves adds nothing to what its principal holds.
+
+	// A session that moves to another proxy does not add to the leases that its principal holds, so
+	// the principal's share is not checked.
 	moving := c.Session.ID != "" && g.sessions.hasLease(c.keyName())
 	if !g.leases.held.HasRoom(c.Principal, g.o.MaxLive, c.Shared && !moving) {
 		return outcome{err: ErrOverloaded}, true
 	}
-	// The pick took time, and the right to grant may have run out meanwhile.
+
+	// The pick took time, and this ledger may have lost the right to grant leases meanwhile.
 	if !g.o.MayGrant() {
 		return outcome{err: ErrMayNotGrant}, true
 	}
+
 	r := g.leases.grant(s, c, now)
 	if s.proxy.Tier > 0 {
 		g.countMove(r, &move{need: c.need(), tier: s.proxy.Tier}, now)
@@ -230,7 +257,8 @@ func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided 
 	return outcome{lease: r.lease(s.proxy)}, true
 }
 
-// countMove makes the new lease r count as m for as long as it lives, if a pool of a lower tier could have served it.
+// countMove counts the new lease r as demand for a pool of a lower tier for as long as r lives, if
+// such a pool could have served it. m describes the request and the tier that r is on.
 func (g *granter) countMove(r *record, m *move, now time.Time) {
 	if g.demand.noteMove(m, now) {
 		m.className = g.roster.picker.ClassName(m.class)

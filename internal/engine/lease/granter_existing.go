@@ -10,11 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// existing responds to a request whose session or idempotency key stands for a live lease. It decides nothing if c needs a new lease.
+// existing responds to a request whose session or idempotency key already has a live lease. decided
+// is false if the request needs a new lease.
 func (g *granter) existing(c *claim, now time.Time) (_ outcome, decided bool) {
 	if c.Session.ID != "" {
 		return g.resumeSession(c, now)
 	}
+
 	first := g.leases.byKey[c.keyName()]
 	if first == nil {
 		return outcome{}, false
@@ -22,11 +24,14 @@ func (g *granter) existing(c *claim, now time.Time) (_ outcome, decided bool) {
 	if first.body != c.Body {
 		return outcome{err: ErrKeyReused}, true
 	}
+
 	r, p, err := g.leases.find(first.id, c.Principal, now)
 	if err == nil {
 		return outcome{lease: r.lease(p)}, true
 	}
-	// A replacement during this call frees the key, as one just before it would have.
+
+	// If the lease's proxy was replaced during this call, the idempotency key is free again, as it
+	// would be if the proxy had been replaced just before the call.
 	if p = g.o.Fleet.Get(first.proxy); p == nil || p.LeaseKey() != first.account.key {
 		g.roster.follow(now)
 		return outcome{}, false
@@ -43,6 +48,7 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 	if s.selector != c.Session.Selector {
 		return outcome{err: ErrSessionMismatch}, true
 	}
+
 	r, p, err := g.leases.find(s.lastID, c.Principal, now)
 	live := err == nil && r == s.lease
 	stays := live && canStay(c, r, p, now)
@@ -51,13 +57,15 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 		return outcome{err: ErrSessionLost}, true
 	case !stays:
 		if live && !r.exitWorks(p, now) && p.Cap > 0 && r.account.held.Len() >= int(p.Cap) {
-			// The proxy can give the session another exit, but only in the slot of this lease.
+			// The rotating proxy can give the session another exit, but it is at its cap, so the
+			// current lease must free its slot first.
 			g.leases.retire(r, finishConnections, now)
 		}
 		return outcome{}, false
 	case g.journal.withholds(p):
 		return outcome{err: g.journal.whyWithheld()}, true
 	}
+
 	g.leases.setTTL(r, c.TTL, now)
 	r.heldBy(c.Gateway, now)
 	resumed := r.lease(p)
@@ -65,12 +73,13 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 	return outcome{lease: resumed}, true
 }
 
-// canStay reports whether c can use its session's lease r, which is on p.
+// canStay reports whether the request c can use its session's current lease r, which is on the proxy p.
 func canStay(c *claim, r *record, p *fleet.Proxy, now time.Time) bool {
 	s := r.account.seat()
 	if s == nil || !c.matches(p) || !r.exitWorks(p, now) {
 		return false
 	}
+
 	state := policy.Exit{
 		Serving:  p.Serving() && !s.withdrawn(),
 		Failed:   slices.Contains(c.Avoid, r.proxy),
@@ -79,7 +88,8 @@ func canStay(c *claim, r *record, p *fleet.Proxy, now time.Time) bool {
 	return state.KeepsSession()
 }
 
-// restoreSession puts a session that a gateway has kept through a restart of the operator back on its proxy.
+// restoreSession puts a session back on its previous proxy, if a gateway has kept the session
+// through a restart of the operator and the ledger has forgotten it.
 func (g *granter) restoreSession(c *claim, now time.Time) (_ outcome, decided bool) {
 	previous := c.Session.Previous
 	if previous.Name == "" || g.sessions.alive(c.keyName(), now) != nil {
@@ -88,6 +98,7 @@ func (g *granter) restoreSession(c *claim, now time.Time) (_ outcome, decided bo
 	if _, ended := g.sessions.leftProxy(c.keyName()); ended {
 		return outcome{}, false
 	}
+
 	back := *c
 	back.restored = c.Session.PreviousExit
 	if !g.lostExit(previous, back.restored, now) {
@@ -95,20 +106,22 @@ func (g *granter) restoreSession(c *claim, now time.Time) (_ outcome, decided bo
 			return result, true
 		}
 	}
+
 	if c.Session.Strict {
 		return outcome{err: ErrSessionLost}, true
 	}
 	return outcome{}, false
 }
 
-// lostExit reports whether the named proxy rotates, and a session that had e there cannot get it back.
+// lostExit reports whether the named proxy is a rotating proxy on which a session cannot get its
+// previous exit e back.
 func (g *granter) lostExit(name types.NamespacedName, e *VendorExit, now time.Time) bool {
 	s := g.roster.seats[name]
 	return s != nil && s.proxy.Rotating != nil && (e == nil || !e.Expires.After(now) || !s.proxy.Rotating.Has(e.Exit))
 }
 
-// moveSession puts a session on the proxy that a gateway has tested for it. The slot of the test passes to the session, even if other
-// requests wait for it.
+// moveSession puts a session on the proxy that a gateway has tested for it. The session takes over
+// the slot that the test's lease occupied, even if other requests wait for that slot.
 func (g *granter) moveSession(c *claim, now time.Time) (_ outcome, decided bool) {
 	if c.Session.MoveTo.Name == "" {
 		return outcome{}, false
@@ -117,7 +130,8 @@ func (g *granter) moveSession(c *claim, now time.Time) (_ outcome, decided bool)
 	return g.grantNamed(c.Session.MoveTo, c, now)
 }
 
-// grantNamed grants a lease on the named proxy. It decides nothing if that does not suit c.
+// grantNamed grants a lease on the named proxy. decided is false if that proxy cannot serve the
+// request c.
 func (g *granter) grantNamed(name types.NamespacedName, c *claim, now time.Time) (_ outcome, decided bool) {
 	s := g.roster.seats[name]
 	if s == nil || !c.matches(s.proxy) || slices.Contains(c.Avoid, name) {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// serve gives what has become free to the waiting requests: each seat to the oldest request that it suits, the best seats first.
+// serve gives the proxies that have become free to the waiting requests. It takes the best proxies
+// first, and gives each to the oldest request that can use it.
 func (g *granter) serve(now time.Time) {
 	ws := g.waiters
 	if ws.count == 0 || !g.o.MayGrant() {
@@ -13,7 +14,8 @@ func (g *granter) serve(now time.Time) {
 		ws.forgetFree(0)
 		return
 	}
-	if ws.missed { // whatever is free now may have become so meanwhile
+
+	if ws.missed { // any free proxy may have become free while granting was not allowed
 		ws.missed = false
 		for _, s := range g.roster.seats {
 			if s.free() {
@@ -21,6 +23,7 @@ func (g *granter) serve(now time.Time) {
 			}
 		}
 	}
+
 	for _, s := range ws.takeFree() {
 		for ws.count > 0 && !s.gone && s.free() {
 			w := ws.lines.firstFor(s, now)
@@ -32,18 +35,21 @@ func (g *granter) serve(now time.Time) {
 			}
 		}
 	}
+
 	if len(ws.free) > 0 {
-		ws.ring()
+		ws.notify()
 	}
 }
 
-// give lets w have s and ends its wait. It returns false if w still waits: the fleet has changed, which is taken in by then, or the
-// right to grant has ended.
+// give grants the proxy s to the waiting request w, and ends its wait. It returns false if w still
+// waits. That happens if the fleet has changed, in which case the roster has applied the change, or
+// if this ledger has lost the right to grant.
 func (g *granter) give(s *seat, w *waiter, now time.Time) bool {
 	result, decided := g.existing(&w.claim, now)
 	if !decided {
 		result, decided = g.grantOn(s, &w.claim, now)
 	}
+
 	if errors.Is(result.err, ErrMayNotGrant) {
 		g.waiters.missed = true
 		return false
@@ -51,9 +57,10 @@ func (g *granter) give(s *seat, w *waiter, now time.Time) bool {
 	if !decided {
 		return false
 	}
+
 	g.waiters.answer(w, result)
 	if result.err == nil {
-		g.waiters.answerTwins(&w.claim, result.lease)
+		g.waiters.answerRepeats(&w.claim, result.lease)
 	}
 	return true
 }

@@ -18,15 +18,17 @@ func (l *Ledger) Get(id, principal string) (Lease, error) {
 	return r.lease(p), nil
 }
 
-// Renew lets the lease id of principal expire ttl from now. A ttl that reaches past the lease's longest life is cut to
-// it, so an expiry never passes Start + Options.MaxLifetime; the returned lease says what was given. A shorter ttl than
-// what was left shortens the lease.
+// Renew sets the lease id of principal to expire ttl from now. The expiry never passes Start +
+// Options.MaxLifetime, so a longer ttl is cut; the returned lease has the TTL that was granted. A
+// ttl that is shorter than the remaining time shortens the lease.
 //
-// Errors: ErrUnknownLease, ErrExpired, ErrProxyGone, ErrDraining, ErrMayNotGrant, ErrTTL, ErrStoreUnavailable, ctx's error.
+// Errors: ErrUnknownLease, ErrExpired, ErrProxyGone, ErrDraining, ErrMayNotGrant, ErrTTL,
+// ErrStoreUnavailable, ctx's error.
 func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Duration) (Lease, error) {
 	if ttl <= 0 {
 		return Lease{}, ErrTTL
 	}
+
 	var renewed Lease
 	version, err := l.update(func(now time.Time) error {
 		r, p, err := l.leases.find(id, principal, now)
@@ -38,6 +40,7 @@ func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Durat
 		case l.journal.withholds(p):
 			return l.journal.whyWithheld()
 		}
+
 		l.leases.setTTL(r, ttl, now)
 		renewed = r.lease(p)
 		return nil
@@ -45,6 +48,7 @@ func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Durat
 	if err == nil {
 		err = l.awaitStore(ctx, version, durabilityOn(renewed.Proxy))
 	}
+
 	if err != nil {
 		return Lease{}, err
 	}
@@ -52,8 +56,9 @@ func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Durat
 	return renewed, nil
 }
 
-// Release ends the lease id of principal. Ending one that is unknown, another's or already over changes nothing and is
-// no error: the only error is ErrMayNotGrant. It does not wait for the store, because a lost release only delays the reuse of a slot.
+// Release ends the lease id of principal. Releasing a lease that is unknown, belongs to another
+// principal or has already ended changes nothing and is no error. The only error is ErrMayNotGrant.
+// Release does not wait for the store, because a lost release only delays the reuse of a slot.
 func (l *Ledger) Release(id, principal string) error {
 	_, err := l.update(func(now time.Time) error {
 		if r := l.leases.owned(id, principal); r != nil {
@@ -64,7 +69,8 @@ func (l *Ledger) Release(id, principal string) error {
 	return err
 }
 
-// SessionLease returns the ID of the current or last lease of a session, for Get and Report. It returns "" for an unknown session.
+// SessionLease returns the ID of the current or last lease of a session, for Get and Report. It
+// returns "" for an unknown session.
 func (l *Ledger) SessionLease(principal, id string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,8 +81,10 @@ func (l *Ledger) SessionLease(principal, id string) string {
 	return ""
 }
 
-// EndSession ends a session, and has gateways close its connections. Its next use gets another proxy if one is free and of no higher
-// tier. Ending an unknown session changes nothing. Errors: ErrMayNotGrant, ctx's error.
+// EndSession ends a session, and has gateways close its connections. The next use of the session gets
+// another proxy, if one is free and is not of a higher tier. Ending an unknown session changes nothing.
+//
+// Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) EndSession(ctx context.Context, principal, id string) error {
 	return l.commit(ctx, func(now time.Time) error {
 		s := l.sessions.byName[sessionName(principal, id)]

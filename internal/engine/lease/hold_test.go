@@ -17,6 +17,7 @@ func TestExpiryIsExact(t *testing.T) {
 	if got := f.ledger.LiveOn(key); got != 1 {
 		t.Errorf("a nanosecond before: %d live, want 1", got)
 	}
+
 	f.clock.SetTime(l.ExpiresAt)
 	_, err := f.ledger.Get(l.ID, l.Principal)
 	wantErr(t, "Get at expiry", err, ErrExpired)
@@ -25,6 +26,7 @@ func TestExpiryIsExact(t *testing.T) {
 	if got := f.ledger.LiveOn(key) + f.ledger.Live(); got != 0 {
 		t.Errorf("at expiry: %d live, want 0", got)
 	}
+
 	f.clock.SetTime(epoch)
 	_, err = f.ledger.Get(l.ID, l.Principal)
 	wantErr(t, "Get after the clock was set back", err, ErrExpired)
@@ -42,11 +44,13 @@ func TestRenewNeverPassesTheLifetime(t *testing.T) {
 	if err != nil || !renewed.ExpiresAt.Equal(epoch.Add(60*time.Second)) {
 		t.Fatalf("Renew = %v, %v", renewed.ExpiresAt, err)
 	}
+
 	f.clock.Step(5 * time.Second)
 	renewed, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Hour)
 	if err != nil || !renewed.ExpiresAt.Equal(epoch.Add(100*time.Second)) || renewed.TTL != 45*time.Second {
 		t.Fatalf("Renew past the lifetime = %v (ttl %v), %v", renewed.ExpiresAt, renewed.TTL, err)
 	}
+
 	f.clock.Step(45 * time.Second)
 	_, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Hour)
 	wantErr(t, "Renew at the end of the lifetime", err, ErrExpired)
@@ -77,7 +81,9 @@ func TestLeasesBelongToTheirPrincipal(t *testing.T) {
 	wantErr(t, "Get", err, ErrUnknownLease)
 	_, err = f.ledger.Renew(context.Background(), l.ID, "other", time.Minute)
 	wantErr(t, "Renew", err, ErrUnknownLease)
-	wantErr(t, "Report", f.ledger.Report(context.Background(), l.ID, Report{Principal: "other", Result: ResultBanned}), ErrUnknownLease)
+	wantErr(t, "Report",
+		f.ledger.Report(context.Background(), l.ID, Report{Principal: "other", Result: ResultBanned}),
+		ErrUnknownLease)
 	wantErr(t, "Release", f.ledger.Release(l.ID, "other"), nil)
 	if got := f.ledger.LiveOn(key); got != 1 {
 		t.Errorf("%d live after another principal's release, want 1", got)
@@ -93,6 +99,7 @@ func TestLateReleaseDoesNotTouchTheNextHolder(t *testing.T) {
 	for range 2 {
 		wantErr(t, "late Release", f.ledger.Release(old.ID, old.Principal), nil)
 	}
+
 	if got := f.ledger.LiveOn(key); got != 1 {
 		t.Errorf("%d live, want the next holder's 1", got)
 	}
@@ -112,5 +119,7 @@ func TestReleasedLeaseIsUnknownButReportable(t *testing.T) {
 	f.report(t, l, "")
 	f.refused(t, ask("shop.example"))
 	f.clock.Step(1)
-	wantErr(t, "Report after the window", f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultOK}), ErrUnknownLease)
+	wantErr(t, "Report after the window",
+		f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultOK}),
+		ErrUnknownLease)
 }

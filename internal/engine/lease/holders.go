@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// maxSessionIDs bounds Holder.SessionIDs.
+// maxSessionIDs limits the length of Holder.SessionIDs.
 const maxSessionIDs = 10
 
 // Holder sums up the live leases of one principal on one proxy.
@@ -17,15 +17,15 @@ type Holder struct {
 	Principal string
 	// Leases includes those of the Sessions.
 	Leases, Sessions int
-	// SessionIDs are the first ten in alphabetical order.
+	// SessionIDs are the IDs of the first ten sessions in alphabetical order.
 	SessionIDs []string
 }
 
-// HolderQuery selects a page of holders.
+// HolderQuery selects one page of the results of Ledger.Holders.
 type HolderQuery struct {
 	// Keep selects the proxies. It must be quick and must not call the ledger.
 	Keep func(*fleet.Proxy) bool
-	// Principal is empty for all.
+	// Principal selects the leases of one principal, or of all principals if it is empty.
 	Principal string
 	// AfterProxy and AfterPrincipal identify the last entry of the previous page.
 	AfterProxy     types.NamespacedName
@@ -33,7 +33,8 @@ type HolderQuery struct {
 	Limit          int
 }
 
-// Holders returns one entry per proxy and principal, sorted by namespace, name and principal, and whether there are more.
+// Holders returns a page with one summary of the live leases per proxy and principal, sorted by
+// namespace, name and principal. It also reports whether more pages follow.
 func (l *Ledger) Holders(q HolderQuery) (page []Holder, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,13 +44,15 @@ func (l *Ledger) Holders(q HolderQuery) (page []Holder, more bool) {
 		func(s *seat) map[string]Holder { return s.holders(q.Principal) })
 }
 
-// holders groups the leases of s by principal. If only is set, it leaves out all others.
+// holders groups the leases on the proxy s by principal. If only is set, it leaves out all other
+// principals.
 func (s *seat) holders(only string) map[string]Holder {
 	holders := map[string]Holder{}
 	for r := range s.account.held.all() {
 		if only != "" && r.principal != only {
 			continue
 		}
+
 		h := holders[r.principal]
 		h.Proxy, h.Principal = s.proxy.Key, r.principal
 		h.Leases++

@@ -6,15 +6,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// holdings has one queue for each principal, so that a full table can take an entry from the principal that holds the most.
+// holdings keeps one queue of items for each principal, so that a full table can evict an item of
+// the principal that holds the most.
 type holdings[T any] struct {
 	byPrincipal map[string]*queue[T]
 	total       int
-	// empty is copied for each new principal.
+	// empty is an empty queue that is copied for each new principal.
 	empty queue[T]
 }
 
-// newHoldings takes the arguments of newQueue.
+// newHoldings returns empty holdings. at and place mean the same as for newQueue.
 func newHoldings[T any](at func(T) time.Time, place func(T) *int) holdings[T] {
 	return holdings[T]{byPrincipal: map[string]*queue[T]{}, empty: newQueue(at, place)}
 }
@@ -43,7 +44,8 @@ func (h *holdings[T]) count(principal string) int {
 	return 0
 }
 
-// firstOfLargest returns the item with the earliest deadline of the largest holder, which is asking in a tie. There must be an item.
+// firstOfLargest finds the principal that holds the most items, and returns its item with the
+// earliest deadline. In a tie it chooses the principal asking. h must not be empty.
 func (h *holdings[T]) firstOfLargest(asking string) T {
 	item, _ := h.byPrincipal[fair.Largest(h.byPrincipal, (*queue[T]).Len, asking)].first()
 	return item

@@ -9,36 +9,42 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// storeState is how the ledger stands with its store.
+// storeState says whether the ledger can use its store.
 type storeState uint8
 
 const (
-	// storeUp is also the state of a ledger without a store.
+	// storeUp means that the store works. It is also the state of a ledger without a store.
 	storeUp storeState = iota
-	// storeLoading lasts until the store is loaded or the first series of attempts has failed. Nothing is granted.
+	// storeLoading lasts until the store is loaded or the first series of attempts to load it has
+	// failed. No lease is granted in this state.
 	storeLoading
-	// storeDown withholds capped proxies. Everything else goes on from memory.
+	// storeDown means that the store is unreachable. Proxies with a cap are not leased, and
+	// everything else goes on from memory.
 	storeDown
-	// storeClosed follows a takeover or the end of Start. Nothing is granted.
+	// storeClosed means that another operator has taken over the store, or that Start has ended. No
+	// lease is granted in this state.
 	storeClosed
 )
 
-// journal tracks what the store does not have yet. It notes which things have changed, and a batch has their state as of one instant.
-// Batches are written one after the other, so the store never has a grant without the release that made room for it. The ledger's
-// mutex guards it.
+// journal tracks the changes that the store has not saved yet. It notes only which leases,
+// sessions, cooldowns and bans have changed, and each batch is written with their state as of one
+// instant. Batches are written one after the other, so the store never has a grant without the
+// release that made room for it. The ledger's mutex guards the journal.
 type journal struct {
-	// on is false without a store, and while stored entries are being restored.
+	// on says that changes are recorded. It is false without a store, and while stored entries are
+	// being restored.
 	on    bool
 	state storeState
-	// loaded says that the ledger knows what the store had.
+	// loaded says that the ledger has read the content of the store, or has no store.
 	loaded bool
-	// termOver says that another ledger may be granting and relies on this one to stop, as of the
-	// start of the current operation.
+	// termOver says that this leader's term has ended: another ledger may be granting leases, and
+	// relies on this ledger to stop. It is updated at the start of each operation.
 	termOver bool
 	dirty    changed
 	// version counts the changes, and durable is the last that the store has.
 	version, durable uint64
-	// progress is closed and replaced when durable or state changes. wake tells the writer that somebody waits.
+	// progress is closed and replaced when durable or state changes. wake tells the writer that
+	// somebody waits.
 	progress, wake chan struct{}
 	stats          StoreStats
 
@@ -49,7 +55,14 @@ type journal struct {
 }
 
 func newJournal(hasStore bool) *journal {
-	j := &journal{on: hasStore, loaded: !hasStore, dirty: noChanges(), progress: make(chan struct{}), wake: make(chan struct{}, 1), wasReady: make(chan struct{})}
+	j := &journal{
+		on:       hasStore,
+		loaded:   !hasStore,
+		dirty:    noChanges(),
+		progress: make(chan struct{}),
+		wake:     make(chan struct{}, 1),
+		wasReady: make(chan struct{}),
+	}
 	j.markReady = sync.OnceFunc(func() { close(j.wasReady) })
 	if hasStore {
 		j.enter(storeLoading)
@@ -59,7 +72,7 @@ func newJournal(hasStore bool) *journal {
 	return j
 }
 
-// changed are things whose stored state is out of date.
+// changed lists the leases, sessions, cooldowns and bans whose state in the store is out of date.
 type changed struct {
 	leases    map[*record]leaseEnd
 	sessions  map[keyName]struct{}
@@ -67,7 +80,8 @@ type changed struct {
 	bans      map[*account]struct{}
 }
 
-// leaseEnd is zero for a lease that is live or has expired. The stored expiry says enough about the latter.
+// leaseEnd says how and when a lease has ended early. It is zero for a lease that is live or has
+// expired, because the stored expiry time already shows that a lease has expired.
 type leaseEnd struct {
 	how ending
 	at  time.Time
@@ -76,12 +90,17 @@ type leaseEnd struct {
 type cooldownName struct{ owner, target string }
 
 func noChanges() changed {
-	return changed{map[*record]leaseEnd{}, map[keyName]struct{}{}, map[cooldownName]*cooldown{}, map[*account]struct{}{}}
+	return changed{
+		map[*record]leaseEnd{},
+		map[keyName]struct{}{},
+		map[cooldownName]*cooldown{},
+		map[*account]struct{}{},
+	}
 }
 
 func (c *changed) len() int { return len(c.leases) + len(c.sessions) + len(c.cooldowns) + len(c.bans) }
 
-// add lays later changes over c.
+// add merges later changes into c. They replace the entries of c that have the same key.
 func (c *changed) add(later changed) {
 	maps.Copy(c.leases, later.leases)
 	maps.Copy(c.sessions, later.sessions)
@@ -101,14 +120,15 @@ func (j *journal) leaseEnded(r *record, how ending, at time.Time) {
 	switch {
 	case !j.on:
 	case j.state == storeDown && !r.sent:
-		delete(j.dirty.leases, r) // otherwise an outage would keep every lease that was ever granted during it
+		delete(j.dirty.leases, r) // otherwise the journal would keep every lease granted during an outage
 	case how != endExpired:
 		j.version++
 		j.dirty.leases[r] = leaseEnd{how, at}
 	}
 }
 
-// session notes a session that has become dormant, or is no longer.
+// session notes that the named session has changed: its lease has ended, which makes it dormant, or
+// it has stopped being dormant.
 func (j *journal) session(name keyName) {
 	if j.on {
 		j.version++
@@ -130,7 +150,7 @@ func (j *journal) bans(a *account) {
 	}
 }
 
-// enter changes the state.
+// enter sets the state of the store, and wakes the callers that wait for a change.
 func (j *journal) enter(state storeState) {
 	j.state = state
 	j.ready.Store(j.serving())
@@ -147,7 +167,8 @@ func (j *journal) announce() {
 	j.progress = make(chan struct{})
 }
 
-// withholds reports whether p cannot be leased because a successor would not know of the lease.
+// withholds reports whether p has a cap and cannot be leased now, because the next leader would not
+// know of the lease.
 func (j *journal) withholds(p *fleet.Proxy) bool { return p.Cap > 0 && j.whyWithheld() != nil }
 
 // whyWithheld returns why capped proxies cannot be leased now, or nil if they can.
@@ -161,8 +182,9 @@ func (j *journal) whyWithheld() error {
 	return nil
 }
 
-// progressToward returns nil if the store has every change up to version. Otherwise it asks the writer to write, and returns a channel
-// that is closed when the caller should ask again. mayGrant says whether a write can still be expected.
+// progressToward returns nil if the store has saved every change up to version. Otherwise it wakes
+// the writer, and returns a channel that is closed when the caller should ask again. mayGrant says
+// whether a write can still be expected.
 //
 // Errors: ErrMayNotGrant, ErrStoreUnavailable.
 func (j *journal) progressToward(version uint64, mayGrant func() bool) (<-chan struct{}, error) {
@@ -174,6 +196,7 @@ func (j *journal) progressToward(version uint64, mayGrant func() bool) (<-chan s
 	case j.state == storeDown:
 		return nil, ErrStoreUnavailable
 	}
+
 	select {
 	case j.wake <- struct{}{}:
 	default:

@@ -22,6 +22,7 @@ func TestARequestWithAKeyYieldsOneLease(t *testing.T) {
 	if other := f.acquire(t, keyed("another", 1)); other.ID == first.ID {
 		t.Error("another principal got the same lease")
 	}
+
 	_, err := f.ledger.Acquire(t.Context(), keyed("crawler", 2))
 	wantErr(t, "another body", err, ErrKeyReused)
 	wantErr(t, "Release", f.ledger.Release(first.ID, first.Principal), nil)
@@ -29,10 +30,12 @@ func TestARequestWithAKeyYieldsOneLease(t *testing.T) {
 	if second.ID == first.ID {
 		t.Error("a lease came back after its release")
 	}
+
 	f.clock.Step(time.Minute)
 	if third := f.acquire(t, keyed("crawler", 2)); third.ID == second.ID {
 		t.Error("a lease came back after its expiry")
 	}
+
 	f.put("a", attempt(2))
 	f.acquire(t, keyed("crawler", 3)) // its proxy is gone, and with it the lease and the key
 	if n := len(f.ledger.leases.byKey); n != 1 {
@@ -51,6 +54,7 @@ func TestARequestThatWaitsTwiceYieldsOneLease(t *testing.T) {
 		w.send(ctx, "first", req, out)
 		w.send(t.Context(), "second", req, out)
 		w.release(one)
+
 		a := <-out
 		w.release(two)
 		b := <-out
@@ -68,6 +72,7 @@ func TestAcquire_RepeatedKeyGetsANewLeaseWhenItsProxyIsReplacedDuringTheCall(t *
 		o.MayGrant = func() bool { meanwhile(); return true }
 	})
 	f.put("a")
+
 	req := ask("")
 	req.Key = "key"
 	first := f.acquire(t, req)

@@ -11,20 +11,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// Prefer decides between proxies that hold equally many leases.
+// Prefer says how to choose between proxies that hold equally many leases.
 type Prefer = policy.Prefer
 
 const (
-	// PreferLatency takes the lowest recent latency; unknown ones come last.
+	// PreferLatency picks the proxy with the lowest recent latency. Proxies with an unknown latency
+	// come last.
 	PreferLatency = policy.PreferLatency
-	// PreferRotation takes the one whose last lease was granted longest ago; never leased ones come first.
+	// PreferRotation picks the proxy whose last lease was granted longest ago. Proxies that were
+	// never leased come first.
 	PreferRotation = policy.PreferRotation
 )
 
 // Schemes is a set of proxy schemes. The zero value contains only http.
 type Schemes = picker.Schemes
 
-// The schemes.
+// The proxy schemes that a client can accept.
 const (
 	SchemeHTTP   = picker.SchemeHTTP
 	SchemeHTTPS  = picker.SchemeHTTPS
@@ -35,10 +37,11 @@ const (
 // SchemeNamed returns the scheme with that name, and whether there is one.
 func SchemeNamed(name string) (_ Schemes, ok bool) { return picker.SchemeNamed(name) }
 
-// Result is what a holder says of a proxy.
+// Result is the outcome that a client reports after it has used a proxy.
 type Result string
 
-// The results. RateLimited and Banned start a cooldown, OK changes nothing.
+// The results of a report. ResultRateLimited and ResultBanned start a cooldown, and ResultOK
+// changes nothing.
 const (
 	ResultOK          Result = "ok"
 	ResultRateLimited Result = "rate_limited"
@@ -48,19 +51,22 @@ const (
 // Valid reports whether r is one of the constants.
 func (r Result) Valid() bool { return r == ResultOK || r == ResultRateLimited || r == ResultBanned }
 
-// Query says which proxies come into question and in which order.
+// Query says which proxies may be leased, and in which order they are preferred.
 type Query struct {
-	// Namespaces restricts to these; empty for all.
+	// Namespaces limits the query to the proxies in these namespaces. Empty means all namespaces.
 	Namespaces []string
-	// Selector holds attributes that must all be equal; empty for every proxy.
+	// Selector holds the attributes that a proxy must have, all with equal values. An empty
+	// selector matches every proxy.
 	Selector map[string]string
-	// StatedOnly says that an observed country does not satisfy Selector.
+	// StatedOnly says that a country in Selector matches only a proxy's stated country, and not a
+	// country that probes have observed.
 	StatedOnly bool
-	// Target is the canonical host name that the lease is for; empty for none in particular. Cooldowns for its parent domains apply too.
+	// Target is the canonical name of the host that the lease is for, or empty if it is for no
+	// particular host. Cooldowns for the host's parent domains apply too.
 	Target string
 	// Prefer is PreferLatency when empty.
 	Prefer Prefer
-	// Schemes are those that the client can use.
+	// Schemes are the proxy schemes that the client can use.
 	Schemes Schemes
 }
 
@@ -76,33 +82,39 @@ func (q *Query) class() picker.Class {
 // Request asks for a lease.
 type Request struct {
 	Query
-	// TTL is positive; the lease expires that long after the grant, but never later than Options.MaxLifetime after it.
+	// TTL must be positive. The lease expires that long after the grant, but never later than
+	// Options.MaxLifetime after the grant.
 	TTL time.Duration
-	// Principal owns the lease: to everybody else it does not exist.
+	// Principal owns the lease. For every other principal, the lease does not exist.
 	Principal string
-	// Shared says that the installation has other principals, for which room is kept.
+	// Shared says that the installation has other principals, for which a part of the limit on live
+	// leases is kept free.
 	Shared bool
-	// Wait is how long to wait for a proxy at most when none is free; 0 for not at all.
+	// Wait is the longest time to wait for a proxy if none is free. 0 means not to wait.
 	Wait time.Duration
-	// Key names the request among those of its principal, so that repeating it yields the lease that it led to for as long
-	// as that lives; empty for no name. Body is what a repeated request must agree in.
+	// Key names the request among those of its principal, so that repeating it yields the lease
+	// that it led to for as long as that lives; empty for no name. Body is what a repeated request
+	// must agree in.
 	Key  string
 	Body [32]byte
-	// Session, if it has an ID, asks for the lease of that session. Key is then ignored.
+	// Session, if it has an ID, asks for the lease of that session. The idempotency key is then ignored.
 	Session Session
-	// Gateway identifies the gateway that asks, if one does.
+	// Gateway identifies the gateway that sends the request. It is empty for a direct request of a
+	// client.
 	Gateway string
-	// Avoid are proxies that must not be leased.
+	// Avoid lists the proxies that must not be leased for this request.
 	Avoid []types.NamespacedName
-	// PassOver are proxies that a new lease gets only if no other of their tier is free.
+	// PassOver lists the proxies that a new lease gets only if no other proxy of their tier is free.
 	PassOver []types.NamespacedName
-	// Bars exclude proxies because of what they cost, including the one that the session is on. The ledger adds those of the target's Sites.
+	// Bars exclude proxies because of what they cost, even the proxy that the session is on. The
+	// ledger adds the bars of the target's Sites.
 	Bars policy.Bars
-	// PerRequest allows proxies with a price per request, which only a gateway can count.
+	// PerRequest allows proxies that have a price per request. Only a gateway can count the
+	// requests through such a proxy.
 	PerRequest bool
 }
 
-// class is Query.class for the request.
+// class extends Query.class with the request's own restrictions on which proxies match.
 func (r *Request) class() picker.Class {
 	class := r.Query.class()
 	class.ForSession = r.Session.ID != ""
@@ -111,21 +123,26 @@ func (r *Request) class() picker.Class {
 	return class
 }
 
-// Session asks for the one lease that a principal holds under an ID. The ledger moves a session only if, at that moment, its current
-// proxy cannot serve the request. Gateways that ask at the same time therefore get the same lease.
+// Session asks for the single lease that a principal holds under a session ID. The ledger moves a
+// session to another proxy only if, at that moment, its current proxy cannot serve the request.
+// Gateways that ask at the same time therefore get the same lease.
 type Session struct {
 	ID string
-	// Selector stands for the selector as the client wrote it. It must not change while the session lives.
+	// Selector is a digest of the selector as the client wrote it. It must not change while the
+	// session lives.
 	Selector [16]byte
 	// Target is the site that a new session is for. It defaults to the request's target.
 	Target string
-	// Strict fails a request instead of moving the session.
+	// Strict makes a request fail instead of moving the session to another proxy.
 	Strict bool
-	// Previous is the proxy that a gateway last knew the session to be on. It is used if the ledger has forgotten the session.
+	// Previous is the proxy that a gateway last knew the session to be on. It is used if the ledger
+	// has forgotten the session.
 	Previous types.NamespacedName
-	// PreviousExit is the session's exit on that proxy, if it rotates and the exit still works.
+	// PreviousExit is the session's exit on the proxy Previous. It is set if that is a rotating
+	// proxy and the exit still works.
 	PreviousExit *VendorExit
-	// MoveTo is the proxy that the session should get if it has to move. Replaces is a lease that the gateway gives back for it.
+	// MoveTo is the proxy that the session should get if it has to move. Replaces is a lease that
+	// the gateway gives back for it.
 	MoveTo   types.NamespacedName
 	Replaces string
 }
@@ -149,36 +166,42 @@ type Lease struct {
 	Session string
 	// Resumed says that the session had the lease before the call.
 	Resumed bool
-	// MovedFrom is the proxy that the session has left for this lease. It is zero if the lease was no move.
+	// MovedFrom is the proxy that the session has left for this lease. It is zero if the session
+	// has not moved to get this lease.
 	MovedFrom types.NamespacedName
 	// Start is when it was granted, ExpiresAt the first instant at which it is no longer live.
 	Start     time.Time
 	ExpiresAt time.Time
-	// GatewayUntil is when a gateway must stop using the lease unless it is extended. On a capped proxy it can be before ExpiresAt.
+	// GatewayUntil is when a gateway must stop using the lease unless it is extended. On a capped
+	// proxy it can be before ExpiresAt.
 	GatewayUntil time.Time
-	// TTL is what the grant or the last renewal gave.
+	// TTL is the duration that the grant or the last renewal gave the lease.
 	TTL time.Duration
-	// Direct says that it was granted to a client, and not only to gateways.
+	// Direct says that the lease was granted directly to a client, and not only to gateways.
 	Direct bool
 
-	// version is the change of the journal that the store must have before the lease is handed out.
+	// version is the journal version that the store must have saved before the lease is handed out.
 	version uint64
 }
 
 // ValidID reports whether id has the form of a lease's ID, which is base32.
 func ValidID(id string) bool {
-	return len(id) >= 26 && !strings.ContainsFunc(id, func(c rune) bool { return (c < 'A' || c > 'Z') && (c < '2' || c > '7') })
+	return len(id) >= 26 && !strings.ContainsFunc(id, func(c rune) bool {
+		return (c < 'A' || c > 'Z') && (c < '2' || c > '7')
+	})
 }
 
-// keyName is an idempotency key with whose it is.
+// keyName is an idempotency key or a session ID, together with the principal that owns it.
 type keyName struct{ principal, key string }
 
-// sessionKeyPrefix keeps sessions apart from idempotency keys, which have no space.
+// sessionKeyPrefix is put before a session ID in a keyName. The result cannot collide with an
+// idempotency key, because those keys contain no space.
 const sessionKeyPrefix = "session "
 
 func sessionName(principal, id string) keyName { return keyName{principal, sessionKeyPrefix + id} }
 
-// keyName is zero for a request without a key.
+// keyName returns the name of the request's session, or else of its idempotency key. It is zero for
+// a request with neither.
 func (r *Request) keyName() keyName {
 	if r.Session.ID != "" {
 		return sessionName(r.Principal, r.Session.ID)

@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// leaseTable has the live leases, and remembers the ended ones for late reports.
+// leaseTable holds the live leases. It also remembers ended leases, so that reports on them can
+// still arrive late.
 type leaseTable struct {
 	o        *Options
 	roster   *roster
@@ -20,7 +21,7 @@ type leaseTable struct {
 	byID map[string]*record
 	// byKey has the leases whose request had an idempotency key.
 	byKey map[keyName]*record
-	// byExit has the leases with an exit of a rotating proxy, by its name.
+	// byExit holds the leases that have an exit of a rotating proxy, keyed by the exit's name.
 	byExit map[string]*record
 	live   queue[*record]
 	held   fair.Counts
@@ -43,7 +44,7 @@ func newLeaseTable(o *Options, roster *roster, sessions *sessionTable, feeds *fe
 	}
 }
 
-// grant records a new lease on s for c.
+// grant records a new lease on the proxy s for the request c.
 func (t *leaseTable) grant(s *seat, c *claim, now time.Time) *record {
 	ttl := min(c.TTL, t.o.MaxLifetime)
 	r := &record{
@@ -61,6 +62,7 @@ func (t *leaseTable) grant(s *seat, c *claim, now time.Time) *record {
 		r.key = c.keyName()
 		r.body = c.Body
 	}
+
 	t.grants++
 	r.account.lastLeased = t.grants
 	s.lastUsed = now
@@ -68,7 +70,7 @@ func (t *leaseTable) grant(s *seat, c *claim, now time.Time) *record {
 	return r
 }
 
-// add makes r live.
+// add puts the lease r into all indexes and counts of live leases.
 func (t *leaseTable) add(r *record, now time.Time) {
 	t.byID[r.id] = r
 	if r.key != (keyName{}) {
@@ -90,7 +92,8 @@ func (t *leaseTable) owned(id, principal string) *record {
 	return nil
 }
 
-// find returns the live lease id of principal and its proxy as the fleet has it. A lease whose proxy has lost its address ends here.
+// find returns the live lease id of principal, and the fleet's current snapshot of its proxy. If
+// that proxy has gone or lost its address, find ends the lease.
 func (t *leaseTable) find(id, principal string, now time.Time) (*record, *fleet.Proxy, error) {
 	if r := t.owned(id, principal); r != nil && !r.retired {
 		p := t.o.Fleet.Get(r.proxy)
@@ -99,6 +102,7 @@ func (t *leaseTable) find(id, principal string, now time.Time) (*record, *fleet.
 		}
 		t.end(r, endGone, now)
 	}
+
 	_, left := t.ended.find(id, principal, now)
 	switch left.how {
 	case endExpired:
@@ -110,7 +114,8 @@ func (t *leaseTable) find(id, principal string, now time.Time) (*record, *fleet.
 	}
 }
 
-// setTTL moves the expiry of r. It never shortens a lease that a gateway relies on.
+// setTTL makes r expire ttl from now, within its maximum lifetime. It never shortens a lease that a
+// gateway relies on.
 func (t *leaseTable) setTTL(r *record, ttl time.Duration, now time.Time) {
 	if len(r.gateways) > 0 {
 		ttl = max(ttl, r.expires.Sub(now))
@@ -127,12 +132,14 @@ func (t *leaseTable) setExpiry(r *record, expires, now time.Time) {
 	t.roster.refresh(r.account.seat(), now)
 }
 
-// releaseBy ends the lease id if gateway was its last holder, unless a session still needs it.
+// releaseBy removes gateway from the holders of the lease id. The lease ends if that was its last
+// gateway, unless a session still needs the lease.
 func (t *leaseTable) releaseBy(id, gateway string, now time.Time) {
 	r := t.byID[id]
 	if r == nil || !slices.Contains(r.gateways, gateway) {
 		return
 	}
+
 	t.journal.lease(r)
 	r.gateways = slices.DeleteFunc(r.gateways, func(holder string) bool { return holder == gateway })
 	if len(r.gateways) == 0 && r.session == nil {
@@ -148,7 +155,8 @@ const (
 	cutConnections
 )
 
-// retire ends r and tells its gateways. On a capped proxy the slot stays occupied until they have released it, or may no longer use it.
+// retire ends the lease r and tells the gateways that hold it. On a capped proxy, the lease keeps
+// its slot until these gateways have released it or may no longer use it.
 func (t *leaseTable) retire(r *record, how retirement, now time.Time) {
 	if len(r.gateways) > 0 {
 		t.feeds.leaseRetired(Retired{ID: r.id, Cut: how == cutConnections})
@@ -157,13 +165,14 @@ func (t *leaseTable) retire(r *record, how retirement, now time.Time) {
 		t.end(r, endReleased, now)
 		return
 	}
+
 	r.retired = true
 	r.direct = false
 	t.setExpiry(r, earlier(r.expires, r.gatewayUntil), now)
 	t.sessions.unbind(r, endReleased, now)
 }
 
-// end takes r, which is live, out of all counts and remembers it for late reports.
+// end removes the live lease r from all indexes and counts, and remembers it for late reports.
 func (t *leaseTable) end(r *record, how ending, now time.Time) {
 	at := now
 	if how == endExpired {
@@ -173,6 +182,7 @@ func (t *leaseTable) end(r *record, how ending, now time.Time) {
 	if r.key != (keyName{}) {
 		delete(t.byKey, r.key)
 	}
+
 	t.removeExit(r)
 	t.live.remove(r)
 	t.held.Add(r.principal, -1)
@@ -192,7 +202,8 @@ func (t *leaseTable) endAllOn(a *account, now time.Time) {
 	}
 }
 
-// expire ends the leases that are over by now, and forgets those that ended long ago.
+// expire ends the leases that have expired by now, and forgets the leases that ended more than the
+// cooldown window ago.
 func (t *leaseTable) expire(now time.Time) {
 	for r, ok := t.live.first(); ok && !r.expires.After(now); r, ok = t.live.first() {
 		t.end(r, endExpired, now)

@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// Ledger knows who holds what. All methods are safe for concurrent use; those without a context block only on the ledger's
-// own lock and on the fleet store's.
+// Ledger records which principal holds which lease on which proxy. All methods are safe for concurrent
+// use. The methods without a context block only on the ledger's own lock and on the fleet store's lock.
 type Ledger struct {
 	o     Options
 	epoch atomic.Pointer[string]
@@ -19,7 +19,8 @@ type Ledger struct {
 	writer *writer
 
 	mu sync.Mutex
-	// last is the latest time seen: time never runs backwards here.
+	// last is the latest time that the ledger has read from its clock. The ledger never uses an
+	// earlier time, even if the clock is set back.
 	last      time.Time
 	journal   *journal
 	cooldowns *cooldownTable
@@ -34,12 +35,14 @@ type Ledger struct {
 	reports   map[Result]uint64
 }
 
-// New returns an empty ledger with an epoch of its own. It errors when an option is missing or out of bounds.
+// New returns an empty ledger with a new random epoch. It returns an error if an option is missing
+// or out of bounds.
 func New(o Options) (*Ledger, error) {
 	o, err := o.withDefaults()
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Ledger{
 		o:         o,
 		journal:   newJournal(o.Store != nil),
@@ -50,6 +53,7 @@ func New(o Options) (*Ledger, error) {
 		demand:    &demandTable{onDemand: o.OnDemand},
 		reports:   map[Result]uint64{},
 	}
+
 	l.epoch.Store(new(rand.Text()))
 	if o.Store != nil {
 		if l.writer, err = newWriter(l, o.MayGrant); err != nil {
@@ -57,6 +61,7 @@ func New(o Options) (*Ledger, error) {
 		}
 		l.o.MayGrant = func() bool { return l.journal.serving() && o.MayGrant() }
 	}
+
 	l.sessions = newSessionTable(o.CooldownWindow, l.journal)
 	l.roster = newRoster(&l.o, l.cooldowns, l.feeds, l.waiters, l.journal)
 	l.leases = newLeaseTable(&l.o, l.roster, l.sessions, l.feeds, l.journal)
@@ -64,12 +69,20 @@ func New(o Options) (*Ledger, error) {
 	l.demand.blocked = func(group fleet.Group, target policy.Target) bool {
 		return l.roster.blocks.covers(o.Sites(), group, target)
 	}
-	l.granter = &granter{o: &l.o, roster: l.roster, leases: l.leases, sessions: l.sessions, waiters: l.waiters, demand: l.demand, journal: l.journal}
+	l.granter = &granter{
+		o:        &l.o,
+		roster:   l.roster,
+		leases:   l.leases,
+		sessions: l.sessions,
+		waiters:  l.waiters,
+		demand:   l.demand,
+		journal:  l.journal,
+	}
 	return l, nil
 }
 
-// begin opens an operation: it returns the time of the operation after ending what is over by then and taking in what
-// changed in the fleet. l.mu is held.
+// begin starts an operation and returns its time. It first ends everything that has expired by that
+// time, and applies the changes of the fleet. l.mu is held.
 func (l *Ledger) begin() time.Time {
 	now := l.o.Clock.Now()
 	if now.Before(l.last) {
@@ -89,9 +102,10 @@ func (l *Ledger) begin() time.Time {
 	return now
 }
 
-// followTerm withholds the capped proxies when the leader's term ends, and offers them again when
-// the next one begins. That keeps a cap only if a successor loads the leases or waits for them to
-// expire. Otherwise a takeover forgets every lease, so withholding would only stop the crawl.
+// followTerm stops leasing the proxies that have a cap when the leader's term ends, and resumes
+// when the next term begins. That enforces a cap only if a successor loads the leases (SharedStore)
+// or waits for them to expire (StartupHold). Otherwise a takeover forgets every lease, so
+// withholding the proxies would only stop the crawl.
 func (l *Ledger) followTerm(now time.Time) {
 	if !l.o.SharedStore && l.o.StartupHold == 0 {
 		return
@@ -103,31 +117,36 @@ func (l *Ledger) followTerm(now time.Time) {
 	}
 }
 
-// update runs change as one operation, unless the ledger may not grant, and then gives waiting requests what has become free. It returns
-// the journal's version afterwards, for awaitStore.
+// update runs change as one operation under the lock, unless the ledger may not grant leases. It
+// then gives the proxies that have become free to waiting requests. It returns the journal's
+// version after the change, to be passed to awaitStore.
 func (l *Ledger) update(change func(now time.Time) error) (version uint64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	if !l.o.MayGrant() {
 		return 0, ErrMayNotGrant
 	}
+
 	err = change(now)
 	l.granter.serve(now)
 	return l.journal.version, err
 }
 
-// Epoch is random, and stays the same for as long as a store passes the leases from one ledger to the next. A client that sees it change
-// knows that its leases are gone.
+// Epoch returns a random string that stays the same for as long as a store passes the leases from
+// one ledger to the next. A client that sees the epoch change knows that its leases are gone.
 func (l *Ledger) Epoch() string { return *l.epoch.Load() }
 
 // CooldownWindow returns how long a cooldown lasts by default.
 func (l *Ledger) CooldownWindow() time.Duration { return l.o.CooldownWindow }
 
-// Ready reports whether the ledger has no store, or has loaded it or failed to, and still may write to it. It does not block.
+// Ready reports whether the ledger can serve requests. A ledger without a store always can. A
+// ledger with a store can once it has loaded the store or failed to load it, and for as long as it
+// may still write to it. Ready does not block.
 func (l *Ledger) Ready() bool { return l.journal.ready.Load() }
 
-// Loaded is closed once Ready has been true.
+// Loaded returns a channel that is closed when Ready first becomes true.
 func (l *Ledger) Loaded() <-chan struct{} { return l.journal.wasReady }
 
 // Live returns how many leases are live.

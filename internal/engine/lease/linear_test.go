@@ -19,14 +19,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// The sequential specification against which concurrent histories are checked: two proxies, a of cap 1 and b of cap 2,
-// one principal, a clock that is stepped by an operation of its own, verdicts that turn and instances that are replaced.
-// Times are seconds since the start.
+// The sequential specification against which concurrent histories are checked: two proxies, a of
+// cap 1 and b of cap 2, one principal, a clock that is stepped by an operation of its own, verdicts
+// that turn and instances that are replaced. Times are seconds since the start.
 const (
 	specWindow = 20
 	specLife   = 30
-	// over stands for ErrExpired and ErrProxyGone: of a lease that came to both ends, the ledger names the one it noticed
-	// first.
+	// over stands for both ErrExpired and ErrProxyGone. If both apply to a lease, the ledger
+	// returns the error that it noticed first.
 	over = "over"
 )
 
@@ -92,7 +92,8 @@ func (s specState) live(proxy string) (n int) {
 	return n
 }
 
-// best is the proxy with the fewest live leases among those that are well, have room and do not rest; a before b.
+// best returns the proxy with the fewest live leases among those that are healthy, have room and
+// are not in cooldown. In a tie, a comes before b.
 func (s specState) best() string {
 	best := ""
 	for _, n := range []string{"a", "b"} {
@@ -116,10 +117,12 @@ func (s specState) acquire(in specInput, out specOutput) (want specOutput) {
 			}
 		}
 	}
+
 	p := s.best()
 	if p == "" {
 		return specOutput{err: "no_match"}
 	}
+
 	l := specLease{proxy: p, attempt: s.proxies[p].attempt, start: s.now, expires: s.now + in.ttl}
 	if in.op == "keyed" {
 		l.key, l.body = in.id, in.ttl
@@ -180,7 +183,10 @@ func specStep(state, input, output any) (bool, any) {
 func TestLinearizable(t *testing.T) {
 	model := porcupine.Model{
 		Init: func() any {
-			return specState{proxies: map[string]specProxy{"a": {1, true, 0}, "b": {1, true, 0}}, leases: map[string]specLease{}}
+			return specState{
+				proxies: map[string]specProxy{"a": {1, true, 0}, "b": {1, true, 0}},
+				leases:  map[string]specLease{},
+			}
 		},
 		Step:  specStep,
 		Equal: func(a, b any) bool { return reflect.DeepEqual(a, b) },
@@ -188,10 +194,12 @@ func TestLinearizable(t *testing.T) {
 			return fmt.Sprintf("%+v -> %+v", in, out)
 		},
 	}
+
 	rounds := 500
 	if tier.Quick() {
 		rounds = 20
 	}
+
 	for seed := range rounds {
 		history := concurrentHistory(t, uint64(seed))
 		if got := porcupine.CheckOperationsTimeout(model, history, time.Minute); got != porcupine.Ok {
@@ -214,7 +222,8 @@ type histories struct {
 	busy    atomic.Int64 // clients that are not done
 }
 
-// concurrentHistory lets four clients loose on one ledger; a fifth lets time pass for those who wait.
+// concurrentHistory runs four concurrent clients against one ledger. A fifth advances the clock for
+// the waiting requests.
 func concurrentHistory(t *testing.T, seed uint64) []porcupine.Operation {
 	h := &histories{ids: []string{"nobody's"}, attempt: map[string]int64{"a": 1, "b": 1}}
 	h.f = newFixture(t, func(o *Options) {
@@ -222,14 +231,16 @@ func concurrentHistory(t *testing.T, seed uint64) []porcupine.Operation {
 	})
 	h.f.put("a", withCap(1))
 	h.f.put("b", withCap(2))
+
 	ctx, stop := context.WithCancel(t.Context())
 	var background sync.WaitGroup
 	background.Go(func() { _ = h.f.ledger.Start(ctx) })
 	background.Go(func() {
 		for ctx.Err() == nil {
-			// Only when everybody waits: a fleet that changes while time passes is not one thing that an operation could see
-			// at one instant, and a history of both would have to be judged more leniently.
-			// The ledger's lock keeps the step out of a sweep, which reads the clock first and the fleet second.
+			// Advance the clock only when every client waits. If the fleet changed while time
+			// passed, no operation could see both at one instant, and the history would have to be
+			// judged more leniently. The ledger's lock keeps the step out of a sweep, which reads
+			// the clock first and the fleet second.
 			h.f.ledger.mu.Lock()
 			if n := h.f.ledger.waiters.count; n > 0 && int64(n) == h.busy.Load() {
 				h.do(4, specInput{op: "step", ttl: 1})
@@ -238,6 +249,7 @@ func concurrentHistory(t *testing.T, seed uint64) []porcupine.Operation {
 			runtime.Gosched()
 		}
 	})
+
 	h.busy.Store(4)
 	together(4, func(client int) {
 		defer h.busy.Add(-1)
@@ -249,6 +261,7 @@ func concurrentHistory(t *testing.T, seed uint64) []porcupine.Operation {
 			h.do(client, in)
 		}
 	})
+
 	stop()
 	background.Wait()
 	return h.ops
@@ -256,9 +269,11 @@ func concurrentHistory(t *testing.T, seed uint64) []porcupine.Operation {
 
 func (h *histories) do(client int, in specInput) {
 	if in.op == "replace" || in.op == "step" {
-		// Told of before they are made, for the clients to stay few: porcupine's work grows with what is open at one time.
+		// Told of before they are made, for the clients to stay few: porcupine's work grows with
+		// what is open at one time.
 		h.mu.Lock()
 		defer h.mu.Unlock()
+
 		call := h.moment.Add(1)
 		if in.op == "replace" {
 			h.attempt[in.id]++
@@ -266,9 +281,13 @@ func (h *histories) do(client int, in specInput) {
 		} else {
 			h.f.clock.Step(time.Duration(in.ttl) * time.Second)
 		}
-		h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Output: specOutput{}, Call: call, Return: h.moment.Add(1)})
+
+		h.ops = append(h.ops, porcupine.Operation{
+			ClientId: client, Input: in, Output: specOutput{}, Call: call, Return: h.moment.Add(1),
+		})
 		return
 	}
+
 	call := h.moment.Add(1)
 	out := h.f.apply(in)
 	ret := h.moment.Add(1)
@@ -289,7 +308,7 @@ func (h *histories) instance(n string) *fleet.Proxy {
 
 // randomInput lets either time pass or the fleet change.
 func randomInput(rng *rand.Rand, ids []string, timely bool) specInput {
-	// Recent leases more often: they are the ones that others race for.
+	// Choose recent leases more often, because other clients race for them.
 	id := ids[max(rng.IntN(len(ids)), rng.IntN(len(ids)))]
 	proxy := []string{"a", "b"}[rng.IntN(2)]
 	switch n := rng.IntN(24); {
@@ -323,7 +342,9 @@ func (f *fixture) apply(in specInput) (out specOutput) {
 		if in.ttl == 0 {
 			health = fleet.Unhealthy
 		}
-		for !f.fleet.SetVerdict(name(in.id), fleet.Verdict{Subject: f.fleet.Get(name(in.id)).Subject(), Health: health, Latency: 10 * time.Millisecond}) {
+		for !f.fleet.SetVerdict(name(in.id), fleet.Verdict{
+			Subject: f.fleet.Get(name(in.id)).Subject(), Health: health, Latency: 10 * time.Millisecond,
+		}) {
 			continue // replaced in between
 		}
 	case "acquire", "wait", "keyed":
@@ -348,6 +369,7 @@ func (f *fixture) apply(in specInput) (out specOutput) {
 	case "report":
 		err = f.ledger.Report(context.Background(), in.id, Report{Principal: "crawler", Result: ResultBanned})
 	}
+
 	switch refused := (*NoMatchError)(nil); {
 	case errors.As(err, &refused):
 		out.err = "no_match"

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// crowd is a ledger with requests that wait, and nobody who listens to them.
+// crowd is a ledger with waiting requests that have no goroutines behind them.
 type crowd struct {
 	*fixture
 	may    bool
@@ -21,7 +21,8 @@ type crowd struct {
 	held   []Lease
 }
 
-// settle takes in who was served, and checks that whoever still waits does so for good reason.
+// settle records which requests were served, and checks that each remaining request has a reason to
+// wait.
 func (c *crowd) settle(t *rapid.T) {
 	for c.ledger.sweep(); len(c.ledger.waiters.free) > 0; {
 		c.ledger.sweep()
@@ -39,11 +40,13 @@ func (c *crowd) settle(t *rapid.T) {
 			kept = append(kept, w)
 		}
 	}
+
 	c.queued = kept
 	l := c.ledger
 	if l.waiters.count != len(kept) {
 		t.Fatalf("%d wait, %d are counted", len(kept), l.waiters.count)
 	}
+
 	for _, s := range l.roster.seats {
 		var longest *waiter
 		for _, w := range kept {
@@ -51,10 +54,11 @@ func (c *crowd) settle(t *rapid.T) {
 			if !class.Matches(s.proxy) || !s.freeFor(w.claim.target, l.last) {
 				continue
 			}
-			if longest == nil || w.came < longest.came {
+			if longest == nil || w.arrival < longest.arrival {
 				longest = w
 			}
 		}
+
 		if longest != nil && c.may {
 			t.Fatalf("%+v waits although %s is free", longest.claim, s.proxy.Key)
 		}
@@ -64,7 +68,8 @@ func (c *crowd) settle(t *rapid.T) {
 	}
 }
 
-// overtakes checks that nobody who waited before a lease was granted would have had a better right to it.
+// overtakes checks that no request that was waiting when a lease was granted had a better right to
+// that lease.
 func (c *crowd) overtakes(t *rapid.T, lease Lease, waiting []*waiter) {
 	s := c.ledger.roster.known[lease.Key]
 	for _, w := range waiting {
@@ -84,6 +89,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 			o.CooldownWindow, o.MaxWaiting, o.StartupHold = 40*time.Second, 12, 30*time.Second
 			o.MayGrant = func() bool { return c.may }
 		})
+
 		proxies := rapid.SampledFrom([]string{"a", "b", "c"})
 		country := rapid.SampledFrom([]string{"", "de", "fr"})
 		size := rapid.SampledFrom([]string{"", "s", "m"})
@@ -98,10 +104,12 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 			}
 			return out
 		}
-		c.ledger.waiters.slice = rapid.SampledFrom([]int{1, slice}).Draw(t, "slice")
+
+		c.ledger.waiters.serveBatchSize = rapid.SampledFrom([]int{1, serveBatchSize}).Draw(t, "slice")
 		n := 0
 		put := func(t *rapid.T) {
-			at, limit, n := int64(rapid.IntRange(1, 2).Draw(t, "attempt")), int32(rapid.IntRange(0, 2).Draw(t, "cap")), proxies.Draw(t, "proxy")
+			at, limit, n := int64(rapid.IntRange(1, 2).Draw(t,
+				"attempt")), int32(rapid.IntRange(0, 2).Draw(t, "cap")), proxies.Draw(t, "proxy")
 			have := attributes(t)
 			c.put(n, withCap(limit), attempt(at), func(p *fleet.Proxy) { p.Attributes = have })
 		}
@@ -114,6 +122,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 					req.Key = fmt.Sprint(rapid.IntRange(n-1, n).Draw(t, "key"))
 				}
 				n++
+
 				waiting := slices.Clone(c.queued)
 				if lease, w, err := c.tryOrQueue(req); w != nil {
 					c.queued = append(c.queued, w)
@@ -142,7 +151,9 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 					t.Skip()
 				}
 				l := rapid.SampledFrom(c.held).Draw(t, "lease")
-				_ = c.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: target.Draw(t, "target")})
+				_ = c.ledger.Report(context.Background(), l.ID, Report{
+					Principal: l.Principal, Result: ResultBanned, Target: target.Draw(t, "target"),
+				})
 			},
 			"clear": func(t *rapid.T) {
 				if p := c.fleet.Get(name(proxies.Draw(t, "proxy"))); p != nil {
@@ -163,7 +174,8 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 				n := proxies.Draw(t, "proxy")
 				if p := c.fleet.Get(name(n)); p != nil {
 					health := rapid.SampledFrom([]fleet.Health{fleet.Healthy, fleet.Unhealthy}).Draw(t, "health")
-					c.verdict(n, p.Subject(), health, time.Duration(rapid.IntRange(0, 9).Draw(t, "latency"))*time.Millisecond)
+					c.verdict(n, p.Subject(), health,
+						time.Duration(rapid.IntRange(0, 9).Draw(t, "latency"))*time.Millisecond)
 				}
 			},
 			"put": put,
@@ -178,7 +190,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 	})
 }
 
-// Whoever has the most waiting gives way to those who have fewer, and to nobody else.
+// The principal with the most waiting requests gives way only to principals that have fewer.
 func TestOnePrincipalCannotKeepOthersOutOfTheQueue(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.MaxWaiting = 5 })
 	f.put("a", withCap(1))
@@ -189,18 +201,22 @@ func TestOnePrincipalCannotKeepOthersOutOfTheQueue(t *testing.T) {
 		_, w, _ := f.tryOrQueue(req)
 		return w
 	}
+
 	greedy := make([]*waiter, 5)
 	for i := range greedy {
 		greedy[i] = wait("greedy")
 	}
+
 	if wait("greedy") != nil {
 		t.Error("a sixth place for the one who has them all")
 	}
+
 	for range 2 {
 		if wait("one") == nil {
 			t.Fatal("no place for others")
 		}
 	}
+
 	for i, w := range greedy {
 		select {
 		case got := <-w.done:
@@ -216,6 +232,7 @@ func TestOnePrincipalCannotKeepOthersOutOfTheQueue(t *testing.T) {
 			}
 		}
 	}
+
 	if wait("one") != nil || wait("greedy") != nil {
 		t.Error("a third place of five while the other has three")
 	}

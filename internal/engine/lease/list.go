@@ -12,11 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// Leases returns up to limit live leases of principal whose IDs sort after the given one, in that order. next is the value of
-// after for the following page, or "" on the last. It takes time in proportion to all live leases.
+// Leases returns up to limit live leases of principal whose IDs sort after the ID after, in the
+// order of their IDs. next is the value of after for the following page, or "" on the last page.
+// The call takes time in proportion to all live leases.
 func (l *Ledger) Leases(principal, after string, limit int) (page []Lease, next string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	var ids []string
 	trim := func() {
@@ -25,6 +27,7 @@ func (l *Ledger) Leases(principal, after string, limit int) (page []Lease, next 
 			ids, next = ids[:limit], ids[limit-1]
 		}
 	}
+
 	for r := range l.leases.live.all() {
 		if r.principal == principal && r.id > after && (next == "" || r.id < next) {
 			ids = append(ids, r.id)
@@ -33,6 +36,7 @@ func (l *Ledger) Leases(principal, after string, limit int) (page []Lease, next 
 			}
 		}
 	}
+
 	trim()
 	for _, id := range ids {
 		if r, p, err := l.leases.find(id, principal, now); err == nil {
@@ -45,7 +49,7 @@ func (l *Ledger) Leases(principal, after string, limit int) (page []Lease, next 
 // ProxyCooldown says that a proxy is in cooldown, because of a report on it or on one of its exits.
 type ProxyCooldown struct {
 	Proxy *fleet.Proxy
-	// Target is empty for every target.
+	// Target is the host that the cooldown is for. It is empty if the cooldown applies to every target.
 	Target string
 	Result Result
 	Until  time.Time
@@ -55,7 +59,8 @@ type ProxyCooldown struct {
 type CooldownQuery struct {
 	// Keep selects the proxies. It must be quick and must not call the ledger.
 	Keep func(*fleet.Proxy) bool
-	// Target, if set, selects the cooldowns that apply to it, which includes those for its parent domains and for every target.
+	// Target, if set, selects the cooldowns that apply to that host. They include the cooldowns for
+	// its parent domains and for every target.
 	Target string
 	// AfterProxy and AfterTarget identify the last entry of the previous page.
 	AfterProxy  types.NamespacedName
@@ -63,7 +68,8 @@ type CooldownQuery struct {
 	Limit       int
 }
 
-// Cooldowns returns one entry per proxy and target, sorted by namespace, name and target, and whether there are more.
+// Cooldowns returns a page with one entry per proxy and target, sorted by namespace, name and
+// target. It also reports whether more pages follow.
 func (l *Ledger) Cooldowns(q CooldownQuery) (page []ProxyCooldown, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,13 +79,15 @@ func (l *Ledger) Cooldowns(q CooldownQuery) (page []ProxyCooldown, more bool) {
 		func(s *seat) map[string]ProxyCooldown { return s.mergedCooldowns(q.Target) })
 }
 
-// mergedCooldowns returns the cooldowns of s by target; only those that apply to target if that is set.
+// mergedCooldowns returns the cooldowns of the proxy s and of its exits, merged by target. If
+// target is set, it returns only the cooldowns that apply to that target.
 func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 	merged := map[string]ProxyCooldown{}
 	add := func(c *cooldown) {
 		if c == nil {
 			return
 		}
+
 		m := merged[c.target]
 		m.Proxy, m.Target = s.proxy, c.target
 		if m.Result != ResultBanned {
@@ -90,6 +98,7 @@ func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 		}
 		merged[c.target] = m
 	}
+
 	for cs := range s.cooldownSets() {
 		if target != "" {
 			for name := range (policy.Target{Host: target}).Names() {
@@ -97,6 +106,7 @@ func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 			}
 			continue
 		}
+
 		for _, c := range cs.byTarget {
 			add(c)
 		}
@@ -104,7 +114,8 @@ func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 	return merged
 }
 
-// countCooldowns returns for how many targets s is in cooldown. It does not walk the largest set, which many proxies may share.
+// countCooldowns returns the number of targets for which the proxy s is in cooldown. It does not
+// iterate over the largest of the proxy's sets of cooldowns, which many proxies may share.
 func (s *seat) countCooldowns() int {
 	var all [3]targetSet
 	sets := all[:0]
@@ -112,6 +123,7 @@ func (s *seat) countCooldowns() int {
 		sets = append(sets, cs.byTarget)
 	}
 	slices.SortFunc(sets, func(a, b targetSet) int { return cmp.Compare(len(b), len(a)) })
+
 	n := len(all[0])
 	for i := 1; i < len(sets); i++ {
 		for _, c := range sets[i] {

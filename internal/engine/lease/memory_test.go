@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// Every Managed Proxy changes its lease key when it gets an instance, so whatever is kept for old keys is kept for a whole fleet.
+// Every Managed Proxy changes its lease key when it gets an instance, so whatever is kept for old
+// keys is kept for a whole fleet.
 func TestLedger_FreesTheSnapshotsOfReplacedAndDeletedProxies(t *testing.T) {
 	f := newFixture(t)
 	const proxies = 40
@@ -17,6 +18,7 @@ func TestLedger_FreesTheSnapshotsOfReplacedAndDeletedProxies(t *testing.T) {
 		f.put(fmt.Sprint(i))
 	}
 	f.acquire(t, ask(""))
+
 	var old []weak.Pointer[fleet.Proxy]
 	for i := range proxies / 2 {
 		n := fmt.Sprint(i)
@@ -27,6 +29,7 @@ func TestLedger_FreesTheSnapshotsOfReplacedAndDeletedProxies(t *testing.T) {
 			f.fleet.Remove(name(n), "uid-"+n)
 		}
 	}
+
 	f.acquire(t, ask(""))
 	runtime.GC()
 	kept := 0
@@ -35,6 +38,7 @@ func TestLedger_FreesTheSnapshotsOfReplacedAndDeletedProxies(t *testing.T) {
 			kept++
 		}
 	}
+
 	if kept > 0 {
 		t.Errorf("%d of %d old snapshots are still in memory", kept, len(old))
 	}

@@ -9,17 +9,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// maxMoves bounds the kinds of lease that count as demand for a lower tier, because each Observe examines all of them. A further
-// kind displaces one that has a single lease, which is then not counted.
+// maxMoves limits the entries of a moveTable, which counts leases on a higher tier by kind, because
+// each Observe examines all entries. A further kind of lease displaces a kind that has a single
+// lease, and that lease then no longer counts as demand for a lower tier.
 const maxMoves = 1024
 
-// MovedUp counts connections of a gateway that have no lease, and use a higher tier although a lower one might serve them.
+// MovedUp counts a gateway's connections without a lease that use a proxy of a higher tier,
+// although a lower tier might serve them.
 type MovedUp struct {
 	Query
-	// Tier is the one in use.
+	// Tier is the tier of the proxies that the connections use.
 	Tier  policy.Tier
 	Count int
-	// Bars are those of spent Budgets, for whose proxies there is no demand.
+	// Bars exclude the proxies that spent Budgets cover, so that the connections are no demand for
+	// those proxies.
 	Bars policy.Bars
 }
 
@@ -30,11 +33,13 @@ type need struct {
 	count  int
 }
 
-// move is a need that is being met on tier. It is demand for the pools of lower tiers.
+// move is a number of like requests that are being served by proxies of the given tier. They count
+// as demand for the pools of lower tiers.
 type move struct {
 	need
 	tier policy.Tier
-	// className is empty for a move that a gateway has reported.
+	// className is the picker's name for the requests' class. It is empty for a move that a gateway
+	// has reported.
 	className string
 }
 
@@ -46,10 +51,12 @@ type moveKey struct {
 
 func (m *move) key() moveKey { return moveKey{m.className, m.target, m.tier} }
 
-// moveTable counts the live leases that have moved up. It is not stored, so leases from before a restart do not count.
+// moveTable counts the live leases that are on a higher tier than a pool that could have served
+// them. It is not saved in the store, so leases from before a restart do not count.
 type moveTable map[moveKey]*move
 
-// add counts one more lease like m. It returns what to pass to remove when that ends, which is nil if the table is full.
+// add counts one more lease of the same kind as m. It returns the value to pass to remove when that
+// lease ends, which is nil if the table is full.
 func (t moveTable) add(m *move) *move {
 	counted := t[m.key()]
 	if counted == nil {
@@ -59,11 +66,13 @@ func (t moveTable) add(m *move) *move {
 		counted = &move{need: need{class: m.class.Clone(), target: m.target}, tier: m.tier, className: m.className}
 		t[m.key()] = counted
 	}
+
 	counted.count++
 	return counted
 }
 
-// dropSingle drops a kind that has a single lease, and reports whether there was one.
+// dropSingle drops an entry that counts only a single lease, and reports whether there was such an
+// entry.
 func (t moveTable) dropSingle() bool {
 	for key, m := range t {
 		if m.count == 1 {
@@ -74,7 +83,7 @@ func (t moveTable) dropSingle() bool {
 	return false
 }
 
-// remove counts one lease less. m can be nil.
+// remove counts one lease less in the entry m, which add has returned. m can be nil.
 func (t moveTable) remove(m *move) {
 	if m == nil {
 		return
@@ -85,17 +94,21 @@ func (t moveTable) remove(m *move) {
 	}
 }
 
-// movesOf converts what a gateway has reported.
+// movesOf converts the connections that a gateway has reported as using a higher tier.
 func movesOf(reported []MovedUp, sites *site.Index) []move {
 	moves := make([]move, len(reported))
 	for i, r := range reported {
-		moves[i] = move{need: need{class: r.class(), target: policy.Target{Host: r.Target}, count: r.Count}, tier: r.Tier}
+		moves[i] = move{
+			need: need{class: r.class(), target: policy.Target{Host: r.Target}, count: r.Count},
+			tier: r.Tier,
+		}
 		moves[i].class.Bars = append(sites.Bars(r.Target), r.Bars...)
 	}
 	return moves
 }
 
-// moves yields those of the live leases, and those of the gateways that are not silent. l.mu is held.
+// moves yields the traffic that uses a higher tier: first the live leases, and then the connections
+// of the gateways that still report. l.mu is held.
 func (l *Ledger) moves(now time.Time) iter.Seq[*move] {
 	return func(yield func(*move) bool) {
 		for _, m := range l.leases.moved {
@@ -103,6 +116,7 @@ func (l *Ledger) moves(now time.Time) iter.Seq[*move] {
 				return
 			}
 		}
+
 		for _, g := range l.gateways.byID {
 			if g.silent(now) {
 				continue

@@ -14,12 +14,14 @@ func TestMoves_ABusyKindDisplacesOneWithASingleLease(t *testing.T) {
 	for i := range maxMoves {
 		live = append(live, table.add(to(fmt.Sprint("site", i))))
 	}
+
 	for range 50 {
 		live = append(live, table.add(to("busy.example")))
 	}
 	if busy := table[to("busy.example").key()]; busy == nil || busy.count != 50 || len(table) != maxMoves {
 		t.Errorf("the busy kind is %+v, among %d", busy, len(table))
 	}
+
 	for _, m := range live {
 		table.remove(m)
 	}

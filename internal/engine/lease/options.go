@@ -24,81 +24,94 @@ const (
 	DefaultMaxRemembered  = 1_000_000
 	DefaultMaxCooldowns   = 50_000
 	DefaultMaxWaiting     = 10_000
-	// MaxTargets bounds the targets for which one proxy or exit is in cooldown.
+	// MaxTargets limits the number of targets for which one proxy or exit is in cooldown.
 	MaxTargets = 1024
 )
 
-// Options configure a Ledger. Zero values of the bounds stand for the defaults.
+// Options configure a Ledger. A limit that is left at zero gets its default.
 type Options struct {
 	// Fleet is required.
 	Fleet *fleet.Store
 	// Clock is required.
 	Clock clock.WithTicker
-	// Seed fixes the IDs of rotating vendors, for a simulation. If it is 0, they are random.
+	// Seed makes the exit IDs of rotating proxies reproducible, for a simulation. If it is 0, the
+	// IDs are random.
 	Seed uint64
-	// CooldownWindow is how long a proxy rests after a report, and how long an ended lease can still be reported on.
+	// CooldownWindow is how long a proxy is in cooldown after a report by default, and how long an
+	// ended lease can still be reported on.
 	CooldownWindow time.Duration
-	// MaxCooldown bounds the duration that a report may ask for.
+	// MaxCooldown is the longest cooldown that a report may ask for.
 	MaxCooldown time.Duration
-	// MaxLifetime bounds a lease's life from its grant, renewals included.
+	// MaxLifetime is the longest time that a lease can live after its grant, including renewals.
 	MaxLifetime time.Duration
-	// MaxLive bounds the leases live at one time; beyond it, or beyond a principal's share of it, Acquire refuses with ErrOverloaded.
+	// MaxLive limits the number of leases that are live at the same time. Beyond the limit, or
+	// beyond a principal's share of it, Acquire returns ErrOverloaded.
 	MaxLive int
-	// MaxRemembered bounds the ended leases kept for late reports; beyond it the oldest of the largest holder are forgotten early.
+	// MaxRemembered limits the number of ended leases that are remembered for late reports. Beyond
+	// the limit, the oldest ended leases of the principal that has the most are forgotten early.
 	MaxRemembered int
-	// MaxCooldowns bounds the cooldowns per target of all proxies and exits; Ledger.Report says what happens beyond it.
+	// MaxCooldowns limits the number of cooldowns for single targets, over all proxies and exits.
+	// Ledger.Report says what happens beyond the limit.
 	MaxCooldowns int
-	// MaxWaiting bounds the requests that wait at one time. Beyond it a request takes the place of the last one of the
-	// principal that has the most, if that is not its own; that one, otherwise the request itself, is refused as if it
-	// did not want to wait.
+	// MaxWaiting limits the number of requests that wait at the same time. At the limit, a new
+	// request displaces the newest waiting request of the principal that has the most, unless that
+	// is its own principal. The displaced request, or otherwise the new request, is refused as if
+	// it had not asked to wait.
 	MaxWaiting int
-	// StartupHold is for how long after this ledger first grants proxies with a cap are kept back: leases that the ledger
-	// before granted may still be held on them. 0 for not at all.
+	// StartupHold is how long proxies with a cap are not leased once this ledger may first grant,
+	// because leases that the previous ledger granted may still be held on them. 0 means no hold.
 	StartupHold time.Duration
-	// GatewayGrace is how long gateways get to reconnect to a new leader before a drain can end; 0 if there are no gateways.
+	// GatewayGrace is how long gateways get to reconnect to a new leader before a drain can end. It
+	// is 0 if there are no gateways.
 	GatewayGrace time.Duration
-	// MayGrant says whether this process may commit anything for clients now; nil for always. It is called with the
-	// ledger's lock held and must neither block nor call the ledger.
+	// MayGrant says whether this process may now commit changes for clients, such as grants. Nil means
+	// always. It is called with the ledger's lock held, and must neither block nor call the ledger.
 	MayGrant func() bool
-	// InTerm says whether it is certain that no other ledger grants; nil for always. While it is
-	// false, the store is not loaded, and capped proxies are withheld if SharedStore or StartupHold is
-	// set. It is called like MayGrant.
+	// InTerm says whether it is certain that no other ledger grants leases. Nil means always. While
+	// it is false, the store is not loaded, and proxies with a cap are not leased if SharedStore or
+	// StartupHold is set. It is called under the same conditions as MayGrant.
 	InTerm func() bool
 	// SharedStore says that another replica can load Store while this one is still running.
 	SharedStore bool
-	// Store keeps leases, sessions and cooldowns across restarts. It can be nil. Start loads it once MayGrant is true, which must not be
-	// before Fleet is complete, and closes it. With a store, MayGrant is also called without the lock.
+	// Store keeps leases, sessions and cooldowns across restarts. It can be nil. Start loads the
+	// store once MayGrant is true, and closes it at the end. MayGrant must not be true before Fleet
+	// has all proxies. With a store, MayGrant is also called without the ledger's lock.
 	Store store.Store
-	// StoreSecret encrypts what depends on proxy credentials. It must be the same for every leader, and must not be in the store.
+	// StoreSecret is the secret for encrypting the stored values that are derived from proxy
+	// credentials. It must be the same for every leader, and must not be in the store.
 	StoreSecret string
 	// StoreTimeout is how long a write may take before the store counts as unreachable.
 	StoreTimeout time.Duration
-	// Sites returns the current Sites. It is called with the ledger's lock held, and must neither block nor call the ledger. It can be nil.
+	// Sites returns the current Sites. It is called with the ledger's lock held, and must neither
+	// block nor call the ledger. It can be nil.
 	Sites func() *site.Index
 	// Log gets the changes of the store's state.
 	Log logr.Logger
-	// OnCooldown is told of every report that has a proxy of the fleet rest. It may be called by several goroutines at a time,
-	// in any order, and must not block. Nil for nobody.
+	// OnCooldown is called for every report that puts a proxy of the fleet into cooldown. It may be
+	// called by several goroutines at a time, in any order, and must not block. It can be nil.
 	OnCooldown func(Cooldown)
-	// OnDemand is told of a pool that requests want to grow. It is called with the ledger's lock held, and must neither block nor call
-	// the ledger. It can be nil.
+	// OnDemand is called with a pool that should grow because requests need it. It is called with
+	// the ledger's lock held, and must neither block nor call the ledger. It can be nil.
 	OnDemand func(pool types.NamespacedName)
-	// OnUse is told of each proxy that is leased, has a lease renewed, or has carried a gateway's traffic. OnShortage is told of each
-	// request that finds no free proxy, before the request waits. Both are called without the lock, must not block, and can be nil.
+	// OnUse is told of each proxy that is leased, has a lease renewed, or has carried a gateway's
+	// traffic. OnShortage is told of each request that finds no free proxy, before the request
+	// waits. Both are called without the lock, must not block, and can be nil.
 	OnUse      func(*fleet.Proxy)
 	OnShortage func(policy.Filter)
-	// OnWait is told of each request that begins to wait, and done of the end of that wait. They are called like OnShortage.
+	// OnWait is called for each request that begins to wait, and the returned done is called when that
+	// wait ends. Both are called without the ledger's lock and must not block. OnWait can be nil.
 	OnWait func(policy.Filter) (done func())
 }
 
-// Cooldown is a rest that a report was the cause of.
+// Cooldown describes a cooldown that a report has started or extended.
 type Cooldown struct {
 	Proxy     types.NamespacedName
 	Principal string
 	Result    Result
-	// Target is a canonical host name, empty for every target; it is what a client has sent.
+	// Target is a canonical host name, or empty for every target. Its value comes from a client.
 	Target string
-	// Until is when this rest ends; an earlier one may last longer.
+	// Until is when the cooldown from this report ends. A cooldown from an earlier report may last
+	// longer.
 	Until time.Time
 }
 
@@ -107,6 +120,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Fleet == nil || o.Clock == nil {
 		return o, errors.New("lease: Fleet and Clock are required")
 	}
+
 	defaulted(&o.CooldownWindow, DefaultCooldownWindow)
 	defaulted(&o.MaxCooldown, DefaultMaxCooldown)
 	defaulted(&o.MaxLifetime, DefaultMaxLifetime)
@@ -115,10 +129,12 @@ func (o Options) withDefaults() (Options, error) {
 	defaulted(&o.MaxCooldowns, DefaultMaxCooldowns)
 	defaulted(&o.StoreTimeout, DefaultStoreTimeout)
 	defaulted(&o.MaxWaiting, DefaultMaxWaiting)
-	if o.CooldownWindow < 0 || o.MaxCooldown < 0 || o.MaxWaiting < 0 || o.StartupHold < 0 || o.MaxLifetime < 0 || o.MaxLive < 0 || o.MaxRemembered < 0 || o.MaxCooldowns < 0 {
+	if o.CooldownWindow < 0 || o.MaxCooldown < 0 || o.MaxWaiting < 0 || o.StartupHold < 0 ||
+		o.MaxLifetime < 0 || o.MaxLive < 0 || o.MaxRemembered < 0 || o.MaxCooldowns < 0 {
 		return o, fmt.Errorf("lease: bounds must not be negative (cooldown window %v, lifetime %v, leases %d)",
 			o.CooldownWindow, o.MaxLifetime, o.MaxLive)
 	}
+
 	if o.InTerm == nil {
 		o.InTerm = func() bool { return true }
 	}

@@ -13,15 +13,18 @@ type position struct {
 	key   string
 }
 
-// pageOfSeats returns up to limit entries that sort after the given position, and whether there are more. keep selects the seats,
-// and entries returns those of one seat by key.
-func pageOfSeats[T any](ro *roster, after position, limit int, keep func(*seat) bool, entries func(*seat) map[string]T) (page []T, more bool) {
+// pageOfSeats returns up to limit entries that sort after the given position, and whether there are
+// more. keep selects the proxies, and entries returns the entries of one proxy by key.
+func pageOfSeats[T any](
+	ro *roster, after position, limit int, keep func(*seat) bool, entries func(*seat) map[string]T,
+) (page []T, more bool) {
 	var seats []*seat
 	for name, s := range ro.seats {
 		if compareNames(name, after.proxy) >= 0 && keep(s) {
 			seats = append(seats, s)
 		}
 	}
+
 	slices.SortFunc(seats, func(a, b *seat) int { return compareNames(a.proxy.Key, b.proxy.Key) })
 	for _, s := range seats {
 		byKey := entries(s)

@@ -20,16 +20,19 @@ func TestCooldownTable_ExtendsButNeverShortensAndExpiresInOrder(t *testing.T) {
 		c, _ := table.start(set, cooldownRequest{target: target, result: result, until: epoch.Add(lasts)}, epoch)
 		return c
 	}
-	shop, news := start("shop.example", ResultBanned, 2*time.Minute), start("news.example", ResultRateLimited, time.Minute)
+	shop, news := start("shop.example", ResultBanned,
+		2*time.Minute), start("news.example", ResultRateLimited, time.Minute)
 	start("shop.example", ResultRateLimited, time.Second)
 	start("news.example", ResultRateLimited, 3*time.Minute)
 
 	www := policy.Target{Host: "www.shop.example"}
-	if got := set.addTo(policy.Cooldown{}, www, epoch); got != (policy.Cooldown{Until: epoch.Add(2 * time.Minute), Banned: true}) {
+	if got := set.addTo(policy.Cooldown{}, www,
+		epoch); got != (policy.Cooldown{Until: epoch.Add(2 * time.Minute), Banned: true}) {
 		t.Errorf("a subdomain has %+v", got)
 	}
 	now := epoch.Add(2 * time.Minute)
-	if len(table.setsFor(www, 1)) != 1 || table.takeExpired(now) != shop || table.takeExpired(now) != nil || len(table.setsFor(www, 1)) != 0 {
+	if len(table.setsFor(www, 1)) != 1 || table.takeExpired(now) != shop ||
+		table.takeExpired(now) != nil || len(table.setsFor(www, 1)) != 0 {
 		t.Error("exactly the cooldown for shop.example must end after two minutes, and leave the index")
 	}
 	if !shop.ended() || news.ended() {
@@ -39,16 +42,20 @@ func TestCooldownTable_ExtendsButNeverShortensAndExpiresInOrder(t *testing.T) {
 
 func TestSessionTable_ALostSessionStaysAliveUntilItWouldHaveExpired(t *testing.T) {
 	table, id := newSessionTable(time.Minute, newJournal(false)), sessionName("crawler", "s")
-	first, second := &record{id: "1", account: &account{}}, &record{id: "2", account: &account{}, expires: epoch.Add(time.Hour)}
+	first, second := &record{id: "1", account: &account{}}, &record{
+		id: "2", account: &account{}, expires: epoch.Add(time.Hour),
+	}
 	if table.bind(first, id, [16]byte{}) != nil || table.bind(second, id, [16]byte{}) != first || first.session != nil {
 		t.Fatal("a move must return the earlier lease, without its session")
 	}
+
 	table.unbind(second, endGone, epoch)
 	before := second.expires.Add(-time.Second)
 	table.expire(before)
 	if s := table.alive(id, before); s == nil || s.lastID != "2" {
 		t.Fatalf("before its expiry, the session is %+v", s)
 	}
+
 	table.expire(second.expires)
 	if len(table.byName) != 0 {
 		t.Error("the session is remembered after its expiry")
@@ -59,7 +66,9 @@ func TestGatewayTable_ASilentGatewayStopsCounting(t *testing.T) {
 	table, key := newGatewayTable(0), fleet.LeaseKey{UID: "a"}
 	table.record(&GatewayReport{Gateway: "informed", Version: 7, Open: map[string]int{key.ID(): 3}}, nil, epoch)
 	table.record(&GatewayReport{Gateway: "behind", Version: 6}, nil, epoch.Add(time.Second))
-	for after, want := range map[time.Duration]int{GatewaySilence: 4, GatewaySilence + time.Second: 1, GatewaySilence + 2*time.Second: 0} {
+	for after, want := range map[time.Duration]int{
+		GatewaySilence: 4, GatewaySilence + time.Second: 1, GatewaySilence + 2*time.Second: 0,
+	} {
 		if got := table.users(key, 7, epoch.Add(after)); got != want {
 			t.Errorf("after %s a drain waits for %d users, want %d", after, got, want)
 		}
@@ -73,7 +82,7 @@ func TestWaiters_ARepeatedRequestGetsTheLeaseOfTheFirst(t *testing.T) {
 	}
 	first, twin, other := join(1), join(1), join(2)
 	ws.answer(first, outcome{lease: Lease{ID: "1"}})
-	ws.answerTwins(&first.claim, Lease{ID: "1"})
+	ws.answerRepeats(&first.claim, Lease{ID: "1"})
 	if got, served := twin.served(); !served || got.lease.ID != "1" {
 		t.Errorf("the repeated request got %+v", got)
 	}

@@ -8,22 +8,26 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// maxNeedsChecked bounds the needs that are compared with every member of a pool while the lock is held.
+// maxNeedsChecked limits how many groups of like requests are compared with every member of a pool
+// while the ledger's lock is held.
 const maxNeedsChecked = 16
 
-// Use is what the ledger knows of one member of a pool.
+// Use describes the load and the bans of one member of a pool.
 type Use struct {
-	// Load counts its leases, and the gateway connections that have none.
+	// Load counts the member's leases, plus the gateway connections through it that have no lease.
 	Load int
-	// LastUsed is when it last got a lease or carried gateway traffic.
+	// LastUsed is when the member last got a lease or carried gateway traffic.
 	LastUsed time.Time
-	// Bans counts the banned reports within the cooldown window, once per lease.
+	// Bans counts the reports of a ban on the member within the cooldown window, at most once per lease.
 	Bans int
-	// ExitBannedSince is the start of the oldest ban of its exit that was reported on another proxy, or zero.
+	// ExitBannedSince is the start of the oldest ban that applies to the member's exit but was
+	// reported on another proxy. It is zero if there is no such ban.
 	ExitBannedSince time.Time
-	// Unusable says that it cannot serve requests that wait or have moved up, because of a cooldown or its attributes.
+	// Unusable says that a cooldown or the member's attributes keep it from serving requests that
+	// wait or that went to a higher tier.
 	Unusable bool
-	// Awaited says that requests wait, in the ledger or in a gateway, for a target that has banned the member. It is false if Bans is 0.
+	// Awaited says that requests wait, in the ledger or in a gateway, for a target that has banned
+	// the member. It is false if Bans is 0.
 	Awaited bool
 }
 
@@ -41,11 +45,12 @@ func (l *Ledger) RemovePool(key types.NamespacedName) {
 	l.demand.remove(key)
 }
 
-// Observe returns the demand on the pool under key and the use of each named member, all as of one instant. A pool that SetPool has
-// not added has no demand.
+// Observe returns the demand on the pool under key, and the Use of each named member, all as of one
+// instant. A pool that SetPool has not added has no demand.
 func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []Use) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	demand, needs := l.demand.observe(key, &l.waiters.lines, l.moves(now))
 	needs = needs[:min(len(needs), maxNeedsChecked)]
@@ -56,6 +61,7 @@ func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []
 		if s == nil {
 			continue
 		}
+
 		uses[i] = Use{
 			Load:            s.rank().Load + l.gateways.unleasedOn(s.key, now),
 			LastUsed:        s.lastUsed,
@@ -64,6 +70,7 @@ func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []
 				return !n.class.Matches(s.proxy) || s.cooldownFor(n.target, now).Active()
 			}),
 		}
+
 		if s.account != nil {
 			uses[i].Bans = s.account.bans.countAfter(now.Add(-l.o.CooldownWindow))
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// oracle repeats, as naively as possible, what the ledger must know. It judges single grants and refusals.
+// oracle repeats, as naively as possible, what the ledger must know. It judges single grants and
+// refusals.
 type oracle struct {
 	now       time.Time
 	held      map[string]Lease
@@ -40,11 +41,16 @@ func (o *oracle) leasable(p *fleet.Proxy, target string) bool {
 func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFixture(t)
-		o := &oracle{now: epoch, held: map[string]Lease{}, cools: map[fleet.LeaseKey]map[string]time.Time{}, withdrawn: map[fleet.LeaseKey]bool{}}
+		o := &oracle{
+			now: epoch, held: map[string]Lease{}, cools: map[fleet.LeaseKey]map[string]time.Time{},
+			withdrawn: map[fleet.LeaseKey]bool{},
+		}
+
 		proxies := []string{"a", "b", "c"}
 		for i, n := range proxies {
 			f.put(n, withCap(int32(i)))
 		}
+
 		var ids []string
 		proxyName := rapid.SampledFrom(proxies)
 		target := rapid.SampledFrom([]string{"", "x.example", "y.example"})
@@ -66,6 +72,7 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 						candidates = append(candidates, p)
 					}
 				}
+
 				if refused := (*NoMatchError)(nil); errors.As(err, &refused) {
 					if len(candidates) > 0 || refused.Considered != f.fleet.Len() ||
 						refused.Considered != refused.AtCapacity+refused.InCooldown+refused.Unhealthy {
@@ -76,6 +83,7 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 				if err != nil || !o.leasable(f.fleet.Get(l.Proxy.Key), req.Target) {
 					t.Fatalf("granted %v, %v, which cannot be leased for %q", l.Key, err, req.Target)
 				}
+
 				for _, p := range candidates {
 					if o.live(p.LeaseKey()) < o.live(l.Key) {
 						t.Fatalf("granted %v although %v holds fewer leases", l.Key, p.Key)
@@ -88,6 +96,7 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 				if !ok {
 					t.Skip()
 				}
+
 				ttl := time.Duration(rapid.IntRange(1, 90_000).Draw(t, "ttl")) * time.Second
 				if renewed, err := f.ledger.Renew(context.Background(), l.ID, l.Principal, ttl); err == nil {
 					if !o.now.Before(l.ExpiresAt) || renewed.ExpiresAt.After(l.Start.Add(DefaultMaxLifetime)) {
@@ -108,8 +117,11 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 				if !ok {
 					t.Skip()
 				}
+
 				to := target.Draw(t, "target")
-				if f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: to}) == nil {
+				if f.ledger.Report(context.Background(), l.ID, Report{
+					Principal: l.Principal, Result: ResultBanned, Target: to,
+				}) == nil {
 					if to == "" {
 						to = l.Target
 					}
@@ -133,8 +145,10 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 			},
 			"verdict": func(t *rapid.T) {
 				n := proxyName.Draw(t, "proxy")
-				health := rapid.SampledFrom([]fleet.Health{fleet.Healthy, fleet.Unhealthy, fleet.HealthUnknown}).Draw(t, "health")
-				f.verdict(n, f.fleet.Get(name(n)).Subject(), health, time.Duration(rapid.IntRange(0, 99).Draw(t, "latency"))*time.Millisecond)
+				health := rapid.SampledFrom([]fleet.Health{fleet.Healthy, fleet.Unhealthy, fleet.HealthUnknown}).Draw(t,
+					"health")
+				f.verdict(n, f.fleet.Get(name(n)).Subject(), health,
+					time.Duration(rapid.IntRange(0, 99).Draw(t, "latency"))*time.Millisecond)
 			},
 			"replace": func(t *rapid.T) {
 				n := proxyName.Draw(t, "proxy")
@@ -167,11 +181,14 @@ func TestQueueKeepsOrderUnderAnyMoves(t *testing.T) {
 		at    time.Time
 		place int
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		q := queue[*item]{at: func(i *item) time.Time { return i.at }, place: func(i *item) *int { return &i.place }}
 		in := map[*item]bool{}
 		var order []*item
-		moment := rapid.Map(rapid.IntRange(0, 50), func(s int) time.Time { return epoch.Add(time.Duration(s) * time.Second) })
+		moment := rapid.Map(rapid.IntRange(0, 50), func(s int) time.Time {
+			return epoch.Add(time.Duration(s) * time.Second)
+		})
 		for n := range rapid.IntRange(1, 60).Draw(t, "operations") {
 			switch op := rapid.IntRange(0, 3).Draw(t, "op"); {
 			case op < 2 || len(order) == 0:
@@ -190,6 +207,7 @@ func TestQueueKeepsOrderUnderAnyMoves(t *testing.T) {
 				}
 			}
 		}
+
 		last := time.Time{}
 		for i, ok := q.due(epoch.Add(time.Hour)); ok; i, ok = q.due(epoch.Add(time.Hour)) {
 			if !in[i] || i.at.Before(last) {
@@ -198,6 +216,7 @@ func TestQueueKeepsOrderUnderAnyMoves(t *testing.T) {
 			last = i.at
 			delete(in, i)
 		}
+
 		if len(in) != 0 {
 			t.Fatalf("%d items never came", len(in))
 		}

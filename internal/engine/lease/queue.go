@@ -6,20 +6,23 @@ import (
 	"time"
 )
 
-// queue keeps items by a deadline, the earliest first. An item's place is written back to it, so that it can be moved
-// or taken out wherever it stands. The zero queue is not usable: use newQueue.
+// queue is a heap of items that are ordered by a deadline, with the earliest first. Each item's
+// position is written back into the item, so that any item can be moved or removed. The zero queue
+// is not usable: use newQueue.
 type queue[T any] struct {
 	entries []entry[T]
 	at      func(T) time.Time
 	place   func(T) *int
 }
 
-// newQueue returns an empty queue. at returns the deadline of an item, and place the field in which the queue keeps its position.
+// newQueue returns an empty queue. at returns the deadline of an item, and place the field in which
+// the queue keeps its position.
 func newQueue[T any](at func(T) time.Time, place func(T) *int) queue[T] {
 	return queue[T]{at: at, place: place}
 }
 
-// entry repeats its item's deadline: comparing two must not fetch the items themselves, which lie all over the memory.
+// entry is an item of a queue with a copy of its deadline. With the copy, comparing two entries
+// does not have to load the items, which are scattered in memory.
 type entry[T any] struct {
 	at   time.Time
 	item T
@@ -28,7 +31,7 @@ type entry[T any] struct {
 func (q *queue[T]) push(item T)   { heap.Push(q, item) }
 func (q *queue[T]) remove(item T) { heap.Remove(q, *q.place(item)) }
 
-// moved takes in that the item's deadline has changed.
+// moved restores the order of the queue after the item's deadline has changed.
 func (q *queue[T]) moved(item T) {
 	i := *q.place(item)
 	q.entries[i].at = q.at(item)
@@ -54,7 +57,7 @@ func (q *queue[T]) first() (item T, ok bool) {
 	return q.entries[0].item, true
 }
 
-// due takes out and returns the first item when its deadline is not after now.
+// due removes and returns the first item if its deadline is not after now.
 func (q *queue[T]) due(now time.Time) (item T, ok bool) {
 	if item, ok = q.first(); !ok || q.entries[0].at.After(now) {
 		return item, false
@@ -83,7 +86,8 @@ func (q *queue[T]) Pop() any {
 	item := q.entries[last].item
 	clear(q.entries[last:])
 	q.entries = q.entries[:last]
-	// A burst must not keep its memory for good.
+
+	// Shrink the slice, so that a burst of items does not hold on to its memory forever.
 	if c := cap(q.entries); c > 1024 && last < c/4 {
 		q.entries = append(make([]entry[T], 0, c/2), q.entries...)
 	}

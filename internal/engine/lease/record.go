@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// ending is how a lease came to its end.
+// ending says how a lease has ended.
 type ending uint8
 
 const (
@@ -34,21 +34,23 @@ type record struct {
 	// exit is nil unless the proxy rotates. spent says that the exit must not get new connections.
 	exit  *VendorExit
 	spent bool
-	// credentials are those that the holder was last given.
+	// credentials are the proxy credentials that the lease's holder was last given.
 	credentials *provider.Credentials
 	// key is set where the request had one; body goes with it.
 	key  keyName
 	body [32]byte
-	// session is the one whose current lease this is, or nil.
+	// session is the session whose current lease this is, or nil.
 	session *session
-	// moved is set if the lease counts as demand for a lower tier.
+	// moved is set if the lease counts as demand for a pool of a lower tier.
 	moved *move
-	// gateways may have connections under the lease. direct says that a client without a gateway has been given it.
+	// gateways may have connections under the lease. direct says that a client without a gateway
+	// has been given it.
 	gateways []string
 	direct   bool
 	// gatewayUntil is the latest time until which any gateway was allowed to use the lease.
 	gatewayUntil time.Time
-	// retired says that the lease ends as soon as its gateways have released it.
+	// retired says that the lease may no longer be used, and ends as soon as its gateways have
+	// released it.
 	retired bool
 	// sent says that the store may have the lease. version is its last change in the journal.
 	sent    bool
@@ -57,17 +59,21 @@ type record struct {
 	inLive, inAccount int
 }
 
-// lease describes r on p. While the Secret of p is unreadable, the holder keeps the credentials that it has.
+// lease returns the public description of r, whose proxy is p. While the Secret of p is unreadable,
+// the description has the credentials that the holder was last given.
 func (r *record) lease(p *fleet.Proxy) Lease {
 	if p.CredentialsMissing {
 		withLast := *p
 		withLast.Credentials = r.credentials
 		p = &withLast
 	}
+
 	r.credentials = p.Credentials
 	lease := Lease{
-		ID: r.id, Key: r.account.key, Proxy: p, Exit: r.exit, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
-		Start: r.start, ExpiresAt: r.expires, GatewayUntil: earlier(r.gatewayUntil, r.expires), TTL: r.ttl, Direct: r.direct, version: r.version,
+		ID: r.id, Key: r.account.key, Proxy: p, Exit: r.exit,
+		Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
+		Start: r.start, ExpiresAt: r.expires, GatewayUntil: earlier(r.gatewayUntil, r.expires),
+		TTL: r.ttl, Direct: r.direct, version: r.version,
 	}
 	if r.session != nil {
 		lease.Session = r.session.id
@@ -76,12 +82,14 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 	return lease
 }
 
-// heldBy records who was given r: a gateway, or a client if gateway is empty. r must already have its new expiry.
+// heldBy records who was given the lease r: a gateway, or a client if gateway is empty. r must
+// already have its new expiry.
 func (r *record) heldBy(gateway string, now time.Time) {
 	if gateway == "" {
 		r.direct = true
 		return
 	}
+
 	if !slices.Contains(r.gateways, gateway) {
 		r.gateways = append(r.gateways, gateway)
 	}

@@ -12,23 +12,28 @@ import (
 // Report is what a client saw when it used a proxy.
 type Report struct {
 	Principal string
-	// Shared says that the installation has other principals. A full table then ends a cooldown early, and never widens one.
+	// Shared says that the installation has other principals. At the limit on cooldowns, the ledger
+	// then ends another cooldown early, and never widens the new cooldown to every target.
 	Shared bool
 	Result Result
-	// Target is a canonical host name. If it is empty, the lease's target applies, and without one every target.
+	// Target is the canonical name of the host that the report is about. If it is empty, the lease's
+	// target applies. If the lease has no target either, the report applies to every target.
 	Target string
-	// Cooldown is how long the cooldown lasts, at most Options.MaxCooldown. Zero means Options.CooldownWindow.
+	// Cooldown is how long the cooldown lasts, at most Options.MaxCooldown. Zero means
+	// Options.CooldownWindow.
 	Cooldown time.Duration
-	// Exit is the name of an exit of a rotating proxy, or empty.
+	// Exit names the exit of a rotating proxy that the report is about. It can be empty.
 	Exit string
 
 	fromGateway bool
 }
 
-// Report records r for the lease id, which may have ended up to the cooldown window ago. The cooldown applies to the proxy and to
-// its exits, and only to the exits if the instance has left the fleet. If there is no room for another target, the cooldown applies
-// to every target; but if r.Shared is set, it displaces one of the principal that has the most. A report never shortens a cooldown otherwise.
-// A report on a rotating proxy starts none, and takes one exit out of use.
+// Report records r for the lease id, which may have ended up to the cooldown window ago. The
+// resulting cooldown applies to the proxy and to its exits, or only to the exits if the instance
+// has left the fleet. If there is no room for another target, the cooldown applies to every target;
+// but if r.Shared is set, it displaces a cooldown of the principal that has the most. Apart from
+// that, a report never shortens a cooldown. A report on a rotating proxy starts no cooldown, and
+// takes one exit out of use instead.
 //
 // Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant, ctx's error.
 func (l *Ledger) Report(ctx context.Context, id string, r Report) error {
@@ -47,12 +52,15 @@ func (l *Ledger) ReportProxy(ctx context.Context, key fleet.LeaseKey, r Report) 
 	})
 }
 
-// ReportSession is Report for the proxy that a session has or had under that name, so that a late report does not hit the proxy that the
-// session has moved to since. If the ledger does not remember the session on that proxy, the report applies to current, which is the
-// proxy under that name, or nil if there is none that the principal may see.
+// ReportSession is like Report, but for the session id and the named proxy that the session has or
+// had. Naming the proxy keeps a late report from hitting the proxy that the session has moved to
+// since. If the ledger does not remember the session on that proxy, the report applies to current.
+// current is the proxy that now has that name, or nil if there is none that the principal may see.
 //
 // Errors: ErrUnknownLease (for the session), ErrProxyGone, ErrResult, ErrMayNotGrant, ctx's error.
-func (l *Ledger) ReportSession(ctx context.Context, id string, proxy types.NamespacedName, current *fleet.Proxy, r Report) error {
+func (l *Ledger) ReportSession(
+	ctx context.Context, id string, proxy types.NamespacedName, current *fleet.Proxy, r Report,
+) error {
 	return l.report(ctx, r, func(now time.Time) (subject, error) {
 		s := l.sessions.byName[sessionName(r.Principal, id)]
 		if s == nil {
@@ -68,14 +76,15 @@ func (l *Ledger) ReportSession(ctx context.Context, id string, proxy types.Names
 	})
 }
 
-// subject is what a report is about.
+// subject is the proxy and the lease that a report is about.
 type subject struct {
 	account *account
 	// lease and its target are empty for a report without a lease.
 	lease, target string
 }
 
-// subjectOf returns the subject of a report on a live or remembered lease.
+// subjectOf returns the proxy and the target that a report on the lease id is about. The lease can
+// be live, or ended but still remembered.
 func (t *leaseTable) subjectOf(id, principal string, now time.Time) (subject, error) {
 	if r := t.owned(id, principal); r != nil {
 		return subject{account: r.account, lease: id, target: r.target}, nil
@@ -91,12 +100,14 @@ func (l *Ledger) report(ctx context.Context, r Report, find func(now time.Time) 
 	if !r.Result.Valid() {
 		return ErrResult
 	}
+
 	var started *Cooldown
 	version, err := l.update(func(now time.Time) error {
 		about, err := find(now)
 		if err != nil {
 			return err
 		}
+
 		l.reports[r.Result]++
 		switch {
 		case r.Result == ResultOK:
@@ -110,6 +121,7 @@ func (l *Ledger) report(ctx context.Context, r Report, find func(now time.Time) 
 	if err != nil || r.Result == ResultOK {
 		return err
 	}
+
 	if started != nil {
 		l.o.OnCooldown(*started)
 	}

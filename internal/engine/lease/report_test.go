@@ -15,32 +15,45 @@ func TestReportTargetFallsBack(t *testing.T) {
 		result             Result
 		refused, stillFree []string
 	}{
-		"Report": {"the report's own target counts", "a.example", "b.example", ResultBanned, []string{"b.example"}, []string{"a.example", ""}},
-		"Lease":  {"without one, the lease's", "a.example", "", ResultRateLimited, []string{"a.example"}, []string{"b.example", ""}},
+		"Report": {
+			"the report's own target counts", "a.example", "b.example",
+			ResultBanned, []string{"b.example"}, []string{"a.example", ""},
+		},
+		"Lease": {
+			"without one, the lease's", "a.example", "", ResultRateLimited,
+			[]string{"a.example"}, []string{"b.example", ""},
+		},
 		"Global": {"without either it rests for all", "", "", ResultBanned, []string{"a.example", ""}, nil},
 		"OK":     {"a good report changes nothing", "a.example", "", ResultOK, nil, []string{"a.example", ""}},
 	}
+
 	for n, tc := range cases {
 		t.Run(n, func(t *testing.T) {
 			f := newFixture(t)
 			f.put("a")
 			l := f.acquire(t, ask(tc.leased))
-			if err := f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: tc.result, Target: tc.reported}); err != nil {
+			if err := f.ledger.Report(context.Background(), l.ID, Report{
+				Principal: l.Principal, Result: tc.result, Target: tc.reported,
+			}); err != nil {
 				t.Fatal(err)
 			}
+
 			for _, target := range tc.refused {
 				want := NoMatchError{Considered: 1, InCooldown: 1, FreeAt: epoch.Add(DefaultCooldownWindow)}
 				if got := f.refused(t, ask(target)); got != want {
 					t.Errorf("%s: for %q: %+v, want %+v", tc.reason, target, got, want)
 				}
 			}
+
 			for _, target := range tc.stillFree {
 				f.acquire(t, ask(target))
 			}
 		})
 	}
+
 	f := newFixture(t)
-	wantErr(t, "an unknown result", f.ledger.Report(context.Background(), "x", Report{Principal: "crawler", Result: "meh"}), ErrResult)
+	wantErr(t, "an unknown result",
+		f.ledger.Report(context.Background(), "x", Report{Principal: "crawler", Result: "meh"}), ErrResult)
 }
 
 func TestCooldownOnlyLengthens(t *testing.T) {
@@ -122,7 +135,9 @@ func TestOnCooldownReportsTheProxyPrincipalAndTarget(t *testing.T) {
 	l := f.acquire(t, ask("a.example"))
 	report := func(result Result, target string) {
 		t.Helper()
-		if err := f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: result, Target: target}); err != nil {
+		if err := f.ledger.Report(context.Background(), l.ID, Report{
+			Principal: l.Principal, Result: result, Target: target,
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -130,7 +145,10 @@ func TestOnCooldownReportsTheProxyPrincipalAndTarget(t *testing.T) {
 	report(ResultBanned, "")
 	f.clock.Step(time.Second)
 	report(ResultRateLimited, "b.example")
-	wantErr(t, "an unknown lease", f.ledger.Report(context.Background(), "x", Report{Principal: l.Principal, Result: ResultBanned}), ErrUnknownLease)
+	wantErr(t, "an unknown lease",
+		f.ledger.Report(context.Background(), "x", Report{Principal: l.Principal, Result: ResultBanned}),
+		ErrUnknownLease)
+
 	want := []Cooldown{
 		{name("a"), l.Principal, ResultBanned, "a.example", epoch.Add(DefaultCooldownWindow)},
 		{name("a"), l.Principal, ResultRateLimited, "b.example", epoch.Add(DefaultCooldownWindow + time.Second)},
@@ -138,6 +156,7 @@ func TestOnCooldownReportsTheProxyPrincipalAndTarget(t *testing.T) {
 	if !slices.Equal(told, want) {
 		t.Errorf("told %+v, want %+v", told, want)
 	}
+
 	f.fleet.Remove(name("a"), "uid-a")
 	report(ResultBanned, "")
 	if len(told) != len(want) {

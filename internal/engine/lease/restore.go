@@ -13,14 +13,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )
 
-// restorer merges stored entries into a ledger. The ledger may have been serving without its store, and an entry may come twice, so
-// what is in memory wins. The bounds on leases and cooldowns do not apply, because nothing that was acknowledged may be lost.
+// restorer merges stored entries into a ledger. The ledger may have been serving without its store,
+// and an entry may come twice, so the state in memory takes precedence. The limits on leases and
+// cooldowns do not apply, because nothing that was acknowledged may be lost.
 type restorer struct {
 	ledger *Ledger
 	cipher exitCipher
-	// departed has accounts for the ended leases of proxies that have left. Late reports on them reach only their exits.
+	// departed holds accounts for the ended leases of proxies that have left the fleet. A late
+	// report on such a lease affects only the proxy's exits.
 	departed map[fleet.LeaseKey]*account
-	// inferred are the sessions that are known only from a lease that has expired. A stored session is more recent than that.
+	// inferred marks the sessions that are known only from a lease that has expired. A session's
+	// own stored entry is more recent, and so replaces an inferred session.
 	inferred   map[*session]bool
 	unreadable int
 }
@@ -47,13 +50,16 @@ func (r *restorer) restore(entries []store.Entry) {
 		case holdKey:
 			steps, err = decode(steps, e, r.runningHold)
 		}
+
 		if err != nil {
 			r.unreadable++
 		}
 	}
+
 	l := r.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	l.journal.on = false
 	for _, step := range steps {
@@ -70,8 +76,9 @@ func decode[T any](steps []func(time.Time), e store.Entry, apply func(*T, time.T
 	return append(steps, func(now time.Time) { apply(v, now) }), nil
 }
 
-// accountOf returns the account of a stored proxy. This replica's fleet may lag behind that of the last leader, so an unknown
-// proxy gets the cooldown window to appear.
+// accountOf returns the account of a stored proxy. This replica's fleet may lag behind the previous
+// leader's, so the account of an unknown proxy is kept for the cooldown window in case the proxy
+// appears.
 func (r *restorer) accountOf(p storedProxy, now time.Time) *account {
 	return r.ledger.roster.accountOrStray(p.key(), now)
 }
@@ -81,45 +88,61 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 	if l.leases.byID[id] != nil {
 		return
 	}
+
 	rec := &record{
-		id: id, principal: v.Principal, target: v.Target, proxy: types.NamespacedName{Namespace: v.Namespace, Name: v.Name},
+		id: id, principal: v.Principal, target: v.Target,
+		proxy: types.NamespacedName{Namespace: v.Namespace, Name: v.Name},
 		start: timeOf(v.Start), expires: timeOf(v.Expires), ttl: time.Duration(v.TTL) * time.Millisecond,
 		gateways: v.Gateways, direct: v.Direct, retired: v.Retired, sent: true,
 	}
 	if len(v.Gateways) > 0 {
 		rec.gatewayUntil = timeOf(cmp.Or(v.GatewayUntil, v.Expires))
 	}
+
 	live, key := v.Ended == "" && rec.expires.After(now), v.Proxy.key()
-	// Looking for an ended lease is slow when there are many, and remembering one twice does no harm.
+	// Only a live lease is checked against the ended leases. That search is slow when there are
+	// many, and remembering an ended lease twice does no harm.
 	if live {
 		if ended, _ := l.leases.ended.find(id, v.Principal, now); ended != nil {
 			return
 		}
 	}
+
 	if live || l.roster.known[key] != nil {
 		rec.account = r.accountOf(v.Proxy, now)
 	} else if rec.account = r.departed[key]; rec.account == nil {
 		rec.account = newAccount(key)
 		r.departed[key] = rec.account
 	}
+
 	for i, exit := range v.Exits {
 		if exit != "" && rec.account.exits[i] == (fleet.ExitKey{}) {
 			rec.account.exits[i] = fleet.ExitKey{Namespace: v.Namespace, ID: r.cipher.open(exit)}
 		}
 	}
+
 	if live {
 		r.liveLease(rec, v, now)
 		return
 	}
+
 	how, forget := endExpired, rec.expires.Add(l.o.CooldownWindow)
 	if v.Ended == endedGone {
 		how = endGone
 	} else if v.Ended != "" {
 		how = endReleased
 	}
+
 	l.leases.ended.add(rec, how, forget)
 	if v.Session != "" {
-		r.dormantSession(&storedSession{Principal: v.Principal, ID: v.Session, Selector: v.Selector, Target: v.Target, LastLease: id, Forget: millis(forget)}, true, now)
+		r.dormantSession(&storedSession{
+			Principal: v.Principal,
+			ID:        v.Session,
+			Selector:  v.Selector,
+			Target:    v.Target,
+			LastLease: id,
+			Forget:    millis(forget),
+		}, true, now)
 	}
 }
 
@@ -129,18 +152,25 @@ func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
 		rec.proxy = s.proxy.Key
 		rec.credentials = s.proxy.Credentials
 	}
+
 	if e := v.VendorExit; e != nil {
-		rec.exit = &VendorExit{Exit: rotating.Exit{Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices}, Expires: timeOf(e.Expires)}
+		rec.exit = &VendorExit{
+			Exit:    rotating.Exit{Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices},
+			Expires: timeOf(e.Expires),
+		}
 		rec.spent = e.Spent
 	}
+
 	if name := (keyName{v.Principal, v.Key}); v.Key != "" && l.leases.byKey[name] == nil {
 		rec.key = name
 		rec.body = v.Body
 	}
+
 	if v.Session != "" {
 		name := sessionName(v.Principal, v.Session)
 		other := l.sessions.byName[name]
-		// Of two leases of one session, the older only keeps its slot until it expires.
+		// If a session has two live leases, the newer becomes its lease. The older lease only keeps
+		// its slot until it expires.
 		if other == nil || other.lease == nil || other.lease.start.Before(rec.start) {
 			l.sessions.bind(rec, name, v.Selector)
 		}
@@ -153,6 +183,7 @@ func (r *restorer) dormantSession(v *storedSession, inferred bool, now time.Time
 		name: sessionName(v.Principal, v.ID), id: v.ID, selector: v.Selector, target: v.Target, lastID: v.LastLease,
 		lostUntil: timeOf(v.LostUntil), left: v.left(), forget: timeOf(v.Forget),
 	}
+
 	sessions := r.ledger.sessions
 	other := sessions.byName[s.name]
 	if !s.forget.After(now) || other != nil && (!r.inferred[other] || inferred && !other.forget.Before(s.forget)) {
@@ -161,6 +192,7 @@ func (r *restorer) dormantSession(v *storedSession, inferred bool, now time.Time
 	if other != nil {
 		sessions.drop(other)
 	}
+
 	r.inferred[s] = inferred
 	sessions.addDormant(s)
 }
@@ -169,6 +201,7 @@ func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
 	if !timeOf(v.Until).After(now) {
 		return
 	}
+
 	roster := r.ledger.roster
 	var set *cooldownSet
 	if v.Exit != "" {
@@ -176,7 +209,15 @@ func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
 	} else {
 		set = &r.accountOf(v.Proxy, now).cooldowns
 	}
-	req := cooldownRequest{principal: v.Principal, overflow: exceed, target: v.Target, result: v.Result, until: timeOf(v.Until), liftable: v.Liftable}
+
+	req := cooldownRequest{
+		principal: v.Principal,
+		overflow:  exceed,
+		target:    v.Target,
+		result:    v.Result,
+		until:     timeOf(v.Until),
+		liftable:  v.Liftable,
+	}
 	c := roster.startCooldown(set, req, now)
 	if timeOf(v.Since).Before(c.since) {
 		c.since = timeOf(v.Since)

@@ -29,19 +29,24 @@ func state(l *Ledger, ids []string) map[string]string {
 		_, err := l.Get(id, "crawler")
 		out["get "+id] = fmt.Sprint(err)
 	}
+
 	cooldowns, _ := l.Cooldowns(CooldownQuery{Keep: func(*fleet.Proxy) bool { return true }, Limit: 1000})
 	for _, c := range cooldowns {
 		out["cooldown "+c.Proxy.Key.Name+" "+c.Target] = fmt.Sprint(c.Result, c.Until.Unix())
 	}
+
 	_, uses := l.Observe(types.NamespacedName{Namespace: "ns"}, []string{"a", "b", "c"})
 	for i, u := range uses {
 		out[fmt.Sprint("use ", i)] = fmt.Sprint(u.Load, u.Bans, u.ExitBannedSince.Unix())
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for id, r := range l.leases.byID {
-		out["lease "+id] = fmt.Sprint(r.proxy, releasedKey(r.account.key), r.target, r.start.Unix(), r.expires.Unix(), r.ttl, r.key, r.body, r.gateways, r.direct, r.retired, l.leases.byKey[r.key] == r)
+		out["lease "+id] = fmt.Sprint(r.proxy, releasedKey(r.account.key), r.target, r.start.Unix(),
+			r.expires.Unix(), r.ttl, r.key, r.body, r.gateways, r.direct, r.retired, l.leases.byKey[r.key] == r)
 	}
+
 	for _, s := range l.sessions.byName {
 		out["session "+s.id] = fmt.Sprint(s.selector, s.target, s.lastID, s.lease != nil, s.left, s.lostUntil.Unix())
 	}
@@ -53,12 +58,14 @@ func state(l *Ledger, ids []string) map[string]string {
 	return out
 }
 
-// releasedKey has the fields of k that are stored, so that it prints as in the fixtures. A certificate is never part of a key.
+// releasedKey has the fields of k that are stored, so that it prints as in the fixtures. A
+// certificate is never part of a key.
 func releasedKey(k fleet.LeaseKey) any {
 	type endpoint struct {
 		scheme, host string
 		port         int32
 	}
+
 	return struct {
 		uid      string
 		attempt  int64
@@ -76,16 +83,23 @@ func TestRestore_ASuccessorHasTheSameState(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		f, ctx := newStoredFixture(rt, inFile(t.TempDir())), context.Background()
 		f.change = func(o *Options) { o.CooldownWindow = 200 * time.Second }
-		keys := []fleet.LeaseKey{f.put("a", withCap(2), exitAt("192.0.2.1")), f.put("b", exitAt("192.0.2.1")), f.put("c", bought)}
+		keys := []fleet.LeaseKey{
+			f.put("a", withCap(2), exitAt("192.0.2.1")), f.put("b", exitAt("192.0.2.1")), f.put("c", bought),
+		}
 		f.start(false)
 		defer f.crash()
+
 		f.awaitStore(true)
 		ids := []string{"unknown"}
 		pick := func(label string, values ...string) string { return rapid.SampledFrom(values).Draw(rt, label) }
 		ttl := func() time.Duration { return time.Duration(rapid.IntRange(60, 300).Draw(rt, "ttl")) * time.Second }
 		report := func() Report {
-			return Report{Principal: "crawler", Result: Result(pick("result", "banned", "rate_limited")), Target: pick("target", "", "x.example", "y.example")}
+			return Report{
+				Principal: "crawler", Result: Result(pick("result", "banned", "rate_limited")),
+				Target: pick("target", "", "x.example", "y.example"),
+			}
 		}
+
 		restart := func(*rapid.T) {
 			state(f.ledger, ids) // reading a lease whose proxy has gone ends it
 			before := state(f.ledger, ids)
@@ -95,11 +109,13 @@ func TestRestore_ASuccessorHasTheSameState(t *testing.T) {
 				rt.Fatalf("the state differs (-before +after):\n%s", diff)
 			}
 		}
+
 		// Most operations can be refused, and the state is compared whatever they did.
 		rt.Repeat(map[string]func(*rapid.T){
 			"acquire": func(*rapid.T) {
 				req := ask(pick("target", "", "x.example"))
-				req.TTL, req.Key, req.Body, req.Gateway = ttl(), pick("key", "", "k"), [32]byte{1}, pick("gateway", "", "g")
+				req.TTL, req.Key, req.Body, req.Gateway = ttl(), pick("key", "",
+					"k"), [32]byte{1}, pick("gateway", "", "g")
 				req.Session = Session{ID: pick("session", "", "s", "t"), Selector: [16]byte{2}}
 				if l, err := f.ledger.Acquire(ctx, req); err == nil {
 					ids = append(ids, l.ID)
@@ -109,11 +125,15 @@ func TestRestore_ASuccessorHasTheSameState(t *testing.T) {
 			"release": func(*rapid.T) { _ = f.ledger.Release(pick("id", ids...), "crawler") },
 			"report":  func(*rapid.T) { _ = f.ledger.Report(ctx, pick("id", ids...), report()) },
 			"clear": func(*rapid.T) {
-				_ = f.ledger.ClearCooldowns(ctx, rapid.SampledFrom(keys).Draw(rt, "proxy"), pick("target", "", "x.example"))
+				_ = f.ledger.ClearCooldowns(ctx, rapid.SampledFrom(keys).Draw(rt, "proxy"),
+					pick("target", "", "x.example"))
 			},
 			"end": func(*rapid.T) { _ = f.ledger.EndSession(ctx, "crawler", pick("session", "s", "t")) },
 			"gateway": func(*rapid.T) {
-				_, _ = f.ledger.ReportGateway(ctx, GatewayReport{Gateway: "g", Release: []string{pick("id", ids...)}, Extend: map[string]time.Duration{pick("id", ids...): ttl()}})
+				_, _ = f.ledger.ReportGateway(ctx, GatewayReport{
+					Gateway: "g", Release: []string{pick("id", ids...)},
+					Extend: map[string]time.Duration{pick("id", ids...): ttl()},
+				})
 			},
 			"replace": func(*rapid.T) {
 				keys[1] = f.put("b", attempt(keys[1].Attempt+1), exitAt(pick("exit", "192.0.2.1", "192.0.2.2")))
@@ -125,7 +145,8 @@ func TestRestore_ASuccessorHasTheSameState(t *testing.T) {
 	})
 }
 
-var updateStored = flag.Bool("update-stored", false, "write the fixtures of a new format version; never change those of a released one")
+var updateStored = flag.Bool("update-stored", false,
+	"write the fixtures of a new format version; never change those of a released one")
 
 // The fixtures were written by format version 1. Every later version must load them.
 func TestRestore_LoadsFormatVersion1(t *testing.T) {
@@ -140,10 +161,12 @@ func TestRestore_LoadsFormatVersion1(t *testing.T) {
 		wantErr(t, "copying", os.CopyFS(dir, os.DirFS(fixtures)), nil)
 		checkFixture(t, inFile(dir), fixtures+"file.want.json")
 	})
+
 	t.Run("valkey", func(t *testing.T) {
 		t.Parallel()
 		server := valkeytest.New(t, "")
 		open := func() store.Store { return valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test") }
+
 		// The dump is a list of commands, because one server cannot read the RDB files of every other.
 		var commands [][]any
 		if *updateStored {
@@ -156,9 +179,11 @@ func TestRestore_LoadsFormatVersion1(t *testing.T) {
 					commands = append(commands, []any{"SET", key, value, "EX", "3600"})
 				}
 			}
+
 			writeJSON(t, fixtures+"valkey.json", commands)
 			server.Do(t, "FLUSHALL")
 		}
+
 		readJSON(t, fixtures+"valkey.json", &commands)
 		for _, command := range commands {
 			server.Do(t, command...)
@@ -198,9 +223,11 @@ func writeFixture(t *testing.T, open func() store.Store, path string) {
 		change(&req)
 		ids = append(ids, f.acquire(t, req).ID)
 	}
+
 	wantErr(t, "ending a session", f.ledger.EndSession(t.Context(), "crawler", "ended"), nil)
 	for _, id := range ids[2:] {
-		wantErr(t, "reporting", f.ledger.Report(t.Context(), id, Report{Principal: "crawler", Result: ResultBanned}), nil)
+		wantErr(t, "reporting",
+			f.ledger.Report(t.Context(), id, Report{Principal: "crawler", Result: ResultBanned}), nil)
 	}
 	writeJSON(t, path, fixtureState{ids, state(f.ledger, ids)})
 	f.shutDown()
@@ -236,6 +263,7 @@ func TestStored_NothingAllowsGuessingAPassword(t *testing.T) {
 	if wantErr(t, "reading", err, nil); !strings.Contains(string(data), "shop.example") {
 		t.Fatal("the file lacks the lease")
 	}
+
 	for _, secret := range []string{"customer", "hunter2", f.fleet.Get(name("c")).ExitKeys()[1].ID} {
 		if strings.Contains(string(data), secret) {
 			t.Errorf("the file contains %s", secret)

@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// roster mirrors the fleet. It keeps the status of each proxy up to date, and tells the picker, the feeds and the waiting requests of
-// each change.
+// roster is the ledger's copy of the fleet. It keeps the status of each proxy up to date, and
+// passes each change on to the picker, the gateways' feeds and the waiting requests.
 type roster struct {
 	o         *Options
 	watch     *fleet.Watcher
@@ -46,62 +46,78 @@ func newRoster(o *Options, cooldowns *cooldownTable, feeds *feedSet, waiters *wa
 		blocks:   blockTable{},
 		trials:   trialTable{},
 		accounts: map[fleet.LeaseKey]*account{},
-		strays:   newQueue(func(a *account) time.Time { return a.strayUntil }, func(a *account) *int { return &a.inStrays }),
+		strays: newQueue(func(a *account) time.Time {
+			return a.strayUntil
+		}, func(a *account) *int { return &a.inStrays }),
 	}
+
 	ro.picker = ro.newPicker(picker.DefaultLimits())
 	return ro
 }
 
-// follow takes in what has changed in the fleet, and reports whether something had.
+// follow applies the pending changes of the fleet to the roster, and reports whether there were any.
 func (ro *roster) follow(now time.Time) bool {
 	select {
 	case <-ro.watch.Ready():
 	default:
 		return false
 	}
+
 	for _, c := range ro.o.Fleet.Changes(ro.watch) {
-		ro.takeIn(c.Key, c.Proxy, now)
+		ro.applyChange(c.Key, c.Proxy, now)
 	}
 	return true
 }
 
-// takeIn notes that the fleet holds p under name, or nothing if p is nil. The account of a lease key that has left is dropped.
-func (ro *roster) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Time) {
+// applyChange updates the roster to have the proxy p under name, or no proxy if p is nil. If a
+// lease key thereby leaves the fleet, its account is dropped.
+func (ro *roster) applyChange(name types.NamespacedName, p *fleet.Proxy, now time.Time) {
 	s := ro.seats[name]
 	if s != nil && s.proxy == p {
 		return
 	}
+
 	ro.feeds.proxyChanged(name)
 	sameKey := s != nil && p != nil && s.key == p.LeaseKey()
 	if sameKey && matchAlike(s.proxy, p) {
 		ro.updateSeat(s, p, now)
 		return
 	}
+
 	if s != nil {
 		ro.removeSeat(s)
 		if s.account != nil && !sameKey {
 			ro.drop(s.account, now)
 		}
 	}
+
 	if p != nil {
 		ro.addSeat(p, now)
 	}
 }
 
-// matchAlike reports whether a and b belong to the same classes of the picker.
+// matchAlike reports whether the proxies a and b match the same queries of the picker.
 func matchAlike(a, b *fleet.Proxy) bool {
-	return maps.Equal(a.Attributes, b.Attributes) && (a.Cap == 0) == (b.Cap == 0) && a.Tier == b.Tier && (a.Price.PerRequest == 0) == (b.Price.PerRequest == 0) &&
+	return maps.Equal(a.Attributes, b.Attributes) && (a.Cap == 0) == (b.Cap == 0) &&
+		a.Tier == b.Tier && (a.Price.PerRequest == 0) == (b.Price.PerRequest == 0) &&
 		a.FallbackCountry() == b.FallbackCountry() &&
-		a.Rotating.KeepsSessions() == b.Rotating.KeepsSessions() && maps.EqualFunc(a.Rotating.Selectable(), b.Rotating.Selectable(), slices.Equal)
+		a.Rotating.KeepsSessions() == b.Rotating.KeepsSessions() &&
+		maps.EqualFunc(a.Rotating.Selectable(), b.Rotating.Selectable(), slices.Equal)
 }
 
 func (ro *roster) addSeat(p *fleet.Proxy, now time.Time) {
-	s := &seat{proxy: p, key: p.LeaseKey(), offered: p.Withheld() == fleet.WithheldNot, status: policy.Status{Hindrance: policy.Unavailable}}
+	s := &seat{
+		proxy:   p,
+		key:     p.LeaseKey(),
+		offered: p.Withheld() == fleet.WithheldNot,
+		status:  policy.Status{Hindrance: policy.Unavailable},
+	}
 	ro.seats[p.Key] = s
 	ro.known[s.key] = s
 	if a := ro.accounts[s.key]; a != nil {
 		a.attach(s)
 	}
+
 	ro.exits.move(s, p.ExitKeys())
 	ro.picker.Add(&s.entry, s, p, s.rank())
 	ro.refresh(s, now)
@@ -125,16 +141,19 @@ func (ro *roster) removeSeat(s *seat) {
 	if s.account != nil {
 		s.account.cooldowns.seats = nil
 	}
+
 	s.gone = true
 	ro.picker.Remove(&s.entry)
 	ro.exits.move(s, [2]fleet.ExitKey{})
 }
 
-// refresh recomputes the status of s after something that it depends on has changed. s can be nil.
+// refresh recomputes the status of the proxy s after something that the status depends on has
+// changed. s can be nil.
 func (ro *roster) refresh(s *seat, now time.Time) {
 	if s == nil {
 		return
 	}
+
 	wasFree := s.free()
 	state := ro.stateOf(s, now)
 	s.status = state.Status()
@@ -145,7 +164,7 @@ func (ro *roster) refresh(s *seat, now time.Time) {
 	}
 }
 
-// stateOf describes s for a request without a target.
+// stateOf returns the availability of the proxy s for a request without a target.
 func (ro *roster) stateOf(s *seat, now time.Time) policy.Exit {
 	switch {
 	case !s.offered || ro.journal.withholds(s.proxy):
@@ -155,6 +174,7 @@ func (ro *roster) stateOf(s *seat, now time.Time) policy.Exit {
 	case s.withdrawn():
 		return policy.Exit{}
 	}
+
 	state := policy.Exit{Available: true, Cooldown: s.cooldownFor(policy.Target{}, now)}
 	if s.account != nil && s.account.full(s.proxy.Cap) {
 		first, _ := s.account.held.first()
@@ -164,8 +184,9 @@ func (ro *roster) stateOf(s *seat, now time.Time) policy.Exit {
 	return state
 }
 
-// refreshAfterCooldown is refresh after a cooldown has stopped applying to s. Requests may be waiting for that target although s was
-// free for others.
+// refreshAfterCooldown is like refresh, for use after a cooldown has stopped applying to the proxy
+// s. It offers s to the waiting requests even if s was already free for other targets, because
+// requests may be waiting for the cooldown's target.
 func (ro *roster) refreshAfterCooldown(s *seat, now time.Time) {
 	ro.refresh(s, now)
 	if s.free() {

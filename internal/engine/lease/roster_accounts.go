@@ -19,12 +19,14 @@ func (ro *roster) account(key fleet.LeaseKey) *account {
 	return a
 }
 
-// accountOrStray is account for a key that the fleet may not hold. The account of such a key is kept for the cooldown window.
+// accountOrStray is like account, but for a key that the fleet may not hold. The account of such a
+// key is kept for the cooldown window.
 func (ro *roster) accountOrStray(key fleet.LeaseKey, now time.Time) *account {
 	a := ro.account(key)
 	if a.seat() != nil {
 		return a
 	}
+
 	a.strayUntil = now.Add(ro.o.CooldownWindow)
 	if a.inStrays >= 0 {
 		ro.strays.moved(a)
@@ -43,7 +45,7 @@ func (ro *roster) expireStrays(now time.Time) {
 	}
 }
 
-// drop ends the leases and cooldowns of a, and forgets it.
+// drop ends the leases and cooldowns of the account a, and forgets the account.
 func (ro *roster) drop(a *account, now time.Time) {
 	ro.onDrop(a, now)
 	ro.clearCooldowns(&a.cooldowns, anyTarget, now)
@@ -51,6 +53,7 @@ func (ro *roster) drop(a *account, now time.Time) {
 		ro.strays.remove(a)
 		a.inStrays = -1
 	}
+
 	if s := a.seat(); s != nil {
 		s.account = nil
 	}
@@ -85,6 +88,7 @@ func (ro *roster) readmit(key fleet.LeaseKey, now time.Time) {
 	if s := a.seat(); s != nil && a.withdrawn {
 		ro.feeds.proxyChanged(s.proxy.Key)
 	}
+
 	a.withdrawn = false
 	if a.seat() == nil && a.idle() {
 		ro.drop(a, now)

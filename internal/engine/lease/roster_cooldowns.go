@@ -9,8 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// applyReport puts the subject into cooldown for the report's target, or for all hosts of the Site that names it. It returns the cooldown
-// if the proxy is still in the fleet, and otherwise nil.
+// applyReport puts the reported proxy into cooldown for the report's target, or for all hosts of
+// the Site that names this target. It returns the cooldown if the proxy is still in the fleet, and
+// otherwise nil.
 func (ro *roster) applyReport(r Report, about subject, now time.Time) *Cooldown {
 	a, target := about.account, cmp.Or(r.Target, about.target)
 	hosts, length := []string{target}, r.Cooldown
@@ -20,20 +21,24 @@ func (ro *roster) applyReport(r Report, about subject, now time.Time) *Cooldown 
 			hosts = shared
 		}
 	}
+
 	until := now.Add(cmp.Or(min(length, ro.o.MaxCooldown), ro.o.CooldownWindow))
 	req := cooldownRequest{principal: r.Principal, result: r.Result, until: until}
-	req.liftable = r.fromGateway && length == 0 // A Site's cooldown is kept as it is.
+	req.liftable = r.fromGateway && length == 0 // A gateway may not lift a cooldown whose length a Site sets.
 	if r.Shared {
 		req.overflow = displace
 	}
+
 	for _, host := range hosts {
 		req.target = host
 		ro.coolAccount(a, req, now)
 	}
+
 	s := a.seat()
 	if s == nil {
 		return nil
 	}
+
 	if r.Result == ResultBanned {
 		a.bans.add(ban{about.lease, target, now}, now.Add(-ro.o.CooldownWindow))
 		ro.journal.bans(a)
@@ -41,7 +46,8 @@ func (ro *roster) applyReport(r Report, about subject, now time.Time) *Cooldown 
 	return &Cooldown{Proxy: s.proxy.Key, Principal: r.Principal, Result: r.Result, Target: target, Until: until}
 }
 
-// coolAccount starts a cooldown for the exits of a, and for a itself unless it has been dropped.
+// coolAccount starts a cooldown for the exits of the account a, and for the account itself unless
+// it has been dropped.
 func (ro *roster) coolAccount(a *account, req cooldownRequest, now time.Time) {
 	for _, key := range a.exits {
 		if key != (fleet.ExitKey{}) {
@@ -60,11 +66,13 @@ func (ro *roster) startCooldown(set *cooldownSet, req cooldownRequest, now time.
 	} else {
 		set.id = set.account.key.ID()
 	}
+
 	c, displaced := ro.cooldowns.start(set, req, now)
 	if displaced != nil {
 		ro.journal.cooldown(displaced)
 		ro.cooldownEnded(displaced, now)
 	}
+
 	ro.journal.cooldown(c)
 	ro.feeds.cooldownChanged(c)
 	for _, s := range set.seats {
@@ -75,7 +83,7 @@ func (ro *roster) startCooldown(set *cooldownSet, req cooldownRequest, now time.
 
 func anyTarget(string) bool { return true }
 
-// clearCooldowns ends the cooldowns of set early whose target is selected.
+// clearCooldowns ends, ahead of time, each cooldown of set for whose target selected returns true.
 func (ro *roster) clearCooldowns(set *cooldownSet, selected func(target string) bool, now time.Time) {
 	for _, c := range slices.Clone(set.byTarget) {
 		if selected(c.target) {

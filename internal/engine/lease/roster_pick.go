@@ -10,14 +10,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// passedOver is how many proxies in cooldown for one target the picker skips one by one. With more, the target may get a
-// ranking of its own.
-const passedOver = 64
+// maxSkipped is the maximum number of proxies in cooldown for one target that the picker skips one
+// by one. If there are more, the picker may build a separate ranking for that target.
+const maxSkipped = 64
 
-// maxPassedSets is what that many reports can put into cooldown: an account and up to two exits each.
-const maxPassedSets = 3 * passedOver
+// maxSkippedSets is how many sets of cooldowns maxSkipped reports can fill. Each report puts one
+// account and up to two exits into cooldown.
+const maxSkippedSets = 3 * maxSkipped
 
-// newPicker returns an empty picker for the seats of the roster.
+// newPicker returns an empty picker for the roster's proxies.
 func (ro *roster) newPicker(limits picker.Limits) *picker.Picker[*seat] {
 	return picker.New(ro.o.Fleet, func(name types.NamespacedName) *picker.Entry[*seat] {
 		if s := ro.seats[name]; s != nil {
@@ -27,26 +28,28 @@ func (ro *roster) newPicker(limits picker.Limits) *picker.Picker[*seat] {
 	}, limits)
 }
 
-// pick returns the best seat for q that is not in avoid, or nil and the reason why there is none.
+// pick returns the best proxy for q that is not in avoid, or nil and the reason why there is none.
 func (ro *roster) pick(q picker.Query, avoid []types.NamespacedName, now time.Time) (*seat, picker.Refusal) {
-	var few [passedOver]*picker.Entry[*seat]
+	var few [maxSkipped]*picker.Entry[*seat]
 	best, refusal, _ := ro.picker.Pick(&q, ro.inCooldownFor(q.Target, few[:0]), avoid, now)
 	return best, refusal
 }
 
-// inCooldownFor describes the seats that are in cooldown for target. It appends their list to entries, which must be empty.
+// inCooldownFor tells the picker which proxies are in cooldown for target. It builds their list by
+// appending to entries, which must be empty.
 func (ro *roster) inCooldownFor(target policy.Target, entries []*picker.Entry[*seat]) picker.Cooldowns[*seat] {
-	sets := ro.cooldowns.setsFor(target, maxPassedSets)
+	sets := ro.cooldowns.setsFor(target, maxSkippedSets)
 	many := picker.Cooldowns[*seat]{Many: true, Estimate: len(sets)}
-	if len(sets) > maxPassedSets {
+	if len(sets) > maxSkippedSets {
 		return many
 	}
+
 	for set := range sets {
 		for _, s := range set.seats {
 			if slices.Contains(entries, &s.entry) {
 				continue
 			}
-			if len(entries) == passedOver {
+			if len(entries) == maxSkipped {
 				return many
 			}
 			entries = append(entries, &s.entry)

@@ -9,23 +9,27 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// seat is the ledger's record of one proxy of the fleet. A proxy gets a new seat when its lease key or anything in matchAlike changes,
-// because the picker requires an entry to keep matching the same queries. The ledger's mutex guards it.
+// seat is the ledger's record of one proxy of the fleet. A proxy gets a new seat when its lease key
+// or a property that matchAlike compares changes, because the picker requires an entry to keep
+// matching the same queries. The ledger's mutex guards the seat.
 type seat struct {
 	entry picker.Entry[*seat]
-	// gone: the seat has left.
+	// gone says that this record has been removed from the roster.
 	gone  bool
 	proxy *fleet.Proxy
 	key   fleet.LeaseKey
-	// offered is what the fleet says, worked out once per snapshot.
+	// offered says that the fleet does not withhold the proxy. It is computed once for each
+	// snapshot of the proxy.
 	offered bool
-	// account is nil while nothing is kept for the proxy.
+	// account holds the proxy's leases, cooldowns and bans. It is nil while the ledger keeps none
+	// of these for the proxy.
 	account *account
-	// exits are those of Proxy.ExitKeys; either can be nil.
+	// exits are the exits that Proxy.ExitKeys names. Either element can be nil.
 	exits [2]*exit
 	// lastUsed is when the proxy last got a lease or carried gateway traffic.
 	lastUsed time.Time
-	// status is as of the last change, and considers only the cooldowns for every target. full says that the cap was reached then.
+	// status is as of the last change, and considers only the cooldowns for every target. full says
+	// that the cap was reached then.
 	status policy.Status
 	full   bool
 }
@@ -35,18 +39,24 @@ func (s *seat) Status(target policy.Target, now time.Time) policy.Status {
 	if s.status.Hindrance == policy.Unavailable || target == (policy.Target{}) {
 		return s.status
 	}
-	return policy.Exit{Available: true, Full: s.full, FreeAt: s.status.FreeAt, Cooldown: s.cooldownFor(target, now)}.Status()
+
+	return policy.Exit{
+		Available: true,
+		Full:      s.full,
+		FreeAt:    s.status.FreeAt,
+		Cooldown:  s.cooldownFor(target, now),
+	}.Status()
 }
 
-// freeFor reports whether s can take a new lease for target.
+// freeFor reports whether the proxy can take a new lease for target.
 func (s *seat) freeFor(target policy.Target, now time.Time) bool {
 	return s.Status(target, now).Hindrance == policy.Free
 }
 
-// free reports whether s can take a new lease for some targets at least.
+// free reports whether the proxy can take a new lease for at least some targets.
 func (s *seat) free() bool { return s.status.Hindrance == policy.Free }
 
-// cooldownFor returns the sum of the cooldowns that apply to s for target.
+// cooldownFor returns the combined effect of the cooldowns that apply to the proxy for target.
 func (s *seat) cooldownFor(target policy.Target, now time.Time) (sum policy.Cooldown) {
 	for set := range s.cooldownSets() {
 		sum = set.addTo(sum, target, now)
@@ -54,7 +64,8 @@ func (s *seat) cooldownFor(target policy.Target, now time.Time) (sum policy.Cool
 	return sum
 }
 
-// cooldownSets yields the sets that apply to s: its own and those of its exits.
+// cooldownSets yields the sets of cooldowns that apply to the proxy: its account's set and the sets
+// of its exits.
 func (s *seat) cooldownSets() iter.Seq[*cooldownSet] {
 	return func(yield func(*cooldownSet) bool) {
 		if s.account != nil && !yield(&s.account.cooldowns) {
@@ -70,9 +81,14 @@ func (s *seat) cooldownSets() iter.Seq[*cooldownSet] {
 
 func (s *seat) withdrawn() bool { return s.account != nil && s.account.withdrawn }
 
-// rank returns the values by which s is ordered.
+// rank returns the values by which the picker orders the proxy.
 func (s *seat) rank() policy.Rank {
-	rank := policy.Rank{Tier: s.proxy.Tier, Latency: s.proxy.Latency(), Name: s.proxy.Key.Name, Namespace: s.proxy.Key.Namespace}
+	rank := policy.Rank{
+		Tier:      s.proxy.Tier,
+		Latency:   s.proxy.Latency(),
+		Name:      s.proxy.Key.Name,
+		Namespace: s.proxy.Key.Namespace,
+	}
 	if s.account != nil {
 		rank.Load = s.account.held.Len()
 		rank.LastUse = s.account.lastLeased
@@ -80,11 +96,13 @@ func (s *seat) rank() policy.Rank {
 	return rank
 }
 
-// rememberExits keeps the exits in the account, for reports that arrive after the proxy has lost its address or has left.
+// rememberExits copies the keys of the proxy's exits into its account, for reports that arrive
+// after the proxy has lost its address or has left the fleet.
 func (s *seat) rememberExits() {
 	if s.account == nil {
 		return
 	}
+
 	for i, e := range s.exits {
 		if e != nil {
 			s.account.exits[i] = e.key

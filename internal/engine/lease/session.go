@@ -6,41 +6,47 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// maxDormant bounds the sessions that are remembered after their lease has ended.
+// maxDormant limits how many sessions are remembered after their lease has ended.
 const maxDormant = 20_000
 
-// session is one principal's name for a series of leases.
+// session is a series of leases that one principal holds under one ID, one lease at a time.
 type session struct {
 	name     keyName
 	id       string
 	selector [16]byte
 	target   string
-	// lease is nil while the session is dormant. lastID is the ID of the current or last lease, for late reports.
+	// lease is nil while the session is dormant. lastID is the ID of the current or last lease, for
+	// late reports.
 	lease  *record
 	lastID string
-	// proxy is that of the lease lastID, and before the stay that came before it. Both can be unknown after a restart.
+	// proxy is that of the lease lastID, and before the stay that came before it. Both can be
+	// unknown after a restart.
 	proxy  types.NamespacedName
 	before stay
-	// exit identifies the exit of the lease lastID. It is empty for a dormant session after a restart.
+	// exit identifies the exit of the lease lastID. After a restart, it is empty for a session that
+	// has no live lease.
 	exit string
-	// movedFrom is the proxy of the lease before, if the session was alive and had another exit.
+	// movedFrom is the proxy of the session's previous lease. It is set only if the session was
+	// still alive and had another exit, which means that the session has moved.
 	movedFrom types.NamespacedName
-	// lostUntil is when a session whose proxy has gone would have expired.
+	// lostUntil is set if the session's proxy has gone. It is the time at which the session's lease
+	// would have expired.
 	lostUntil time.Time
-	// left is the proxy of a session that was ended on request.
+	// left is the proxy that the session had when it was ended on request.
 	left   types.NamespacedName
 	forget time.Time
 	// place and amongOwn are its positions among all dormant sessions and among those of its principal.
 	place, amongOwn int
 }
 
-// stay is one lease of a session.
+// stay records one lease of a session, and the proxy that the lease was on.
 type stay struct {
 	proxy types.NamespacedName
 	lease string
 }
 
-// leaseOn returns the ID of the session's last lease on the named proxy, or "" if neither of its last two was on it.
+// leaseOn returns the ID of the session's last lease on the named proxy, or "" if neither of the
+// session's last two leases was on that proxy.
 func (s *session) leaseOn(proxy types.NamespacedName) string {
 	switch proxy {
 	case s.proxy:
@@ -51,14 +57,15 @@ func (s *session) leaseOn(proxy types.NamespacedName) string {
 	return ""
 }
 
-// sessionTable has the sessions. One whose lease has ended is dormant, and is remembered for a while.
+// sessionTable holds the sessions. A session whose lease has ended is called dormant, and is
+// remembered for a while.
 type sessionTable struct {
-	// window is how long a dormant session is remembered.
+	// window is how long a session is remembered after its lease has ended.
 	window  time.Duration
 	journal *journal
 	byName  map[keyName]*session
 	dormant queue[*session]
-	// dormantOf has the same sessions by principal.
+	// dormantOf holds the dormant sessions, whose leases have ended, by principal.
 	dormantOf holdings[*session]
 }
 
@@ -85,7 +92,8 @@ func (t *sessionTable) hasLease(name keyName) bool {
 	return s != nil && s.lease != nil
 }
 
-// leftProxy returns the proxy that the named session had when it was ended on request, and whether it was.
+// leftProxy reports whether the named session was ended on request, and returns the proxy that the
+// session had then.
 func (t *sessionTable) leftProxy(name keyName) (_ types.NamespacedName, ended bool) {
 	if s := t.byName[name]; s != nil {
 		return s.left, s.left.Name != ""
@@ -93,7 +101,8 @@ func (t *sessionTable) leftProxy(name keyName) (_ types.NamespacedName, ended bo
 	return types.NamespacedName{}, false
 }
 
-// bind makes r the lease of the named session. It returns the lease that the session had until now, or nil.
+// bind makes r the lease of the named session. It returns the lease that the session had until now,
+// or nil.
 func (t *sessionTable) bind(r *record, name keyName, selector [16]byte) (previous *record) {
 	old, wasAlive := t.byName[name], t.alive(name, r.start) != nil
 	switch {
@@ -105,7 +114,17 @@ func (t *sessionTable) bind(r *record, name keyName, selector [16]byte) (previou
 		t.drop(old)
 		t.journal.session(name)
 	}
-	r.session = &session{name: name, id: name.key[len(sessionKeyPrefix):], selector: selector, target: r.target, lease: r, lastID: r.id, proxy: r.proxy}
+
+	r.session = &session{
+		name:     name,
+		id:       name.key[len(sessionKeyPrefix):],
+		selector: selector,
+		target:   r.target,
+		lease:    r,
+		lastID:   r.id,
+		proxy:    r.proxy,
+	}
+
 	r.session.exit = r.account.key.ID()
 	if r.exit != nil {
 		r.session.exit = r.exit.Name
@@ -116,16 +135,18 @@ func (t *sessionTable) bind(r *record, name keyName, selector [16]byte) (previou
 	if old != nil {
 		r.session.before = stay{old.proxy, old.lastID}
 	}
+
 	t.byName[name] = r.session
 	return previous
 }
 
-// unbind makes the session of r dormant, if r has one.
+// unbind detaches the ending lease r from its session, if it has one. The session becomes dormant.
 func (t *sessionTable) unbind(r *record, how ending, at time.Time) {
 	s := r.session
 	if s == nil {
 		return
 	}
+
 	r.session = nil
 	s.lease = nil
 	s.forget = at.Add(t.window)
@@ -139,11 +160,13 @@ func (t *sessionTable) unbind(r *record, how ending, at time.Time) {
 		s.left = r.proxy
 	case endNone, endExpired:
 	}
+
 	t.journal.session(s.name)
 	t.addDormant(s)
 }
 
-// addDormant remembers s until s.forget, or until there are too many and its principal has the most.
+// addDormant remembers the session s, which has no lease, until s.forget. It can be forgotten
+// earlier if there are too many such sessions and its principal has the most.
 func (t *sessionTable) addDormant(s *session) {
 	t.byName[s.name] = s
 	t.dormant.push(s)
@@ -153,13 +176,14 @@ func (t *sessionTable) addDormant(s *session) {
 	}
 }
 
-// endDormant ends a dormant session that has lost its proxy, so that its next use starts a new one.
+// endDormant ends a session that has lost its proxy and has no lease, so that the next use of its
+// ID starts a new session.
 func (t *sessionTable) endDormant(s *session) {
 	s.lostUntil = time.Time{}
 	t.journal.session(s.name)
 }
 
-// drop forgets a dormant session.
+// drop forgets a session whose lease has ended.
 func (t *sessionTable) drop(s *session) {
 	t.dormant.remove(s)
 	t.dormantOf.remove(s.name.principal, s)

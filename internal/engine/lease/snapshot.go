@@ -11,25 +11,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )
 
-// snapshot is an entry before it is encoded. It shares no memory with the ledger. A nil value deletes the key.
+// snapshot is an entry for the store before it is encoded. It shares no memory with the ledger. A
+// nil value deletes the key.
 type snapshot struct {
 	key   string
 	value any
 	ttl   time.Duration
 }
 
-// journalEverything notes all state as changed. Ended leases are left out, because the ledger keeps only a hash of their IDs. The ledger's lock is held.
+// journalEverything marks all of the ledger's state as changed, so that the next batch writes it. Ended
+// leases are left out, because the ledger keeps only a hash of their IDs. The ledger's lock is held.
 func (w *writer) journalEverything() {
 	l := w.ledger
 	for _, r := range l.leases.byID {
 		l.journal.lease(r)
 	}
+
 	for s := range l.sessions.dormant.all() {
 		l.journal.session(s.name)
 	}
 	for c := range l.cooldowns.byEnd.all() {
 		l.journal.cooldown(c)
 	}
+
 	for _, a := range l.roster.accounts {
 		if len(a.bans) > 0 {
 			l.journal.bans(a)
@@ -37,7 +41,8 @@ func (w *writer) journalEverything() {
 	}
 }
 
-// snapshots returns the current state of what has changed. The ledger's lock is held.
+// snapshots returns the entries to write for the changes c, with their current state. The ledger's
+// lock is held.
 func (w *writer) snapshots(c changed, withHold bool, now time.Time) []snapshot {
 	out, window := make([]snapshot, 0, c.len()+1), w.o.CooldownWindow
 	for r, end := range c.leases {
@@ -49,22 +54,26 @@ func (w *writer) snapshots(c changed, withHold bool, now time.Time) []snapshot {
 			out = append(out, snapshot{key: leaseKey(r)})
 		}
 	}
+
 	for name := range c.sessions {
 		key := sessionPrefix + name.principal + ":" + name.key[len(sessionKeyPrefix):]
 		if s := w.ledger.sessions.byName[name]; s != nil && s.lease == nil {
 			out = append(out, snapshot{key, &storedSession{
-				name.principal, s.id, s.selector, s.target, s.lastID, millis(s.lostUntil), s.left.Namespace, s.left.Name, millis(s.forget),
+				name.principal, s.id, s.selector, s.target, s.lastID, millis(s.lostUntil),
+				s.left.Namespace, s.left.Name, millis(s.forget),
 			}, s.forget.Sub(now)})
 		} else {
 			out = append(out, snapshot{key: key})
 		}
 	}
+
 	for _, cd := range c.cooldowns {
 		out = append(out, w.cooldownSnapshot(cd, now))
 	}
 	for a := range c.bans {
 		out = append(out, bansSnapshot(a, window))
 	}
+
 	if until := w.ledger.roster.hold.until; withHold && until.After(now) {
 		out = append(out, snapshot{holdKey, &storedHold{millis(until)}, until.Sub(now)})
 	}
@@ -89,7 +98,14 @@ func (w *writer) storedLease(r *record, end leaseEnd) *storedLease {
 			v.GatewayUntil = millis(r.gatewayUntil)
 		}
 		if e := r.exit; e != nil {
-			v.VendorExit = &storedVendorExit{Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices, Expires: millis(e.Expires), Spent: r.spent}
+			v.VendorExit = &storedVendorExit{
+				Name:    e.Name,
+				Number:  e.Number,
+				IDs:     e.IDs,
+				Choices: e.Choices,
+				Expires: millis(e.Expires),
+				Spent:   r.spent,
+			}
 		}
 		if s := r.session; s != nil {
 			v.Session, v.Selector = s.id, s.selector
@@ -99,7 +115,13 @@ func (w *writer) storedLease(r *record, end leaseEnd) *storedLease {
 }
 
 func (w *writer) cooldownSnapshot(c *cooldown, now time.Time) snapshot {
-	v, owner := &storedCooldown{Target: c.target, Principal: c.principal, Result: c.result, Since: millis(c.since), Until: millis(c.until)}, c.owner.id
+	v, owner := &storedCooldown{
+		Target:    c.target,
+		Principal: c.principal,
+		Result:    c.result,
+		Since:     millis(c.since),
+		Until:     millis(c.until),
+	}, c.owner.id
 	v.Liftable = c.liftable
 	if e := c.owner.exit; e != nil {
 		v.Namespace, v.Exit = e.key.Namespace, w.cipher.seal(e.key.ID)
@@ -107,6 +129,7 @@ func (w *writer) cooldownSnapshot(c *cooldown, now time.Time) snapshot {
 	} else {
 		v.Proxy = storedProxyOf(c.owner.account.key)
 	}
+
 	s := snapshot{key: cooldownPrefix + owner + ":" + c.target}
 	if !c.ended() {
 		s.value, s.ttl = v, c.until.Sub(now)
@@ -131,7 +154,8 @@ func encode(snapshots []snapshot) []store.Entry {
 	for i, s := range snapshots {
 		entries[i] = store.Entry{Key: s.key, TTL: s.ttl}
 		if s.value != nil {
-			entries[i].Value, _ = json.Marshal(s.value, jsontext.AllowInvalidUTF8(true)) // nothing else in these types can fail
+			// Invalid UTF-8 is allowed, and nothing else in these types can make encoding fail.
+			entries[i].Value, _ = json.Marshal(s.value, jsontext.AllowInvalidUTF8(true))
 		}
 	}
 	return entries

@@ -2,15 +2,17 @@ package lease
 
 import "time"
 
-// hold keeps proxies with a cap back for a while after the start, because leases that the ledger before granted may still
-// be held on them.
+// hold is the state of the startup hold, during which proxies with a cap are not leased, because
+// leases that the previous ledger granted may still be held on them.
 type hold struct {
-	// until is zero before the first grant could have been made and after the hold is over.
+	// until is when the startup hold ends. It is zero before the ledger may first grant, and after
+	// the hold is over.
 	until time.Time
 	begun bool
 }
 
-// advanceHold starts the hold when the ledger may grant for the first time, and ends it when its time has come.
+// advanceHold starts the startup hold when the ledger may grant for the first time, and ends the
+// hold when it has run out.
 func (ro *roster) advanceHold(now time.Time) {
 	if ro.o.StartupHold > 0 && !ro.hold.begun && ro.o.MayGrant() {
 		ro.hold = hold{until: now.Add(ro.o.StartupHold), begun: true}

@@ -14,21 +14,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// This file is version 1 of the stored format (store.Format). Fields and kinds of entries can be added, and older operators ignore
-// them. Any other change needs a new version and a migration. Values are JSON, and times are Unix milliseconds.
+// This file is version 1 of the stored format (store.Format). Fields and kinds of entries can be
+// added, and older operators ignore them. Any other change needs a new version and a migration.
+// Values are JSON, and times are Unix milliseconds.
 
-// The prefix of an entry's key says what it is.
+// The prefix of an entry's key says what kind of entry it is.
 const (
 	leasePrefix, sessionPrefix, cooldownPrefix, bansPrefix = "lease:", "session:", "cooldown:", "bans:"
 	holdKey                                                = "hold:"
 )
 
-// leaseKey has the start before the random ID, so that the leases of one batch are neighbours in a sorted store and share its pages.
+// leaseKey returns the key of a lease in the store. The start time comes before the random ID, so
+// that the leases of one batch are neighbours in a sorted store and share its pages.
 func leaseKey(r *record) string {
 	return leasePrefix + strconv.FormatInt(millis(r.start), 10) + ":" + r.id
 }
 
-// storedProxy is a fleet.LeaseKey.
+// storedProxy is the stored form of a fleet.LeaseKey.
 type storedProxy struct {
 	UID     string `json:"uid"`
 	Attempt int64  `json:"attempt,omitzero"`
@@ -42,17 +44,23 @@ func storedProxyOf(k fleet.LeaseKey) storedProxy {
 }
 
 func (p storedProxy) key() fleet.LeaseKey {
-	return fleet.LeaseKey{UID: p.UID, Attempt: p.Attempt, Endpoint: fleet.Endpoint{Scheme: p.Scheme, Host: p.Host, Port: p.Port}}
+	return fleet.LeaseKey{
+		UID:      p.UID,
+		Attempt:  p.Attempt,
+		Endpoint: fleet.Endpoint{Scheme: p.Scheme, Host: p.Host, Port: p.Port},
+	}
 }
 
-// storedLease stays in the store for the cooldown window after the lease has ended, for late reports.
+// storedLease is the stored form of a lease. It stays in the store for the cooldown window after
+// the lease has ended, so that late reports still find it.
 type storedLease struct {
 	Principal string      `json:"principal,omitzero"`
 	Target    string      `json:"target,omitzero"`
 	Proxy     storedProxy `json:"proxy"`
 	Namespace string      `json:"namespace"`
 	Exits     [2]string   `json:"exits,omitzero"`
-	// Expires is when the lease ends or has ended. Ended is "released" or "gone" if it has ended early, and the fields below are then empty.
+	// Expires is when the lease ends or has ended. Ended is "released" or "gone" if it has ended
+	// early, and the fields below are then empty.
 	Expires int64  `json:"expires"`
 	Ended   string `json:"ended,omitzero"`
 
@@ -72,7 +80,8 @@ type storedLease struct {
 	VendorExit *storedVendorExit `json:"vendorExit,omitzero"`
 }
 
-// storedVendorExit has no credentials, only what they are finished with.
+// storedVendorExit is the stored form of a VendorExit. It contains no credentials, only the values
+// that complete the proxy's credentials for this exit.
 type storedVendorExit struct {
 	Name    string            `json:"name"`
 	Number  uint64            `json:"number"`
@@ -84,7 +93,8 @@ type storedVendorExit struct {
 
 const endedReleased, endedGone = "released", "gone"
 
-// storedSession is a session whose lease has ended. Any other session is part of its lease.
+// storedSession is the stored form of a session whose lease has ended. A session with a live lease
+// is stored as part of that lease.
 type storedSession struct {
 	Principal     string   `json:"principal,omitzero"`
 	ID            string   `json:"id"`
@@ -97,7 +107,7 @@ type storedSession struct {
 	Forget        int64    `json:"forget"`
 }
 
-// storedCooldown belongs to a proxy, or to the exit in a namespace.
+// storedCooldown is the stored form of a cooldown. It belongs either to Proxy, or to Exit in Namespace.
 type storedCooldown struct {
 	Proxy     storedProxy `json:"proxy,omitzero"`
 	Namespace string      `json:"namespace,omitzero"`
@@ -126,7 +136,7 @@ type storedHold struct {
 	Until int64 `json:"until"`
 }
 
-// millis rounds up, so that nothing ends sooner after a restart.
+// millis converts t to Unix milliseconds. It rounds up, so that nothing ends sooner after a restart.
 func millis(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -141,8 +151,9 @@ func timeOf(ms int64) time.Time {
 	return time.UnixMilli(ms)
 }
 
-// exitCipher hides the exit IDs that are hashes of credentials, because passwords could be guessed against them. Such an ID is one
-// AES block. Addresses are left as they are.
+// exitCipher encrypts the exit IDs that are hashes of credentials before they are stored, because
+// password guesses could be tested against such a hash. Such an ID is one AES block. IDs that are
+// addresses are left as they are.
 type exitCipher struct{ block cipher.Block }
 
 func newExitCipher(secret string) (exitCipher, error) {
@@ -158,6 +169,7 @@ func applyToBlock(id string, apply func(dst, src []byte)) string {
 	if len(id) != 2*aes.BlockSize {
 		return id
 	}
+
 	block, err := hex.DecodeString(id)
 	if err != nil {
 		return id

@@ -67,7 +67,10 @@ func inFile(dir string) func() store.Store {
 
 // newStoredFixture does not start a ledger. The caller must call crash at the end.
 func newStoredFixture(t eventually.T, open func() store.Store) *storedFixture {
-	return &storedFixture{fixture: &fixture{fleet: fleet.NewStore(), clock: clocktesting.NewFakeClock(epoch)}, t: t, open: open, change: func(*Options) {}}
+	return &storedFixture{
+		fixture: &fixture{fleet: fleet.NewStore(), clock: clocktesting.NewFakeClock(epoch)},
+		t:       t, open: open, change: func(*Options) {},
+	}
 }
 
 // start starts a ledger, with the store down if asked, and waits until it serves.
@@ -75,16 +78,19 @@ func (f *storedFixture) start(down bool) {
 	f.t.Helper()
 	f.store = &faulty{Store: f.open()}
 	f.store.down.Store(down)
-	o := Options{Fleet: f.fleet, Clock: f.clock, Store: f.store, StoreSecret: "cluster", StoreTimeout: time.Minute, Log: funcr.New(func(_, line string) {
-		f.logMu.Lock()
-		defer f.logMu.Unlock()
-		fmt.Fprintln(&f.log, line)
-	}, funcr.Options{})}
+	o := Options{Fleet: f.fleet, Clock: f.clock, Store: f.store, StoreSecret: "cluster",
+		StoreTimeout: time.Minute, Log: funcr.New(func(_, line string) {
+			f.logMu.Lock()
+			defer f.logMu.Unlock()
+			fmt.Fprintln(&f.log, line)
+		}, funcr.Options{})}
 	f.change(&o)
+
 	l, err := New(o)
 	if err != nil {
 		f.t.Fatalf("%v", err)
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()

@@ -9,11 +9,13 @@ import (
 
 const sweepInterval = time.Second
 
-// Start lets time pass for those who wait: it ends what is over at the instant it is over while anybody waits, otherwise
-// once a second, so that an unused ledger gives its memory back. Every other call brings the ledger up to date by itself.
-// It blocks until ctx ends, then refuses those who wait with ErrMayNotGrant and returns nil.
+// Start expires leases and cooldowns in the background. While any request waits, it does so at the
+// exact time of each expiry. Otherwise it does so once a second, so that an unused ledger frees its
+// memory. Every other method brings the ledger up to date by itself. Start blocks until ctx ends,
+// then refuses the waiting requests with ErrMayNotGrant and returns nil.
 //
-// It also loads and writes the store. It fails if the store has an unknown format or another operator has taken it over.
+// Start also loads and writes the store. It fails if the store has an unknown format or another
+// operator has taken it over.
 func (l *Ledger) Start(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if l.writer != nil {
@@ -26,9 +28,12 @@ func (l *Ledger) Start(ctx context.Context) error {
 func (l *Ledger) keepTime(ctx context.Context) {
 	timer := l.o.Clock.NewTimer(sweepInterval)
 	defer timer.Stop()
-	// A watcher of its own: what the other one has to tell is for the operations, at the very moment they begin.
-	bell := l.o.Fleet.Watch()
-	defer l.o.Fleet.Stop(bell)
+
+	// This loop needs its own watcher of the fleet. The notifications of the roster's watcher must
+	// be left for the operations, which read them at the moment they begin.
+	watcher := l.o.Fleet.Watch()
+	defer l.o.Fleet.Stop(watcher)
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -38,12 +43,14 @@ func (l *Ledger) keepTime(ctx context.Context) {
 			return
 		case <-timer.C():
 		case <-l.waiters.wake:
-		case <-bell.Ready():
-			bell.Take()
+		case <-watcher.Ready():
+			watcher.Take()
 		}
+
 		next := l.sweep()
 		if !timer.Stop() {
-			// A clock of tests keeps what fired before, and would hold everything up when it fires again.
+			// Drain the timer. A fake clock in tests keeps a value that fired earlier, and would
+			// block when the timer fires again.
 			select {
 			case <-timer.C():
 			default:
@@ -53,11 +60,12 @@ func (l *Ledger) keepTime(ctx context.Context) {
 	}
 }
 
-// sweep brings the ledger up to date and returns for how long nothing has to happen: no lease is shorter than that, so
-// none begins and ends unseen.
+// sweep brings the ledger up to date, and returns the time until the next sweep is needed. No lease
+// is shorter than that time, so no lease begins and ends between two sweeps.
 func (l *Ledger) sweep() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.begin()
 	next := now.Add(sweepInterval)
 	if l.waiters.count == 0 {

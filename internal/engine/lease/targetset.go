@@ -5,11 +5,14 @@ import (
 	"strings"
 )
 
-// targetSet holds cooldowns sorted by target. Most have one or two, for which a map would take several times as much memory.
+// targetSet holds cooldowns in a slice that is sorted by target. Most sets have one or two
+// cooldowns, for which a map would take several times as much memory.
 type targetSet []*cooldown
 
 func (s targetSet) search(target string) (i int, found bool) {
-	return slices.BinarySearchFunc(s, target, func(c *cooldown, target string) int { return strings.Compare(c.target, target) })
+	return slices.BinarySearchFunc(s, target, func(c *cooldown, target string) int {
+		return strings.Compare(c.target, target)
+	})
 }
 
 // get returns the cooldown for target, or nil.

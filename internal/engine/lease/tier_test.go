@@ -31,6 +31,7 @@ func TestTier_ALeaseMovesUpOnlyWhileNothingCheaperIsFree(t *testing.T) {
 		f.put("dearest", onTier(2))
 		req := ask("shop.example")
 		req.Gateway = gateway
+
 		first := f.acquire(t, req)
 		wantOn(t, "the first lease", first, "own")
 		wantOn(t, "the second lease", f.acquire(t, req), "own")
@@ -47,6 +48,7 @@ func TestTier_ChangesInPlace(t *testing.T) {
 	f.put("b", onTier(1))
 	cheap := ask("")
 	cheap.Bars = policy.Bars{{Tiers: policy.Above(1)}}
+
 	held := f.acquire(t, cheap)
 	f.put("a", onTier(2))
 	_, err := f.ledger.Renew(t.Context(), held.ID, held.Principal, time.Minute)
@@ -75,12 +77,15 @@ func TestTier_ASessionStaysOnADearerTierUntilItIsBarred(t *testing.T) {
 
 func TestTier_TheLimitOfASiteHoldsForWaitingRequestsSessionsAndPools(t *testing.T) {
 	t.Parallel()
-	index := site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.example"}, BarredTiers: policy.Above(0)}})
+	index := site.NewIndex([]*site.Spec{
+		{Namespace: "ns", Name: "shop", Hosts: []string{"shop.example"}, BarredTiers: policy.Above(0)},
+	})
 	f := newFixture(t, func(o *Options) { o.Sites = func() *site.Index { return index } })
 	f.ledger.SetPool(poolOnTier("dear", 1))
 	if refused := f.refused(t, ask("shop.example")); refused != (NoMatchError{Barred: true}) {
 		t.Errorf("with only a dearer pool, got %+v", refused)
 	}
+
 	f.put("own", withCap(1))
 	held := f.acquire(t, ask("shop.example"))
 	req := ask("www.shop.example")
@@ -88,6 +93,7 @@ func TestTier_TheLimitOfASiteHoldsForWaitingRequestsSessionsAndPools(t *testing.
 	_, w, _ := f.tryOrQueue(req)
 	f.put("vendor", onTier(1))
 	wantOn(t, "a lease for another site", f.acquire(t, ask("news.example")), "vendor")
+
 	forShop := ask("images.example")
 	forShop.Gateway, forShop.Session = "g", Session{ID: "s", Target: "shop.example"}
 	f.refused(t, forShop)
@@ -116,15 +122,20 @@ func (f *fixture) wantDemand(t *testing.T, when string, want map[string]int) {
 func TestDemand_ALeaseThatMovesUpCountsForTheCheapestPoolThatCanServeIt(t *testing.T) {
 	t.Parallel()
 	var woken []types.NamespacedName
-	f := newFixture(t, withSites, func(o *Options) { o.OnDemand = func(pool types.NamespacedName) { woken = append(woken, pool) } })
+	f := newFixture(t, withSites, func(o *Options) {
+		o.OnDemand = func(pool types.NamespacedName) { woken = append(woken, pool) }
+	})
 	f.put("vendor", onTier(2))
 	for _, p := range []Pool{poolOnTier("dear", 2), poolOnTier("middle", 1), poolOnTier("own", 0)} {
 		f.ledger.SetPool(p)
 	}
+
 	f.next(t, ask("shop.example"))
-	if demand, _ := f.ledger.Observe(name("own"), nil); demand.Waiting != 0 || demand.LastRefused.IsZero() || !slices.Equal(woken, []types.NamespacedName{name("own")}) {
+	if demand, _ := f.ledger.Observe(name("own"), nil); demand.Waiting != 0 ||
+		demand.LastRefused.IsZero() || !slices.Equal(woken, []types.NamespacedName{name("own")}) {
 		t.Errorf("a short lease has left the demand %+v, and has woken %v", demand, woken)
 	}
+
 	f.acquire(t, ask("shop.example"))
 	f.acquire(t, ask("shop.example"))
 	f.acquire(t, ask("news.example"))
@@ -147,6 +158,7 @@ func TestDemand_AMemberInCooldownIsUnusableForALeaseThatMovedUp(t *testing.T) {
 	f.put("member", inPool("own"))
 	f.put("vendor", onTier(1))
 	f.report(t, f.acquire(t, ask("shop.example")), "shop.example")
+
 	for _, want := range []bool{false, true} {
 		if _, uses := f.ledger.Observe(name("own"), []string{"member"}); uses[0].Unusable != want {
 			t.Errorf("Unusable is %t, want %t", uses[0].Unusable, want)
@@ -175,6 +187,7 @@ func TestDemand_ReportedMovesAreReplacedAndLapse(t *testing.T) {
 		f.reportGateway(t, step.report)
 		f.wantDemand(t, "after "+step.what, map[string]int{"own": step.want})
 	}
+
 	f.clock.Step(GatewaySilence + time.Second)
 	f.wantDemand(t, "after a silence", map[string]int{"own": 0})
 }

@@ -10,11 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// tombstoneTable remembers ended leases for late reports. The ledger's mutex guards it.
+// tombstoneTable remembers ended leases, so that reports on them can still arrive late. The
+// ledger's mutex guards it.
 type tombstoneTable struct {
 	// most bounds count; beyond it the oldest generation of the principal that has the most goes early.
 	most, count int
-	// base is what times are counted from, and nextExpiry the earliest time at which a generation can be dropped.
+	// base is what times are counted from, and nextExpiry the earliest time at which a generation
+	// can be dropped.
 	base        time.Time
 	nextExpiry  time.Duration
 	byPrincipal map[string]*tombstones
@@ -24,33 +26,39 @@ func newTombstoneTable(most int, base time.Time) tombstoneTable {
 	return tombstoneTable{most: most, base: base, byPrincipal: map[string]*tombstones{}}
 }
 
-// tombstones are those of one principal. There are many: 200 leases a second leave 120,000 within the default cooldown
-// window. So they are kept by value, about 35 bytes each and no pointer for the garbage collector to follow, in generations that are
-// filled one after the other and dropped whole, which needs neither a queue of deadlines nor a map that never shrinks.
+// tombstones holds the ended leases of one principal. There are many: 200 leases a second leave
+// 120,000 within the default cooldown window. They are therefore kept by value, at about 35 bytes
+// each and with no pointer for the garbage collector to follow. They are grouped in generations
+// that are filled one after the other and dropped whole, which needs neither a queue of deadlines
+// nor a map that never shrinks.
 type tombstones struct {
-	// generations begin with the oldest.
+	// generations holds the batches of ended leases, with the oldest first.
 	generations []generation
 	count       int
-	// fates finds those of the newest generation.
-	fates map[fate]uint16
+	// endRecords maps each endRecord in the newest generation to its index in that generation's
+	// endRecords.
+	endRecords map[endRecord]uint16
 }
 
-// generationSize fills a map of 4,096 slots as far as it goes without growing. A million tombstones are then 300 generations, and
-// looking for an unknown ID in all of them takes some microseconds.
+// generationSize is the maximum number of ended leases in one generation. It fills a map of 4,096
+// slots as far as possible without making it grow. A million ended leases are then 300 generations,
+// and looking for an unknown ID in all of them takes some microseconds.
 const generationSize = 3300
 
-// firstGenerationSize keeps a principal with few leases small.
+// firstGenerationSize is the size of a principal's first generation of ended leases. It is small,
+// so that a principal with few leases uses little memory.
 const firstGenerationSize = 64
 
 type generation struct {
-	byID  map[digest]tombstone
-	fates []fate
+	byID       map[digest]tombstone
+	endRecords []endRecord
 	// forgets are the times from which its tombstones do not count, forget the latest of them.
 	forgets []time.Duration
 	forget  time.Duration
 }
 
-// digest stands for a lease's ID, which clients may have made up.
+// digest is a fixed-size hash of a lease's ID. The ID that is looked up may be any string that a
+// client has made up.
 type digest [16]byte
 
 func digestOf(id string) digest {
@@ -58,22 +66,25 @@ func digestOf(id string) digest {
 	return digest(sum[:])
 }
 
-// tombstone is what is left of a lease, as indices into its generation's fates and forgets.
-type tombstone struct{ fate, forget uint16 }
+// tombstone is the compact record of one ended lease. Its fields are indices into its generation's
+// endRecords and forgets.
+type tombstone struct{ endRecord, forget uint16 }
 
-// fate is what leases of one proxy have alike.
-type fate struct {
-	account *account
-	epitaph unique.Handle[epitaph]
+// endRecord holds what several ended leases of one proxy have in common: the account, the target
+// and how they ended.
+type endRecord struct {
+	account    *account
+	endDetails unique.Handle[endDetails]
 }
 
-// epitaph is what many leases have alike.
-type epitaph struct {
+// endDetails holds the target of an ended lease and how the lease ended. Many leases share the same
+// value.
+type endDetails struct {
 	target string
 	how    ending
 }
 
-// add remembers r until the given time.
+// add remembers the ended lease r until the given time.
 func (t *tombstoneTable) add(r *record, how ending, until time.Time) {
 	if t.count >= t.most {
 		t.dropOldest(fair.Largest(t.byPrincipal, func(own *tombstones) int { return own.count }, r.principal))
@@ -83,55 +94,67 @@ func (t *tombstoneTable) add(r *record, how ending, until time.Time) {
 		own = &tombstones{}
 		t.byPrincipal[r.principal] = own
 	}
-	size := min(generationSize, max(1, t.most/16), max(firstGenerationSize, 8*own.count)) // so that one is never much of all
+
+	// Generations are dropped whole, so a single generation must never be a large part of all ended
+	// leases.
+	size := min(generationSize, max(1, t.most/16), max(firstGenerationSize, 8*own.count))
 	forget := until.Sub(t.base)
 	own.add(r, how, forget, size)
 	t.count++
 	t.nextExpiry = min(t.nextExpiry, forget)
 }
 
-// add puts r into the newest generation, or into a new one of that size.
+// add puts the ended lease r into the newest generation. If that is full, it starts a new
+// generation of the given size.
 func (t *tombstones) add(r *record, how ending, forget time.Duration, size int) {
 	if n := len(t.generations); n == 0 || len(t.generations[n-1].forgets) == cap(t.generations[n-1].forgets) {
-		t.generations = append(t.generations, generation{byID: make(map[digest]tombstone, size), forgets: make([]time.Duration, 0, size)})
-		t.fates = map[fate]uint16{}
+		t.generations = append(t.generations, generation{
+			byID:    make(map[digest]tombstone, size),
+			forgets: make([]time.Duration, 0, size),
+		})
+		t.endRecords = map[endRecord]uint16{}
 	}
+
 	g := &t.generations[len(t.generations)-1]
-	f := fate{r.account, unique.Make(epitaph{r.target, how})}
-	i, ok := t.fates[f]
+	f := endRecord{r.account, unique.Make(endDetails{r.target, how})}
+	i, ok := t.endRecords[f]
 	if !ok {
-		i = uint16(len(g.fates)) //nolint:gosec // below generationSize
-		t.fates[f] = i
-		g.fates = append(g.fates, f)
+		i = uint16(len(g.endRecords)) //nolint:gosec // below generationSize
+		t.endRecords[f] = i
+		g.endRecords = append(g.endRecords, f)
 	}
-	g.byID[digestOf(r.id)] = tombstone{fate: i, forget: uint16(len(g.forgets))} //nolint:gosec // below generationSize
+
+	g.byID[digestOf(r.id)] = tombstone{endRecord: i, forget: uint16(len(g.forgets))} //nolint:gosec // below generationSize
 	g.forgets = append(g.forgets, forget)
 	g.forget = max(g.forget, forget)
 	t.count++
 }
 
-// find returns what is left of principal's lease id; a nil account when nothing is.
-func (t *tombstoneTable) find(id, principal string, now time.Time) (*account, epitaph) {
+// find returns the account, the target and the ending of principal's ended lease id. The account is
+// nil if the lease is not remembered.
+func (t *tombstoneTable) find(id, principal string, now time.Time) (*account, endDetails) {
 	own := t.byPrincipal[principal]
 	if own == nil {
-		return nil, epitaph{}
+		return nil, endDetails{}
 	}
+
 	key := digestOf(id)
 	for _, g := range slices.Backward(own.generations) {
 		if s, ok := g.byID[key]; ok && now.Sub(t.base) < g.forgets[s.forget] {
-			f := g.fates[s.fate]
-			return f.account, f.epitaph.Value()
+			f := g.endRecords[s.endRecord]
+			return f.account, f.endDetails.Value()
 		}
 	}
-	return nil, epitaph{}
+	return nil, endDetails{}
 }
 
-// expire drops the generations of which nothing is to be remembered any more.
+// expire drops the generations in which every ended lease has been remembered for long enough.
 func (t *tombstoneTable) expire(now time.Time) {
 	elapsed := now.Sub(t.base)
 	if elapsed < t.nextExpiry {
 		return
 	}
+
 	t.nextExpiry = math.MaxInt64
 	for principal, own := range t.byPrincipal {
 		for own.count > 0 && own.generations[0].forget <= elapsed {

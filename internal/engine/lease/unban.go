@@ -16,9 +16,11 @@ type Unban struct {
 	Target string
 }
 
-// ClearCooldowns ends the cooldowns of key and of its exits for target and the other hosts of its Site, or all of them if target is
-// empty. Naming a target does not end a cooldown for every target. Other proxies keep the cooldowns that were reported on them. Gateways
-// are told even if there is no cooldown, because they may have set the exit aside or found its group blocked.
+// ClearCooldowns ends the cooldowns of the proxy key and of its exits, for target and the other
+// hosts of target's Site. If target is empty, it ends all of their cooldowns. Naming a target does
+// not end a cooldown that applies to every target. Other proxies keep the cooldowns that were
+// reported on them. Gateways are told even if there is no cooldown, because they may have stopped
+// using the exit or found its group blocked.
 //
 // Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) ClearCooldowns(ctx context.Context, key fleet.LeaseKey, target string) error {
@@ -30,7 +32,8 @@ func (l *Ledger) ClearCooldowns(ctx context.Context, key fleet.LeaseKey, target 
 	})
 }
 
-// ClearTarget is ClearCooldowns for every proxy that keep selects. keep must be quick and must not call the ledger.
+// ClearTarget is ClearCooldowns for every proxy that keep selects. keep must be quick and must not
+// call the ledger.
 //
 // Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) ClearTarget(ctx context.Context, target string, keep func(*fleet.Proxy) bool) error {
@@ -56,6 +59,7 @@ func (ro *roster) unban(s *seat, target string, now time.Time) {
 	if target != "" {
 		selected = sameSite(sites, namespace, target)
 	}
+
 	for set := range s.cooldownSets() {
 		ro.clearCooldowns(set, selected, now)
 	}

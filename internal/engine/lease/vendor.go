@@ -10,16 +10,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// VendorExit is the exit that a lease on a rotating proxy has for all its life. It does not change once it is shared.
+// VendorExit is the exit that a lease on a rotating proxy keeps for its whole life. A VendorExit is
+// not modified once it is shared.
 type VendorExit struct {
 	rotating.Exit
-	// Expires is when the vendor may give the ID another address.
+	// Expires is when the vendor may assign another address to the exit's ID.
 	Expires time.Time
 }
 
 // SpentExit tells gateways to stop using an exit of a rotating proxy.
 type SpentExit struct {
-	// Name is empty for all exits of Proxy that Principal uses for Target without a session.
+	// Name identifies the exit. If it is empty, the SpentExit means all exits of Proxy that
+	// Principal uses for Target without a session.
 	Name      string
 	Proxy     types.NamespacedName
 	Principal string
@@ -28,8 +30,9 @@ type SpentExit struct {
 	Banned bool
 }
 
-// exitFor returns the exit of a new lease on p for c. It is nil for an ordinary proxy, and for a single connection of a gateway, which
-// has exits of its own.
+// exitFor returns the exit for a new lease on p for the request c. It returns nil for a proxy that
+// does not rotate. It also returns nil for a gateway's lease without a session, because the gateway
+// chooses the exits of single connections itself.
 func exitFor(p *fleet.Proxy, a *account, c *claim, now time.Time) *VendorExit {
 	spec := p.Rotating
 	switch {
@@ -41,7 +44,7 @@ func exitFor(p *fleet.Proxy, a *account, c *claim, now time.Time) *VendorExit {
 	return &VendorExit{Exit: spec.NewExit(a.ids.Next(spec.IDs), c.Selector), Expires: now.Add(spec.MaxAge())}
 }
 
-// exitWorks reports whether a session can keep the exit that r has on p.
+// exitWorks reports whether a session can keep the exit that its lease r has on the proxy p.
 func (r *record) exitWorks(p *fleet.Proxy, now time.Time) bool {
 	if r.exit == nil || p.Rotating == nil {
 		return r.exit == nil && p.Rotating == nil
@@ -49,7 +52,7 @@ func (r *record) exitWorks(p *fleet.Proxy, now time.Time) bool {
 	return !r.spent && r.exit.Expires.After(now) && p.Rotating.Has(r.exit.Exit)
 }
 
-// addExit indexes the exit of r, which has become live.
+// addExit indexes the exit of the lease r, which has become live, if r has an exit of a rotating proxy.
 func (t *leaseTable) addExit(r *record) {
 	if r.exit != nil {
 		t.byExit[r.exit.Name] = r
@@ -67,18 +70,21 @@ func (t *leaseTable) removeExit(r *record) {
 	}
 }
 
-// rotates reports whether the fleet holds the key, and its proxy has many exits.
+// rotates reports whether the account's proxy is in the fleet and is a rotating proxy, which has
+// many exits.
 func (a *account) rotates() bool {
 	s := a.seat()
 	return s != nil && s.proxy.Rotating != nil
 }
 
-// reportExit applies a report on a rotating proxy, which starts no cooldown. The exit is the one that r names, or else that of the lease.
+// reportExit applies a report on a rotating proxy by taking an exit out of use. It starts no
+// cooldown. The exit is the one that r names, or else the exit of the reported lease.
 func (t *leaseTable) reportExit(r Report, about subject) {
 	spent := SpentExit{Name: r.Exit, Principal: r.Principal, Banned: r.Result == ResultBanned}
 	if held := t.byID[about.lease]; held != nil && held.account == about.account && held.exit != nil {
 		spent.Name = cmp.Or(spent.Name, held.exit.Name)
 	}
+
 	switch {
 	case spent.Name != "":
 		t.spend(spent)
@@ -89,8 +95,8 @@ func (t *leaseTable) reportExit(r Report, about subject) {
 	}
 }
 
-// spend makes the session that has the named exit move with its next request. The lease itself goes on, so that a strict session fails
-// instead of starting again.
+// spend marks the named exit as unusable, so that the session which has it moves with its next
+// request. The lease itself stays live, so that a strict session fails instead of starting again.
 func (t *leaseTable) spend(e SpentExit) {
 	if r := t.byExit[e.Name]; r != nil && r.principal == e.Principal {
 		r.spent = true

@@ -27,7 +27,10 @@ func rotatingWith(r v1alpha1.Rotating) func(*fleet.Proxy) {
 }
 
 func withIDs(countries ...string) func(*fleet.Proxy) {
-	return rotatingWith(v1alpha1.Rotating{Username: "{username}[-{country}]-{id}", Choices: map[string]v1alpha1.ChoiceValues{"country": countries}})
+	return rotatingWith(v1alpha1.Rotating{
+		Username: "{username}[-{country}]-{id}",
+		Choices:  map[string]v1alpha1.ChoiceValues{"country": countries},
+	})
 }
 
 func withPorts(from, to int32) func(*fleet.Proxy) {
@@ -67,6 +70,7 @@ func TestRotating_ADirectLeaseKeepsItsExitBeyondMaxAgeAndAReport(t *testing.T) {
 	first := f.acquire(t, req)
 	f.clock.Step(v1alpha1.DefaultMaxAge)
 	f.report(t, first, "")
+
 	renewed, err := f.ledger.Renew(t.Context(), first.ID, first.Principal, time.Minute)
 	if diff := cmp.Diff(first.Exit, renewed.Exit); err != nil || diff != "" {
 		t.Errorf("Renew: %v; the exit differs:\n%s", err, diff)
@@ -81,15 +85,19 @@ func TestRotating_EightReportsOfOneExitMoveOneSessionOnce(t *testing.T) {
 	f.put("acme", withIDs("de"))
 	banned := f.acquire(t, askSession("cart"))
 	other := f.acquire(t, askSession("other"))
+
 	numbers := []uint64{banned.Exit.Number}
 	for range 8 {
 		report := Report{Principal: "crawler", Result: ResultBanned, Exit: banned.Exit.Name}
-		wantErr(t, "ReportSession", f.ledger.ReportSession(t.Context(), "cart", name("acme"), banned.Proxy, report), nil)
+		wantErr(t, "ReportSession",
+			f.ledger.ReportSession(t.Context(), "cart", name("acme"), banned.Proxy, report), nil)
 		numbers = append(numbers, f.acquire(t, askSession("cart")).Exit.Number)
 	}
+
 	if len(slices.Compact(slices.Clone(numbers))) != 2 {
 		t.Errorf("the session had the IDs %v, want one move", numbers)
 	}
+
 	foreign := Report{Principal: "stranger", Result: ResultBanned, Exit: other.Exit.Name}
 	wantErr(t, "ReportProxy", f.ledger.ReportProxy(t.Context(), other.Key, foreign), nil)
 	if f.acquire(t, askSession("other")).ID != other.ID {
@@ -105,7 +113,9 @@ func TestRotating_ASessionThatLosesItsExitMovesUnlessItIsStrict(t *testing.T) {
 		"a report": func(t *testing.T, f *fixture, l Lease) { f.report(t, l, "") },
 		"maxAge":   func(_ *testing.T, f *fixture, _ Lease) { f.clock.Step(time.Second) },
 		"a gateway": func(t *testing.T, f *fixture, l Lease) {
-			_, err := f.ledger.ReportGateway(t.Context(), GatewayReport{Gateway: "g", Spent: []SpentExit{{Name: l.Exit.Name, Principal: l.Principal}}})
+			_, err := f.ledger.ReportGateway(t.Context(), GatewayReport{
+				Gateway: "g", Spent: []SpentExit{{Name: l.Exit.Name, Principal: l.Principal}},
+			})
 			wantErr(t, "ReportGateway", err, nil)
 		},
 	} {
@@ -119,11 +129,13 @@ func TestRotating_ASessionThatLosesItsExitMovesUnlessItIsStrict(t *testing.T) {
 			if f.acquire(t, strict).ID != first.ID {
 				t.Fatal("the session has moved without a cause")
 			}
+
 			lose(t, f, first)
 			_, err := f.ledger.Acquire(t.Context(), strict)
 			wantErr(t, "the strict request", err, ErrSessionLost)
 			if moved := f.acquire(t, askSession("cart")); moved.Exit.Number == first.Exit.Number || moved.Live != 1 {
-				t.Errorf("the session has the ID %d after %d, and the proxy has %d leases", moved.Exit.Number, first.Exit.Number, moved.Live)
+				t.Errorf("the session has the ID %d after %d, and the proxy has %d leases",
+					moved.Exit.Number, first.Exit.Number, moved.Live)
 			}
 		})
 	}
@@ -134,6 +146,7 @@ func TestRotating_ASessionOnAFullProxyGetsItsSlotOnceItsGatewayHasReleasedIt(t *
 		w.put("acme", withIDs("de"), withCap(1))
 		feed := w.ledger.Follow("g")
 		defer feed.Close()
+
 		req := askSession("cart")
 		req.Gateway = "g"
 		req.Wait = 10 * time.Second
@@ -144,9 +157,11 @@ func TestRotating_ASessionOnAFullProxyGetsItsSlotOnceItsGatewayHasReleasedIt(t *
 		if retired := feed.Take().Retired; len(out) > 0 || !slices.Equal(retired, []Retired{{ID: banned.ID}}) {
 			t.Fatalf("the gateway was told to release %v, and the request has %d results", retired, len(out))
 		}
+
 		_, err := w.ledger.ReportGateway(t.Context(), GatewayReport{Gateway: "g", Release: []string{banned.ID}})
 		wantErr(t, "ReportGateway", err, nil)
-		if got := <-out; got.err != nil || got.after > 0 || got.lease.Live != 1 || got.lease.Exit.Name == banned.Exit.Name {
+		if got := <-out; got.err != nil || got.after > 0 || got.lease.Live != 1 ||
+			got.lease.Exit.Name == banned.Exit.Name {
 			t.Errorf("got %+v, want another exit at once", got)
 		}
 	})
@@ -162,9 +177,12 @@ func TestRotating_ABannedPortReturnsAfterAllThatAreNotHeld(t *testing.T) {
 		f.report(t, l, "")
 		wantErr(t, "Release", f.ledger.Release(l.ID, l.Principal), nil)
 	}
-	if all := []uint16{10001, 10002, 10003, 10004, 10005}; !slices.Equal(slices.Sorted(slices.Values(ports[:5])), all) || !slices.Equal(ports[1:5], ports[5:]) {
+
+	if all := []uint16{10001, 10002, 10003, 10004, 10005}; !slices.Equal(slices.Sorted(slices.Values(ports[:5])),
+		all) || !slices.Equal(ports[1:5], ports[5:]) {
 		t.Errorf("got the ports %v, want one that is held and two cycles of the others", ports)
 	}
+
 	for range 6 { // leases share ports once all are held
 		if port := portOf(f.acquire(t, ask("shop.example"))); port < 10001 || port > 10005 {
 			t.Errorf("got the port %d", port)
@@ -201,10 +219,12 @@ func TestRotating_WaitingRequestsAreServedByChoices(t *testing.T) {
 		if got := w.refused(t, inCountry(patient("", time.Minute), "de-sessid-1")); got.Temporary() {
 			t.Errorf("a value that the choices do not admit matches: %+v", got)
 		}
+
 		out := make(chan served, 3)
 		for _, country := range []string{"fr", "us", "de"} {
 			w.send(t.Context(), country, inCountry(patient("", time.Minute), country), out)
 		}
+
 		next := func(country string) Lease {
 			t.Helper()
 			got := <-out
@@ -213,6 +233,7 @@ func TestRotating_WaitingRequestsAreServedByChoices(t *testing.T) {
 			}
 			return got.lease
 		}
+
 		w.release(held)
 		w.release(next("us"))
 		w.release(next("de"))
@@ -229,6 +250,7 @@ func TestRotating_AGatewayBringsASessionsExitBackToALedgerWithoutAStore(t *testi
 	req.Session.Strict = true
 	req.Session.PreviousExit = before.acquire(t, req).Exit
 	req.Session.Previous = name("acme")
+
 	for after, want := range map[time.Duration]error{0: nil, v1alpha1.DefaultMaxAge: ErrSessionLost} {
 		f := newFixture(t)
 		f.put("acme", withIDs("de"))
@@ -247,10 +269,13 @@ func TestRotating_ExitsSurviveARestart(t *testing.T) {
 		t.Parallel()
 		checkExitsSurvive(t, inFile(t.TempDir()))
 	})
+
 	t.Run("valkey", func(t *testing.T) {
 		t.Parallel()
 		server := valkeytest.New(t, "")
-		checkExitsSurvive(t, func() store.Store { return valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test") })
+		checkExitsSurvive(t, func() store.Store {
+			return valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test")
+		})
 	})
 }
 
@@ -308,11 +333,14 @@ func TestRotating_AMillionBannedIDsLeaveNoMemoryAndNoCooldown(t *testing.T) {
 	own := f.put("own")
 	report := Report{Principal: "crawler", Result: ResultBanned, Target: "shop.example", Cooldown: 24 * time.Hour}
 	wantErr(t, "ReportProxy", f.ledger.ReportProxy(t.Context(), own, report), nil)
+
 	cooldowns := f.cooldowns()
 	feed := f.ledger.Follow("g")
 	defer feed.Close()
+
 	direct, session := inCountry(ask("shop.example"), "us"), inCountry(askSession("cart"), "us")
-	// Ended leases are remembered for the cooldown window, so time passes as it would at 100 bans a second.
+	// Ended leases are remembered for the cooldown window, so time passes as it would at 100 bans a
+	// second.
 	heapAfter := func(bans int) int64 {
 		for range bans / 2 {
 			l := f.acquire(t, direct)
@@ -322,11 +350,13 @@ func TestRotating_AMillionBannedIDsLeaveNoMemoryAndNoCooldown(t *testing.T) {
 			feed.Take()
 			f.clock.Step(20 * time.Millisecond)
 		}
+
 		var stats runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
+
 	warm := heapAfter(240_000)
 	end := heapAfter(1_020_000)
 	t.Logf("the heap has %d KiB after 240,000 bans, and %d KiB after a million more", warm>>10, end>>10)

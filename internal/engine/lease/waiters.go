@@ -7,54 +7,59 @@ import (
 	"time"
 )
 
-// slice is how many free seats one call of granter.serve deals with, because the ledger's lock is held meanwhile. Start goes on with the
-// rest, and a request that arrives in between gets none that a waiting request needs.
-const slice = 512
+// serveBatchSize is the maximum number of freed proxies that one call of granter.serve handles,
+// because the ledger's lock is held meanwhile. Start goes on with the remaining proxies. A request
+// that arrives in between gets no proxy that a waiting request needs.
+const serveBatchSize = 512
 
-// waiters are the requests that wait for a proxy: one that becomes free goes to whoever has waited longest of those whom
-// it would do for.
+// waiters holds the requests that wait for a proxy. A proxy that becomes free goes to the request
+// that has waited longest among those that can use it.
 type waiters struct {
 	lines lines
 	// most bounds count.
 	count, most int
-	came        uint64
-	// of are each principal's, in the order in which they came.
+	arrival     uint64
+	// of holds each principal's waiting requests, in their order of arrival.
 	of map[string]*list.List
-	// keyed are those whose requests have a key.
+	// keyed holds the waiting requests that have an idempotency key or a session, by that name.
 	keyed map[keyName]map[*waiter]struct{}
-	// free are seats that became free and have not been offered to those who wait yet.
+	// free lists the proxies that have become free and have not been offered to the waiting
+	// requests yet.
 	free []*seat
-	// slice is the constant, but for tests.
-	slice int
-	// closed: nobody may wait any more.
+	// serveBatchSize is how many freed proxies takeFree returns at most. It is the package's
+	// constant, except in tests.
+	serveBatchSize int
+	// closed says that no further request may wait.
 	closed bool
-	// missed: seats became free while this ledger might not grant.
+	// missed says that proxies may have become free while this ledger was not allowed to grant leases.
 	missed bool
-	// wake tells Start that somebody waits now.
+	// wake tells Start that there are waiting requests to attend to.
 	wake chan struct{}
 }
 
 func newWaiters(most int) *waiters {
 	return &waiters{
-		most: most, lines: newLines(), of: map[string]*list.List{}, keyed: map[keyName]map[*waiter]struct{}{}, wake: make(chan struct{}, 1), slice: slice,
+		most: most, lines: newLines(), of: map[string]*list.List{},
+		keyed: map[keyName]map[*waiter]struct{}{}, wake: make(chan struct{}, 1), serveBatchSize: serveBatchSize,
 	}
 }
 
-// waiter is one request in its line.
+// waiter is one request that waits for a proxy.
 type waiter struct {
-	claim claim
-	came  uint64
-	line  *line
+	claim   claim
+	arrival uint64
+	line    *line
 	// at is the place in the line, nil once it has left; among is that in its principal's list.
 	at, among *list.Element
-	// done gets the one outcome.
+	// done receives the request's outcome, at most once.
 	done chan outcome
 }
 
-// errDisplaced is for a waiter whose place somebody else got; its wait is over.
+// errDisplaced ends the wait of a request that has lost its place in the queue to another request.
 var errDisplaced = errors.New("displaced")
 
-// served returns the outcome that w has got, unless it has none or was displaced.
+// served returns the outcome that the waiting request has received. served is false if it has
+// received none, or if it was displaced from the queue.
 func (w *waiter) served() (_ outcome, served bool) {
 	select {
 	case result := <-w.done:
@@ -64,14 +69,16 @@ func (w *waiter) served() (_ outcome, served bool) {
 	}
 }
 
-// join puts a request at the end of its line. When too many wait already it takes the place of the last one of the
-// principal that has the most, provided its own would not have as many then; otherwise join returns nil.
+// join puts a request at the end of its line. If the limit on waiting requests is reached, the
+// request displaces the newest request of the principal that has the most, provided that its own
+// principal would then still have fewer than that principal has now. Otherwise join returns nil.
 func (ws *waiters) join(c *claim, className string, proxies func(map[string]string) int) *waiter {
 	if ws.count >= ws.most && !ws.displace(c.Principal) {
 		return nil
 	}
-	ws.came++
-	w := &waiter{claim: *c, came: ws.came, done: make(chan outcome, 1)}
+
+	ws.arrival++
+	w := &waiter{claim: *c, arrival: ws.arrival, done: make(chan outcome, 1)}
 	ws.lines.push(w, className, proxies)
 	ws.count++
 	mine := ws.of[c.Principal]
@@ -79,6 +86,7 @@ func (ws *waiters) join(c *claim, className string, proxies func(map[string]stri
 		mine = list.New()
 		ws.of[c.Principal] = mine
 	}
+
 	w.among = mine.PushBack(w)
 	if name := c.keyName(); name != (keyName{}) {
 		if ws.keyed[name] == nil {
@@ -86,11 +94,13 @@ func (ws *waiters) join(c *claim, className string, proxies func(map[string]stri
 		}
 		ws.keyed[name][w] = struct{}{}
 	}
-	ws.ring()
+	ws.notify()
 	return w
 }
 
-// displace makes room for one more of principal, so that nobody can keep the others from waiting.
+// displace makes room for one more waiting request of principal, by ending the newest wait of the
+// principal that has the most. This way, no principal can keep the others from waiting. It reports
+// whether it has made room.
 func (ws *waiters) displace(principal string) bool {
 	var largest *list.List
 	for _, l := range ws.of {
@@ -98,6 +108,7 @@ func (ws *waiters) displace(principal string) bool {
 			largest = l
 		}
 	}
+
 	mine := 0
 	if l := ws.of[principal]; l != nil {
 		mine = l.Len()
@@ -105,16 +116,18 @@ func (ws *waiters) displace(principal string) bool {
 	if largest == nil || largest.Len() <= mine+1 {
 		return false
 	}
+
 	last, _ := largest.Back().Value.(*waiter)
 	ws.answer(last, outcome{err: errDisplaced})
 	return true
 }
 
-// leave takes w out of its line, if it still stands there.
+// leave takes the request w out of the queue, if it is still there.
 func (ws *waiters) leave(w *waiter) {
 	if w.at == nil {
 		return
 	}
+
 	ws.lines.remove(w)
 	ws.count--
 	mine := ws.of[w.claim.Principal]
@@ -122,6 +135,7 @@ func (ws *waiters) leave(w *waiter) {
 	if mine.Len() == 0 {
 		delete(ws.of, w.claim.Principal)
 	}
+
 	if name := w.claim.keyName(); name != (keyName{}) {
 		delete(ws.keyed[name], w)
 		if len(ws.keyed[name]) == 0 {
@@ -130,54 +144,57 @@ func (ws *waiters) leave(w *waiter) {
 	}
 }
 
-// freed notes that s may be leased, for some targets at least.
+// freed notes that the proxy s may be leased, for at least some targets, so that it is offered to
+// the waiting requests.
 func (ws *waiters) freed(s *seat) {
 	if ws.count > 0 {
 		ws.free = append(ws.free, s)
 	}
 }
 
-// takeFree takes one slice of the seats that have become free, and returns it with the best seat first. A seat can be there twice.
+// takeFree removes up to ws.serveBatchSize proxies from the list of freed proxies, and returns them
+// with the best first. A proxy can appear twice.
 func (ws *waiters) takeFree() []*seat {
-	first := max(0, len(ws.free)-ws.slice)
+	first := max(0, len(ws.free)-ws.serveBatchSize)
 	some := slices.Clone(ws.free[first:])
 	ws.forgetFree(first)
 	slices.SortFunc(some, func(a, b *seat) int { return PreferLatency.Compare(new(a.rank()), new(b.rank())) })
 	return some
 }
 
-// forgetFree shortens the list of what has become free to its first n.
+// forgetFree shortens the list of freed proxies to its first n entries.
 func (ws *waiters) forgetFree(n int) {
 	clear(ws.free[n:])
 	ws.free = ws.free[:n]
 }
 
-// aheadFor returns the waiting request that must get the free seat s before a new request does, or nil.
+// aheadFor returns the waiting request that must get the free proxy s before a new request does, or nil.
 func (ws *waiters) aheadFor(s *seat, now time.Time) *waiter {
-	if len(ws.free) == 0 { // every free seat has been offered to the waiting requests already
+	if len(ws.free) == 0 { // every free proxy has already been offered to the waiting requests
 		return nil
 	}
 	return ws.lines.firstFor(s, now)
 }
 
-// ring tells Start that there is something to do.
-func (ws *waiters) ring() {
+// notify wakes the loop in Start, so that it attends to the waiting requests.
+func (ws *waiters) notify() {
 	select {
 	case ws.wake <- struct{}{}:
 	default:
 	}
 }
 
-// answer ends the wait of w.
+// answer takes the request w out of the queue and gives it its result.
 func (ws *waiters) answer(w *waiter, result outcome) {
 	ws.leave(w)
 	w.done <- result
 }
 
-// answerTwins gives the lease of c to the requests that wait under the same key and with the same body, which are repetitions of it.
-func (ws *waiters) answerTwins(c *claim, lease Lease) {
+// answerRepeats gives the lease that the request c has got to its repetitions: the requests that
+// wait with the same idempotency key and the same body.
+func (ws *waiters) answerRepeats(c *claim, lease Lease) {
 	for w := range ws.keyed[c.keyName()] {
-		if c.Session.ID != "" { // it may be for another host or gateway, so it asks again
+		if c.Session.ID != "" { // w may be for another host or gateway, so make it ask again
 			ws.answer(w, outcome{err: errDisplaced})
 		} else if w.claim.Body == c.Body {
 			ws.answer(w, outcome{lease: lease})
@@ -185,7 +202,7 @@ func (ws *waiters) answerTwins(c *claim, lease Lease) {
 	}
 }
 
-// dismiss ends every wait with err, and allows no new one.
+// dismiss ends the wait of every request with err, and allows no further request to wait.
 func (ws *waiters) dismiss(err error) {
 	ws.closed = true
 	for _, of := range ws.of {

@@ -72,13 +72,15 @@ func TestWaitersAreServedInTheOrderTheyCame(t *testing.T) {
 		for i := range 5 {
 			w.send(t.Context(), fmt.Sprint(i), patient("", 30*time.Second), out)
 		}
+
 		for i := range 5 {
 			w.release(held)
 			got := <-out
 			if got.err != nil || got.name != fmt.Sprint(i) {
 				t.Fatalf("client %s got %v in turn %d", got.name, got.err, i)
 			}
-			// Whoever comes now and does not wait must not be faster than those who do.
+
+			// A new request that does not wait must not overtake the waiting requests.
 			if _, err := w.ledger.Acquire(t.Context(), ask("")); err == nil {
 				t.Fatal("a newcomer overtook those who wait")
 			}
@@ -99,6 +101,7 @@ func TestAFreedProxyGoesToTheOldestWaiterThatItMatches(t *testing.T) {
 			r.Selector = map[string]string{"country": country}
 			return r
 		}
+
 		out := make(chan served, 10)
 		w.send(t.Context(), "french", wants("fr"), out)
 		w.send(t.Context(), "german", wants("de"), out)
@@ -107,6 +110,7 @@ func TestAFreedProxyGoesToTheOldestWaiterThatItMatches(t *testing.T) {
 		if got := <-out; got.name != "german" {
 			t.Errorf("the German proxy went to %s", got.name)
 		}
+
 		w.release(b)
 		if got := <-out; got.name != "french" {
 			t.Errorf("the French proxy went to %s, which came later", got.name)
@@ -142,7 +146,9 @@ func TestWaitersAreServedAtTheVeryInstant(t *testing.T) {
 			l := w.acquire(w.t, ask("shop.example"))
 			w.report(w.t, l, "")
 			w.release(l)
-			time.AfterFunc(300*time.Millisecond, func() { _ = w.ledger.ClearCooldowns(context.Background(), l.Key, "shop.example") })
+			time.AfterFunc(300*time.Millisecond, func() {
+				_ = w.ledger.ClearCooldowns(context.Background(), l.Key, "shop.example")
+			})
 		}, 300 * time.Millisecond},
 		"another proxy is added": {func(w *waitRoom) {
 			w.acquire(w.t, ask(""))
@@ -173,22 +179,26 @@ func TestAWaitEndsOnTimeoutCancellationOrShutdown(t *testing.T) {
 		if got := <-out; !errors.As(got.err, &refused) || refused.AtCapacity != 1 || got.after != 3*time.Second {
 			t.Errorf("after %s: %v", got.after, got.err)
 		}
+
 		none := patient("", 3*time.Second)
 		none.Selector = map[string]string{"country": "nowhere"}
 		w.send(t.Context(), "", none, out)
 		if got := <-out; !errors.As(got.err, &refused) || got.after != 3*time.Second {
 			t.Errorf("for what nothing matches: %v after %s, want a refusal at once", got.err, got.after)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		w.send(ctx, "", patient("", 30*time.Second), out)
 		cancel()
 		if got := <-out; !errors.Is(got.err, context.Canceled) {
 			t.Errorf("given up: %v", got.err)
 		}
+
 		w.release(held)
 		if n := w.ledger.Live(); n != 0 {
 			t.Errorf("%d leases are live: one that had given up was served", n)
 		}
+
 		held = w.acquire(t, ask(""))
 		w.send(t.Context(), "", patient("", 30*time.Second), out)
 		w.stop()
@@ -231,7 +241,8 @@ func TestARequestBeyondMaxWaitingIsRejected(t *testing.T) {
 	}
 }
 
-// Two proxies become free at one instant: the younger one does not get the one that the older one waits for.
+// When two proxies become free at one instant, the newer request does not get the proxy that the
+// older request waits for.
 func TestANewerWaiterDoesNotTakeTheProxyThatAnOlderWaiterNeeds(t *testing.T) {
 	for _, first := range []string{"fast", "slow"} {
 		f := newFixture(t)
@@ -242,12 +253,14 @@ func TestANewerWaiterDoesNotTakeTheProxyThatAnOlderWaiterNeeds(t *testing.T) {
 		for range 2 {
 			f.acquire(t, ask(""))
 		}
+
 		named := patient("", time.Hour)
 		named.Selector = map[string]string{"name": first}
 		_, older, _ := f.tryOrQueue(named)
 		_, younger, _ := f.tryOrQueue(patient("", time.Hour))
 		f.clock.Step(2 * time.Minute) // both leases are over
 		f.ledger.sweep()
+
 		for what, w := range map[string]*waiter{"older": older, "younger": younger} {
 			select {
 			case got := <-w.done:
@@ -261,7 +274,8 @@ func TestANewerWaiterDoesNotTakeTheProxyThatAnOlderWaiterNeeds(t *testing.T) {
 	}
 }
 
-// The right to grant that comes back in the middle of an operation does not let a newcomer overtake.
+// If the ledger regains the right to grant in the middle of an operation, a new request does not
+// overtake the waiting requests.
 func TestANewRequestDoesNotOvertakeAWaiterWhenGrantingResumes(t *testing.T) {
 	var answers []bool
 	f := newFixture(t, func(o *Options) {
@@ -274,6 +288,7 @@ func TestANewRequestDoesNotOvertakeAWaiterWhenGrantingResumes(t *testing.T) {
 			return now
 		}
 	})
+
 	f.put("a", withCap(1))
 	f.acquire(t, ask(""))
 	_, w, _ := f.tryOrQueue(patient("", time.Hour))
@@ -287,7 +302,8 @@ func TestANewRequestDoesNotOvertakeAWaiterWhenGrantingResumes(t *testing.T) {
 	}
 }
 
-// What became free while the right to grant was in doubt goes to those who wait once it is not.
+// A proxy that became free while the ledger could not grant goes to the waiting requests once it
+// can grant again.
 func TestWaitersAreServedWhenGrantingResumes(t *testing.T) {
 	may := true
 	f := newFixture(t, func(o *Options) { o.MayGrant = func() bool { return may } })
@@ -297,6 +313,7 @@ func TestWaitersAreServedWhenGrantingResumes(t *testing.T) {
 	may = false
 	f.clock.Step(2 * time.Minute) // the lease expires meanwhile
 	f.ledger.sweep()
+
 	may = true
 	f.ledger.sweep()
 	select {
@@ -317,7 +334,8 @@ func TestNobodyWaitsOnALedgerThatHasEnded(t *testing.T) {
 	})
 }
 
-// A label that goes away and comes back while a class is looked up for the first time must not spoil its ranking.
+// A label that goes away and comes back while a class is looked up for the first time must not
+// spoil its ranking.
 func TestARelabelledProxyDoesNotSpoilARanking(t *testing.T) {
 	var asked int
 	var during func()
@@ -332,6 +350,7 @@ func TestARelabelledProxyDoesNotSpoilARanking(t *testing.T) {
 	for _, n := range []string{"a", "b", "c"} {
 		f.put(n, withCap(1))
 	}
+
 	f.latency("a", time.Millisecond)
 	f.ledger.Live()
 	relabel := func(country string) {
@@ -341,6 +360,7 @@ func TestARelabelledProxyDoesNotSpoilARanking(t *testing.T) {
 		f.fleet.Apply(&p)
 		f.fleet.SetVerdict(name("a"), verdict)
 	}
+
 	german := ask("")
 	german.Selector = map[string]string{"country": "de"}
 	asked = 0
@@ -352,6 +372,7 @@ func TestARelabelledProxyDoesNotSpoilARanking(t *testing.T) {
 			relabel("de")
 		}
 	}
+
 	f.acquire(t, german)
 	during = nil
 	f.unhealthy("a")

@@ -16,30 +16,36 @@ import (
 const (
 	// DefaultStoreTimeout is how long a write may take before the store counts as unreachable.
 	DefaultStoreTimeout = 2 * time.Second
-	// storeCheck is how often changes that nobody waits for are written, the store is checked, and a failed call is repeated.
+	// storeCheck is the interval at which the writer saves changes that no request waits for,
+	// checks the store, and retries a failed call.
 	storeCheck = 500 * time.Millisecond
-	// leadingPoll is how often a standby asks whether it has become the leader.
+	// leadingPoll is how often a standby replica checks whether it has become the leader.
 	leadingPoll = 20 * time.Millisecond
-	// loadTimeouts is how many store timeouts a load may stall before the ledger serves without it.
+	// loadTimeouts is how long a load may stall, in multiples of Options.StoreTimeout, before the
+	// ledger serves without its store.
 	loadTimeouts = 5
-	// loadTries is how often a load may fail before that. Serving without the store changes the epoch, which a brief fault is not worth.
+	// loadTries is how often a load may fail before the ledger serves without its store. Serving
+	// without the store changes the epoch, which is too high a price for a brief fault.
 	loadTries = 6
-	// entriesPerTimeout is for how many entries of a large batch the store gets one more timeout.
+	// entriesPerTimeout extends the timeout of a large batch: the store gets one more
+	// Options.StoreTimeout for every entriesPerTimeout entries.
 	entriesPerTimeout = 20_000
 )
 
-// StoreStats is what a ledger counts about its store.
+// StoreStats holds the state and the counters of a ledger's store.
 type StoreStats struct {
 	// Up says that this ledger has loaded the store and that its last write succeeded.
 	Up bool
 	// Pending counts the entries that wait to be written.
 	Pending int
-	// Writes counts the batches that had entries, and WriteTime is how long they took. Failures counts failed loads and writes.
+	// Writes counts the batches that had entries, and WriteTime is how long they took. Failures
+	// counts failed loads and writes.
 	Writes, Failures uint64
 	WriteTime        time.Duration
 	// LostAt is when this ledger last found that the store had lost its content, or zero.
 	LostAt time.Time
-	// EvictionPolicy is that of store.Loaded.
+	// EvictionPolicy is the store.Loaded.EvictionPolicy from the last load. It is set if the store
+	// can evict entries.
 	EvictionPolicy string
 }
 
@@ -47,10 +53,11 @@ type StoreStats struct {
 type writer struct {
 	ledger *Ledger
 	o      *Options
-	// leading is Options.MayGrant as it was given. The one in o also asks the journal.
+	// leading is the caller's original Options.MayGrant. The wrapped function in o.MayGrant also
+	// checks the state of the journal.
 	leading func() bool
 	cipher  exitCipher
-	// rewrite says that the next batch must have everything.
+	// rewrite says that the next batch must contain the ledger's whole state, not only the changes.
 	rewrite bool
 	// failing says that the last batch could not be written.
 	failing bool
@@ -61,36 +68,44 @@ func newWriter(l *Ledger, leading func() bool) (*writer, error) {
 	return &writer{ledger: l, o: &l.o, leading: leading, cipher: cipher}, err
 }
 
-// run runs until ctx ends, or fails if the store has another format or another operator uses it.
+// run loads the store and then writes to it until ctx ends. It fails if the store has another
+// format or another operator uses it.
 func (w *writer) run(ctx context.Context) (err error) {
 	defer func() {
 		if pending := w.closeJournal(); pending > 0 && err == nil {
-			w.o.Log.Info("WARNING: stopping with changes that the lease store does not have; they are lost", "entries", pending)
+			w.o.Log.Info("WARNING: stopping with changes that the lease store does not have; they are lost",
+				"entries", pending)
 		}
 		err = errors.Join(err, w.o.Store.Close())
 	}()
+
 	if loaded, err := w.load(ctx); !loaded {
 		return err
 	}
+
 	tick := time.NewTicker(storeCheck)
 	defer tick.Stop()
+
 	for stop := false; ; {
 		// The last write saves the releases, so that the next leader can reuse their slots at once.
 		if err := w.write(context.WithoutCancel(ctx)); err != nil || stop {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			stop = true
 		case <-tick.C:
 		case <-w.ledger.journal.wake:
-			// Most of the cost of a write does not depend on its size, so the requests that are ready to run join the batch first.
+			// Most of the cost of a write does not depend on its size. Yield, so that the requests
+			// that are ready to run can add their changes to this batch.
 			runtime.Gosched()
 		}
 	}
 }
 
-// load waits until this process leads, and then until the store has been read. It returns false if it gives up.
+// load waits until this process is the leader, and then reads the store, retrying after failures.
+// It returns false if it gives up.
 func (w *writer) load(ctx context.Context) (bool, error) {
 	for pause, failures := time.Duration(0), 0; ; {
 		select {
@@ -98,17 +113,20 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 			return false, nil
 		case <-time.After(pause):
 		}
+
 		pause = leadingPoll
-		if !w.leading() || !w.o.InTerm() { // a load shuts out the leader that may have followed
+		if !w.leading() || !w.o.InTerm() { // a load would lock a successor out of the store
 			continue
 		}
+
 		start, r := time.Now(), newRestorer(w.ledger, w.cipher)
-		// A large store may take any time, as long as it keeps delivering.
+		// Loading a large store may take any time, as long as entries keep arriving.
 		progress, stop := w.watchdog(loadTimeouts * w.o.StoreTimeout)
 		found, err := w.o.Store.Load(ctx, func(entries []store.Entry) {
 			r.restore(entries)
 			progress()
 		})
+
 		stop()
 		var format *store.FormatError
 		switch {
@@ -128,7 +146,8 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 	}
 }
 
-// watchdog counts the store as unreachable if limit passes without a call of progress or stop. A hung disk ignores deadlines.
+// watchdog marks the store as unreachable if limit passes without a call of progress or stop. It is
+// needed because a call to a hung disk ignores deadlines.
 func (w *writer) watchdog(limit time.Duration) (progress, stop func()) {
 	var mu sync.Mutex
 	stopped := false
@@ -161,30 +180,38 @@ func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
 	log := w.o.Log
 	w.ledger.mu.Lock()
 	defer w.ledger.mu.Unlock()
+
 	j := w.ledger.journal
-	// A ledger that has served without the store has shown clients an epoch of its own, and keeps it.
+	// A ledger that has served without the store has already shown clients its own epoch. It keeps
+	// that epoch and rewrites the store.
 	late := j.state == storeDown
 	w.rewrite, j.loaded = late || found.Epoch == "", true
 	if !w.rewrite {
 		w.ledger.epoch.Store(&found.Epoch)
 		w.ledger.roster.hold.begun = true // every lease is known, so no proxy has to be held back
 	}
+
 	switch {
 	case found.SetAside != "":
 		j.stats.LostAt = w.o.Clock.Now()
-		log.Info("WARNING: the lease store was damaged and has been set aside; leases, sessions and cooldowns may be lost", "file", found.SetAside)
+		log.Info("WARNING: the lease store was damaged and has been set aside; leases, sessions and cooldowns may be lost",
+			"file", found.SetAside)
 	case found.Epoch == "" && w.o.Fleet.Len() > 0:
 		j.stats.LostAt = w.o.Clock.Now()
 		log.Info("WARNING: the lease store is empty although there are proxies; earlier leases, sessions and cooldowns are lost")
 	}
+
 	j.stats.EvictionPolicy = found.EvictionPolicy
 	if found.EvictionPolicy != "" {
-		log.Info("WARNING: the lease store can evict leases, sessions and spending unnoticed; set maxmemory-policy to noeviction", "policy", found.EvictionPolicy)
+		log.Info("WARNING: the lease store can evict leases, sessions and spending unnoticed; set maxmemory-policy to noeviction",
+			"policy", found.EvictionPolicy)
 	}
+
 	if r.unreadable > 0 {
 		log.Info("WARNING: some entries of the lease store cannot be read and are ignored", "entries", r.unreadable)
 	}
-	log.Info("loaded the lease store", "leases", w.ledger.leases.live.Len(), "cooldowns", w.ledger.cooldowns.byEnd.Len(), "newEpoch", w.rewrite, "took", took.String())
+	log.Info("loaded the lease store", "leases", w.ledger.leases.live.Len(), "cooldowns",
+		w.ledger.cooldowns.byEnd.Len(), "newEpoch", w.rewrite, "took", took.String())
 	if !late {
 		w.enter(storeUp)
 	}
@@ -195,17 +222,20 @@ func (w *writer) write(ctx context.Context) error {
 	if !w.leading() {
 		w.ledger.mu.Lock()
 		defer w.ledger.mu.Unlock()
-		w.ledger.journal.announce() // those who wait must give up
+		w.ledger.journal.announce() // wake the callers that wait for the store, so that they give up
 		return nil
 	}
+
 	if !w.reachable(ctx) {
 		return nil
 	}
+
 	changes, snapshots, version := w.takeChanges()
 	batch := store.Batch{Entries: encode(snapshots)}
 	if w.rewrite {
 		batch.Epoch = w.ledger.Epoch()
 	}
+
 	start := time.Now()
 	err := w.send(ctx, batch)
 	w.wrote(changes, version, time.Since(start), err)
@@ -225,15 +255,18 @@ func (w *writer) write(ctx context.Context) error {
 	return nil
 }
 
-// reachable checks a store that has failed with an empty batch, so that the pending changes are not encoded for every try.
+// reachable reports whether a write is worth trying. After a failure, it first tests the store with
+// an empty batch, so that the pending changes are not encoded for every attempt.
 func (w *writer) reachable(ctx context.Context) bool {
 	if !w.failing {
 		return true
 	}
+
 	err := w.send(ctx, store.Batch{})
 	if err == nil || errors.Is(err, store.ErrLost) || errors.Is(err, store.ErrFenced) {
 		return true
 	}
+
 	w.failed(err)
 	w.ledger.mu.Lock()
 	defer w.ledger.mu.Unlock()
@@ -244,10 +277,12 @@ func (w *writer) reachable(ctx context.Context) bool {
 func (w *writer) takeChanges() (changed, []snapshot, uint64) {
 	w.ledger.mu.Lock()
 	defer w.ledger.mu.Unlock()
+
 	now, j := w.ledger.begin(), w.ledger.journal
 	if w.rewrite {
 		w.journalEverything()
 	}
+
 	changes := j.dirty
 	j.dirty = noChanges()
 	return changes, w.snapshots(changes, w.rewrite, now), j.version
@@ -257,6 +292,7 @@ func (w *writer) takeChanges() (changed, []snapshot, uint64) {
 func (w *writer) wrote(changes changed, version uint64, took time.Duration, err error) {
 	w.ledger.mu.Lock()
 	defer w.ledger.mu.Unlock()
+
 	j := w.ledger.journal
 	if err != nil {
 		changes.add(j.dirty)
@@ -264,6 +300,7 @@ func (w *writer) wrote(changes changed, version uint64, took time.Duration, err 
 		w.dropExpiredChanges(w.ledger.begin())
 		return
 	}
+
 	if changes.len() > 0 {
 		j.stats.Writes, j.stats.WriteTime = j.stats.Writes+1, j.stats.WriteTime+took
 	}
@@ -280,7 +317,8 @@ func (w *writer) failed(err error) {
 	defer w.ledger.mu.Unlock()
 	w.ledger.journal.stats.Failures++
 	if w.ledger.journal.state != storeDown {
-		w.o.Log.Error(err, "the lease store is unavailable; capped proxies are neither leased nor renewed until it is back")
+		w.o.Log.Error(err,
+			"the lease store is unavailable; capped proxies are neither leased nor renewed until it is back")
 		w.enter(storeDown)
 	}
 }
@@ -293,7 +331,8 @@ func (w *writer) closeJournal() (pending int) {
 	return pending
 }
 
-// enter changes the state of the journal, on which the status of capped proxies depends. The ledger's lock is held.
+// enter sets the journal's store state, and refreshes the proxies because the status of capped
+// proxies depends on that state. The ledger's lock is held.
 func (w *writer) enter(state storeState) {
 	l := w.ledger
 	l.journal.enter(state)
@@ -302,7 +341,8 @@ func (w *writer) enter(state storeState) {
 	l.granter.serve(now)
 }
 
-// dropExpiredChanges keeps the journal bounded while the store is unreachable. The ledger's lock is held.
+// dropExpiredChanges keeps the journal bounded while the store is unreachable. The ledger's lock is
+// held.
 func (w *writer) dropExpiredChanges(now time.Time) {
 	l := w.ledger
 	dirty, cutoff := &l.journal.dirty, now.Add(-l.o.CooldownWindow)

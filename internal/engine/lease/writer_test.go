@@ -18,8 +18,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
-// twoKinds returns a running ledger with a proxy of the kind capped, which takes two leases, and one of the kind open.
-func twoKinds(t *testing.T, open func() store.Store, change ...func(*Options)) (f *storedFixture, capped fleet.LeaseKey) {
+// twoKinds returns a running ledger with a proxy of the kind capped, which takes two leases, and
+// one of the kind open.
+func twoKinds(
+	t *testing.T, open func() store.Store, change ...func(*Options),
+) (f *storedFixture, capped fleet.LeaseKey) {
 	t.Helper()
 	f = newStoredFixture(t, open)
 	for _, c := range change {
@@ -101,7 +104,9 @@ func TestStore_WhileItIsDownOnlyCappedProxiesAreWithheld(t *testing.T) {
 			}
 			_, err := f.ledger.Renew(t.Context(), held.ID, "crawler", time.Hour)
 			wantErr(t, "a capped renewal", err, ErrStoreUnavailable)
-			extended, err := f.ledger.ReportGateway(t.Context(), GatewayReport{Gateway: "g", Extend: map[string]time.Duration{held.ID: time.Hour}})
+			extended, err := f.ledger.ReportGateway(t.Context(), GatewayReport{
+				Gateway: "g", Extend: map[string]time.Duration{held.ID: time.Hour},
+			})
 			if ttl, known := extended[held.ID]; err != nil || !known || ttl != 0 {
 				t.Errorf("the gateway got %v, %v", extended, err)
 			}
@@ -149,7 +154,8 @@ func TestStore_ALeaderThatCannotLoadWithholdsCapsAndDrainsAndMergesLater(t *test
 	f.awaitStore(true)
 	for range 2 {
 		f.wantLive(append(old, moved.ID)...)
-		if refused := f.refused(t, askKind("capped")); refused.AtCapacity != 1 || f.ledger.Epoch() != shown || f.ledger.SessionLease("crawler", "cart") != moved.ID {
+		if refused := f.refused(t, askKind("capped")); refused.AtCapacity != 1 ||
+			f.ledger.Epoch() != shown || f.ledger.SessionLease("crawler", "cart") != moved.ID {
 			t.Fatalf("the proxy is not full (%v), or the epoch or the session has changed", &refused)
 		}
 		f.crash()
@@ -191,7 +197,10 @@ func (s *failsOnce) Load(ctx context.Context, each func([]store.Entry)) (store.L
 func TestStore_ClusterModeStopsTheLedger(t *testing.T) {
 	t.Parallel()
 	s := valkey.New(valkey.Config{Addresses: []string{valkeytest.NewCluster(t).Address}}, "test")
-	l, err := New(Options{Fleet: fleet.NewStore(), Clock: clocktesting.NewFakeClock(epoch), Store: s, StoreSecret: "cluster", StoreTimeout: time.Minute})
+	l, err := New(Options{
+		Fleet: fleet.NewStore(), Clock: clocktesting.NewFakeClock(epoch), Store: s,
+		StoreSecret: "cluster", StoreTimeout: time.Minute,
+	})
 	wantErr(t, "New", err, nil)
 	eventually.Returns(t, "the ledger", func() { err = l.Start(t.Context()) })
 	wantErr(t, "Start", err, store.ErrClusterMode)
@@ -200,7 +209,9 @@ func TestStore_ClusterModeStopsTheLedger(t *testing.T) {
 func TestStore_ALeaderWhoseStoreHangsAtTheStartServesWithoutIt(t *testing.T) {
 	t.Parallel()
 	server := valkeytest.New(t, "")
-	f := newStoredFixture(t, func() store.Store { return valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test") })
+	f := newStoredFixture(t, func() store.Store {
+		return valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test")
+	})
 	f.change = func(o *Options) { o.StoreTimeout = 200 * time.Millisecond }
 	f.put("open")
 	wantErr(t, "stopping the server", server.Process.Signal(syscall.SIGSTOP), nil)
@@ -224,14 +235,16 @@ func TestStore_AFlushIsRewrittenAndATotalLossStartsANewEpoch(t *testing.T) {
 	f.start(false)
 	f.wantLive(first.ID, second.ID)
 	f.acquire(t, askKind("capped")) // nothing was lost, so there is no hold
-	if f.wantLogged("is being rewritten from memory", 1); f.ledger.Epoch() != before || !f.ledger.Stats().Store.LostAt.IsZero() {
+	if f.wantLogged("is being rewritten from memory", 1); f.ledger.Epoch() != before ||
+		!f.ledger.Stats().Store.LostAt.IsZero() {
 		t.Error("the ledger takes a rewritten store for a lost one")
 	}
 
 	f.crash()
 	flush()
 	f.start(false)
-	if f.wantLogged("is empty although there are proxies", 1); f.ledger.Epoch() == before || f.ledger.Stats().Store.LostAt.IsZero() {
+	if f.wantLogged("is empty although there are proxies", 1); f.ledger.Epoch() == before ||
+		f.ledger.Stats().Store.LostAt.IsZero() {
 		t.Error("the ledger does not show the loss")
 	}
 	f.acquire(t, askKind("open"))
@@ -268,6 +281,7 @@ func TestStore_AGatewaysVersionFromTheLastLeaderAcknowledgesNothing(t *testing.T
 		f.crash()
 		f.start(false)
 		f.ledger.Withdraw(capped)
+
 		_, err := f.ledger.ReportGateway(t.Context(), GatewayReport{Gateway: "g", Version: version})
 		if wantErr(t, "the report", err, nil); f.ledger.Withdraw(capped) == 0 {
 			t.Fatal("the drain has ended before the gateway has heard of it")

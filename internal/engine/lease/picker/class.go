@@ -16,11 +16,12 @@ var noTarget policy.Target
 type Class struct {
 	policy.Filter
 	Prefer policy.Prefer
-	// Schemes are those that the client can use.
+	// Schemes are the proxy schemes that the client can use.
 	Schemes Schemes
 	// Uncapped excludes proxies that have a cap.
 	Uncapped bool
-	// ForSession excludes endpoints that rotate by themselves.
+	// ForSession excludes the proxies that change their exit by themselves, and so cannot keep a
+	// session.
 	ForSession bool
 	// Bars exclude proxies because of what they cost.
 	Bars policy.Bars
@@ -30,14 +31,27 @@ type Class struct {
 
 // Matches reports whether p belongs to the class, whatever its status.
 func (c *Class) Matches(p *fleet.Proxy) bool {
-	return c.Schemes.contains(p.Endpoint.Scheme) && (!c.Uncapped || p.Cap == 0) && (!c.ForSession || p.Rotating.KeepsSessions()) &&
+	return c.Schemes.contains(p.Endpoint.Scheme) && (!c.Uncapped || p.Cap == 0) &&
+		(!c.ForSession || p.Rotating.KeepsSessions()) &&
 		(c.PerRequest || p.Price.PerRequest == 0) && p.Passes(c.Filter) && p.Clears(c.Bars)
 }
 
-// Clone returns a copy that shares no memory with c, except for the bars, which never change.
+// Clone returns a copy that shares no memory with c, except for c.Bars, which are never modified.
 func (c *Class) Clone() Class {
-	filter := policy.Filter{Namespaces: slices.Clone(c.Namespaces), Selector: maps.Clone(c.Selector), StatedOnly: c.StatedOnly}
-	return Class{Filter: filter, Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped, ForSession: c.ForSession, Bars: c.Bars, PerRequest: c.PerRequest}
+	filter := policy.Filter{
+		Namespaces: slices.Clone(c.Namespaces),
+		Selector:   maps.Clone(c.Selector),
+		StatedOnly: c.StatedOnly,
+	}
+	return Class{
+		Filter:     filter,
+		Prefer:     c.Prefer,
+		Schemes:    c.Schemes,
+		Uncapped:   c.Uncapped,
+		ForSession: c.ForSession,
+		Bars:       c.Bars,
+		PerRequest: c.PerRequest,
+	}
 }
 
 // ClassName returns a map key that identifies c. The order of the namespaces does not affect it.
@@ -46,7 +60,8 @@ func (p *Picker[T]) ClassName(c Class) string {
 	return string(p.name)
 }
 
-// writeName sets p.name to the name of the ranking for c and target. Names are unique because no part after the bars contains NUL.
+// writeName sets p.name to the cache key of the ranking for c and target. The keys are unambiguous
+// because NUL separates the parts after c.Bars, and none of these parts contains NUL.
 func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	b := append(append(p.name[:0], '0'+byte(c.Schemes)), c.Prefer...)
 	if c.Uncapped {
@@ -61,6 +76,7 @@ func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	if c.StatedOnly {
 		b = append(b, '#')
 	}
+
 	for i := range c.Bars {
 		b = p.appendBar(b, &c.Bars[i])
 	}
@@ -69,11 +85,13 @@ func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	for _, k := range p.keys {
 		b = append(append(b, 0), k...)
 	}
+
 	b = append(b, 0) // an empty name ends the namespaces
 	for _, k := range p.sortedKeys(c.Selector) {
 		b = append(append(b, 0), k...)
 		b = append(append(b, 0), c.Selector[k]...)
 	}
+
 	if target != noTarget {
 		b = append(append(b, 0, 0), target.Host...)
 		b = append(append(b, 0), target.Site...)
@@ -81,7 +99,7 @@ func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	p.name = b
 }
 
-// appendBar appends the part of a name that stands for bar.
+// appendBar appends the encoding of bar to b, which is a ranking's cache key.
 func (p *Picker[T]) appendBar(b []byte, bar *policy.Bar) []byte {
 	b = binary.AppendUvarint(append(b, '!'), uint64(bar.Tiers))
 	b = appendCounted(b, bar.Namespace)

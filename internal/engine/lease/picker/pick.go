@@ -10,24 +10,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// Query describes one pick.
+// Query describes which proxy a call of Pick should find.
 type Query struct {
 	Class
 	// Target is passed to Item.Status.
 	Target policy.Target
-	// Skip, if set, selects proxies that must not be picked. They are passed over one by one, and a Refusal counts them as free.
+	// Skip, if set, selects proxies that must not be picked. They are skipped one by one, and a
+	// Refusal counts them as free.
 	Skip func(*fleet.Proxy) bool
 }
 
 func (q *Query) skips(p *fleet.Proxy) bool { return q.Skip != nil && q.Skip(p) }
 
-// Cooldowns describes the entries that have a cooldown for a query's target. The zero value means that there are none.
+// Cooldowns describes the entries that have a cooldown for a query's target. The zero value means
+// that there are none.
 type Cooldowns[T Item] struct {
-	// Entries lists each of them once, unless Many is set. Pick skips them one by one, so the list should be short.
+	// Entries lists each entry in cooldown once, unless Many is set. Pick skips these entries one
+	// by one, so the list should be short.
 	Entries []*Entry[T]
-	// Many says that there are too many to list. The target gets a ranking of its own if they crowd the top of the class's ranking.
+	// Many says that too many entries are in cooldown to list them. If they fill the top of the
+	// class's ranking, Pick builds a separate ranking for the target.
 	Many bool
-	// Estimate is roughly how many there are. It affects only the cost of the pick.
+	// Estimate is roughly how many entries are in cooldown. It affects only the cost of the pick.
 	Estimate int
 }
 
@@ -37,28 +41,35 @@ type Refusal struct {
 	Considered int
 	// Unavailable, Full and Cooling count them by their hindrance for the target.
 	Unavailable, Full, Cooling int
-	// FreeAt is the earliest time at which one is expected to be free, or zero if that is unknown.
+	// FreeAt is the earliest time at which a matching proxy is expected to be free, or zero if that
+	// is unknown.
 	FreeAt time.Time
 }
 
-// Pick returns the best free item for q whose proxy is not in avoid. If there is none, ok is false and refusal says why. Pick
-// does not allocate unless it has to build or grow a ranking.
-func (p *Picker[T]) Pick(q *Query, cooling Cooldowns[T], avoid []types.NamespacedName, now time.Time) (item T, refusal Refusal, ok bool) {
+// Pick returns the best free item for q whose proxy is not in avoid. If there is none, ok is false
+// and refusal says why. Pick does not allocate unless it has to build or grow a ranking.
+func (p *Picker[T]) Pick(
+	q *Query, cooling Cooldowns[T], avoid []types.NamespacedName, now time.Time,
+) (item T, refusal Refusal, ok bool) {
 	rankedFor := noTarget
 	if cooling.Many {
 		rankedFor = q.Target
-		// With many sites, the proxies that one has banned are spread over the class's ranking, and a ranking for each site is a waste.
+		// Search the top of the class's shared ranking first. With many sites, the proxies that any
+		// one site has banned are spread over that ranking, so a separate ranking for each site
+		// would be a waste.
 		if len(avoid) == 0 && !p.holds(&q.Class, rankedFor) && p.affords(&q.Class, noTarget) {
 			if e := p.search(p.rankingOf(&q.Class, noTarget, now), q, glanceAt, now); e != nil {
 				return e.item, Refusal{}, true
 			}
 		}
 	}
+
 	if len(avoid) == 0 && !p.affords(&q.Class, rankedFor) {
 		if e := p.glance(q, cooling.Estimate, now); e != nil {
 			return e.item, Refusal{}, true
 		}
 	}
+
 	r := p.rankingOf(&q.Class, rankedFor, now)
 	skip := func(e *Entry[T]) bool {
 		return slices.Contains(cooling.Entries, e) || slices.Contains(avoid, e.proxy.Key) || q.skips(e.proxy)
@@ -70,6 +81,7 @@ func (p *Picker[T]) Pick(q *Query, cooling Cooldowns[T], avoid []types.Namespace
 		}
 		refusal.noteFreeAt(status.FreeAt)
 	}
+
 	count := r.count
 	for _, e := range cooling.Entries { // the ranking has counted these without regard to the target
 		if !r.Matches(e.proxy) {
@@ -80,6 +92,7 @@ func (p *Picker[T]) Pick(q *Query, cooling Cooldowns[T], avoid []types.Namespace
 		count[status.Hindrance]++
 		refusal.noteFreeAt(status.FreeAt)
 	}
+
 	refusal.Considered, refusal.Unavailable, refusal.Full, refusal.Cooling = r.considered(), count[policy.Unavailable], count[policy.Full], count[policy.Cooling]
 	return item, refusal, false
 }
@@ -90,22 +103,24 @@ func (r *Refusal) noteFreeAt(at time.Time) {
 	}
 }
 
-// A glance examines glanceAt entries, one more for every glanceShare that building the ranking would examine, and one more for
-// each cooldown for the target, up to maxGlance of those.
+// A glance examines glanceAt entries, one more for every glanceShare that building the ranking
+// would examine, and one more for each cooldown for the target, up to maxGlance of those.
 const (
 	glanceAt    = 64
 	glanceShare = 64
 	maxGlance   = 4096
 )
 
-// glance serves a class that has no ranking by searching the top of the whole fleet's ranking. If it returns nil, there may
-// still be a free entry further down.
+// glance picks for a class that has no cached ranking, by searching only the top of the whole
+// fleet's ranking. If it returns nil, there may still be a free entry further down.
 func (p *Picker[T]) glance(q *Query, cooling int, now time.Time) *Entry[T] {
-	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped, PerRequest: q.PerRequest}, noTarget, now)
+	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped, PerRequest: q.PerRequest},
+		noTarget, now)
 	return p.search(all, q, glanceAt+min(cooling, maxGlance)+p.effort(&q.Class)/glanceShare, now)
 }
 
-// search returns the first free entry for q among the best most members of r, or nil. r must be a ranking without a target.
+// search returns the first entry of r that is free and matches q, or nil. It examines no more than
+// most entries, starting with the best. r must be a ranking without a target.
 func (p *Picker[T]) search(r *ranking[T], q *Query, most int, now time.Time) *Entry[T] {
 	looked := 0
 	fits := func(e *Entry[T]) bool {

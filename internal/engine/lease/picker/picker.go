@@ -1,12 +1,14 @@
 // Package picker finds the best free proxy for a query, in time logarithmic in the size of the fleet.
 //
-// The caller adds one Entry per proxy and calls Update whenever the entry's rank or status may have changed. The picker is only
-// an index: package policy defines the order. It does not know why a proxy has its load or is unavailable, and a pick reserves nothing.
+// The caller adds one Entry per proxy and calls Update whenever the entry's rank or status may have
+// changed. The picker is only an index: package policy defines the order. It does not know why a
+// proxy has its load or is unavailable, and a pick reserves nothing.
 //
-// Queries that differ only in their target form a class. The picker caches a ranking for each recently used class, and brings
-// it up to date from a log of changed entries when the class is next used.
+// Queries that differ only in their target form a class. The picker caches a ranking for each recently
+// used class, and brings it up to date from a log of changed entries when the class is next used.
 //
-// A Picker is not safe for concurrent use. The caller must serialize all calls, including Pick, which updates the cache.
+// A Picker is not safe for concurrent use. The caller must serialize all calls, including Pick,
+// which updates the cache.
 package picker
 
 import (
@@ -21,32 +23,38 @@ import (
 
 // Item is the caller's record of one proxy.
 type Item interface {
-	// Status returns the proxy's status for target. It must not call the Picker. The caller must still call Update when
-	// the time in FreeAt has come.
+	// Status returns the proxy's status for target. It must not call the Picker. The caller must
+	// still call Update when the time in FreeAt has come.
 	Status(target policy.Target, now time.Time) policy.Status
 }
 
-// Entry is the picker's record of one proxy. The caller allocates it, usually inside the Item, and passes it to Add only once.
+// Entry is the picker's record of one proxy. The caller allocates it, usually inside the Item, and
+// passes it to Add only once.
 type Entry[T Item] struct {
 	number int32
-	index  int32 // in Picker.ordered
+	index  int32 // the entry's position in Picker.ordered
 	proxy  *fleet.Proxy
 	rank   policy.Rank
 	item   T
 }
 
-// Limits bound the memory and the time that a Picker spends on rankings. They never change the result of a pick.
+// Limits bound the memory and the time that a Picker spends on rankings. They never change the
+// result of a pick.
 type Limits struct {
-	// LogLength is how many changes are kept, and must be positive. A ranking that is further behind is rebuilt.
+	// LogLength is how many changes of entries the Picker's log keeps, and must be positive. A
+	// ranking that has missed more changes than that is rebuilt.
 	LogLength int
-	// Members bounds the members of all rankings together, at about 40 bytes each. Eight per entry are always allowed.
+	// Members limits the total number of members in all cached rankings, at about 40 bytes each.
+	// Eight members per entry of the Picker are always allowed.
 	Members int
-	// Rankings bounds the number of rankings.
+	// Rankings limits the number of cached rankings.
 	Rankings int
-	// FreeEffort is how many entries may be examined to build a ranking on first use. Larger rankings are paid for from a
-	// budget, so that classes that are used only once do not each get one.
+	// FreeEffort is how many entries may be examined to build a ranking when its class of queries
+	// is first used. Larger rankings are paid for from a budget, so that a class that is used only
+	// once does not get a ranking.
 	FreeEffort int
-	// EffortPerPick is what each pick that lacks such a ranking adds to the budget.
+	// EffortPerPick is how much each pick adds to the budget for building large rankings, if the
+	// pick needs such a ranking and finds none cached.
 	EffortPerPick int
 }
 
@@ -61,8 +69,9 @@ type Picker[T Item] struct {
 	lookup func(types.NamespacedName) *Entry[T]
 	limits Limits
 
-	entries map[int32]*Entry[T] // by number
-	// ordered holds the entries by number. A removed entry leaves a nil, so that its item can be freed, and gaps counts these.
+	entries map[int32]*Entry[T] // keyed by Entry.number
+	// ordered holds the entries by number. A removed entry leaves a nil, so that its item can be
+	// freed, and gaps counts these.
 	ordered []*Entry[T]
 	gaps    int
 	next    int32
@@ -82,8 +91,8 @@ type Picker[T Item] struct {
 	front front[T]
 }
 
-// New returns an empty Picker. It uses the attribute index of store to build rankings for narrow selectors. lookup returns the
-// entry of the named proxy, or nil if it has none.
+// New returns an empty Picker. It uses the attribute index of store to build rankings for narrow
+// selectors. lookup returns the entry of the named proxy, or nil if it has none.
 func New[T Item](store *fleet.Store, lookup func(types.NamespacedName) *Entry[T], limits Limits) *Picker[T] {
 	return &Picker[T]{
 		fleet: store, lookup: lookup, limits: limits,
@@ -91,8 +100,8 @@ func New[T Item](store *fleet.Store, lookup func(types.NamespacedName) *Entry[T]
 	}
 }
 
-// Add makes e the entry of item. The queries that proxy matches must stay the same until Remove; a proxy that starts or
-// stops matching a query needs a new entry.
+// Add registers e as the entry of item. The set of queries that proxy matches must stay the same
+// until Remove. A proxy that starts or stops matching a query needs a new entry.
 func (p *Picker[T]) Add(e *Entry[T], item T, proxy *fleet.Proxy, rank policy.Rank) {
 	if p.next == math.MaxInt32 {
 		p.Reset()
@@ -118,7 +127,8 @@ func (p *Picker[T]) closeGaps() {
 	}
 }
 
-// Update sets the snapshot and rank of e, and notes that its status for any target may have changed. It takes constant time.
+// Update sets the proxy snapshot and the rank of e, and notes that the status of e may have changed
+// for any target. It takes constant time.
 func (p *Picker[T]) Update(e *Entry[T], proxy *fleet.Proxy, rank policy.Rank) {
 	e.proxy = proxy
 	e.rank = rank
@@ -141,7 +151,8 @@ func (p *Picker[T]) logChange(e *Entry[T]) {
 	p.changes++
 }
 
-// Reset drops all cached rankings and renumbers the entries, which stay in the Picker. Add calls it when it runs out of numbers.
+// Reset drops all cached rankings and renumbers the entries, which stay in the Picker. Add calls it
+// when it runs out of numbers.
 func (p *Picker[T]) Reset() {
 	p.closeGaps()
 	clear(p.entries)
@@ -151,6 +162,7 @@ func (p *Picker[T]) Reset() {
 		e.number = p.next
 		p.entries[e.number] = e
 	}
+
 	clear(p.byClass)
 	p.members = 0
 }

@@ -9,77 +9,93 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// ranking keeps the entries of one class in a tournament tree. Each inner node holds the better of its two children, so the best
-// entry is at the root and a change to one entry updates one path. A free entry beats every entry that is not free. Among the
-// latter, the one that becomes free first wins, so the root also says when that happens.
+// ranking keeps the entries of one class in a tournament tree. Each inner node holds the better of
+// its two children, so the best entry is at the root and a change to one entry updates one path. A
+// free entry beats every entry that is not free. Among the latter, the one that becomes free first
+// wins, so the root also says when that happens.
 //
 // A ranking reads the log of changes only when it is used, so an unused ranking costs no time.
 type ranking[T Item] struct {
 	Class
-	// target is set if so many proxies are in cooldown for it that skipping them in every pick would be too slow.
+	// target is set if the ranking is for one target only. That is done if so many proxies are in
+	// cooldown for the target that skipping them in every pick would be too slow.
 	target policy.Target
-	// numbers, members and stands are parallel and sorted by number. A removed entry leaves a nil in members.
-	numbers []int32
-	members []*Entry[T]
-	stands  []place
-	// tree holds indices of members, or -1 for none. The root is tree[1], and the leaves begin at len(tree)/2.
+	// numbers, members and statuses are parallel and sorted by number. A removed entry leaves a nil
+	// in members.
+	numbers  []int32
+	members  []*Entry[T]
+	statuses []compactStatus
+	// tree holds indices of members, or -1 for none. The root is tree[1], and the leaves begin at
+	// len(tree)/2.
 	tree []int32
-	// count holds the number of members for each hindrance.
+	// count holds the number of members for each policy.Hindrance, such as free, full or in cooldown.
 	count [policy.Hindrances]int
-	left  int // members that are nil
-	// broken says that a matching entry was missed when the ranking was built, because the fleet store was ahead of the entries.
-	// It cannot be appended after entries with higher numbers, so the ranking must be rebuilt.
+	left  int // counts the nil elements of members
+	// broken says that the ranking must be rebuilt, because a matching entry was missed when it was
+	// built. That happens if the fleet store was ahead of the entries. The missed entry cannot be
+	// appended after entries with higher numbers.
 	broken bool
-	// read is how many changes of the log have been applied.
+	// read is how many changes from the Picker's log have been applied to this ranking.
 	read uint64
 }
 
-// place is a compact form of a member's Status.
-type place struct {
+// compactStatus is a compact form of a member's Status.
+type compactStatus struct {
 	hindrance policy.Hindrance
 	freeAt    int64 // Unix time in nanoseconds, or never
 }
 
 const never = math.MaxInt64
 
-func placeOf(s policy.Status) place {
+func compactStatusOf(s policy.Status) compactStatus {
 	if s.FreeAt.IsZero() {
-		return place{s.Hindrance, never}
+		return compactStatus{s.Hindrance, never}
 	}
-	return place{s.Hindrance, s.FreeAt.UnixNano()}
+	return compactStatus{s.Hindrance, s.FreeAt.UnixNano()}
 }
 
 // newRanking returns the ranking of entries, which must be sorted by number.
 func newRanking[T Item](c Class, target policy.Target, entries []*Entry[T], read uint64, now time.Time) *ranking[T] {
-	r := &ranking[T]{Class: c, target: target, members: entries, read: read, numbers: make([]int32, len(entries)), stands: make([]place, len(entries))}
+	r := &ranking[T]{
+		Class:    c,
+		target:   target,
+		members:  entries,
+		read:     read,
+		numbers:  make([]int32, len(entries)),
+		statuses: make([]compactStatus, len(entries)),
+	}
+
 	for i, e := range entries {
 		r.numbers[i] = e.number
-		r.stands[i] = placeOf(e.item.Status(target, now))
-		r.count[r.stands[i].hindrance]++
+		r.statuses[i] = compactStatusOf(e.item.Status(target, now))
+		r.count[r.statuses[i].hindrance]++
 	}
-	r.plant()
+	r.rebuildTree()
 	return r
 }
 
-// plant rebuilds the tree.
-func (r *ranking[T]) plant() {
+// rebuildTree rebuilds the whole tournament tree from the members.
+func (r *ranking[T]) rebuildTree() {
 	leaves := 1
 	for leaves < len(r.members) {
 		leaves *= 2
 	}
 	r.tree = slices.Grow(r.tree[:0], 2*leaves)[:2*leaves]
+
 	for i := range leaves {
 		r.tree[leaves+i] = -1
 		if i < len(r.members) && r.members[i] != nil {
 			r.tree[leaves+i] = int32(i)
 		}
 	}
+
 	for node := leaves - 1; node >= 1; node-- {
 		r.tree[node] = r.better(r.tree[2*node], r.tree[2*node+1])
 	}
 }
 
-// better returns the better of two members, either of which may be -1.
+// better returns the index of the member that is picked first, a or b. Either index may be -1 for
+// no member.
 func (r *ranking[T]) better(a, b int32) int32 {
 	if a < 0 || b >= 0 && r.beats(b, a) {
 		return b
@@ -89,7 +105,7 @@ func (r *ranking[T]) better(a, b int32) int32 {
 
 // beats reports whether member a is picked before member b.
 func (r *ranking[T]) beats(a, b int32) bool {
-	x, y := r.stands[a], r.stands[b]
+	x, y := r.statuses[a], r.statuses[b]
 	switch {
 	case x.hindrance == policy.Free && y.hindrance == policy.Free:
 		return r.Prefer.Compare(&r.members[a].rank, &r.members[b].rank) < 0
@@ -108,7 +124,7 @@ func (r *ranking[T]) changed(number int32, e *Entry[T], now time.Time) {
 	case !member && (e == nil || !r.Matches(e.proxy)):
 		return
 	case !member && len(r.numbers) > 0 && number < r.numbers[len(r.numbers)-1]:
-		r.broken = true // it was missing when this was built
+		r.broken = true // the entry was missed when the ranking was built
 		return
 	case !member:
 		r.append(e, now) // a new entry has the highest number
@@ -116,30 +132,31 @@ func (r *ranking[T]) changed(number int32, e *Entry[T], now time.Time) {
 	case r.members[i] == nil:
 		return
 	}
-	r.count[r.stands[i].hindrance]--
+
+	r.count[r.statuses[i].hindrance]--
 	if e == nil {
 		r.members[i] = nil
 		r.left++
 	} else {
-		r.stands[i] = placeOf(e.item.Status(r.target, now))
-		r.count[r.stands[i].hindrance]++
+		r.statuses[i] = compactStatusOf(e.item.Status(r.target, now))
+		r.count[r.statuses[i].hindrance]++
 	}
 	r.replay(i)
 }
 
 func (r *ranking[T]) append(e *Entry[T], now time.Time) {
 	r.numbers, r.members = append(r.numbers, e.number), append(r.members, e)
-	p := placeOf(e.item.Status(r.target, now))
-	r.stands = append(r.stands, p)
+	p := compactStatusOf(e.item.Status(r.target, now))
+	r.statuses = append(r.statuses, p)
 	r.count[p.hindrance]++
 	if len(r.members) > len(r.tree)/2 {
-		r.plant()
+		r.rebuildTree()
 		return
 	}
 	r.replay(len(r.members) - 1)
 }
 
-// replay updates the path from member i to the root.
+// replay recomputes the winners on the path from member i to the root of the tournament tree.
 func (r *ranking[T]) replay(i int) {
 	node := len(r.tree)/2 + i
 	r.tree[node] = -1
@@ -151,8 +168,8 @@ func (r *ranking[T]) replay(i int) {
 	}
 }
 
-// front is a heap of the subtrees that hold the members not yet skipped, ordered by their winners. It is reused so that a pick
-// does not allocate.
+// front is a heap of the subtrees of a ranking that hold the members which a pick has not skipped yet.
+// The subtrees are ordered by their best members. The heap is reused so that a pick does not allocate.
 type front[T Item] struct {
 	*ranking[T]
 	nodes []int32
@@ -173,7 +190,8 @@ func (f *front[T]) add(node int32) {
 	}
 }
 
-// best returns the best member for which skip is false, or nil. Each skipped member costs one path through the tree.
+// best returns the best member for which skip is false, or nil. Each skipped member costs one path
+// through the tree.
 func (r *ranking[T]) best(skip func(*Entry[T]) bool, f *front[T]) *Entry[T] {
 	f.ranking, f.nodes = r, f.nodes[:0]
 	for f.add(1); len(f.nodes) > 0; {
@@ -182,8 +200,10 @@ func (r *ranking[T]) best(skip func(*Entry[T]) bool, f *front[T]) *Entry[T] {
 		if e := r.members[winner]; !skip(e) {
 			return e
 		}
+
 		heap.Pop(f)
-		// Descend to the skipped member, and add the subtrees that it had beaten.
+		// Descend to the skipped member's leaf, and add the sibling subtrees along the way, which
+		// hold the next best members.
 		for half := int32(len(r.tree) / 2); node < half; { //nolint:gosec // a fleet has far fewer than 2^31 proxies
 			node *= 2
 			if r.tree[node] == winner {
@@ -197,5 +217,5 @@ func (r *ranking[T]) best(skip func(*Entry[T]) bool, f *front[T]) *Entry[T] {
 	return nil
 }
 
-// considered returns how many members there are.
+// considered returns how many members the ranking has, not counting removed entries.
 func (r *ranking[T]) considered() int { return len(r.members) - r.left }

@@ -8,14 +8,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// membersPerEntry raises Limits.Members for large fleets.
+// membersPerEntry is how many members of rankings are always allowed for each entry of the Picker.
+// It raises Limits.Members for large fleets.
 const membersPerEntry = 8
 
 // cached is a ranking in Picker.byClass.
 type cached[T Item] struct {
 	*ranking[T]
 	used uint64
-	size int // its share of Picker.members
+	size int // how much this ranking contributes to Picker.members
 }
 
 // holds reports whether the ranking for c and target is cached and usable.
@@ -25,11 +26,13 @@ func (p *Picker[T]) holds(c *Class, target policy.Target) bool {
 	return k != nil && !p.stale(k.ranking)
 }
 
-// affords reports whether the ranking for c and target is cached or may be built now. It charges the budget if necessary.
+// affords reports whether the ranking for c and target is cached or may be built now. If building
+// it takes more than Limits.FreeEffort, affords deducts the effort from p.budget.
 func (p *Picker[T]) affords(c *Class, target policy.Target) bool {
 	if p.holds(c, target) {
 		return true
 	}
+
 	effort := p.effort(c)
 	if effort <= p.limits.FreeEffort {
 		return true
@@ -37,6 +40,7 @@ func (p *Picker[T]) affords(c *Class, target policy.Target) bool {
 	if target == noTarget && len(c.Selector) == 0 && len(c.Namespaces) == 0 && len(c.Bars) == 0 {
 		return true // glance needs this ranking anyway
 	}
+
 	p.budget = min(p.budget+p.limits.EffortPerPick, len(p.entries))
 	if p.budget < effort {
 		return false
@@ -57,17 +61,20 @@ func (p *Picker[T]) rankingOf(c *Class, target policy.Target, now time.Time) *ra
 			return k.ranking
 		}
 	}
+
 	if k != nil {
 		p.drop(string(p.name))
 	}
 	members := slices.DeleteFunc(p.candidates(c), func(e *Entry[T]) bool { return !c.Matches(e.proxy) })
 	if len(members) < cap(members)/2 {
-		members = slices.Clone(members) // the ranking would keep room for every candidate
+		members = slices.Clone(members) // otherwise the ranking would keep capacity for every candidate
 	}
+
 	byNumber := func(a, b *Entry[T]) int { return cmp.Compare(a.number, b.number) }
 	if !slices.IsSortedFunc(members, byNumber) {
 		slices.SortFunc(members, byNumber)
 	}
+
 	k = &cached[T]{ranking: newRanking(c.Clone(), target, members, p.changes, now), used: p.clock, size: len(members)}
 	p.byClass[string(p.name)] = k
 	p.members += k.size
@@ -81,6 +88,7 @@ func (p *Picker[T]) effort(c *Class) int {
 	if len(c.Selector) == 0 {
 		return most
 	}
+
 	// Scanning all entries in order is cheaper than looking up and sorting a large share of them.
 	if few := p.fleet.Fewest(c.Selector); few <= most/16 {
 		return few
@@ -93,6 +101,7 @@ func (p *Picker[T]) candidates(c *Class) []*Entry[T] {
 	if p.effort(c) == len(p.entries) {
 		return p.sorted()
 	}
+
 	var out []*Entry[T]
 	for _, proxy := range p.fleet.Select("", c.Selector) {
 		if e := p.lookup(proxy.Key); e != nil {
@@ -102,13 +111,14 @@ func (p *Picker[T]) candidates(c *Class) []*Entry[T] {
 	return out
 }
 
-// stale reports whether r should be rebuilt, because it is too far behind the log or most of its members were removed.
+// stale reports whether r should be rebuilt, because it is too far behind the log or most of its
+// members were removed.
 func (p *Picker[T]) stale(r *ranking[T]) bool {
 	behind := p.changes - r.read
 	return behind > uint64(len(p.log)) || behind > uint64(len(r.members)/8+256) || r.left > len(r.members)/2+64
 }
 
-// catchUp applies the changes that k has not read from the log yet.
+// catchUp applies to the cached ranking k the changes in the log that k has not read yet.
 func (p *Picker[T]) catchUp(k *cached[T], now time.Time) {
 	for ; k.read < p.changes; k.read++ {
 		number := p.log[k.read%uint64(len(p.log))]
@@ -123,15 +133,18 @@ func (p *Picker[T]) drop(name string) {
 	delete(p.byClass, name)
 }
 
-// evict drops the least recently used rankings until the cache is within its limits. It never drops fresh.
+// evict drops the least recently used rankings until the cache is within its limits. It never drops
+// fresh, the ranking that has just been built.
 func (p *Picker[T]) evict(fresh *cached[T]) {
-	for most := max(p.limits.Members, membersPerEntry*len(p.entries)); p.members > most || len(p.byClass) > p.limits.Rankings; {
+	for most := max(p.limits.Members, membersPerEntry*len(p.entries)); p.members > most ||
+		len(p.byClass) > p.limits.Rankings; {
 		oldest, used := "", fresh.used
 		for name, k := range p.byClass {
 			if k.used < used {
 				oldest, used = name, k.used
 			}
 		}
+
 		if used == fresh.used {
 			return
 		}

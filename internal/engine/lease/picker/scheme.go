@@ -2,10 +2,11 @@ package picker
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 
-// Schemes is a set of proxy schemes. The zero value contains only http, because released clients reject other URLs.
+// Schemes is a set of proxy schemes. The zero value contains only http, because released clients
+// reject other URLs.
 type Schemes uint8
 
-// The schemes.
+// The proxy schemes that a client can accept.
 const (
 	SchemeHTTP Schemes = 1 << iota
 	SchemeHTTPS
