@@ -11,8 +11,9 @@ const maxBans = 100
 
 // ban is one report with the result "banned". lease is empty for a report without a lease.
 type ban struct {
-	lease, target string
-	at            time.Time
+	lease  string
+	target string
+	at     time.Time
 }
 
 // banList holds the recent reports of a ban on one proxy, with the oldest first.

@@ -14,8 +14,10 @@ import (
 // Block says that a site refuses every exit of a group of proxies.
 type Block struct {
 	Group fleet.Group
-	// Host is one canonical host of the site, and Principal made the request that showed the block.
-	Host, Principal string
+	// Host is one canonical host name of the site.
+	Host string
+	// Principal is the principal whose request revealed the block.
+	Principal string
 	// NextTrial is the time left until a request tests again whether the site accepts the group.
 	NextTrial time.Duration
 }

@@ -13,17 +13,20 @@ import (
 type cooldown struct {
 	owner *cooldownSet
 	// target is a host, or policy.EveryTarget.
-	target       string
-	result       Result
-	since, until time.Time
+	target string
+	result Result
+	since  time.Time
+	until  time.Time
 	// principal is the principal against whose share of the limits the cooldown counts, if it is
 	// for a single target.
 	principal string
 	// liftable says that only bans found by gateways have started or extended the cooldown, so a
 	// gateway may end it early.
 	liftable bool
-	// place and amongOwn are its positions among all cooldowns and among those of its principal.
-	place, amongOwn int
+	// place is the cooldown's position in the queue of all cooldowns.
+	place int
+	// amongOwn is the cooldown's position in the queue of its principal's cooldowns.
+	amongOwn int
 }
 
 // ended reports whether c has been removed from the cooldowns of its owner.
@@ -37,8 +40,9 @@ type cooldownSet struct {
 	// seats are the proxies to which the cooldowns currently apply: at most one proxy for an
 	// account, and any number for an exit.
 	seats []*seat
-	// The set belongs to either an exit or an account.
-	exit    *exit
+	// exit is the exit that owns the set, or nil if an account owns it.
+	exit *exit
+	// account is the account that owns the set, or nil if an exit owns it.
 	account *account
 }
 

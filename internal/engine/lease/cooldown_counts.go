@@ -22,8 +22,12 @@ type HostCooldowns struct {
 type hostTally struct {
 	proxies int
 	banned  map[fleet.Group]int
-	// last and lastBanned keep a proxy with several cooldowns from counting twice.
-	last, lastBanned *seat
+	// last is the proxy that was last counted in proxies. It keeps a proxy with several cooldowns
+	// from counting twice.
+	last *seat
+	// lastBanned is the proxy that was last counted as banned. It keeps a proxy with several bans
+	// from counting twice.
+	lastBanned *seat
 }
 
 func (t *hostTally) add(s *seat, c *cooldown) {

@@ -23,8 +23,10 @@ type Pool struct {
 	Tier policy.Tier
 	// Placements has the attributes that a new member would get, by the name of its placement.
 	Placements map[string]map[string]string
-	// Empty says that no member is Ready, and Full that the pool has its largest size.
-	Empty, Full bool
+	// Empty says that no member of the pool is Ready.
+	Empty bool
+	// Full says that the pool has reached its maximum size.
+	Full bool
 	// Encrypted says that new members have the scheme https.
 	Encrypted bool
 }

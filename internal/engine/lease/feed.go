@@ -46,9 +46,10 @@ type ProxyState struct {
 // CooldownState describes one cooldown to a gateway. Owner is a fleet.LeaseKey.ID, or a
 // fleet.ExitKey as text. Left is the remaining time, or 0 if the cooldown has ended.
 type CooldownState struct {
-	Owner, Target string
-	Banned        bool
-	Left          time.Duration
+	Owner  string
+	Target string
+	Banned bool
+	Left   time.Duration
 }
 
 // Retired names a lease that a gateway must not use for new connections. Cut asks the gateway to

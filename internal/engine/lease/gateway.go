@@ -25,10 +25,11 @@ type gateway struct {
 // counts holds a gateway's reported connections. The gateway counted them after it had applied the
 // changes up to the version countedAt.
 type counts struct {
-	countedAt      uint64
-	open, unleased map[string]int
-	moved          []move
-	waiting        []HostWait
+	countedAt uint64
+	open      map[string]int
+	unleased  map[string]int
+	moved     []move
+	waiting   []HostWait
 }
 
 func (g *gateway) silent(now time.Time) bool { return now.Sub(g.seen) > GatewaySilence }
@@ -39,9 +40,9 @@ type gatewayTable struct {
 	// reported is closed and replaced with each report of a gateway, which wakes the goroutines
 	// that wait for one.
 	reported chan struct{}
-	// grace is Options.GatewayGrace. It counts from leadingSince, which is zero until the ledger
-	// may grant.
-	grace        time.Duration
+	// grace is Options.GatewayGrace, the time that gateways get to reconnect to a new leader.
+	grace time.Duration
+	// leadingSince is when the grace period began. It is zero until the ledger may grant leases.
 	leadingSince time.Time
 }
 

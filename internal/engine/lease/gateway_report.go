@@ -26,15 +26,17 @@ type GatewayReport struct {
 	Unleased map[string]int
 	// Used are the proxies that have carried traffic since the last report.
 	Used []types.NamespacedName
-	// Extend says how much longer the gateway needs leases, by ID. Release are those under which it
-	// has no connection any more.
-	Extend  map[string]time.Duration
+	// Extend says, by lease ID, how much longer the gateway needs each lease.
+	Extend map[string]time.Duration
+	// Release lists the IDs of the leases under which the gateway no longer has a connection.
 	Release []string
 	// Leaving says that the gateway has closed all connections and is exiting.
 	Leaving bool
-	// Bans are applied like reports, with Shared as in Report. ReportGateway does not wait until
-	// they are stored.
-	Bans   []GatewayBan
+	// Bans are the bans that the gateway has found. They are applied like clients' reports, but
+	// ReportGateway does not wait until they are stored.
+	Bans []GatewayBan
+	// Shared says that the installation has other principals. It affects Bans as Report.Shared
+	// affects a report.
 	Shared bool
 	// Lifted are earlier bans whose exits work again. They are applied before Bans, so that an exit
 	// which is in both lists stays banned.
@@ -44,8 +46,11 @@ type GatewayReport struct {
 	// Blocked lists the groups of proxies that a site refuses. It replaces the gateway's previous
 	// list, unless the report is Uncounted.
 	Blocked []Block
-	// MovedUp and Waiting replace what the gateway has reported before, unless the report is Uncounted.
+	// MovedUp counts the connections that use a higher tier. It replaces the gateway's previous
+	// counts, unless the report is Uncounted.
 	MovedUp []MovedUp
+	// Waiting counts the requests that wait inside the gateway. It replaces the gateway's previous
+	// counts, unless the report is Uncounted.
 	Waiting []HostWait
 }
 

@@ -15,8 +15,10 @@ const maxSessionIDs = 10
 type Holder struct {
 	Proxy     types.NamespacedName
 	Principal string
-	// Leases includes those of the Sessions.
-	Leases, Sessions int
+	// Leases counts the live leases, including the leases of sessions.
+	Leases int
+	// Sessions counts the leases that belong to a session.
+	Sessions int
 	// SessionIDs are the IDs of the first ten sessions in alphabetical order.
 	SessionIDs []string
 }
@@ -27,8 +29,9 @@ type HolderQuery struct {
 	Keep func(*fleet.Proxy) bool
 	// Principal selects the leases of one principal, or of all principals if it is empty.
 	Principal string
-	// AfterProxy and AfterPrincipal identify the last entry of the previous page.
-	AfterProxy     types.NamespacedName
+	// AfterProxy is the proxy of the last entry on the previous page.
+	AfterProxy types.NamespacedName
+	// AfterPrincipal is the principal of the last entry on the previous page.
 	AfterPrincipal string
 	Limit          int
 }

@@ -41,16 +41,20 @@ type journal struct {
 	// relies on this ledger to stop. It is updated at the start of each operation.
 	termOver bool
 	dirty    changed
-	// version counts the changes, and durable is the last that the store has.
-	version, durable uint64
-	// progress is closed and replaced when durable or state changes. wake tells the writer that
-	// somebody waits.
-	progress, wake chan struct{}
-	stats          StoreStats
+	// version counts the changes to the ledger.
+	version uint64
+	// durable is the last version that the store has saved.
+	durable uint64
+	// progress is closed and replaced when durable or state changes.
+	progress chan struct{}
+	// wake tells the writer that a caller waits for a write.
+	wake  chan struct{}
+	stats StoreStats
 
-	// ready mirrors serving for readers without the lock. markReady closes wasReady.
-	ready     atomic.Bool
-	wasReady  chan struct{}
+	// ready holds the result of the serving method, for readers that do not hold the lock.
+	ready    atomic.Bool
+	wasReady chan struct{}
+	// markReady closes wasReady. It can be called more than once.
 	markReady func()
 }
 

@@ -92,10 +92,11 @@ type Request struct {
 	Shared bool
 	// Wait is the longest time to wait for a proxy if none is free. 0 means not to wait.
 	Wait time.Duration
-	// Key names the request among those of its principal, so that repeating it yields the lease
-	// that it led to for as long as that lives; empty for no name. Body is what a repeated request
-	// must agree in.
-	Key  string
+	// Key is an idempotency key, which names the request among those of its principal. A repeated
+	// request gets the lease that the first request got, for as long as that lease lives. Key can
+	// be empty.
+	Key string
+	// Body stands for the content of the request. A request that repeats Key must have the same Body.
 	Body [32]byte
 	// Session, if it has an ID, asks for the lease of that session. The idempotency key is then ignored.
 	Session Session
@@ -141,9 +142,10 @@ type Session struct {
 	// PreviousExit is the session's exit on the proxy Previous. It is set if that is a rotating
 	// proxy and the exit still works.
 	PreviousExit *VendorExit
-	// MoveTo is the proxy that the session should get if it has to move. Replaces is a lease that
-	// the gateway gives back for it.
-	MoveTo   types.NamespacedName
+	// MoveTo is the proxy that the session should get if it has to move.
+	MoveTo types.NamespacedName
+	// Replaces is the ID of a lease that the gateway gives back in exchange for the session's lease
+	// on MoveTo.
 	Replaces string
 }
 
@@ -159,8 +161,9 @@ type Lease struct {
 	Exit *VendorExit
 	// Live counts the leases held on Key, this one included.
 	Live int
-	// Target and Principal are those of the request.
-	Target    string
+	// Target is the target of the request that got the lease.
+	Target string
+	// Principal is the principal whose request got the lease.
 	Principal string
 	// Session is the ID of the session that the lease belongs to, if any.
 	Session string
@@ -169,8 +172,9 @@ type Lease struct {
 	// MovedFrom is the proxy that the session has left for this lease. It is zero if the session
 	// has not moved to get this lease.
 	MovedFrom types.NamespacedName
-	// Start is when it was granted, ExpiresAt the first instant at which it is no longer live.
-	Start     time.Time
+	// Start is when the lease was granted.
+	Start time.Time
+	// ExpiresAt is the first instant at which the lease is no longer live.
 	ExpiresAt time.Time
 	// GatewayUntil is when a gateway must stop using the lease unless it is extended. On a capped
 	// proxy it can be before ExpiresAt.

@@ -27,8 +27,9 @@ type leaseTable struct {
 	held   fair.Counts
 	moved  moveTable
 	ended  tombstoneTable
-	// grants numbers the grants, and endings counts the ends.
-	grants  uint64
+	// grants counts the leases that have been granted, which gives each grant a sequence number.
+	grants uint64
+	// endings counts the leases that have ended, by how they ended.
 	endings Ended
 }
 

@@ -62,8 +62,9 @@ type CooldownQuery struct {
 	// Target, if set, selects the cooldowns that apply to that host. They include the cooldowns for
 	// its parent domains and for every target.
 	Target string
-	// AfterProxy and AfterTarget identify the last entry of the previous page.
-	AfterProxy  types.NamespacedName
+	// AfterProxy is the proxy of the last entry on the previous page.
+	AfterProxy types.NamespacedName
+	// AfterTarget is the target of the last entry on the previous page.
 	AfterTarget string
 	Limit       int
 }

@@ -93,10 +93,11 @@ type Options struct {
 	// OnDemand is called with a pool that should grow because requests need it. It is called with
 	// the ledger's lock held, and must neither block nor call the ledger. It can be nil.
 	OnDemand func(pool types.NamespacedName)
-	// OnUse is told of each proxy that is leased, has a lease renewed, or has carried a gateway's
-	// traffic. OnShortage is told of each request that finds no free proxy, before the request
-	// waits. Both are called without the lock, must not block, and can be nil.
-	OnUse      func(*fleet.Proxy)
+	// OnUse is called for each proxy that is leased, has a lease renewed, or has carried a
+	// gateway's traffic. It is called without the ledger's lock, must not block, and can be nil.
+	OnUse func(*fleet.Proxy)
+	// OnShortage is called for each request that finds no free proxy, before the request waits. It
+	// is called without the ledger's lock, must not block, and can be nil.
 	OnShortage func(policy.Filter)
 	// OnWait is called for each request that begins to wait, and the returned done is called when that
 	// wait ends. Both are called without the ledger's lock and must not block. OnWait can be nil.

@@ -31,32 +31,37 @@ type record struct {
 	start     time.Time
 	expires   time.Time
 	ttl       time.Duration
-	// exit is nil unless the proxy rotates. spent says that the exit must not get new connections.
-	exit  *VendorExit
+	// exit is the lease's exit on a rotating proxy. It is nil for other proxies.
+	exit *VendorExit
+	// spent says that the lease's exit must not get new connections.
 	spent bool
 	// credentials are the proxy credentials that the lease's holder was last given.
 	credentials *provider.Credentials
-	// key is set where the request had one; body goes with it.
-	key  keyName
+	// key is the request's idempotency key, if the request had one.
+	key keyName
+	// body is the Request.Body that a request which repeats the key must have.
 	body [32]byte
 	// session is the session whose current lease this is, or nil.
 	session *session
 	// moved is set if the lease counts as demand for a pool of a lower tier.
 	moved *move
-	// gateways may have connections under the lease. direct says that a client without a gateway
-	// has been given it.
+	// gateways lists the gateways that may have connections under the lease.
 	gateways []string
-	direct   bool
+	// direct says that the lease has been given to a client without a gateway.
+	direct bool
 	// gatewayUntil is the latest time until which any gateway was allowed to use the lease.
 	gatewayUntil time.Time
 	// retired says that the lease may no longer be used, and ends as soon as its gateways have
 	// released it.
 	retired bool
-	// sent says that the store may have the lease. version is its last change in the journal.
-	sent    bool
+	// sent says that the lease has been included in a write, so the store may have it.
+	sent bool
+	// version is the journal version of the lease's last change.
 	version uint64
-	// Positions in the queues that hold the record.
-	inLive, inAccount int
+	// inLive is the record's position in the queue of all live leases.
+	inLive int
+	// inAccount is the record's position in the queue of its account's leases.
+	inAccount int
 }
 
 // lease returns the public description of r, whose proxy is p. While the Secret of p is unreadable,

@@ -79,8 +79,10 @@ func (l *Ledger) ReportSession(
 // subject is the proxy and the lease that a report is about.
 type subject struct {
 	account *account
-	// lease and its target are empty for a report without a lease.
-	lease, target string
+	// lease is the ID of the reported lease. It is empty for a report without a lease.
+	lease string
+	// target is the target of the reported lease. It is empty for a report without a lease.
+	target string
 }
 
 // subjectOf returns the proxy and the target that a report on the lease id is about. The lease can

@@ -24,8 +24,9 @@ type roster struct {
 	// onDrop must end the leases of an account that is about to be forgotten.
 	onDrop func(a *account, now time.Time)
 
-	// seats has the proxies by name, and known by lease key.
-	seats    map[types.NamespacedName]*seat
+	// seats holds the record of each proxy by the proxy's name.
+	seats map[types.NamespacedName]*seat
+	// known holds the record of each proxy by its lease key.
 	known    map[fleet.LeaseKey]*seat
 	picker   *picker.Picker[*seat]
 	exits    exitTable

@@ -28,10 +28,11 @@ type seat struct {
 	exits [2]*exit
 	// lastUsed is when the proxy last got a lease or carried gateway traffic.
 	lastUsed time.Time
-	// status is as of the last change, and considers only the cooldowns for every target. full says
-	// that the cap was reached then.
+	// status is the proxy's status as of its last refresh. It considers only the cooldowns that
+	// apply to every target.
 	status policy.Status
-	full   bool
+	// full says that the proxy had reached its cap at its last refresh.
+	full bool
 }
 
 // Status implements picker.Item.

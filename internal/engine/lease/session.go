@@ -15,13 +15,13 @@ type session struct {
 	id       string
 	selector [16]byte
 	target   string
-	// lease is nil while the session is dormant. lastID is the ID of the current or last lease, for
-	// late reports.
-	lease  *record
+	// lease is the session's live lease. It is nil while the session is dormant.
+	lease *record
+	// lastID is the ID of the session's current or last lease. It is kept for late reports.
 	lastID string
-	// proxy is that of the lease lastID, and before the stay that came before it. Both can be
-	// unknown after a restart.
-	proxy  types.NamespacedName
+	// proxy is the proxy of the lease lastID. It can be unknown after a restart.
+	proxy types.NamespacedName
+	// before is the session's lease before the lease lastID. It can be unknown after a restart.
 	before stay
 	// exit identifies the exit of the lease lastID. After a restart, it is empty for a session that
 	// has no live lease.
@@ -35,8 +35,10 @@ type session struct {
 	// left is the proxy that the session had when it was ended on request.
 	left   types.NamespacedName
 	forget time.Time
-	// place and amongOwn are its positions among all dormant sessions and among those of its principal.
-	place, amongOwn int
+	// place is the session's position in the queue of all dormant sessions.
+	place int
+	// amongOwn is the session's position in the queue of its principal's dormant sessions.
+	amongOwn int
 }
 
 // stay records one lease of a session, and the proxy that the lease was on.

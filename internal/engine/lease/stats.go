@@ -4,12 +4,15 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 
 // Stats holds the counters of a ledger. Ended and Reports only ever grow.
 type Stats struct {
-	// Live are the leases held, Waiting the requests that wait for a proxy, Cooldowns the rests of
-	// proxies: one for each target that a proxy rests for, and one for a proxy that rests for every
-	// target.
-	Live, Waiting, Cooldowns int
-	Proxies                  Standings
-	Ended                    Ended
+	// Live counts the live leases.
+	Live int
+	// Waiting counts the requests that wait for a proxy.
+	Waiting int
+	// Cooldowns counts one for each target for which a proxy is in cooldown. A proxy's cooldown for
+	// every target counts as one.
+	Cooldowns int
+	Proxies   Standings
+	Ended     Ended
 	// Reports counts the reports by result. Reports about an unknown lease are not counted.
 	Reports map[Result]uint64
 	// Store is nil without a store.
@@ -32,7 +35,8 @@ type Standings struct {
 
 // Ended counts the leases that have ended, by how they ended.
 type Ended struct {
-	Released, Expired uint64
+	Released uint64
+	Expired  uint64
 	// Gone counts the leases whose proxy left the fleet, or became another instance, while the
 	// lease was held.
 	Gone uint64

@@ -20,8 +20,11 @@ import (
 
 // The prefix of an entry's key says what kind of entry it is.
 const (
-	leasePrefix, sessionPrefix, cooldownPrefix, bansPrefix = "lease:", "session:", "cooldown:", "bans:"
-	holdKey                                                = "hold:"
+	leasePrefix    = "lease:"
+	sessionPrefix  = "session:"
+	cooldownPrefix = "cooldown:"
+	bansPrefix     = "bans:"
+	holdKey        = "hold:"
 )
 
 // leaseKey returns the key of a lease in the store. The start time comes before the random ID, so
@@ -59,10 +62,10 @@ type storedLease struct {
 	Proxy     storedProxy `json:"proxy"`
 	Namespace string      `json:"namespace"`
 	Exits     [2]string   `json:"exits,omitzero"`
-	// Expires is when the lease ends or has ended. Ended is "released" or "gone" if it has ended
-	// early, and the fields below are then empty.
-	Expires int64  `json:"expires"`
-	Ended   string `json:"ended,omitzero"`
+	// Expires is when the lease ends or has ended.
+	Expires int64 `json:"expires"`
+	// Ended is "released" or "gone" if the lease has ended early. The fields below are then empty.
+	Ended string `json:"ended,omitzero"`
 
 	Name     string   `json:"name,omitzero"`
 	Start    int64    `json:"start,omitzero"`
@@ -91,7 +94,11 @@ type storedVendorExit struct {
 	Spent   bool              `json:"spent,omitzero"`
 }
 
-const endedReleased, endedGone = "released", "gone"
+// The values of storedLease.Ended.
+const (
+	endedReleased = "released"
+	endedGone     = "gone"
+)
 
 // storedSession is the stored form of a session whose lease has ended. A session with a live lease
 // is stored as part of that lease.

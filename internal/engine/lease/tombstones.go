@@ -13,11 +13,14 @@ import (
 // tombstoneTable remembers ended leases, so that reports on them can still arrive late. The
 // ledger's mutex guards it.
 type tombstoneTable struct {
-	// most bounds count; beyond it the oldest generation of the principal that has the most goes early.
-	most, count int
-	// base is what times are counted from, and nextExpiry the earliest time at which a generation
-	// can be dropped.
-	base        time.Time
+	// most limits count. Beyond it, the oldest generation of the principal with the most ended
+	// leases is dropped early.
+	most int
+	// count is the number of ended leases that are remembered.
+	count int
+	// base is the time from which the durations in the table are counted.
+	base time.Time
+	// nextExpiry is the earliest time, counted from base, at which a generation can be dropped.
 	nextExpiry  time.Duration
 	byPrincipal map[string]*tombstones
 }
@@ -52,9 +55,11 @@ const firstGenerationSize = 64
 type generation struct {
 	byID       map[digest]tombstone
 	endRecords []endRecord
-	// forgets are the times from which its tombstones do not count, forget the latest of them.
+	// forgets has the time at which each ended lease of the generation is forgotten, counted from
+	// tombstoneTable.base.
 	forgets []time.Duration
-	forget  time.Duration
+	// forget is the latest time in forgets.
+	forget time.Duration
 }
 
 // digest is a fixed-size hash of a lease's ID. The ID that is looked up may be any string that a

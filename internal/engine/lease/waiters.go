@@ -16,9 +16,11 @@ const serveBatchSize = 512
 // that has waited longest among those that can use it.
 type waiters struct {
 	lines lines
-	// most bounds count.
-	count, most int
-	arrival     uint64
+	// count is the number of waiting requests.
+	count int
+	// most limits the number of waiting requests.
+	most    int
+	arrival uint64
 	// of holds each principal's waiting requests, in their order of arrival.
 	of map[string]*list.List
 	// keyed holds the waiting requests that have an idempotency key or a session, by that name.
@@ -49,8 +51,10 @@ type waiter struct {
 	claim   claim
 	arrival uint64
 	line    *line
-	// at is the place in the line, nil once it has left; among is that in its principal's list.
-	at, among *list.Element
+	// at is the request's element in its line. It is nil once the request has left the line.
+	at *list.Element
+	// among is the request's element in the list of its principal's waiting requests.
+	among *list.Element
 	// done receives the request's outcome, at most once.
 	done chan outcome
 }

@@ -38,10 +38,12 @@ type StoreStats struct {
 	Up bool
 	// Pending counts the entries that wait to be written.
 	Pending int
-	// Writes counts the batches that had entries, and WriteTime is how long they took. Failures
-	// counts failed loads and writes.
-	Writes, Failures uint64
-	WriteTime        time.Duration
+	// Writes counts the written batches that had entries.
+	Writes uint64
+	// Failures counts the failed loads and writes.
+	Failures uint64
+	// WriteTime is the total time that the batches in Writes took.
+	WriteTime time.Duration
 	// LostAt is when this ledger last found that the store had lost its content, or zero.
 	LostAt time.Time
 	// EvictionPolicy is the store.Loaded.EvictionPolicy from the last load. It is set if the store

@@ -39,8 +39,12 @@ type Cooldowns[T Item] struct {
 type Refusal struct {
 	// Considered counts the entries that match the class.
 	Considered int
-	// Unavailable, Full and Cooling count them by their hindrance for the target.
-	Unavailable, Full, Cooling int
+	// Unavailable counts the matching entries that no request can get.
+	Unavailable int
+	// Full counts the matching entries that are at their cap.
+	Full int
+	// Cooling counts the matching entries that are in cooldown for the target.
+	Cooling int
 	// FreeAt is the earliest time at which a matching proxy is expected to be free, or zero if that
 	// is unknown.
 	FreeAt time.Time
@@ -93,7 +97,8 @@ func (p *Picker[T]) Pick(
 		refusal.noteFreeAt(status.FreeAt)
 	}
 
-	refusal.Considered, refusal.Unavailable, refusal.Full, refusal.Cooling = r.considered(), count[policy.Unavailable], count[policy.Full], count[policy.Cooling]
+	refusal.Considered, refusal.Unavailable, refusal.Full, refusal.Cooling =
+		r.considered(), count[policy.Unavailable], count[policy.Full], count[policy.Cooling]
 	return item, refusal, false
 }
 
@@ -103,12 +108,15 @@ func (r *Refusal) noteFreeAt(at time.Time) {
 	}
 }
 
-// A glance examines glanceAt entries, one more for every glanceShare that building the ranking
-// would examine, and one more for each cooldown for the target, up to maxGlance of those.
 const (
-	glanceAt    = 64
+	// glanceAt is the base number of entries that a search of the top of a ranking examines.
+	glanceAt = 64
+	// glanceShare makes Picker.glance examine one more entry for every glanceShare entries that
+	// building the class's ranking would examine.
 	glanceShare = 64
-	maxGlance   = 4096
+	// maxGlance limits the extra entries that Picker.glance examines for cooldowns, which are one
+	// for each cooldown for the target.
+	maxGlance = 4096
 )
 
 // glance picks for a class that has no cached ranking, by searching only the top of the whole

@@ -70,13 +70,15 @@ type Picker[T Item] struct {
 	limits Limits
 
 	entries map[int32]*Entry[T] // keyed by Entry.number
-	// ordered holds the entries by number. A removed entry leaves a nil, so that its item can be
-	// freed, and gaps counts these.
+	// ordered holds the entries in the order of their numbers. A removed entry leaves a nil, so
+	// that its item can be freed.
 	ordered []*Entry[T]
-	gaps    int
-	next    int32
-	// log is a ring buffer of the numbers of changed entries, and changes counts the writes to it.
-	log     []int32
+	// gaps counts the nil elements of ordered.
+	gaps int
+	next int32
+	// log is a ring buffer of the numbers of changed entries.
+	log []int32
+	// changes counts the writes to log.
 	changes uint64
 
 	byClass map[string]*cached[T]
