@@ -10,36 +10,46 @@ import (
 var (
 	// ErrNotFound confirms that the instance is absent.
 	ErrNotFound = errors.New("not found")
-	// ErrQuotaExceeded means that a quota has to be raised or freed up first. The call is retried at long intervals.
+	// ErrQuotaExceeded means that a quota has to be raised or freed up first. The call is retried
+	// at long intervals.
 	ErrQuotaExceeded = errors.New("quota exceeded")
-	// ErrTransient means that the call may succeed later. It is retried with backoff, or after the error's RetryAfter.
+	// ErrTransient means that the call may succeed later. It is retried with backoff, or after the
+	// error's RetryAfter.
 	ErrTransient = errors.New("transient")
-	// ErrPermanent means that the call cannot succeed until the Proxy or the provider's configuration changes.
+	// ErrPermanent means that the call cannot succeed until the Proxy or the provider's
+	// configuration changes.
 	ErrPermanent = errors.New("permanent")
 	// ErrConflict means that a resource of another owner has the instance's ID.
 	ErrConflict = errors.New("conflict")
-	// ErrDenied means that the backend denies the operator all access. It is a problem of the backend, not of a single Proxy.
+	// ErrDenied means that the backend denies the operator all access. It is a problem of the
+	// backend, not of a single Proxy.
 	ErrDenied = errors.New("denied")
 )
 
-// Reasons that an error may carry. The error's reason becomes the reason of the Proxy's Provisioned condition.
+// Reasons that an error may carry. The error's reason becomes the reason of the Proxy's Provisioned
+// condition.
 const (
 	ReasonScopeMismatch    = "ScopeMismatch"
 	ReasonOpenProxyRefused = "OpenProxyRefused"
-	// ReasonAttemptMismatch means that the existing instance is from another creation attempt of the same Proxy.
+	// ReasonAttemptMismatch means that the existing instance is from another creation attempt of
+	// the same Proxy.
 	ReasonAttemptMismatch = "AttemptMismatch"
-	// ReasonAbsenceUnproven comes with ErrConflict from Get. A resource of another owner has the ID, but a Create that was sent for the
-	// Proxy could still take effect, so the Proxy's own instance is not confirmed to be absent yet.
+	// ReasonAbsenceUnproven comes with ErrConflict from Get. A resource of another owner has the
+	// ID, but a Create that was sent for the Proxy could still take effect, so the Proxy's own
+	// instance is not confirmed to be absent yet.
 	ReasonAbsenceUnproven = "AbsenceUnproven"
-	// ReasonWindowClosed means that Create was not sent, because Ref.RequestedAt is too long ago (see Window).
+	// ReasonWindowClosed means that Create was not sent, because Ref.RequestedAt is too long ago
+	// (see Window).
 	ReasonWindowClosed = "WindowClosed"
-	// ReasonUnreachable comes with ErrTransient. The part of the backend that the call is for does not respond.
+	// ReasonUnreachable comes with ErrTransient. The part of the backend that the call is for does
+	// not respond.
 	ReasonUnreachable = "Unreachable"
-	// ReasonBusy comes with ErrTransient. The call was not made because too many calls are in flight or, if RetryAfter is set, to stay
-	// within the rate limit. This is not a failure of the backend, and the call should be retried soon.
+	// ReasonBusy comes with ErrTransient. The call was not made because too many calls are in
+	// flight or, if RetryAfter is set, to stay within the rate limit. This is not a failure of the
+	// backend, and the call should be retried soon.
 	ReasonBusy = "Busy"
-	// ReasonCreatedWithoutCredentials comes with ErrPermanent from UpdateCredentials. The instance was created without authentication,
-	// and has to be replaced to get it.
+	// ReasonCreatedWithoutCredentials comes with ErrPermanent from UpdateCredentials. The instance
+	// was created without authentication, and has to be replaced to get it.
 	ReasonCreatedWithoutCredentials = "CreatedWithoutCredentials"
 )
 
@@ -86,7 +96,8 @@ func (e *Error) WithReason(reason string) *Error { e.Reason = reason; return e }
 // WithRetryAfter sets the delay and returns e.
 func (e *Error) WithRetryAfter(d time.Duration) *Error { e.RetryAfter = d; return e }
 
-// Class returns the class of the outermost *Error in the chain of err. It returns ErrTransient for any other error, and nil for nil.
+// Class returns the class of the outermost *Error in the chain of err. It returns ErrTransient for
+// any other error, and nil for nil.
 func Class(err error) error {
 	if err == nil {
 		return nil
@@ -98,8 +109,8 @@ func Class(err error) error {
 	return ErrTransient
 }
 
-// ClassName returns the class of err as a metric label: ok, not_found, quota_exceeded, transient, permanent, conflict
-// or denied.
+// ClassName returns the class of err as a metric label: ok, not_found, quota_exceeded, transient,
+// permanent, conflict or denied.
 func ClassName(err error) string {
 	switch Class(err) {
 	case nil:
@@ -136,8 +147,8 @@ func RetryAfter(err error) time.Duration {
 	return 0
 }
 
-// Cause returns the message of err without the names of the provider and the operation. It is for status conditions, where both are
-// already evident.
+// Cause returns the message of err without the names of the provider and the operation. It is for
+// status conditions, where both are already evident.
 func Cause(err error) string {
 	var e *Error
 	if errors.As(err, &e) {

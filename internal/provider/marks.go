@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// Keys of the ownership labels, for backends that have labels or tags. All values except the namespace and the name fit the strictest
-// label format of any backend, [a-z0-9_-]{0,63}.
+// Keys of the ownership labels, for backends that have labels or tags. All values except the
+// namespace and the name fit the strictest label format of any backend, [a-z0-9_-]{0,63}.
 const (
 	LabelManaged      = "proxy-operator-managed"
 	LabelUID          = "proxy-operator-uid"
@@ -18,12 +18,13 @@ const (
 	LabelCluster      = "proxy-operator-cluster"
 	LabelSpec         = "proxy-operator-spec"
 	LabelAttempt      = "proxy-operator-attempt"
-	// LabelManagedValue is the value that LabelManaged must have. With any other value, the instance is not the operator's.
+	// LabelManagedValue is the value that LabelManaged must have. With any other value, the
+	// instance is not the operator's.
 	LabelManagedValue = "true"
 )
 
-// Marks are the ownership labels of an instance: they identify its Proxy, installation and creation attempt. The request that creates
-// the instance also sets them.
+// Marks are the ownership labels of an instance: they identify its Proxy, installation and creation
+// attempt. The request that creates the instance also sets them.
 type Marks struct {
 	UID          string `json:"uid"`
 	Namespace    string `json:"namespace"`
@@ -39,8 +40,8 @@ type Marks struct {
 type Owner struct {
 	// Installation distinguishes operators that share a backend. It matches [a-z0-9-]{1,63}.
 	Installation string
-	// Cluster is derived from the identity of the Kubernetes cluster. If two clusters are given the same installation ID by mistake,
-	// each still manages only its own instances.
+	// Cluster is derived from the identity of the Kubernetes cluster. If two clusters are given the
+	// same installation ID by mistake, each still manages only its own instances.
 	Cluster string
 }
 
@@ -70,8 +71,8 @@ func (o Owner) Owns(m Marks) bool {
 	return m.UID != "" && m.Attempt > 0 && m.Installation == o.Installation && m.Cluster == o.Cluster
 }
 
-// Foreign returns nil if the ownership labels m belong to this installation and to the Proxy with that uid. Otherwise it returns an
-// error that explains the mismatch, which callers wrap as ErrConflict.
+// Foreign returns nil if the ownership labels m belong to this installation and to the Proxy with that
+// uid. Otherwise it returns an error that explains the mismatch, which callers wrap as ErrConflict.
 func (o Owner) Foreign(m Marks, uid string) error {
 	switch {
 	case m == Marks{}:
@@ -120,18 +121,22 @@ func (m Marks) ToMap() map[string]string {
 	}
 }
 
-// MarksFromMap parses the labels that ToMap wrote. ok is false if LabelManaged is missing, or if a required label is missing or
-// invalid. Such an instance is not the operator's.
+// MarksFromMap parses the labels that ToMap wrote. ok is false if LabelManaged is missing, or if a
+// required label is missing or invalid. Such an instance is not the operator's.
 func MarksFromMap(labels map[string]string) (m Marks, ok bool) {
 	if labels[LabelManaged] != LabelManagedValue {
 		return Marks{}, false
 	}
+
 	attempt, err := strconv.ParseInt(labels[LabelAttempt], 10, 64)
-	if err != nil || attempt <= 0 || labels[LabelUID] == "" || labels[LabelInstallation] == "" || labels[LabelCluster] == "" {
+	if err != nil || attempt <= 0 || labels[LabelUID] == "" ||
+		labels[LabelInstallation] == "" || labels[LabelCluster] == "" {
 		return Marks{}, false
 	}
+
 	return Marks{
 		UID: labels[LabelUID], Namespace: labels[LabelNamespace], Name: labels[LabelName],
-		Installation: labels[LabelInstallation], Cluster: labels[LabelCluster], Spec: labels[LabelSpec], Attempt: attempt,
+		Installation: labels[LabelInstallation], Cluster: labels[LabelCluster],
+		Spec: labels[LabelSpec], Attempt: attempt,
 	}, true
 }

@@ -10,8 +10,9 @@ import (
 
 // Preflighter is implemented by providers that can tell beforehand whether an instance could be created.
 type Preflighter interface {
-	// Preflight checks the backend with free, read-only requests, and returns promptly once ctx ends. It skips the checks that need a
-	// placement if req has none, and the checks that depend on a failed check. Messages contain no secrets.
+	// Preflight checks the backend with free, read-only requests, and returns promptly once ctx
+	// ends. It skips the checks that need a placement if req has none, and the checks that depend
+	// on a failed check. Messages contain no secrets.
 	Preflight(ctx context.Context, req PreflightRequest) Findings
 }
 
@@ -39,7 +40,8 @@ const (
 	SubjectNetwork Subject = "network"
 	// SubjectPrice also says in which units of time the backend bills.
 	SubjectPrice Subject = "price"
-	// SubjectPlacement appears only for a placement that the provider rejects without asking the backend.
+	// SubjectPlacement appears only for a placement that the provider rejects without asking the
+	// backend.
 	SubjectPlacement Subject = "placement"
 )
 
@@ -89,8 +91,8 @@ func (f *Findings) Skip(s Subject, format string, args ...any) {
 // Error records a failed check of s, with the cause of err as its message.
 func (f *Findings) Error(s Subject, err error) { f.Fail(s, "%s", Cause(err)) }
 
-// Optional records the error of a request that needs a permission which the provider does not otherwise use. If access was denied, the
-// check counts as skipped. Any other error counts as a failure.
+// Optional records the error of a request that needs a permission which the provider does not otherwise
+// use. If access was denied, the check counts as skipped. Any other error counts as a failure.
 func (f *Findings) Optional(s Subject, permission string, err error) {
 	if Class(err) == ErrDenied {
 		f.Skip(s, "this needs the optional permission %s: %s", permission, Cause(err))
@@ -99,9 +101,9 @@ func (f *Findings) Optional(s Subject, permission string, err error) {
 	}
 }
 
-// AdmitsNobody adds a failure and returns true if every source network of a managed firewall is private or reserved for documentation,
-// and at least one is reserved for documentation. A list of only private networks may be intended, so it causes only a warning in
-// Checker.Check.
+// AdmitsNobody adds a failure and returns true if every source network of a managed firewall is
+// private or reserved for documentation, and at least one is reserved for documentation. A list of
+// only private networks may be intended, so it causes only a warning in Checker.Check.
 func (f *Findings) AdmitsNobody(sources []netip.Prefix) bool {
 	err := CheckPublicClients(sources)
 	public := func(n netip.Prefix) bool { return CheckPublicClients([]netip.Prefix{n}) == nil }

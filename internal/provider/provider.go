@@ -9,81 +9,95 @@ import (
 
 // Provider runs instances on one backend.
 //
-// Calls block at most until ctx ends or the provider's own call timeout passes, whichever is first. Every error is
-// an *Error (see Wrap); Class tells what to do about it.
+// Calls block at most until ctx ends or the provider's own call timeout passes, whichever is first.
+// Every error is an *Error (see Wrap); Class tells what to do about it.
 type Provider interface {
-	// Plan validates req and returns the ID that the instance would be created with. The last element of an ID is CreateRequest.Name. A
-	// listed instance with any other name is not treated as this operator's (see NamedFor).
+	// Plan validates req and returns the ID that the instance would be created with. The last
+	// element of an ID is CreateRequest.Name. A listed instance with any other name is not treated
+	// as this operator's (see NamedFor).
 	//
-	// Plan does not create or change any resource of an instance. It may start to prepare shared inputs, such as a base image, in the
-	// background, and returns ErrTransient until they are ready. If a value can never be satisfied, Plan returns ErrPermanent with a
-	// message that names the field and the value. If the scope is known to be full, it returns ErrQuotaExceeded.
+	// Plan does not create or change any resource of an instance. It may start to prepare shared
+	// inputs, such as a base image, in the background, and returns ErrTransient until they are
+	// ready. If a value can never be satisfied, Plan returns ErrPermanent with a message that names
+	// the field and the value. If the scope is known to be full, it returns ErrQuotaExceeded.
 	Plan(ctx context.Context, req CreateRequest) (id string, err error)
 
-	// Create asks the backend to create the instance that ref describes. It returns ErrPermanent if Plan(req) is not ref.ID. It returns
-	// ErrTransient if ref.RequestedAt is older than the call timeout, or if another attempt of the same Proxy has the ID. It returns
-	// ErrConflict if a resource of another owner has the ID. It never returns ErrNotFound.
+	// Create asks the backend to create the instance that ref describes. It returns ErrPermanent if
+	// Plan(req) is not ref.ID. It returns ErrTransient if ref.RequestedAt is older than the call
+	// timeout, or if another attempt of the same Proxy has the ID. It returns ErrConflict if a
+	// resource of another owner has the ID. It never returns ErrNotFound.
 	Create(ctx context.Context, req CreateRequest, ref Ref) error
 
-	// Get returns the instance with ref.ID. The instance may be from another attempt, so callers compare Marks.Attempt if Identity is
-	// set. While no instance is visible yet, Get reports StateProvisioning, with zero Marks if the backend does not know of a creation
-	// either.
+	// Get returns the instance with ref.ID. The instance may be from another attempt, so callers
+	// compare Marks.Attempt if Identity is set. While no instance is visible yet, Get reports
+	// StateProvisioning, with zero Marks if the backend does not know of a creation either.
 	//
-	// ErrNotFound confirms that the instance is absent. ErrConflict means that a resource of another owner has the ID. That also
-	// confirms that the Proxy's own instance is absent, unless the reason is ReasonAbsenceUnproven, which means that a Create sent for
-	// ref may still take effect.
+	// ErrNotFound confirms that the instance is absent. ErrConflict means that a resource of another
+	// owner has the ID. That also confirms that the Proxy's own instance is absent, unless the reason is
+	// ReasonAbsenceUnproven, which means that a Create sent for ref may still take effect.
 	Get(ctx context.Context, ref Ref) (*Instance, error)
 
-	// Delete asks the backend to remove the instance of the attempt that ref names, and no other instance. It succeeds if that instance
-	// is absent or already being removed. Get keeps returning the instance until it is gone. If a resource of another owner has the ID,
-	// Delete leaves it alone and returns ErrConflict.
+	// Delete asks the backend to remove the instance of the attempt that ref names, and no other
+	// instance. It succeeds if that instance is absent or already being removed. Get keeps
+	// returning the instance until it is gone. If a resource of another owner has the ID, Delete
+	// leaves it alone and returns ErrConflict.
 	Delete(ctx context.Context, ref Ref) error
 
-	// ListByTag returns every instance of this installation, including instances that are being removed. Scopes that could not be read
-	// are named in Listing.Unread. An error means that there is no usable result at all.
+	// ListByTag returns every instance of this installation, including instances that are being
+	// removed. Scopes that could not be read are named in Listing.Unread. An error means that there
+	// is no usable result at all.
 	ListByTag(ctx context.Context) (Listing, error)
 }
 
-// CredentialUpdater is implemented by providers that can change the proxy credentials of a running instance. With such a provider,
-// rotating the credentials does not change the spec hash (see SpecMark), so the instance is not replaced.
+// CredentialUpdater is implemented by providers that can change the proxy credentials of a running
+// instance. With such a provider, rotating the credentials does not change the spec hash (see
+// SpecMark), so the instance is not replaced.
 type CredentialUpdater interface {
-	// UpdateCredentials makes creds the only credentials that the instance of ref accepts. It is idempotent. It returns once the
-	// backend has stored the credentials, and the instance applies them within 30 s. After an error, the instance may have either the
-	// old or the new credentials. If the instance was created without credentials and cannot add them, the error is ErrPermanent with
-	// ReasonCreatedWithoutCredentials.
+	// UpdateCredentials makes creds the only credentials that the instance of ref accepts. It is
+	// idempotent. It returns once the backend has stored the credentials, and the instance applies
+	// them within 30 s. After an error, the instance may have either the old or the new
+	// credentials. If the instance was created without credentials and cannot add them, the error
+	// is ErrPermanent with ReasonCreatedWithoutCredentials.
 	UpdateCredentials(ctx context.Context, ref Ref, creds Credentials) error
 }
 
-// Targeter is implemented by providers whose backend has parts, such as hosts or projects, that can fail independently.
+// Targeter is implemented by providers whose backend has parts, such as hosts or projects, that can
+// fail independently.
 type Targeter interface {
-	// Target names the part of the backend (host, project) that a call for ref goes to. It does not block.
+	// Target names the part of the backend (host, project) that a call for ref goes to. It does not
+	// block.
 	Target(ref Ref) string
 }
 
-// SingleSender is implemented by providers whose backend may have neither idempotency tokens nor unique names.
+// SingleSender is implemented by providers whose backend may have neither idempotency tokens nor
+// unique names.
 type SingleSender interface {
-	// SendsOnce reports whether a repeated Create could make a second instance. If so, the operator calls Create at most once for
-	// each attempt, and after a crash waits until Get shows the instance or confirms its absence.
+	// SendsOnce reports whether a repeated Create could make a second instance. If so, the operator
+	// calls Create at most once for each attempt, and after a crash waits until Get shows the
+	// instance or confirms its absence.
 	SendsOnce() bool
 }
 
-// Scoper is implemented by providers whose configuration may be reloaded while their instances are in use. Both methods use only the ID
-// and the configuration: they send no request, do not block, and still work after Close.
+// Scoper is implemented by providers whose configuration may be reloaded while their instances are
+// in use. Both methods use only the ID and the configuration: they send no request, do not block,
+// and still work after Close.
 type Scoper interface {
-	// InScope returns nil if the ID is within the provider's configured scope. Otherwise it returns the error that Get would return,
-	// which is ErrPermanent with ReasonScopeMismatch.
+	// InScope returns nil if the ID is within the provider's configured scope. Otherwise it returns
+	// the error that Get would return, which is ErrPermanent with ReasonScopeMismatch.
 	InScope(id string) error
 
-	// Sites returns the location in which the provider looks for the instance, if the ID does not contain it: for example a directory
-	// or the address of a server. Each returned name is enough to identify the location. If two configurations have no name in common,
-	// each would report the other's instances as absent. An empty result means that the ID alone locates the instance.
+	// Sites returns the location in which the provider looks for the instance, if the ID does not
+	// contain it: for example a directory or the address of a server. Each returned name is enough
+	// to identify the location. If two configurations have no name in common, each would report the
+	// other's instances as absent. An empty result means that the ID alone locates the instance.
 	Sites(id string) []string
 }
 
 // Namespaced is implemented by providers whose instances can be objects in the operator's own cluster.
 type Namespaced interface {
-	// InNamespace reports whether every part of the instance is in that namespace of the operator's cluster, so that deleting the
-	// namespace deletes the instance. An empty ID stands for the instance that a Proxy in the namespace would get. It does not block.
+	// InNamespace reports whether every part of the instance is in that namespace of the operator's
+	// cluster, so that deleting the namespace deletes the instance. An empty ID stands for the
+	// instance that a Proxy in the namespace would get. It does not block.
 	InNamespace(id, namespace string) bool
 }
 
@@ -97,18 +111,20 @@ type Ref struct {
 	Attempt int64
 	// RequestedAt is when the intent to create the instance was last written to the Proxy's status.
 	RequestedAt time.Time
-	// Identity, if set, restricts a Delete to the instance for which ListByTag or Get returned this Instance.Identity.
+	// Identity, if set, restricts a Delete to the instance for which ListByTag or Get returned this
+	// Instance.Identity.
 	Identity string
 }
 
-// PlanTargeter is implemented by providers whose Plan sends requests to the backend. Concurrency limits apply to Plan only for these
-// providers.
+// PlanTargeter is implemented by providers whose Plan sends requests to the backend. Concurrency
+// limits apply to Plan only for these providers.
 type PlanTargeter interface {
 	// PlanTarget names the part of the backend that Plan of req goes to, "" for none. It does not block.
 	PlanTarget(req CreateRequest) string
 }
 
-// Placement describes the location, machine type and image of an instance. Each provider's guide explains what the fields mean there.
+// Placement describes the location, machine type and image of an instance. Each provider's guide
+// explains what the fields mean there.
 type Placement struct {
 	Region      string
 	Zone        string
@@ -116,7 +132,8 @@ type Placement struct {
 	Image       string
 }
 
-// Credentials are the user name and password that the proxy requires from its clients. They must never be logged or put into an error.
+// Credentials are the user name and password that the proxy requires from its clients. They must
+// never be logged or put into an error.
 type Credentials struct {
 	Username string
 	Password string
@@ -124,7 +141,8 @@ type Credentials struct {
 	Revision string
 }
 
-// Check rejects credentials that Basic authentication cannot carry. Its errors name spec.auth and show neither value.
+// Check rejects credentials that Basic authentication cannot carry. Its errors name spec.auth and
+// show neither value.
 func (c Credentials) Check() error {
 	control := func(r rune) bool { return r < 0x20 || r == 0x7f }
 	switch {
@@ -144,7 +162,8 @@ func (c Credentials) String() string { return "Credentials{hidden}" }
 // GoString hides the credentials from %#v.
 func (c Credentials) GoString() string { return c.String() }
 
-// KeyPair is the certificate chain and the private key of a proxy, both in PEM. The key must never be logged or put into an error.
+// KeyPair is the certificate chain and the private key of a proxy, both in PEM. The key must never
+// be logged or put into an error.
 type KeyPair struct {
 	Certificate string
 	Key         string
@@ -171,14 +190,16 @@ type CreateRequest struct {
 	Port int32
 	// Credentials, if not nil, are required from every client of the proxy.
 	Credentials *Credentials
-	// TLS, where not nil, makes the proxy speak only TLS. CloudInit already contains it. A provider that takes no cloud-init
-	// must give it to the proxy or reject the request.
+	// TLS, where not nil, makes the proxy speak only TLS. CloudInit already contains it. A provider
+	// that takes no cloud-init must give it to the proxy or reject the request.
 	TLS *KeyPair
-	// Spec is the hash of the desired spec (see SpecMark). The provider stores it unchanged with the instance.
+	// Spec is the hash of the desired spec (see SpecMark). The provider stores it unchanged with
+	// the instance.
 	Spec string
 }
 
-// String returns only the Proxy's namespace and name, so that formatting cannot leak the cloud-init or the credentials.
+// String returns only the Proxy's namespace and name, so that formatting cannot leak the cloud-init
+// or the credentials.
 func (r CreateRequest) String() string {
 	return "CreateRequest{" + r.Namespace + "/" + r.ProxyName + "}"
 }
@@ -189,8 +210,9 @@ func (r CreateRequest) GoString() string { return r.String() }
 // State is the lifecycle state of an instance.
 type State string
 
-// The states of an instance. Only a Running instance has an address. Stopped and Terminated instances still exist, and the operator
-// deletes them. The operator keeps an instance whose state is Unknown, and reports it.
+// The states of an instance. Only a Running instance has an address. Stopped and Terminated
+// instances still exist, and the operator deletes them. The operator keeps an instance whose state
+// is Unknown, and reports it.
 const (
 	StateProvisioning State = "Provisioning"
 	StateRunning      State = "Running"
@@ -198,8 +220,8 @@ const (
 	StateTerminated   State = "Terminated"
 	// StateDeleting means that a deletion is in progress, so the operator does not request it again.
 	StateDeleting State = "Deleting"
-	// StateFailed means that the creation failed after the backend had accepted it. Instance.Err gives the cause, and Instance.Left
-	// says whether resources remain to be deleted.
+	// StateFailed means that the creation failed after the backend had accepted it. Instance.Err
+	// gives the cause, and Instance.Left says whether resources remain to be deleted.
 	StateFailed  State = "Failed"
 	StateUnknown State = "Unknown"
 )
@@ -211,26 +233,31 @@ type Instance struct {
 	// IP and Port are where clients reach the proxy; both set when State is Running.
 	IP   string
 	Port int32
-	// ExitAddress is the source IP address that crawled sites see. It is empty if the backend does not know the address.
+	// ExitAddress is the source IP address that crawled sites see. It is empty if the backend does
+	// not know the address.
 	ExitAddress string
 	Marks       Marks
-	// Identity is assigned by the backend and never reused. Examples are a UID, a numeric ID, or a PID with its start time.
+	// Identity is assigned by the backend and never reused. Examples are a UID, a numeric ID, or a
+	// PID with its start time.
 	Identity string
-	// CreatedAt is the creation time that the backend reports. It is zero if the time could not be parsed, and the instance is then
-	// treated as recently created.
+	// CreatedAt is the creation time that the backend reports. It is zero if the time could not be
+	// parsed, and the instance is then treated as recently created.
 	CreatedAt time.Time
-	// Message gives details about the state. It is deterministic, and contains no secrets or request IDs.
+	// Message gives details about the state. It is deterministic, and contains no secrets or
+	// request IDs.
 	Message string
 	// Err is the cause of StateFailed, with an error class (see Class).
 	Err error
-	// Left is set with StateFailed if the failed creation left resources behind that Delete has to remove.
+	// Left is set with StateFailed if the failed creation left resources behind that Delete has to
+	// remove.
 	Left bool
 }
 
 // Listing is the result of ListByTag.
 type Listing struct {
 	Instances []Instance
-	// Unread names the scopes that could not be read. Each scope is written as one or more consecutive path elements of its instances'
-	// IDs, such as "zones/b" or "hosts/h1". Callers must not draw conclusions about instances in these scopes.
+	// Unread names the scopes that could not be read. Each scope is written as one or more
+	// consecutive path elements of its instances' IDs, such as "zones/b" or "hosts/h1". Callers
+	// must not draw conclusions about instances in these scopes.
 	Unread []string
 }

@@ -2,7 +2,8 @@ package provider
 
 import "context"
 
-// Routine names a kind of periodic background work. A rate-limited provider may postpone such work with ReasonBusy.
+// Routine names a kind of periodic background work. A rate-limited provider may postpone such work
+// with ReasonBusy.
 type Routine string
 
 // The kinds of routine work that call ListByTag.
@@ -13,7 +14,8 @@ const (
 
 type routineKey struct{}
 
-// WithRoutine returns a context that marks a ListByTag call as periodic background work, which may be postponed.
+// WithRoutine returns a context that marks a ListByTag call as periodic background work, which may
+// be postponed.
 func WithRoutine(ctx context.Context, r Routine) context.Context {
 	return context.WithValue(ctx, routineKey{}, r)
 }
@@ -24,5 +26,6 @@ func RoutineOf(ctx context.Context) Routine {
 	return r
 }
 
-// Postponed reports whether err means that the provider has postponed the call to stay within its rate limit.
+// Postponed reports whether err means that the provider has postponed the call to stay within its
+// rate limit.
 func Postponed(err error) bool { return Reason(err) == ReasonBusy && RetryAfter(err) > 0 }

@@ -18,8 +18,8 @@ func wholeInput() provider.SpecInput {
 	}
 }
 
-// marksInUse returns the spec hashes of wholeInput in each version, with the current version last. Existing instances are labelled with
-// such hashes, so never change a value here. Add a version instead.
+// marksInUse returns the spec hashes of wholeInput in each version, with the current version last.
+// Existing instances are labelled with such hashes, so never change a value here. Add a version instead.
 func marksInUse() []string { return []string{"v1-f357d3d1727ae55b", "v2-199d37a6c6771d21"} }
 
 func TestAnUpgradeChangesNoMark(t *testing.T) {
@@ -28,6 +28,7 @@ func TestAnUpgradeChangesNoMark(t *testing.T) {
 	if got := provider.SpecMark(wholeInput()); got != marks[len(marks)-1] {
 		t.Errorf("new marks are %s, want %s", got, marks[len(marks)-1])
 	}
+
 	for _, mark := range append(marks, "v99-of-a-newer-operator") {
 		if !provider.SameSpec(mark, wholeInput()) {
 			t.Errorf("an instance with %s would be replaced", mark)
@@ -46,7 +47,9 @@ func TestEveryVersionOfMarksSeesEveryChange(t *testing.T) {
 		"a border":     func(in *provider.SpecInput) { in.Placement.Region, in.Placement.Zone = "rr", "-a" },
 		"port":         func(in *provider.SpecInput) { in.Port, in.Values["PROXY_PORT"] = 8080, "8080" },
 		"template":     func(in *provider.SpecInput) { in.Template += "\n" },
-		"credentials":  func(in *provider.SpecInput) { in.CredentialRevision, in.Values["PROXY_PASSWORD"] = "other", "second" },
+		"credentials": func(in *provider.SpecInput) {
+			in.CredentialRevision, in.Values["PROXY_PASSWORD"] = "other", "second"
+		},
 	} {
 		in := wholeInput()
 		change(&in)

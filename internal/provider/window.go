@@ -9,23 +9,27 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Window limits how long after Ref.RequestedAt a Create may be sent, and how long the new instance may then take to become visible.
+// Window limits how long after Ref.RequestedAt a Create may be sent, and how long the new instance
+// may then take to become visible.
 type Window struct {
 	Clock clock.PassiveClock
 	// CallTimeout is the maximum duration of one call to the backend.
 	CallTimeout time.Duration
-	// Visibility is the longest time for which an instance can stay invisible after the backend has accepted its creation.
+	// Visibility is the longest time for which an instance can stay invisible after the backend has
+	// accepted its creation.
 	Visibility time.Duration
 	// Skew is how far the clocks of two operator processes may be apart.
 	Skew time.Duration
 }
 
-// CheckSend returns ErrTransient with reason WindowClosed if it is too late to send a Create for ref. Call it right before sending: a
-// process that was paused after it wrote ref to the Proxy's status must not create the instance when it resumes.
+// CheckSend returns ErrTransient with reason WindowClosed if it is too late to send a Create for
+// ref. Call it right before sending: a process that was paused after it wrote ref to the Proxy's
+// status must not create the instance when it resumes.
 func (w Window) CheckSend(providerName string, ref Ref) error {
 	if now := w.Clock.Now(); !now.Before(ref.RequestedAt.Add(w.CallTimeout)) {
 		return Wrap(ErrTransient, "create", providerName, ref.ID,
-			fmt.Errorf("the create request was not sent because it is %s old; the limit is %s", now.Sub(ref.RequestedAt).Round(time.Second), w.CallTimeout)).
+			fmt.Errorf("the create request was not sent because it is %s old; the limit is %s",
+				now.Sub(ref.RequestedAt).Round(time.Second), w.CallTimeout)).
 			WithReason(ReasonWindowClosed)
 	}
 	return nil
@@ -34,8 +38,9 @@ func (w Window) CheckSend(providerName string, ref Ref) error {
 // Deadline returns the time by which a Create for ref must have ended.
 func (w Window) Deadline(ref Ref) time.Time { return ref.RequestedAt.Add(w.CallTimeout) }
 
-// Passed reports whether so much time has passed that no Create sent for ref can still make an instance appear. Only then is a missing
-// instance confirmed to be absent, unless the backend itself reports how the creation ended.
+// Passed reports whether so much time has passed that no Create sent for ref can still make an
+// instance appear. Only then is a missing instance confirmed to be absent, unless the backend
+// itself reports how the creation ended.
 func (w Window) Passed(ref Ref) bool {
 	return w.Clock.Now().After(ref.RequestedAt.Add(w.CallTimeout + w.Visibility + w.Skew))
 }

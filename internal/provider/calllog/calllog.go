@@ -1,4 +1,5 @@
-// Package calllog logs provider calls with the caller's logger, and keeps a request's secrets out of their errors.
+// Package calllog logs provider calls with the caller's logger, and keeps a request's secrets out
+// of their errors.
 //
 // The result of each call is logged at V(1), and the instances that it read at V(2).
 package calllog
@@ -17,19 +18,21 @@ type call struct{ typ, name, op, id string }
 
 type callKey struct{}
 
-// Begin returns ctx for one call of the provider with that type and name. id is empty unless the call is about one instance.
-// The logger in ctx does not change, because other packages log with it too.
+// Begin returns ctx for one call of the provider with that type and name. id is empty unless the call is
+// about one instance. The logger in ctx does not change, because other packages log with it too.
 func Begin(ctx context.Context, typ, name, op, id string) context.Context {
 	return context.WithValue(ctx, callKey{}, call{typ, name, op, id})
 }
 
-// Logger returns the caller's logger. If V(1) is enabled, it adds the provider, operation and instance ID that Begin stored in ctx.
+// Logger returns the caller's logger. If V(1) is enabled, it adds the provider, operation and
+// instance ID that Begin stored in ctx.
 func Logger(ctx context.Context) logr.Logger {
 	log := logf.FromContext(ctx)
 	c, ok := ctx.Value(callKey{}).(call)
 	if !ok || !log.V(1).Enabled() {
 		return log
 	}
+
 	log = log.WithName(c.typ).WithValues("provider", c.name, "op", c.op)
 	if c.id != "" {
 		log = log.WithValues("id", c.id)
@@ -37,7 +40,8 @@ func Logger(ctx context.Context) logr.Logger {
 	return log
 }
 
-// Outcome logs the result of a call and returns err. It logs the same error class that metrics and spans use.
+// Outcome logs the result of a call and returns err. It logs the same error class that metrics and
+// spans use.
 func Outcome(log logr.Logger, err error) error {
 	if err != nil {
 		log.V(1).Info("call failed", "class", provider.ClassName(err), "error", provider.Cause(err))
@@ -50,7 +54,8 @@ func Outcome(log logr.Logger, err error) error {
 // Got logs the result of a Get and returns err.
 func Got(log logr.Logger, inst *provider.Instance, err error) error {
 	if inst != nil {
-		log.V(2).Info("instance", "state", inst.State, "attempt", inst.Marks.Attempt, "identity", inst.Identity, "message", inst.Message)
+		log.V(2).Info("instance", "state", inst.State, "attempt",
+			inst.Marks.Attempt, "identity", inst.Identity, "message", inst.Message)
 	}
 	return Outcome(log, err)
 }
@@ -76,6 +81,7 @@ func (l *logged) Create(ctx context.Context, req provider.CreateRequest, ref pro
 	if req.Credentials != nil {
 		words = []string{req.Credentials.Password}
 	}
+
 	documents := []string{req.CloudInit}
 	if req.TLS != nil {
 		// The key counts as a document, because a backend may quote only some of its lines.
@@ -115,8 +121,9 @@ func Hiding(ctx context.Context, secrets *message.Secrets) context.Context {
 	return context.WithValue(ctx, secretsKey{}, &hidden{secrets, outer})
 }
 
-// Redact returns a backend's message as it may appear in an error or a log: cleaned, and without the cloud-init, password and TLS
-// key of the Create that ctx belongs to. Backends quote the values that they reject.
+// Redact returns a backend's message as it may appear in an error or a log: cleaned, and without
+// the cloud-init, password and TLS key of the Create that ctx belongs to. Backends quote the values
+// that they reject.
 func Redact(ctx context.Context, text string) string {
 	const longest = 4 << 10 // Hide is slow on long texts, and Clean keeps far less.
 	text = text[:min(len(text), longest)]

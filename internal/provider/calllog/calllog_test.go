@@ -29,6 +29,7 @@ func TestCreateHidesTheSecretsOfTheRequest(t *testing.T) {
 		CloudInit:   "#cloud-config sentinel-document",
 		TLS:         &provider.KeyPair{Key: key},
 	}
+
 	for what, quoted := range map[string]string{
 		"the password":      req.Credentials.Password,
 		"the cloud-init":    req.CloudInit,

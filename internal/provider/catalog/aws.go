@@ -31,7 +31,11 @@ func aws() Type {
 				ScopeKeys:           []string{"account", "region"},
 				Region:              RegionRequired,
 				Flags: [][]Flag{
-					{{Name: "subnet", Kind: List, Usage: "`ID` of a public aws subnet; can be repeated (default: the region's default subnets)"}},
+					{{
+						Name:  "subnet",
+						Kind:  List,
+						Usage: "`ID` of a public aws subnet; can be repeated (default: the region's default subnets)",
+					}},
 				},
 				Read:           readAWS,
 				Configure:      configureAWS,
@@ -78,16 +82,22 @@ func useAWSCredentials(b Block, in Input, a Account, found providersetup.Credent
 	if keys.KeyID == "" {
 		delete(b, awsFileKey)
 		b["profile"] = a.Discovery.Profile
-		notes = []string{"The credentials of " + a.Source + " are temporary, so the operator uses the profile itself. Keep it logged in while VMs exist."}
+		notes = []string{"The credentials of " + a.Source +
+			" are temporary, so the operator uses the profile itself. Keep it logged in while VMs exist."}
 		if in.Variable("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE") != "" {
-			notes = append(notes, "Warning: epx up needs the same AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE to find it.")
+			notes = append(notes,
+				"Warning: epx up needs the same AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE to find it.")
 		}
 		return nil, notes
 	}
+
 	delete(b, "profile")
 	if a.Discovery.Credentials.Token != "" {
-		notes = []string{"Warning: AWS_SESSION_TOKEN expires, and the operator then cannot delete VMs until you repeat this command. Prefer AWS_PROFILE or a permanent key."}
+		notes = []string{
+			"Warning: AWS_SESSION_TOKEN expires, and the operator then cannot delete VMs until you repeat this command. Prefer AWS_PROFILE or a permanent key.",
+		}
 	}
+
 	file = fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", keys.KeyID, keys.Secret)
 	if keys.Token != "" {
 		file = fmt.Appendf(file, "aws_session_token = %s\n", keys.Token)

@@ -21,19 +21,24 @@ var mayNameTypes = []string{
 func TestOtherCodeDoesNotSpellTheNameOfAType(t *testing.T) {
 	root := os.DirFS("../../..")
 	check := func(path string, _ fs.DirEntry, err error) error {
-		allowed := slices.ContainsFunc(mayNameTypes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+		allowed := slices.ContainsFunc(mayNameTypes, func(prefix string) bool {
+			return strings.HasPrefix(path, prefix)
+		})
 		if err != nil || allowed || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
+
 		source, err := fs.ReadFile(root, path)
 		literals := stringLiterals(source)
 		for _, typ := range All() {
 			if literals[typ.Name] {
-				t.Errorf("%s spells %q; ask catalog.Lookup instead, and add a field to catalog.Type if none fits", path, typ.Name)
+				t.Errorf("%s spells %q; ask catalog.Lookup instead, and add a field to catalog.Type if none fits",
+					path, typ.Name)
 			}
 		}
 		return err
 	}
+
 	for _, dir := range []string{"api", "cmd", "hack/reference", "internal", "pkg"} {
 		if err := fs.WalkDir(root, dir, check); err != nil {
 			t.Fatal(err)
@@ -62,9 +67,11 @@ func TestEveryDescriptorHasTheRequiredFields(t *testing.T) {
 		if typ.Cloud == nil {
 			continue
 		}
+
 		setup := typ.Cloud.Setup
 		texts := []string{setup.Help, setup.CredentialsVariable, setup.EndpointVariable, setup.FileKey}
-		if slices.Contains(texts, "") || len(setup.ScopeKeys) == 0 || setup.Read == nil || typ.Cloud.ExamplePlace == nil {
+		if slices.Contains(texts, "") || len(setup.ScopeKeys) == 0 ||
+			setup.Read == nil || typ.Cloud.ExamplePlace == nil {
 			t.Errorf("%s lacks a field that epx create provider needs: %+v", typ.Name, *typ.Cloud)
 		}
 	}

@@ -5,7 +5,9 @@ func digitalOcean() Type {
 		Name: "digitalocean",
 		Causes: Causes{
 			Unanswered: cloudFirewall,
-			Log:        cloudInitLog + " in the Droplet's Recovery Console, after resetting its root password in the control panel" + seeLogGuide,
+			Log: cloudInitLog +
+				" in the Droplet's Recovery Console, after resetting its root password in the control panel" +
+				seeLogGuide,
 		},
 		Cloud: &Cloud{
 			MachineType:  "s-1vcpu-1gb",

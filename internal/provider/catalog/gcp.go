@@ -50,14 +50,23 @@ func gcp() Type {
 				ScopeKeys:           []string{"project"},
 				Region:              RegionOptional,
 				Flags: [][]Flag{
-					{{Name: "project", Usage: "`ID` of the gcp project (default: the variable's, or that in the credentials)"}},
-					{{Name: "attached-account", Kind: Switch, Usage: "use the service account of the Google VM that runs epx up; only for gcp"}},
+					{{
+						Name:  "project",
+						Usage: "`ID` of the gcp project (default: the variable's, or that in the credentials)",
+					}},
+					{{
+						Name:  "attached-account",
+						Kind:  Switch,
+						Usage: "use the service account of the Google VM that runs epx up; only for gcp",
+					}},
 					{{
 						Name: "network", Usage: "`NAME` or URL of the gcp network (default: the network named default)",
 						Form: networkForm, Want: "a name, or a URL such as projects/PROJECT/global/networks/NAME",
 					}, {
-						Name: "subnetwork", Usage: "`NAME` or URL of the gcp subnetwork, which a custom-mode network needs; a name needs --region",
-						Form: subnetworkForm, Want: "a name, or a URL such as projects/PROJECT/regions/REGION/subnetworks/NAME",
+						Name:  "subnetwork",
+						Usage: "`NAME` or URL of the gcp subnetwork, which a custom-mode network needs; a name needs --region",
+						Form:  subnetworkForm,
+						Want:  "a name, or a URL such as projects/PROJECT/regions/REGION/subnetworks/NAME",
 					}},
 				},
 				Read:           readGCP,
@@ -90,9 +99,12 @@ func readGCP(in Input) (Account, error) {
 	if !in.IsNew {
 		return Account{}, nil
 	}
+
 	path := filepath.Join(cmp.Or(in.Getenv("CLOUDSDK_CONFIG"), defaultGcloudDir(in)), gcloudFile)
 	if _, err := os.Stat(path); err != nil {
-		return Account{}, fmt.Errorf("set %s to the path of a service account key, run %s, or pass --attached-account on a Google VM", googleVariable, googleLogin)
+		return Account{},
+			fmt.Errorf("set %s to the path of a service account key, run %s, or pass --attached-account on a Google VM",
+				googleVariable, googleLogin)
 	}
 	return readGoogleFile(path, "gcloud's application default credentials")
 }
@@ -103,13 +115,16 @@ func readGoogleFile(path, source string) (Account, error) {
 		Project      string `json:"project_id"`
 		QuotaProject string `json:"quota_project_id"`
 	}
+
 	// Neither error is shown: the variable may hold the key itself, and the parser quotes the file.
 	data, err := filewatch.Read(path, MaxCredentialsFile)
 	if err != nil || json.Unmarshal(data, &key) != nil || key.Type == "" {
 		return Account{}, fmt.Errorf("%s: want the path of a readable file with Google credentials in JSON", source)
 	}
+
 	a := Account{Source: source, project: cmp.Or(key.Project, key.QuotaProject)}
-	if key.Type == "authorized_user" || key.Type == "external_account_authorized_user" || key.Type == "impersonated_service_account" {
+	if key.Type == "authorized_user" || key.Type == "external_account_authorized_user" ||
+		key.Type == "impersonated_service_account" {
 		a.login, err = filepath.Abs(path)
 		return a, err
 	}
@@ -123,7 +138,8 @@ func readAttachedAccount(in Input) (Account, error) {
 		return Account{}, fmt.Errorf("--attached-account: unset %s, which takes precedence", googleVariable)
 	}
 	if _, err := os.Stat(filepath.Join(defaultGcloudDir(in), gcloudFile)); err == nil {
-		return Account{}, errors.New("--attached-account: run gcloud auth application-default revoke, because that login takes precedence")
+		return Account{},
+			errors.New("--attached-account: run gcloud auth application-default revoke, because that login takes precedence")
 	}
 	return Account{Source: "the attached service account"}, nil
 }
@@ -141,6 +157,7 @@ func configureGCP(b Block, in Input, a Account) error {
 	if project != "" {
 		b["project"] = project
 	}
+
 	if b.Text("project") == "" {
 		return errors.New("pass --project or set GOOGLE_CLOUD_PROJECT")
 	}
@@ -155,9 +172,11 @@ func setGoogleNetwork(b Block, network, subnetwork string) error {
 	} else if network != "" {
 		b["network"] = "global/networks/" + network
 	}
+
 	if subnetwork == "" {
 		return nil
 	}
+
 	regions, _ := b["regions"].([]any)
 	region := subnetworkForm.FindStringSubmatch(subnetwork)[1]
 	if region == "" {
@@ -167,6 +186,7 @@ func setGoogleNetwork(b Block, network, subnetwork string) error {
 		region, _ = regions[0].(string)
 		subnetwork = "regions/" + region + "/subnetworks/" + subnetwork
 	}
+
 	subnetworks := b.Edit("subnetworks")
 	if len(regions) > 0 {
 		// The provider would reject the subnetwork of a region that --region has replaced.
@@ -186,7 +206,8 @@ func useGoogleCredentials(b Block, in Input, a Account, _ providersetup.Credenti
 		b[googleFileKey] = a.login
 		return nil, []string{
 			"Using the login in " + a.login + ".",
-			"Warning: this login can expire within hours, and the operator then cannot delete VMs until you renew it with " + googleLogin + ". " +
+			"Warning: this login can expire within hours, and the operator then cannot delete VMs until you renew it with " +
+				googleLogin + ". " +
 				"For unattended use, prefer --attached-account or a service account key.",
 		}
 	}

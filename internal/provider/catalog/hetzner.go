@@ -5,7 +5,9 @@ func hetzner() Type {
 		Name: "hetzner",
 		Causes: Causes{
 			Unanswered: cloudFirewall,
-			Log:        cloudInitLog + " in the server's web console, after resetting its root password in the Hetzner Console" + seeLogGuide,
+			Log: cloudInitLog +
+				" in the server's web console, after resetting its root password in the Hetzner Console" +
+				seeLogGuide,
 		},
 		Cloud: &Cloud{
 			MachineType:  "cx23",

@@ -167,6 +167,7 @@ func readToken(in Input, variables []string) (Account, error) {
 			return a, in.checkSecrets(name)
 		}
 	}
+
 	if in.IsNew {
 		return Account{}, fmt.Errorf("set %s to an API token that may read and write", variables[0])
 	}

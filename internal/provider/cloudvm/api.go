@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// Settings let tests run a provider without sockets and without waiting. The operator leaves the exported fields unset.
+// Settings let tests run a provider without sockets and without waiting. The operator leaves the
+// exported fields unset.
 type Settings struct {
 	// Transport replaces the network.
 	Transport http.RoundTripper
@@ -39,19 +40,22 @@ func (s Settings) Limiter(b Budget) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(b.PerSecond), b.Burst)
 }
 
-// Account is the cloud-specific part of an API: it loads and verifies credentials, and interprets the errors of the SDK.
+// Account is the cloud-specific part of an API: it loads and verifies credentials, and interprets
+// the errors of the SDK.
 type Account interface {
 	// Credentials returns the current credentials. It is called for every request.
 	Credentials(ctx context.Context) (Credentials, error)
-	// Verify asks the cloud, through API.Do, whether the credentials belong to the configured account, and returns WrongAccount if they
-	// do not. In another account, all lists would be empty, and the instances would appear to be gone.
+	// Verify asks the cloud, through API.Do, whether the credentials belong to the configured
+	// account, and returns WrongAccount if they do not. In another account, all lists would be
+	// empty, and the instances would appear to be gone.
 	Verify(ctx context.Context) error
-	// Explain returns the code and message in an error of the SDK. class is nil if the HTTP status should decide it.
+	// Explain returns the code and message in an error of the SDK. class is nil if the HTTP status
+	// should decide it.
 	Explain(err error) (code, message string, class error)
 }
 
-// API sends the requests of one provider. For every request, it supplies verified credentials, applies the rate limit, records a span,
-// writes a log line and classifies the error.
+// API sends the requests of one provider. For every request, it supplies verified credentials,
+// applies the rate limit, records a span, writes a log line and classifies the error.
 type API struct {
 	// Client is the HTTP client for the SDK. It works only inside Do.
 	Client *http.Client
@@ -73,18 +77,20 @@ func NewAPI(s Settings, account Account, budget Budget) *API {
 type Request struct {
 	// Name begins error messages, for example "list servers".
 	Name string
-	// Write is set for a request that changes something. Its rejection concerns one Proxy, not the whole provider.
+	// Write is set for a request that changes something. Its rejection concerns one Proxy, not the
+	// whole provider.
 	Write bool
 	// Limiter, if set, replaces the API's rate limiter, for a request that the cloud limits separately.
 	Limiter *rate.Limiter
 }
 
-// Do runs send, which must make exactly one request with the context that it gets. Do waits for the rate limiter, at most until
-// ctx ends. Its errors are of the kind that a Driver returns.
+// Do runs send, which must make exactly one request with the context that it gets. Do waits for the
+// rate limiter, at most until ctx ends. Its errors are of the kind that a Driver returns.
 func (a *API) Do(ctx context.Context, r Request, send func(context.Context) error) error {
 	if r.Write && ctx.Value(readOnlyKey{}) != nil {
 		return &withheldError{r.Name}
 	}
+
 	ctx, err := a.authenticate(ctx)
 	if err != nil {
 		if errors.Is(provider.Class(err), provider.ErrDenied) {
@@ -92,6 +98,7 @@ func (a *API) Do(ctx context.Context, r Request, send func(context.Context) erro
 		}
 		return err
 	}
+
 	if r.Limiter == nil {
 		r.Limiter = a.limiter
 	}
@@ -101,6 +108,7 @@ func (a *API) Do(ctx context.Context, r Request, send func(context.Context) erro
 		}
 		return Classified(provider.ErrTransient, fmt.Errorf("%s: %w", r.Name, err))
 	}
+
 	if charge, routine := ctx.Value(chargeKey{}).(func()); routine {
 		charge()
 	}
@@ -108,9 +116,11 @@ func (a *API) Do(ctx context.Context, r Request, send func(context.Context) erro
 	if err := send(context.WithValue(ctx, exchangeKey{}, x)); err != nil {
 		e := a.classify(ctx, r, x, err)
 		a.cutOff.Store(x.unanswered || errors.Is(e.Class, provider.ErrDenied))
-		calllog.Logger(ctx).V(1).Info("API call failed", "request", r.Name, "class", provider.ClassName(e), "error", provider.Cause(e))
+		calllog.Logger(ctx).V(1).Info("API call failed", "request", r.Name, "class",
+			provider.ClassName(e), "error", provider.Cause(e))
 		return e
 	}
+
 	a.cutOff.Store(false)
 	calllog.Logger(ctx).V(2).Info("API call", "request", r.Name)
 	return nil
@@ -121,14 +131,18 @@ func (a *API) authenticate(ctx context.Context) (context.Context, error) {
 	if CredentialsFrom(ctx) != (Credentials{}) {
 		return ctx, nil // This request is part of Verify.
 	}
+
 	c, err := a.account.Credentials(ctx)
 	if ctx.Err() != nil {
 		return nil, Classified(provider.ErrTransient, ctx.Err())
 	}
 	if err != nil {
-		return nil, Classified(provider.ErrDenied, errors.New(calllog.Redact(ctx, "loading the credentials: "+err.Error())))
+		return nil, Classified(provider.ErrDenied,
+			errors.New(calllog.Redact(ctx, "loading the credentials: "+err.Error())))
 	}
-	ctx = calllog.Hiding(context.WithValue(ctx, credentialsKey{}, c), message.NewSecrets([]string{c.Secret, c.Token}, nil))
+
+	ctx = calllog.Hiding(context.WithValue(ctx, credentialsKey{}, c),
+		message.NewSecrets([]string{c.Secret, c.Token}, nil))
 	if last := a.verified.Load(); last == nil || *last != c {
 		if err := a.account.Verify(ctx); err != nil {
 			return nil, err
@@ -138,8 +152,8 @@ func (a *API) authenticate(ctx context.Context) (context.Context, error) {
 	return ctx, nil
 }
 
-// Spare reports whether more than half of the rate limiter's tokens are left. Polls and background work run only then, so that they
-// cannot delay a creation, a deletion or a list.
+// Spare reports whether more than half of the rate limiter's tokens are left. Polls and background
+// work run only then, so that they cannot delay a creation, a deletion or a list.
 func (a *API) Spare() bool { return a.shortfall() <= 0 }
 
 func (a *API) shortfall() float64 {

@@ -19,15 +19,19 @@ func (p *protocol) Create(ctx context.Context, req provider.CreateRequest, ref p
 	if err := p.window.CheckSend(p.name, ref); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, p.window.Deadline(ref).Sub(p.window.Clock.Now()))
 	defer cancel()
+
 	if exists, err := p.exists(ctx, ref); exists || err != nil {
 		return err
 	}
+
 	send, err := p.driver.Prepare(ctx, req, ref)
 	if err != nil {
 		return p.fail(provider.ErrTransient, OpCreate, ref.ID, err)
 	}
+
 	// Check the deadline again, because the process may have been paused during the requests above.
 	if closed := p.window.CheckSend(p.name, ref); closed != nil {
 		return closed
@@ -35,6 +39,7 @@ func (p *protocol) Create(ctx context.Context, req provider.CreateRequest, ref p
 	if err = send(ctx); err == nil {
 		return nil
 	}
+
 	if errors.Is(err, ErrNameTaken) {
 		if exists, err := p.exists(ctx, ref); exists || err != nil {
 			return err
@@ -52,10 +57,12 @@ func (p *protocol) exists(ctx context.Context, ref provider.Ref) (bool, error) {
 	if foreign != nil {
 		return false, foreign
 	}
+
 	for _, m := range found.Machines {
 		if m.Marks.Attempt != ref.Attempt {
 			err := fmt.Errorf("the existing instance is from attempt %d, not %d", m.Marks.Attempt, ref.Attempt)
-			return false, p.fail(provider.ErrTransient, OpCreate, ref.ID, err).WithReason(provider.ReasonAttemptMismatch)
+			return false, p.fail(provider.ErrTransient, OpCreate, ref.ID,
+				err).WithReason(provider.ReasonAttemptMismatch)
 		}
 	}
 	return len(found.Machines) > 0, nil

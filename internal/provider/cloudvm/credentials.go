@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Credentials authenticate requests. Without a KeyID, Token is sent as a bearer token. With one, the SDK signs the request.
+// Credentials authenticate requests. Without a KeyID, Token is sent as a bearer token. With one,
+// the SDK signs the request.
 type Credentials struct{ KeyID, Secret, Token string }
 
 // String hides the credentials from formatting.
@@ -41,6 +42,7 @@ func ReadToken(path string) (Credentials, error) {
 	if err != nil {
 		return Credentials{}, err
 	}
+
 	token := strings.TrimSpace(strings.TrimPrefix(string(data), "\uFEFF"))
 	if !tokenForm.MatchString(token) {
 		return Credentials{}, fmt.Errorf("%s must contain the API token and nothing else", path)
@@ -48,7 +50,8 @@ func ReadToken(path string) (Credentials, error) {
 	return Credentials{Token: token}, nil
 }
 
-// CheckPath validates the path under key. It does not quote the value, which may be a token that was pasted by mistake.
+// CheckPath validates the path under key. It does not quote the value, which may be a token that
+// was pasted by mistake.
 func CheckPath(block provider.Block, key, path string) error {
 	if !filepath.IsAbs(path) {
 		return block.Errorf(key, "want the absolute path of a file")

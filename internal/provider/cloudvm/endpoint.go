@@ -7,13 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// CheckEndpoint validates the optional key "endpoint". It rejects plain HTTP to other hosts, which would expose the credentials.
+// CheckEndpoint validates the optional key "endpoint". It rejects plain HTTP to other hosts, which
+// would expose the credentials.
 func CheckEndpoint(block provider.Block, endpoint, example string) error {
 	if endpoint == "" {
 		return nil
 	}
+
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" ||
+		u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
 		// The value is not quoted, because it may hold a password.
 		return block.Errorf("endpoint", "want a base URL such as %s, without user, query and fragment", example)
 	}

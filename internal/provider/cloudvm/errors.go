@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// ErrNotAList reports a successful response that lacks the fields of a list. SDKs decode such a response as an empty list, which would
-// make the instances appear to be gone.
+// ErrNotAList reports a successful response that lacks the fields of a list. SDKs decode such a
+// response as an empty list, which would make the instances appear to be gone.
 var ErrNotAList = errors.New("the response is not a list of the API")
 
 // RenewalAdvice is added to the error of a request whose credentials the cloud has rejected.
@@ -71,6 +71,7 @@ func (a *API) classify(ctx context.Context, r Request, x *exchange, err error) *
 			text = u.Err.Error()
 		}
 	}
+
 	cause.text = calllog.Redact(ctx, r.Name+": "+text)
 	e.Err = cause
 	return e
@@ -88,10 +89,11 @@ func classOfStatus(status int, write bool) error {
 	return provider.ErrPermanent
 }
 
-// RetryAfter reads a Retry-After header in seconds, and returns 0 for any other value. The result is at most an hour, because a
-// longer wait would look like a fault of the operator.
+// RetryAfter reads a Retry-After header in seconds, and returns 0 for any other value. The result
+// is at most an hour, because a longer wait would look like a fault of the operator.
 func RetryAfter(header string) time.Duration {
-	seconds, _ := strconv.ParseInt(strings.TrimSpace(header), 10, 64) // It returns 0 for bad syntax, and clamps what is out of range.
+	// It returns 0 for bad syntax, and clamps what is out of range.
+	seconds, _ := strconv.ParseInt(strings.TrimSpace(header), 10, 64)
 	return time.Duration(min(max(seconds, 0), 3600)) * time.Second
 }
 

@@ -16,15 +16,18 @@ func (p *protocol) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	if err := InScope(p.driver, p.name, OpGet, ref.ID); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, p.window.CallTimeout)
 	defer cancel()
-	// Read the clock before the cloud. If the time limit for the instance to appear ran out during the request, an empty response would
-	// not confirm that the instance is absent.
+
+	// Read the clock before the cloud. If the time limit for the instance to appear ran out during
+	// the request, an empty response would not confirm that the instance is absent.
 	passed := p.window.Passed(ref)
 	found, foreign, err := p.find(ctx, OpGet, ref)
 	if err != nil {
 		return nil, err
 	}
+
 	confirmed := passed || found.Ended
 	if foreign != nil {
 		if !confirmed {
@@ -32,7 +35,9 @@ func (p *protocol) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		}
 		return nil, foreign
 	}
-	// If there is no machine yet, these Marks only tell the caller that the cloud knows of this creation attempt.
+
+	// If there is no machine yet, these Marks only tell the caller that the cloud knows of this
+	// creation attempt.
 	inst := provider.Instance{ID: ref.ID, Marks: provider.Marks{UID: ref.UID, Attempt: ref.Attempt}}
 	exists := len(found.Machines) > 0
 	if exists {
@@ -41,6 +46,7 @@ func (p *protocol) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 			return &inst, nil
 		}
 	}
+
 	switch {
 	case found.Creating:
 		inst.State, inst.Message = provider.StateProvisioning, inProgress

@@ -11,10 +11,12 @@ import (
 func (p *protocol) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.window.CallTimeout)
 	defer cancel()
+
 	all, err := p.driver.List(ctx)
 	if err != nil {
 		return provider.Listing{}, p.fail(provider.ErrTransient, "list", "", err)
 	}
+
 	// A list that changes while it is read can return a machine twice.
 	seen, groups := map[[2]string]bool{}, map[string][]provider.Instance{}
 	for _, m := range all.Instances {
@@ -23,6 +25,7 @@ func (p *protocol) ListByTag(ctx context.Context) (provider.Listing, error) {
 			seen[key], groups[group] = true, append(groups[group], m)
 		}
 	}
+
 	listing := provider.Listing{Unread: all.Unread}
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
 		listing.Instances = append(listing.Instances, p.merge(groups[group], 0))

@@ -17,19 +17,22 @@ const (
 	LabelPort = LabelPrefix + "port"
 )
 
-// Labels returns the labels to set in the request that creates a machine: the ownership labels and the port.
+// Labels returns the labels to set in the request that creates a machine: the ownership labels and
+// the port.
 func Labels(owner provider.Owner, req provider.CreateRequest, ref provider.Ref) map[string]string {
 	labels := owner.MarksFor(req, ref).ToMap()
 	labels[LabelPort] = strconv.Itoa(int(req.Port))
 	return labels
 }
 
-// Describe completes inst, whose ID, Identity, CreatedAt and State are set, with the machine's labels and public address.
+// Describe completes inst, whose ID, Identity, CreatedAt and State are set, with the machine's
+// labels and public address.
 func Describe(inst provider.Instance, labels map[string]string, address string) provider.Instance {
 	inst.Marks, _ = provider.MarksFromMap(labels)
 	if inst.State != provider.StateRunning {
 		return inst
 	}
+
 	port, portErr := strconv.ParseUint(labels[LabelPort], 10, 16)
 	ip, ipErr := netip.ParseAddr(address)
 	switch {
@@ -45,11 +48,13 @@ func Describe(inst provider.Instance, labels map[string]string, address string) 
 
 var machineName = regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
 
-// NameIn returns the machine name in an ID that consists of scope and a name, or an error for Driver.InScope.
+// NameIn returns the machine name in an ID that consists of scope and a name, or an error for
+// Driver.InScope.
 func NameIn(scope, id string) (string, error) {
 	name, ok := strings.CutPrefix(id, scope)
 	if !ok || !machineName.MatchString(name) {
-		return "", fmt.Errorf("the ID does not identify a machine of this operator in %s", strings.TrimSuffix(scope, "/"))
+		return "", fmt.Errorf("the ID does not identify a machine of this operator in %s",
+			strings.TrimSuffix(scope, "/"))
 	}
 	return name, nil
 }

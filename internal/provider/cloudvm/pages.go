@@ -8,8 +8,8 @@ const MaxPages = 100
 // ErrEndless reports a list that does not end.
 var ErrEndless = errors.New("the API returned too many pages or repeated a page token")
 
-// EachPage calls page with each token of a list, starting with "", until it returns no further token. An empty page does not end
-// the list.
+// EachPage calls page with each token of a list, starting with "", until it returns no further
+// token. An empty page does not end the list.
 func EachPage(page func(token string) (next string, err error)) error {
 	seen := map[string]bool{}
 	for token := ""; len(seen) < MaxPages; {
@@ -25,12 +25,15 @@ func EachPage(page func(token string) (next string, err error)) error {
 	return ErrEndless
 }
 
-// NumberedPages reads a list with pages numbered from 1 and returns its items, each once. page also returns the size of the
-// whole list.
+// NumberedPages reads a list with pages numbered from 1 and returns its items, each once. page also
+// returns the size of the whole list.
 //
-// A deletion moves the later items forward, so reading from the first page to the last can miss an item that exists throughout.
-// The pages are therefore read from the last to the first. If that still yields too few items, the list is read again.
-func NumberedPages[T any, K comparable](key func(T) K, page func(number int) (items []T, total int, err error)) ([]T, error) {
+// A deletion moves the later items forward, so reading from the first page to the last can miss an
+// item that exists throughout. The pages are therefore read from the last to the first. If that
+// still yields too few items, the list is read again.
+func NumberedPages[T any, K comparable](
+	key func(T) K, page func(number int) (items []T, total int, err error),
+) ([]T, error) {
 	for range 3 {
 		first, total, err := page(1)
 		if err != nil || len(first) >= total {
@@ -42,6 +45,7 @@ func NumberedPages[T any, K comparable](key func(T) K, page func(number int) (it
 		if total > MaxPages*len(first) {
 			return nil, ErrEndless
 		}
+
 		var all []T
 		seen := map[K]bool{}
 		for number := (total + len(first) - 1) / len(first); number >= 1; number-- {
@@ -49,6 +53,7 @@ func NumberedPages[T any, K comparable](key func(T) K, page func(number int) (it
 			if err != nil {
 				return nil, err
 			}
+
 			total = min(total, now)
 			for _, item := range items {
 				if !seen[key(item)] {
@@ -56,6 +61,7 @@ func NumberedPages[T any, K comparable](key func(T) K, page func(number int) (it
 				}
 			}
 		}
+
 		if len(all) >= total {
 			return all, nil
 		}

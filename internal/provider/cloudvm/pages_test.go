@@ -23,8 +23,14 @@ func TestEveryPageIsAskedForOnce(t *testing.T) {
 			return fmt.Sprint(n), nil
 		}, MaxPages, nil},
 		{"no end", func(n int, _ string) (string, error) { return fmt.Sprint(n), nil }, MaxPages, ErrEndless},
-		{"its own token again", func(_ int, token string) (string, error) { return "a" + token[:0], nil }, 2, ErrEndless},
-		{"an earlier token again", func(n int, _ string) (string, error) { return []string{"a", "b", "a"}[n], nil }, 3, ErrEndless},
+		{
+			"its own token again",
+			func(_ int, token string) (string, error) { return "a" + token[:0], nil }, 2, ErrEndless,
+		},
+		{
+			"an earlier token again",
+			func(n int, _ string) (string, error) { return []string{"a", "b", "a"}[n], nil }, 3, ErrEndless,
+		},
 		{"an error", func(n int, _ string) (string, error) { return "a", []error{nil, broken}[n] }, 2, broken},
 	} {
 		n := 0

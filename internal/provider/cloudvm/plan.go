@@ -31,20 +31,23 @@ func (p *protocol) plan(req provider.CreateRequest) (string, error) {
 	case req.Port < 1 || req.Port > 65535:
 		return "", fmt.Errorf("port %d is not within 1 to 65535", req.Port)
 	}
+
 	if err := p.checkOpen(req); err != nil {
 		return "", Classified(provider.ErrPermanent, err).WithReason(provider.ReasonOpenProxyRefused)
 	}
 	return id, nil
 }
 
-// checkOpen rejects a proxy that anyone could use. Credentials count only if they reach the VM through cloud-init.
+// checkOpen rejects a proxy that anyone could use. Credentials count only if they reach the VM
+// through cloud-init.
 func (p *protocol) checkOpen(req provider.CreateRequest) error {
 	const cure = "or configure provider %s with firewall.manage and sourceRanges, or with firewall.existingSourceRanges if your own rules restrict clients"
 	switch {
 	case p.restricted:
 		return nil
 	case req.Credentials == nil:
-		return fmt.Errorf("spec.auth is missing, and the VM has an unrestricted external address, so anyone could use the proxy; set spec.auth, "+cure, p.name)
+		return fmt.Errorf("spec.auth is missing, and the VM has an unrestricted external address, so anyone could use the proxy; set spec.auth, "+
+			cure, p.name)
 	case req.Credentials.Password == "" || !strings.Contains(req.CloudInit, req.Credentials.Password):
 		return fmt.Errorf("spec.auth has no effect because cloudInit does not use ${PROXY_PASSWORD}, and the VM has an unrestricted external "+
 			"address, so anyone could use the proxy; use the variable, "+cure, p.name)

@@ -18,7 +18,8 @@ type Cloud interface {
 	Driver
 	// Probe makes the cheapest request that needs the same permissions as List.
 	Probe(ctx context.Context) error
-	// SyncFirewall creates the firewall or corrects its rules, and returns its ID. It changes nothing that is already right.
+	// SyncFirewall creates the firewall or corrects its rules, and returns its ID. It changes
+	// nothing that is already right.
 	SyncFirewall(ctx context.Context, want Rules) (id string, err error)
 }
 
@@ -38,7 +39,8 @@ type Spec struct {
 	Firewall Firewall
 	// Visibility is the longest time for which an accepted creation can stay invisible.
 	Visibility time.Duration
-	// SendOnce is set for a cloud with neither idempotency tokens nor unique names. See provider.SingleSender.
+	// SendOnce is set for a cloud with neither idempotency tokens nor unique names. See
+	// provider.SingleSender.
 	SendOnce bool
 }
 
@@ -49,7 +51,8 @@ type Provider struct {
 	name    string
 	timeout time.Duration
 	driver  *managed
-	// lastProbe is the previous health result. Check returns it again while health checks have used up their share of the rate limit.
+	// lastProbe is the previous health result. Check returns it again while health checks have used
+	// up their share of the rate limit.
 	lastProbe atomic.Pointer[probeResult]
 }
 
@@ -68,11 +71,17 @@ func New(opts provider.Options, s Spec) *Provider {
 		limiter: s.API.limiter, accounts: cmp.Or(s.API.accounts, &accounts{}), user: accountUser{s.Target, opts.Name},
 		paidAt: map[provider.Routine]time.Time{},
 	}
+
 	if s.Firewall.Manage {
 		d.firewall = newFirewall(s.Firewall, opts)
 	}
 	restricted := s.Firewall.Manage || len(s.Firewall.ExistingSourceRanges) > 0
-	return &Provider{Provider: NewProtocol(s.Type, opts, d, restricted), name: opts.Name, timeout: opts.Window.CallTimeout, driver: d}
+	return &Provider{
+		Provider: NewProtocol(s.Type, opts, d, restricted),
+		name:     opts.Name,
+		timeout:  opts.Window.CallTimeout,
+		driver:   d,
+	}
 }
 
 // Constructor builds the provider of one configuration entry.
@@ -108,7 +117,8 @@ func (p *Provider) Close() error {
 	return nil
 }
 
-// managed wraps a Cloud. It maintains the firewall, and postpones polls and periodic lists to stay within the rate limit.
+// managed wraps a Cloud. It maintains the firewall, and postpones polls and periodic lists to stay
+// within the rate limit.
 type managed struct {
 	Cloud
 	spec     Spec
@@ -127,11 +137,13 @@ func (m *managed) Plan(req provider.CreateRequest) (string, error) {
 }
 
 func closedPort(port int32, open []int32) error {
-	return fmt.Errorf("port %d is not in the provider's firewall.ports %v; use one of those ports (spec.port, or --port in epx), or add it to that list", port, open)
+	return fmt.Errorf("port %d is not in the provider's firewall.ports %v; use one of those ports (spec.port, or --port in epx), or add it to that list",
+		port, open)
 }
 
-// Find postpones a Get while fewer than half of the rate limiter's tokens are left. It returns an error with a delay and does not
-// block, so that the reconciler can requeue the Proxy without tying up a worker.
+// Find postpones a Get while fewer than half of the rate limiter's tokens are left. It returns an
+// error with a delay and does not block, so that the reconciler can requeue the Proxy without tying
+// up a worker.
 func (m *managed) Find(ctx context.Context, op Op, ref provider.Ref) (Found, error) {
 	if missing := m.spec.API.shortfall(); op == OpGet && missing > 0 {
 		wait := time.Duration(missing / float64(m.spec.API.limiter.Limit()) * float64(time.Second))
@@ -140,9 +152,11 @@ func (m *managed) Find(ctx context.Context, op Op, ref provider.Ref) (Found, err
 	return m.Cloud.Find(ctx, op, ref)
 }
 
-// Prepare synchronizes the firewall first, so that no machine starts without it. It skips that step if the firewall was synchronized
-// within the last minute.
-func (m *managed) Prepare(ctx context.Context, req provider.CreateRequest, ref provider.Ref) (func(context.Context) error, error) {
+// Prepare synchronizes the firewall first, so that no machine starts without it. It skips that step
+// if the firewall was synchronized within the last minute.
+func (m *managed) Prepare(
+	ctx context.Context, req provider.CreateRequest, ref provider.Ref,
+) (func(context.Context) error, error) {
 	if m.firewall != nil {
 		id, err := m.firewall.ensure(ctx, m.Cloud, m.clock.Now(), time.Minute)
 		if err != nil {
@@ -153,12 +167,14 @@ func (m *managed) Prepare(ctx context.Context, req provider.CreateRequest, ref p
 	return m.Cloud.Prepare(ctx, req, ref)
 }
 
-// List also corrects the firewall. If the correction fails, the list still succeeds, and Check reports the failure as a warning.
+// List also corrects the firewall. If the correction fails, the list still succeeds, and Check
+// reports the failure as a warning.
 func (m *managed) List(ctx context.Context) (provider.Listing, error) {
 	ctx, wait := m.rations.admit(ctx, provider.RoutineOf(ctx))
 	if wait > 0 {
 		return provider.Listing{}, postponed(wait)
 	}
+
 	listing, err := m.Cloud.List(ctx)
 	if err == nil && m.firewall != nil {
 		warning := ""

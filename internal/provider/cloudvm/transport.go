@@ -37,6 +37,7 @@ func newClient(next http.RoundTripper) *http.Client {
 			MaxIdleConnsPerHost: 8, IdleConnTimeout: 90 * time.Second, TLSHandshakeTimeout: 10 * time.Second,
 		}
 	}
+
 	return &http.Client{
 		Transport: tracing.Transport(transport{next}),
 		// A redirect would carry the credentials elsewhere and could repeat a creation.
@@ -51,12 +52,14 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+c.Token)
 	}
+
 	x := exchangeFrom(r.Context())
 	resp, err := t.next.RoundTrip(r)
 	if err != nil {
 		x.unanswered = true
 		return nil, err
 	}
+
 	x.status, x.retryAfter = resp.StatusCode, resp.Header.Get("Retry-After")
 	x.html = strings.HasPrefix(strings.ToLower(resp.Header.Get("Content-Type")), "text/html")
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)

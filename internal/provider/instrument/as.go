@@ -7,7 +7,8 @@ type wrapper interface {
 	Unwrap() provider.Provider
 }
 
-// As returns the outermost implementation of T among p and the providers that p wraps. ok is false if there is none, or if p is nil.
+// As returns the outermost implementation of T among p and the providers that p wraps. ok is false
+// if there is none, or if p is nil.
 func As[T any](p provider.Provider) (t T, ok bool) {
 	for p != nil {
 		if t, ok = p.(T); ok {

@@ -38,11 +38,15 @@ func (o *openings) expect(t *testing.T, when string, want ...string) {
 	o.told = nil
 }
 
-// gating runs f inside synctest with a provider wrapped by WithGuard, and records the resets of its circuit breakers.
+// gating runs f inside synctest with a provider wrapped by WithGuard, and records the resets of its
+// circuit breakers.
 func gating(t *testing.T, f func(t *testing.T, z *zoned, p provider.Provider, o *openings)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: newPlain(nil), held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
 		o := &openings{}
 		f(t, z, instrument.WithGuard(z, "exits", clock.RealClock{}, instrument.OnOpen(o.note)), o)
 	})
@@ -52,7 +56,8 @@ var errRevoked = errors.New("401: the key was revoked")
 
 func denied() error { return provider.Wrap(provider.ErrDenied, "get", "exits", "x", errRevoked) }
 
-// expectShut checks that err is the error of a tripped circuit breaker, with the given class, retry delay and texts.
+// expectShut checks that err is the error of a tripped circuit breaker, with the given class, retry
+// delay and texts.
 func expectShut(t *testing.T, what string, err, class error, wait time.Duration, says ...string) {
 	t.Helper()
 	if provider.Class(err) != class || !instrument.IsShut(err) {
@@ -62,6 +67,7 @@ func expectShut(t *testing.T, what string, err, class error, wait time.Duration,
 	if got := provider.RetryAfter(err); wait > 0 && got != wait {
 		t.Errorf("%s: told to wait %s, want %s", what, got, wait)
 	}
+
 	for _, s := range says {
 		if !strings.Contains(provider.Cause(err), s) {
 			t.Errorf("%s says %q, want it to say %q", what, provider.Cause(err), s)
@@ -78,17 +84,25 @@ func list(t *testing.T, p provider.Provider) error {
 // The OnShut callback runs once when a call trips a circuit breaker, and not again for later failures.
 func TestAGateThatIsShutIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: newPlain(nil), held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
+
 		var told []string
-		p := instrument.WithGuard(z, "exits", clock.RealClock{}, instrument.OnShut(func(name string) { told = append(told, name) }))
+		p := instrument.WithGuard(z, "exits", clock.RealClock{},
+			instrument.OnShut(func(name string) { told = append(told, name) }))
 		z.fail("a", denied())
+
 		for range 3 {
 			_ = get(t, p, "a/x")
 			pass(2 * time.Minute)
 		}
+
 		if len(told) != 1 || told[0] != "exits" {
 			t.Errorf("told %q", told)
 		}
+
 		z.fail("a", nil)
 		pass(20 * time.Minute)
 		expectReason(t, "mended", get(t, p, "a/x"), "")
@@ -100,7 +114,8 @@ func TestAGateThatIsShutIsTold(t *testing.T) {
 	})
 }
 
-// Reconciles that were already running when a backend began to fail count as one failure, even if they fail one after the other.
+// Reconciles that were already running when a backend began to fail count as one failure, even if
+// they fail one after the other.
 func TestPassesUnderWayAreOneFailure(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
 		expectReason(t, "before", get(t, p, "a/x"), "")
@@ -113,6 +128,7 @@ func TestPassesUnderWayAreOneFailure(t *testing.T) {
 			}
 			under = append(under, ctx)
 		}
+
 		z.fail("a", denied())
 		for _, ctx := range under {
 			_, err := p.Get(ctx, ref("a/x"))
@@ -127,14 +143,17 @@ func TestADeniedTargetIsLeftAlone(t *testing.T) {
 		expectReason(t, "before", get(t, p, "a/x"), "")
 		z.fail("a", denied())
 		first := get(t, p, "a/x")
-		expectShut(t, "the call that finds out", first, provider.ErrDenied, time.Minute, "backend a", "the key was revoked")
+		expectShut(t, "the call that finds out", first, provider.ErrDenied,
+			time.Minute, "backend a", "the key was revoked")
 		if !errors.Is(first, errRevoked) || !instrument.IsShut(first) {
 			t.Fatalf("%v has lost what the backend said", first)
 		}
+
 		for _, minutes := range []int{1, 2, 4, 8, 15, 15} {
 			wait, before := time.Duration(minutes)*time.Minute, z.made("a")
 			for name, call := range map[string]func(id string) error{
-				"get": func(id string) error { return get(t, p, id) }, "delete": func(id string) error { return p.Delete(t.Context(), ref(id)) },
+				"get":     func(id string) error { return get(t, p, id) },
+				"delete":  func(id string) error { return p.Delete(t.Context(), ref(id)) },
 				"create":  func(id string) error { return p.Create(t.Context(), provider.CreateRequest{}, ref(id)) },
 				"reserve": func(id string) error { return reserve(t, p, id) },
 			} {
@@ -144,11 +163,13 @@ func TestADeniedTargetIsLeftAlone(t *testing.T) {
 					t.Fatalf("%s says %v, the first said %v", name, err, first)
 				}
 			}
+
 			pass(wait - time.Second)
 			expectShut(t, "a second too early", get(t, p, "a/x"), provider.ErrDenied, time.Second)
 			if z.made("a") != before {
 				t.Fatalf("%d calls reached a target that is denied", z.made("a")-before)
 			}
+
 			pass(time.Second)
 			release := z.hold("a")
 			z.fail("a", provider.Wrap(provider.ErrDenied, "get", "exits", "x", errors.New("in other words")))
@@ -162,6 +183,7 @@ func TestADeniedTargetIsLeftAlone(t *testing.T) {
 				t.Fatalf("%d calls tried, want 1", z.made("a")-before)
 			}
 		}
+
 		expectReason(t, "another target meanwhile", get(t, p, "b/x"), "")
 		expectReason(t, "a list meanwhile", list(t, p), "")
 		o.expect(t, "while it is denied")
@@ -186,17 +208,25 @@ func TestWhichErrorsShutAGate(t *testing.T) {
 		err   error
 		class error // expected class of the next call's error, or nil if the call goes through
 	}{
-		"denied":            {denied(), provider.ErrDenied},
-		"unreachable":       {provider.Wrap(provider.ErrTransient, "get", "exits", "", nil).WithReason(provider.ReasonUnreachable), provider.ErrTransient},
+		"denied": {denied(), provider.ErrDenied},
+		"unreachable": {
+			provider.Wrap(provider.ErrTransient, "get", "exits", "", nil).WithReason(provider.ReasonUnreachable),
+			provider.ErrTransient,
+		},
 		"a 403 on creation": {provider.Wrap(provider.ErrPermanent, "create", "exits", "", errors.New("403")), nil},
 		"not found":         {provider.Wrap(provider.ErrNotFound, "get", "exits", "", nil), nil},
 		"a quota":           {provider.Wrap(provider.ErrQuotaExceeded, "create", "exits", "", nil), nil},
 		"a conflict":        {provider.Wrap(provider.ErrConflict, "create", "exits", "", nil), nil},
-		"a rate limit":      {provider.Wrap(provider.ErrTransient, "get", "exits", "", nil).WithRetryAfter(time.Hour), nil},
+		"a rate limit": {
+			provider.Wrap(provider.ErrTransient, "get", "exits", "", nil).WithRetryAfter(time.Hour), nil,
+		},
 	} {
 		for op, call := range map[string]func(t *testing.T, p provider.Provider) error{
-			"get":    func(t *testing.T, p provider.Provider) error { t.Helper(); return get(t, p, "a/x") },
-			"delete": func(t *testing.T, p provider.Provider) error { t.Helper(); return p.Delete(t.Context(), ref("a/x")) },
+			"get": func(t *testing.T, p provider.Provider) error { t.Helper(); return get(t, p, "a/x") },
+			"delete": func(t *testing.T, p provider.Provider) error {
+				t.Helper()
+				return p.Delete(t.Context(), ref("a/x"))
+			},
 			"create": func(t *testing.T, p provider.Provider) error {
 				t.Helper()
 				return p.Create(t.Context(), provider.CreateRequest{}, ref("a/x"))
@@ -213,6 +243,7 @@ func TestWhichErrorsShutAGate(t *testing.T) {
 					if err := call(t, p); !errors.Is(err, tc.err) {
 						t.Errorf("%v is not what the backend said", err)
 					}
+
 					z.fail("a", nil)
 					before := z.made("a")
 					err := get(t, p, "a/x")
@@ -227,7 +258,8 @@ func TestWhichErrorsShutAGate(t *testing.T) {
 	}
 }
 
-// A response to a call that began before the circuit breaker tripped does not reset it: that call still had the revoked permission.
+// A response to a call that began before the circuit breaker tripped does not reset it: that call
+// still had the revoked permission.
 func TestAnAnswerFromBeforeDoesNotOpenAGate(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, o *openings) {
 		_ = get(t, p, "a/x")
@@ -259,6 +291,7 @@ func TestARefusalFromBeforeDoesNotShutAGate(t *testing.T) {
 				z.fail("a", denied())
 				ctx, end := instrument.WithPass(t.Context())
 				defer end()
+
 				var wg sync.WaitGroup
 				wg.Go(func() { _ = p.Delete(t.Context(), ref("a/old")) })
 				synctest.Wait()
@@ -313,22 +346,26 @@ func TestADeniedListShutsTheWholeProvider(t *testing.T) {
 // A list that gets no response does not trip the circuit breakers of the individual backends.
 func TestASilentListShutsNobody(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
-		z.fail("list", provider.Wrap(provider.ErrTransient, "list", "exits", "", nil).WithReason(provider.ReasonUnreachable))
+		z.fail("list",
+			provider.Wrap(provider.ErrTransient, "list", "exits", "", nil).WithReason(provider.ReasonUnreachable))
 		expectShut(t, "the list", list(t, p), provider.ErrTransient, 10*time.Second)
 		expectReason(t, "a target", get(t, p, "a/x"), "")
 	})
 }
 
-// If a backend accepts one kind of call and denies another, the backoff keeps doubling despite the resets in between.
+// If a backend accepts one kind of call and denies another, the backoff keeps doubling despite the
+// resets in between.
 func TestATargetThatIsShutAgainRightAwayGoesOnDoubling(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
 		for _, minutes := range []int{1, 2, 4, 8, 15, 15} {
 			z.fail("a", denied())
-			expectShut(t, "delete", p.Delete(t.Context(), ref("a/x")), provider.ErrDenied, time.Duration(minutes)*time.Minute)
+			expectShut(t, "delete", p.Delete(t.Context(), ref("a/x")),
+				provider.ErrDenied, time.Duration(minutes)*time.Minute)
 			z.fail("a", nil)
 			pass(time.Duration(minutes) * time.Minute)
 			expectReason(t, "get", get(t, p, "a/x"), "")
 		}
+
 		pass(15 * time.Minute)
 		z.fail("a", denied())
 		expectShut(t, "long after", get(t, p, "a/x"), provider.ErrDenied, time.Minute)
@@ -338,10 +375,15 @@ func TestATargetThatIsShutAgainRightAwayGoesOnDoubling(t *testing.T) {
 // The OnOpen callback runs without a lock held, so it may call the provider.
 func TestOnOpenMayCallTheProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: newPlain(nil), held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
+
 		var p provider.Provider
 		var got []error
-		p = instrument.WithGuard(z, "exits", clock.RealClock{}, instrument.OnOpen(func(string, string) { got = append(got, get(t, p, "a/y")) }))
+		p = instrument.WithGuard(z, "exits", clock.RealClock{},
+			instrument.OnOpen(func(string, string) { got = append(got, get(t, p, "a/y")) }))
 		instrument.Report(p, statuses("a", provider.CheckForbidden))
 		instrument.Report(p, statuses("a", ""))
 		if len(got) != 1 || got[0] != nil {
@@ -350,11 +392,15 @@ func TestOnOpenMayCallTheProvider(t *testing.T) {
 	})
 }
 
-// The circuit breaker's error text is shown on every waiting Proxy, so it must not contain the secrets of the Proxy that tripped it.
+// The circuit breaker's error text is shown on every waiting Proxy, so it must not contain the
+// secrets of the Proxy that tripped it.
 func TestTheGateShowsNoSecrets(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
-		z.fail("a", provider.Wrap(provider.ErrDenied, "create", "exits", "", errors.New("not allowed with password hunter2hunter2")))
-		ctx := instrument.WithSecrets(context.WithoutCancel(t.Context()), message.NewSecrets([]string{"hunter2hunter2"}, nil))
+		z.fail("a", provider.Wrap(provider.ErrDenied, "create", "exits", "",
+			errors.New("not allowed with password hunter2hunter2")))
+		ctx := instrument.WithSecrets(context.WithoutCancel(t.Context()),
+			message.NewSecrets([]string{"hunter2hunter2"}, nil))
+
 		err := p.Create(ctx, provider.CreateRequest{}, ref("a/x"))
 		for what, err := range map[string]error{"the first": err, "another": get(t, p, "a/y")} {
 			expectShut(t, what, err, provider.ErrDenied, 0, "not allowed")
@@ -368,13 +414,16 @@ func TestTheGateShowsNoSecrets(t *testing.T) {
 // A Plan that names no backend can also trip the circuit breaker, so its error must be redacted too.
 func TestADeniedPlanShowsNoSecretsToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		denied := provider.Wrap(provider.ErrDenied, "plan", "exits", "", errors.New("not allowed with password hunter2hunter2"))
+		denied := provider.Wrap(provider.ErrDenied, "plan", "exits", "",
+			errors.New("not allowed with password hunter2hunter2"))
+
 		// The struct hides the Target method, so that all calls share one circuit breaker.
 		p := instrument.WithGuard(struct{ provider.Provider }{newPlain(denied)}, "exits", clock.RealClock{})
 		ctx := instrument.WithSecrets(t.Context(), message.NewSecrets([]string{"hunter2hunter2"}, nil))
 		if _, err := p.Plan(ctx, provider.CreateRequest{}); !errors.Is(err, provider.ErrDenied) {
 			t.Fatalf("Plan = %v, want ErrDenied", err)
 		}
+
 		err := get(t, p, "y")
 		expectShut(t, "another call", err, provider.ErrDenied, 0, "not allowed")
 		if strings.Contains(err.Error(), "hunter2") {

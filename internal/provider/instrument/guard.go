@@ -9,26 +9,32 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// WithGuard adds a concurrency limit and a circuit breaker for each backend of p, so that an unresponsive backend blocks neither the
-// other backends nor the callers' workers. provider.Targeter names the backends. A provider without it has a single backend.
+// WithGuard adds a concurrency limit and a circuit breaker for each backend of p, so that an
+// unresponsive backend blocks neither the other backends nor the callers' workers.
+// provider.Targeter names the backends. A provider without it has a single backend.
 //
-//   - At most 4 calls are in flight to a responsive backend. The limit is 1 if the backend has not responded yet, or if its last call
-//     got no response.
-//   - The circuit breaker trips if the backend is unreachable or denies access. It then rejects all calls, except for one trial call
-//     after each backoff. The backoff doubles from 10 s up to 5 min (unreachable), or from 1 min up to 15 min (denied).
-//   - The breaker is reset by the first response to a call that began after it tripped, or by a successful health check (see Begin). If
-//     the backend fails again in less time than the last backoff, the backoff keeps doubling.
+//   - At most 4 calls are in flight to a responsive backend. The limit is 1 if the backend has not
+//     responded yet, or if its last call got no response.
+//   - The circuit breaker trips if the backend is unreachable or denies access. It then rejects all
+//     calls, except for one trial call after each backoff. The backoff doubles from 10 s up to 5
+//     min (unreachable), or from 1 min up to 15 min (denied).
+//   - The breaker is reset by the first response to a call that began after it tripped, or by a
+//     successful health check (see Begin). If the backend fails again in less time than the last
+//     backoff, the backoff keeps doubling.
 //
-// A rejected call fails at once. At the concurrency limit, the error is ErrTransient with provider.ReasonBusy. At a tripped breaker, it
-// is ErrTransient with provider.ReasonUnreachable, or ErrDenied, and has a retry delay and a *ShutError in its chain. The call that
-// tripped the breaker fails with the same message.
+// A rejected call fails at once. At the concurrency limit, the error is ErrTransient with
+// provider.ReasonBusy. At a tripped breaker, it is ErrTransient with provider.ReasonUnreachable, or
+// ErrDenied, and has a retry delay and a *ShutError in its chain. The call that tripped the breaker
+// fails with the same message.
 //
-// A backend counts as denying access if a call returns ErrDenied. It counts as unreachable if a call fails with
-// provider.ReasonUnreachable, or exceeds its deadline after at least a second. Any other result counts as a response, even an error.
+// A backend counts as denying access if a call returns ErrDenied. It counts as unreachable if a
+// call fails with provider.ReasonUnreachable, or exceeds its deadline after at least a second. Any
+// other result counts as a response, even an error.
 //
-// ListByTag queries all backends, and has its own limit and breaker. While lists are denied, all other calls are rejected too, until a
-// list gets a response or a health check finds a backend ready. Plan is limited only if it names its backend (provider.PlanTargeter).
-// The result implements provider.CredentialUpdater exactly when p does.
+// ListByTag queries all backends, and has its own limit and breaker. While lists are denied, all
+// other calls are rejected too, until a list gets a response or a health check finds a backend
+// ready. Plan is limited only if it names its backend (provider.PlanTargeter). The result
+// implements provider.CredentialUpdater exactly when p does.
 func WithGuard(p provider.Provider, name string, c clock.PassiveClock, opts ...GuardOption) provider.Provider {
 	g := &guarded{Provider: p, name: name, clock: c, targets: map[string]*target{}, retired: map[*Retirement]struct{}{}}
 	for _, o := range opts {
@@ -45,19 +51,21 @@ func WithGuard(p provider.Provider, name string, c clock.PassiveClock, opts ...G
 // GuardOption is an option of WithGuard.
 type GuardOption func(*guarded)
 
-// OnOpen makes the guard call f with the names of the provider and the backend, once each time that a circuit breaker is reset. target
-// is "" if the provider does not name its backends, and for the breaker of ListByTag. f must not block. It may call the provider.
+// OnOpen makes the guard call f with the names of the provider and the backend, once each time that
+// a circuit breaker is reset. target is "" if the provider does not name its backends, and for the
+// breaker of ListByTag. f must not block. It may call the provider.
 func OnOpen(f func(providerName, target string)) GuardOption {
 	return func(g *guarded) { g.onOpen = f }
 }
 
-// OnShut makes the guard call f with the provider's name whenever a call trips a circuit breaker, so that a health check can find the
-// cause. f is called with no lock held, and must not block.
+// OnShut makes the guard call f with the provider's name whenever a call trips a circuit breaker,
+// so that a health check can find the cause. f is called with no lock held, and must not block.
 func OnShut(f func(providerName string)) GuardOption {
 	return func(g *guarded) { g.onShut = f }
 }
 
-// listTarget is the backend name under which ListByTag calls are limited. The NUL byte keeps it distinct from all real names.
+// listTarget is the backend name under which ListByTag calls are limited. The NUL byte keeps it
+// distinct from all real names.
 const listTarget = "\x00list"
 
 type guarded struct {
@@ -73,7 +81,8 @@ type guarded struct {
 	mu      sync.Mutex
 	last    order
 	targets map[string]*target
-	// inUse counts the occupied concurrency slots of all backends, plus the running Plan calls that need no slot.
+	// inUse counts the occupied concurrency slots of all backends, plus the running Plan calls that
+	// need no slot.
 	inUse   int
 	retired map[*Retirement]struct{}
 }
@@ -134,7 +143,8 @@ func (g *guarded) call(ctx context.Context, op string, ref provider.Ref, do func
 	return g.through(ctx, op, ref.ID, g.targetOf(ref), do)
 }
 
-// guardedUpdater is the wrapper that WithGuard returns for a provider that can change the credentials of a running proxy.
+// guardedUpdater is the wrapper that WithGuard returns for a provider that can change the
+// credentials of a running proxy.
 type guardedUpdater struct {
 	*guarded
 	updater provider.CredentialUpdater

@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// zoned is a fake provider with one backend for each zone. The zone is the first element of an ID. Calls to a zone that the test holds
-// block until the zone is released or their deadline passes.
+// zoned is a fake provider with one backend for each zone. The zone is the first element of an ID.
+// Calls to a zone that the test holds block until the zone is released or their deadline passes.
 type zoned struct {
 	*plain
 	mu    sync.Mutex
@@ -66,6 +66,7 @@ func (z *zoned) call(ctx context.Context, zone string) error {
 func (z *zoned) hold(zone string) (release func()) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
+
 	held := make(chan struct{})
 	z.held[zone] = held
 	return func() {
@@ -102,7 +103,10 @@ func (z *zoned) made(zone string) int {
 func guarding(t *testing.T, f func(t *testing.T, z *zoned, p provider.Provider)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: newPlain(nil), held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
 		f(t, z, instrument.WithGuard(z, "exits", clock.RealClock{}))
 	})
 }
@@ -123,7 +127,8 @@ func get(t *testing.T, p provider.Provider, id string) error {
 
 func expectReason(t *testing.T, what string, err error, reason string) {
 	t.Helper()
-	if provider.Reason(err) != reason || reason == "" && instrument.IsShut(err) || (reason != "" && !errors.Is(err, provider.ErrTransient)) {
+	if provider.Reason(err) != reason || reason == "" && instrument.IsShut(err) ||
+		(reason != "" && !errors.Is(err, provider.ErrTransient)) {
 		t.Errorf("%s = %v with reason %q, want reason %q", what, err, provider.Reason(err), reason)
 	}
 }
@@ -163,12 +168,14 @@ func TestGuardLeavesASilentTargetAlone(t *testing.T) {
 		if err := get(t, p, "a/x"); err != nil {
 			t.Fatal(err)
 		}
+
 		release := z.hold("a")
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() { _ = get(t, p, "a/x") })
 		}
 		wg.Wait() // All four calls time out together, which counts as one failure.
+
 		for _, seconds := range []int{10, 20, 40, 80, 160, 300, 300} {
 			wait := time.Duration(seconds) * time.Second
 			before := z.made("a")
@@ -177,11 +184,13 @@ func TestGuardLeavesASilentTargetAlone(t *testing.T) {
 			if after := provider.RetryAfter(err); after != wait {
 				t.Errorf("told to wait %s, want %s", after, wait)
 			}
+
 			pass(wait - time.Second)
 			expectReason(t, "a second too early", get(t, p, "a/x"), provider.ReasonUnreachable)
 			if got := z.made("a"); got != before {
 				t.Fatalf("%d calls reached a target that is left alone", got-before)
 			}
+
 			pass(time.Second)
 			wg.Go(func() { _ = get(t, p, "a/x") })
 			synctest.Wait()
@@ -191,6 +200,7 @@ func TestGuardLeavesASilentTargetAlone(t *testing.T) {
 				t.Fatalf("%d calls tried, want 1", got-before)
 			}
 		}
+
 		expectReason(t, "another target meanwhile", get(t, p, "b/x"), "")
 		release()
 		pass(5 * time.Minute)
@@ -205,9 +215,14 @@ func TestGuardTakesAnyAnswerForAnAnswer(t *testing.T) {
 		err    error
 		reason string // expected reason of the next call's error
 	}{
-		"not found":   {provider.Wrap(provider.ErrNotFound, "get", "exits", "a/x", nil), ""},
-		"throttled":   {provider.Wrap(provider.ErrTransient, "get", "exits", "a/x", nil).WithRetryAfter(time.Minute), ""},
-		"unreachable": {provider.Wrap(provider.ErrTransient, "get", "exits", "a/x", nil).WithReason(provider.ReasonUnreachable), provider.ReasonUnreachable},
+		"not found": {provider.Wrap(provider.ErrNotFound, "get", "exits", "a/x", nil), ""},
+		"throttled": {
+			provider.Wrap(provider.ErrTransient, "get", "exits", "a/x", nil).WithRetryAfter(time.Minute), "",
+		},
+		"unreachable": {
+			provider.Wrap(provider.ErrTransient, "get", "exits", "a/x", nil).WithReason(provider.ReasonUnreachable),
+			provider.ReasonUnreachable,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			guarding(t, func(t *testing.T, z *zoned, p provider.Provider) {
@@ -226,17 +241,22 @@ func TestGuardDoesNotBlameTheTargetForItsCallers(t *testing.T) {
 	guarding(t, func(t *testing.T, z *zoned, p provider.Provider) {
 		release := z.hold("a")
 		defer release()
-		for name, patience := range map[string]time.Duration{"given up": 0, "hardly any time left": 900 * time.Millisecond} {
+
+		for name, patience := range map[string]time.Duration{
+			"given up": 0, "hardly any time left": 900 * time.Millisecond,
+		} {
 			ctx, cancel := context.WithCancel(t.Context())
 			if patience > 0 {
 				ctx, cancel = context.WithTimeout(t.Context(), patience)
 			} else {
 				go func() { pass(20 * time.Second); cancel() }()
 			}
+
 			_, err := p.Get(ctx, ref("a/x"))
 			cancel()
 			expectReason(t, name, err, "")
 		}
+
 		before := z.made("a")
 		_ = get(t, p, "a/x")
 		if z.made("a") != before+1 {
@@ -265,6 +285,7 @@ func TestPassKeepsItsPlace(t *testing.T) {
 		if err := instrument.Reserve(ctx, p, ref("a/x")); err != nil {
 			t.Fatal(err)
 		}
+
 		expectReason(t, "while the only place is reserved", get(t, p, "a/y"), provider.ReasonBusy)
 		if _, err := p.Get(ctx, ref("a/x")); err != nil {
 			t.Errorf("Get in the pass = %v", err)
@@ -272,10 +293,12 @@ func TestPassKeepsItsPlace(t *testing.T) {
 		if err := p.Create(ctx, provider.CreateRequest{}, ref("a/x")); err != nil {
 			t.Errorf("Create in the pass = %v", err)
 		}
+
 		u, _ := instrument.As[provider.CredentialUpdater](p)
 		if err := u.UpdateCredentials(ctx, ref("a/x"), provider.Credentials{}); err != nil {
 			t.Errorf("UpdateCredentials in the pass = %v", err)
 		}
+
 		others := make([]func(), 0, 3)
 		for range 3 {
 			ctx, end := instrument.WithPass(t.Context())
@@ -284,15 +307,18 @@ func TestPassKeepsItsPlace(t *testing.T) {
 			}
 			others = append(others, end)
 		}
+
 		expectReason(t, "Delete outside of the passes", p.Delete(t.Context(), ref("a/x")), provider.ReasonBusy)
 		if err := p.Delete(ctx, ref("a/x")); err != nil {
 			t.Errorf("Delete in the pass = %v", err)
 		}
+
 		end()
 		end() // A second call has no effect.
 		if err := p.Delete(t.Context(), ref("a/x")); err != nil {
 			t.Errorf("Delete after the pass = %v", err)
 		}
+
 		for _, end := range others {
 			end()
 		}
@@ -307,7 +333,10 @@ func TestPassKeepsItsPlace(t *testing.T) {
 
 func TestGuardWithoutTargetsIsOneTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: newPlain(nil), held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
 		p := instrument.WithGuard(struct{ provider.Provider }{z}, "exits", clock.RealClock{})
 		release := z.hold("a")
 		var wg sync.WaitGroup
@@ -331,10 +360,14 @@ func (p planning) Plan(ctx context.Context, req provider.CreateRequest) (string,
 	return req.Placement.Zone + "/x", p.call(ctx, req.Placement.Zone)
 }
 
-// A Plan that contacts a backend takes a concurrency slot like any other call. A Plan that contacts no backend is not limited.
+// A Plan that contacts a backend takes a concurrency slot like any other call. A Plan that contacts
+// no backend is not limited.
 func TestGuardBoundsPlansThatAskATarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: newPlain(nil), held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
 		p := instrument.WithGuard(planning{z}, "exits", clock.RealClock{})
 		plan := func(zone string) error {
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -342,8 +375,10 @@ func TestGuardBoundsPlansThatAskATarget(t *testing.T) {
 			_, err := p.Plan(ctx, provider.CreateRequest{Placement: provider.Placement{Zone: zone}})
 			return err
 		}
+
 		release := z.hold("a")
 		defer release()
+
 		var wg sync.WaitGroup
 		wg.Go(func() { _ = plan("a") })
 		synctest.Wait()

@@ -9,15 +9,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// RequestRecorder takes one observation per provider call. It must be safe for concurrent use and must not block.
+// RequestRecorder takes one observation per provider call. It must be safe for concurrent use and
+// must not block.
 type RequestRecorder interface {
-	// ProviderRequest records a call: the provider's name, the operation (plan, create, get, delete, list, updatecredentials), the
-	// result as provider.ClassName gives it, and how long the call took.
+	// ProviderRequest records a call: the provider's name, the operation (plan, create, get, delete,
+	// list, updatecredentials), the result as provider.ClassName gives it, and how long the call took.
 	ProviderRequest(providerName, op, result string, d time.Duration)
 }
 
-// WithMetrics wraps p so that every call is reported to r under the provider's name. The result implements provider.CredentialUpdater
-// exactly when p does.
+// WithMetrics wraps p so that every call is reported to r under the provider's name. The result
+// implements provider.CredentialUpdater exactly when p does.
 func WithMetrics(p provider.Provider, name string, c clock.PassiveClock, r RequestRecorder) provider.Provider {
 	m := &metered{Provider: p, name: name, clock: c, recorder: r}
 	if u, ok := As[provider.CredentialUpdater](p); ok {

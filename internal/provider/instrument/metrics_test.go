@@ -138,7 +138,8 @@ func TestOptionalInterfacesStayReachable(t *testing.T) {
 
 func TestUpdateIsCountedOnceThroughEachDecorator(t *testing.T) {
 	inner, rec := newPlain(nil), &recorder{}
-	p := instrument.WithMetrics(instrument.WithMetrics(updating{inner}, "in", inner.clock, rec), "out", inner.clock, rec)
+	p := instrument.WithMetrics(instrument.WithMetrics(updating{inner}, "in", inner.clock, rec),
+		"out", inner.clock, rec)
 	u, _ := instrument.As[provider.CredentialUpdater](p)
 	if err := u.UpdateCredentials(t.Context(), provider.Ref{}, provider.Credentials{}); err != nil {
 		t.Fatal(err)

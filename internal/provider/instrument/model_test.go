@@ -46,6 +46,7 @@ func (m *modelTarget) end(began, now int, at time.Time, how answered) (opened bo
 		m.trusted, m.heard = true, max(m.heard, began)
 		return m.open(now, at)
 	}
+
 	if began >= m.openedAt {
 		m.trusted = false
 		if !m.isShut || began > m.shutAt {
@@ -68,6 +69,7 @@ func (m *modelTarget) shut(now int, at time.Time, how answered) {
 	if !inARow {
 		m.failures = 0
 	}
+
 	first, limit := 10*time.Second, 5*time.Minute
 	if how == answersDenied {
 		first, limit = time.Minute, 15*time.Minute
@@ -76,6 +78,7 @@ func (m *modelTarget) shut(now int, at time.Time, how answered) {
 	for range m.failures {
 		m.wait = min(2*m.wait, limit)
 	}
+
 	m.failures++
 	m.isShut, m.how, m.shutAt, m.until = true, how, now, at.Add(m.wait)
 }
@@ -118,7 +121,8 @@ func (h handed) call() error {
 	case answersDenied:
 		return provider.Wrap(provider.ErrDenied, "get", "exits", "", errors.New("401"))
 	case answersNot:
-		return provider.Wrap(provider.ErrTransient, "get", "exits", "", errors.New("no route")).WithReason(provider.ReasonUnreachable)
+		return provider.Wrap(provider.ErrTransient, "get", "exits", "",
+			errors.New("no route")).WithReason(provider.ReasonUnreachable)
 	case answersWell:
 	}
 	return nil
@@ -132,14 +136,15 @@ type flying struct {
 	done   chan error
 }
 
-// TestTheGateIsAsItsModel compares WithGuard with a reference model. Calls to two backends, lists and health checks begin and end in
-// random order while the clock advances.
+// TestTheGateIsAsItsModel compares WithGuard with a reference model. Calls to two backends, lists
+// and health checks begin and end in random order while the clock advances.
 func TestTheGateIsAsItsModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		clk := clocktesting.NewFakePassiveClock(time.Unix(0, 0))
 		h := handed{plain: newPlain(nil), outcome: make(chan chan answered)}
 		var told []string
-		p := instrument.WithGuard(h, "exits", clk, instrument.OnOpen(func(_, target string) { told = append(told, target) }))
+		p := instrument.WithGuard(h, "exits", clk,
+			instrument.OnOpen(func(_, target string) { told = append(told, target) }))
 		model := map[string]*modelTarget{"a": {}, "b": {}, "": {}} // "" stands for ListByTag
 		var flights []flying
 		var checks []func(target string, s provider.TargetStatus)
@@ -150,6 +155,7 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 				<-f.done
 			}
 		}()
+
 		expectTold := func(want []string) {
 			slices.Sort(told)
 			slices.Sort(want)
@@ -171,6 +177,7 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 					}
 					done <- err
 				}()
+
 				m := model[target]
 				how, busy, ok, wait := m.expect(clk.Now())
 				if lists := model[""]; target != "" && lists.isShut && lists.how == answersDenied {
@@ -179,6 +186,7 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 						wait = min(lists.wait, time.Minute)
 					}
 				}
+
 				select {
 				case end := <-h.outcome:
 					if !ok {
@@ -188,9 +196,14 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 					m.inFlight++
 					flights = append(flights, flying{target, now, end, done})
 				case err := <-done:
-					class := map[bool]error{true: provider.ErrDenied, false: provider.ErrTransient}[!busy && how == answersDenied]
-					if ok || provider.Class(err) != class || (provider.Reason(err) == provider.ReasonBusy) != busy || provider.RetryAfter(err) != wait {
-						t.Fatalf("a call to %q = %v, wait %s; want ok %v, busy %v, %v, wait %s", target, err, provider.RetryAfter(err), ok, busy, class, wait)
+					class := map[bool]error{
+						true: provider.ErrDenied, false: provider.ErrTransient,
+					}[!busy && how == answersDenied]
+					if ok || provider.Class(err) != class ||
+						(provider.Reason(err) == provider.ReasonBusy) != busy ||
+						provider.RetryAfter(err) != wait {
+						t.Fatalf("a call to %q = %v, wait %s; want ok %v, busy %v, %v, wait %s",
+							target, err, provider.RetryAfter(err), ok, busy, class, wait)
 					}
 				}
 			},
@@ -198,11 +211,15 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 				if len(flights) == 0 {
 					t.Skip()
 				}
+
 				i := rapid.IntRange(0, len(flights)-1).Draw(t, "call")
-				how := rapid.SampledFrom([]answered{answersWell, answersBadly, answersDenied, answersDenied, answersNot}).Draw(t, "how")
+				how := rapid.SampledFrom([]answered{
+					answersWell, answersBadly, answersDenied, answersDenied, answersNot,
+				}).Draw(t, "how")
 				f := flights[i]
 				flights = slices.Delete(flights, i, i+1)
 				f.end <- how
+
 				err := <-f.done
 				m := model[f.target]
 				m.inFlight--
@@ -211,6 +228,7 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 				if m.end(f.began, now, clk.Now(), how) {
 					want = append(want, f.target)
 				}
+
 				expectTold(want)
 				if (err == nil) != (how == answersWell) {
 					t.Fatalf("%v = %v", how, err)
@@ -225,7 +243,10 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 					now++
 					m, lists := model[target], model[""]
 					var want []string
-					how := map[string]answered{provider.CheckForbidden: answersDenied, provider.CheckTimeout: answersNot}[s.Reason]
+					how := map[string]answered{
+						provider.CheckForbidden: answersDenied, provider.CheckTimeout: answersNot,
+					}[s.Reason]
+
 					switch {
 					case s.Ready:
 						for name, one := range map[string]*modelTarget{"": lists, target: m} {
@@ -245,10 +266,14 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 				if len(checks) == 0 {
 					t.Skip()
 				}
+
 				i := rapid.IntRange(0, len(checks)-1).Draw(t, "check")
 				s := provider.TargetStatus{
 					Target: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "target"),
-					Reason: rapid.SampledFrom([]string{provider.CheckReachable, provider.CheckForbidden, provider.CheckTimeout, provider.CheckAPIError}).Draw(t, "reason"),
+					Reason: rapid.SampledFrom([]string{
+						provider.CheckReachable, provider.CheckForbidden,
+						provider.CheckTimeout, provider.CheckAPIError,
+					}).Draw(t, "reason"),
 				}
 				s.Ready = s.Reason == provider.CheckReachable
 				f := checks[i]
@@ -256,7 +281,9 @@ func TestTheGateIsAsItsModel(t *testing.T) {
 				f(s.Target, s)
 			},
 			"wait": func(t *rapid.T) {
-				clk.SetTime(clk.Now().Add(rapid.SampledFrom([]time.Duration{time.Second, 10 * time.Second, time.Minute, 4 * time.Minute, 15 * time.Minute}).Draw(t, "d")))
+				clk.SetTime(clk.Now().Add(rapid.SampledFrom([]time.Duration{
+					time.Second, 10 * time.Second, time.Minute, 4 * time.Minute, 15 * time.Minute,
+				}).Draw(t, "d")))
 			},
 			"": func(t *rapid.T) {
 				for name, m := range model {

@@ -7,16 +7,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// WithPass returns a context for a series of sequential calls, such as one reconcile. The first call to a backend takes a concurrency
-// slot, and the later calls reuse it, so that a series is not rejected halfway. end releases the slots.
+// WithPass returns a context for a series of sequential calls, such as one reconcile. The first
+// call to a backend takes a concurrency slot, and the later calls reuse it, so that a series is not
+// rejected halfway. end releases the slots.
 func WithPass(ctx context.Context) (pctx context.Context, end func()) {
 	ps := &pass{places: map[place]order{}}
 	return context.WithValue(ctx, passKey{}, ps), ps.end
 }
 
-// Reserve takes the concurrency slot for the backend of ref in advance, so that the caller does not write a status update for a call
-// that is then rejected. It returns the error that the call would be rejected with. It does nothing unless ctx comes from WithPass and
-// p from WithGuard.
+// Reserve takes the concurrency slot for the backend of ref in advance, so that the caller does not
+// write a status update for a call that is then rejected. It returns the error that the call would
+// be rejected with. It does nothing unless ctx comes from WithPass and p from WithGuard.
 func Reserve(ctx context.Context, p provider.Provider, ref provider.Ref) error {
 	g, ok := As[interface {
 		reserve(ctx context.Context, ref provider.Ref) error
@@ -35,8 +36,9 @@ func (g *guarded) reserve(ctx context.Context, ref provider.Ref) error {
 	return err
 }
 
-// Silent reports whether the circuit breaker of ref's backend has tripped because the backend does not respond. A caller that holds a
-// slot at that backend is then making the trial call. Silent does not block, and returns false if p is not wrapped by WithGuard.
+// Silent reports whether the circuit breaker of ref's backend has tripped because the backend does
+// not respond. A caller that holds a slot at that backend is then making the trial call. Silent
+// does not block, and returns false if p is not wrapped by WithGuard.
 func Silent(p provider.Provider, ref provider.Ref) bool {
 	g := guardOf(p)
 	if g == nil {
@@ -60,7 +62,8 @@ type pass struct {
 	places map[place]order // the slots held, each with the sequence number at which it was taken
 }
 
-// holds reports whether this series of calls has a concurrency slot at the backend, and the sequence number at which it took the slot.
+// holds reports whether this series of calls has a concurrency slot at the backend, and the
+// sequence number at which it took the slot.
 func (p *pass) holds(g *guarded, target string) (since order, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,10 +7,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// ShutError is in the error chain of every call that a tripped circuit breaker rejected, and of the call that tripped the breaker. Its
-// text names the backend and quotes the backend's error. The text appears in the condition of every waiting Proxy, so it contains no
-// times or counts, and is the same for all callers while the breaker stays tripped. The accompanying retry delay is the breaker's
-// backoff, not a delay that the backend requested. An earlier retry is rejected without contacting the backend.
+// ShutError is in the error chain of every call that a tripped circuit breaker rejected, and of the call
+// that tripped the breaker. Its text names the backend and quotes the backend's error. The text appears
+// in the condition of every waiting Proxy, so it contains no times or counts, and is the same for all
+// callers while the breaker stays tripped. The accompanying retry delay is the breaker's backoff, not a
+// delay that the backend requested. An earlier retry is rejected without contacting the backend.
 type ShutError struct {
 	text string
 	err  error
@@ -19,10 +20,12 @@ type ShutError struct {
 // Error names the backend and says why calls to it are rejected.
 func (e *ShutError) Error() string { return e.text }
 
-// Unwrap returns the backend's own error, or nil if the call was rejected without contacting the backend.
+// Unwrap returns the backend's own error, or nil if the call was rejected without contacting the
+// backend.
 func (e *ShutError) Unwrap() error { return e.err }
 
-// IsShut reports whether err comes from a call that a tripped circuit breaker rejected, or that tripped the breaker.
+// IsShut reports whether err comes from a call that a tripped circuit breaker rejected, or that
+// tripped the breaker.
 func IsShut(err error) bool {
 	_, ok := errors.AsType[*ShutError](err)
 	return ok
@@ -42,7 +45,8 @@ func named(name string) string {
 	return "backend " + name
 }
 
-// refuse builds the error for a rejected call. If the call was made and its failure tripped the circuit breaker, err is its own error.
+// refuse builds the error for a rejected call. If the call was made and its failure tripped the
+// circuit breaker, err is its own error.
 func (g *guarded) refuse(op, id, name string, why refusal, err error) *provider.Error {
 	class, reason, verb := provider.ErrTransient, provider.ReasonUnreachable, "did not respond"
 	switch why.shut {
@@ -53,6 +57,7 @@ func (g *guarded) refuse(op, id, name string, why refusal, err error) *provider.
 		class, reason, verb = provider.ErrDenied, "", "denied the operator access"
 	case shutSilent:
 	}
+
 	text := named(name) + " " + verb
 	if why.cause != "" {
 		text += " (" + why.cause + ")"

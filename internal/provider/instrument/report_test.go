@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 )
 
-// statuses builds the result of a health check from pairs of backend name and reason. An empty reason means Ready.
+// statuses builds the result of a health check from pairs of backend name and reason. An empty
+// reason means Ready.
 func statuses(targetsAndReasons ...string) (out []provider.TargetStatus) {
 	for i := 0; i < len(targetsAndReasons); i += 2 {
 		s := provider.TargetStatus{Target: targetsAndReasons[i], Reason: targetsAndReasons[i+1], Message: "as it says"}
@@ -27,12 +28,23 @@ func statuses(targetsAndReasons ...string) (out []provider.TargetStatus) {
 
 func TestWhichChecksShutAGate(t *testing.T) {
 	deniedBy := []string{
-		provider.CheckUnauthorized, provider.CheckForbidden, dial.SSHAuthFailed, dial.HostKeyUnknown, dial.HostKeyMismatch,
+		provider.CheckUnauthorized, provider.CheckForbidden, dial.SSHAuthFailed,
+		dial.HostKeyUnknown, dial.HostKeyMismatch,
 		dial.HostKeyRevoked, dial.KeyUnreadable, dial.KnownHostsUnreadable, kvm.CheckHostMismatch,
 	}
-	silentBy := []string{provider.CheckUnreachable, provider.CheckTimeout, dial.Unreachable, dial.Timeout, dial.SSHHandshakeFailed, dial.LibvirtUnreachable}
-	neither := []string{provider.CheckAPIError, kvm.CheckPoolNotFound, kvm.CheckPoolUnusable, kvm.CheckNetworkNotFound, "SomethingNew"}
-	for class, reasons := range map[error][]string{provider.ErrDenied: deniedBy, provider.ErrTransient: silentBy, nil: neither} {
+
+	silentBy := []string{
+		provider.CheckUnreachable, provider.CheckTimeout, dial.Unreachable,
+		dial.Timeout, dial.SSHHandshakeFailed, dial.LibvirtUnreachable,
+	}
+
+	neither := []string{
+		provider.CheckAPIError, kvm.CheckPoolNotFound, kvm.CheckPoolUnusable,
+		kvm.CheckNetworkNotFound, "SomethingNew",
+	}
+	for class, reasons := range map[error][]string{
+		provider.ErrDenied: deniedBy, provider.ErrTransient: silentBy, nil: neither,
+	} {
 		for _, reason := range reasons {
 			t.Run(reason, func(t *testing.T) {
 				gating(t, func(t *testing.T, z *zoned, p provider.Provider, o *openings) {
@@ -42,12 +54,16 @@ func TestWhichChecksShutAGate(t *testing.T) {
 						expectReason(t, "a call", err, "")
 						return
 					}
-					wait := map[error]time.Duration{provider.ErrDenied: time.Minute, provider.ErrTransient: 10 * time.Second}[class]
+
+					wait := map[error]time.Duration{
+						provider.ErrDenied: time.Minute, provider.ErrTransient: 10 * time.Second,
+					}[class]
 					expectShut(t, "a call", err, class, wait, "backend a", reason, "as it says")
 					expectReason(t, "another target", get(t, p, "b/x"), "")
 					if z.made("a") != 0 {
 						t.Error("a call reached it")
 					}
+
 					// Reporting the same failure again does not delay the trial call.
 					pass(wait / 2)
 					instrument.Report(p, statuses("a", reason))
@@ -64,8 +80,8 @@ func TestWhichChecksShutAGate(t *testing.T) {
 	}
 }
 
-// A health check that began before the circuit breaker tripped does not reset it. A failed check does not trip the breaker if a call
-// got a response during the check.
+// A health check that began before the circuit breaker tripped does not reset it. A failed check
+// does not trip the breaker if a call got a response during the check.
 func TestAnOldCheckDoesNotCount(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, o *openings) {
 		report := instrument.Begin(p)
@@ -90,18 +106,27 @@ func TestAnOldCheckDoesNotCount(t *testing.T) {
 
 func TestAProviderWithoutTargetsIsOneTargetToChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: newPlain(nil), held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
+
 		o := &openings{}
 		p := instrument.WithGuard(struct{ provider.Provider }{z}, "exits", clock.RealClock{}, instrument.OnOpen(o.note))
 		for _, s := range [][]provider.TargetStatus{
-			statuses("my-project", provider.CheckForbidden), statuses("p", "", "q", provider.CheckForbidden, "r", provider.CheckTimeout), statuses("p", provider.CheckForbidden, "q", ""),
+			statuses("my-project", provider.CheckForbidden),
+			statuses("p", "", "q", provider.CheckForbidden, "r", provider.CheckTimeout),
+			statuses("p", provider.CheckForbidden, "q", ""),
 		} {
 			instrument.Report(p, s)
-			expectShut(t, "a call", get(t, p, "a/x"), provider.ErrDenied, 0, "the provider denied", provider.CheckForbidden)
+			expectShut(t, "a call", get(t, p, "a/x"), provider.ErrDenied, 0,
+				"the provider denied", provider.CheckForbidden)
 			instrument.Report(p, statuses("my-project", ""))
 			o.expect(t, "Ready", "exits/")
 			expectReason(t, "Ready", get(t, p, "a/x"), "")
 		}
-		instrument.Report(newPlain(nil), statuses("a", provider.CheckForbidden)) // Without WithGuard, Report does nothing.
+
+		// Without WithGuard, Report does nothing.
+		instrument.Report(newPlain(nil), statuses("a", provider.CheckForbidden))
 	})
 }

@@ -34,8 +34,10 @@ func TestARetiredProviderLetsNoNewCallThrough(t *testing.T) {
 		u, _ := instrument.As[provider.CredentialUpdater](p)
 		_, planErr := p.Plan(t.Context(), provider.CreateRequest{})
 		for what, err := range map[string]error{
-			"get": get(t, p, "a/x"), "get elsewhere": get(t, p, "b/x"), "delete": p.Delete(t.Context(), ref("a/x")), "list": list(t, p),
-			"create": p.Create(t.Context(), provider.CreateRequest{}, ref("a/x")), "reserve": reserve(t, p, "a/x"), "plan": planErr,
+			"get": get(t, p, "a/x"), "get elsewhere": get(t, p, "b/x"),
+			"delete": p.Delete(t.Context(), ref("a/x")), "list": list(t, p),
+			"create":  p.Create(t.Context(), provider.CreateRequest{}, ref("a/x")),
+			"reserve": reserve(t, p, "a/x"), "plan": planErr,
 			"update": u.UpdateCredentials(t.Context(), ref("a/x"), provider.Credentials{}),
 		} {
 			expectReason(t, what, err, provider.ReasonBusy)
@@ -46,7 +48,8 @@ func TestARetiredProviderLetsNoNewCallThrough(t *testing.T) {
 		if n := z.made("a") + z.made("b") + z.made("list") - before; n != 0 {
 			t.Errorf("%d calls reached a retired provider", n)
 		}
-		// A series of calls that already holds a concurrency slot may finish, whichever methods it calls.
+		// A series of calls that already holds a concurrency slot may finish, whichever methods it
+		// calls.
 		if err := p.Create(ctx, provider.CreateRequest{}, ref("a/x")); err != nil {
 			t.Errorf("Create in the pass = %v", err)
 		}
@@ -89,16 +92,21 @@ func TestARetirementWaitsForCallsInFlight(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+				z := &zoned{
+					plain: newPlain(nil), held: map[string]chan struct{}{},
+					calls: map[string]int{}, errs: map[string]error{},
+				}
 				p := instrument.WithGuard(slowPlans{z}, "exits", clock.RealClock{})
 				releases := []func(){z.hold("a"), z.hold("list"), z.hold("plan")}
 				var wg sync.WaitGroup
 				wg.Go(func() { call(t.Context(), p) })
 				synctest.Wait()
+
 				r := instrument.Retire(p)
 				if drained(r) {
 					t.Error("drained while the call is in flight")
 				}
+
 				for _, release := range releases {
 					release()
 				}
@@ -132,6 +140,7 @@ func TestRetirement_WaitsForAReservedSlot(t *testing.T) {
 	if err := instrument.Reserve(ctx, p, ref("a/x")); err != nil {
 		t.Fatal(err)
 	}
+
 	r := instrument.Retire(p)
 	if drained(r) {
 		t.Error("drained while a reconcile holds a slot")
@@ -141,7 +150,8 @@ func TestRetirement_WaitsForAReservedSlot(t *testing.T) {
 	}
 }
 
-// Once Drained is closed, no reconcile can record a new instance, because it has to reserve a concurrency slot first.
+// Once Drained is closed, no reconcile can record a new instance, because it has to reserve a
+// concurrency slot first.
 func TestNoIntentAppearsAfterTheDrain(t *testing.T) {
 	for range 50 {
 		p := instrument.WithGuard(newPlain(nil), "exits", clock.RealClock{})
@@ -157,8 +167,10 @@ func TestNoIntentAppearsAfterTheDrain(t *testing.T) {
 						return
 					default:
 					}
+
 					ctx, end := instrument.WithPass(t.Context())
-					if _, err := p.Plan(ctx, provider.CreateRequest{}); err == nil && instrument.Reserve(ctx, p, ref("a/x")) == nil {
+					if _, err := p.Plan(ctx, provider.CreateRequest{}); err == nil &&
+						instrument.Reserve(ctx, p, ref("a/x")) == nil {
 						if intents.Add(1); over.Load() {
 							late.Add(1)
 						}
@@ -172,6 +184,7 @@ func TestNoIntentAppearsAfterTheDrain(t *testing.T) {
 				}
 			})
 		}
+
 		<-started
 		r := instrument.Retire(p)
 		<-r.Drained()

@@ -15,7 +15,8 @@ const (
 
 // RefusalRecorder counts the calls that WithGuard rejects.
 type RefusalRecorder interface {
-	// CallRefused records one rejected call, with the provider's name and one of the Refused constants. It must not block.
+	// CallRefused records one rejected call, with the provider's name and one of the Refused
+	// constants. It must not block.
 	CallRefused(providerName, why string)
 }
 
@@ -26,20 +27,25 @@ func OnRefusal(r RefusalRecorder) GuardOption {
 
 // Stats is a snapshot of the concurrency slots and circuit breakers of one provider.
 type Stats struct {
-	// InFlight is the number of calls in flight to all backends. A series of calls that shares a slot (see WithPass) counts once.
+	// InFlight is the number of calls in flight to all backends. A series of calls that shares a
+	// slot (see WithPass) counts once.
 	InFlight int
-	// Unreachable and Denied count the backends whose circuit breaker has tripped for that reason. ListByTag counts as one backend.
+	// Unreachable and Denied count the backends whose circuit breaker has tripped for that reason.
+	// ListByTag counts as one backend.
 	Unreachable, Denied int
 }
 
-// StatsOf returns the current Stats of p. ok is false if p is not wrapped by WithGuard. It does not wait for calls in flight.
+// StatsOf returns the current Stats of p. ok is false if p is not wrapped by WithGuard. It does not
+// wait for calls in flight.
 func StatsOf(p provider.Provider) (s Stats, ok bool) {
 	g := guardOf(p)
 	if g == nil {
 		return s, false
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	s.InFlight = g.inUse
 	for _, t := range g.targets {
 		switch t.gate.shut {

@@ -38,7 +38,10 @@ func (r *refusals) expect(t *testing.T, when string, want ...string) {
 
 func TestStatsAndRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &zoned{plain: &plain{}, held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
+		z := &zoned{
+			plain: &plain{}, held: map[string]chan struct{}{},
+			calls: map[string]int{}, errs: map[string]error{},
+		}
 		r := &refusals{}
 		g := instrument.WithGuard(z, "exits", clock.RealClock{}, instrument.OnRefusal(r))
 		want := func(when string, want instrument.Stats) {
@@ -64,7 +67,8 @@ func TestStatsAndRefusals(t *testing.T) {
 		want("it has ended", instrument.Stats{})
 
 		z.errs["a"] = provider.Wrap(provider.ErrDenied, "get", "exits", "a", errors.New("no"))
-		z.errs["b"] = provider.Wrap(provider.ErrTransient, "get", "exits", "b", errors.New("silence")).WithReason(provider.ReasonUnreachable)
+		z.errs["b"] = provider.Wrap(provider.ErrTransient, "get", "exits", "b",
+			errors.New("silence")).WithReason(provider.ReasonUnreachable)
 		for _, id := range []string{"a/1", "b/1"} {
 			_ = get(id)
 		}
@@ -97,6 +101,7 @@ func TestStatsAndRefusals(t *testing.T) {
 		}
 		want("all is well", instrument.Stats{})
 	})
+
 	if _, ok := instrument.StatsOf(&plain{}); ok {
 		t.Error("a provider without a guard has stats")
 	}

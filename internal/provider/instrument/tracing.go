@@ -23,14 +23,16 @@ const (
 	AttrResult = attribute.Key("provider.result")
 )
 
-// WithTracing wraps p so that each call has a client span: provider.create, provider.get, provider.delete, provider.list or
-// provider.update_credentials. Plan gets the span provider.plan only if it contacts a backend (see provider.PlanTargeter), and that
-// span has the planned ID if Plan succeeds. The provider's context carries the span and a logger that names the span (see
+// WithTracing wraps p so that each call has a client span: provider.create, provider.get,
+// provider.delete, provider.list or provider.update_credentials. Plan gets the span provider.plan
+// only if it contacts a backend (see provider.PlanTargeter), and that span has the planned ID if
+// Plan succeeds. The provider's context carries the span and a logger that names the span (see
 // tracing.StartSpan), so that requests and log lines can be correlated with it.
 //
-// The span's status is Ok for ErrNotFound too, because that is the expected result of polling a deletion. For any other error, the
-// status has the error's class and, for a *provider.Error, its cause. Secrets passed to WithSecrets are removed from it, because a
-// backend may quote its input. Child spans can remove the same secrets with tracing.Hide. The result implements
+// The span's status is Ok for ErrNotFound too, because that is the expected result of polling a
+// deletion. For any other error, the status has the error's class and, for a *provider.Error, its
+// cause. Secrets passed to WithSecrets are removed from it, because a backend may quote its input.
+// Child spans can remove the same secrets with tracing.Hide. The result implements
 // provider.CredentialUpdater exactly when p does.
 func WithTracing(p provider.Provider, name string) provider.Provider {
 	t := &traced{Provider: p, name: name}
@@ -53,6 +55,7 @@ func (t *traced) Plan(ctx context.Context, req provider.CreateRequest) (id strin
 	if t.planner == nil || t.planner.PlanTarget(req) == "" {
 		return t.Provider.Plan(ctx, req)
 	}
+
 	err = t.call(ctx, "plan", "", func(ctx context.Context) error {
 		if id, err = t.Provider.Plan(ctx, req); err == nil {
 			trace.SpanFromContext(ctx).SetAttributes(AttrID.String(id))
@@ -67,7 +70,10 @@ func (t *traced) Create(ctx context.Context, req provider.CreateRequest, ref pro
 }
 
 func (t *traced) Get(ctx context.Context, ref provider.Ref) (inst *provider.Instance, err error) {
-	err = t.call(ctx, "get", ref.ID, func(ctx context.Context) error { inst, err = t.Provider.Get(ctx, ref); return err })
+	err = t.call(ctx, "get", ref.ID, func(ctx context.Context) error {
+		inst, err = t.Provider.Get(ctx, ref)
+		return err
+	})
 	return inst, err
 }
 
@@ -76,7 +82,10 @@ func (t *traced) Delete(ctx context.Context, ref provider.Ref) error {
 }
 
 func (t *traced) ListByTag(ctx context.Context) (listing provider.Listing, err error) {
-	err = t.call(ctx, "list", "", func(ctx context.Context) error { listing, err = t.Provider.ListByTag(ctx); return err })
+	err = t.call(ctx, "list", "", func(ctx context.Context) error {
+		listing, err = t.Provider.ListByTag(ctx)
+		return err
+	})
 	return listing, err
 }
 
@@ -88,8 +97,11 @@ func (t *traced) call(ctx context.Context, op, id string, do func(context.Contex
 	if secrets, ok := ctx.Value(secretsKey{}).(*message.Secrets); ok {
 		ctx = tracing.Hiding(ctx, secrets.Hide)
 	}
-	ctx, span := tracing.StartSpan(ctx, "provider."+op, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attrs...))
+
+	ctx, span := tracing.StartSpan(ctx, "provider."+op,
+		trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attrs...))
 	defer span.End()
+
 	err := do(ctx)
 	span.SetAttributes(AttrResult.String(provider.ClassName(err)))
 	if class := provider.Class(err); class == nil || class == provider.ErrNotFound {
@@ -116,5 +128,7 @@ type tracedUpdater struct {
 }
 
 func (t *tracedUpdater) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
-	return t.call(ctx, "update_credentials", ref.ID, func(ctx context.Context) error { return t.updater.UpdateCredentials(ctx, ref, creds) })
+	return t.call(ctx, "update_credentials", ref.ID, func(ctx context.Context) error {
+		return t.updater.UpdateCredentials(ctx, ref, creds)
+	})
 }

@@ -21,7 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// recording returns a context with a parent span, the span itself, and a recorder of the spans that have ended.
+// recording returns a context with a parent span, the span itself, and a recorder of the spans that
+// have ended.
 func recording(t *testing.T) (context.Context, trace.Span, *tracetest.SpanRecorder) {
 	t.Helper()
 	rec := tracetest.NewSpanRecorder()
@@ -53,10 +54,12 @@ func everyCall(ctx context.Context, t *testing.T, p provider.Provider, want erro
 	if inst == nil || inst.ID != "id" || len(listing.Unread) != 1 {
 		t.Errorf("Get = %v, ListByTag = %v: the answers must pass unchanged", inst, listing)
 	}
+
 	u, ok := instrument.As[provider.CredentialUpdater](p)
 	if !ok {
 		t.Fatal("the updater is out of reach")
 	}
+
 	for op, err := range map[string]error{
 		"get": getErr, "list": listErr, "create": p.Create(ctx, req, ref), "delete": p.Delete(ctx, ref),
 		"update": u.UpdateCredentials(ctx, ref, secret),
@@ -78,14 +81,38 @@ func TestWithTracingMakesASpanOfEveryCall(t *testing.T) {
 		status sdktrace.Status
 	}{
 		{"success", nil, "ok", sdktrace.Status{Code: codes.Ok}},
-		{"absence is what a deletion waits for", wrap(provider.ErrNotFound), "not_found", sdktrace.Status{Code: codes.Ok}},
-		{"quota", wrap(provider.ErrQuotaExceeded), "quota_exceeded", sdktrace.Status{Code: codes.Error, Description: "quota_exceeded: what happened"}},
-		{"transient", wrap(provider.ErrTransient), "transient", sdktrace.Status{Code: codes.Error, Description: "transient: what happened"}},
-		{"permanent", wrap(provider.ErrPermanent), "permanent", sdktrace.Status{Code: codes.Error, Description: "permanent: what happened"}},
-		{"conflict", wrap(provider.ErrConflict), "conflict", sdktrace.Status{Code: codes.Error, Description: "conflict: what happened"}},
-		{"denied", wrap(provider.ErrDenied), "denied", sdktrace.Status{Code: codes.Error, Description: "denied: what happened"}},
-		{"a text that nobody has cleaned", errors.New("sentinel"), "transient", sdktrace.Status{Code: codes.Error, Description: "transient"}},
-		{"one around a clean one", fmt.Errorf("sentinel: %w", wrap(provider.ErrDenied)), "denied", sdktrace.Status{Code: codes.Error, Description: "denied: what happened"}},
+		{
+			"absence is what a deletion waits for", wrap(provider.ErrNotFound),
+			"not_found", sdktrace.Status{Code: codes.Ok},
+		},
+		{
+			"quota", wrap(provider.ErrQuotaExceeded), "quota_exceeded",
+			sdktrace.Status{Code: codes.Error, Description: "quota_exceeded: what happened"},
+		},
+		{
+			"transient", wrap(provider.ErrTransient), "transient",
+			sdktrace.Status{Code: codes.Error, Description: "transient: what happened"},
+		},
+		{
+			"permanent", wrap(provider.ErrPermanent), "permanent",
+			sdktrace.Status{Code: codes.Error, Description: "permanent: what happened"},
+		},
+		{
+			"conflict", wrap(provider.ErrConflict), "conflict",
+			sdktrace.Status{Code: codes.Error, Description: "conflict: what happened"},
+		},
+		{
+			"denied", wrap(provider.ErrDenied), "denied",
+			sdktrace.Status{Code: codes.Error, Description: "denied: what happened"},
+		},
+		{
+			"a text that nobody has cleaned", errors.New("sentinel"), "transient",
+			sdktrace.Status{Code: codes.Error, Description: "transient"},
+		},
+		{
+			"one around a clean one", fmt.Errorf("sentinel: %w", wrap(provider.ErrDenied)),
+			"denied", sdktrace.Status{Code: codes.Error, Description: "denied: what happened"},
+		},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			ctx, parent, rec := recording(t)
@@ -94,7 +121,9 @@ func TestWithTracingMakesASpanOfEveryCall(t *testing.T) {
 			names := map[string]bool{}
 			for _, s := range rec.Ended() {
 				names[s.Name()] = true
-				want := map[string]string{"provider.name": "exits", "provider.id": "zones/a/exit", "provider.result": tc.result}
+				want := map[string]string{
+					"provider.name": "exits", "provider.id": "zones/a/exit", "provider.result": tc.result,
+				}
 				if s.Name() == "provider.list" {
 					delete(want, "provider.id")
 				}
@@ -139,10 +168,12 @@ func TestAProviderIsCalledInsideOfItsSpan(t *testing.T) {
 	if _, err := instrument.WithTracing(inner, "exits").Get(ctx, provider.Ref{}); err != nil {
 		t.Fatal(err)
 	}
+
 	span := rec.Ended()[0].SpanContext()
 	if trace.SpanContextFromContext(inner.ctx).SpanID() != span.SpanID() {
 		t.Error("requests would be tied to another span")
 	}
+
 	logf.FromContext(inner.ctx).Info("line")
 	if !strings.Contains(line, `"traceID"="`+span.TraceID().String()+`" "spanID"="`+span.SpanID().String()+`"`) {
 		t.Errorf("the line %s does not name the span", line)
@@ -155,7 +186,9 @@ type asking struct{ *plain }
 func (asking) PlanTarget(req provider.CreateRequest) string { return req.Placement.Zone }
 
 func TestAPlanThatAsksNobodyHasNoSpan(t *testing.T) {
-	for reason, p := range map[string]provider.Provider{"one that never asks": newPlain(nil), "one that does not ask for this": asking{newPlain(nil)}} {
+	for reason, p := range map[string]provider.Provider{
+		"one that never asks": newPlain(nil), "one that does not ask for this": asking{newPlain(nil)},
+	} {
 		ctx, _, rec := recording(t)
 		if id, err := instrument.WithTracing(p, "exits").Plan(ctx, provider.CreateRequest{}); id != "id" || err != nil {
 			t.Errorf("%s: Plan = %q, %v", reason, id, err)
@@ -174,21 +207,29 @@ func TestAPlanThatAsksHasASpan(t *testing.T) {
 		attrs  map[string]string
 		status sdktrace.Status
 	}{
-		{"what it came to", nil, map[string]string{"provider.name": "exits", "provider.result": "ok", "provider.id": "id"}, sdktrace.Status{Code: codes.Ok}},
-		{"without an ID where there is none", full, map[string]string{"provider.name": "exits", "provider.result": "quota_exceeded"},
+		{
+			"what it came to", nil,
+			map[string]string{"provider.name": "exits", "provider.result": "ok", "provider.id": "id"},
+			sdktrace.Status{Code: codes.Ok},
+		},
+		{"without an ID where there is none", full,
+			map[string]string{"provider.name": "exits", "provider.result": "quota_exceeded"},
 			sdktrace.Status{Code: codes.Error, Description: "quota_exceeded: full"}},
 	} {
 		ctx, parent, rec := recording(t)
 		// Tracing wraps another decorator here, as it does in the operator.
-		p := instrument.WithTracing(instrument.WithMetrics(asking{newPlain(tc.err)}, "exits", newPlain(nil).clock, &recorder{}), "exits")
+		p := instrument.WithTracing(instrument.WithMetrics(asking{newPlain(tc.err)},
+			"exits", newPlain(nil).clock, &recorder{}), "exits")
 		if _, err := p.Plan(ctx, provider.CreateRequest{Placement: provider.Placement{Zone: "a"}}); err != tc.err {
 			t.Errorf("%s: Plan: %v, want %v", tc.reason, err, tc.err)
 		}
 		if n := len(rec.Ended()); n != 1 {
 			t.Fatalf("%s: %d spans, want one", tc.reason, n)
 		}
+
 		s := rec.Ended()[0]
-		if s.Name() != "provider.plan" || s.SpanKind() != trace.SpanKindClient || s.Parent().SpanID() != parent.SpanContext().SpanID() {
+		if s.Name() != "provider.plan" || s.SpanKind() != trace.SpanKindClient ||
+			s.Parent().SpanID() != parent.SpanContext().SpanID() {
 			t.Errorf("%s: %s, %v, below %v", tc.reason, s.Name(), s.SpanKind(), s.Parent().SpanID())
 		}
 		if got := attributesOf(s); fmt.Sprint(got) != fmt.Sprint(tc.attrs) || s.Status() != tc.status {
@@ -200,11 +241,14 @@ func TestAPlanThatAsksHasASpan(t *testing.T) {
 // A backend's error may quote the secrets in the request, and they must not reach the span.
 func TestASpanHidesKnownSecrets(t *testing.T) {
 	ctx, _, rec := recording(t)
-	ctx = instrument.WithSecrets(ctx, message.NewSecrets([]string{"sentinel-password"}, []string{"#cloud-config sentinel-document"}))
-	quoting := provider.Wrap(provider.ErrPermanent, "create", "exits", "id", errors.New("bad: sentinel-password in #cloud-config sentinel-document"))
+	ctx = instrument.WithSecrets(ctx,
+		message.NewSecrets([]string{"sentinel-password"}, []string{"#cloud-config sentinel-document"}))
+	quoting := provider.Wrap(provider.ErrPermanent, "create", "exits", "id",
+		errors.New("bad: sentinel-password in #cloud-config sentinel-document"))
 	inner := &looking{plain: newPlain(quoting)}
 	_, _ = instrument.WithTracing(inner, "exits").Get(ctx, provider.Ref{})
-	if got := rec.Ended()[0].Status().Description; strings.Contains(got, "sentinel") || !strings.HasPrefix(got, "permanent: bad: ") {
+	if got := rec.Ended()[0].Status().Description; strings.Contains(got, "sentinel") ||
+		!strings.HasPrefix(got, "permanent: bad: ") {
 		t.Errorf("the span says %q", got)
 	}
 	if got := tracing.Hide(inner.ctx, "sentinel-password"); strings.Contains(got, "sentinel") {
@@ -214,13 +258,15 @@ func TestASpanHidesKnownSecrets(t *testing.T) {
 
 func TestWhatTheGuardRefusesHasNoSpan(t *testing.T) {
 	ctx, _, rec := recording(t)
-	inner := newPlain(provider.Wrap(provider.ErrTransient, "get", "exits", "id", nil).WithReason(provider.ReasonUnreachable))
+	inner := newPlain(provider.Wrap(provider.ErrTransient, "get", "exits", "id",
+		nil).WithReason(provider.ReasonUnreachable))
 	p := instrument.WithGuard(instrument.WithTracing(inner, "exits"), "exits", inner.clock)
 	for range 3 {
 		if _, err := p.Get(ctx, provider.Ref{}); provider.Reason(err) != provider.ReasonUnreachable {
 			t.Fatalf("Get = %v, want it unreachable", err)
 		}
 	}
+
 	if n := len(rec.Ended()); n != 1 {
 		t.Errorf("%d spans, want one for the only call that was made", n)
 	}

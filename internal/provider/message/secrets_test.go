@@ -40,15 +40,20 @@ func TestSecretsAreHidden(t *testing.T) {
 				t.Errorf("%s: %q shows %q", reason, got, secret)
 			}
 		}
+
 		if !strings.Contains(got, "…") {
 			t.Errorf("%s: %q says nothing of what is missing", reason, got)
 		}
 	}
-	for _, text := range []string{"", "abc", "ZONE_RESOURCE_POOL_EXHAUSTED: the zone has no e2-micro", "restart, squid"} {
+
+	for _, text := range []string{
+		"", "abc", "ZONE_RESOURCE_POOL_EXHAUSTED: the zone has no e2-micro", "restart, squid",
+	} {
 		if got := s.Hide(text); got != text {
 			t.Errorf("%q became %q", text, got)
 		}
 	}
+
 	var none *message.Secrets
 	if got := none.Hide(password); got != password {
 		t.Errorf("nil hides: %q", got)
@@ -60,10 +65,12 @@ func TestNoTextShowsAPassword(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		secret := rapid.StringN(8, 40, 60).Filter(utf8.ValidString).Draw(t, "secret")
 		document := rapid.StringN(16, 200, 400).Draw(t, "document")
-		text := rapid.String().Draw(t, "before") + secret + rapid.String().Draw(t, "between") + document + rapid.String().Draw(t, "after")
+		text := rapid.String().Draw(t, "before") + secret +
+			rapid.String().Draw(t, "between") + document + rapid.String().Draw(t, "after")
 		s := message.NewSecrets([]string{secret}, []string{document})
 		got := s.Hide(text)
-		if secret != "…" && strings.Contains(got, secret) || len(document) >= 16 && !strings.Contains(secret, document) && strings.Contains(got, document) {
+		if secret != "…" && strings.Contains(got, secret) ||
+			len(document) >= 16 && !strings.Contains(secret, document) && strings.Contains(got, document) {
 			t.Fatalf("%q shows %q or %q", got, secret, document)
 		}
 		if utf8.ValidString(text) && !utf8.ValidString(got) {

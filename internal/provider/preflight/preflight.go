@@ -1,4 +1,5 @@
-// Package preflight runs the checks that `epx doctor --provider` requests. The checks run inside the operator.
+// Package preflight runs the checks that `epx doctor --provider` requests. The checks run inside
+// the operator.
 package preflight
 
 import (
@@ -17,7 +18,8 @@ import (
 )
 
 const (
-	// timeout limits one run of the checks. It is shorter than the write timeout of the operator's HTTP API.
+	// timeout limits one run of the checks. It is shorter than the write timeout of the operator's
+	// HTTP API.
 	timeout = 40 * time.Second
 	// maxTargets is the maximum number of backends that a report shows.
 	maxTargets = 64
@@ -36,7 +38,8 @@ var (
 type Request struct {
 	Provider string
 	provider.PreflightRequest
-	// ProxyUID, if set, replaces the usual checks with a single check that the backend lists no instance of that Proxy.
+	// ProxyUID, if set, replaces the usual checks with a single check that the backend lists no
+	// instance of that Proxy.
 	ProxyUID string
 }
 
@@ -44,7 +47,8 @@ type Request struct {
 type Report struct {
 	// Type is the provider's type.
 	Type string
-	// Account is the name of the cloud account or project, which messages can contain. It is empty for other backends.
+	// Account is the name of the cloud account or project, which messages can contain. It is empty
+	// for other backends.
 	Account  string
 	Findings provider.Findings
 }
@@ -57,7 +61,8 @@ type Runner struct {
 	running sync.Mutex
 }
 
-// Run runs the checks, and blocks for at most 40 seconds. Failures of the backend are reported as findings, not as an error.
+// Run runs the checks, and blocks for at most 40 seconds. Failures of the backend are reported as
+// findings, not as an error.
 func (r *Runner) Run(ctx context.Context, req Request) (Report, error) {
 	h, ok := r.Lookup(req.Provider)
 	if !ok {
@@ -67,13 +72,16 @@ func (r *Runner) Run(ctx context.Context, req Request) (Report, error) {
 		return Report{}, ErrBusy
 	}
 	defer r.running.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	report := Report{Type: h.Type}
 	cloud, isCloud := instrument.As[provider.Preflighter](h.Provider)
 	if t, ok := instrument.As[provider.Targeter](h.Provider); ok && isCloud {
 		report.Account, _, _ = strings.Cut(t.Target(provider.Ref{}), "/")
 	}
+
 	switch {
 	case req.ProxyUID != "":
 		report.Findings = leftovers(ctx, h.Provider, req.ProxyUID)
@@ -86,6 +94,7 @@ func (r *Runner) Run(ctx context.Context, req Request) (Report, error) {
 	default:
 		report.Findings = health(ctx, h.Provider)
 	}
+
 	for i := range report.Findings {
 		report.Findings[i].Message = message.Clean(report.Findings[i].Message)
 	}
@@ -96,10 +105,19 @@ func passedCredentials(f provider.Finding) bool {
 	return f.Subject == provider.SubjectCredentials && f.Result == provider.ResultOK
 }
 
-// complete sorts the findings of a cloud provider, and adds an "unchecked" finding for every subject that has no finding.
+// complete sorts the findings of a cloud provider, and adds an "unchecked" finding for every
+// subject that has no finding.
 func complete(found provider.Findings, placed bool) provider.Findings {
-	always := []provider.Subject{provider.SubjectCredentials, provider.SubjectPermissions, provider.SubjectFirewall, provider.SubjectQuota}
-	located := []provider.Subject{provider.SubjectLocation, provider.SubjectMachineType, provider.SubjectStock, provider.SubjectImage, provider.SubjectPrice}
+	always := []provider.Subject{
+		provider.SubjectCredentials, provider.SubjectPermissions,
+		provider.SubjectFirewall, provider.SubjectQuota,
+	}
+
+	located := []provider.Subject{
+		provider.SubjectLocation, provider.SubjectMachineType,
+		provider.SubjectStock, provider.SubjectImage, provider.SubjectPrice,
+	}
+
 	accepted := slices.ContainsFunc(found, passedCredentials)
 	for _, subject := range slices.Concat(always, located) {
 		switch {
@@ -110,7 +128,9 @@ func complete(found provider.Findings, placed bool) provider.Findings {
 			found.Skip(subject, "another check failed")
 		}
 	}
-	order := slices.Concat(always, []provider.Subject{provider.SubjectNetwork, provider.SubjectPlacement}, located, []provider.Subject{subjectHealth})
+
+	order := slices.Concat(always, []provider.Subject{provider.SubjectNetwork, provider.SubjectPlacement},
+		located, []provider.Subject{subjectHealth})
 	slices.SortStableFunc(found, func(a, b provider.Finding) int {
 		return cmp.Compare(slices.Index(order, a.Subject), slices.Index(order, b.Subject))
 	})
@@ -123,6 +143,7 @@ func health(ctx context.Context, p provider.Provider) (f provider.Findings) {
 	if checker, ok := instrument.As[provider.Checker](p); ok {
 		targets = checker.Check(ctx)
 	}
+
 	var ready provider.Findings
 	for _, t := range targets {
 		switch warning, warns := strings.CutPrefix(t.Message, provider.WarningPrefix); {
@@ -134,6 +155,7 @@ func health(ctx context.Context, p provider.Provider) (f provider.Findings) {
 			ready.Pass(subjectHealth, "%s is reachable", t.Target)
 		}
 	}
+
 	f = append(f, ready...)
 	switch {
 	case len(f) == 0:
@@ -145,8 +167,9 @@ func health(ctx context.Context, p provider.Provider) (f provider.Findings) {
 	return f
 }
 
-// leftovers checks that the backend lists no instance of the Proxy with that uid. It calls the undecorated provider, because the
-// concurrency limit in the decorators can reject a list while the operator's own list is running.
+// leftovers checks that the backend lists no instance of the Proxy with that uid. It calls the
+// undecorated provider, because the concurrency limit in the decorators can reject a list while the
+// operator's own list is running.
 func leftovers(ctx context.Context, p provider.Provider, uid string) (f provider.Findings) {
 	if inner, ok := instrument.As[interface {
 		provider.Provider
@@ -154,6 +177,7 @@ func leftovers(ctx context.Context, p provider.Provider, uid string) (f provider
 	}](p); ok {
 		p = inner
 	}
+
 	listing, err := p.ListByTag(ctx)
 	i := slices.IndexFunc(listing.Instances, func(inst provider.Instance) bool { return inst.Marks.UID == uid })
 	switch {
@@ -162,7 +186,8 @@ func leftovers(ctx context.Context, p provider.Provider, uid string) (f provider
 	case i >= 0:
 		f.Fail(subjectLeftovers, "%s still exists", listing.Instances[i].ID)
 	case len(listing.Unread) > 0:
-		f.Fail(subjectLeftovers, "the list is incomplete, because %s could not be read", strings.Join(listing.Unread, ", "))
+		f.Fail(subjectLeftovers, "the list is incomplete, because %s could not be read",
+			strings.Join(listing.Unread, ", "))
 	default:
 		f.Pass(subjectLeftovers, "the cloud lists no instance of the Proxy")
 	}

@@ -11,15 +11,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Kind selects what a fake cloud remembers about create requests. Every kind enforces unique instance names.
+// Kind selects what a fake cloud remembers about create requests. Every kind enforces unique
+// instance names.
 type Kind string
 
 // The kinds of fake cloud.
 const (
-	// KindGCP remembers idempotency tokens, and lets a provider read the create operation of a token, even after it has finished or
-	// failed.
+	// KindGCP remembers idempotency tokens, and lets a provider read the create operation of a
+	// token, even after it has finished or failed.
 	KindGCP Kind = "gcp"
-	// KindEC2 remembers idempotency tokens, but has no operations to read, so it reports nothing about an instance that is not visible.
+	// KindEC2 remembers idempotency tokens, but has no operations to read, so it reports nothing
+	// about an instance that is not visible.
 	KindEC2 Kind = "ec2"
 	// KindName has no idempotency tokens. It only rejects a name that is in use.
 	KindName Kind = "name"
@@ -36,7 +38,8 @@ type BackendOptions struct {
 	Zones []string
 	// Capacity is how many instances fit into one zone; 0 is no limit.
 	Capacity int
-	// CreateDelay is the time from accepting a creation until the instance is visible. It must not exceed Visibility.
+	// CreateDelay is the time from accepting a creation until the instance is visible. It must not
+	// exceed Visibility.
 	CreateDelay time.Duration
 	// BootDelay is the time from when an instance becomes visible until it is Running.
 	BootDelay time.Duration
@@ -46,12 +49,14 @@ type BackendOptions struct {
 	ListLag time.Duration
 	// Visibility is the value that providers on this backend use for provider.Window.Visibility.
 	Visibility time.Duration
-	// TokenMemory is how long the idempotency token of a finished creation is remembered. 0 means forever.
+	// TokenMemory is how long the idempotency token of a finished creation is remembered. 0 means
+	// forever.
 	TokenMemory time.Duration
 }
 
-// Backend is an in-memory cloud. It outlives the providers that are built on it. It has no goroutines: on each access, it first
-// applies, in order, all scheduled events that are due by its clock. It is safe for concurrent use.
+// Backend is an in-memory cloud. It outlives the providers that are built on it. It has no
+// goroutines: on each access, it first applies, in order, all scheduled events that are due by its
+// clock. It is safe for concurrent use.
 type Backend struct {
 	kind  Kind
 	clock clock.PassiveClock
@@ -89,7 +94,8 @@ type machine struct {
 	credentials        string
 }
 
-// operation is the record of a create request, which the backend stores under the request's idempotency token.
+// operation is the record of a create request, which the backend stores under the request's
+// idempotency token.
 type operation struct {
 	ended time.Time // zero while in progress
 	err   error
@@ -107,7 +113,8 @@ func NewBackend(kind Kind, c clock.PassiveClock, opts BackendOptions) *Backend {
 	}
 	return &Backend{
 		kind: kind, clock: c, opts: opts, capacity: opts.Capacity, bootDelay: opts.BootDelay,
-		machines: map[string]*machine{}, operations: map[string]*operation{}, unread: map[string]bool{}, calls: map[string]int{},
+		machines: map[string]*machine{}, operations: map[string]*operation{},
+		unread: map[string]bool{}, calls: map[string]int{},
 	}
 }
 
@@ -124,13 +131,16 @@ func (b *Backend) settle() time.Time {
 				next = i
 			}
 		}
+
 		if next < 0 {
 			break
 		}
+
 		e := b.queue[next]
 		b.queue = append(b.queue[:next], b.queue[next+1:]...)
 		e.run(e.at)
 	}
+
 	keep := b.gone[:0]
 	for _, m := range b.gone {
 		if m.goneAt.Add(b.opts.ListLag).After(now) {
@@ -165,7 +175,14 @@ func (b *Backend) drop(m *machine, at time.Time) {
 // newMachine returns a machine with a new, never reused identity.
 func (b *Backend) newMachine(id, zone string, labels map[string]string) *machine {
 	b.identities++
-	m := &machine{id: id, zone: zone, identity: strconv.FormatUint(b.identities, 10), labels: labels, main: true, disk: true}
+	m := &machine{
+		id:       id,
+		zone:     zone,
+		identity: strconv.FormatUint(b.identities, 10),
+		labels:   labels,
+		main:     true,
+		disk:     true,
+	}
 	b.readdress(m)
 	return m
 }
@@ -179,12 +196,14 @@ func (m *machine) ip(network string) string {
 	return fmt.Sprintf("%s.%d.%d.%d", network, m.address>>16&0xff, m.address>>8&0xff, m.address&0xff)
 }
 
-// zoneOf returns the zone in which an ID lies, ok false for an ID that is malformed or outside of the backend.
+// zoneOf returns the zone in which an ID lies, ok false for an ID that is malformed or outside of
+// the backend.
 func (b *Backend) zoneOf(id string) (zone string, ok bool) {
 	m := idForm.FindStringSubmatch(id)
 	if m == nil {
 		return "", false
 	}
+
 	for _, z := range b.opts.Zones {
 		if z == m[1] {
 			return z, true

@@ -21,7 +21,8 @@ type insertion struct {
 	credentials     string
 }
 
-// insert handles a create request. A request with a known idempotency token succeeds again and has no further effect.
+// insert handles a create request. A request with a known idempotency token succeeds again and has
+// no further effect.
 func (b *Backend) insert(ctx context.Context, ref provider.Ref, in insertion) error {
 	return b.call(ctx, OpCreate, ref, in.zone, func(now time.Time, f Fault) error {
 		if b.kind.tokens() && b.operation(in.token, now) != nil {
@@ -33,10 +34,12 @@ func (b *Backend) insert(ctx context.Context, ref provider.Ref, in insertion) er
 		if b.capacity != 0 && b.used(in.zone) >= b.capacity {
 			return errCapacity
 		}
+
 		op := &operation{}
 		if b.kind.tokens() {
 			b.operations[in.token] = op
 		}
+
 		m := b.newMachine(in.id, in.zone, in.labels)
 		m.port, m.credentials = in.port, in.credentials
 		b.machines[in.id] = m
@@ -46,6 +49,7 @@ func (b *Backend) insert(ctx context.Context, ref provider.Ref, in insertion) er
 			b.after(now, delay, func(at time.Time) { op.ended = at })
 			return nil
 		}
+
 		b.after(now, delay+failDelay, func(at time.Time) {
 			op.ended, op.err = at, f.FailLate
 			if f.LeaveParts {
@@ -71,7 +75,8 @@ func (b *Backend) used(zone string) (n int) {
 	return n
 }
 
-// operation returns the create operation for an idempotency token, or nil if the token is unknown or has expired.
+// operation returns the create operation for an idempotency token, or nil if the token is unknown
+// or has expired.
 func (b *Backend) operation(token string, now time.Time) *operation {
 	op := b.operations[token]
 	if op != nil && b.opts.TokenMemory > 0 && !op.ended.IsZero() && now.Sub(op.ended) > b.opts.TokenMemory {
@@ -81,11 +86,13 @@ func (b *Backend) operation(token string, now time.Time) *operation {
 	return op
 }
 
-// readOperation returns a copy of the create operation for ref. It returns nil if there is none, or if the backend is not KindGCP.
+// readOperation returns a copy of the create operation for ref. It returns nil if there is none, or
+// if the backend is not KindGCP.
 func (b *Backend) readOperation(ctx context.Context, ref provider.Ref, zone string) (op *operation, err error) {
 	if b.kind != KindGCP {
 		return nil, nil
 	}
+
 	err = b.call(ctx, OpGetOperation, ref, zone, func(now time.Time, _ Fault) error {
 		if found := b.operation(provider.CreateToken(ref.UID, ref.Attempt), now); found != nil {
 			copied := *found
@@ -96,8 +103,11 @@ func (b *Backend) readOperation(ctx context.Context, ref provider.Ref, zone stri
 	return op, err
 }
 
-// read returns a copy of the machine with ref.ID and the time of the read. It returns errAbsent if no such machine is visible.
-func (b *Backend) read(ctx context.Context, op string, ref provider.Ref, zone string) (m machine, at time.Time, err error) {
+// read returns a copy of the machine with ref.ID and the time of the read. It returns errAbsent if
+// no such machine is visible.
+func (b *Backend) read(
+	ctx context.Context, op string, ref provider.Ref, zone string,
+) (m machine, at time.Time, err error) {
 	err = b.call(ctx, op, ref, zone, func(now time.Time, _ Fault) error {
 		found := b.machines[ref.ID]
 		if found == nil || !found.visible {
@@ -119,6 +129,7 @@ func (b *Backend) remove(ctx context.Context, ref provider.Ref, zone, identity s
 		if m.deleting {
 			return nil
 		}
+
 		m.deleting = true
 		b.after(now, b.opts.DeleteDelay+f.VisibleAfter, func(at time.Time) {
 			switch {
@@ -146,7 +157,8 @@ func (b *Backend) update(ctx context.Context, ref provider.Ref, zone, identity, 
 	})
 }
 
-// list returns copies of the machines in all readable zones, sorted by ID, and the names of the unreadable zones.
+// list returns copies of the machines in all readable zones, sorted by ID, and the names of the
+// unreadable zones.
 func (b *Backend) list(ctx context.Context) (found []machine, at time.Time, unread []string, err error) {
 	err = b.call(ctx, OpList, provider.Ref{}, "", func(now time.Time, _ Fault) error {
 		at, unread = now, slices.Sorted(maps.Keys(b.unread))

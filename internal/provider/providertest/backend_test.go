@@ -27,8 +27,11 @@ func newCloud(t *testing.T, kind providertest.Kind, opts providertest.BackendOpt
 	t.Helper()
 	c := &cloud{T: t, clock: clocktesting.NewFakePassiveClock(time.Unix(1_700_000_000, 0))}
 	c.Backend = providertest.NewBackend(kind, c.clock, opts)
-	c.p = c.Provider("exits", owner, provider.Window{Clock: c.clock, CallTimeout: 30 * time.Second, Skew: 5 * time.Second})
+	c.p = c.Provider("exits", owner, provider.Window{
+		Clock: c.clock, CallTimeout: 30 * time.Second, Skew: 5 * time.Second,
+	})
 	c.req = provider.CreateRequest{Name: provider.NameFromUID("u"), UID: "u", Port: 3128}
+
 	id, err := c.p.Plan(t.Context(), c.req)
 	if err != nil {
 		t.Fatal(err)
@@ -68,6 +71,7 @@ func TestLifeOnASlowBackend(t *testing.T) {
 	if left := c.Instances(); len(left) != 1 || !left[0].Pending {
 		t.Errorf("accepted, but the probe finds %v", left)
 	}
+
 	c.expect("accepted", "Provisioning")
 	c.step(2 * time.Second)
 	c.expect("visible", "Provisioning")
@@ -80,15 +84,18 @@ func TestLifeOnASlowBackend(t *testing.T) {
 	if again, _ := c.p.Get(t.Context(), c.ref); again.IP == first.IP || again.Identity != first.Identity {
 		t.Errorf("started again as %+v, before it was %+v: want another address and the same identity", again, first)
 	}
+
 	if err := c.p.Delete(t.Context(), c.ref); err != nil {
 		t.Fatal(err)
 	}
+
 	c.expect("deleted", "Deleting")
 	c.step(4 * time.Second)
 	c.expect("gone", "not_found") // The create operation has ended, so Get can confirm absence at once.
 	if l, err := c.p.ListByTag(t.Context()); err != nil || len(l.Instances) != 1 {
 		t.Errorf("a list that lags by 3 s shows %v, %v right after", l, err)
 	}
+
 	c.step(3 * time.Second)
 	if l, _ := c.p.ListByTag(t.Context()); len(l.Instances) != 0 {
 		t.Errorf("a list that lags by 3 s shows %v after 3 s", l)
@@ -131,13 +138,17 @@ func TestACallThatArrivesLate(t *testing.T) {
 				}
 				return f
 			})
+
 			if err := c.p.Create(t.Context(), c.req, c.ref); !errors.Is(err, provider.ErrTransient) {
 				t.Errorf("Create = %v, want a time-out", err)
 			}
 			if c.InFlight() != 1 || len(c.Instances()) != 0 {
 				t.Errorf("in flight %d, left %v", c.InFlight(), c.Instances())
 			}
-			c.create() // The second call overtakes the delayed first call, which then finds the name or the token in use.
+
+			// The second call overtakes the delayed first call, which then finds the name or the
+			// token in use.
+			c.create()
 			c.step(10 * time.Second)
 			if c.InFlight() != 0 || len(c.Instances()) != 1 {
 				t.Errorf("in flight %d, left %v: want one instance", c.InFlight(), c.Instances())
@@ -155,6 +166,7 @@ func TestADeletionThatFailsLate(t *testing.T) {
 	if err := c.p.Delete(t.Context(), c.ref); err != nil {
 		t.Fatal(err)
 	}
+
 	c.expect("while it is tried", "Deleting")
 	c.step(4 * time.Second)
 	c.expect("after it failed", "Running")
@@ -171,6 +183,7 @@ func TestCapacityIsPerZone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		err = c.p.Create(t.Context(), req, provider.Ref{ID: id, UID: zone, Attempt: 1, RequestedAt: c.clock.Now()})
 		if got := provider.ClassName(err); got != want {
 			t.Errorf("Create in %s = %v, want %s", zone, err, want)
@@ -198,6 +211,7 @@ func TestACrashLeavesTheBackendUsable(t *testing.T) {
 		}
 		return providertest.Fault{}
 	})
+
 	func() {
 		defer func() {
 			if recover() == nil {
@@ -206,6 +220,7 @@ func TestACrashLeavesTheBackendUsable(t *testing.T) {
 		}()
 		_ = c.p.Create(t.Context(), c.req, c.ref)
 	}()
+
 	c.OnCall(nil)
 	c.create()
 	c.expect("after the restart", "Running")
@@ -224,6 +239,7 @@ func TestPlaceRefusesMistakes(t *testing.T) {
 			c.Place(id, nil, 1)
 		}()
 	}
+
 	if c.Vanish("zones/zone-b/instances/none") {
 		t.Error("an instance that is not there has vanished")
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Leftover is an instance that still exists on a Backend, whether a provider created it or a test added it with Place.
+// Leftover is an instance that still exists on a Backend, whether a provider created it or a test
+// added it with Place.
 type Leftover struct {
 	ID       string
 	Identity string
@@ -30,11 +31,12 @@ func (l Leftover) String() string {
 		l.ID, l.Identity, strings.Join(l.Parts, "+"), l.Marks.Attempt, l.Pending, l.Deleting)
 }
 
-// Instances returns all instances that exist, visible or not, sorted by ID, so that tests can detect leaks. Injected faults and
-// unreadable zones do not affect it.
+// Instances returns all instances that exist, visible or not, sorted by ID, so that tests can
+// detect leaks. Injected faults and unreadable zones do not affect it.
 func (b *Backend) Instances() []Leftover {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.settle()
 	var all []Leftover
 	for _, id := range slices.Sorted(maps.Keys(b.machines)) {
@@ -52,16 +54,19 @@ func (b *Backend) Instances() []Leftover {
 	return all
 }
 
-// Place adds a running instance with the given ID and labels, as if it had been created outside the operator, and returns its identity.
-// It panics if the ID is outside the backend or in use, because that is a bug in the test.
+// Place adds a running instance with the given ID and labels, as if it had been created outside the
+// operator, and returns its identity. It panics if the ID is outside the backend or in use, because
+// that is a bug in the test.
 func (b *Backend) Place(id string, labels map[string]string, port int32) (identity string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	now := b.settle()
 	zone, ok := b.zoneOf(id)
 	if !ok || b.machines[id] != nil {
 		panic("providertest: Place: " + id + " is outside of the backend or in use")
 	}
+
 	m := b.newMachine(id, zone, maps.Clone(labels))
 	m.port = port
 	b.appear(m, now)
@@ -70,7 +75,8 @@ func (b *Backend) Place(id string, labels map[string]string, port int32) (identi
 	return m.identity
 }
 
-// Stop stops the instance until Start is called, with why as its message. It reports whether the instance exists.
+// Stop stops the instance until Start is called, with why as its message. It reports whether the
+// instance exists.
 func (b *Backend) Stop(id, why string) bool {
 	return b.change(id, func(m *machine) { m.condition, m.message = provider.StateStopped, why })
 }
@@ -96,7 +102,8 @@ func (b *Backend) Start(id string) bool {
 // LoseMain removes the instance's VM and leaves its disk.
 func (b *Backend) LoseMain(id string) bool { return b.change(id, func(m *machine) { m.main = false }) }
 
-// Vanish removes the instance with all of its resources, as if a user had deleted it in the cloud's console.
+// Vanish removes the instance with all of its resources, as if a user had deleted it in the cloud's
+// console.
 func (b *Backend) Vanish(id string) bool {
 	return b.change(id, func(m *machine) { b.drop(m, b.clock.Now()) })
 }
@@ -112,7 +119,8 @@ func (b *Backend) change(id string, f func(*machine)) bool {
 	return m != nil
 }
 
-// SetUnread makes a zone unreadable, or readable again. Calls to an unreadable zone fail, but its instances keep running.
+// SetUnread makes a zone unreadable, or readable again. Calls to an unreadable zone fail, but its
+// instances keep running.
 func (b *Backend) SetUnread(zone string, unread bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,11 +153,12 @@ func (b *Backend) CredentialRevision(id string) (revision string) {
 	return revision
 }
 
-// Serving returns the identity of the instance that a connection to ip and port would reach, or "" if there is none. Injected faults
-// and unreadable zones do not affect it.
+// Serving returns the identity of the instance that a connection to ip and port would reach, or ""
+// if there is none. Injected faults and unreadable zones do not affect it.
 func (b *Backend) Serving(ip string, port int32) (identity string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	now := b.settle()
 	for _, m := range b.machines {
 		up := m.visible && m.main && m.condition == "" && m.failure == nil && !m.deleting && !now.Before(m.running)

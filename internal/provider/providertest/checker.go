@@ -13,29 +13,33 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// CheckerHarness builds a fresh test environment for each rule of RunChecker. It must release what it starts with t.Cleanup.
+// CheckerHarness builds a fresh test environment for each rule of RunChecker. It must release what
+// it starts with t.Cleanup.
 type CheckerHarness func(t T) *CheckerEnv
 
-// CheckerEnv gives the suite control over the backend of a provider.Checker. Targets, and the fields Provider, Owner, Request and
-// Window of Env, are required. A rule that needs another field which is nil is skipped with a message. The suite calls Provider once
-// for each failure state and closes the result, so a provider must tolerate being closed twice.
+// CheckerEnv gives the suite control over the backend of a provider.Checker. Targets, and the
+// fields Provider, Owner, Request and Window of Env, are required. A rule that needs another field
+// which is nil is skipped with a message. The suite calls Provider once for each failure state and
+// closes the result, so a provider must tolerate being closed twice.
 type CheckerEnv struct {
 	*Env
 	// Targets are the names of all parts of the backend, as Check reports them in TargetStatus.Target.
 	Targets []string
-	// IDs maps each name in Targets to an instance ID on that part of the backend. The instance need not exist.
+	// IDs maps each name in Targets to an instance ID on that part of the backend. The instance
+	// need not exist.
 	IDs map[string]string
 	// States are the backend failures that the harness can simulate.
 	States []CheckState
 	// Say makes every part of the backend fail health checks with an error that has the given text.
 	Say func(text string) (restore func())
-	// Secrets are the secret values in the provider's credentials. The suite checks that neither these nor the secrets that it passes
-	// to Say are leaked.
+	// Secrets are the secret values in the provider's credentials. The suite checks that neither
+	// these nor the secrets that it passes to Say are leaked.
 	Secrets []string
-	// Hang makes the named part of the backend accept requests and never respond. restore may let the blocked requests finish, and must
-	// be safe to call twice.
+	// Hang makes the named part of the backend accept requests and never respond. restore may let
+	// the blocked requests finish, and must be safe to call twice.
 	Hang func(target string) (restore func())
-	// Prompt is how long, in real time, Check may take if its context has already ended. The default is 500 ms.
+	// Prompt is how long, in real time, Check may take if its context has already ended. The
+	// default is 500 ms.
 	Prompt time.Duration
 }
 
@@ -61,11 +65,12 @@ type CheckRule struct {
 
 // CheckRules returns every rule for checkers in the order in which RunChecker checks them.
 func CheckRules() []CheckRule {
-	return slices.Concat(checkFormRules(), checkStateRules(), checkTextRules(), checkTimeRules(), checkCompanyRules(), checkEndRules())
+	return slices.Concat(checkFormRules(), checkStateRules(), checkTextRules(),
+		checkTimeRules(), checkCompanyRules(), checkEndRules())
 }
 
-// RunChecker checks every CheckRule against the provider that h builds, each in a subtest named after the rule. The subtests count
-// goroutines, so no other test may run in parallel.
+// RunChecker checks every CheckRule against the provider that h builds, each in a subtest named
+// after the rule. The subtests count goroutines, so no other test may run in parallel.
 func RunChecker(t T, h CheckerHarness) {
 	t.Helper()
 	for _, rule := range CheckRules() {
@@ -130,8 +135,10 @@ func (s *checkSuite) ask(ctx context.Context, c provider.Checker, limit time.Dur
 		}()
 		said <- c.Check(ctx)
 	}()
+
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
+
 	select {
 	case got := <-said:
 		return answer{statuses: got, took: time.Since(began)}
@@ -142,7 +149,8 @@ func (s *checkSuite) ask(ctx context.Context, c provider.Checker, limit time.Dur
 	return answer{took: time.Since(began), late: true}
 }
 
-// check runs one health check without a deadline on its context, and fails the test if the check does not return in time.
+// check runs one health check without a deadline on its context, and fails the test if the check
+// does not return in time.
 func (s *checkSuite) check(c provider.Checker) []provider.TargetStatus {
 	s.Helper()
 	a := s.ask(s.ctx, c, 3*s.env.Limit)
@@ -169,8 +177,9 @@ func (s *checkSuite) hangAll() (restore func()) {
 // short is the timeout for health checks that are expected to time out.
 const short = 200 * time.Millisecond
 
-// everywhere runs a health check on a new provider in every situation, and passes each result to f. The situations are a healthy
-// backend, each failure that the harness can simulate, a canceled context and a closed provider.
+// everywhere runs a health check on a new provider in every situation, and passes each result to f.
+// The situations are a healthy backend, each failure that the harness can simulate, a canceled
+// context and a closed provider.
 func (s *checkSuite) everywhere(f func(in string, got []provider.TargetStatus)) {
 	s.Helper()
 	one := func(in string, ctx context.Context, c provider.Checker) {
@@ -182,12 +191,14 @@ func (s *checkSuite) everywhere(f func(in string, got []provider.TargetStatus)) 
 		f(in, a.statuses)
 	}
 	one("with nothing wrong", s.ctx, s.checker())
+
 	for _, st := range s.with.States {
 		c := s.checker()
 		restore := st.Bring()
 		one(st.Name, s.ctx, c)
 		restore()
 	}
+
 	if s.with.Say != nil {
 		for i, text := range []string{noise(1, 0, s.with.Secrets), noise(2, 400, s.with.Secrets)} {
 			c := s.checker()
@@ -196,6 +207,7 @@ func (s *checkSuite) everywhere(f func(in string, got []provider.TargetStatus)) 
 			restore()
 		}
 	}
+
 	if s.with.Hang != nil {
 		for _, target := range s.with.Targets {
 			c := s.checker()
@@ -206,6 +218,7 @@ func (s *checkSuite) everywhere(f func(in string, got []provider.TargetStatus)) 
 			restore()
 		}
 	}
+
 	ended, cancel := context.WithCancel(s.ctx)
 	cancel()
 	one("with a context that has ended", ended, s.checker())
@@ -225,5 +238,7 @@ func names(all []provider.TargetStatus) []string {
 
 // all reports whether every status has the reason.
 func all(statuses []provider.TargetStatus, reason string) bool {
-	return len(statuses) > 0 && !slices.ContainsFunc(statuses, func(st provider.TargetStatus) bool { return st.Reason != reason })
+	return len(statuses) > 0 && !slices.ContainsFunc(statuses, func(st provider.TargetStatus) bool {
+		return st.Reason != reason
+	})
 }

@@ -8,14 +8,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// BackendCheckerHarness is like BackendHarness, but for RunChecker: each environment has a fresh Backend and all optional hooks. made
-// constructs the provider under test. If it is nil, a Checked provider is used.
-func BackendCheckerHarness(kind Kind, opts BackendOptions, made func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider) CheckerHarness {
+// BackendCheckerHarness is like BackendHarness, but for RunChecker: each environment has a fresh
+// Backend and all optional hooks. made constructs the provider under test. If it is nil, a Checked
+// provider is used.
+func BackendCheckerHarness(
+	kind Kind,
+	opts BackendOptions,
+	made func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider,
+) CheckerHarness {
 	if made == nil {
 		made = func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
 			return b.Checked(name, owner, w)
 		}
 	}
+
 	return func(t T) *CheckerEnv {
 		var backend *Backend
 		env := BackendHarness(kind, opts, func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
@@ -32,6 +38,7 @@ func backendCheckerEnv(env *Env, b *Backend) *CheckerEnv {
 	for _, zone := range b.opts.Zones {
 		ids[zone] = "zones/" + zone + "/instances/proxy-a"
 	}
+
 	everywhere := func(op string, _ string) bool { return op == OpCheck }
 	first := b.opts.Zones[0]
 	return &CheckerEnv{
@@ -43,10 +50,11 @@ func backendCheckerEnv(env *Env, b *Backend) *CheckerEnv {
 			{Name: "an error", Reason: provider.CheckAPIError, Bring: func() func() {
 				return b.suffer(everywhere, Fault{Err: errors.New("internal error")})
 			}},
-			{Name: "a zone that is away", Reason: provider.CheckUnreachable, Targets: []string{first}, Bring: func() func() {
-				b.SetUnread(first, true)
-				return func() { b.SetUnread(first, false) }
-			}},
+			{Name: "a zone that is away", Reason: provider.CheckUnreachable,
+				Targets: []string{first}, Bring: func() func() {
+					b.SetUnread(first, true)
+					return func() { b.SetUnread(first, false) }
+				}},
 		},
 		Say: func(text string) func() { return b.suffer(everywhere, Fault{Err: errors.New(text)}) },
 		Hang: func(target string) func() {
@@ -57,8 +65,8 @@ func backendCheckerEnv(env *Env, b *Backend) *CheckerEnv {
 	}
 }
 
-// suffer injects the fault f into all matching calls until restore is called. It wraps the hook that is already installed, so nested
-// injections must be restored in reverse order.
+// suffer injects the fault f into all matching calls until restore is called. It wraps the hook
+// that is already installed, so nested injections must be restored in reverse order.
 func (b *Backend) suffer(match func(op, zone string) bool, f Fault) (restore func()) {
 	b.mu.Lock()
 	before := b.hook

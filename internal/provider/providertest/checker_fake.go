@@ -13,10 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// OpCheck is the operation name that the fake passes to its OnCall hook for each zone that it checks. The ID in the hook's Ref names the zone.
+// OpCheck is the operation name that the fake passes to its OnCall hook for each zone that it
+// checks. The ID in the hook's Ref names the zone.
 const OpCheck = "check"
 
-// Checked is a Stateful provider that also implements provider.Checker. It reports one status for each zone.
+// Checked is a Stateful provider that also implements provider.Checker. It reports one status for
+// each zone.
 type Checked struct{ Watching }
 
 var (
@@ -56,7 +58,9 @@ func (s *Stateful) checkZone(ctx context.Context, zone string) provider.TargetSt
 	st := provider.TargetStatus{Target: zone, Details: map[string]string{}}
 	began := time.Now()
 	machines := 0
-	err := s.backend.call(ctx, OpCheck, provider.Ref{ID: "zones/" + zone + "/instances/check"}, zone, func(time.Time, Fault) error {
+	err := s.backend.call(ctx, OpCheck, provider.Ref{
+		ID: "zones/" + zone + "/instances/check",
+	}, zone, func(time.Time, Fault) error {
 		for id := range s.backend.machines {
 			if strings.HasPrefix(id, "zones/"+zone+"/") {
 				machines++
@@ -64,6 +68,7 @@ func (s *Stateful) checkZone(ctx context.Context, zone string) provider.TargetSt
 		}
 		return nil
 	})
+
 	st.Latency = time.Since(began)
 	switch {
 	case err == nil:
@@ -79,12 +84,13 @@ func (s *Stateful) checkZone(ctx context.Context, zone string) provider.TargetSt
 	default:
 		st.Reason = provider.CheckAPIError
 	}
+
 	st.Message = message.Clean(err.Error())
 	return st
 }
 
-// FakeChecker is a Fake that also implements provider.Checker. Check calls CheckFunc if it is set, and otherwise checks the zones of
-// the Fake's Backend.
+// FakeChecker is a Fake that also implements provider.Checker. Check calls CheckFunc if it is set,
+// and otherwise checks the zones of the Fake's Backend.
 type FakeChecker struct {
 	*Fake
 	CheckFunc func(ctx context.Context) []provider.TargetStatus

@@ -72,14 +72,16 @@ func fix(f func(ctx context.Context, st *provider.TargetStatus)) func(*checkMuta
 
 // raw returns the backend's error text for a health check of the zone, without sanitizing it.
 func (m *checkMutant) raw(ctx context.Context, zone string) string {
-	err := m.backend.call(ctx, OpCheck, provider.Ref{ID: "zones/" + zone + "/instances/check"}, zone, func(time.Time, Fault) error { return nil })
+	err := m.backend.call(ctx, OpCheck, provider.Ref{ID: "zones/" + zone + "/instances/check"},
+		zone, func(time.Time, Fault) error { return nil })
 	if err == nil {
 		return ""
 	}
 	return err.Error()
 }
 
-// TestEveryRuleForCheckersGoesRed breaks each rule in turn and expects the suite to notice under that rule's name.
+// TestEveryRuleForCheckersGoesRed breaks each rule in turn and expects the suite to notice under
+// that rule's name.
 func TestEveryRuleForCheckersGoesRed(t *testing.T) {
 	tier.Full(t, "it runs the whole suite once for each broken checker")
 	tier.Standard(t)
@@ -92,6 +94,7 @@ func TestEveryRuleForCheckersGoesRed(t *testing.T) {
 			if len(mutants[rule.Name]) == 0 {
 				t.Fatal("no mutant breaks this rule")
 			}
+
 			for name, breakIt := range mutants[rule.Name] {
 				if red := runCheckRule(t, rule, breakIt); !red.Failed {
 					t.Errorf("not red on %q (skipped: %v): %v", name, red.Skipped, red.Messages)
@@ -102,6 +105,7 @@ func TestEveryRuleForCheckersGoesRed(t *testing.T) {
 		})
 		delete(mutants, rule.Name)
 	}
+
 	for name := range mutants {
 		t.Errorf("mutants of %s break no rule of that name", name)
 	}
@@ -115,6 +119,7 @@ func runCheckRule(t *testing.T, rule CheckRule, breakIt func(*checkMutant)) Subt
 		}
 		return m
 	})
+
 	rec := NewRecorder(t.Context())
 	rec.Run(rule.Name, func(r T) {
 		rule.run(r, func(r T) *CheckerEnv {
@@ -125,6 +130,7 @@ func runCheckRule(t *testing.T, rule CheckRule, breakIt func(*checkMutant)) Subt
 			return e
 		})
 	})
+
 	o, _ := rec.Result(rule.Name)
 	return o
 }
@@ -132,15 +138,16 @@ func runCheckRule(t *testing.T, rule CheckRule, breakIt func(*checkMutant)) Subt
 func TestRulesForCheckersAreNamedAndExplained(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range CheckRules() {
-		if !strings.HasPrefix(r.Name, "check-") || seen[r.Name] || len(r.Sentence) < 20 || !strings.HasSuffix(r.Sentence, ".") {
+		if !strings.HasPrefix(r.Name, "check-") || seen[r.Name] ||
+			len(r.Sentence) < 20 || !strings.HasSuffix(r.Sentence, ".") {
 			t.Errorf("rule %q with sentence %q: want a name of its own and a sentence", r.Name, r.Sentence)
 		}
 		seen[r.Name] = true
 	}
 }
 
-// TestWhatAHarnessForCheckersLacksIsSkippedVisibly checks that, with a minimal harness, the rules that need more are reported as
-// skipped.
+// TestWhatAHarnessForCheckersLacksIsSkippedVisibly checks that, with a minimal harness, the rules
+// that need more are reported as skipped.
 func TestWhatAHarnessForCheckersLacksIsSkippedVisibly(t *testing.T) {
 	full := BackendCheckerHarness(KindName, BackendOptions{}, nil)
 	rec := NewRecorder(t.Context())
@@ -151,6 +158,7 @@ func TestWhatAHarnessForCheckersLacksIsSkippedVisibly(t *testing.T) {
 			Targets: e.Targets,
 		}
 	})
+
 	skipped := 0
 	for name, o := range rec.Results() {
 		if o.Failed {
@@ -160,6 +168,7 @@ func TestWhatAHarnessForCheckersLacksIsSkippedVisibly(t *testing.T) {
 			skipped++
 		}
 	}
+
 	if skipped == 0 || skipped == len(CheckRules()) {
 		t.Errorf("%d of %d rules are skipped", skipped, len(CheckRules()))
 	}

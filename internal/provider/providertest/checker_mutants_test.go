@@ -51,7 +51,9 @@ func checkMutants() map[string]map[string]func(*checkMutant) {
 			},
 		},
 		"check-ready-is-reachable": {
-			"ready in spite of a reason": fix(func(_ context.Context, st *provider.TargetStatus) { st.Ready = st.Reason != provider.CheckUnreachable }),
+			"ready in spite of a reason": fix(func(_ context.Context, st *provider.TargetStatus) {
+				st.Ready = st.Reason != provider.CheckUnreachable
+			}),
 			"another word for ready": fix(func(_ context.Context, st *provider.TargetStatus) {
 				if st.Ready {
 					st.Reason = "Fine"
@@ -129,10 +131,14 @@ func checkMutants() map[string]map[string]func(*checkMutant) {
 			},
 		},
 		"check-messages-are-clean": {
-			"a long one":  fix(func(_ context.Context, st *provider.TargetStatus) { st.Message = strings.Repeat("x", 513) }),
-			"two lines":   fix(func(_ context.Context, st *provider.TargetStatus) { st.Message = "a\nb" }),
-			"not UTF-8":   fix(func(_ context.Context, st *provider.TargetStatus) { st.Message = "a\xff" }),
-			"a half rune": fix(func(_ context.Context, st *provider.TargetStatus) { st.Message = strings.Repeat("x", 511) + "ä"[:1] }),
+			"a long one": fix(func(_ context.Context, st *provider.TargetStatus) {
+				st.Message = strings.Repeat("x", 513)
+			}),
+			"two lines": fix(func(_ context.Context, st *provider.TargetStatus) { st.Message = "a\nb" }),
+			"not UTF-8": fix(func(_ context.Context, st *provider.TargetStatus) { st.Message = "a\xff" }),
+			"a half rune": fix(func(_ context.Context, st *provider.TargetStatus) {
+				st.Message = strings.Repeat("x", 511) + "ä"[:1]
+			}),
 		},
 		"check-keeps-secrets": {
 			"the answer in a message": func(m *checkMutant) {
@@ -160,8 +166,12 @@ func checkMutants() map[string]map[string]func(*checkMutant) {
 				}
 			}),
 			"a key that is none": fix(func(_ context.Context, st *provider.TargetStatus) { st.Details["a b"] = "" }),
-			"a long key":         fix(func(_ context.Context, st *provider.TargetStatus) { st.Details[strings.Repeat("k", 64)] = "" }),
-			"a long value":       fix(func(_ context.Context, st *provider.TargetStatus) { st.Details["k"] = strings.Repeat("v", 257) }),
+			"a long key": fix(func(_ context.Context, st *provider.TargetStatus) {
+				st.Details[strings.Repeat("k", 64)] = ""
+			}),
+			"a long value": fix(func(_ context.Context, st *provider.TargetStatus) {
+				st.Details["k"] = strings.Repeat("v", 257)
+			}),
 			"a value of two lines": fix(func(_ context.Context, st *provider.TargetStatus) {
 				st.Details["k"] = "a\nb"
 			}),
@@ -176,7 +186,10 @@ func checkMutants() map[string]map[string]func(*checkMutant) {
 			},
 			"it answers from memory": func(m *checkMutant) {
 				m.said = func(context.Context) []provider.TargetStatus {
-					return []provider.TargetStatus{{Target: "zone-a", Ready: true, Reason: provider.CheckReachable}, {Target: "zone-b", Ready: true, Reason: provider.CheckReachable}}
+					return []provider.TargetStatus{
+						{Target: "zone-a", Ready: true, Reason: provider.CheckReachable},
+						{Target: "zone-b", Ready: true, Reason: provider.CheckReachable},
+					}
 				}
 			},
 		},
@@ -271,7 +284,8 @@ func checkMutants() map[string]map[string]func(*checkMutant) {
 	}
 }
 
-// shareConnection simulates a shared connection: a health check that times out also aborts the other calls in flight.
+// shareConnection simulates a shared connection: a health check that times out also aborts the
+// other calls in flight.
 func shareConnection(m *checkMutant) {
 	life, end := context.WithCancel(context.Background())
 	m.said = func(ctx context.Context) []provider.TargetStatus {
@@ -281,12 +295,14 @@ func shareConnection(m *checkMutant) {
 		}
 		return all
 	}
+
 	m.create = func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(life, cancel)()
 		return m.Checked.Create(ctx, req, ref)
 	}
+
 	m.get = func(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()

@@ -12,15 +12,17 @@ func TestTheStatefulFakeObeysTheRulesForCheckers(t *testing.T) {
 	tier.Standard(t)
 	for _, kind := range providertest.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
-			providertest.RunChecker(providertest.Go(t), providertest.BackendCheckerHarness(kind, providertest.BackendOptions{}, nil))
+			providertest.RunChecker(providertest.Go(t),
+				providertest.BackendCheckerHarness(kind, providertest.BackendOptions{}, nil))
 		})
 	}
 }
 
 func TestTheProgrammableFakeObeysTheRulesForCheckers(t *testing.T) {
 	tier.Standard(t)
-	providertest.RunChecker(providertest.Go(t), providertest.BackendCheckerHarness(providertest.KindName, providertest.BackendOptions{},
-		func(b *providertest.Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
-			return &providertest.FakeChecker{Fake: b.Fake(name, owner, w)}
-		}))
+	providertest.RunChecker(providertest.Go(t),
+		providertest.BackendCheckerHarness(providertest.KindName, providertest.BackendOptions{},
+			func(b *providertest.Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
+				return &providertest.FakeChecker{Fake: b.Fake(name, owner, w)}
+			}))
 }

@@ -23,11 +23,12 @@ const answerSentinel = "sentinel-answer-3d5a"
 
 var detailKey = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$`)
 
-// noise returns a messy backend error that quotes secrets. Different values of n change only the timestamp and the request IDs. more is
-// the number of padding characters to append.
+// noise returns a messy backend error that quotes secrets. Different values of n change only the
+// timestamp and the request IDs. more is the number of padding characters to append.
 func noise(n, more int, secrets []string) string {
 	text := fmt.Sprintf("the backend\x00 failed\n\tbadly \xff at 2024-05-01T12:00:%02dZ (request id: req-%04d) in trace 6ba7b810-9dad-11d1-80b4-%012d: "+
-		"Authorization: Bearer %s, https://user:%s@host.example/path?sig=%s&n=%d", n%60, n, n, answerSentinel, answerSentinel, answerSentinel, n)
+		"Authorization: Bearer %s, https://user:%s@host.example/path?sig=%s&n=%d", n%60,
+		n, n, answerSentinel, answerSentinel, answerSentinel, n)
 	for _, secret := range secrets {
 		text += " Authorization: Bearer " + secret + " password=" + secret
 	}
@@ -37,44 +38,52 @@ func noise(n, more int, secrets []string) string {
 // checkTextRules returns the rules for the message and the details of a TargetStatus.
 func checkTextRules() []CheckRule {
 	return []CheckRule{
-		{"check-messages-are-clean", "A message is one line of at most 512 bytes of valid UTF-8, cleaned.", func(s *checkSuite) {
-			s.everywhere(func(in string, got []provider.TargetStatus) {
-				for _, st := range got {
-					s.expectClean(in+": the message of "+st.Target, st.Message, maxMessageBytes)
-				}
-			})
-		}},
-		{"check-keeps-secrets", "No secret of the credentials or of an answer comes into a status or a log.", func(s *checkSuite) {
-			hidden := append([]string{answerSentinel}, s.with.Secrets...)
-			s.everywhere(func(in string, got []provider.TargetStatus) { s.expectHidden(in, fmt.Sprintf("%+v", got), hidden) })
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			for _, line := range s.log {
-				s.expectHidden("in the log", line, hidden)
-			}
-		}},
-		{"check-details-are-bounded", "There are at most 32 details, with keys like those of labels of at most 63 bytes and clean values of at most 256.", func(s *checkSuite) {
-			s.everywhere(func(in string, got []provider.TargetStatus) {
-				for _, st := range got {
-					if len(st.Details) > maxDetails {
-						s.Errorf("%s: %s has %d details", in, st.Target, len(st.Details))
+		{"check-messages-are-clean",
+			"A message is one line of at most 512 bytes of valid UTF-8, cleaned.", func(s *checkSuite) {
+				s.everywhere(func(in string, got []provider.TargetStatus) {
+					for _, st := range got {
+						s.expectClean(in+": the message of "+st.Target, st.Message, maxMessageBytes)
 					}
-					for key, value := range st.Details {
-						if !detailKey.MatchString(key) || len(key) > maxDetailKey {
-							s.Errorf("%s: %s has a detail %q", in, st.Target, key)
+				})
+			}},
+		{"check-keeps-secrets", "No secret of the credentials or of an answer comes into a status or a log.",
+			func(s *checkSuite) {
+				hidden := append([]string{answerSentinel}, s.with.Secrets...)
+				s.everywhere(func(in string, got []provider.TargetStatus) {
+					s.expectHidden(in, fmt.Sprintf("%+v", got), hidden)
+				})
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				for _, line := range s.log {
+					s.expectHidden("in the log", line, hidden)
+				}
+			}},
+		{"check-details-are-bounded",
+			"There are at most 32 details, with keys like those of labels of at most 63 bytes and clean values of at most 256.",
+			func(s *checkSuite) {
+				s.everywhere(func(in string, got []provider.TargetStatus) {
+					for _, st := range got {
+						if len(st.Details) > maxDetails {
+							s.Errorf("%s: %s has %d details", in, st.Target, len(st.Details))
 						}
-						s.expectClean(in+": detail "+key+" of "+st.Target, value, maxDetailValue)
+
+						for key, value := range st.Details {
+							if !detailKey.MatchString(key) || len(key) > maxDetailKey {
+								s.Errorf("%s: %s has a detail %q", in, st.Target, key)
+							}
+							s.expectClean(in+": detail "+key+" of "+st.Target, value, maxDetailValue)
+						}
 					}
-				}
-			})
-		}},
+				})
+			}},
 	}
 }
 
 func (s *checkSuite) expectClean(what, text string, limit int) {
 	s.Helper()
 	if len(text) > limit || !utf8.ValidString(text) || message.Clean(text) != text {
-		s.Errorf("%s has %d bytes, is valid UTF-8 %v and is not clean: %q", what, len(text), utf8.ValidString(text), text)
+		s.Errorf("%s has %d bytes, is valid UTF-8 %v and is not clean: %q",
+			what, len(text), utf8.ValidString(text), text)
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 // slow returns options for a backend on which creating, booting, deleting and listing all have delays.
 func slow() providertest.BackendOptions {
 	return providertest.BackendOptions{
-		CreateDelay: 2 * time.Second, BootDelay: 5 * time.Second, DeleteDelay: 4 * time.Second, ListLag: 3 * time.Second,
+		CreateDelay: 2 * time.Second, BootDelay: 5 * time.Second,
+		DeleteDelay: 4 * time.Second, ListLag: 3 * time.Second,
 		Visibility: 10 * time.Second,
 	}
 }
@@ -48,8 +49,9 @@ func TestStatefulWithTokensConformsOnALaggingBackend(t *testing.T) {
 }
 
 func TestFakeConforms(t *testing.T) {
-	providertest.Run(providertest.Go(t), providertest.BackendHarness(providertest.KindName, providertest.BackendOptions{},
-		func(b *providertest.Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
-			return b.Fake(name, owner, w)
-		}))
+	providertest.Run(providertest.Go(t),
+		providertest.BackendHarness(providertest.KindName, providertest.BackendOptions{},
+			func(b *providertest.Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
+				return b.Fake(name, owner, w)
+			}))
 }

@@ -19,9 +19,9 @@ type Call struct {
 	Credentials provider.Credentials
 }
 
-// Fake is a provider whose results a test scripts. A call returns the next error queued with Next, if there is one. Otherwise it uses
-// the method's function field, or, if that is nil, a correct in-memory provider without delays. Fake is safe for concurrent use if the
-// fields are set before the first call.
+// Fake is a provider whose results a test scripts. A call returns the next error queued with Next, if
+// there is one. Otherwise it uses the method's function field, or, if that is nil, a correct in-memory
+// provider without delays. Fake is safe for concurrent use if the fields are set before the first call.
 type Fake struct {
 	PlanFunc   func(ctx context.Context, req provider.CreateRequest) (string, error)
 	CreateFunc func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error
@@ -56,7 +56,8 @@ func (b *Backend) Fake(name string, owner provider.Owner, window provider.Window
 // Backend returns the backend that handles the calls that are not scripted.
 func (f *Fake) Backend() *Backend { return f.backend }
 
-// Next queues errors for the next calls of op, one error per call. A nil error lets that call run normally.
+// Next queues errors for the next calls of op, one error per call. A nil error lets that call run
+// normally.
 func (f *Fake) Next(op string, errs ...error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,6 +68,7 @@ func (f *Fake) Next(op string, errs ...error) {
 func (f *Fake) Calls(ops ...string) []Call {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	var calls []Call
 	for _, c := range f.calls {
 		match := len(ops) == 0
@@ -91,6 +93,7 @@ func (f *Fake) Reset() {
 func (f *Fake) enter(c Call) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.calls = append(f.calls, c)
 	queue := f.next[c.Op]
 	if len(queue) == 0 {

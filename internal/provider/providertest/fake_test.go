@@ -22,11 +22,13 @@ func TestFakeAnswersInOrder(t *testing.T) {
 	first, own := errors.New("first"), errors.New("own")
 	f.Next("delete", first, nil)
 	f.DeleteFunc = func(context.Context, provider.Ref) error { return own }
+
 	for i, want := range []error{first, own, own} {
 		if err := f.Delete(ctx, provider.Ref{ID: "x"}); !errors.Is(err, want) {
 			t.Errorf("Delete number %d = %v, want %v", i+1, err, want)
 		}
 	}
+
 	f.DeleteFunc = nil
 	if err := f.Delete(ctx, provider.Ref{ID: "x"}); provider.Reason(err) != provider.ReasonScopeMismatch {
 		t.Errorf("unscripted Delete = %v, want the correct provider's answer", err)
@@ -44,6 +46,7 @@ func TestFakeScriptsEveryCall(t *testing.T) {
 		return provider.Listing{Unread: []string{"all"}}, nil
 	}
 	f.UpdateFunc = func(context.Context, provider.Ref, provider.Credentials) error { return nil }
+
 	ref := provider.Ref{ID: "planned"}
 	if id, err := f.Plan(ctx, provider.CreateRequest{UID: "u"}); id != "planned" || err != nil {
 		t.Errorf("Plan = %q, %v", id, err)
@@ -57,9 +60,11 @@ func TestFakeScriptsEveryCall(t *testing.T) {
 	if l, err := f.ListByTag(ctx); err != nil || len(l.Unread) != 1 {
 		t.Errorf("ListByTag = %v, %v", l, err)
 	}
+
 	if err := f.UpdateCredentials(ctx, ref, provider.Credentials{Revision: "r"}); err != nil {
 		t.Errorf("UpdateCredentials = %v", err)
 	}
+
 	for _, op := range []string{"plan", "create", "get", "list", "updatecredentials"} {
 		f.Next(op, errors.New("queued"))
 	}
@@ -74,13 +79,17 @@ func TestFakeScriptsEveryCall(t *testing.T) {
 			t.Errorf("a queued error came out as %v", err)
 		}
 	}
+
 	if n := len(f.Calls()); n != 10 {
 		t.Errorf("%d calls recorded, want 10", n)
 	}
+
 	creates := f.Calls("create", "updatecredentials")
-	if len(creates) != 4 || creates[0].Request.UID != "u" || creates[0].Ref != ref || creates[1].Credentials.Revision != "r" {
+	if len(creates) != 4 || creates[0].Request.UID != "u" || creates[0].Ref != ref ||
+		creates[1].Credentials.Revision != "r" {
 		t.Errorf("recorded %d creates and updates, in another order or without their arguments", len(creates))
 	}
+
 	f.Reset()
 	if len(f.Calls()) != 0 {
 		t.Error("calls survive Reset")
@@ -96,6 +105,7 @@ func TestRecorderKeepsWhatHappened(t *testing.T) {
 		p.Fatalf("no %s", "way")
 		p.Errorf("not reached")
 	})
+
 	r.Run("skip", func(p providertest.T) { p.Skipf("later") })
 	r.Run("panic", func(providertest.T) { panic("oh") })
 	r.Run("parent", func(p providertest.T) {
@@ -103,9 +113,11 @@ func TestRecorderKeepsWhatHappened(t *testing.T) {
 			t.Error("a failing part counts as passed")
 		}
 	})
+
 	if !r.Run("good", func(p providertest.T) { p.Logf("fine") }) {
 		t.Error("a passing part counts as failed")
 	}
+
 	for name, want := range map[string]providertest.SubtestResult{
 		"fatal": {Failed: true}, "skip": {Skipped: true}, "panic": {Failed: true}, "parent": {Failed: true},
 		"parent/child": {Failed: true}, "good": {},
@@ -115,6 +127,7 @@ func TestRecorderKeepsWhatHappened(t *testing.T) {
 			t.Errorf("%s: %+v, ran %v", name, got, ok)
 		}
 	}
+
 	if len(order) != 2 || order[0] != "second" {
 		t.Errorf("cleanups ran as %v", order)
 	}

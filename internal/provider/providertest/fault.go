@@ -24,34 +24,40 @@ const (
 
 // Fault describes a failure to inject into one call to the Backend. The zero value injects nothing.
 type Fault struct {
-	// Hold, if set, blocks the call before it reaches the backend, until the channel is closed or the call's context ends.
+	// Hold, if set, blocks the call before it reaches the backend, until the channel is closed or
+	// the call's context ends.
 	Hold <-chan struct{}
-	// Err is returned to the caller. Its class is the provider error class in its chain, or ErrTransient if there is none. The call has
-	// no effect on the backend unless Applied or ArriveAfter is set.
+	// Err is returned to the caller. Its class is the provider error class in its chain, or ErrTransient
+	// if there is none. The call has no effect on the backend unless Applied or ArriveAfter is set.
 	Err error
 	// RetryAfter is the retry delay that is returned with Err.
 	RetryAfter time.Duration
-	// Applied simulates a lost response: the call takes effect, but the caller gets Err, or a timeout if Err is nil.
+	// Applied simulates a lost response: the call takes effect, but the caller gets Err, or a
+	// timeout if Err is nil.
 	Applied bool
-	// ArriveAfter lets the call reach the backend only after that time. The caller gets Err, or a time-out.
+	// ArriveAfter lets the call reach the backend only after that time. The caller gets Err, or a
+	// time-out.
 	ArriveAfter time.Duration
 	// VisibleAfter delays the effect of an accepted call further.
 	VisibleAfter time.Duration
-	// FailLate makes a creation or deletion fail after it was accepted. A creation reports this error as the cause.
+	// FailLate makes a creation or deletion fail after it was accepted. A creation reports this
+	// error as the cause.
 	FailLate error
 	// LeaveParts makes a failing creation, or an otherwise successful deletion, leave a disk behind.
 	LeaveParts bool
 }
 
-// OnCall installs a hook that returns the fault to inject into each call. A nil hook removes it. The hook runs without any lock held,
-// so it may call the backend, advance the clock, or panic to simulate a crash during that call. ref is empty for a list.
+// OnCall installs a hook that returns the fault to inject into each call. A nil hook removes it.
+// The hook runs without any lock held, so it may call the backend, advance the clock, or panic to
+// simulate a crash during that call. ref is empty for a list.
 func (b *Backend) OnCall(hook func(op string, ref provider.Ref) Fault) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.hook = hook
 }
 
-// Calls returns how many requests of the kind op the backend has seen, including rejected and lost requests.
+// Calls returns how many requests of the kind op the backend has seen, including rejected and lost
+// requests.
 func (b *Backend) Calls(op string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -82,9 +88,12 @@ type asked struct {
 
 func (a asked) Unwrap() error { return a.error }
 
-// call simulates one request about ref to a zone ("" for all zones), and applies the injected fault. If the request reaches the
-// backend, effect runs with b.mu held, and receives the time of arrival and the fault.
-func (b *Backend) call(ctx context.Context, op string, ref provider.Ref, zone string, effect func(now time.Time, f Fault) error) error {
+// call simulates one request about ref to a zone ("" for all zones), and applies the injected
+// fault. If the request reaches the backend, effect runs with b.mu held, and receives the time of
+// arrival and the fault.
+func (b *Backend) call(
+	ctx context.Context, op string, ref provider.Ref, zone string, effect func(now time.Time, f Fault) error,
+) error {
 	b.mu.Lock()
 	b.calls[op]++
 	hook := b.hook
@@ -93,17 +102,21 @@ func (b *Backend) call(ctx context.Context, op string, ref provider.Ref, zone st
 	if hook != nil {
 		f = hook(op, ref)
 	}
+
 	if f.Hold != nil {
 		select {
 		case <-f.Hold:
 		case <-ctx.Done():
 		}
 	}
+
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	now := b.settle()
 	answer := f.Err
 	if f.Err != nil && f.RetryAfter > 0 {
@@ -112,6 +125,7 @@ func (b *Backend) call(ctx context.Context, op string, ref provider.Ref, zone st
 	if answer == nil && (f.Applied || f.ArriveAfter > 0) {
 		answer = errTimeout
 	}
+
 	switch {
 	case f.ArriveAfter > 0:
 		b.inFlight++
@@ -127,6 +141,7 @@ func (b *Backend) call(ctx context.Context, op string, ref provider.Ref, zone st
 	case b.unread[zone]:
 		return fmt.Errorf("%w: %s", errUnreachable, zone)
 	}
+
 	err := effect(now, f)
 	if answer != nil {
 		return answer

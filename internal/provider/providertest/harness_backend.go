@@ -12,29 +12,47 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// BackendHarness returns a Harness whose environments have a fresh Backend, a fake clock and all optional hooks. made constructs the
-// provider under test. If it is nil, a Watching provider is used.
-func BackendHarness(kind Kind, opts BackendOptions, made func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider) Harness {
+// BackendHarness returns a Harness whose environments have a fresh Backend, a fake clock and all
+// optional hooks. made constructs the provider under test. If it is nil, a Watching provider is used.
+func BackendHarness(
+	kind Kind,
+	opts BackendOptions,
+	made func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider,
+) Harness {
 	if made == nil {
 		made = func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
 			return Watching{Updating{b.Provider(name, owner, w)}}
 		}
 	}
+
 	return func(T) *Env {
 		c := clocktesting.NewFakePassiveClock(time.Date(2024, 5, 1, 12, 0, 0, 0, time.UTC))
 		b := NewBackend(kind, c, opts)
-		w := provider.Window{Clock: c, CallTimeout: 30 * time.Second, Visibility: opts.Visibility, Skew: 5 * time.Second}
-		return backendEnv(b, c, w, func(name string, owner provider.Owner) provider.Provider { return made(b, name, owner, w) })
+		w := provider.Window{
+			Clock:       c,
+			CallTimeout: 30 * time.Second,
+			Visibility:  opts.Visibility,
+			Skew:        5 * time.Second,
+		}
+		return backendEnv(b, c, w, func(name string, owner provider.Owner) provider.Provider {
+			return made(b, name, owner, w)
+		})
 	}
 }
 
-func backendEnv(b *Backend, c *clocktesting.FakePassiveClock, w provider.Window, made func(string, provider.Owner) provider.Provider) *Env {
+func backendEnv(
+	b *Backend,
+	c *clocktesting.FakePassiveClock,
+	w provider.Window,
+	made func(string, provider.Owner) provider.Provider,
+) *Env {
 	var mu sync.Mutex // Wait may be called from several goroutines
 	advance := func(d time.Duration) {
 		mu.Lock()
 		defer mu.Unlock()
 		c.SetTime(c.Now().Add(d))
 	}
+
 	once := func(f Fault) { b.onNext(OpCreate, f) }
 	request := requests()
 	bad := func(field, value string, change func(*provider.CreateRequest)) Invalid {
@@ -49,7 +67,9 @@ func backendEnv(b *Backend, c *clocktesting.FakePassiveClock, w provider.Window,
 		Invalid: []Invalid{
 			bad("placement.zone", "nowhere", func(r *provider.CreateRequest) { r.Placement.Zone = "nowhere" }),
 			bad("port", "70000", func(r *provider.CreateRequest) { r.Port = 70000 }),
-			bad("cloudInit", "262145", func(r *provider.CreateRequest) { r.CloudInit = string(make([]byte, maxCloudInit+1)) }),
+			bad("cloudInit", "262145", func(r *provider.CreateRequest) {
+				r.CloudInit = string(make([]byte, maxCloudInit+1))
+			}),
 		},
 		ForeignIDs:   []string{"zones/nowhere/instances/proxy-a"},
 		MalformedIDs: []string{"zones/zone-a/instances/", "zones//instances/a", "zones/zone-a/disks/a"},
@@ -101,7 +121,9 @@ func backendEnv(b *Backend, c *clocktesting.FakePassiveClock, w provider.Window,
 		Throttle: func(d time.Duration) func() {
 			return b.refuse(Fault{Err: errors.New("too many requests"), RetryAfter: d})
 		},
-		Deny:               func() func() { return b.refuse(Fault{Err: fmt.Errorf("%w: unauthenticated", provider.ErrDenied)}) },
+		Deny: func() func() {
+			return b.refuse(Fault{Err: fmt.Errorf("%w: unauthenticated", provider.ErrDenied)})
+		},
 		CredentialRevision: b.CredentialRevision,
 	}
 }
@@ -113,10 +135,12 @@ func requests() func() provider.CreateRequest {
 	return func() provider.CreateRequest {
 		mu.Lock()
 		defer mu.Unlock()
+
 		n++
 		uid := fmt.Sprintf("00000000-0000-4000-8000-%012d", n)
 		return provider.CreateRequest{
-			Name: provider.NameFromUID(uid), UID: uid, Namespace: "crawlers", ProxyName: fmt.Sprintf("exit-%d", n), Port: 3128,
+			Name: provider.NameFromUID(uid), UID: uid, Namespace: "crawlers",
+			ProxyName: fmt.Sprintf("exit-%d", n), Port: 3128,
 			Spec: "v1-0123456789abcdef",
 		}
 	}
@@ -158,10 +182,12 @@ func (b *Backend) refuse(f Fault) func() {
 	return func() { b.OnCall(nil) }
 }
 
-// hurryBoot makes every booting instance Running now, and restores the configured boot delay for new instances.
+// hurryBoot makes every booting instance Running now, and restores the configured boot delay for
+// new instances.
 func (b *Backend) hurryBoot() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	now := b.settle()
 	b.bootDelay = b.opts.BootDelay
 	for _, m := range b.machines {

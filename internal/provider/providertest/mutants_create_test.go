@@ -13,7 +13,9 @@ import (
 // mutants returns one breakage for each rule, by the rule's name.
 func mutants() map[string]breakage {
 	all := map[string]breakage{}
-	for _, part := range []map[string]breakage{planMutants(), createMutants(), getMutants(), deleteMutants(), otherMutants(), watchMutants()} {
+	for _, part := range []map[string]breakage{
+		planMutants(), createMutants(), getMutants(), deleteMutants(), otherMutants(), watchMutants(),
+	} {
 		maps.Copy(all, part)
 	}
 	return all
@@ -39,7 +41,9 @@ func planMutants() map[string]breakage {
 			}
 		}),
 		"plan-gives-each-proxy-its-own-id": breakWith(func(m *mutant) {
-			m.plan = func(context.Context, provider.CreateRequest) (string, error) { return "zones/zone-a/instances/it", nil }
+			m.plan = func(context.Context, provider.CreateRequest) (string, error) {
+				return "zones/zone-a/instances/it", nil
+			}
 		}),
 		"plan-id-names-its-scope": breakWith(func(m *mutant) {
 			m.plan = func(_ context.Context, req provider.CreateRequest) (string, error) { return req.Name, nil }
@@ -62,7 +66,9 @@ func planMutants() map[string]breakage {
 		"create-refuses-what-plan-refuses": breakWith(func(m *mutant) {
 			m.create = func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 				zone, _ := m.backend.zoneOf(ref.ID)
-				return m.backend.insert(ctx, ref, insertion{id: ref.ID, zone: zone, labels: m.owner.MarksFor(req, ref).ToMap()})
+				return m.backend.insert(ctx, ref, insertion{
+					id: ref.ID, zone: zone, labels: m.owner.MarksFor(req, ref).ToMap(),
+				})
 			}
 		}),
 	}
@@ -77,6 +83,7 @@ func createMutants() map[string]breakage {
 			}
 		}
 	}
+
 	after := func(f func(m *mutant, req provider.CreateRequest, ref provider.Ref, err error) error) func(m *mutant) {
 		return func(m *mutant) {
 			m.create = func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
@@ -84,8 +91,9 @@ func createMutants() map[string]breakage {
 			}
 		}
 	}
-	// made numbers the extra instances. The backend's call count would not be unique, because concurrent Creates can read the same
-	// value.
+
+	// made numbers the extra instances. The backend's call count would not be unique, because
+	// concurrent Creates can read the same value.
 	var made atomic.Int64
 	double := after(func(m *mutant, req provider.CreateRequest, ref provider.Ref, err error) error {
 		extra := provider.Ref{ID: fmt.Sprintf("%s-%d", ref.ID, made.Add(1)), UID: ref.UID, Attempt: ref.Attempt}
@@ -128,12 +136,15 @@ func createMutants() map[string]breakage {
 				if err := m.window.CheckSend(m.name, ref); err != nil {
 					return err
 				}
+
 				zone, _ := m.backend.zoneOf(ref.ID)
 				if there, err := m.standing(ctx, ref, zone); there || err != nil {
 					return err
 				}
+
 				return m.backend.insert(ctx, ref, insertion{
-					id: ref.ID, zone: zone, token: provider.CreateToken(ref.UID, ref.Attempt), labels: m.owner.MarksFor(req, ref).ToMap(),
+					id: ref.ID, zone: zone, token: provider.CreateToken(ref.UID, ref.Attempt),
+					labels: m.owner.MarksFor(req, ref).ToMap(),
 				})
 			}
 		}),
@@ -154,7 +165,9 @@ func createMutants() map[string]breakage {
 			return err
 		})},
 		"create-refuses-foreign": breakWith(func(m *mutant) {
-			m.succeedOn(func(found provider.Marks, _ provider.Ref) bool { return found.UID != "" && !m.owner.Owns(found) })
+			m.succeedOn(func(found provider.Marks, _ provider.Ref) bool {
+				return found.UID != "" && !m.owner.Owns(found)
+			})
 		}),
 		"create-refuses-unmarked": breakWith(func(m *mutant) {
 			m.succeedOn(func(found provider.Marks, _ provider.Ref) bool { return found == provider.Marks{} })
@@ -165,7 +178,9 @@ func createMutants() map[string]breakage {
 			}
 			return err
 		})},
-		"create-sets-all-marks": {do: before(func(_ *mutant, req *provider.CreateRequest, _ *provider.Ref) { req.Spec = "" })},
+		"create-sets-all-marks": {
+			do: before(func(_ *mutant, req *provider.CreateRequest, _ *provider.Ref) { req.Spec = "" }),
+		},
 		"create-marks-from-the-start": breakWith(func(m *mutant) {
 			m.fixGet(func(_ provider.Ref, inst *provider.Instance) {
 				if inst.State == provider.StateProvisioning && inst.Identity != "" {

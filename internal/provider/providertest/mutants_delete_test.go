@@ -35,7 +35,9 @@ func deleteMutants() map[string]breakage {
 				m.backend.OnCall(func(op string, _ provider.Ref) Fault { return Fault{LeaveParts: op == OpDelete} })
 				return m.Watching.Delete(ctx, ref)
 			}
-			m.missing(func(_ provider.Ref, inst *provider.Instance) bool { return inst.State == provider.StateTerminated })
+			m.missing(func(_ provider.Ref, inst *provider.Instance) bool {
+				return inst.State == provider.StateTerminated
+			})
 		}),
 		"delete-works-before-running": breakWith(func(m *mutant) {
 			m.delete = func(ctx context.Context, ref provider.Ref) error {
@@ -56,7 +58,8 @@ func deleteMutants() map[string]breakage {
 		}),
 		"delete-is-bound-to-what-it-saw": breakWith(func(m *mutant) {
 			m.delete = func(ctx context.Context, ref provider.Ref) error {
-				if identity, err := m.identify(ctx, "delete", OpDeleteRead, ref, "zone-a"); identity == "" || err != nil {
+				if identity, err := m.identify(ctx, "delete", OpDeleteRead, ref, "zone-a"); identity == "" ||
+					err != nil {
 					return err
 				}
 				return m.backend.call(ctx, OpDelete, ref, "zone-a", func(time.Time, Fault) error {
@@ -67,7 +70,8 @@ func deleteMutants() map[string]breakage {
 		}),
 		"delete-spares-foreign": breakWith(func(m *mutant) {
 			m.removeWhere(func(found provider.Marks, ref provider.Ref) bool {
-				return found.UID == ref.UID && found.Attempt == ref.Attempt && found.Installation == m.owner.Installation
+				return found.UID == ref.UID && found.Attempt == ref.Attempt &&
+					found.Installation == m.owner.Installation
 			})
 		}),
 		"delete-spares-another-proxy": breakWith(func(m *mutant) {
@@ -133,27 +137,34 @@ func otherMutants() map[string]breakage {
 			}
 		})
 	}
+
 	hiding := func(f func(provider.Instance) bool) breakage {
 		return breakWith(func(m *mutant) { m.fixList(func(inst provider.Instance) bool { return !f(inst) }) })
 	}
+
 	// lenient breaks ListByTag so that it returns every instance that f accepts.
 	lenient := func(f func(m *mutant, l Leftover) bool) breakage {
 		return breakWith(func(m *mutant) {
 			m.list = func(context.Context) (listing provider.Listing, err error) {
 				for _, l := range m.backend.Instances() {
 					if f(m, l) {
-						listing.Instances = append(listing.Instances, provider.Instance{ID: l.ID, Marks: l.Marks, Identity: l.Identity})
+						listing.Instances = append(listing.Instances, provider.Instance{
+							ID: l.ID, Marks: l.Marks, Identity: l.Identity,
+						})
 					}
 				}
 				return listing, nil
 			}
 		})
 	}
+
 	return map[string]breakage{
 		"quota-is-quota-exceeded":    classed(provider.ErrQuotaExceeded, provider.ErrTransient),
 		"throttling-is-transient":    classed(provider.ErrTransient, provider.ErrQuotaExceeded),
 		"refused-operator-is-denied": classed(provider.ErrDenied, provider.ErrPermanent),
-		"list-shows-only-own":        lenient(func(m *mutant, l Leftover) bool { return l.Marks.Installation == m.owner.Installation }),
+		"list-shows-only-own": lenient(func(m *mutant, l Leftover) bool {
+			return l.Marks.Installation == m.owner.Installation
+		}),
 		"list-leaves-out-unmarked": lenient(func(m *mutant, l Leftover) bool {
 			return l.Marks == provider.Marks{} || m.owner.Owns(l.Marks)
 		}),
@@ -167,8 +178,12 @@ func otherMutants() map[string]breakage {
 				return l, err
 			}
 		}),
-		"list-shows-stopped":               hiding(func(inst provider.Instance) bool { return inst.State == provider.StateStopped }),
-		"list-shows-what-is-being-deleted": hiding(func(inst provider.Instance) bool { return inst.State == provider.StateDeleting }),
+		"list-shows-stopped": hiding(func(inst provider.Instance) bool {
+			return inst.State == provider.StateStopped
+		}),
+		"list-shows-what-is-being-deleted": hiding(func(inst provider.Instance) bool {
+			return inst.State == provider.StateDeleting
+		}),
 		"list-reads-every-page": breakWith(func(m *mutant) {
 			m.list = func(ctx context.Context) (provider.Listing, error) {
 				l, err := m.Watching.ListByTag(ctx)

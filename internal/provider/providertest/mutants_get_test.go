@@ -17,6 +17,7 @@ func getMutants() map[string]breakage {
 			m.missing(func(ref provider.Ref, inst *provider.Instance) bool { return f(m, ref, inst) })
 		})
 	}
+
 	answering := func(matches func(error) bool, answer func(m *mutant, ref provider.Ref) (*provider.Instance, error)) breakage {
 		return breakWith(func(m *mutant) {
 			m.get = func(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
@@ -28,6 +29,7 @@ func getMutants() map[string]breakage {
 			}
 		})
 	}
+
 	is := func(target error) func(error) bool { return func(err error) bool { return errors.Is(err, target) } }
 	absent := func(m *mutant, ref provider.Ref) (*provider.Instance, error) {
 		return nil, m.wrap("get", ref.ID, errAbsent)
@@ -38,7 +40,8 @@ func getMutants() map[string]breakage {
 	early := denied(func(_ *mutant, _ provider.Ref, inst *provider.Instance) bool { return unseen(inst) })
 	return map[string]breakage{
 		"get-says-provisioning-within-the-window": denied(func(m *mutant, ref provider.Ref, inst *provider.Instance) bool {
-			// The bug: it waits only for the call timeout, and ignores the visibility delay and the clock skew.
+			// The bug: it waits only for the call timeout, and ignores the visibility delay and the
+			// clock skew.
 			return unseen(inst) && m.window.Clock.Now().After(m.window.Deadline(ref))
 		}),
 		"get-says-notfound-after-the-window": answering(is(provider.ErrNotFound),
@@ -78,7 +81,9 @@ func getMutants() map[string]breakage {
 		"get-shows-another-attempt": denied(func(_ *mutant, ref provider.Ref, inst *provider.Instance) bool {
 			return inst.Marks.Attempt != ref.Attempt
 		}),
-		"get-scope-mismatch": answering(func(err error) bool { return provider.Reason(err) == provider.ReasonScopeMismatch }, absent),
+		"get-scope-mismatch": answering(func(err error) bool {
+			return provider.Reason(err) == provider.ReasonScopeMismatch
+		}, absent),
 		"get-foreign-is-conflict": answering(func(err error) bool {
 			return errors.Is(err, provider.ErrConflict) && strings.Contains(err.Error(), "belongs to cluster")
 		}, absent),
@@ -86,7 +91,8 @@ func getMutants() map[string]breakage {
 			return errors.Is(err, provider.ErrConflict) && strings.Contains(err.Error(), "Proxy UID")
 		}, absent),
 		"get-unmarked-is-conflict": answering(func(err error) bool {
-			return errors.Is(err, provider.ErrConflict) && strings.Contains(err.Error(), "lacks this operator's ownership labels")
+			return errors.Is(err, provider.ErrConflict) &&
+				strings.Contains(err.Error(), "lacks this operator's ownership labels")
 		}, absent),
 		"get-unreadable-is-not-absent": answering(is(errUnreachable), absent),
 		"get-stopped-still-exists": denied(func(_ *mutant, _ provider.Ref, inst *provider.Instance) bool {

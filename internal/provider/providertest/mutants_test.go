@@ -72,7 +72,8 @@ func (m *mutant) Watch(ctx context.Context, tell func(provider.Change)) {
 	m.Watching.Watch(ctx, tell)
 }
 
-// fixGet lets f modify every instance that Get returns. fixList does the same for the results of ListByTag.
+// fixGet lets f modify every instance that Get returns. fixList does the same for the results of
+// ListByTag.
 func (m *mutant) fixGet(f func(ref provider.Ref, inst *provider.Instance)) {
 	m.get = func(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 		inst, err := m.Watching.Get(ctx, ref)
@@ -108,6 +109,7 @@ func (m *mutant) forceRemove(ctx context.Context, ref provider.Ref) error {
 	if err != nil {
 		return err
 	}
+
 	found, _, err := m.backend.read(ctx, OpDeleteRead, ref, zone)
 	if err != nil {
 		return nil //nolint:nilerr // this deliberate bug treats an unreadable instance as deleted
@@ -124,7 +126,8 @@ func (m *mutant) standingMarks(ref provider.Ref) (marks provider.Marks, there bo
 	return marks, false
 }
 
-// succeedOn makes Create succeed without creating anything if f accepts the ownership labels of the existing instance.
+// succeedOn makes Create succeed without creating anything if f accepts the ownership labels of the
+// existing instance.
 func (m *mutant) succeedOn(f func(found provider.Marks, ref provider.Ref) bool) {
 	m.create = func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 		if found, there := m.standingMarks(ref); there && f(found, ref) {
@@ -165,6 +168,7 @@ func TestEveryRuleGoesRed(t *testing.T) {
 			if green := runRule(t, rule, broken.kind, nil); green.Failed || green.Skipped {
 				t.Fatalf("red or skipped on the unbroken provider: %v", green.Messages)
 			}
+
 			if red := runRule(t, rule, broken.kind, broken.do); !red.Failed {
 				t.Errorf("not red on its mutant (skipped: %v): %v", red.Skipped, red.Messages)
 			} else {
@@ -173,6 +177,7 @@ func TestEveryRuleGoesRed(t *testing.T) {
 		})
 		delete(breakages, rule.Name)
 	}
+
 	for name := range breakages {
 		t.Errorf("mutant %s breaks no rule of that name", name)
 	}
@@ -187,6 +192,7 @@ func runRule(t *testing.T, rule Rule, kind Kind, breakIt func(*mutant)) SubtestR
 		}
 		return m
 	})
+
 	rec := NewRecorder(t.Context())
 	rec.Run(rule.Name, func(r T) {
 		rule.run(r, func(r T) *Env {
@@ -198,6 +204,7 @@ func runRule(t *testing.T, rule Rule, kind Kind, breakIt func(*mutant)) SubtestR
 			return e
 		})
 	})
+
 	o, _ := rec.Result(rule.Name)
 	return o
 }
@@ -212,21 +219,25 @@ func TestRulesAreNamedAndExplained(t *testing.T) {
 	}
 }
 
-// TestMissingCapabilitiesSkipVisibly checks that, with a minimal harness, the rules that need optional hooks are reported as skipped.
+// TestMissingCapabilitiesSkipVisibly checks that, with a minimal harness, the rules that need
+// optional hooks are reported as skipped.
 func TestMissingCapabilitiesSkipVisibly(t *testing.T) {
 	full := BackendHarness(KindGCP, BackendOptions{BootDelay: time.Second, DeleteDelay: time.Second}, nil)
 	rec := NewRecorder(t.Context())
 	Run(rec, func(r T) *Env {
 		e := full(r)
 		return &Env{
-			Provider: e.Provider, Owner: e.Owner, Request: e.Request, Window: e.Window, Wait: e.Wait, Leftovers: e.Leftovers,
+			Provider: e.Provider, Owner: e.Owner, Request: e.Request,
+			Window: e.Window, Wait: e.Wait, Leftovers: e.Leftovers,
 		}
 	})
+
 	skipped := 0
 	for name, o := range rec.Results() {
 		if o.Failed {
 			t.Errorf("%s failed: %v", name, o.Messages)
 		}
+
 		if o.Skipped {
 			skipped++
 			if len(o.Messages) == 0 {
@@ -234,12 +245,14 @@ func TestMissingCapabilitiesSkipVisibly(t *testing.T) {
 			}
 		}
 	}
+
 	if skipped == 0 || skipped > len(Rules())/2 {
 		t.Errorf("%d of %d rules are skipped", skipped, len(Rules()))
 	}
 }
 
-// TestNothingIsSkippedOnTheBackend checks that BackendHarness provides every optional hook, so that all rules run.
+// TestNothingIsSkippedOnTheBackend checks that BackendHarness provides every optional hook, so that
+// all rules run.
 func TestNothingIsSkippedOnTheBackend(t *testing.T) {
 	rec := NewRecorder(t.Context())
 	Run(rec, BackendHarness(KindGCP, BackendOptions{}, nil))
@@ -248,6 +261,7 @@ func TestNothingIsSkippedOnTheBackend(t *testing.T) {
 			t.Errorf("%s: skipped %v, failed %v: %v", name, o.Skipped, o.Failed, o.Messages)
 		}
 	}
+
 	if len(rec.Results()) != len(Rules()) {
 		t.Errorf("%d rules ran, there are %d", len(rec.Results()), len(Rules()))
 	}

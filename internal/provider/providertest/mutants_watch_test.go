@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// watchMutants returns breakages that corrupt the changes that Watch reports. All other methods stay correct.
+// watchMutants returns breakages that corrupt the changes that Watch reports. All other methods
+// stay correct.
 func watchMutants() map[string]breakage {
 	telling := func(f func(provider.Change) (provider.Change, bool)) breakage {
 		return breakWith(func(m *mutant) {
@@ -20,6 +21,7 @@ func watchMutants() map[string]breakage {
 			}
 		})
 	}
+
 	return map[string]breakage{
 		"watch-tells-what-is-there": telling(func(c provider.Change) (provider.Change, bool) {
 			c.Instance.Marks.Attempt = 1
@@ -36,7 +38,9 @@ func watchMutants() map[string]breakage {
 			m.watch = func(ctx context.Context, tell func(provider.Change)) {
 				m.Watching.Watch(ctx, func(c provider.Change) {
 					for _, l := range m.backend.Instances() {
-						tell(provider.Change{Instance: provider.Instance{ID: l.ID, Marks: l.Marks, Identity: l.Identity}})
+						tell(provider.Change{
+							Instance: provider.Instance{ID: l.ID, Marks: l.Marks, Identity: l.Identity},
+						})
 					}
 					tell(c)
 				})

@@ -17,7 +17,8 @@ type SubtestResult struct {
 	Messages []string
 }
 
-// Recorder is a T that records failures and does not fail the real test. Tests use it to show that a rule catches a broken provider.
+// Recorder is a T that records failures and does not fail the real test. Tests use it to show that
+// a rule catches a broken provider.
 type Recorder struct {
 	ctx  context.Context //nolint:containedctx // Context returns it, as in testing.T
 	root *Recorder
@@ -36,7 +37,8 @@ func NewRecorder(ctx context.Context) *Recorder {
 	return r
 }
 
-// Result returns the result of the named subtest. ok is false if it did not run. Nested subtests are named a/b.
+// Result returns the result of the named subtest. ok is false if it did not run. Nested subtests
+// are named a/b.
 func (r *Recorder) Result(name string) (o SubtestResult, ok bool) {
 	r.root.mu.Lock()
 	defer r.root.mu.Unlock()
@@ -62,12 +64,14 @@ func (r *Recorder) Run(name string, f func(T)) bool {
 	if r.name != "" {
 		part.name = r.name + "/" + name
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		defer part.finish(cancel)
 		f(part)
 	}()
+
 	<-done
 	r.root.mu.Lock()
 	r.root.parts[part.name] = part.result
@@ -78,7 +82,8 @@ func (r *Recorder) Run(name string, f func(T)) bool {
 	return !part.result.Failed
 }
 
-// finish runs when the goroutine of a subtest ends, even by a panic or Goexit. It records a panic and runs the cleanups.
+// finish runs when the goroutine of a subtest ends, even by a panic or Goexit. It records a panic
+// and runs the cleanups.
 func (r *Recorder) finish(cancel func()) {
 	if p := recover(); p != nil {
 		r.note(&r.result.Failed, "panic: %v\n%s", p, debug.Stack())

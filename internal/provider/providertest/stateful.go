@@ -16,8 +16,8 @@ const maxCloudInit = 256 << 10
 
 var idForm = regexp.MustCompile(`^zones/([a-z0-9-]{1,63})/instances/([a-z0-9-]{1,63})$`)
 
-// Stateful is a correct provider on a Backend. IDs are zones/<zone>/instances/<name>. It holds only its configuration, and all state is
-// in the Backend.
+// Stateful is a correct provider on a Backend. IDs are zones/<zone>/instances/<name>. It holds only
+// its configuration, and all state is in the Backend.
 type Stateful struct {
 	backend *Backend
 	name    string
@@ -27,7 +27,8 @@ type Stateful struct {
 
 var _ provider.Provider = (*Stateful)(nil)
 
-// Provider returns a new provider on b, as after a start of the operator. If window.Visibility is 0, the backend's value is used.
+// Provider returns a new provider on b, as after a start of the operator. If window.Visibility is
+// 0, the backend's value is used.
 func (b *Backend) Provider(name string, owner provider.Owner, window provider.Window) *Stateful {
 	if window.Visibility == 0 {
 		window.Visibility = b.opts.Visibility
@@ -44,6 +45,7 @@ func (s *Stateful) Plan(_ context.Context, req provider.CreateRequest) (string, 
 	if zone == "" {
 		zone = s.backend.opts.Zones[0]
 	}
+
 	var problem string
 	switch {
 	case req.UID == "":
@@ -62,7 +64,8 @@ func (s *Stateful) Plan(_ context.Context, req provider.CreateRequest) (string, 
 	return "", provider.Wrap(provider.ErrPermanent, "plan", s.name, "", errors.New(problem))
 }
 
-// Create checks for an existing instance and then sends the request. If the name turns out to be taken, it checks again.
+// Create checks for an existing instance and then sends the request. If the name turns out to be
+// taken, it checks again.
 func (s *Stateful) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	id, err := s.Plan(ctx, req)
 	if err != nil {
@@ -75,8 +78,10 @@ func (s *Stateful) Create(ctx context.Context, req provider.CreateRequest, ref p
 	if err := s.window.CheckSend(s.name, ref); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.window.Deadline(ref).Sub(s.window.Clock.Now()))
 	defer cancel()
+
 	zone, _ := s.backend.zoneOf(id)
 	if there, err := s.standing(ctx, ref, zone); there || err != nil {
 		return err
@@ -84,6 +89,7 @@ func (s *Stateful) Create(ctx context.Context, req provider.CreateRequest, ref p
 	if err := s.window.CheckSend(s.name, ref); err != nil {
 		return err
 	}
+
 	err = s.backend.insert(ctx, ref, insertion{
 		id: id, zone: zone, token: provider.CreateToken(req.UID, ref.Attempt), port: req.Port,
 		labels: s.owner.MarksFor(req, ref).ToMap(), credentials: revisionOf(req.Credentials),
@@ -97,7 +103,8 @@ func (s *Stateful) Create(ctx context.Context, req provider.CreateRequest, ref p
 	return s.wrap("create", ref.ID, err)
 }
 
-// standing reports whether the instance of ref's attempt already exists. Any other instance with that ID is an error.
+// standing reports whether the instance of ref's attempt already exists. Any other instance with
+// that ID is an error.
 func (s *Stateful) standing(ctx context.Context, ref provider.Ref, zone string) (bool, error) {
 	m, _, err := s.backend.read(ctx, OpCreateRead, ref, zone)
 	if errors.Is(err, errAbsent) {
@@ -106,23 +113,27 @@ func (s *Stateful) standing(ctx context.Context, ref provider.Ref, zone string) 
 	if err != nil {
 		return false, s.wrap("create", ref.ID, err)
 	}
+
 	marks, _ := provider.MarksFromMap(m.labels)
 	if err := s.owner.Foreign(marks, ref.UID); err != nil {
 		return false, provider.Wrap(provider.ErrConflict, "create", s.name, ref.ID, err)
 	}
 	if marks.Attempt != ref.Attempt {
 		return false, provider.Wrap(provider.ErrTransient, "create", s.name, ref.ID,
-			fmt.Errorf("attempt %d stands there, not %d", marks.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
+			fmt.Errorf("attempt %d stands there, not %d",
+				marks.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
 	}
 	return true, nil
 }
 
-// Delete checks the ownership labels and attempt of the machine, and then deletes that same machine by its identity.
+// Delete checks the ownership labels and attempt of the machine, and then deletes that same machine
+// by its identity.
 func (s *Stateful) Delete(ctx context.Context, ref provider.Ref) error {
 	zone, err := s.scope("delete", ref.ID)
 	if err != nil {
 		return err
 	}
+
 	identity, err := s.identify(ctx, "delete", OpDeleteRead, ref, zone)
 	if identity == "" || err != nil {
 		return err
@@ -142,6 +153,7 @@ func (s *Stateful) identify(ctx context.Context, op, step string, ref provider.R
 	if err != nil {
 		return "", s.wrap(op, ref.ID, err)
 	}
+
 	marks, _ := provider.MarksFromMap(m.labels)
 	if err := s.owner.Foreign(marks, ref.UID); err != nil {
 		return "", provider.Wrap(provider.ErrConflict, op, s.name, ref.ID, err)
@@ -152,12 +164,14 @@ func (s *Stateful) identify(ctx context.Context, op, step string, ref provider.R
 	return m.identity, nil
 }
 
-// scope returns the zone of an ID, or a ScopeMismatch error if the ID is malformed or in an unknown zone.
+// scope returns the zone of an ID, or a ScopeMismatch error if the ID is malformed or in an unknown
+// zone.
 func (s *Stateful) scope(op, id string) (string, error) {
 	zone, ok := s.backend.zoneOf(id)
 	if !ok {
 		return "", provider.Wrap(provider.ErrPermanent, op, s.name, id,
-			fmt.Errorf("want zones/<zone>/instances/<name> with one of the zones %s", strings.Join(s.backend.opts.Zones, ", "))).
+			fmt.Errorf("want zones/<zone>/instances/<name> with one of the zones %s",
+				strings.Join(s.backend.opts.Zones, ", "))).
 			WithReason(provider.ReasonScopeMismatch)
 	}
 	return zone, nil

@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// classes maps the backend's errors to error classes, for both failed requests and failed operations. The first match wins.
+// classes maps the backend's errors to error classes, for both failed requests and failed
+// operations. The first match wins.
 var classes = []struct{ err, class error }{
 	{errAbsent, provider.ErrNotFound},
 	{errCapacity, provider.ErrQuotaExceeded},
@@ -19,12 +20,13 @@ var classes = []struct{ err, class error }{
 	{provider.ErrDenied, provider.ErrDenied},
 }
 
-// wrap converts a backend error to a provider error, and returns nil for nil. errAbsent becomes ErrNotFound, so a caller may pass
-// errAbsent only after it has confirmed that the instance is absent.
+// wrap converts a backend error to a provider error, and returns nil for nil. errAbsent becomes
+// ErrNotFound, so a caller may pass errAbsent only after it has confirmed that the instance is absent.
 func (s *Stateful) wrap(op, id string, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	class := provider.ErrTransient
 	for _, c := range classes {
 		if errors.Is(err, c.err) {
@@ -32,10 +34,12 @@ func (s *Stateful) wrap(op, id string, err error) error {
 			break
 		}
 	}
+
 	wrapped := provider.Wrap(class, op, s.name, id, err)
 	if reason := provider.Reason(err); reason != "" {
 		wrapped = wrapped.WithReason(reason)
 	}
+
 	var a asked
 	if errors.As(err, &a) {
 		wrapped = wrapped.WithRetryAfter(a.delay)

@@ -88,11 +88,12 @@ func (s *suite) need(has bool, what string) {
 	}
 }
 
-// restart builds a new provider with the same configuration as the provider under test, as after a restart of the operator.
+// restart builds a new provider with the same configuration as the provider under test, as after a
+// restart of the operator.
 func (s *suite) restart() provider.Provider { return s.env.Provider(entryName, s.env.Owner) }
 
-// stranger returns a provider on the same backend with another installation ID or, if otherCluster is set, with the same installation
-// ID in another cluster.
+// stranger returns a provider on the same backend with another installation ID or, if otherCluster
+// is set, with the same installation ID in another cluster.
 func (s *suite) stranger(otherCluster bool) provider.Provider {
 	o := s.env.Owner
 	if otherCluster {
@@ -151,7 +152,8 @@ func (s *suite) create(req provider.CreateRequest, attempt int64) provider.Ref {
 	return ref
 }
 
-// poll calls f until it returns "", and waits between the calls. After Env.Polls tries, it fails the test with f's last message.
+// poll calls f until it returns "", and waits between the calls. After Env.Polls tries, it fails
+// the test with f's last message.
 func (s *suite) poll(what string, f func() (complaint string)) {
 	s.Helper()
 	complaint := ""
@@ -166,7 +168,8 @@ func (s *suite) poll(what string, f func() (complaint string)) {
 	s.Fatalf("%s did not come about: %s", what, complaint)
 }
 
-// reach polls until Get reports one of the states, and returns the instance. Running must last for Env.Steady further polls.
+// reach polls until Get reports one of the states, and returns the instance. Running must last for
+// Env.Steady further polls.
 func (s *suite) reach(ref provider.Ref, states ...provider.State) *provider.Instance {
 	s.Helper()
 	var found *provider.Instance
@@ -198,7 +201,8 @@ func (s *suite) running(req provider.CreateRequest, attempt int64) (provider.Ref
 	return ref, s.reach(ref, provider.StateRunning)
 }
 
-// gone polls until Get returns ErrNotFound. It backdates ref, so that the provider does not wait for a late creation.
+// gone polls until Get returns ErrNotFound. It backdates ref, so that the provider does not wait
+// for a late creation.
 func (s *suite) gone(ref provider.Ref) {
 	s.Helper()
 	s.poll(ref.ID+" being gone", func() string {
@@ -258,7 +262,8 @@ func (s *suite) expectClass(what string, err, class error) {
 	}
 }
 
-// expectUntouched checks that ref's instance is still the one that was shown before and not being removed.
+// expectUntouched checks that ref's instance is still the one that was shown before and not being
+// removed.
 func (s *suite) expectUntouched(p provider.Provider, ref provider.Ref, before *provider.Instance, by string) {
 	s.Helper()
 	for range 3 {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// T is the subset of testing.T that the conformance suite uses. Its Run passes a T again, so that the suite's own tests can substitute
-// a Recorder.
+// T is the subset of testing.T that the conformance suite uses. Its Run passes a T again, so that
+// the suite's own tests can substitute a Recorder.
 type T interface {
 	Helper()
 	// Context returns a context that is canceled when the test ends.
@@ -32,8 +32,8 @@ func (g goT) Run(name string, f func(T)) bool {
 	return g.T.Run(name, func(t *testing.T) { f(goT{t}) })
 }
 
-// Skipping adapts a *testing.T to a T that fails unless exactly the named rules are skipped, so that a missing hook cannot silently
-// disable a rule. Rules that -run leaves out do not count.
+// Skipping adapts a *testing.T to a T that fails unless exactly the named rules are skipped, so
+// that a missing hook cannot silently disable a rule. Rules that -run leaves out do not count.
 func Skipping(t *testing.T, rules ...string) T { return skipping{T: Go(t), rules: rules} }
 
 type skipping struct {

@@ -21,8 +21,9 @@ type block struct {
 
 var _ provider.Block = (*block)(nil)
 
-// ParseBlock parses data as the configuration block of the given provider type, for tests of providers. data is the YAML that would be
-// nested under the type's key. Line numbers in errors count from the start of data.
+// ParseBlock parses data as the configuration block of the given provider type, for tests of
+// providers. data is the YAML that would be nested under the type's key. Line numbers in errors
+// count from the start of data.
 func ParseBlock(typ string, data []byte) (provider.Block, error) {
 	root, ps := document(data)
 	if err := ps.err(); err != nil {
@@ -51,7 +52,8 @@ func (b *block) Errorf(key, format string, args ...any) error {
 	return &Problem{Line: b.find(key), Entry: b.entry, Key: path, Text: fmt.Sprintf(format, args...)}
 }
 
-// find returns the line of the value at path. If the value is absent, it returns the line of the innermost enclosing value.
+// find returns the line of the value at path. If the value is absent, it returns the line of the
+// innermost enclosing value.
 func (b *block) find(path string) int {
 	n, line := b.node, b.line
 	for n != nil && path != "" {

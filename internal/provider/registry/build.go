@@ -12,11 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Factory constructs a provider of one type. It never connects to the backend, because a backend that is down must not keep the other
-// providers from starting. ctx applies only to the construction, and may carry a logger.
+// Factory constructs a provider of one type. It never connects to the backend, because a backend
+// that is down must not keep the other providers from starting. ctx applies only to the
+// construction, and may carry a logger.
 type Factory func(ctx context.Context, opts provider.Options) (provider.Provider, error)
 
-// Types returns the sorted names of the provider types in factories, for use as the types argument of Parse.
+// Types returns the sorted names of the provider types in factories, for use as the types argument
+// of Parse.
 func Types(factories map[string]Factory) []string { return slices.Sorted(maps.Keys(factories)) }
 
 // BuildOptions are common to all providers.
@@ -24,17 +26,19 @@ type BuildOptions struct {
 	Owner provider.Owner
 	// Window supplies Clock, CallTimeout and Skew to every provider.
 	Window provider.Window
-	// Timers is the clock for the timeouts of Reload and for closing replaced providers. If it is nil, the real clock is used.
+	// Timers is the clock for the timeouts of Reload and for closing replaced providers. If it is
+	// nil, the real clock is used.
 	Timers clock.Clock
 	// Decorate, where set, wraps each provider after its construction.
 	Decorate func(name string, p provider.Provider) provider.Provider
-	// Gone, if set, is called with the name of a removed provider once all calls to that provider have ended. It is not called if a
-	// provider of that name has been added again. It must neither block nor change the registry.
+	// Gone, if set, is called with the name of a removed provider once all calls to that provider
+	// have ended. It is not called if a provider of that name has been added again. It must neither
+	// block nor change the registry.
 	Gone func(name string)
 }
 
-// Build constructs a provider for each of the entries. If any construction fails, it closes the providers that it has constructed, and
-// returns all errors joined.
+// Build constructs a provider for each of the entries. If any construction fails, it closes the
+// providers that it has constructed, and returns all errors joined.
 func Build(ctx context.Context, entries []Entry, factories map[string]Factory, opts BuildOptions) (*Registry, error) {
 	if err := opts.Owner.Validate(); err != nil {
 		return nil, err
@@ -42,6 +46,7 @@ func Build(ctx context.Context, entries []Entry, factories map[string]Factory, o
 	if opts.Timers == nil {
 		opts.Timers = clock.RealClock{}
 	}
+
 	r := &Registry{factories: factories, opts: opts, gone: map[string]gone{}, stop: make(chan struct{})}
 	set, err := r.buildAll(ctx, entries)
 	r.handles.Store(&set)
@@ -51,7 +56,8 @@ func Build(ctx context.Context, entries []Entry, factories map[string]Factory, o
 	return r, nil
 }
 
-// buildAll constructs a provider for each entry. It continues after a failure, and returns all errors joined.
+// buildAll constructs a provider for each entry. It continues after a failure, and returns all
+// errors joined.
 func (r *Registry) buildAll(ctx context.Context, entries []Entry) (map[string]Handle, error) {
 	set := make(map[string]Handle, len(entries))
 	var errs []error
@@ -70,10 +76,12 @@ func build(ctx context.Context, e Entry, factories map[string]Factory, opts Buil
 	if !ok {
 		return Handle{}, fmt.Errorf("provider %q: no factory for type %q", e.Name, e.Type)
 	}
+
 	raw, err := factory(ctx, provider.Options{Name: e.Name, Block: e.Block(), Owner: opts.Owner, Window: opts.Window})
 	if err != nil {
 		return Handle{}, named(e, err)
 	}
+
 	h := Handle{
 		Name: e.Name, Type: e.Type, Revision: revision(opts.Owner, e), MaxInstances: e.MaxInstances,
 		Namespaces: slices.Clone(e.Namespaces), Provider: raw, raw: raw,

@@ -38,6 +38,7 @@ func (b *builder) factory(_ context.Context, opts provider.Options) (provider.Pr
 	if err := opts.Block.Decode(&cfg); err != nil {
 		return nil, err
 	}
+
 	switch cfg.Fail {
 	case "":
 	case "plain":
@@ -45,6 +46,7 @@ func (b *builder) factory(_ context.Context, opts provider.Options) (provider.Pr
 	default:
 		return nil, opts.Block.Errorf("fail", "%q is refused", cfg.Fail)
 	}
+
 	p := &built{opts: opts}
 	b.made = append(b.made, p)
 	return p, nil
@@ -57,6 +59,7 @@ func build(t *testing.T, text string, b *builder, o provider.Owner) (*registry.R
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return registry.Build(t.Context(), entries, factories, registry.BuildOptions{
 		Owner:    o,
 		Window:   provider.Window{Clock: clocktesting.NewFakePassiveClock(time.Unix(0, 0)), CallTimeout: time.Second},
@@ -78,6 +81,7 @@ func TestBuild(t *testing.T) {
 	if all := r.All(); len(all) != 2 || all[0].Name != "a" || all[1].Name != "b" {
 		t.Errorf("All = %v", all)
 	}
+
 	h, ok := r.Lookup("b")
 	if !ok || h.Type != "local" || h.MaxInstances != 3 || len(h.Revision) != 16 {
 		t.Errorf("Lookup(b) = %+v, %v", h, ok)
@@ -91,6 +95,7 @@ func TestBuild(t *testing.T) {
 	if a, _ := r.Lookup("a"); !a.Allowed("y") {
 		t.Error("an entry without namespaces must be open to all")
 	}
+
 	if _, ok := r.Lookup("c"); ok {
 		t.Error("found a provider nobody configured")
 	}
@@ -105,6 +110,7 @@ func TestCloseClosesEveryProviderOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b.made[0].err = errors.New("still busy")
 	if err := r.Close(); err == nil || err.Error() != "still busy" {
 		t.Errorf("Close = %v", err)
@@ -112,11 +118,13 @@ func TestCloseClosesEveryProviderOnce(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Errorf("second Close = %v", err)
 	}
+
 	for _, p := range b.made {
 		if p.closed != 1 {
 			t.Errorf("%s closed %d times", p.opts.Name, p.closed)
 		}
 	}
+
 	if len(r.All()) != 0 {
 		t.Error("a closed registry still hands out providers")
 	}
@@ -144,9 +152,11 @@ func TestBuildFailsWhole(t *testing.T) {
 	if len(b.made) != 1 || b.made[0].closed != 1 {
 		t.Error("the provider that was built must have been closed")
 	}
+
 	if _, err := build(t, two, b, provider.Owner{}); err == nil {
 		t.Error("an owner without installation was accepted")
 	}
+
 	entries, _ := registry.Parse([]byte(two), []string{"gcp", "local"})
 	if _, err := registry.Build(t.Context(), entries, nil, registry.BuildOptions{Owner: owner}); err == nil {
 		t.Error("entries without a factory were accepted")
@@ -163,6 +173,7 @@ func TestRevision(t *testing.T) {
 		return h.Revision
 	}
 	base := of("providers: [{name: a, type: gcp, gcp: {note: n}}]", owner)
+
 	for reason, text := range map[string]string{
 		"order, comments, nulls and style": "# c\nproviders:\n- gcp:\n    note: 'n' # c\n    fail: null\n  type: gcp\n  name: a\n",
 		"a neighbour":                      "providers: [{name: z, type: gcp}, {name: a, type: gcp, gcp: {note: n}}]",
@@ -171,6 +182,7 @@ func TestRevision(t *testing.T) {
 			t.Errorf("%s changed the revision", reason)
 		}
 	}
+
 	for reason, text := range map[string]string{
 		"another value":  "providers: [{name: a, type: gcp, gcp: {note: m}}]",
 		"another type":   "providers: [{name: a, type: local, local: {note: n}}]",
@@ -181,7 +193,10 @@ func TestRevision(t *testing.T) {
 			t.Errorf("%s left the revision as it was", reason)
 		}
 	}
-	if of("providers: [{name: a, type: gcp, gcp: {note: n}}]", provider.Owner{Installation: "inst", Cluster: "other"}) == base {
+
+	if of("providers: [{name: a, type: gcp, gcp: {note: n}}]", provider.Owner{
+		Installation: "inst", Cluster: "other",
+	}) == base {
 		t.Error("the revision is not keyed")
 	}
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// toJSON returns n as JSON with sorted keys and without null fields, so that equivalent YAML texts give the same bytes.
+// toJSON returns n as JSON with sorted keys and without null fields, so that equivalent YAML texts
+// give the same bytes.
 func toJSON(n *yaml.Node) ([]byte, error) { return json.Marshal(plain(n)) }
 
 func plain(n *yaml.Node) any {
@@ -32,8 +33,10 @@ func plain(n *yaml.Node) any {
 		}
 		return list
 	case yaml.DocumentNode, yaml.ScalarNode, yaml.AliasNode:
-		// Scalars are converted by their tag below. The function document has already unwrapped documents and reported aliases.
+		// Scalars are converted by their tag below. The function document has already unwrapped
+		// documents and reported aliases.
 	}
+
 	switch n.ShortTag() {
 	case "!!null":
 		return nil
@@ -50,8 +53,9 @@ func plain(n *yaml.Node) any {
 	return n.Value
 }
 
-// revision returns a keyed hash of a provider's configuration as 16 hex digits. The hash is published in a status that many users can
-// read, and an unkeyed hash would let them test guesses about the configuration.
+// revision returns a keyed hash of a provider's configuration as 16 hex digits. The hash is
+// published in a status that many users can read, and an unkeyed hash would let them test guesses
+// about the configuration.
 func revision(owner provider.Owner, e Entry) string {
 	h := hmac.New(sha256.New, []byte(strconv.Quote(owner.Cluster)+strconv.Quote(owner.Installation)))
 	h.Write(e.canonical)

@@ -15,11 +15,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// decoder fills Go values from YAML nodes, using their json tags. It does not convert the YAML to JSON for encoding/json, because every
-// error has to name its line, and decoding has to continue after an error.
+// decoder fills Go values from YAML nodes, using their json tags. It does not convert the YAML to
+// JSON for encoding/json, because every error has to name its line, and decoding has to continue
+// after an error.
 type decoder struct {
 	entry string
-	// siblings are valid keys that are decoded elsewhere. They are listed here to suggest the right spelling for a wrongly cased key.
+	// siblings are valid keys that are decoded elsewhere. They are listed here to suggest the right
+	// spelling for a wrongly cased key.
 	siblings []string
 	ps       problems
 }
@@ -31,6 +33,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 	if isNull(n) || n.Kind == yaml.AliasNode {
 		return // checkPlain has already reported the alias.
 	}
+
 	if v.Kind() == reflect.Pointer {
 		target := reflect.New(v.Type().Elem())
 		if !v.IsNil() {
@@ -40,6 +43,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 		v.Set(target)
 		return
 	}
+
 	switch target := v.Addr().Interface().(type) {
 	case *node:
 		target.Node = n
@@ -62,6 +66,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 		}
 		return
 	}
+
 	switch v.Kind() {
 	case reflect.Struct:
 		d.structure(n, v, path)
@@ -90,6 +95,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 		d.fail(n, path, "want a mapping of keys to values")
 		return
 	}
+
 	fields := map[string]reflect.Value{}
 	for _, f := range reflect.VisibleFields(v.Type()) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -97,6 +103,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 			fields[name] = v.FieldByIndex(f.Index)
 		}
 	}
+
 	for i := 0; i < len(n.Content); i += 2 {
 		key := n.Content[i]
 		if field, ok := fields[key.Value]; ok {
@@ -121,6 +128,7 @@ func (d *decoder) mapping(n *yaml.Node, v reflect.Value, path string) {
 		d.fail(n, path, "want a mapping of keys to values")
 		return
 	}
+
 	m := reflect.MakeMapWithSize(v.Type(), len(n.Content)/2)
 	for i := 0; i < len(n.Content); i += 2 {
 		key, item := n.Content[i], reflect.New(v.Type().Elem()).Elem()
@@ -173,7 +181,8 @@ func (d *decoder) scalar(n *yaml.Node, v reflect.Value, path string) {
 	}
 }
 
-// text returns the value of a string node. It rejects numbers and booleans, which must be quoted to be used as strings.
+// text returns the value of a string node. It rejects numbers and booleans, which must be quoted to
+// be used as strings.
 func (d *decoder) text(n *yaml.Node, path string) (string, bool) {
 	if tag := n.ShortTag(); n.Kind != yaml.ScalarNode || tag != "!!str" && tag != "!!timestamp" {
 		d.fail(n, path, "want a string; put it in quotes")
@@ -182,8 +191,8 @@ func (d *decoder) text(n *yaml.Node, path string) (string, bool) {
 	return n.Value, true
 }
 
-// network parses CIDR notation. It writes its own error messages, because netip's messages name a Go function and do not say what
-// format is expected.
+// network parses CIDR notation. It writes its own error messages, because netip's messages name a
+// Go function and do not say what format is expected.
 func (d *decoder) network(n *yaml.Node, path string) netip.Prefix {
 	const want = "want a network such as 192.0.2.0/24"
 	text, ok := d.text(n, path)
@@ -191,6 +200,7 @@ func (d *decoder) network(n *yaml.Node, path string) netip.Prefix {
 	if !ok || err == nil {
 		return network
 	}
+
 	switch a, err := netip.ParseAddr(text); {
 	case text == "":
 		d.fail(n, path, "the value is empty: %s", want)
@@ -202,8 +212,8 @@ func (d *decoder) network(n *yaml.Node, path string) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// number returns the text of n if n is a plain decimal integer, and otherwise a text that fails to parse as one. This rejects forms
-// such as 010 and 0x10, which YAML parsers interpret differently.
+// number returns the text of n if n is a plain decimal integer, and otherwise a text that fails to
+// parse as one. This rejects forms such as 010 and 0x10, which YAML parsers interpret differently.
 func (d *decoder) number(n *yaml.Node) string {
 	digits := strings.TrimPrefix(n.Value, "-")
 	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!int" || len(digits) > 1 && digits[0] == '0' {

@@ -66,6 +66,7 @@ catalog: {small: {weight: 1}}
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := config{
 		common: common{Zone: "z"}, Host: "default", Open: true, Share: 0.5, Port: &port, Grace: 90 * time.Second,
 		Idle:    metav1.Duration{Duration: 5 * time.Second},
@@ -98,6 +99,7 @@ Code: x
 	if err == nil {
 		t.Fatal("accepted")
 	}
+
 	want := []string{
 		`line 1: provider "test": local.host: want a string; put it in quotes`,
 		`line 2: provider "test": local.Open: unknown key; keys are case-sensitive, use "open"`,
@@ -115,6 +117,7 @@ Code: x
 		`line 15: provider "test": local.Untold: unknown key`,
 		`line 16: provider "test": local.Code: unknown key`,
 	}
+
 	if got := strings.Split(err.Error(), "\n"); !slices.Equal(got, want) {
 		t.Errorf("got\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(want, "\n  "))
 	}

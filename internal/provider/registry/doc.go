@@ -10,7 +10,8 @@
 //	  local:                      # the block of the entry's own type, and of no other; absent means {}
 //	    ...
 //
-// Unknown, repeated and wrongly cased keys are errors, as are anchors, aliases, merge keys, explicit tags and a second document. An
-// empty file is an error too, because a truncated file must not be read as "no providers", which is written `providers: []`. All
-// problems are reported together, one per line, each with the line number, the provider and the key.
+// Unknown, repeated and wrongly cased keys are errors, as are anchors, aliases, merge keys,
+// explicit tags and a second document. An empty file is an error too, because a truncated file must
+// not be read as "no providers", which is written `providers: []`. All problems are reported
+// together, one per line, each with the line number, the provider and the key.
 package registry

@@ -11,16 +11,17 @@ import (
 // MaxFileSize is the largest configuration, in bytes.
 const MaxFileSize = 1 << 20
 
-// document parses data as a single YAML document, and rejects features such as aliases and tags that can hide what the text means. It
-// expands no aliases, so the work is bounded by the size of data.
+// document parses data as a single YAML document, and rejects features such as aliases and tags that can
+// hide what the text means. It expands no aliases, so the work is bounded by the size of data.
 //
-// Rejected features are returned as problems together with the root, so that the caller can still check the rest. root is nil if there
-// is nothing to check.
+// Rejected features are returned as problems together with the root, so that the caller can still
+// check the rest. root is nil if there is nothing to check.
 func document(data []byte) (root *yaml.Node, ps problems) {
 	if len(data) > MaxFileSize {
 		ps.add(0, "", "", "the configuration has %d bytes, at most %d are allowed", len(data), MaxFileSize)
 		return nil, ps
 	}
+
 	root, problem := yamldoc.Read(data)
 	switch {
 	case problem != nil:
@@ -28,13 +29,15 @@ func document(data []byte) (root *yaml.Node, ps problems) {
 	case root == nil:
 		ps.add(0, "", "", "the configuration is empty; write `providers: []` for no providers")
 	}
+
 	if root != nil {
 		checkPlain(root, "", &ps)
 	}
 	return root, ps
 }
 
-// checkPlain reports anchors, aliases, tags, keys that are not strings and repeated keys, everywhere below n.
+// checkPlain reports anchors, aliases, tags, keys that are not strings and repeated keys,
+// everywhere below n.
 func checkPlain(n *yaml.Node, path string, ps *problems) {
 	switch {
 	case n.Kind == yaml.AliasNode:
@@ -45,6 +48,7 @@ func checkPlain(n *yaml.Node, path string, ps *problems) {
 	case n.Style&yaml.TaggedStyle != 0:
 		ps.add(n.Line, "", path, "explicit tags are not supported")
 	}
+
 	switch n.Kind {
 	case yaml.SequenceNode:
 		for i, item := range n.Content {
@@ -58,6 +62,7 @@ func checkPlain(n *yaml.Node, path string, ps *problems) {
 				ps.add(key.Line, "", path, "keys must be plain strings")
 				continue
 			}
+
 			if line, ok := first[key.Value]; ok {
 				ps.add(key.Line, "", join(path, key.Value), "duplicate key; it is already set on line %d", line)
 			} else {
@@ -66,7 +71,8 @@ func checkPlain(n *yaml.Node, path string, ps *problems) {
 			checkPlain(value, join(path, key.Value), ps)
 		}
 	case yaml.DocumentNode, yaml.ScalarNode, yaml.AliasNode:
-		// A scalar has no children, aliases are reported above, and a document node never occurs below the root.
+		// A scalar has no children, aliases are reported above, and a document node never occurs
+		// below the root.
 	}
 }
 

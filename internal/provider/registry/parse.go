@@ -16,7 +16,8 @@ import (
 // MaxInstancesLimit is the largest maxInstances.
 const MaxInstancesLimit = 1_000_000
 
-// Entry is the configuration of one provider. Its common keys have been validated. The provider validates its type-specific block.
+// Entry is the configuration of one provider. Its common keys have been validated. The provider
+// validates its type-specific block.
 type Entry struct {
 	// Name is unique and a DNS-1123 label of at most 63 characters.
 	Name string
@@ -35,14 +36,15 @@ type Entry struct {
 // Block returns the type-specific part of the provider's configuration.
 func (e Entry) Block() provider.Block { return e.block }
 
-// Load reads and parses the file at path; see Parse. It blocks as long as reading does and never reads more than
-// MaxFileSize plus one bytes.
+// Load reads and parses the file at path; see Parse. It blocks as long as reading does and never
+// reads more than MaxFileSize plus one bytes.
 func Load(path string, types []string) ([]Entry, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // the file is only read
+
 	data, err := io.ReadAll(io.LimitReader(f, MaxFileSize+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
@@ -50,13 +52,15 @@ func Load(path string, types []string) ([]Entry, error) {
 	return Parse(data, types)
 }
 
-// Parse checks the configuration and returns its entries in the order of the file. types are the known types. The
-// error joins every problem found, each a *Problem; entries are returned only when there is none.
+// Parse checks the configuration and returns its entries in the order of the file. types are the
+// known types. The error joins every problem found, each a *Problem; entries are returned only when
+// there is none.
 func Parse(data []byte, types []string) ([]Entry, error) {
 	root, ps := document(data)
 	if root == nil {
 		return nil, ps.err()
 	}
+
 	var file struct {
 		Providers []node `json:"providers"`
 	}
@@ -65,6 +69,7 @@ func Parse(data []byte, types []string) ([]Entry, error) {
 		d.fail(root, "", "want `providers:` with a list of entries")
 		return nil, d.ps.err()
 	}
+
 	if providers := child(root, "providers"); providers == nil || isNull(providers) {
 		d.fail(root, "providers", "the key is missing or empty; write `providers: []` for no providers")
 	}
@@ -76,6 +81,7 @@ func Parse(data []byte, types []string) ([]Entry, error) {
 			entries = append(entries, p.entry(i, n.Node))
 		}
 	}
+
 	if err := p.problems.err(); err != nil {
 		return nil, err
 	}
@@ -100,31 +106,39 @@ func (p *parser) entry(i int, n *yaml.Node) Entry {
 		MaxInstances int64    `json:"maxInstances"`
 		Namespaces   []string `json:"namespaces"`
 	}
+
 	d := decoder{entry: index("providers", i), siblings: p.types}
 	if n.Kind != yaml.MappingNode {
 		d.fail(n, "", "want a mapping with at least name and type")
 		p.problems = append(p.problems, d.ps...)
 		return e
 	}
+
 	if name := child(n, "name"); name != nil && label.MatchString(name.Value) {
 		d.entry = fmt.Sprintf("provider %q", name.Value)
 	}
-	// A type-specific block has the type's name as its key. Remove these blocks first, or strict decoding would report unknown keys.
+
+	// A type-specific block has the type's name as its key. Remove these blocks first, or strict
+	// decoding would report unknown keys.
 	rest := *n
 	rest.Content = nil
+
 	for k := 0; k < len(n.Content); k += 2 {
 		if !slices.Contains(p.types, n.Content[k].Value) {
 			rest.Content = append(rest.Content, n.Content[k], n.Content[k+1])
 		}
 	}
+
 	d.structure(&rest, addressable(&common), "")
 	e.Name, e.Type, e.Namespaces = common.Name, common.Type, common.Namespaces
 	p.checkName(n, &d, e)
 	if common.MaxInstances < 0 || common.MaxInstances > MaxInstancesLimit {
-		d.fail(child(n, "maxInstances"), "maxInstances", "%d is not within 0 to %d", common.MaxInstances, MaxInstancesLimit)
+		d.fail(child(n, "maxInstances"), "maxInstances", "%d is not within 0 to %d",
+			common.MaxInstances, MaxInstancesLimit)
 	} else {
 		e.MaxInstances = int32(common.MaxInstances)
 	}
+
 	for k, ns := range e.Namespaces {
 		switch at := child(n, "namespaces").Content[k]; {
 		case !label.MatchString(ns):
@@ -133,6 +147,7 @@ func (p *parser) entry(i int, n *yaml.Node) Entry {
 			d.fail(at, index("namespaces", k), "%q is repeated", ns)
 		}
 	}
+
 	e.block = p.block(n, &d, e.Type)
 	var err error
 	if e.canonical, err = toJSON(n); err != nil {
@@ -158,16 +173,19 @@ func (p *parser) checkName(n *yaml.Node, d *decoder, e Entry) {
 	}
 }
 
-// block validates the provider's type and returns the block of that type. It rejects a block of another type, which is most likely a
-// copy-and-paste mistake.
+// block validates the provider's type and returns the block of that type. It rejects a block of
+// another type, which is most likely a copy-and-paste mistake.
 func (p *parser) block(n *yaml.Node, d *decoder, typ string) *block {
 	b := &block{entry: d.entry, key: typ, line: n.Line}
 	switch at := child(n, "type"); {
 	case isNull(at):
-		d.fail(n, "type", "the key is missing; known types: %s", strings.Join(slices.Sorted(slices.Values(p.types)), ", "))
+		d.fail(n, "type", "the key is missing; known types: %s",
+			strings.Join(slices.Sorted(slices.Values(p.types)), ", "))
 	case typ != "" && !slices.Contains(p.types, typ):
-		d.fail(at, "type", "%q is not known; known types: %s", typ, strings.Join(slices.Sorted(slices.Values(p.types)), ", "))
+		d.fail(at, "type", "%q is not known; known types: %s",
+			typ, strings.Join(slices.Sorted(slices.Values(p.types)), ", "))
 	}
+
 	for i := 0; i < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		switch {

@@ -12,10 +12,11 @@ import (
 type Problem struct { //nolint:errname // it is named as an item in a list of problems, although it implements error
 	// Line counts from 1; 0 where the problem has no line of its own.
 	Line int
-	// Entry names the provider, as in `provider "exits-eu"`, or gives its position in the list if its name is invalid. It is empty for
-	// a problem that is not about a single provider.
+	// Entry names the provider, as in `provider "exits-eu"`, or gives its position in the list if
+	// its name is invalid. It is empty for a problem that is not about a single provider.
 	Entry string
-	// Key is the path within the provider's configuration, such as "local.pools[0].listen". It is empty for the provider as a whole.
+	// Key is the path within the provider's configuration, such as "local.pools[0].listen". It is
+	// empty for the provider as a whole.
 	Key string
 	// Text says what is wrong and what is wanted.
 	Text string
@@ -27,6 +28,7 @@ func (p *Problem) Error() string {
 	if p.Line > 0 {
 		fmt.Fprintf(&b, "line %d: ", p.Line)
 	}
+
 	for _, part := range []string{p.Entry, p.Key} {
 		if part != "" {
 			b.WriteString(part + ": ")
@@ -36,7 +38,8 @@ func (p *Problem) Error() string {
 	return b.String()
 }
 
-// problems collects the errors in a configuration. The zero value is ready to use and means that there is no error.
+// problems collects the errors in a configuration. The zero value is ready to use and means that
+// there is no error.
 type problems []*Problem
 
 func (ps *problems) add(line int, entry, key, format string, args ...any) {

@@ -23,8 +23,8 @@ func inWorld(t *testing.T, file string, test func(w *world)) {
 	})
 }
 
-// pass simulates a reconcile that is about to record an instance: it reserves a concurrency slot and returns the function that releases
-// the slot. It returns nil values if the reservation is rejected.
+// pass simulates a reconcile that is about to record an instance: it reserves a concurrency slot and
+// returns the function that releases the slot. It returns nil values if the reservation is rejected.
 func (w *world) pass(h registry.Handle) (ctx context.Context, end func()) {
 	ctx, end = instrument.WithPass(w.t.Context())
 	if err := instrument.Reserve(ctx, h.Provider, provider.Ref{ID: "x/1"}); err != nil {
@@ -38,21 +38,25 @@ func TestWhatHasNotChangedIsNotTouched(t *testing.T) {
 	inWorld(t, "a scope=x; b scope=y; c scope=z", func(w *world) {
 		before := w.r.All()
 		w.wants("the same in another order", w.reload("c scope=z; a scope=x; b scope=y"), "")
-		w.wants("one changed, one removed, one added", w.reload("b scope=y maxInstances=3; c scope=z; d gcp scope=u"), "+d ~b -a")
+		w.wants("one changed, one removed, one added",
+			w.reload("b scope=y maxInstances=3; c scope=z; d gcp scope=u"), "+d ~b -a")
 		after := w.r.All()
-		if len(after) != 3 || after[0].Provider == before[1].Provider || after[0].MaxInstances != 3 || after[1].Provider != before[2].Provider ||
+		if len(after) != 3 || after[0].Provider == before[1].Provider ||
+			after[0].MaxInstances != 3 || after[1].Provider != before[2].Provider ||
 			after[1].Revision != before[2].Revision || after[2].Type != "gcp" {
 			w.t.Errorf("in force: %+v", after)
 		}
 		if w.builds != 5 {
 			w.t.Errorf("%d providers were built, want 3 and the 2 that are new", w.builds)
 		}
+
 		synctest.Wait()
 		for i, want := range []int{1, 1, 0, 0, 0} {
 			if got := w.made[i].closes(); got != want {
 				w.t.Errorf("provider %d is closed %d times, want %d", i, got, want)
 			}
 		}
+
 		w.wants("nothing at all", w.reload(""), "-b -c -d")
 		if len(w.r.All()) != 0 {
 			w.t.Error("removed entries are in force")
@@ -64,9 +68,11 @@ func TestAFileThatCannotBeBuiltChangesNothing(t *testing.T) {
 	inWorld(t, "a scope=x; b scope=y", func(w *world) {
 		before := w.r.All()
 		got := w.reload("a scope=x2; c scope=z; d fail=true")
-		if got.Err == nil || !strings.Contains(got.Err.Error(), `provider "d": no such key file`) || len(got.Added)+len(got.Changed)+len(got.Removed)+len(got.Refused) > 0 {
+		if got.Err == nil || !strings.Contains(got.Err.Error(), `provider "d": no such key file`) ||
+			len(got.Added)+len(got.Changed)+len(got.Removed)+len(got.Refused) > 0 {
 			w.t.Errorf("got %+v", got)
 		}
+
 		after := w.r.All()
 		if len(after) != 2 || after[0].Provider != before[0].Provider || after[1].Provider != before[1].Provider {
 			w.t.Errorf("in force: %+v", after)
@@ -80,11 +86,26 @@ func TestAFileThatCannotBeBuiltChangesNothing(t *testing.T) {
 func TestAChangeThatWouldDisownAnInstanceInUseIsRefused(t *testing.T) {
 	const before = "a scope=x site=s; b scope=y; c scope=x"
 	for _, tc := range []struct{ reason, file, want, text string }{
-		{"another scope", "a scope=x2 site=s; b scope=y; c scope=x", "!a:InUse", "x/1 is in use and would be outside the provider's scope: want x2"},
-		{"another type", "a gcp scope=x2 site=s; b scope=y; c scope=x", "!a:InUse", "x/1 is in use and would be outside the provider's scope: want x2"},
-		{"another site", "a scope=x site=s2; b scope=y; c scope=x", "!a:InUse", `x/1 is in use, and the new configuration would look for it in "s2" instead of "s"`},
-		{"no way to tell", "a scope=x site=s blunt=true; b scope=y; c scope=x", "!a:InUse", "instances are in use, and type local cannot tell whether they stay in its scope"},
-		{"everything else takes effect", "a scope=x2 site=s; b scope=y2; d scope=d", "+d ~b -c !a:InUse", "x/1 is in use and would be outside the provider's scope: want x2"},
+		{
+			"another scope", "a scope=x2 site=s; b scope=y; c scope=x", "!a:InUse",
+			"x/1 is in use and would be outside the provider's scope: want x2",
+		},
+		{
+			"another type", "a gcp scope=x2 site=s; b scope=y; c scope=x", "!a:InUse",
+			"x/1 is in use and would be outside the provider's scope: want x2",
+		},
+		{
+			"another site", "a scope=x site=s2; b scope=y; c scope=x", "!a:InUse",
+			`x/1 is in use, and the new configuration would look for it in "s2" instead of "s"`,
+		},
+		{
+			"no way to tell", "a scope=x site=s blunt=true; b scope=y; c scope=x", "!a:InUse",
+			"instances are in use, and type local cannot tell whether they stay in its scope",
+		},
+		{
+			"everything else takes effect", "a scope=x2 site=s; b scope=y2; d scope=d",
+			"+d ~b -c !a:InUse", "x/1 is in use and would be outside the provider's scope: want x2",
+		},
 		{"the same scope", "a scope=x site=s maxInstances=1; b scope=y; c scope=x", "~a", ""},
 		{"one more site", "a scope=x site=s,t; b scope=y; c scope=x", "~a", ""},
 		{"sites no more", "a scope=x; b scope=y; c scope=x", "~a", ""},
@@ -102,10 +123,12 @@ func TestAChangeThatWouldDisownAnInstanceInUseIsRefused(t *testing.T) {
 				if got.Refused[0].Text != tc.text {
 					w.t.Errorf("text %q, want %q", got.Refused[0].Text, tc.text)
 				}
+
 				h, _ := w.r.Lookup("a")
 				if _, err := h.Provider.Get(w.t.Context(), provider.Ref{ID: "x/1"}); err != nil || w.of("a") != old {
 					w.t.Errorf("the old one does not serve: %v", err)
 				}
+
 				w.record("a")
 				if got := w.reload(tc.file); len(got.Refused) > 0 || w.of("a") == old {
 					w.t.Errorf("nothing is in use any more, and it is refused: %v", got.Refused)
@@ -141,8 +164,8 @@ func TestWithoutAnAnswerNothingIsExchanged(t *testing.T) {
 	})
 }
 
-// TestAnIntentInBetweenIsSeen checks that Reload notices an instance which a running reconcile records after Reload first asked for the
-// instances in use.
+// TestAnIntentInBetweenIsSeen checks that Reload notices an instance which a running reconcile
+// records after Reload first asked for the instances in use.
 func TestAnIntentInBetweenIsSeen(t *testing.T) {
 	inWorld(t, "a scope=x", func(w *world) {
 		h, _ := w.r.Lookup("a")
@@ -153,6 +176,7 @@ func TestAnIntentInBetweenIsSeen(t *testing.T) {
 		if ctx, _ := w.pass(h); ctx != nil {
 			w.t.Error("a pass began while the entry is being replaced")
 		}
+
 		w.record("a", "x/1")
 		end()
 		w.wants("recorded in between", <-done, "!a:InUse")
@@ -164,8 +188,8 @@ func TestAnIntentInBetweenIsSeen(t *testing.T) {
 	})
 }
 
-// TestNoPassBeginsOnAnEntryThatWasReplaced checks that a reconcile cannot start with the stale Handle of a replaced or removed
-// provider.
+// TestNoPassBeginsOnAnEntryThatWasReplaced checks that a reconcile cannot start with the stale
+// Handle of a replaced or removed provider.
 func TestNoPassBeginsOnAnEntryThatWasReplaced(t *testing.T) {
 	inWorld(t, "a scope=x; b scope=x", func(w *world) {
 		a, _ := w.r.Lookup("a")
@@ -175,7 +199,8 @@ func TestNoPassBeginsOnAnEntryThatWasReplaced(t *testing.T) {
 			if ctx, _ := w.pass(h); ctx != nil {
 				w.t.Errorf("a pass began on the old %s", h.Name)
 			}
-			if _, err := h.Provider.Get(w.t.Context(), provider.Ref{ID: "x/1"}); provider.Reason(err) != provider.ReasonBusy {
+			if _, err := h.Provider.Get(w.t.Context(),
+				provider.Ref{ID: "x/1"}); provider.Reason(err) != provider.ReasonBusy {
 				w.t.Errorf("a call on the old %s: %v, want it to be made again soon", h.Name, err)
 			}
 		}
@@ -195,6 +220,7 @@ func TestACallInFlightEndsOnTheOldClient(t *testing.T) {
 				calls <- err
 			}()
 		}
+
 		synctest.Wait()
 		done := make(chan registry.Result, 1)
 		go func() { done <- w.reload("a scope=z") }()
@@ -205,12 +231,14 @@ func TestACallInFlightEndsOnTheOldClient(t *testing.T) {
 		if _, ok := w.r.Lookup("b"); ok {
 			w.t.Error("the removed entry is in force")
 		}
+
 		close(hold)
 		for range old {
 			if err := <-calls; err != nil {
 				w.t.Error(err)
 			}
 		}
+
 		w.wants("after the call", <-done, "~a -b")
 		synctest.Wait()
 		if w.scope("a") != "z" || old["a"].closes() != 1 || old["b"].closes() != 1 {
@@ -229,16 +257,19 @@ func TestACallThatDoesNotEndHoldsUpItsEntryAlone(t *testing.T) {
 			_, err := h.Provider.Get(w.t.Context(), provider.Ref{ID: "x/1"})
 			call <- err
 		}()
+
 		synctest.Wait()
 		began := time.Now()
 		w.wants("it hangs", w.reload("a scope=x2; b scope=y2"), "~b !a:Busy")
 		if took := time.Since(began); took != 2*callTimeout || w.scope("a") != "x" || w.scope("b") != "y2" {
 			w.t.Errorf("took %s; in force are %s and %s", took, w.scope("a"), w.scope("b"))
 		}
+
 		close(old.hold)
 		if err := <-call; err != nil {
 			w.t.Error(err)
 		}
+
 		if ctx, end := w.pass(h); ctx == nil {
 			w.t.Error("the old entry does not go on")
 		} else {
@@ -259,6 +290,7 @@ func TestTheEndOfTheProcessLeavesTheOldOnes(t *testing.T) {
 		if err := w.r.Close(); err != nil {
 			w.t.Error(err)
 		}
+
 		w.wants("after Close", w.reload("b scope=z"), "!b:Busy")
 		if len(w.r.All()) != 0 {
 			w.t.Error("a closed registry hands out providers")
@@ -286,9 +318,11 @@ func TestARemovedEntryIsClosedAfterItsLastPassAndNotMuchLater(t *testing.T) {
 		ctx, end := w.pass(h)
 		w.wants("removed during a pass", w.reload(""), "-a")
 		<-time.After(9 * callTimeout)
-		if err := h.Provider.Create(ctx, provider.CreateRequest{}, provider.Ref{ID: "x/1"}); err != nil || old.closes() > 0 {
+		if err := h.Provider.Create(ctx, provider.CreateRequest{}, provider.Ref{ID: "x/1"}); err != nil ||
+			old.closes() > 0 {
 			w.t.Errorf("a pass that had begun does not get to its end: %v", err)
 		}
+
 		<-time.After(2 * callTimeout)
 		if old.closes() != 1 {
 			w.t.Error("a pass that never ends keeps it open")
@@ -297,8 +331,9 @@ func TestARemovedEntryIsClosedAfterItsLastPassAndNotMuchLater(t *testing.T) {
 	})
 }
 
-// TestTheLastWordOfARemovedEntry checks that BuildOptions.Gone is called after the last reconcile on a removed provider, however long
-// that takes. Gone is not called once the name has been added again, because the metrics then belong to the new provider.
+// TestTheLastWordOfARemovedEntry checks that BuildOptions.Gone is called after the last reconcile
+// on a removed provider, however long that takes. Gone is not called once the name has been added
+// again, because the metrics then belong to the new provider.
 func TestTheLastWordOfARemovedEntry(t *testing.T) {
 	inWorld(t, "a scope=x; b scope=y; c scope=z", func(w *world) {
 		a, _ := w.r.Lookup("a")
@@ -309,13 +344,16 @@ func TestTheLastWordOfARemovedEntry(t *testing.T) {
 		if got := w.gone(); got != "c" {
 			w.t.Errorf("gone are %q, want c, which nobody was using", got)
 		}
+
 		<-time.After(11 * callTimeout) // After 10 call timeouts, the removed providers have been closed.
 		endA()
 		if got := w.gone(); got != "a" {
 			w.t.Errorf("gone are %q, want a, whose pass has ended", got)
 		}
+
 		time.AfterFunc(time.Second, endB)
 		w.wants("b comes back", w.reload("b scope=y"), "+b")
+
 		// Gone may be called for b between the end of its last reconcile and its being added again.
 		if got := w.gone(); got != "" && got != "b" {
 			w.t.Errorf("gone are %q, want b at most", got)
@@ -323,8 +361,9 @@ func TestTheLastWordOfARemovedEntry(t *testing.T) {
 	})
 }
 
-// TestAnEntryComesBackAfterTheLastPassOfTheOneBefore checks that adding a provider again waits for the last reconcile on the removed
-// provider of that name, because that reconcile can still record an instance.
+// TestAnEntryComesBackAfterTheLastPassOfTheOneBefore checks that adding a provider again waits for
+// the last reconcile on the removed provider of that name, because that reconcile can still record
+// an instance.
 func TestAnEntryComesBackAfterTheLastPassOfTheOneBefore(t *testing.T) {
 	inWorld(t, "a scope=x", func(w *world) {
 		h, _ := w.r.Lookup("a")

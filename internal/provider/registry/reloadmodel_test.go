@@ -17,9 +17,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// TestReloadsAmongPasses reloads random configurations while simulated reconciles record instances, make calls and remove instances. It
-// checks that no recorded instance is ever outside the scope of the active provider, that no call reaches a closed provider, and that
-// the registry matches the Result of each reload. Set RELOAD_SEED to replay a run.
+// TestReloadsAmongPasses reloads random configurations while simulated reconciles record instances,
+// make calls and remove instances. It checks that no recorded instance is ever outside the scope of
+// the active provider, that no call reaches a closed provider, and that the registry matches the
+// Result of each reload. Set RELOAD_SEED to replay a run.
 func TestReloadsAmongPasses(t *testing.T) {
 	seed, runs := uint64(time.Now().UnixNano()), 25
 	if text := os.Getenv("RELOAD_SEED"); text != "" {
@@ -29,6 +30,7 @@ func TestReloadsAmongPasses(t *testing.T) {
 		}
 		seed, runs = n, 1
 	}
+
 	for i := range runs {
 		if !t.Failed() {
 			synctest.Test(t, func(t *testing.T) { reloadsAmongPasses(t, seed+uint64(i)) })
@@ -54,6 +56,7 @@ func reloadsAmongPasses(t *testing.T, seed uint64) {
 			t.Logf("RELOAD_SEED=%d", seed)
 		}
 	}()
+
 	names, scopes := []string{"a", "b", "c"}, []string{"x", "y"}
 	file := func() string {
 		var entries []string
@@ -62,11 +65,13 @@ func reloadsAmongPasses(t *testing.T, seed uint64) {
 				entries = append(entries, fmt.Sprintf("%s scope=%s maxInstances=%d", name, scopes[d.n(2)], 1+d.n(3)))
 			}
 		}
+
 		if d.n(6) == 0 {
 			entries = append(entries, "z fail=true")
 		}
 		return strings.Join(entries, ";")
 	}
+
 	w := newWorld(t, "a scope=x; b scope=y")
 	w.latency = func() time.Duration {
 		if d.n(40) == 0 {
@@ -74,6 +79,7 @@ func reloadsAmongPasses(t *testing.T, seed uint64) {
 		}
 		return time.Duration(d.n(int(callTimeout)))
 	}
+
 	stop := make(chan struct{})
 	var passes sync.WaitGroup
 	for worker := range 6 {
@@ -88,31 +94,38 @@ func reloadsAmongPasses(t *testing.T, seed uint64) {
 			}
 		})
 	}
+
 	for range 40 {
 		<-time.After(time.Duration(d.n(int(2 * time.Minute))))
 		w.checkedReload(file())
 	}
+
 	close(stop)
 	passes.Wait()
 	w.end()
 }
 
-// somePass simulates one reconcile of a Proxy, which lists instances, removes an instance or records a new instance.
+// somePass simulates one reconcile of a Proxy, which lists instances, removes an instance or
+// records a new instance.
 func (w *world) somePass(d *dice, name, number string) {
 	h, ok := w.r.Lookup(name)
 	if !ok {
 		return
 	}
-	<-time.After(time.Duration(d.n(int(time.Second)))) // A reconcile does other work between the lookup and its first call.
+
+	// A reconcile does other work between the lookup and its first call.
+	<-time.After(time.Duration(d.n(int(time.Second))))
 	s, _ := instrument.As[*scoped](h.Provider)
 	ctx, end := instrument.WithPass(w.t.Context())
 	defer end()
+
 	ref := provider.Ref{ID: s.scope + "/" + number}
 	if d.n(3) == 0 {
 		if _, err := h.Provider.ListByTag(ctx); err != nil {
 			return
 		}
 	}
+
 	if d.n(2) == 0 { // Remove an existing instance.
 		w.mu.Lock()
 		ids := slices.DeleteFunc(slices.Clone(w.use[name]), func(id string) bool { return s.InScope(id) != nil })
@@ -120,6 +133,7 @@ func (w *world) somePass(d *dice, name, number string) {
 		if len(ids) == 0 {
 			return
 		}
+
 		ref.ID = ids[d.n(len(ids))]
 		if h.Provider.Delete(ctx, ref) == nil {
 			w.mu.Lock()
@@ -128,9 +142,11 @@ func (w *world) somePass(d *dice, name, number string) {
 		}
 		return
 	}
+
 	if instrument.Reserve(ctx, h.Provider, ref) != nil {
 		return
 	}
+
 	<-time.After(time.Duration(d.n(int(time.Second)))) // Writing the Proxy's status takes time.
 	w.mu.Lock()
 	w.use[name] = append(w.use[name], ref.ID)
@@ -150,15 +166,18 @@ func (w *world) checkedReload(file string) {
 	for _, h := range w.r.All() {
 		before[h.Name] = h
 	}
+
 	got := w.reload(file)
 	after := map[string]registry.Handle{}
 	for _, h := range w.r.All() {
 		after[h.Name] = h
 	}
+
 	if strings.Contains(file, "fail") {
 		if got.Err == nil || len(after) != len(before) {
 			w.t.Errorf("a file that cannot be built: %+v", got)
 		}
+
 		for name, h := range before {
 			if after[name].Provider != h.Provider {
 				w.t.Errorf("a file that cannot be built has changed %s", name)
@@ -166,6 +185,7 @@ func (w *world) checkedReload(file string) {
 		}
 		return
 	}
+
 	wanted := map[string]struct{}{}
 	for _, e := range entries {
 		wanted[e.Name] = struct{}{}
@@ -182,14 +202,17 @@ func (w *world) checkedReload(file string) {
 			w.t.Errorf("%s: added %v, changed %v; was there %v, same %v", e.Name, added, changed, had, same)
 		}
 	}
+
 	for name := range before {
 		_, stays := wanted[name]
 		if _, has := after[name]; !stays && has || !stays != slices.Contains(got.Removed, name) {
 			w.t.Errorf("%s: wanted %v, in force %v, removed %v", name, stays, has, got.Removed)
 		}
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for name, ids := range w.use {
 		for _, id := range ids {
 			if scope := w.scope(name); scope != "" && !strings.HasPrefix(id, scope+"/") {

@@ -20,7 +20,8 @@ import (
 
 const callTimeout = 30 * time.Second
 
-// scoped is a fake provider that accepts IDs of the form <scope>/…. It records any call that it receives after it was closed.
+// scoped is a fake provider that accepts IDs of the form <scope>/…. It records any call that it
+// receives after it was closed.
 type scoped struct {
 	provider.Provider
 	world             *world
@@ -35,7 +36,8 @@ type scoped struct {
 
 func (s *scoped) InScope(id string) error {
 	if !strings.HasPrefix(id, s.scope+"/") {
-		return provider.Wrap(provider.ErrPermanent, "get", s.name, id, fmt.Errorf("want %s", s.scope)).WithReason(provider.ReasonScopeMismatch)
+		return provider.Wrap(provider.ErrPermanent, "get", s.name, id,
+			fmt.Errorf("want %s", s.scope)).WithReason(provider.ReasonScopeMismatch)
 	}
 	return nil
 }
@@ -60,6 +62,7 @@ func (s *scoped) called(op string) error {
 	if wait := s.world.latency; wait != nil {
 		<-time.After(wait())
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed > 0 {
@@ -149,8 +152,10 @@ func (w *world) build(_ context.Context, opts provider.Options) (provider.Provid
 		Blunt bool   `json:"blunt"`
 		Fail  bool   `json:"fail"`
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.builds++
 	if err := opts.Block.Decode(&cfg); err != nil {
 		return nil, err
@@ -158,6 +163,7 @@ func (w *world) build(_ context.Context, opts provider.Options) (provider.Provid
 	if cfg.Fail {
 		return nil, errors.New("no such key file")
 	}
+
 	s := &scoped{world: w, name: opts.Name, scope: cfg.Scope, site: cfg.Site}
 	w.made = append(w.made, s)
 	if cfg.Blunt {
@@ -166,7 +172,8 @@ func (w *world) build(_ context.Context, opts provider.Options) (provider.Provid
 	return s, nil
 }
 
-// parse builds a configuration from a shorthand such as "a scope=x maxInstances=1; b scope=y". The type is local unless gcp is named.
+// parse builds a configuration from a shorthand such as "a scope=x maxInstances=1; b scope=y". The
+// type is local unless gcp is named.
 func (w *world) parse(file string) []registry.Entry {
 	w.t.Helper()
 	var text strings.Builder
@@ -176,6 +183,7 @@ func (w *world) parse(file string) []registry.Entry {
 		entries, text = nil, strings.Builder{}
 		text.WriteString("providers: []\n")
 	}
+
 	for _, e := range entries {
 		words := strings.Fields(e)
 		typ, block, outer := "local", "", ""
@@ -192,6 +200,7 @@ func (w *world) parse(file string) []registry.Entry {
 		}
 		fmt.Fprintf(&text, "- name: %s\n  type: %s\n%s  %s:\n%s", words[0], typ, outer, typ, block)
 	}
+
 	entries2, err := registry.Parse([]byte(text.String()), registry.Types(w.factory))
 	if err != nil {
 		w.t.Fatal(err)
@@ -207,6 +216,7 @@ func (w *world) inUse(_ context.Context, name string) ([]string, error) {
 	if hook != nil {
 		hook(asked)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.use[name]), w.askErr
@@ -246,6 +256,7 @@ func (w *world) of(name string) *scoped {
 	if !ok {
 		return nil
 	}
+
 	s, _ := instrument.As[*scoped](h.Provider)
 	if b, ok := instrument.As[blunt](h.Provider); ok {
 		s = b.Provider.(*scoped)
@@ -253,14 +264,17 @@ func (w *world) of(name string) *scoped {
 	return s
 }
 
-// end closes the registry. It checks that every provider that was built has been closed exactly once, and received no call afterwards.
+// end closes the registry. It checks that every provider that was built has been closed exactly
+// once, and received no call afterwards.
 func (w *world) end() {
 	w.t.Helper()
 	if err := w.r.Close(); err != nil {
 		w.t.Error(err)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for _, s := range w.made {
 		s.mu.Lock()
 		if s.closed != 1 {
@@ -273,7 +287,8 @@ func (w *world) end() {
 	}
 }
 
-// wants compares the result of a reload with a shorthand such as "+added ~changed -removed !refused:InUse".
+// wants compares the result of a reload with a shorthand such as "+added ~changed -removed
+// !refused:InUse".
 func (w *world) wants(what string, got registry.Result, want string) {
 	w.t.Helper()
 	var words []string
@@ -285,6 +300,7 @@ func (w *world) wants(what string, got registry.Result, want string) {
 			words = append(words, part.sign+name)
 		}
 	}
+
 	for _, refused := range got.Refused {
 		words = append(words, "!"+refused.Name+":"+string(refused.Why))
 	}
