@@ -1,8 +1,9 @@
 // Package aws runs proxies on Amazon EC2 instances. It is a driver for package cloudvm.
 //
-// The ID is accounts/<account>/zones/<zone>/instances/<name>. EC2 assigns its own instance IDs, so an instance is found by a tag
-// that holds the name. A client token makes a repeated creation harmless. It is valid only within one zone, which is why the
-// zone is part of the ID and a creation never falls back to another.
+// The ID is accounts/<account>/zones/<zone>/instances/<name>. EC2 assigns its own instance IDs, so
+// an instance is found by a tag that holds the name. A client token makes a repeated creation
+// harmless. It is valid only within one zone, which is why the zone is part of the ID and a
+// creation never falls back to another.
 package aws
 
 import (
@@ -26,11 +27,13 @@ import (
 const (
 	// Type is the provider type's name in the configuration.
 	Type = "aws"
-	// Visibility is how long an accepted creation may stay invisible. AWS advises retrying reads for up to five minutes.
+	// Visibility is how long an accepted creation may stay invisible. AWS advises retrying reads
+	// for up to five minutes.
 	Visibility = 5 * time.Minute
 )
 
-// EC2 has a bucket for each action. Reads have 100 requests and 20 more a second, and RunInstances has 5 and 2.
+// EC2 has a bucket for each action. Reads have 100 requests and 20 more a second, and RunInstances
+// has 5 and 2.
 var (
 	readBudget  = cloudvm.Budget{Burst: 40, PerSecond: 9}
 	writeBudget = cloudvm.Budget{Burst: 2, PerSecond: 0.9}
@@ -39,8 +42,8 @@ var (
 // call is a method of an SDK client.
 type call[In, Out, Options any] = func(context.Context, *In, ...func(*Options)) (*Out, error)
 
-// client holds method values instead of the SDK's clients. The linker keeps every method of a type that an interface can reach,
-// and EC2 has more than 800.
+// client holds method values instead of the SDK's clients. The linker keeps every method of a type
+// that an interface can reach, and EC2 has more than 800.
 type client struct {
 	run            call[ec2.RunInstancesInput, ec2.RunInstancesOutput, ec2.Options]
 	terminate      call[ec2.TerminateInstancesInput, ec2.TerminateInstancesOutput, ec2.Options]
@@ -77,11 +80,19 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	if err != nil {
 		return nil, err
 	}
-	d := &driver{config: c, owner: opts.Owner, clock: opts.Window.Clock, writes: settings.Limiter(writeBudget), images: map[[2]string]image{}}
+
+	d := &driver{
+		config: c,
+		owner:  opts.Owner,
+		clock:  opts.Window.Clock,
+		writes: settings.Limiter(writeBudget),
+		images: map[[2]string]image{},
+	}
 	d.api = cloudvm.NewAPI(settings, d, readBudget)
 	d.connect()
 	return cloudvm.New(opts, cloudvm.Spec{
-		Type: Type, Target: c.Account + "/" + c.Region, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility,
+		Type: Type, Target: c.Account + "/" + c.Region, Cloud: d, API: d.api,
+		Firewall: c.Firewall, Visibility: Visibility,
 	}), nil
 }
 
@@ -92,22 +103,42 @@ func (d *driver) connect() {
 	if c.Endpoint != "" {
 		endpoint = &c.Endpoint
 	}
-	e := ec2.New(ec2.Options{Region: c.Region, BaseEndpoint: endpoint, HTTPClient: d.api.Client, Credentials: verified{}, Retryer: awssdk.NopRetryer{}})
-	s := sts.New(sts.Options{Region: c.Region, BaseEndpoint: endpoint, HTTPClient: d.api.Client, Credentials: verified{}, Retryer: awssdk.NopRetryer{}})
+
+	e := ec2.New(ec2.Options{
+		Region:       c.Region,
+		BaseEndpoint: endpoint,
+		HTTPClient:   d.api.Client,
+		Credentials:  verified{},
+		Retryer:      awssdk.NopRetryer{},
+	})
+
+	s := sts.New(sts.Options{
+		Region:       c.Region,
+		BaseEndpoint: endpoint,
+		HTTPClient:   d.api.Client,
+		Credentials:  verified{},
+		Retryer:      awssdk.NopRetryer{},
+	})
 	d.client = client{
-		run: e.RunInstances, terminate: e.TerminateInstances, instances: e.DescribeInstances, instanceTypes: e.DescribeInstanceTypes,
-		images: e.DescribeImages, subnets: e.DescribeSubnets, groups: e.DescribeSecurityGroups, createGroup: e.CreateSecurityGroup,
-		authorize: e.AuthorizeSecurityGroupIngress, revoke: e.RevokeSecurityGroupIngress, callerIdentity: s.GetCallerIdentity,
+		run: e.RunInstances, terminate: e.TerminateInstances,
+		instances: e.DescribeInstances, instanceTypes: e.DescribeInstanceTypes,
+		images: e.DescribeImages, subnets: e.DescribeSubnets,
+		groups: e.DescribeSecurityGroups, createGroup: e.CreateSecurityGroup,
+		authorize: e.AuthorizeSecurityGroupIngress,
+		revoke:    e.RevokeSecurityGroupIngress, callerIdentity: s.GetCallerIdentity,
 		offerings: e.DescribeInstanceTypeOfferings,
 	}
 }
 
 // send makes one request. Every action that does not begin with Describe or Get changes something.
-func send[In, Out, Options any](ctx context.Context, d *driver, action string, method call[In, Out, Options], in *In) (out *Out, err error) {
+func send[In, Out, Options any](
+	ctx context.Context, d *driver, action string, method call[In, Out, Options], in *In,
+) (out *Out, err error) {
 	r := cloudvm.Request{Name: action}
 	if !strings.HasPrefix(action, "Describe") && !strings.HasPrefix(action, "Get") {
 		r.Write, r.Limiter = true, d.writes
 	}
+
 	err = d.api.Do(ctx, r, func(ctx context.Context) error {
 		out, err = method(ctx, in)
 		return err
@@ -122,7 +153,8 @@ func (d *driver) scope(zone string) string {
 	return "accounts/" + d.config.Account + "/zones/" + zone + "/instances/"
 }
 
-// InScope accepts every zone of the region, so that instances can still be deleted after their subnet has left the configuration.
+// InScope accepts every zone of the region, so that instances can still be deleted after their
+// subnet has left the configuration.
 func (d *driver) InScope(id string) error {
 	parts := strings.Split(id, "/")
 	if len(parts) != 6 || !inRegion(parts[3], d.config.Region) {

@@ -36,7 +36,9 @@ func (d *driver) fromFile(ctx context.Context) (awssdk.Credentials, error) {
 	})
 	if err != nil || !profile.Credentials.HasKeys() {
 		// The SDK's error may quote the file.
-		return awssdk.Credentials{}, fmt.Errorf("%s must be readable and have aws_access_key_id and aws_secret_access_key under [default]", d.config.CredentialsFile)
+		return awssdk.Credentials{},
+			fmt.Errorf("%s must be readable and have aws_access_key_id and aws_secret_access_key under [default]",
+				d.config.CredentialsFile)
 	}
 	return profile.Credentials, nil
 }
@@ -46,25 +48,30 @@ func (d *driver) fromChain(ctx context.Context) (awssdk.Credentials, error) {
 	chain := d.chain
 	d.mu.Unlock()
 	if chain == nil {
-		loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(d.config.Region), config.WithSharedConfigProfile(d.config.Profile))
+		loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(d.config.Region),
+			config.WithSharedConfigProfile(d.config.Profile))
 		if err != nil {
 			return awssdk.Credentials{}, err
 		}
+
 		chain = loaded.Credentials
 		d.mu.Lock()
 		d.chain = chain
 		d.mu.Unlock()
 	}
+
 	keys, err := chain.Retrieve(ctx)
 	if err != nil && d.config.Profile != "" {
 		// The SDK's error may quote the output of a credential process.
-		return keys, fmt.Errorf("the AWS profile %.64q has no valid credentials; log in again, for example with aws sso login", d.config.Profile)
+		return keys,
+			fmt.Errorf("the AWS profile %.64q has no valid credentials; log in again, for example with aws sso login",
+				d.config.Profile)
 	}
 	return keys, err
 }
 
-// forgetChain makes the next request read the AWS files again. The SDK keeps the keys of a profile forever, even a session token that
-// a new login has replaced.
+// forgetChain makes the next request read the AWS files again. The SDK keeps the keys of a profile
+// forever, even a session token that a new login has replaced.
 func (d *driver) forgetChain() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

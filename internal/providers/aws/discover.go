@@ -19,32 +19,44 @@ import (
 )
 
 // Discover is a cloudvm.Discoverer that finds the account, the subnets and, from a profile, the region.
-func Discover(ctx context.Context, block provider.Block, req providersetup.Request) (found providersetup.Response, err error) {
+func Discover(
+	ctx context.Context, block provider.Block, req providersetup.Request,
+) (found providersetup.Response, err error) {
 	d := &driver{}
 	c := &d.config
 	if err := cmp.Or(block.Decode(c), cloudvm.CheckEndpoint(block, c.Endpoint, "http://127.0.0.1:5000")); err != nil {
 		return found, err
 	}
+
 	if req.Profile != "" {
 		keys, region, err := readProfile(ctx, req.Profile, c.Region)
 		if err != nil {
 			return found, err
 		}
+
 		c.Region = region
-		req.Credentials = providersetup.Credentials{KeyID: keys.AccessKeyID, Secret: keys.SecretAccessKey, Token: keys.SessionToken}
+		req.Credentials = providersetup.Credentials{
+			KeyID:  keys.AccessKeyID,
+			Secret: keys.SecretAccessKey,
+			Token:  keys.SessionToken,
+		}
+
 		if !keys.CanExpire && keys.SessionToken == "" {
 			found.Credentials = req.Credentials
 		}
 	}
+
 	if !regionName.MatchString(c.Region) {
 		return found, block.Errorf("region", "want a region such as eu-central-1; pass --region or set AWS_REGION")
 	}
+
 	d.api = cloudvm.NewDiscoveryAPI(d, req.Credentials, readBudget)
 	d.connect()
 	identity, err := send(ctx, d, "GetCallerIdentity", d.client.callerIdentity, &sts.GetCallerIdentityInput{})
 	if err != nil {
 		return found, err
 	}
+
 	account := awssdk.ToString(identity.Account)
 	found.Keys = map[string]any{"account": account, "region": c.Region}
 	if len(req.Subnets) > 0 || account != c.Account || checkSubnets(block, *c) != nil {
@@ -53,14 +65,17 @@ func Discover(ctx context.Context, block provider.Block, req providersetup.Reque
 	return found, err
 }
 
-// readProfile returns the credentials of a profile in the user's AWS files, and its region unless one is given.
+// readProfile returns the credentials of a profile in the user's AWS files, and its region unless
+// one is given.
 func readProfile(ctx context.Context, name, region string) (keys awssdk.Credentials, _ string, err error) {
 	// A profile without credentials must not fall back to the identity of the host.
 	loaded, err := config.LoadDefaultConfig(ctx,
-		config.WithSharedConfigProfile(name), config.WithRegion(region), config.WithEC2IMDSClientEnableState(imds.ClientDisabled))
+		config.WithSharedConfigProfile(name), config.WithRegion(region),
+		config.WithEC2IMDSClientEnableState(imds.ClientDisabled))
 	if err == nil {
 		keys, err = loaded.Credentials.Retrieve(ctx)
 	}
+
 	if err != nil {
 		// The SDK's error may quote the files.
 		return keys, "", fmt.Errorf("the AWS profile %.64q is missing or has no valid credentials; "+
@@ -69,19 +84,23 @@ func readProfile(ctx context.Context, name, region string) (keys awssdk.Credenti
 	return keys, loaded.Region, nil
 }
 
-// findSubnets returns the subnets with the IDs by zone, or without IDs the default ones, which are public.
+// findSubnets returns the subnets with the IDs by zone, or without IDs the default ones, which are
+// public.
 func (d *driver) findSubnets(ctx context.Context, ids []string) (map[string]string, error) {
 	in := &ec2.DescribeSubnetsInput{SubnetIds: ids}
 	if len(ids) == 0 {
 		in.Filters = []types.Filter{{Name: awssdk.String("default-for-az"), Values: []string{"true"}}}
 	}
+
 	out, err := send(ctx, d, "DescribeSubnets", d.client.subnets, in)
 	if err != nil {
 		return nil, err
 	}
 	if len(out.Subnets) == 0 {
-		return nil, fmt.Errorf("%s has no default subnet; pass --subnet with the ID of a public subnet, or run aws ec2 create-default-vpc", d.config.Region)
+		return nil, fmt.Errorf("%s has no default subnet; pass --subnet with the ID of a public subnet, or run aws ec2 create-default-vpc",
+			d.config.Region)
 	}
+
 	byZone := map[string]string{}
 	for _, s := range out.Subnets {
 		zone := awssdk.ToString(s.AvailabilityZone)

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// classes classifies error codes, and the state reasons of instances that failed after they were accepted.
+// classes classifies error codes, and the state reasons of instances that failed after they were
+// accepted.
 var classes = map[string]error{
 	"VcpuLimitExceeded":                   provider.ErrQuotaExceeded,
 	"InstanceLimitExceeded":               provider.ErrQuotaExceeded,
@@ -23,7 +24,8 @@ var classes = map[string]error{
 	"SpotMaxPriceTooLow":                  provider.ErrQuotaExceeded,
 	"Server.InsufficientInstanceCapacity": provider.ErrQuotaExceeded,
 	"Client.VolumeLimitExceeded":          provider.ErrQuotaExceeded,
-	"PendingVerification":                 provider.ErrQuotaExceeded, // A first launch in a region can be held for hours.
+	// A first launch in a region can be held for hours.
+	"PendingVerification": provider.ErrQuotaExceeded,
 
 	"RequestLimitExceeded":        provider.ErrTransient,
 	"Throttling":                  provider.ErrTransient,
@@ -33,21 +35,24 @@ var classes = map[string]error{
 	"InvalidPermission.NotFound":  provider.ErrTransient,
 	"Server.InternalError":        provider.ErrTransient,
 
-	"Client.InternalError":            provider.ErrPermanent, // This usually means that the volume's KMS key cannot be used.
+	// This usually means that the volume's KMS key cannot be used.
+	"Client.InternalError":            provider.ErrPermanent,
 	"Client.InvalidSnapshot.NotFound": provider.ErrPermanent,
 
 	"AuthFailure":           provider.ErrDenied,
 	"InvalidClientTokenId":  provider.ErrDenied,
 	"SignatureDoesNotMatch": provider.ErrDenied,
 	"ExpiredToken":          provider.ErrDenied,
-	"RequestExpired":        provider.ErrDenied, // The session token has expired or the clock is wrong, and either fails every request.
+	// The session token has expired or the clock is wrong, and either fails every request.
+	"RequestExpired": provider.ErrDenied,
 }
 
 func (d *driver) Explain(err error) (code, message string, class error) {
 	if e, ok := errors.AsType[smithy.APIError](err); ok {
 		// The encoded message differs in every response, and would rewrite the Proxy's status each time.
 		message, _, _ = strings.Cut(e.ErrorMessage(), " Encoded authorization failure message")
-		// The zone does not offer the type, or takes no more launches. As in a stock-out, the message names the zones that do.
+		// The zone does not offer the type, or takes no more launches. As in a stock-out, the
+		// message names the zones that do.
 		if e.ErrorCode() == "Unsupported" && strings.Contains(message, "Availability Zone") {
 			return e.ErrorCode(), message, provider.ErrQuotaExceeded
 		}

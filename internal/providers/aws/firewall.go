@@ -18,13 +18,19 @@ func (d *driver) SyncFirewall(ctx context.Context, want cloudvm.Rules) (string, 
 	if err != nil {
 		return "", err
 	}
+
 	missing, surplus := difference(want, group.IpPermissions)
 	// Revoking comes first, so that a group at its limit of rules can still be changed.
 	if len(surplus) > 0 {
-		_, err = send(ctx, d, "RevokeSecurityGroupIngress", d.client.revoke, &ec2.RevokeSecurityGroupIngressInput{GroupId: group.GroupId, IpPermissions: surplus})
+		_, err = send(ctx, d, "RevokeSecurityGroupIngress", d.client.revoke, &ec2.RevokeSecurityGroupIngressInput{
+			GroupId:       group.GroupId,
+			IpPermissions: surplus,
+		})
 	}
+
 	if err == nil && len(missing) > 0 {
-		_, err = send(ctx, d, "AuthorizeSecurityGroupIngress", d.client.authorize, &ec2.AuthorizeSecurityGroupIngressInput{GroupId: group.GroupId, IpPermissions: missing})
+		_, err = send(ctx, d, "AuthorizeSecurityGroupIngress", d.client.authorize,
+			&ec2.AuthorizeSecurityGroupIngressInput{GroupId: group.GroupId, IpPermissions: missing})
 	}
 	return awssdk.ToString(group.GroupId), err
 }
@@ -35,6 +41,7 @@ func (d *driver) group(ctx context.Context, want cloudvm.Rules) (group types.Sec
 	if err != nil {
 		return group, err
 	}
+
 	found, err := send(ctx, d, "DescribeSecurityGroups", d.client.groups, &ec2.DescribeSecurityGroupsInput{
 		Filters: []types.Filter{filter("group-name", want.Name), filter("vpc-id", awssdk.ToString(subnet.VpcId))},
 	})
@@ -47,6 +54,7 @@ func (d *driver) group(ctx context.Context, want cloudvm.Rules) (group types.Sec
 		}
 		return group, err
 	}
+
 	created, err := send(ctx, d, "CreateSecurityGroup", d.client.createGroup, &ec2.CreateSecurityGroupInput{
 		GroupName: &want.Name, VpcId: subnet.VpcId, Description: new("Managed by egress-proxies-operator"),
 		TagSpecifications: d.tags(map[string]string{cloudvm.LabelFirewall: want.Name}, types.ResourceTypeSecurityGroup),
@@ -63,14 +71,17 @@ func difference(want cloudvm.Rules, have []types.IpPermission) (missing, surplus
 		port   int32
 		source string
 	}
+
 	lacking := map[rule]bool{}
 	for _, port := range want.Ports {
 		for _, source := range want.Sources {
 			lacking[rule{port, source.String()}] = true
 		}
 	}
+
 	for _, p := range have {
-		if port := awssdk.ToInt32(p.FromPort); awssdk.ToString(p.IpProtocol) == "tcp" && port == awssdk.ToInt32(p.ToPort) {
+		if port := awssdk.ToInt32(p.FromPort); awssdk.ToString(p.IpProtocol) == "tcp" &&
+			port == awssdk.ToInt32(p.ToPort) {
 			p.IpRanges = slices.DeleteFunc(p.IpRanges, func(r types.IpRange) bool {
 				key := rule{port, awssdk.ToString(r.CidrIp)}
 				wanted := lacking[key]
@@ -78,13 +89,17 @@ func difference(want cloudvm.Rules, have []types.IpPermission) (missing, surplus
 				return wanted
 			})
 		}
+
 		// The SDK would send an empty list as a parameter without a value.
-		p.IpRanges, p.Ipv6Ranges = append([]types.IpRange(nil), p.IpRanges...), append([]types.Ipv6Range(nil), p.Ipv6Ranges...)
-		p.PrefixListIds, p.UserIdGroupPairs = append([]types.PrefixListId(nil), p.PrefixListIds...), append([]types.UserIdGroupPair(nil), p.UserIdGroupPairs...)
+		p.IpRanges, p.Ipv6Ranges = append([]types.IpRange(nil),
+			p.IpRanges...), append([]types.Ipv6Range(nil), p.Ipv6Ranges...)
+		p.PrefixListIds, p.UserIdGroupPairs = append([]types.PrefixListId(nil),
+			p.PrefixListIds...), append([]types.UserIdGroupPair(nil), p.UserIdGroupPairs...)
 		if len(p.IpRanges)+len(p.Ipv6Ranges)+len(p.PrefixListIds)+len(p.UserIdGroupPairs) > 0 {
 			surplus = append(surplus, p)
 		}
 	}
+
 	for _, port := range want.Ports {
 		p := types.IpPermission{IpProtocol: new("tcp"), FromPort: &port, ToPort: &port}
 		for _, source := range want.Sources {
@@ -92,6 +107,7 @@ func difference(want cloudvm.Rules, have []types.IpPermission) (missing, surplus
 				p.IpRanges = append(p.IpRanges, types.IpRange{CidrIp: new(source.String())})
 			}
 		}
+
 		if len(p.IpRanges) > 0 {
 			missing = append(missing, p)
 		}

@@ -40,6 +40,7 @@ func (d *driver) image(ctx context.Context, name, machineType string) (image, er
 	if ok {
 		return found, nil
 	}
+
 	in := &ec2.DescribeImagesInput{ImageIds: []string{name}}
 	if name == ubuntu {
 		arch, err := d.architecture(ctx, machineType)
@@ -47,16 +48,20 @@ func (d *driver) image(ctx context.Context, name, machineType string) (image, er
 			return found, err
 		}
 		in = &ec2.DescribeImagesInput{Owners: []string{canonical}, Filters: []types.Filter{
-			filter("name", "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-"+arch+"-server-*"), filter("state", "available"),
+			filter("name", "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-"+arch+"-server-*"),
+			filter("state", "available"),
 		}}
 	}
+
 	out, err := send(ctx, d, "DescribeImages", d.client.images, in)
 	if err != nil {
 		return found, err
 	}
 	if len(out.Images) == 0 {
-		return found, cloudvm.Classified(provider.ErrPermanent, fmt.Errorf("placement.image %q was not found in %s", name, d.config.Region))
+		return found, cloudvm.Classified(provider.ErrPermanent,
+			fmt.Errorf("placement.image %q was not found in %s", name, d.config.Region))
 	}
+
 	newest := slices.MaxFunc(out.Images, func(a, b types.Image) int {
 		return cmp.Compare(awssdk.ToString(a.CreationDate), awssdk.ToString(b.CreationDate))
 	})
@@ -67,6 +72,7 @@ func (d *driver) image(ctx context.Context, name, machineType string) (image, er
 			found.volumes = append(found.volumes, types.BlockDeviceMapping{DeviceName: m.DeviceName, Ebs: volume})
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.images[key] = found
@@ -80,8 +86,10 @@ func (d *driver) architecture(ctx context.Context, machineType string) (string, 
 	if err != nil {
 		return "", err
 	}
+
 	for _, t := range out.InstanceTypes {
-		if t.ProcessorInfo != nil && slices.Contains(t.ProcessorInfo.SupportedArchitectures, types.ArchitectureTypeArm64) {
+		if t.ProcessorInfo != nil &&
+			slices.Contains(t.ProcessorInfo.SupportedArchitectures, types.ArchitectureTypeArm64) {
 			return "arm64", nil
 		}
 	}

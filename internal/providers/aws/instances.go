@@ -14,11 +14,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// tagInstance holds the name in the ID. The tag Name is only for display, because people edit it in the console.
+// tagInstance holds the name in the ID. The tag Name is only for display, because people edit it in
+// the console.
 const tagInstance = cloudvm.LabelPrefix + "instance"
 
-// states maps an instance's state. Any other is Unknown. A terminated instance counts as absent, because EC2 lists it for about
-// an hour and it cannot be removed.
+// states maps an instance's state. Any other is Unknown. A terminated instance counts as absent,
+// because EC2 lists it for about an hour and it cannot be removed.
 var states = map[types.InstanceStateName]provider.State{
 	types.InstanceStateNamePending:      provider.StateProvisioning,
 	types.InstanceStateNameRunning:      provider.StateRunning,
@@ -42,22 +43,30 @@ func labelsOf(tags []types.Tag) map[string]string {
 
 func (d *driver) describe(i types.Instance) provider.Instance {
 	labels := labelsOf(i.Tags)
-	inst := provider.Instance{Identity: awssdk.ToString(i.InstanceId), CreatedAt: awssdk.ToTime(i.LaunchTime).UTC(), State: provider.StateUnknown}
+	inst := provider.Instance{
+		Identity:  awssdk.ToString(i.InstanceId),
+		CreatedAt: awssdk.ToTime(i.LaunchTime).UTC(),
+		State:     provider.StateUnknown,
+	}
 	if i.Placement != nil {
 		inst.ID = d.scope(awssdk.ToString(i.Placement.AvailabilityZone)) + labels[tagInstance]
 	}
+
 	if i.State != nil {
 		inst.Message = message.Clean("the instance is " + string(i.State.Name))
 		if state, ok := states[i.State.Name]; ok {
 			inst.State = state
 		}
 	}
+
 	inst = cloudvm.Describe(inst, labels, awssdk.ToString(i.PublicIpAddress))
-	// Only another token disowns an instance, and never a spot instance, whose token may be that of its spot request. Disowning
-	// one wrongly would leak it.
+	// Only another token disowns an instance, and never a spot instance, whose token may be that of
+	// its spot request. Disowning one wrongly would leak it.
 	token := awssdk.ToString(i.ClientToken)
-	if token != "" && i.InstanceLifecycle != types.InstanceLifecycleTypeSpot && token != provider.CreateToken(inst.Marks.UID, inst.Marks.Attempt) {
-		inst.Marks = provider.Marks{} // The console's "Launch more like this" copies tags, and the copy is not the operator's.
+	if token != "" && i.InstanceLifecycle != types.InstanceLifecycleTypeSpot &&
+		token != provider.CreateToken(inst.Marks.UID, inst.Marks.Attempt) {
+		// The console's "Launch more like this" copies tags, and the copy is not the operator's.
+		inst.Marks = provider.Marks{}
 	}
 	return inst
 }
@@ -69,10 +78,12 @@ func (d *driver) each(ctx context.Context, visit func(types.Instance), filters .
 		if token != "" {
 			in.NextToken = &token
 		}
+
 		out, err := d.page(ctx, in)
 		if err != nil {
 			return "", err
 		}
+
 		for _, r := range out.Reservations {
 			for _, i := range r.Instances {
 				visit(i)
@@ -98,7 +109,8 @@ func (d *driver) Find(ctx context.Context, _ cloudvm.Op, ref provider.Ref) (foun
 			found.Machines = append(found.Machines, inst)
 		case awssdk.ToString(i.ClientToken) == provider.CreateToken(ref.UID, ref.Attempt) && i.StateReason != nil:
 			if class := classes[awssdk.ToString(i.StateReason.Code)]; class != nil {
-				found.Failure = cloudvm.Classified(class, errors.New(message.Clean(awssdk.ToString(i.StateReason.Message))))
+				found.Failure = cloudvm.Classified(class,
+					errors.New(message.Clean(awssdk.ToString(i.StateReason.Message))))
 			}
 		}
 	}, filter("tag:"+tagInstance, path.Base(ref.ID)))
@@ -106,7 +118,10 @@ func (d *driver) Find(ctx context.Context, _ cloudvm.Op, ref provider.Ref) (foun
 }
 
 func (d *driver) own() []types.Filter {
-	return []types.Filter{filter("tag:"+provider.LabelInstallation, d.owner.Installation), filter("tag:"+provider.LabelCluster, d.owner.Cluster)}
+	return []types.Filter{
+		filter("tag:"+provider.LabelInstallation, d.owner.Installation),
+		filter("tag:"+provider.LabelCluster, d.owner.Cluster),
+	}
 }
 
 func (d *driver) List(ctx context.Context) (listing provider.Listing, err error) {
@@ -135,12 +150,16 @@ func (d *driver) Delete(ctx context.Context, machine provider.Instance) error {
 	if machine.State == provider.StateDeleting {
 		return nil
 	}
-	_, err := send(ctx, d, "TerminateInstances", d.client.terminate, &ec2.TerminateInstancesInput{InstanceIds: []string{machine.Identity}})
+
+	_, err := send(ctx, d, "TerminateInstances", d.client.terminate, &ec2.TerminateInstancesInput{
+		InstanceIds: []string{machine.Identity},
+	})
 	switch response := cloudvm.Response(err); response.Code {
 	case "InvalidInstanceID.NotFound":
 		return nil // This does not confirm absence, but Get shows the instance for as long as it exists.
 	case "UnauthorizedOperation":
-		// A policy with a condition on tags gives the same response for an instance that has just disappeared.
+		// A policy with a condition on tags gives the same response for an instance that has just
+		// disappeared.
 		return cloudvm.Classified(provider.ErrTransient, response)
 	}
 	return err

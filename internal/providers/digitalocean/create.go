@@ -26,8 +26,10 @@ func (d *driver) Plan(req provider.CreateRequest) (string, error) {
 	// The API has accepted such user data and then dropped the Droplet:
 	// https://github.com/digitalocean/terraform-provider-digitalocean/issues/767
 	if strings.ContainsFunc(req.CloudInit, func(r rune) bool { return r > 0xFFFF }) {
-		return "", errors.New("cloudInit contains a four-byte character such as an emoji, which DigitalOcean cannot store")
+		return "",
+			errors.New("cloudInit contains a four-byte character such as an emoji, which DigitalOcean cannot store")
 	}
+
 	at := req.Placement
 	return d.scope + req.Name, cmp.Or(
 		cloudvm.CheckNoZone(at),
@@ -38,15 +40,19 @@ func (d *driver) Plan(req provider.CreateRequest) (string, error) {
 	)
 }
 
-func (d *driver) Prepare(ctx context.Context, req provider.CreateRequest, ref provider.Ref) (func(context.Context) error, error) {
+func (d *driver) Prepare(
+	ctx context.Context, req provider.CreateRequest, ref provider.Ref,
+) (func(context.Context) error, error) {
 	create := &godo.DropletCreateRequest{
-		Name: req.Name, Region: req.Placement.Region, Size: req.Placement.MachineType, UserData: req.CloudInit, WithDropletAgent: new(false),
+		Name: req.Name, Region: req.Placement.Region, Size: req.Placement.MachineType,
+		UserData: req.CloudInit, WithDropletAgent: new(false),
 		Image: godo.DropletCreateImage{Slug: cmp.Or(req.Placement.Image, defaultImage)},
 		Tags:  slices.Concat(encodeTags(d.owner, cloudvm.Labels(d.owner, req, ref)), d.config.Tags),
 	}
 	if id, err := strconv.Atoi(req.Placement.Image); err == nil {
 		create.Image = godo.DropletCreateImage{ID: id} // A snapshot has no slug.
 	}
+
 	for _, key := range d.config.SSHKeys {
 		create.SSHKeys = append(create.SSHKeys, godo.DropletCreateSSHKey{Fingerprint: key})
 	}

@@ -1,9 +1,11 @@
 // Package digitalocean runs proxies on DigitalOcean Droplets. It is a driver for package cloudvm.
 //
-// The ID is teams/<team>/droplets/<name>. The API has neither idempotency tokens nor unique names, so a creation is sent once
-// for each attempt. If its response is lost, the operator waits until the Droplet appears or the visibility window has passed.
+// The ID is teams/<team>/droplets/<name>. The API has neither idempotency tokens nor unique names,
+// so a creation is sent once for each attempt. If its response is lost, the operator waits until
+// the Droplet appears or the visibility window has passed.
 //
-// godo is held at v1.100.0, because later versions link two modules under the MPL, which the licence check rejects.
+// godo is held at v1.100.0, because later versions link two modules under the MPL, which the
+// licence check rejects.
 package digitalocean
 
 import (
@@ -23,7 +25,8 @@ import (
 const (
 	// Type is the provider type's name in the configuration.
 	Type = "digitalocean"
-	// Visibility is how long an accepted creation may stay invisible. Users have reported minutes, and there is no guarantee.
+	// Visibility is how long an accepted creation may stay invisible. Users have reported minutes,
+	// and there is no guarantee.
 	Visibility = 5 * time.Minute
 
 	defaultEndpoint = "https://api.digitalocean.com/"
@@ -56,13 +59,21 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	if err != nil {
 		return nil, err
 	}
+
 	opts.Window.Visibility = Visibility
-	d := &driver{config: c, owner: opts.Owner, window: opts.Window, scope: "teams/" + c.Team + "/droplets/", deleting: map[string]time.Time{}}
+	d := &driver{
+		config:   c,
+		owner:    opts.Owner,
+		window:   opts.Window,
+		scope:    "teams/" + c.Team + "/droplets/",
+		deleting: map[string]time.Time{},
+	}
 	d.api = cloudvm.NewAPI(settings, d, budget)
 	d.stock = cloudvm.NewStock(d.api, opts.Window.Clock, d.offers)
 	if err := d.connect(); err != nil {
 		return nil, err
 	}
+
 	return cloudvm.New(opts, cloudvm.Spec{
 		Type: Type, Target: c.Team, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility, SendOnce: true,
 	}), nil
@@ -110,7 +121,9 @@ func (d *driver) team(ctx context.Context) (uuid string, err error) {
 type lister[T any] func(context.Context, *godo.ListOptions) ([]T, *godo.Response, error)
 
 // page reads one page and the size of the whole list.
-func page[T any](ctx context.Context, d *driver, name string, list lister[T], number, size int) (items []T, total int, err error) {
+func page[T any](
+	ctx context.Context, d *driver, name string, list lister[T], number, size int,
+) (items []T, total int, err error) {
 	err = d.api.Do(ctx, cloudvm.Request{Name: name}, func(ctx context.Context) error {
 		got, resp, err := list(ctx, &godo.ListOptions{Page: number, PerPage: size})
 		if err != nil || resp.Meta == nil {
@@ -124,5 +137,7 @@ func page[T any](ctx context.Context, d *driver, name string, list lister[T], nu
 
 // all reads every page.
 func all[T any, K comparable](ctx context.Context, d *driver, name string, list lister[T], key func(T) K) ([]T, error) {
-	return cloudvm.NumberedPages(key, func(number int) ([]T, int, error) { return page(ctx, d, name, list, number, pageSize) })
+	return cloudvm.NumberedPages(key, func(number int) ([]T, int, error) {
+		return page(ctx, d, name, list, number, pageSize)
+	})
 }

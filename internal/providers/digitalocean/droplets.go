@@ -15,13 +15,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// deletionTime is how long a Droplet counts as Deleting after its deletion was accepted. The API has no such status, and if the
-// Droplet is still there afterwards, the deletion is repeated.
+// deletionTime is how long a Droplet counts as Deleting after its deletion was accepted. The API
+// has no such status, and if the Droplet is still there afterwards, the deletion is repeated.
 const deletionTime = 2 * time.Minute
 
 // states maps a Droplet's status. Any other is Unknown.
 var states = map[string]provider.State{
-	"new": provider.StateProvisioning, "active": provider.StateRunning, "off": provider.StateStopped, "archive": provider.StateTerminated,
+	"new": provider.StateProvisioning, "active": provider.StateRunning,
+	"off": provider.StateStopped, "archive": provider.StateTerminated,
 }
 
 func (d *driver) describe(droplet godo.Droplet) provider.Instance {
@@ -33,6 +34,7 @@ func (d *driver) describe(droplet godo.Droplet) provider.Instance {
 	if state, ok := states[droplet.Status]; ok {
 		inst.State = state
 	}
+
 	d.mu.Lock()
 	if at, ok := d.deleting[inst.Identity]; ok && d.window.Clock.Since(at) < deletionTime {
 		inst.State, inst.Message = provider.StateDeleting, "the Droplet is being deleted"
@@ -46,9 +48,10 @@ func dropletID(d godo.Droplet) int { return d.ID }
 
 // Find looks by name, because the API applies tags after it has created the Droplet.
 func (d *driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (found cloudvm.Found, err error) {
-	droplets, err := all(ctx, d, "list Droplets", func(ctx context.Context, o *godo.ListOptions) ([]godo.Droplet, *godo.Response, error) {
-		return d.client.Droplets.ListByName(ctx, strings.TrimPrefix(ref.ID, d.scope), o)
-	}, dropletID)
+	droplets, err := all(ctx, d, "list Droplets",
+		func(ctx context.Context, o *godo.ListOptions) ([]godo.Droplet, *godo.Response, error) {
+			return d.client.Droplets.ListByName(ctx, strings.TrimPrefix(ref.ID, d.scope), o)
+		}, dropletID)
 	for _, droplet := range droplets {
 		inst := d.describe(droplet)
 		switch {
@@ -71,6 +74,7 @@ func (d *driver) List(ctx context.Context) (listing provider.Listing, err error)
 	if err != nil {
 		return listing, err
 	}
+
 	for _, droplet := range droplets {
 		listing.Instances = append(listing.Instances, d.describe(droplet))
 	}
@@ -88,6 +92,7 @@ func (d *driver) Delete(ctx context.Context, machine provider.Instance) error {
 	if err != nil || machine.State == provider.StateDeleting {
 		return err
 	}
+
 	err = d.api.Do(ctx, cloudvm.Request{Name: "delete Droplet", Write: true}, func(ctx context.Context) error {
 		_, err := d.client.Droplets.Delete(ctx, id)
 		return err
@@ -95,10 +100,13 @@ func (d *driver) Delete(ctx context.Context, machine provider.Instance) error {
 	if cloudvm.Response(err).Status == http.StatusNotFound {
 		return nil
 	}
+
 	if err == nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		maps.DeleteFunc(d.deleting, func(_ string, at time.Time) bool { return d.window.Clock.Since(at) >= deletionTime })
+		maps.DeleteFunc(d.deleting, func(_ string, at time.Time) bool {
+			return d.window.Clock.Since(at) >= deletionTime
+		})
 		d.deleting[machine.Identity] = d.window.Clock.Now()
 	}
 	return err

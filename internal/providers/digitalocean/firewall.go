@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// SyncFirewall returns the tag that selects the firewall, because a creation cannot name a firewall itself.
+// SyncFirewall returns the tag that selects the firewall, because a creation cannot name a firewall
+// itself.
 func (d *driver) SyncFirewall(ctx context.Context, want cloudvm.Rules) (string, error) {
 	tag := cloudvm.LabelFirewall + ":" + want.Name
 	request := &godo.FirewallRequest{Name: want.Name, Tags: []string{tag}}
@@ -20,29 +21,42 @@ func (d *driver) SyncFirewall(ctx context.Context, want cloudvm.Rules) (string, 
 	for _, s := range want.Sources {
 		sources.Addresses = append(sources.Addresses, s.String())
 	}
+
 	for _, port := range want.Ports {
-		request.InboundRules = append(request.InboundRules, godo.InboundRule{Protocol: "tcp", PortRange: strconv.Itoa(int(port)), Sources: sources})
+		request.InboundRules = append(request.InboundRules, godo.InboundRule{
+			Protocol:  "tcp",
+			PortRange: strconv.Itoa(int(port)),
+			Sources:   sources,
+		})
 	}
+
 	// A firewall also blocks all outbound traffic that it does not allow.
 	for _, protocol := range []string{"tcp", "udp"} {
 		request.OutboundRules = append(request.OutboundRules, godo.OutboundRule{
 			Protocol: protocol, PortRange: "0", Destinations: &godo.Destinations{Addresses: []string{"0.0.0.0/0"}},
 		})
 	}
-	firewalls, err := all(ctx, d, "list firewalls", d.client.Firewalls.List, func(f godo.Firewall) string { return f.ID })
+
+	firewalls, err := all(ctx, d, "list firewalls", d.client.Firewalls.List, func(f godo.Firewall) string {
+		return f.ID
+	})
 	if err != nil {
 		return "", err
 	}
-	// Names are not unique, so a lost response can leave two firewalls. Both apply, and both are kept up to date.
+
+	// Names are not unique, so a lost response can leave two firewalls. Both apply, and both are
+	// kept up to date.
 	firewalls = slices.DeleteFunc(firewalls, func(f godo.Firewall) bool { return f.Name != want.Name })
 	if len(firewalls) == 0 {
 		return tag, d.createFirewall(ctx, request)
 	}
+
 	for _, f := range firewalls {
 		if !slices.Contains(f.Tags, tag) {
 			return "", want.Foreign()
 		}
-		if f.Status != "failed" && slices.Equal(flatten(f.InboundRules, f.OutboundRules), flatten(request.InboundRules, request.OutboundRules)) {
+		if f.Status != "failed" && slices.Equal(flatten(f.InboundRules, f.OutboundRules),
+			flatten(request.InboundRules, request.OutboundRules)) {
 			continue
 		}
 		if err := d.api.Do(ctx, cloudvm.Request{Name: "update firewall", Write: true}, func(ctx context.Context) error {
@@ -63,6 +77,7 @@ func (d *driver) createFirewall(ctx context.Context, request *godo.FirewallReque
 	}); err != nil {
 		return err
 	}
+
 	return d.api.Do(ctx, cloudvm.Request{Name: "create firewall", Write: true}, func(ctx context.Context) error {
 		_, _, err := d.client.Firewalls.Create(ctx, request)
 		return err
@@ -75,11 +90,13 @@ func flatten(inbound []godo.InboundRule, outbound []godo.OutboundRule) (lines []
 		if peers == nil {
 			return
 		}
-		lines = append(lines, fmt.Sprintln(direction, protocol, ports, peers.Tags, peers.DropletIDs, peers.LoadBalancerUIDs, peers.KubernetesIDs))
+		lines = append(lines, fmt.Sprintln(direction, protocol, ports, peers.Tags,
+			peers.DropletIDs, peers.LoadBalancerUIDs, peers.KubernetesIDs))
 		for _, address := range peers.Addresses {
 			lines = append(lines, fmt.Sprintln(direction, protocol, ports, strings.TrimSuffix(address, "/32")))
 		}
 	}
+
 	for _, r := range inbound {
 		add("in", r.Protocol, r.PortRange, r.Sources)
 	}

@@ -18,24 +18,29 @@ import (
 // Inspect implements cloudvm.Inspector. Every request needs a scope that a creation needs too.
 func (d *driver) Inspect(ctx context.Context, req provider.PreflightRequest, f *provider.Findings) {
 	d.inspectKeys(ctx, f)
-	f.Skip(provider.SubjectPermissions, "the token can list Droplets, but DigitalOcean has no dry run for a creation and does not report a token's scopes")
+	f.Skip(provider.SubjectPermissions,
+		"the token can list Droplets, but DigitalOcean has no dry run for a creation and does not report a token's scopes")
 	d.inspectQuota(ctx, f)
 	at := req.Placement
 	if at == (provider.Placement{}) {
 		return
 	}
+
 	region, size := d.inspectRegion(ctx, at.Region, f), d.inspectSize(ctx, at.MachineType, f)
 	if region == nil || size == nil {
 		return
 	}
+
 	switch {
 	case !size.Available || len(size.Regions) == 0:
 		f.Fail(provider.SubjectStock, "%s is available in no region; choose another machine type", size.Slug)
 	case !slices.Contains(size.Regions, region.Slug):
-		f.Fail(provider.SubjectStock, "%s is not available in %s, but in %s", size.Slug, region.Slug, strings.Join(size.Regions, ", "))
+		f.Fail(provider.SubjectStock, "%s is not available in %s, but in %s",
+			size.Slug, region.Slug, strings.Join(size.Regions, ", "))
 	default:
 		f.Pass(provider.SubjectStock, "%s is listed as available in %s", size.Slug, region.Slug)
 	}
+
 	d.inspectImage(ctx, cmp.Or(at.Image, defaultImage), region.Slug, size, f)
 	const billing = "DigitalOcean bills by the second, and at least 0.01 USD"
 	if size.PriceHourly <= 0 {
@@ -52,6 +57,7 @@ func (d *driver) inspectKeys(ctx context.Context, f *provider.Findings) {
 		f.Error(provider.SubjectPermissions, err)
 		return
 	}
+
 	for i, want := range d.config.SSHKeys {
 		if !slices.ContainsFunc(keys, func(k godo.Key) bool { return k.Fingerprint == want }) {
 			f.Fail(provider.SubjectCredentials, "sshKeys[%d] is not the fingerprint of one of the team's SSH keys", i)
@@ -67,17 +73,20 @@ func (d *driver) inspectQuota(ctx context.Context, f *provider.Findings) {
 		}
 		return err
 	})
+
 	used := 0
 	if err == nil {
 		_, used, err = page(ctx, d, "list Droplets", d.client.Droplets.List, 1, 1)
 	}
+
 	switch {
 	case err != nil:
 		f.Error(provider.SubjectQuota, err)
 	case account.Status == "locked":
 		f.Fail(provider.SubjectQuota, "the account is locked: %s", account.StatusMessage)
 	case used >= account.DropletLimit:
-		f.Fail(provider.SubjectQuota, "%d of %d Droplets are in use; ask DigitalOcean for a higher limit", used, account.DropletLimit)
+		f.Fail(provider.SubjectQuota, "%d of %d Droplets are in use; ask DigitalOcean for a higher limit",
+			used, account.DropletLimit)
 	default:
 		f.Pass(provider.SubjectQuota, "%d of %d Droplets are in use", used, account.DropletLimit)
 	}
@@ -89,6 +98,7 @@ func (d *driver) inspectRegion(ctx context.Context, name string, f *provider.Fin
 		f.Error(provider.SubjectLocation, err)
 		return nil
 	}
+
 	var available []string
 	for _, r := range regions {
 		if r.Available && r.Slug == name {
@@ -98,7 +108,9 @@ func (d *driver) inspectRegion(ctx context.Context, name string, f *provider.Fin
 			available = append(available, r.Slug)
 		}
 	}
-	f.Fail(provider.SubjectLocation, "%s is not a region that accepts new Droplets; those are %s", name, strings.Join(available, ", "))
+
+	f.Fail(provider.SubjectLocation, "%s is not a region that accepts new Droplets; those are %s",
+		name, strings.Join(available, ", "))
 	return nil
 }
 
@@ -132,7 +144,8 @@ func (d *driver) inspectImage(ctx context.Context, name, region string, size *go
 	case !slices.Contains(image.Regions, region):
 		f.Fail(provider.SubjectImage, "%s is not available in %s", name, region)
 	case image.MinDiskSize > size.Disk:
-		f.Fail(provider.SubjectImage, "%s needs a disk of %d GB, but %s has %d", name, image.MinDiskSize, size.Slug, size.Disk)
+		f.Fail(provider.SubjectImage, "%s needs a disk of %d GB, but %s has %d",
+			name, image.MinDiskSize, size.Slug, size.Disk)
 	default:
 		f.Pass(provider.SubjectImage, "%s exists in %s", name, region)
 	}

@@ -17,10 +17,12 @@ const (
 	maxSwept = 10
 )
 
-// sweepTags deletes the tags of attempts whose Droplet is gone. Errors are only logged, because unused tags cost nothing.
+// sweepTags deletes the tags of attempts whose Droplet is gone. Errors are only logged, because
+// unused tags cost nothing.
 //
-// Deleting a tag strips it from its Droplet, which would then count as foreign and be billed forever. So Delete leaves tags
-// alone, and a tag goes only after two sweeps, more than a visibility window apart, have both found it unused.
+// Deleting a tag strips it from its Droplet, which would then count as foreign and be billed
+// forever. So Delete leaves tags alone, and a tag goes only after two sweeps, more than a
+// visibility window apart, have both found it unused.
 func (d *driver) sweepTags(ctx context.Context, droplets []godo.Droplet) {
 	for _, droplet := range droplets {
 		d.keepTags(droplet.Tags)
@@ -31,6 +33,7 @@ func (d *driver) sweepTags(ctx context.Context, droplets []godo.Droplet) {
 	if !due || !d.api.Spare() {
 		return
 	}
+
 	began := d.window.Clock.Now()
 	tags, err := all(ctx, d, "list tags", d.client.Tags.List, func(t godo.Tag) string { return t.Name })
 	expired := d.expiredTags(tags, droplets, began)
@@ -41,17 +44,20 @@ func (d *driver) sweepTags(ctx context.Context, droplets []godo.Droplet) {
 		if i == maxSwept || !d.api.Spare() {
 			return
 		}
+
 		err = d.api.Do(ctx, cloudvm.Request{Name: "delete tag", Write: true}, func(ctx context.Context) error {
 			_, err := d.client.Tags.Delete(ctx, tag)
 			return err
 		})
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.swept = began
 }
 
-// expiredTags records which of this installation's tags are unused, and returns those that have been for long enough.
+// expiredTags records which of this installation's tags are unused, and returns those that have
+// been for long enough.
 func (d *driver) expiredTags(tags []godo.Tag, droplets []godo.Droplet, began time.Time) (expired []string) {
 	used := map[string]bool{}
 	for _, droplet := range droplets {
@@ -59,22 +65,29 @@ func (d *driver) expiredTags(tags []godo.Tag, droplets []godo.Droplet, began tim
 			used[tag] = true
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	unused, prefix := map[string]time.Time{}, attemptPrefix(d.owner)
 	for _, tag := range tags {
 		if !strings.HasPrefix(tag.Name, prefix) || used[tag.Name] || tag.Resources == nil || tag.Resources.Count > 0 {
 			continue
 		}
+
 		since, known := d.unused[tag.Name]
 		if !known {
 			since = d.window.Clock.Now()
 		}
+
 		// The window must have passed when the request began, not when its response arrived.
-		if unused[tag.Name] = since; d.window.Passed(provider.Ref{RequestedAt: since.Add(d.window.Clock.Since(began))}) {
+		if unused[tag.Name] = since; d.window.Passed(provider.Ref{
+			RequestedAt: since.Add(d.window.Clock.Since(began)),
+		}) {
 			expired = append(expired, tag.Name)
 		}
 	}
+
 	d.unused = unused
 	return expired
 }

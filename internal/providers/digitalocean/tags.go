@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// Tags are plain strings without dots, and each is an object that outlives its Droplets. The ownership labels are therefore
-// packed into as few as possible:
+// Tags are plain strings without dots, and each is an object that outlives its Droplets. The
+// ownership labels are therefore packed into as few as possible:
 //
 //	proxy-operator-owner:<installation>:<cluster>              shared, and used for listing
 //	proxy-operator-proxy:<owner hash>:<uid>:<attempt>:<n>:<…>  part n of "<port>:<spec>:<namespace>:<name>:", with "_" for "."
@@ -40,9 +40,11 @@ func encodeTags(o provider.Owner, labels map[string]string) []string {
 	for _, key := range packed {
 		text = append(text, strings.ReplaceAll(labels[key], ".", "_")+":"...)
 	}
+
 	tags := []string{ownerTag(o)}
 	for chunk := range slices.Chunk(text, chunkSize) {
-		tags = append(tags, fmt.Sprintf("%s%s:%s:%d:%s", attemptPrefix(o), labels[provider.LabelUID], labels[provider.LabelAttempt], len(tags), chunk))
+		tags = append(tags, fmt.Sprintf("%s%s:%s:%d:%s", attemptPrefix(o),
+			labels[provider.LabelUID], labels[provider.LabelAttempt], len(tags), chunk))
 	}
 	return tags
 }
@@ -61,11 +63,16 @@ func decodeTags(tags []string) map[string]string {
 		}
 		own = append(own, tag)
 	}
+
 	values := strings.Split(text, ":")
 	for i, key := range packed[:min(len(packed), len(values))] {
 		labels[key] = strings.ReplaceAll(values[i], "_", ".")
 	}
-	if !slices.Equal(own, encodeTags(provider.Owner{Installation: labels[provider.LabelInstallation], Cluster: labels[provider.LabelCluster]}, labels)) {
+
+	if !slices.Equal(own, encodeTags(provider.Owner{
+		Installation: labels[provider.LabelInstallation],
+		Cluster:      labels[provider.LabelCluster],
+	}, labels)) {
 		return nil
 	}
 	return labels

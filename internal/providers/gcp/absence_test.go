@@ -9,11 +9,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A 404 confirms that a VM is absent only if the project and the zone are known to exist and be readable.
+// A 404 confirms that a VM is absent only if the project and the zone are known to exist and be
+// readable.
 func TestWhatIsNotAboutTheVMIsNoAbsence(t *testing.T) {
 	notFound := func(what string) gcpemulator.Fault {
-		return gcpemulator.Fault{Status: http.StatusNotFound, Reason: "notFound", Message: "The resource '" + what + "' was not found"}
+		return gcpemulator.Fault{
+			Status: http.StatusNotFound, Reason: "notFound",
+			Message: "The resource '" + what + "' was not found",
+		}
 	}
+
 	page := gcpemulator.Fault{Status: http.StatusNotFound, HTML: true}
 	for _, tc := range []struct {
 		reason string
@@ -22,16 +27,37 @@ func TestWhatIsNotAboutTheVMIsNoAbsence(t *testing.T) {
 		class  error
 	}{
 		{"the project", gcpemulator.Match{}, notFound("projects/project-a"), provider.ErrTransient},
-		{"the zone", gcpemulator.Match{Zone: "us-central1-a"}, notFound("projects/project-a/zones/us-central1-a"), provider.ErrTransient},
-		{"operations", gcpemulator.On("zoneOperations.list"), notFound("projects/project-a/zones/us-central1-a"), provider.ErrTransient},
+		{
+			"the zone", gcpemulator.Match{Zone: "us-central1-a"},
+			notFound("projects/project-a/zones/us-central1-a"), provider.ErrTransient,
+		},
+		{
+			"operations", gcpemulator.On("zoneOperations.list"),
+			notFound("projects/project-a/zones/us-central1-a"), provider.ErrTransient,
+		},
 		{"a front end's page", gcpemulator.Match{}, page, provider.ErrTransient},
 		{"a page for the VM", gcpemulator.On("instances.get"), page, provider.ErrTransient},
 		{"a page for the disk", gcpemulator.On("disks.get"), page, provider.ErrTransient},
-		{"a zone that is said to be invalid, and is there", gcpemulator.On("instances.get"), gcpemulator.Fault{Status: http.StatusBadRequest, Reason: "invalid", Message: "Invalid value for field 'zone': 'us-central1-a'. Unknown zone."}, provider.ErrPermanent},
-		{"a zone that may not be used", gcpemulator.On("instances.get"), gcpemulator.Fault{Status: http.StatusForbidden, Reason: "forbidden", Message: "Permission denied on 'locations/us-central1-a' (or it may not exist)."}, provider.ErrDenied},
-		{"a redirect to a log-in page", gcpemulator.Match{}, gcpemulator.Fault{Status: http.StatusFound, HTML: true}, provider.ErrTransient},
-		{"an answer that is a page", gcpemulator.On("instances.get"), gcpemulator.Fault{Status: http.StatusOK, HTML: true}, provider.ErrTransient},
-		{"a list of operations that is a page", gcpemulator.On("zoneOperations.list"), gcpemulator.Fault{Status: http.StatusOK, HTML: true}, provider.ErrTransient},
+		{"a zone that is said to be invalid, and is there", gcpemulator.On("instances.get"), gcpemulator.Fault{
+			Status: http.StatusBadRequest, Reason: "invalid",
+			Message: "Invalid value for field 'zone': 'us-central1-a'. Unknown zone.",
+		}, provider.ErrPermanent},
+		{"a zone that may not be used", gcpemulator.On("instances.get"), gcpemulator.Fault{
+			Status: http.StatusForbidden, Reason: "forbidden",
+			Message: "Permission denied on 'locations/us-central1-a' (or it may not exist).",
+		}, provider.ErrDenied},
+		{
+			"a redirect to a log-in page", gcpemulator.Match{},
+			gcpemulator.Fault{Status: http.StatusFound, HTML: true}, provider.ErrTransient,
+		},
+		{
+			"an answer that is a page", gcpemulator.On("instances.get"),
+			gcpemulator.Fault{Status: http.StatusOK, HTML: true}, provider.ErrTransient,
+		},
+		{
+			"a list of operations that is a page", gcpemulator.On("zoneOperations.list"),
+			gcpemulator.Fault{Status: http.StatusOK, HTML: true}, provider.ErrTransient,
+		},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			w := newT(t, gcpemulator.Options{})
@@ -52,10 +78,16 @@ func TestADeletionNeedsTheSameProof(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
 	ref := w.ref(w.request(), 1)
-	restore := w.emulator.Inject(gcpemulator.Match{}, gcpemulator.Fault{Status: http.StatusNotFound, Reason: "notFound", Message: "The resource 'projects/project-a' was not found"})
-	expect(t, "Delete in a project that is said not to be there", p.Delete(t.Context(), ref), provider.ErrTransient, "", "projects/project-a")
+	restore := w.emulator.Inject(gcpemulator.Match{}, gcpemulator.Fault{
+		Status: http.StatusNotFound, Reason: "notFound",
+		Message: "The resource 'projects/project-a' was not found",
+	})
+
+	expect(t, "Delete in a project that is said not to be there",
+		p.Delete(t.Context(), ref), provider.ErrTransient, "", "projects/project-a")
 	restore()
 	must(w.t, p.Delete(t.Context(), ref))
+
 	for _, call := range []string{"instances.get", "disks.get"} {
 		w := newT(t, gcpemulator.Options{})
 		p := w.provider()
@@ -65,16 +97,18 @@ func TestADeletionNeedsTheSameProof(t *testing.T) {
 	}
 }
 
-// A nonexistent zone is detected whichever error the API returns for it. The instance counts as absent and the operator does not
-// count as denied, so the Proxy can be fixed or deleted.
+// A nonexistent zone is detected whichever error the API returns for it. The instance counts as
+// absent and the operator does not count as denied, so the Proxy can be fixed or deleted.
 func TestAZoneThatIsNotThere(t *testing.T) {
 	for name, fault := range map[string]gcpemulator.Fault{
 		"as an invalid value": {}, // the emulator's default response
 		"as one that may not be used": {
-			Status: http.StatusForbidden, Reason: "forbidden", Message: "Permission denied on 'locations/europe-west1-a' (or it may not exist).",
+			Status: http.StatusForbidden, Reason: "forbidden",
+			Message: "Permission denied on 'locations/europe-west1-a' (or it may not exist).",
 		},
 		"as a missing resource": {
-			Status: http.StatusNotFound, Reason: "notFound", Message: "The resource 'projects/project-a/zones/europe-west1-a' was not found",
+			Status: http.StatusNotFound, Reason: "notFound",
+			Message: "The resource 'projects/project-a/zones/europe-west1-a' was not found",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,12 +129,15 @@ func TestAZoneThatIsNotThere(t *testing.T) {
 			w.advance(past)
 			w.expect(t, "after it", p, ref, "not_found")
 			if fault.Status != http.StatusNotFound {
-				expect(t, "Create", err, provider.ErrPermanent, "", `placement.zone "europe-west1-a" is not a zone of project project-a`)
+				expect(t, "Create", err, provider.ErrPermanent, "",
+					`placement.zone "europe-west1-a" is not a zone of project project-a`)
 			}
 			must(w.t, p.Delete(t.Context(), ref))
 
 			// If the zones cannot be listed, Get must not conclude that the instance is absent.
-			w.emulator.Inject(gcpemulator.On("zones.list"), gcpemulator.Fault{Status: http.StatusForbidden, Reason: "forbidden"})
+			w.emulator.Inject(gcpemulator.On("zones.list"), gcpemulator.Fault{
+				Status: http.StatusForbidden, Reason: "forbidden",
+			})
 			if got := w.state(p, ref); got == "not_found" || got == "Provisioning" {
 				t.Errorf("without a list of zones it is %s", got)
 			}
@@ -108,7 +145,8 @@ func TestAZoneThatIsNotThere(t *testing.T) {
 	}
 }
 
-// An insert that arrives between the reads of one Get call must not make Get report the instance as absent.
+// An insert that arrives between the reads of one Get call must not make Get report the instance as
+// absent.
 func TestACallThatArrivesWhileGetReads(t *testing.T) {
 	for _, between := range []string{"zoneOperations.list", "disks.get"} {
 		for _, then := range []string{"it stands", "it is gone but for its disk"} {
@@ -125,15 +163,18 @@ func TestACallThatArrivesWhileGetReads(t *testing.T) {
 						w.emulator.LoseMain(ref.ID)
 					}
 				}})
+
 				got := w.state(p, ref)
 				switch {
 				case then == "it stands" && (got == "Running" || got == "Provisioning"):
-				// The insert happened before the operations were read, so Get sees a finished operation and a leftover disk.
+				// The insert happened before the operations were read, so Get sees a finished
+				// operation and a leftover disk.
 				case between == "zoneOperations.list" && got == "Terminated":
 				case got == "Provisioning":
 				default:
 					t.Errorf("Get says %s", got)
 				}
+
 				w.advance(past)
 				w.expect(t, "later", p, ref, map[bool]string{true: "Running", false: "Terminated"}[then == "it stands"])
 			})
@@ -141,8 +182,8 @@ func TestACallThatArrivesWhileGetReads(t *testing.T) {
 	}
 }
 
-// After a Proxy's status is restored from a backup, Create may reuse the request ID of an old insert. Once the API may have
-// forgotten that ID, the old operation no longer confirms absence.
+// After a Proxy's status is restored from a backup, Create may reuse the request ID of an old
+// insert. Once the API may have forgotten that ID, the old operation no longer confirms absence.
 func TestAnOldCreationIsNoProofForARestoredRecord(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -150,6 +191,7 @@ func TestAnOldCreationIsNoProofForARestoredRecord(t *testing.T) {
 	w.emulator.Vanish(ref.ID)
 	w.expect(t, "at once", p, ref, "not_found")
 	w.advance(30 * time.Minute)
+
 	again := w.ref(req, 1)
 	w.expect(t, "the token still stands for it", p, again, "not_found")
 	w.advance(40 * time.Minute)
@@ -159,6 +201,7 @@ func TestAnOldCreationIsNoProofForARestoredRecord(t *testing.T) {
 	if err := p.Create(t.Context(), req, again); provider.Class(err) != provider.ErrTransient {
 		t.Errorf("Create: %v", err)
 	}
+
 	w.expect(t, "while the call is on its way", p, again, "Provisioning")
 	w.advance(30 * time.Second)
 	w.expect(t, "once it has arrived", p, again, "Running")
@@ -166,8 +209,8 @@ func TestAnOldCreationIsNoProofForARestoredRecord(t *testing.T) {
 	w.expect(t, "and the later of the two creations counts", p, again, "not_found")
 }
 
-// If a call can last longer than the API remembers request IDs, a finished operation does not confirm absence. Get must wait until
-// no call can still take effect.
+// If a call can last longer than the API remembers request IDs, a finished operation does not
+// confirm absence. Get must wait until no call can still take effect.
 func TestCallsThatOutliveTheTokens(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.window.CallTimeout = time.Hour
@@ -187,7 +230,8 @@ func TestTheLaterOfTwoCreationsCounts(t *testing.T) {
 	w.emulator.Vanish(ref.ID)
 	w.advance(2 * time.Hour)
 	again := w.ref(req, 1)
-	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), late(gcpemulator.OperationError{Code: "QUOTA_EXCEEDED", Message: "q"}))
+	w.emulator.InjectOnce(gcpemulator.On("instances.insert"),
+		late(gcpemulator.OperationError{Code: "QUOTA_EXCEEDED", Message: "q"}))
 	must(w.t, p.Create(t.Context(), req, again))
 	w.expect(t, "the later one failed", p, again, "Failed quota_exceeded")
 }

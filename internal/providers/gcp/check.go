@@ -14,11 +14,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// lately is the maximum age of a successful VM list that Check accepts instead of making its own request.
+// lately is the maximum age of a successful VM list that Check accepts instead of making its own
+// request.
 const lately = 90 * time.Second
 
-// heard records the time and latency of the last successful VM list, so that Check can reuse it. VMs are listed every minute, so a
-// separate request for each check would add no information and would be a fifth of all API calls for 1,000 instances.
+// heard records the time and latency of the last successful VM list, so that Check can reuse it.
+// VMs are listed every minute, so a separate request for each check would add no information and
+// would be a fifth of all API calls for 1,000 instances.
 type heard struct {
 	mu   sync.Mutex
 	at   time.Time
@@ -39,11 +41,13 @@ func (h *heard) since(now time.Time) (took time.Duration, ok bool) {
 	return h.took, !h.at.IsZero() && now.Sub(h.at) < lately
 }
 
-// Check lists at most one VM and one disk, unless ListByTag succeeded recently and no call has failed since. It returns one status,
-// for the project. The details show the remaining quotas of the configured regions, which are at most ten minutes old.
+// Check lists at most one VM and one disk, unless ListByTag succeeded recently and no call has
+// failed since. It returns one status, for the project. The details show the remaining quotas of
+// the configured regions, which are at most ten minutes old.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := context.WithTimeout(calllog.Begin(ctx, Type, p.name, "check", ""), p.window.CallTimeout)
 	defer cancel()
+
 	s := provider.TargetStatus{Target: p.config.Project, Details: map[string]string{}}
 	var recent bool
 	if s.Latency, recent = p.heard.since(p.window.Clock.Now()); !recent {
@@ -55,6 +59,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 			return []provider.TargetStatus{s}
 		}
 	}
+
 	s.Ready, s.Reason = true, provider.CheckReachable
 	if f := p.rule.failure.Load(); f != nil {
 		s.Ready, s.Reason, s.Message = false, reasonFirewallRuleFailed, f.cause
@@ -80,6 +85,7 @@ func reasonOf(ctx context.Context, err error) string {
 	if _, ok := errors.AsType[*credentialsError](err); ok {
 		return provider.CheckUnauthorized
 	}
+
 	answer, answered := errors.AsType[*googleapi.Error](err)
 	_, unanswered := errors.AsType[*url.Error](err)
 	switch {

@@ -18,6 +18,7 @@ type connections struct {
 func (c *connections) track(conn net.Conn, state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch state {
 	case http.StateNew:
 		c.open[conn] = true
@@ -43,13 +44,16 @@ func watched(h http.Handler) (*httptest.Server, *connections) {
 	return s, c
 }
 
-// Close leaves no connection open to the API or to the token endpoint. TestMain checks for leaked goroutines.
+// Close leaves no connection open to the API or to the token endpoint. TestMain checks for leaked
+// goroutines.
 func TestCloseLeavesNothingOpen(t *testing.T) {
 	w := newGuarded(t)
 	tokens, toTokens := watched(http.HandlerFunc(w.token))
 	defer tokens.Close()
+
 	front, toAPI := watched(w.emulator)
 	defer front.Close()
+
 	w.tokens = tokens.URL
 	w.write(w.key(t, "first"))
 	config := "project: project-a\nendpoint: " + front.URL + "\ncredentialsFile: " + w.file + "\n"
@@ -59,6 +63,7 @@ func TestCloseLeavesNothingOpen(t *testing.T) {
 	if toAPI.count()+toTokens.count() > 0 {
 		t.Error("a provider that was never called has connected")
 	}
+
 	p, err := w.open(entry, owner, config)
 	must(w.t, err)
 	ref, _ := w.create(p)
@@ -66,11 +71,14 @@ func TestCloseLeavesNothingOpen(t *testing.T) {
 	if toAPI.count() == 0 || toTokens.count() == 0 {
 		t.Error("there were no connections to begin with")
 	}
+
 	must(w.t, p.Close())
 	<-toAPI.gone
 	<-toTokens.gone
 	must(w.t, p.Close()) // Close can be called twice.
-	// Calls must still work after Close, because calls that were running during a configuration reload may finish later.
+
+	// Calls must still work after Close, because calls that were running during a configuration
+	// reload may finish later.
 	w.expect(t, "after it was closed", p, ref, "Running")
 	must(w.t, p.Close())
 	<-toAPI.gone

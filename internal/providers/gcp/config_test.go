@@ -43,13 +43,16 @@ func TestAFullConfigurationIsTakenAsItIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	v := reflect.ValueOf(c)
 	for i := range v.NumField() {
 		if name := v.Type().Field(i).Name; v.Field(i).IsZero() != (name == "Anonymous") {
 			t.Errorf("%s is %v", name, v.Field(i))
 		}
 	}
-	if c.Endpoint != "https://compute-crawl.p.googleapis.com/compute/v1/" || c.Labels["cost_center"] != "42" || len(c.Firewall.SourceRanges) != 2 {
+
+	if c.Endpoint != "https://compute-crawl.p.googleapis.com/compute/v1/" ||
+		c.Labels["cost_center"] != "42" || len(c.Firewall.SourceRanges) != 2 {
 		t.Errorf("%+v", c)
 	}
 }
@@ -57,7 +60,8 @@ func TestAFullConfigurationIsTakenAsItIs(t *testing.T) {
 func TestDefaults(t *testing.T) {
 	c, err := parse(t, "project: crawlers-123456")
 	want := Config{
-		Project: "crawlers-123456", Network: "global/networks/default", NetworkTag: "egress-proxy", AddressType: "external",
+		Project: "crawlers-123456", Network: "global/networks/default",
+		NetworkTag: "egress-proxy", AddressType: "external",
 		NetworkTier: "PREMIUM", DiskSizeGB: 10, Provisioning: "standard",
 	}
 	if err != nil || !reflect.DeepEqual(c, want) {
@@ -70,6 +74,7 @@ func TestConfigurationsThatAreFine(t *testing.T) {
 	for i := range maxSourceRanges {
 		ranges = append(ranges, fmt.Sprintf("10.0.%d.0/24", i))
 	}
+
 	for _, text := range []string{
 		"{project: crawlers, regions: [us-east1], subnetworks: {us-east1: projects/host-1/regions/us-east1/subnetworks/crawl}}",
 		"{project: crawlers, subnetworks: {us-east1: 'https://www.googleapis.com/compute/v1/projects/crawlers/regions/us-east1/subnetworks/crawl'}}",
@@ -81,7 +86,8 @@ func TestConfigurationsThatAreFine(t *testing.T) {
 		"{project: crawlers, firewall: {manage: true, sourceRanges: [192.0.2.0/24]}, network: 'https://compute.googleapis.com/compute/v1/projects/crawlers/global/networks/crawl'}",
 		"{project: crawlers, firewall: {existingSourceRanges: [192.0.2.0/24]}, network: projects/host-1/global/networks/crawl}",
 		"{project: crawlers, firewall: {manage: true, sourceRanges: [" + strings.Join(ranges, ", ") + "]}}",
-		"{project: crawlers, endpoint: 'http://127.0.0.1:8080', anonymous: true}", "{project: crawlers, endpoint: 'http://[::1]:8080/'}",
+		"{project: crawlers, endpoint: 'http://127.0.0.1:8080', anonymous: true}",
+		"{project: crawlers, endpoint: 'http://[::1]:8080/'}",
 		"{project: crawlers, endpoint: 'http://localhost:8080', credentialsFile: /key.json}",
 	} {
 		if _, err := parse(t, text); err != nil {
@@ -109,7 +115,8 @@ func TestEndpointsBecomeBaseURLs(t *testing.T) {
 func TestNewNeedsMarksThatFitIntoLabels(t *testing.T) {
 	for _, part := range []string{"Upper", "a.b", strings.Repeat("a", 64)} {
 		for _, o := range []struct{ installation, cluster string }{{part, "c"}, {"i", part}} {
-			if _, err := newProvider(t, "{project: crawlers}", o.installation, o.cluster); err == nil || !strings.Contains(err.Error(), part) {
+			if _, err := newProvider(t, "{project: crawlers}", o.installation, o.cluster); err == nil ||
+				!strings.Contains(err.Error(), part) {
 				t.Errorf("installation %q, cluster %q: %v", o.installation, o.cluster, err)
 			}
 		}

@@ -15,7 +15,9 @@ func newProvider(t *testing.T, text, installation, cluster string) (provider.Pro
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(t.Context(), provider.Options{Name: "test", Block: block, Owner: provider.Owner{Installation: installation, Cluster: cluster}})
+	return New(t.Context(), provider.Options{
+		Name: "test", Block: block, Owner: provider.Owner{Installation: installation, Cluster: cluster},
+	})
 }
 
 // many returns n comma-separated entries for a YAML list or map, each formatted with its index.
@@ -50,13 +52,28 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"network: networks/default", "network", "such as global/networks/default"},
 		{"network: global/networks/Default", "network", "Default"},
 		{"network: global/networks/a/b", "network", "a/b"},
-		{"network: 'http://www.googleapis.com/compute/v1/projects/crawlers/global/networks/default'", "network", "http://"},
+		{
+			"network: 'http://www.googleapis.com/compute/v1/projects/crawlers/global/networks/default'",
+			"network", "http://",
+		},
 		{"subnetworks: {europe-west3-a: x}", "subnetworks", "europe-west3-a"},
 		{"subnetworks: {europe-west3: 'a b'}", "subnetworks.europe-west3", "a b"},
-		{"subnetworks: {europe-west3: crawl}", "subnetworks.europe-west3", `"crawl" is a name; write it as "regions/europe-west3/subnetworks/crawl"`},
-		{"subnetworks: {europe-west3: global/networks/crawl}", "subnetworks.europe-west3", "such as regions/europe-west3/subnetworks/crawlers"},
-		{"subnetworks: {europe-west3: regions/us-east1/subnetworks/crawl}", "subnetworks.europe-west3", "is in region us-east1"},
-		{"subnetworks: {us-east1: regions/us-east1/subnetworks/a, europe-west3: regions/europe-west3/subnetworks/a}\nregions: [us-east1]", "subnetworks.europe-west3", "europe-west3 is not listed in regions"},
+		{
+			"subnetworks: {europe-west3: crawl}", "subnetworks.europe-west3",
+			`"crawl" is a name; write it as "regions/europe-west3/subnetworks/crawl"`,
+		},
+		{
+			"subnetworks: {europe-west3: global/networks/crawl}",
+			"subnetworks.europe-west3", "such as regions/europe-west3/subnetworks/crawlers",
+		},
+		{
+			"subnetworks: {europe-west3: regions/us-east1/subnetworks/crawl}",
+			"subnetworks.europe-west3", "is in region us-east1",
+		},
+		{
+			"subnetworks: {us-east1: regions/us-east1/subnetworks/a, europe-west3: regions/europe-west3/subnetworks/a}\nregions: [us-east1]",
+			"subnetworks.europe-west3", "europe-west3 is not listed in regions",
+		},
 		{"subnetworks: {" + many(65, "europe-west%d: x") + "}", "subnetworks", "65"},
 		{"networkTag: ''", "networkTag", `""`},
 		{"networkTag: Tag", "networkTag", "Tag"},
@@ -89,21 +106,34 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{ranges("'2001:db8::/32'"), "firewall.sourceRanges[0]", "IPv4"},
 		{ranges("'::ffff:0:0/96'"), "firewall.sourceRanges[0]", "write an IPv4 network in IPv4 notation"},
 		{ranges("192.0.2.1/24"), "firewall.sourceRanges[0]", `did you mean "192.0.2.0/24"`},
-		{ranges("192.0.2.1"), "firewall.sourceRanges[0]", `"192.0.2.1" is an address; want a network such as 192.0.2.0/24, for one address "192.0.2.1/32"`},
+		{
+			ranges("192.0.2.1"), "firewall.sourceRanges[0]",
+			`"192.0.2.1" is an address; want a network such as 192.0.2.0/24, for one address "192.0.2.1/32"`,
+		},
 		{ranges("office"), "firewall.sourceRanges[0]", `"office": want a network such as 192.0.2.0/24`},
 		{ranges("192.0.2.0/33"), "firewall.sourceRanges[0]", `"192.0.2.0/33": want a network`},
 		{ranges("192.0.2.0/24, 192.0.2.0"), "firewall.sourceRanges[1]", "is an address"},
 		{ranges("''"), "firewall.sourceRanges[0]", "want"},
 		{ranges(strings.Repeat("192.0.2.0/24, ", 257)), "firewall.sourceRanges", "257"},
-		{"firewall: {manage: true, sourceRanges: [192.0.2.0/24], existingSourceRanges: [192.0.2.0/24]}", "firewall.existingSourceRanges", "firewall.manage"},
+		{
+			"firewall: {manage: true, sourceRanges: [192.0.2.0/24], existingSourceRanges: [192.0.2.0/24]}",
+			"firewall.existingSourceRanges", "firewall.manage",
+		},
 		{existing("0.0.0.0/0"), "firewall.existingSourceRanges[0]", "allows too many addresses"},
 		{existing("192.0.2.0/24, '::/0'"), "firewall.existingSourceRanges[1]", "IPv4"},
 		{existing("0.0.0.0/2, 64.0.0.0/2"), "firewall.existingSourceRanges", `"0.0.0.0/1"`},
 		{existing("192.0.2.1/24"), "firewall.existingSourceRanges[0]", `did you mean "192.0.2.0/24"`},
 		{existing(strings.Repeat("192.0.2.0/24, ", 257)), "firewall.existingSourceRanges", "257"},
-		// A managed firewall rule is rejected for a Shared VPC network, which belongs to another project.
-		{in("projects/host-1/global/networks/crawl"), "firewall.manage", `network "projects/host-1/global/networks/crawl" belongs to project "host-1"`},
-		{in("https://www.googleapis.com/compute/v1/projects/host-1/global/networks/crawl"), "firewall.manage", `"host-1"`},
+		// A managed firewall rule is rejected for a Shared VPC network, which belongs to another
+		// project.
+		{
+			in("projects/host-1/global/networks/crawl"), "firewall.manage",
+			`network "projects/host-1/global/networks/crawl" belongs to project "host-1"`,
+		},
+		{
+			in("https://www.googleapis.com/compute/v1/projects/host-1/global/networks/crawl"),
+			"firewall.manage", `"host-1"`,
+		},
 		{in("projects/crawlers2/global/networks/crawl"), "firewall.manage", `"crawlers2"`},
 		{"firewall: {manage: 'yes'}", "firewall.manage", "true or false"},
 		{"credentialsFile: key.json", "credentialsFile", "key.json"},
@@ -124,11 +154,13 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		case !strings.HasPrefix(text, "project"):
 			text = "project: crawlers\n" + text
 		}
+
 		_, err := parse(t, text)
 		if err != nil && strings.Contains(err.Error(), "netip") {
 			t.Errorf("%.60s: %v, which is how the library says it", tc.text, err)
 		}
-		if err == nil || !strings.Contains(err.Error(), Type+"."+tc.key+": ") || !strings.Contains(err.Error(), tc.says) || !strings.Contains(err.Error(), `provider "test"`) {
+		if err == nil || !strings.Contains(err.Error(), Type+"."+tc.key+": ") ||
+			!strings.Contains(err.Error(), tc.says) || !strings.Contains(err.Error(), `provider "test"`) {
 			t.Errorf("%.60s: %v, want it to name %q and say %q", tc.text, err, tc.key, tc.says)
 		}
 	}
@@ -136,7 +168,8 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 
 func TestAPasswordInAnEndpointIsNotRepeated(t *testing.T) {
 	for _, endpoint := range []string{"https://me:sentinel@a/", "https://me:sentinel%zz@a/"} {
-		if _, err := parse(t, fmt.Sprintf("{project: crawlers, endpoint: %q}", endpoint)); err == nil || strings.Contains(err.Error(), "sentinel") {
+		if _, err := parse(t, fmt.Sprintf("{project: crawlers, endpoint: %q}", endpoint)); err == nil ||
+			strings.Contains(err.Error(), "sentinel") {
 			t.Errorf("%v", err)
 		}
 	}

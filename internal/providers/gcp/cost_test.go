@@ -18,8 +18,9 @@ func (w *world) sent() (n int) {
 	return n
 }
 
-// A thousand instances in the steady state cost at most five API calls a minute: two pages of disks, two pages of VMs, and one call
-// for health checks, quotas, the firewall rule and garbage collection together.
+// A thousand instances in the steady state cost at most five API calls a minute: two pages of
+// disks, two pages of VMs, and one call for health checks, quotas, the firewall rule and garbage
+// collection together.
 func TestTheSteadyStateIsCheap(t *testing.T) {
 	tier.Standard(t)
 	const instances, minutes, phase = 1000, 30, 50 * time.Second
@@ -28,6 +29,7 @@ func TestTheSteadyStateIsCheap(t *testing.T) {
 	p := w.provider()
 	ref, _ := w.create(p)
 	w.fill(instances - 1)
+
 	minute := func(collects bool) (calls int) {
 		before := w.sent()
 		l, err := p.ListByTag(t.Context())
@@ -36,6 +38,7 @@ func TestTheSteadyStateIsCheap(t *testing.T) {
 			_, err = p.ListByTag(t.Context())
 			must(w.t, err)
 		}
+
 		w.advance(phase) // Health checks run between two lists.
 		if s := p.Check(t.Context()); !s[0].Ready || len(l.Instances) != instances {
 			t.Fatalf("%d listed, the check says %+v", len(l.Instances), s)
@@ -43,6 +46,7 @@ func TestTheSteadyStateIsCheap(t *testing.T) {
 		w.advance(time.Minute - phase)
 		return w.sent() - before
 	}
+
 	minute(false) // Warm up, because a new process makes extra calls.
 	minute(false)
 	var all int
@@ -51,9 +55,11 @@ func TestTheSteadyStateIsCheap(t *testing.T) {
 		each = append(each, minute(i%10 == 9))
 		all += each[i]
 	}
+
 	if all > 5*minutes {
 		t.Errorf("%d calls in %d minutes: %v", all, minutes, each)
 	}
+
 	slices.Sort(each)
 	if median := each[minutes/2]; median > 4 {
 		t.Errorf("%d calls in most minutes: %v", median, each)
@@ -71,25 +77,31 @@ func TestChecksAskAgainOnceSomethingFails(t *testing.T) {
 		p.Check(t.Context())
 		return w.emulator.Calls("disks.aggregatedList") - n
 	}
+
 	list := func() {
 		_, err := p.ListByTag(t.Context())
 		must(w.t, err)
 	}
+
 	if probes() != 1 {
 		t.Error("the first check has not asked")
 	}
+
 	list()
 	if s := p.Check(t.Context()); probes() != 0 || s[0].Latency <= 0 || s[0].Reason != provider.CheckReachable {
 		t.Errorf("after a list the check has asked, or says %+v", s)
 	}
+
 	w.advance(89 * time.Second)
 	if probes() != 0 {
 		t.Error("after a minute and a half it has asked")
 	}
+
 	w.advance(time.Second)
 	if probes() != 1 {
 		t.Error("later it has not")
 	}
+
 	list()
 	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 401})
 	_, err := p.Get(t.Context(), ref)
@@ -97,6 +109,7 @@ func TestChecksAskAgainOnceSomethingFails(t *testing.T) {
 	if probes() != 1 {
 		t.Error("after a failure it has not asked")
 	}
+
 	list()
 	w.emulator.Inject(gcpemulator.On("disks.aggregatedList"), gcpemulator.Fault{Status: 503})
 	if _, err := p.ListByTag(t.Context()); err == nil {

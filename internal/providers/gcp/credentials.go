@@ -19,13 +19,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 )
 
-// scope is the OAuth scope of the access tokens. The identity's IAM roles decide what it may actually do.
+// scope is the OAuth scope of the access tokens. The identity's IAM roles decide what it may
+// actually do.
 const scope = "https://www.googleapis.com/auth/compute"
 
 // maxCredentials bounds a credentials file, in bytes.
 const maxCredentials = 64 << 10
 
-// credentialsError means that there are no usable credentials. Its message never includes the content of the credentials.
+// credentialsError means that there are no usable credentials. Its message never includes the
+// content of the credentials.
 type credentialsError struct{ err error }
 
 func (e *credentialsError) Error() string { return "credentials: " + e.err.Error() }
@@ -37,9 +39,10 @@ type tokenError struct{ err error }
 func (e *tokenError) Error() string { return "an access token cannot be obtained at the moment" }
 func (e *tokenError) Unwrap() error { return e.err }
 
-// authenticated is an http.RoundTripper that adds access tokens to requests. It loads the credentials on the first request and not
-// earlier, because that can involve a call to the metadata server. It reloads them when their file changes, and after Google has
-// rejected them, because the SDK reads application default credentials only once.
+// authenticated is an http.RoundTripper that adds access tokens to requests. It loads the
+// credentials on the first request and not earlier, because that can involve a call to the metadata
+// server. It reloads them when their file changes, and after Google has rejected them, because the
+// SDK reads application default credentials only once.
 type authenticated struct {
 	file string
 	next http.RoundTripper
@@ -55,7 +58,8 @@ type signer struct {
 	origin origin
 }
 
-// RoundTrip sends a request with an access token. It fails with a *credentialsError if there are no usable credentials.
+// RoundTrip sends a request with an access token. It fails with a *credentialsError if there are no
+// usable credentials.
 func (a *authenticated) RoundTrip(r *http.Request) (*http.Response, error) {
 	with, err := a.current()
 	if err != nil {
@@ -64,6 +68,7 @@ func (a *authenticated) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, &credentialsError{err}
 	}
+
 	resp, err := with.RoundTrip(r)
 	if sent, ok := errors.AsType[*sentError](err); ok {
 		return nil, sent.err
@@ -75,16 +80,19 @@ func (a *authenticated) RoundTrip(r *http.Request) (*http.Response, error) {
 	if resp.StatusCode != http.StatusUnauthorized {
 		return resp, nil
 	}
+
 	a.forget(with)
 	if !with.origin.isLogin() {
 		return resp, nil
 	}
+
 	// A login can end before its last access token expires.
 	_ = resp.Body.Close()
 	return nil, with.origin.rejected("401")
 }
 
-// forget makes the next request load the credentials again, unless another request has already replaced s.
+// forget makes the next request load the credentials again, unless another request has already
+// replaced s.
 func (a *authenticated) forget(s *signer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,8 +101,8 @@ func (a *authenticated) forget(s *signer) {
 	}
 }
 
-// noToken classifies a failed token request as temporary (tokenError) or as rejected (credentialsError). The message omits the
-// token endpoint's response, which can echo the credentials.
+// noToken classifies a failed token request as temporary (tokenError) or as rejected (credentialsError).
+// The message omits the token endpoint's response, which can echo the credentials.
 func noToken(err error, from origin) error {
 	refused, ok := errors.AsType[*auth.Error](err)
 	_, failedInTransport := errors.AsType[*url.Error](err) // It also wraps the errors of tokenTransport.
@@ -111,16 +119,20 @@ func noToken(err error, from origin) error {
 		return from.rejected(invalidGrant)
 	}
 	if from.kind == attached {
-		return &credentialsError{errors.New("this host got no token for an attached service account; attach an account with the scope cloud-platform")}
+		return &credentialsError{
+			errors.New("this host got no token for an attached service account; attach an account with the scope cloud-platform"),
+		}
 	}
 	return &credentialsError{errors.New("the token request was rejected")}
 }
 
 func isTemporary(status int) bool {
-	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
+	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests ||
+		status >= http.StatusInternalServerError
 }
 
-// sending wraps the errors of the underlying transport in sentError, to tell them apart from failures to get a token.
+// sending wraps the errors of the underlying transport in sentError, to tell them apart from
+// failures to get a token.
 type sending struct{ next http.RoundTripper }
 
 type sentError struct{ err error }
@@ -146,6 +158,7 @@ func (a *authenticated) CloseIdleConnections() {
 func (a *authenticated) current() (*signer, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	var now os.FileInfo
 	if a.file != "" {
 		info, err := os.Stat(a.file)
@@ -157,23 +170,32 @@ func (a *authenticated) current() (*signer, error) {
 		}
 		now = info
 	}
+
 	if a.with != nil && unchanged(a.seen, now) {
 		return a.with, nil
 	}
+
 	creds, err := a.find()
 	if err != nil {
 		return nil, err
 	}
-	client, err := httptransport.NewClient(&httptransport.Options{Credentials: creds, BaseRoundTripper: sending{a.next}, DisableTelemetry: true})
+
+	client, err := httptransport.NewClient(&httptransport.Options{
+		Credentials:      creds,
+		BaseRoundTripper: sending{a.next},
+		DisableTelemetry: true,
+	})
 	if err != nil {
 		return nil, err
 	}
+
 	a.with = &signer{client.Transport, originOf(creds, a.file)}
 	a.seen = now
 	return a.with, nil
 }
 
-// unchanged reports whether two Stat results describe the same file with the same size and modification time, or are both nil.
+// unchanged reports whether two Stat results describe the same file with the same size and
+// modification time, or are both nil.
 func unchanged(before, now os.FileInfo) bool {
 	if before == nil || now == nil {
 		return before == now
@@ -186,18 +208,24 @@ const tokenTimeout = 30 * time.Second
 
 // find loads the configured credentials file or, if there is none, the application default credentials.
 func (a *authenticated) find() (*auth.Credentials, error) {
-	opts := &credentials.DetectOptions{Scopes: []string{scope}, Client: &http.Client{Transport: tokenTransport{a.next}, Timeout: tokenTimeout}}
+	opts := &credentials.DetectOptions{
+		Scopes: []string{scope},
+		Client: &http.Client{Transport: tokenTransport{a.next}, Timeout: tokenTimeout},
+	}
 	if a.file == "" {
 		creds, err := credentials.DetectDefault(opts)
 		if err != nil {
-			return nil, errors.New("no application default credentials were found; attach a service account to this host, or run " + loginCommand)
+			return nil, errors.New("no application default credentials were found; attach a service account to this host, or run " +
+				loginCommand)
 		}
 		return creds, nil
 	}
+
 	data, err := filewatch.Read(a.file, maxCredentials)
 	if err != nil {
 		return nil, fmt.Errorf("credentialsFile: %w", err)
 	}
+
 	var head struct {
 		Type     credentials.CredType `json:"type"`
 		TokenURL string               `json:"token_uri"`
@@ -205,14 +233,17 @@ func (a *authenticated) find() (*auth.Credentials, error) {
 	if json.Unmarshal(data, &head) != nil {
 		return nil, errors.New("credentialsFile: not JSON")
 	}
+
 	switch head.Type {
 	case credentials.AuthorizedUser:
 		opts.TokenURL = head.TokenURL // The SDK reads this field only from a key.
-	case credentials.ServiceAccount, credentials.ExternalAccount, credentials.ExternalAccountAuthorizedUser, credentials.ImpersonatedServiceAccount:
+	case credentials.ServiceAccount, credentials.ExternalAccount,
+		credentials.ExternalAccountAuthorizedUser, credentials.ImpersonatedServiceAccount:
 	default:
 		return nil, fmt.Errorf("credentialsFile: type %q is not one of service_account, external_account, impersonated_service_account, "+
 			"authorized_user, external_account_authorized_user", head.Type)
 	}
+
 	creds, err := credentials.NewCredentialsFromJSON(head.Type, data, opts)
 	if err != nil {
 		return nil, fmt.Errorf("credentialsFile: it is not a valid %s", head.Type)

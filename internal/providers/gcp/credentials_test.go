@@ -31,7 +31,8 @@ func serve(t *testing.T, h http.Handler) (endpoint string) {
 	return s.URL
 }
 
-// guarded is a test fixture whose API requires an access token. Its token endpoint issues tokens that contain the caller's name.
+// guarded is a test fixture whose API requires an access token. Its token endpoint issues tokens
+// that contain the caller's name.
 type guarded struct {
 	*world
 	p        *gcp.Provider
@@ -60,7 +61,9 @@ func newGuarded(t *testing.T, settings ...func(*world)) *guarded {
 		w.mu.Unlock()
 		w.emulator.ServeHTTP(rw, r)
 	}))
-	p, err := w.open(entry, owner, fmt.Sprintf("project: project-a\nendpoint: %s\ncredentialsFile: %s\n", w.front, w.file))
+
+	p, err := w.open(entry, owner,
+		fmt.Sprintf("project: project-a\nendpoint: %s\ncredentialsFile: %s\n", w.front, w.file))
 	must(w.t, err)
 	w.p = p
 	t.Cleanup(func() { _ = p.Close() })
@@ -77,6 +80,7 @@ func (w *guarded) token(rw http.ResponseWriter, r *http.Request) {
 		fail(rw)
 		return
 	}
+
 	part := strings.Split(r.FormValue("assertion"), ".")
 	var claims struct{ Iss, Scope string }
 	data, err := base64.RawURLEncoding.DecodeString(part[min(1, len(part)-1)])
@@ -123,7 +127,8 @@ func (w *guarded) callers() []string {
 	return all
 }
 
-// A replaced key file takes effect with the next call, however the file was replaced. The token for each key is requested only once.
+// A replaced key file takes effect with the next call, however the file was replaced. The token for
+// each key is requested only once.
 func TestKeysAreExchangedWithoutARestart(t *testing.T) {
 	w := newGuarded(t)
 	w.write(w.key(t, "first"))
@@ -132,6 +137,7 @@ func TestKeysAreExchangedWithoutARestart(t *testing.T) {
 	if got := w.callers(); !slices.Equal(got, []string{"Bearer token-of-first"}) || w.asked != 1 {
 		t.Errorf("%q, after %d tokens", got, w.asked)
 	}
+
 	// Replace the file by a rename, keeping its size and modification time.
 	info, err := os.Stat(w.file)
 	must(w.t, err)
@@ -145,6 +151,7 @@ func TestKeysAreExchangedWithoutARestart(t *testing.T) {
 	if got := w.callers(); !slices.Equal(got, []string{"Bearer token-of-other"}) {
 		t.Errorf("after a rename: %q", got)
 	}
+
 	// Overwrite the file in place.
 	w.write(w.key(t, "third"))
 	later := info.ModTime().Add(time.Second)
@@ -163,7 +170,11 @@ func TestCredentialsThatAreOfNoUse(t *testing.T) {
 		{"not JSON", "sentinel", "not JSON"},
 		{"empty", "{}", `type ""`},
 		{"of another type", `{"type": "gdch_service_account", "private_key": "sentinel"}`, "gdch_service_account"},
-		{"without a key", `{"type": "service_account", "client_email": "sentinel", "token_uri": "` + w.tokens + `"}`, "credentials"},
+		{
+			"without a key",
+			`{"type": "service_account", "client_email": "sentinel", "token_uri": "` + w.tokens + `"}`,
+			"credentials",
+		},
 		{"with half a key", strings.Replace(good, "BEGIN PRIVATE KEY", "BEGIN PRIVATE", 1), "credentials"},
 		{"too large", good + strings.Repeat(" ", 64<<10), "larger"},
 	} {
@@ -171,15 +182,18 @@ func TestCredentialsThatAreOfNoUse(t *testing.T) {
 		if tc.content != "" {
 			w.write([]byte(tc.content))
 		}
+
 		err := w.get()
 		expect(t, tc.reason, err, provider.ErrDenied, "", tc.says)
 		if err != nil && (strings.Contains(err.Error(), "sentinel") || strings.Contains(err.Error(), "MII")) {
 			t.Errorf("%s: %v repeats what is in the file", tc.reason, err)
 		}
-		if s := w.p.Check(t.Context()); s[0].Reason != provider.CheckUnauthorized || strings.Contains(s[0].Message, "sentinel") {
+		if s := w.p.Check(t.Context()); s[0].Reason != provider.CheckUnauthorized ||
+			strings.Contains(s[0].Message, "sentinel") {
 			t.Errorf("%s: the check says %+v", tc.reason, s)
 		}
 	}
+
 	if got := w.callers(); len(got) > 0 {
 		t.Errorf("%q have called", got)
 	}

@@ -11,10 +11,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A VM cannot be deleted before its insert has made it visible. Repeated Delete calls remove it once it appears, and Get then
-// confirms that it is gone.
+// A VM cannot be deleted before its insert has made it visible. Repeated Delete calls remove it
+// once it appears, and Get then confirms that it is gone.
 func TestDeleteDuringTheInsertEndsWithNothing(t *testing.T) {
-	for name, after := range map[string]time.Duration{"at once": 0, "while the operation is pending": time.Second, "once it shows": 3 * time.Second, "while it boots": 7 * time.Second} {
+	for name, after := range map[string]time.Duration{
+		"at once": 0, "while the operation is pending": time.Second,
+		"once it shows": 3 * time.Second, "while it boots": 7 * time.Second,
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newT(t, slow())
 			ref, req := w.create(w.provider())
@@ -30,9 +33,11 @@ func TestDeleteDuringTheInsertEndsWithNothing(t *testing.T) {
 				}
 				return got == "not_found"
 			})
+
 			if n := len(w.operations("delete")); n > 1 {
 				t.Errorf("%d removals", n)
 			}
+
 			next := w.ref(req, 2)
 			must(w.t, p.Create(t.Context(), req, next))
 			w.until(t, "the next attempt running", func() bool { return w.state(p, next) == "Running" })
@@ -43,6 +48,7 @@ func TestDeleteDuringTheInsertEndsWithNothing(t *testing.T) {
 func TestOneRemovalIsInFlight(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Pending: time.Second, Delete: time.Minute}})
 	ref, _ := w.create(w.provider())
+
 	// Concurrent Delete calls send the same request ID.
 	var all sync.WaitGroup
 	for range 4 {
@@ -53,6 +59,7 @@ func TestOneRemovalIsInFlight(t *testing.T) {
 			}
 		})
 	}
+
 	all.Wait()
 	sent := w.emulator.Calls("instances.delete")
 	for range 10 {
@@ -60,6 +67,7 @@ func TestOneRemovalIsInFlight(t *testing.T) {
 		must(w.t, w.provider().Delete(t.Context(), ref))
 		w.expect(t, "meanwhile", w.provider(), ref, "Deleting")
 	}
+
 	if n, ops := w.emulator.Calls("instances.delete"), len(w.operations("delete")); n != sent || ops != 1 {
 		t.Errorf("%d operations, %d calls, of which %d while it was in flight", ops, n, n-sent)
 	}
@@ -70,17 +78,22 @@ func TestOneRemovalIsInFlight(t *testing.T) {
 func TestARemovalThatFailedIsShownAndSentAgain(t *testing.T) {
 	for _, code := range []string{"INTERNAL_ERROR", "PERMISSIONS_ERROR"} {
 		t.Run(code, func(t *testing.T) {
-			class := map[string]error{"INTERNAL_ERROR": provider.ErrTransient, "PERMISSIONS_ERROR": provider.ErrPermanent}[code]
+			class := map[string]error{
+				"INTERNAL_ERROR": provider.ErrTransient, "PERMISSIONS_ERROR": provider.ErrPermanent,
+			}[code]
 			w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Delete: 5 * time.Second}})
 			ref, _ := w.create(w.provider())
-			w.emulator.InjectNext(2, gcpemulator.On("instances.delete"), late(gcpemulator.OperationError{Code: code, Message: "it did not work"}))
+			w.emulator.InjectNext(2, gcpemulator.On("instances.delete"),
+				late(gcpemulator.OperationError{Code: code, Message: "it did not work"}))
 			must(w.t, w.provider().Delete(t.Context(), ref))
+
 			for range 2 {
 				w.advance(10 * time.Second)
 				w.expect(t, "after a failure", w.provider(), ref, "Running")
 				expect(t, "Delete", w.provider().Delete(t.Context(), ref), class, "", code+": it did not work")
 				must(w.t, w.provider().Delete(t.Context(), ref))
 			}
+
 			w.advance(10 * time.Second)
 			w.expect(t, "in the end", w.provider(), ref, "not_found")
 			var tokens []string
@@ -103,34 +116,45 @@ func TestADiskThatIsLeft(t *testing.T) {
 	vm := w.get(p, ref)
 	w.emulator.LoseMain(ref.ID)
 	w.expect(t, "without its VM", p, ref, "Terminated")
+
 	disk := w.get(p, ref)
-	if disk.Identity == vm.Identity || disk.Marks.UID != req.UID || disk.Marks.Attempt != 1 || disk.Message == "" || disk.IP != "" {
+	if disk.Identity == vm.Identity || disk.Marks.UID != req.UID ||
+		disk.Marks.Attempt != 1 || disk.Message == "" || disk.IP != "" {
 		t.Errorf("it is %+v", disk)
 	}
+
 	w.advance(past)
 	if shown, _ := w.list(p); !slices.Equal(shown, []string{"Terminated " + ref.ID}) {
 		t.Errorf("the list shows %q", shown)
 	}
-	must(w.t, p.Create(t.Context(), req, w.ref(req, 1))) // Create does nothing, because the disk belongs to the same attempt.
+
+	// Create does nothing, because the disk belongs to the same attempt.
+	must(w.t, p.Create(t.Context(), req, w.ref(req, 1)))
 	if n := len(w.operations("insert")); n != 1 {
 		t.Errorf("%d creations", n)
 	}
-	expect(t, "Create of the next attempt", p.Create(t.Context(), req, w.ref(req, 2)), provider.ErrTransient, provider.ReasonAttemptMismatch)
+
+	expect(t, "Create of the next attempt", p.Create(t.Context(), req, w.ref(req, 2)),
+		provider.ErrTransient, provider.ReasonAttemptMismatch)
 	for _, other := range []provider.Ref{
 		{ID: ref.ID, UID: ref.UID, Attempt: 2}, {ID: ref.ID, UID: ref.UID, Attempt: 1, Identity: vm.Identity},
 	} {
 		must(w.t, p.Delete(t.Context(), other))
 	}
+
 	if n := w.emulator.Calls("disks.delete"); n != 0 {
 		t.Errorf("%d removals of what was not named", n)
 	}
-	w.emulator.InjectOnce(gcpemulator.On("disks.delete"), late(gcpemulator.OperationError{Code: "INTERNAL_ERROR", Message: "m"}))
+
+	w.emulator.InjectOnce(gcpemulator.On("disks.delete"),
+		late(gcpemulator.OperationError{Code: "INTERNAL_ERROR", Message: "m"}))
 	must(w.t, p.Delete(t.Context(), provider.Ref{ID: ref.ID, UID: ref.UID, Attempt: 1, Identity: disk.Identity}))
 	w.expect(t, "while it is removed", p, ref, "Deleting")
 	must(w.t, p.Delete(t.Context(), ref))
 	if n := w.emulator.Calls("disks.delete"); n != 1 {
 		t.Errorf("%d removals in flight", n)
 	}
+
 	w.advance(10 * time.Second)
 	expect(t, "Delete after one that failed", p.Delete(t.Context(), ref), provider.ErrTransient, "", "INTERNAL_ERROR")
 	w.advance(10 * time.Second)
@@ -149,6 +173,7 @@ func TestAReadThatIsBehindRemovesNothing(t *testing.T) {
 	must(w.t, err)
 	must(w.t, p.Delete(t.Context(), ref))
 	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 200, Body: string(shown)})
+
 	n := w.emulator.Calls("instances.delete")
 	must(w.t, p.Delete(t.Context(), ref))
 	if got := w.emulator.Calls("instances.delete"); got != n {
@@ -161,7 +186,11 @@ func TestARefusedRemovalIsAnError(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
 	ref, _ := w.create(p)
-	w.emulator.InjectOnce(gcpemulator.On("instances.delete"), gcpemulator.Fault{Status: 400, Reason: "invalid", Message: "Resource cannot be deleted if it's protected against deletion."})
+	w.emulator.InjectOnce(gcpemulator.On("instances.delete"), gcpemulator.Fault{
+		Status: 400, Reason: "invalid",
+		Message: "Resource cannot be deleted if it's protected against deletion.",
+	})
+
 	expect(t, "Delete", p.Delete(t.Context(), ref), provider.ErrPermanent, "", "protected")
 	must(w.t, p.Delete(t.Context(), ref))
 	w.expect(t, "later", p, ref, "not_found")

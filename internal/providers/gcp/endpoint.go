@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// baseURL normalizes an endpoint for the SDK, which appends paths to it: it adds the default path and a trailing slash.
+// baseURL normalizes an endpoint for the SDK, which appends paths to it: it adds the default path
+// and a trailing slash.
 func baseURL(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if endpoint == "" || err != nil {

@@ -13,14 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// verdict is the classification of a failed request: its error class, an optional reason, and the delay before a retry.
+// verdict is the classification of a failed request: its error class, an optional reason, and the
+// delay before a retry.
 type verdict struct {
 	class  error
 	reason string
 	retry  time.Duration
 }
 
-// classify maps a failure to an error class. The first matching row applies. A known code is a code in the table meanings.
+// classify maps a failure to an error class. The first matching row applies. A known code is a code
+// in the table meanings.
 //
 //	the caller's context ended          transient
 //	no credentials, 401                 denied, which affects the whole provider and not only one Proxy
@@ -38,7 +40,8 @@ type verdict struct {
 //	400 and other 4xx                   the class of a known code, otherwise permanent
 //	an operation's errors               the class of a known code, otherwise by HTTP status, otherwise transient
 //
-// A 403 on a creation fails only that Proxy, so that one tenant's inaccessible image cannot stop the whole provider.
+// A 403 on a creation fails only that Proxy, so that one tenant's inaccessible image cannot stop
+// the whole provider.
 func classify(err error) verdict {
 	call, _ := errors.AsType[*callError](err)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
@@ -53,30 +56,35 @@ func classify(err error) verdict {
 	if _, ok := errors.AsType[*noZoneError](err); ok {
 		return verdict{class: provider.ErrPermanent}
 	}
+
 	if o, ok := errors.AsType[*operationError](err); ok {
 		if class := meant(o.codes); class != nil {
 			return verdict{class: class}
 		}
 		return ofStatus(o.status, verbCreate, o.codes)
 	}
+
 	if answer, ok := errors.AsType[*googleapi.Error](err); ok {
 		var v verb
 		if call != nil {
 			v = call.verb
 		}
+
 		meaning := ofStatus(answer.Code, v, reasonsOf(answer))
 		if errors.Is(meaning.class, provider.ErrTransient) {
 			meaning.retry = cloudvm.RetryAfter(answer.Header.Get("Retry-After"))
 		}
 		return meaning
 	}
+
 	if _, ok := errors.AsType[*url.Error](err); ok {
 		return verdict{class: provider.ErrTransient, reason: provider.ReasonUnreachable}
 	}
 	return verdict{class: provider.ErrTransient}
 }
 
-// refusedForGood reports whether the API has rejected a request for its form or for a missing permission, so that a retry cannot help.
+// refusedForGood reports whether the API has rejected a request for its form or for a missing
+// permission, so that a retry cannot help.
 func refusedForGood(err error) bool {
 	answer, ok := errors.AsType[*googleapi.Error](err)
 	if !ok || answer.Code == http.StatusUnauthorized {
@@ -91,7 +99,8 @@ func ofStatus(code int, v verb, reasons []string) verdict {
 	case code == http.StatusUnauthorized:
 		return verdict{class: provider.ErrDenied}
 	case code == http.StatusForbidden:
-		if class := meant(reasons); errors.Is(class, provider.ErrTransient) || errors.Is(class, provider.ErrQuotaExceeded) {
+		if class := meant(reasons); errors.Is(class, provider.ErrTransient) ||
+			errors.Is(class, provider.ErrQuotaExceeded) {
 			return verdict{class: class}
 		}
 		if v == verbGet || v == verbList {

@@ -72,12 +72,18 @@ func TestWhatAnAnswerMeans(t *testing.T) {
 		{"cancelled", verbGet, inner(context.Canceled), provider.ErrTransient, ""},
 		{"out of time", verbCreate, inner(context.DeadlineExceeded), provider.ErrTransient, ""},
 		{"no credentials", verbGet, inner(&credentialsError{errors.New("x")}), provider.ErrDenied, ""},
-		{"no token now", verbGet, inner(&tokenError{errors.New("x")}), provider.ErrTransient, provider.ReasonUnreachable},
+		{
+			"no token now", verbGet, inner(&tokenError{errors.New("x")}),
+			provider.ErrTransient, provider.ReasonUnreachable,
+		},
 		{"not an answer of the API", verbGet, errors.New("invalid character '<'"), provider.ErrTransient, ""},
 		{"somebody else's rule", verbGet, &foreignRuleError{"x"}, provider.ErrPermanent, ""},
 		{"no such zone", verbGet, &noZoneError{"x", "p"}, provider.ErrPermanent, ""},
 	} {
-		for _, err := range []error{&callError{tc.verb, "instances", "x", tc.err}, fmt.Errorf("x: %w", &callError{tc.verb, "instances", "x", tc.err})} {
+		for _, err := range []error{
+			&callError{tc.verb, "instances", "x", tc.err},
+			fmt.Errorf("x: %w", &callError{tc.verb, "instances", "x", tc.err}),
+		} {
 			if got, want := classify(err), (verdict{class: tc.class, reason: tc.why}); got != want {
 				t.Errorf("%s: %v: got %+v, want %+v", tc.reason, err, got, want)
 			}
@@ -134,6 +140,7 @@ func TestAtOnceAndLaterMeanTheSame(t *testing.T) {
 			t.Errorf("%s with %d: %v at once, %v later, want %v", tc.code, tc.status, now.class, then.class, tc.class)
 		}
 	}
+
 	if v := classify(&operationError{codes: []string{"NEVER_HEARD_OF"}}); v.class != provider.ErrTransient {
 		t.Errorf("without a status: %v", v.class)
 	}
@@ -142,16 +149,20 @@ func TestAtOnceAndLaterMeanTheSame(t *testing.T) {
 func TestRetryAfter(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"": 0, "0": 0, "-5": 0, "soon": 0, "1.5": 0, "Wed, 21 Oct 2026 07:28:00 GMT": 0, "-99999999999999999999": 0,
-		"1": time.Second, " 7 ": 7 * time.Second, "3600": time.Hour, "3601": time.Hour, "99999999999": time.Hour, "99999999999999999999": time.Hour,
+		"1": time.Second, " 7 ": 7 * time.Second, "3600": time.Hour, "3601": time.Hour,
+		"99999999999": time.Hour, "99999999999999999999": time.Hour,
 	} {
 		e := answer(429, "rateLimitExceeded")
 		e.Header.Set("Retry-After", text)
-		if got := classify(&callError{verbGet, "instances", "x", e}); got.retry != want || got.class != provider.ErrTransient {
+		if got := classify(&callError{verbGet, "instances", "x", e}); got.retry != want ||
+			got.class != provider.ErrTransient {
 			t.Errorf("%q: %+v, want %s", text, got, want)
 		}
+
 		// A permanent error has no retry delay, even if the response has a Retry-After header.
 		e.Code = 400
-		if got := classify(&callError{verbGet, "instances", "x", e}); text != "" && got.class == provider.ErrPermanent && got.retry != 0 {
+		if got := classify(&callError{verbGet, "instances", "x", e}); text != "" &&
+			got.class == provider.ErrPermanent && got.retry != 0 {
 			t.Errorf("%q with 400: %+v", text, got)
 		}
 	}
@@ -163,7 +174,8 @@ func TestAbsentIsTheAPIsOwnWord(t *testing.T) {
 		want bool
 	}{
 		{answer(404, "notFound"), true}, {&callError{verbGet, "instances", "x", answer(404, "notFound")}, true},
-		{answer(404), false}, {answer(404, "forbidden"), false}, {answer(403, "notFound"), false}, {answer(410, "notFound"), false},
+		{answer(404), false}, {answer(404, "forbidden"), false},
+		{answer(403, "notFound"), false}, {answer(410, "notFound"), false},
 		{errors.New("notFound"), false}, {nil, false},
 	} {
 		if got := absent(tc.err); got != tc.want {
@@ -180,20 +192,33 @@ func TestWhatErrorsSay(t *testing.T) {
 	value.Message = "Invalid value for field 'resource.metadata.items[0].value': '#cloud-config\npassword: sentinel'. Too bad."
 	long := answer(400, "invalid")
 	long.Message = strings.Repeat("x", 10_000)
+
 	for _, tc := range []struct {
 		err  error
 		says string
 	}{
 		{&callError{verbGet, "instances", "x", page}, "get instances x: 502 Bad Gateway"},
-		{&callError{verbList, "instances", "", answer(403, "forbidden", "other")}, "list instances: 403 m (forbidden, other)"},
-		{&callError{verbCreate, "instances", "x", value}, "insert instances x: 400 Invalid value for field 'resource.metadata.items[0].value …"},
-		{&operationError{text: "INVALID_FIELD_VALUE: Invalid value for field 'resource.Metadata.items[0].value': 'sentinel'."}, "INVALID_FIELD_VALUE: Invalid value for field 'resource.Metadata.items[0].value …"},
-		{&callError{verbGet, "instances", "x", &url.Error{Op: "Get", URL: "https://api/x?token=sentinel", Err: syscall.ECONNRESET}}, `get instances x: Get "https://api/x": connection reset by peer`},
+		{
+			&callError{verbList, "instances", "", answer(403, "forbidden", "other")},
+			"list instances: 403 m (forbidden, other)",
+		},
+		{
+			&callError{verbCreate, "instances", "x", value},
+			"insert instances x: 400 Invalid value for field 'resource.metadata.items[0].value …",
+		},
+		{&operationError{
+			text: "INVALID_FIELD_VALUE: Invalid value for field 'resource.Metadata.items[0].value': 'sentinel'.",
+		}, "INVALID_FIELD_VALUE: Invalid value for field 'resource.Metadata.items[0].value …"},
+		{&callError{
+			verbGet, "instances", "x",
+			&url.Error{Op: "Get", URL: "https://api/x?token=sentinel", Err: syscall.ECONNRESET},
+		}, `get instances x: Get "https://api/x": connection reset by peer`},
 	} {
 		if got := said(tc.err); got.Error() != tc.says || !errors.Is(got, tc.err) {
 			t.Errorf("%q, want %q", got, tc.says)
 		}
 	}
+
 	if got := said(&callError{verbGet, "instances", "x", long}).Error(); len(got) > 512 {
 		t.Errorf("%d bytes", len(got))
 	}

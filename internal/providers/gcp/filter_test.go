@@ -26,7 +26,8 @@ func (w *world) unfiltered(t *testing.T) *gcp.Provider {
 	return p
 }
 
-// Filters only save traffic. The provider must itself check who owns a resource and which resource an operation belongs to.
+// Filters only save traffic. The provider must itself check who owns a resource and which resource
+// an operation belongs to.
 func TestNothingDependsOnFilters(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Delete: 5 * time.Second}})
 	w.extra = "provisioning: spot\n"
@@ -37,7 +38,8 @@ func TestNothingDependsOnFilters(t *testing.T) {
 	other.Installation = "another"
 	w.create(w.providerOf(entry, other))
 	// Add operations of other instances: a failed insert, a preemption and a running deletion.
-	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), late(gcpemulator.OperationError{Code: "QUOTA_EXCEEDED", Message: "q"}))
+	w.emulator.InjectOnce(gcpemulator.On("instances.insert"),
+		late(gcpemulator.OperationError{Code: "QUOTA_EXCEEDED", Message: "q"}))
 	w.create(p)
 	preempted, _ := w.create(p)
 	w.emulator.Preempt(preempted.ID)
@@ -61,7 +63,8 @@ func TestNothingDependsOnFilters(t *testing.T) {
 	w.advance(10 * time.Second)
 	w.expect(t, "in the end", p, ref, "not_found")
 	next := w.ref(req, 2)
-	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), late(gcpemulator.OperationError{Code: "INTERNAL_ERROR", Message: "i"}))
+	w.emulator.InjectOnce(gcpemulator.On("instances.insert"),
+		late(gcpemulator.OperationError{Code: "INTERNAL_ERROR", Message: "i"}))
 	must(w.t, p.Create(t.Context(), req, next))
 	w.expect(t, "the next attempt's own failure", p, next, "Failed transient")
 	w.expect(t, "and not that of the one before", p, ref, "not_found")

@@ -17,17 +17,23 @@ import (
 func TestTheRuleIsThereBeforeTheVM(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	seen := false
-	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{OnCall: func() { seen = len(w.rules()) == 1 }})
+	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{
+		OnCall: func() { seen = len(w.rules()) == 1 },
+	})
 	w.create(p)
 	if !seen {
 		t.Error("it was not there when the VM was asked for")
 	}
+
 	rule := w.rules()[0]
-	if !slices.Equal(rule.SourceRanges, []string{"192.0.2.0/24", "198.51.100.0/24"}) || !slices.Equal(rule.TargetTags, []string{"egress-proxy"}) ||
+	if !slices.Equal(rule.SourceRanges, []string{"192.0.2.0/24", "198.51.100.0/24"}) ||
+		!slices.Equal(rule.TargetTags, []string{"egress-proxy"}) ||
 		!strings.HasSuffix(rule.Network, "/global/networks/default") || rule.Direction != "INGRESS" || rule.Disabled ||
-		len(rule.Allowed) != 1 || rule.Allowed[0].IPProtocol != "tcp" || !slices.Equal(rule.Allowed[0].Ports, []string{"3128"}) {
+		len(rule.Allowed) != 1 || rule.Allowed[0].IPProtocol != "tcp" ||
+		!slices.Equal(rule.Allowed[0].Ports, []string{"3128"}) {
 		t.Errorf("the rule is %+v", rule)
 	}
+
 	for _, mark := range []string{owner.Installation, owner.Cluster, entry} {
 		if !strings.Contains(rule.Description, mark) {
 			t.Errorf("the description is %q, without %q", rule.Description, mark)
@@ -35,7 +41,8 @@ func TestTheRuleIsThereBeforeTheVM(t *testing.T) {
 	}
 }
 
-// The firewall rule allows exactly the ports in use. Create adds a port, and the port is removed after the last VM that uses it.
+// The firewall rule allows exactly the ports in use. Create adds a port, and the port is removed
+// after the last VM that uses it.
 func TestTheRuleFollowsThePortsInUse(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	first, _ := w.create(p)
@@ -51,18 +58,21 @@ func TestTheRuleFollowsThePortsInUse(t *testing.T) {
 	must(w.t, p.Delete(t.Context(), other))
 	w.minutes(p, 1)
 	w.expectOpen(t, "without a VM on the other", "3128")
+
 	shown, _ := w.list(p)
 	for _, s := range shown {
 		_, id, _ := strings.Cut(s, " ")
 		w.emulator.Vanish(id)
 	}
+
 	w.minutes(p, 1)
 	w.expectOpen(t, "without a VM", "none")
 	w.create(p)
 	w.expectOpen(t, "and again", "3128")
 }
 
-// A restarted operator takes over the existing firewall rule without closing the ports that the previous process opened.
+// A restarted operator takes over the existing firewall rule without closing the ports that the
+// previous process opened.
 func TestTheRuleIsAdoptedAfterARestart(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{ListLag: 50 * time.Second})
 	w.create(p)
@@ -74,6 +84,7 @@ func TestTheRuleIsAdoptedAfterARestart(t *testing.T) {
 	w.create(next, port(9090))
 	w.minutes(next, 5)
 	w.expectOpen(t, "later", "3128,8080,9090")
+
 	n := w.emulator.Calls("firewalls.update") + w.emulator.Calls("firewalls.insert")
 	another := w.provider()
 	w.minutes(another, 5)
@@ -94,12 +105,14 @@ func TestTheRuleFollowsTheEntry(t *testing.T) {
 	if r := w.rules()[0]; !slices.Equal(r.SourceRanges, []string{"203.0.113.0/24"}) {
 		t.Errorf("the sources are %q", r.SourceRanges)
 	}
+
 	w.expectOpen(t, "nobody is shut out meanwhile", "3128,8080,9090")
 	w.minutes(next, 4)
 	w.expectOpen(t, "later", "3128,8080,9090")
 }
 
-// Concurrent Create calls with different ports must not remove each other's ports from the firewall rule.
+// Concurrent Create calls with different ports must not remove each other's ports from the firewall
+// rule.
 func TestCreationsSideBySide(t *testing.T) {
 	for name, opts := range map[string]gcpemulator.Options{"at once": {}, "slow": slow()} {
 		t.Run(name, func(t *testing.T) {
@@ -123,11 +136,13 @@ func TestCreationsSideBySide(t *testing.T) {
 						again.RequestedAt = w.clock.Now()
 						err = p.Create(t.Context(), req, again)
 					}
+
 					if err != nil {
 						t.Errorf("Create: %v", err)
 					}
 				})
 			}
+
 			all.Wait()
 			w.advance(5 * time.Second)
 			w.expectOpen(t, "at the end", strings.Join(want, ","))
@@ -137,7 +152,8 @@ func TestCreationsSideBySide(t *testing.T) {
 	}
 }
 
-// Compute Engine cannot change a rule's network or switch it between allow and deny, so such a rule is deleted and recreated.
+// Compute Engine cannot change a rule's network or switch it between allow and deny, so such a rule
+// is deleted and recreated.
 func TestARuleThatCannotBeMendedIsMadeAnew(t *testing.T) {
 	for name, change := range map[string]func(*compute.Firewall){
 		"another network": func(f *compute.Firewall) { f.Network = "global/networks/other" },
@@ -151,7 +167,8 @@ func TestARuleThatCannotBeMendedIsMadeAnew(t *testing.T) {
 		w.edit(change)
 		n := w.emulator.Calls("firewalls.update")
 		w.minutes(p, 12)
-		if removed, updated := w.emulator.Calls("firewalls.delete"), w.emulator.Calls("firewalls.update")-n; removed != 1 || updated != 0 {
+		if removed, updated := w.emulator.Calls("firewalls.delete"), w.emulator.Calls("firewalls.update")-n; removed != 1 ||
+			updated != 0 {
 			t.Errorf("%s: %d removals, %d updates", name, removed, updated)
 		}
 		w.expectOpen(t, name, "3128")
@@ -159,7 +176,8 @@ func TestARuleThatCannotBeMendedIsMadeAnew(t *testing.T) {
 		// While the rule is being replaced, Create makes no VM, because the VM would be unreachable.
 		w.edit(change)
 		next, req := w.provider(), w.request()
-		expect(t, name+", Create", next.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "is being deleted")
+		expect(t, name+", Create", next.Create(t.Context(), req, w.ref(req, 1)),
+			provider.ErrTransient, "", "is being deleted")
 		if left := w.left(); len(left) != 2 {
 			t.Errorf("%s: left is %q", name, left)
 		}
@@ -175,6 +193,7 @@ func TestWithoutManagementNobodyAsksForRules(t *testing.T) {
 	w.minutes(p, 12)
 	p.Check(t.Context())
 	must(w.t, p.Delete(t.Context(), ref))
+
 	for call, n := range w.emulator.AllCalls() {
 		if strings.HasPrefix(call, "firewalls.") {
 			t.Errorf("%d calls of %s", n, call)

@@ -15,7 +15,8 @@ var failsLate = gcpemulator.Fault{Late: &gcpemulator.Late{
 	After: 10 * time.Second, Errors: []gcpemulator.OperationError{{Code: "QUOTA_EXCEEDED", Message: lateCause}},
 }}
 
-// expectHealth expects a ready project if cause is empty, and otherwise a firewall failure that mentions cause.
+// expectHealth expects a ready project if cause is empty, and otherwise a firewall failure that
+// mentions cause.
 func expectHealth(t *testing.T, when string, p provider.Checker, cause string) {
 	t.Helper()
 	s, reason := p.Check(t.Context())[0], "FirewallRuleFailed"
@@ -47,6 +48,7 @@ func TestFirewall_FailedChangeIsReportedUntilARetrySucceeds(t *testing.T) {
 					w.emulator.Vanish(ref.ID)
 					want = "none"
 				}
+
 				remove := w.emulator.Inject(gcpemulator.On("firewalls."+call), fault)
 				p = w.provider()
 				w.minutes(p, 4)
@@ -55,6 +57,7 @@ func TestFirewall_FailedChangeIsReportedUntilARetrySucceeds(t *testing.T) {
 					expectHealth(t, "while retries fail", p, call+" firewalls egress-proxies-")
 					expectHealth(t, "while retries fail", p, lateCause)
 				}
+
 				remove()
 				w.minutes(p, 2)
 				expectHealth(t, "after a retry succeeded", p, "")
@@ -72,13 +75,17 @@ func TestFirewall_LateFailureHoldsBackOnlyUnreachableVMs(t *testing.T) {
 	w.create(p, port(8080)) // The provider does not know yet that the rule's update has failed.
 	req := w.request()
 	req.Port = 8080
+
 	for range 4 {
 		w.advance(10 * time.Second)
-		expect(t, "Create on the closed port", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", lateCause)
+		expect(t, "Create on the closed port", p.Create(t.Context(), req, w.ref(req, 1)),
+			provider.ErrTransient, "", lateCause)
 	}
+
 	if n := w.emulator.Calls("instances.insert"); n != 2 {
 		t.Errorf("%d VMs were created, want 2", n)
 	}
+
 	w.create(p) // This creation succeeds, because the default port is already open.
 	remove()
 	w.minutes(p, 1)
@@ -102,6 +109,7 @@ func TestFirewall_OperationIsReadAgainAfterAnOutage(t *testing.T) {
 	w.emulator.InjectOnce(gcpemulator.On("firewalls.insert"), failsLate)
 	w.emulator.InjectOnce(gcpemulator.On("globalOperations.get"), gcpemulator.Fault{Status: 503})
 	w.create(p)
+
 	for range 2 {
 		w.advance(15 * time.Second)
 		w.list(p)

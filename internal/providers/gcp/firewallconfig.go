@@ -16,15 +16,20 @@ func checkFirewall(block provider.Block, c Config) error {
 	f := c.Firewall
 	switch {
 	case f.Manage && len(f.ExistingSourceRanges) > 0:
-		return block.Errorf("firewall.existingSourceRanges", "cannot be combined with firewall.manage; list the networks in firewall.sourceRanges")
+		return block.Errorf("firewall.existingSourceRanges",
+			"cannot be combined with firewall.manage; list the networks in firewall.sourceRanges")
 	case f.Manage && len(f.SourceRanges) == 0:
-		return block.Errorf("firewall.sourceRanges", "a managed rule needs the networks of the crawlers, the gateways and the operator")
+		return block.Errorf("firewall.sourceRanges",
+			"a managed rule needs the networks of the crawlers, the gateways and the operator")
 	case !f.Manage && len(f.SourceRanges) > 0:
-		return block.Errorf("firewall.sourceRanges", "has no effect without firewall.manage; list the networks that your own rules allow in firewall.existingSourceRanges")
+		return block.Errorf("firewall.sourceRanges",
+			"has no effect without firewall.manage; list the networks that your own rules allow in firewall.existingSourceRanges")
 	}
+
 	if m := projectOf.FindStringSubmatch(c.Network); f.Manage && m != nil && m[1] != c.Project {
 		// The network is a Shared VPC, whose firewall rules belong to the host project.
-		return block.Errorf("firewall.manage", "network %q belongs to project %q, but the operator manages rules only in project %q; set this to false and create the rule in the network's project",
+		return block.Errorf("firewall.manage",
+			"network %q belongs to project %q, but the operator manages rules only in project %q; set this to false and create the rule in the network's project",
 			c.Network, m[1], c.Project)
 	}
 	if err := checkRanges(block, "firewall.sourceRanges", f.SourceRanges); err != nil {
@@ -44,6 +49,7 @@ func checkRanges(block provider.Block, list string, ranges []netip.Prefix) error
 	if len(ranges) > maxSourceRanges {
 		return block.Errorf(list, "%d entries, at most %d are allowed", len(ranges), maxSourceRanges)
 	}
+
 	for i, n := range ranges {
 		key := fmt.Sprintf("%s[%d]", list, i)
 		switch {
@@ -60,11 +66,14 @@ func checkRanges(block provider.Block, list string, ranges []netip.Prefix) error
 			return block.Errorf(key, "%q allows too many addresses; list the networks of your crawlers", n)
 		}
 	}
-	// For compatibility, reject only what earlier releases rejected. Check merely warns about other networks that
-	// provider.CheckClients finds too wide.
+
+	// For compatibility, reject only what earlier releases rejected. Check merely warns about other
+	// networks that provider.CheckClients finds too wide.
 	for _, all := range provider.MergeNetworks(ranges) {
 		if all.Bits() < 2 {
-			return block.Errorf(list, "together the networks cover %q, which allows too many addresses; list the networks of your crawlers", all)
+			return block.Errorf(list,
+				"together the networks cover %q, which allows too many addresses; list the networks of your crawlers",
+				all)
 		}
 	}
 	return nil

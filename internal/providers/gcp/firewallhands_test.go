@@ -40,15 +40,20 @@ func TestTheRuleIsSetRight(t *testing.T) {
 			w.minutes(p, 5)
 			want := *w.rules()[0]
 			w.edit(change)
+
 			for range 40 {
 				w.advance(15 * time.Second)
 				w.list(p)
 			}
+
 			got := *w.rules()[0]
-			if !slices.Equal(got.SourceRanges, want.SourceRanges) || !slices.Equal(got.TargetTags, want.TargetTags) || len(got.SourceTags)+len(got.Denied) > 0 ||
-				got.Disabled || got.Priority != want.Priority || got.Network != want.Network || len(got.Allowed) != 1 || got.Allowed[0].IPProtocol != "tcp" {
+			if !slices.Equal(got.SourceRanges, want.SourceRanges) ||
+				!slices.Equal(got.TargetTags, want.TargetTags) || len(got.SourceTags)+len(got.Denied) > 0 ||
+				got.Disabled || got.Priority != want.Priority || got.Network != want.Network ||
+				len(got.Allowed) != 1 || got.Allowed[0].IPProtocol != "tcp" {
 				t.Errorf("the rule is %+v, want %+v", got, want)
 			}
+
 			w.expectOpen(t, "after ten minutes", "3128,8080")
 			// Once the rule is repaired, it is not updated again.
 			n := w.emulator.Calls("firewalls.update")
@@ -68,6 +73,7 @@ func TestARuleRemovedByHandComesBack(t *testing.T) {
 	must(w.t, err)
 	req := w.request()
 	req.Port = 8080
+
 	// The first Create finds that the rule is gone and fails. The next Create recreates the rule.
 	expect(t, "Create", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "404")
 	must(w.t, p.Create(t.Context(), req, w.ref(req, 1)))
@@ -85,17 +91,22 @@ func TestAnUnfitRuleGoesWithTheLastVM(t *testing.T) {
 	w.expectOpen(t, "after the last VM", "none")
 }
 
-// A rule with the same name but another owner is left alone, and Create fails instead of making an unreachable VM.
+// A rule with the same name but another owner is left alone, and Create fails instead of making an
+// unreachable VM.
 func TestSomebodyElsesRule(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	ref, req := w.create(p)
 	must(w.t, p.Delete(t.Context(), ref))
-	for _, description := range []string{"", "ours", strings.Replace(w.rules()[0].Description, owner.Installation, "another", 1)} {
+	for _, description := range []string{
+		"", "ours", strings.Replace(w.rules()[0].Description, owner.Installation, "another", 1),
+	} {
 		w.edit(func(f *compute.Firewall) { f.Description, f.SourceRanges = description, []string{"203.0.113.0/24"} })
 		p := w.provider()
-		expect(t, "Create", p.Create(t.Context(), req, w.ref(req, 2)), provider.ErrPermanent, "", "firewall rule egress-proxies-", "not created by this operator")
+		expect(t, "Create", p.Create(t.Context(), req, w.ref(req, 2)), provider.ErrPermanent,
+			"", "firewall rule egress-proxies-", "not created by this operator")
 		w.minutes(p, 12)
-		if r := w.rules(); len(r) != 1 || r[0].Description != description || !slices.Equal(r[0].SourceRanges, []string{"203.0.113.0/24"}) {
+		if r := w.rules(); len(r) != 1 || r[0].Description != description ||
+			!slices.Equal(r[0].SourceRanges, []string{"203.0.113.0/24"}) {
 			t.Errorf("the rules are %+v", r)
 		}
 		if left := w.left(); len(left) > 0 {
@@ -123,7 +134,8 @@ func TestAnIncompleteListTakesNoPortAway(t *testing.T) {
 	w.expectOpen(t, "once it is read", "3128")
 }
 
-// A rule that is being deleted is still visible. Create fails with a transient error until the rule is gone, and then recreates it.
+// A rule that is being deleted is still visible. Create fails with a transient error until the rule
+// is gone, and then recreates it.
 func TestARuleThatIsBeingRemoved(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{Delays: gcpemulator.Delays{Global: 20 * time.Second}})
 	ref, req := w.create(p)
@@ -131,6 +143,7 @@ func TestARuleThatIsBeingRemoved(t *testing.T) {
 	must(w.t, p.Delete(t.Context(), ref))
 	w.minutes(p, 1)
 	w.expectOpen(t, "its removal takes a while", "3128")
+
 	next := w.ref(req, 2)
 	for range 3 {
 		expect(t, "Create meanwhile", p.Create(t.Context(), req, next), provider.ErrTransient, "")
@@ -144,7 +157,8 @@ func TestARuleThatIsBeingRemoved(t *testing.T) {
 	w.expect(t, "the VM", p, next, "Running")
 }
 
-// If the firewall rule cannot be read or written, Create fails with that error instead of going on without the rule.
+// If the firewall rule cannot be read or written, Create fails with that error instead of going on
+// without the rule.
 func TestErrorsOfTheRuleAreTheCreations(t *testing.T) {
 	for _, tc := range []struct {
 		call  string
@@ -154,15 +168,24 @@ func TestErrorsOfTheRuleAreTheCreations(t *testing.T) {
 	}{
 		{"firewalls.get", gcpemulator.Fault{Status: 503}, provider.ErrTransient, "get firewalls"},
 		{"firewalls.get", gcpemulator.Fault{Status: 403}, provider.ErrDenied, "get firewalls"},
-		{"firewalls.insert", gcpemulator.Fault{Status: 403, Reason: "forbidden", Message: "Required 'compute.firewalls.create' permission"}, provider.ErrPermanent, "compute.firewalls.create"},
-		{"firewalls.insert", gcpemulator.Fault{Status: 403, Reason: "quotaExceeded"}, provider.ErrQuotaExceeded, "insert firewalls"},
-		{"firewalls.insert", gcpemulator.Fault{Status: 429, RetryAfter: "7"}, provider.ErrTransient, "insert firewalls"},
+		{"firewalls.insert", gcpemulator.Fault{
+			Status: 403, Reason: "forbidden", Message: "Required 'compute.firewalls.create' permission",
+		}, provider.ErrPermanent, "compute.firewalls.create"},
+		{
+			"firewalls.insert", gcpemulator.Fault{Status: 403, Reason: "quotaExceeded"},
+			provider.ErrQuotaExceeded, "insert firewalls",
+		},
+		{
+			"firewalls.insert", gcpemulator.Fault{Status: 429, RetryAfter: "7"},
+			provider.ErrTransient, "insert firewalls",
+		},
 		{"firewalls.update", gcpemulator.Fault{Status: 500}, provider.ErrTransient, "update firewalls"},
 	} {
 		w, p := newManaged(t, gcpemulator.Options{})
 		if tc.call == "firewalls.update" {
 			w.create(p)
 		}
+
 		n := len(w.left())
 		remove := w.emulator.Inject(gcpemulator.On(tc.call), tc.fault)
 		req := w.request()
@@ -181,11 +204,13 @@ func TestWaitingForTheRuleEndsWithTheCall(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	reached, release := w.emulator.Hold(gcpemulator.On("firewalls.get"))
 	defer release()
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_, _ = p.ListByTag(t.Context())
 	}()
+
 	<-reached
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()

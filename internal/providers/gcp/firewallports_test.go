@@ -13,6 +13,7 @@ func TestAStaleListDoesNotCloseTheFirewallPortOfANewVM(t *testing.T) {
 	w.create(p)
 	w.minutes(p, 3)
 	w.create(p, port(8080))
+
 	for range 12 {
 		w.advance(5 * time.Second)
 		w.list(p)
@@ -22,7 +23,8 @@ func TestAStaleListDoesNotCloseTheFirewallPortOfANewVM(t *testing.T) {
 	w.expectOpen(t, "later", "3128,8080")
 }
 
-// Once a list has shown a VM, the first list after its deletion closes its port, however recently the VM was created.
+// Once a list has shown a VM, the first list after its deletion closes its port, however recently
+// the VM was created.
 func TestThePortOfAYoungVMIsClosedWithIt(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p)
@@ -54,6 +56,7 @@ func TestAListThatWasOvertakenClosesNoPort(t *testing.T) {
 		defer close(done)
 		_, _ = p.ListByTag(t.Context())
 	}()
+
 	<-reached
 	w.advance(time.Second)
 	w.create(p, port(8080))
@@ -63,7 +66,8 @@ func TestAListThatWasOvertakenClosesNoPort(t *testing.T) {
 	w.expectOpen(t, "after both", "3128,8080")
 }
 
-// When this process opens a port, it keeps the ports that another operator process has opened since the last list.
+// When this process opens a port, it keeps the ports that another operator process has opened since
+// the last list.
 func TestAPortThatAnotherProcessHasOpenedStaysOpen(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p)

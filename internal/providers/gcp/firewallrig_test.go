@@ -33,7 +33,8 @@ func (w *world) rules() []*compute.Firewall {
 	return list.Items
 }
 
-// opened returns the comma-separated ports of the project's only firewall rule, or "none" if there is no rule.
+// opened returns the comma-separated ports of the project's only firewall rule, or "none" if there
+// is no rule.
 func (w *world) opened() string {
 	w.t.Helper()
 	rules := w.rules()

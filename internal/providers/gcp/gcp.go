@@ -13,18 +13,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// visibility is how long an accepted creation may stay invisible to reads. New VMs usually appear within seconds, but the API gives
-// no guarantee, so the value is generous.
+// visibility is how long an accepted creation may stay invisible to reads. New VMs usually appear
+// within seconds, but the API gives no guarantee, so the value is generous.
 const visibility = time.Minute
 
-// memory is how long the API is assumed to remember a request ID. Compute Engine documents no figure. An hour is what several
-// other Google Cloud APIs guarantee, and the minimum for which Compute Engine keeps the finished operation that carries the ID:
+// memory is how long the API is assumed to remember a request ID. Compute Engine documents no
+// figure. An hour is what several other Google Cloud APIs guarantee, and the minimum for which
+// Compute Engine keeps the finished operation that carries the ID:
 // https://cloud.google.com/compute/docs/instances/viewing-compute-operations
 const memory = time.Hour
 
 var idForm = regexp.MustCompile(`^projects/([^/]+)/zones/([a-z0-9-]{1,63})/instances/(proxy-[a-z2-7]{16})$`)
 
-// Provider runs virtual machines on Compute Engine. It is safe for concurrent use, also by several operator processes.
+// Provider runs virtual machines on Compute Engine. It is safe for concurrent use, also by several
+// operator processes.
 type Provider struct {
 	provider.Provider // implemented by package cloudvm, which calls the type driver below
 
@@ -51,7 +53,8 @@ type Settings struct {
 	LogPayloads bool
 }
 
-// New returns a Compute Engine provider for the configuration in opts. It neither connects to the API nor loads credentials.
+// New returns a Compute Engine provider for the configuration in opts. It neither connects to the
+// API nor loads credentials.
 func New(ctx context.Context, opts provider.Options) (provider.Provider, error) {
 	return Settings{}.New(ctx, opts)
 }
@@ -62,17 +65,28 @@ func (o Settings) New(ctx context.Context, opts provider.Options) (provider.Prov
 	if err != nil {
 		return nil, err
 	}
+
 	for _, value := range []string{opts.Owner.Installation, opts.Owner.Cluster} {
 		if !labelValue.MatchString(value) {
 			return nil, opts.Block.Errorf("", "installation or cluster ID %q is not a valid label value", value)
 		}
 	}
+
 	s, err := newService(c, o)
 	if err != nil {
 		return nil, opts.Block.Errorf("endpoint", "%v", err)
 	}
+
 	opts.Window.Visibility = visibility
-	p := &Provider{name: opts.Name, config: c, api: s, owner: opts.Owner, window: opts.Window, rule: newRule(opts.Owner, opts.Name, c)}
+	p := &Provider{
+		name:   opts.Name,
+		config: c,
+		api:    s,
+		owner:  opts.Owner,
+		window: opts.Window,
+		rule:   newRule(opts.Owner, opts.Name, c),
+	}
+
 	restricted := c.AddressType == internal || c.Firewall.Manage || len(c.Firewall.ExistingSourceRanges) > 0
 	p.Provider = cloudvm.NewProtocol(Type, opts, driver{p}, restricted)
 	cloudvm.LogWarning(ctx, p.name, c.rangesWarning())
@@ -103,7 +117,8 @@ func regionOf(zone string) string {
 	return ""
 }
 
-// placeOf parses an instance ID. It fails if the ID is malformed or outside the configured project and regions.
+// placeOf parses an instance ID. It fails if the ID is malformed or outside the configured project
+// and regions.
 func (p *Provider) placeOf(id string) (place, error) {
 	mismatch := func(format string, args ...any) (place, error) { return place{}, fmt.Errorf(format, args...) }
 	m := idForm.FindStringSubmatch(id)
@@ -122,7 +137,8 @@ func (p *Provider) inRegions(zone string) bool {
 	return len(p.config.Regions) == 0 || slices.Contains(p.config.Regions, regionOf(zone))
 }
 
-// Target returns the project for every instance, because quotas and API outages apply to a whole project.
+// Target returns the project for every instance, because quotas and API outages apply to a whole
+// project.
 func (p *Provider) Target(provider.Ref) string { return p.config.Project }
 
 // InScope implements provider.Scoper.
@@ -135,5 +151,6 @@ func (p driver) InScope(id string) error {
 	return err
 }
 
-// Sites returns nil, because an ID already names the project, and the project is the same through every endpoint.
+// Sites returns nil, because an ID already names the project, and the project is the same through
+// every endpoint.
 func (p *Provider) Sites(string) []string { return nil }

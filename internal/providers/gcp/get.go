@@ -18,15 +18,19 @@ func (p driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (foun
 	if err != nil {
 		return found, err
 	}
+
 	if op == cloudvm.OpGet {
 		found, err = p.observe(ctx, at, ref)
 	} else {
 		found, err = p.holder(ctx, op, at, ref)
 	}
+
 	if err == nil {
 		return found, nil
 	}
-	// If the zone does not exist, the instance cannot exist either, so Get and Delete find nothing instead of failing.
+
+	// If the zone does not exist, the instance cannot exist either, so Get and Delete find nothing
+	// instead of failing.
 	if err = p.inZone(ctx, at.zone, err); nowhere(err) && op != cloudvm.OpCreate {
 		return cloudvm.Found{}, nil
 	}
@@ -41,13 +45,15 @@ func (p *Provider) holder(ctx context.Context, op cloudvm.Op, at place, ref prov
 	case op == cloudvm.OpCreate && parts.beside != nil:
 		parts.vm = parts.beside
 	case op == cloudvm.OpDelete && parts.empty():
-		// The API returns the same 404 if the project or zone is missing. Listing the zone's operations confirms that both exist.
+		// The API returns the same 404 if the project or zone is missing. Listing the zone's
+		// operations confirms that both exist.
 		_, err = p.readableCreation(ctx, at, ref)
 	}
 	return p.found(parts), err
 }
 
-// observe reads the VM for Get. If our VM is missing, it also reads the insert operation to learn how the creation ended.
+// observe reads the VM for Get. If our VM is missing, it also reads the insert operation to learn
+// how the creation ended.
 func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (found cloudvm.Found, err error) {
 	vm, err := p.api.instance(ctx, at)
 	if err == nil && p.owner.Foreign(marksOf(vm.Labels, vm.Description), ref.UID) == nil {
@@ -55,23 +61,28 @@ func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (fou
 		p.explain(ctx, at, vm, &found.Machines[0])
 		return found, nil
 	}
+
 	if err != nil && !absent(err) {
 		return found, err
 	}
-	// The VM is missing or is not ours. Read the insert operation first and then the VM again, so that a creation that finishes in
-	// between is not mistaken for absence.
+
+	// The VM is missing or is not ours. Read the insert operation first and then the VM again, so
+	// that a creation that finishes in between is not mistaken for absence.
 	creation, err := p.readableCreation(ctx, at, ref)
 	if err != nil {
 		return found, err
 	}
+
 	parts, err := p.look(ctx, at, ref.UID)
 	if err != nil {
 		return found, err
 	}
+
 	found = p.found(parts)
 	found.Creating, found.Ended = creation.running(), p.decided(ref, creation)
 	if parts.empty() && creation.failed() {
-		// An insert also ends with an error if a deletion interrupted it. Do not report that as a failed creation.
+		// An insert also ends with an error if a deletion interrupted it. Do not report that as a
+		// failed creation.
 		removal, err := p.deletion(ctx, at.zone, identityOf(creation.TargetId))
 		if err != nil && !refusedForGood(err) {
 			return found, err
@@ -80,6 +91,7 @@ func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (fou
 			return found, nil
 		}
 	}
+
 	found.Failure = p.failure(ref, creation)
 	return found, nil
 }
@@ -89,15 +101,16 @@ func (p *Provider) found(s parts) cloudvm.Found {
 	case s.vm != nil:
 		return cloudvm.Found{Machines: []provider.Instance{p.ofVM(s.vm)}}
 	case s.disk != nil:
-		// The result is partial: an insert may have arrived since the operations were read, and it creates the disk before the VM.
+		// The result is partial: an insert may have arrived since the operations were read, and it
+		// creates the disk before the VM.
 		return cloudvm.Found{Machines: []provider.Instance{p.ofDisk(s.disk)}, Partial: true}
 	}
 	return cloudvm.Found{}
 }
 
-// decided reports whether the insert operation c has finished and no request for ref can create another VM. That holds if the API
-// remembers c's request ID until the last possible retry has arrived. It may not hold if the Proxy's status was restored from a
-// backup, because ref can then be much newer than c.
+// decided reports whether the insert operation c has finished and no request for ref can create another
+// VM. That holds if the API remembers c's request ID until the last possible retry has arrived. It may
+// not hold if the Proxy's status was restored from a backup, because ref can then be much newer than c.
 func (p *Provider) decided(ref provider.Ref, c *creation) bool {
 	if !c.ended() {
 		return false
@@ -112,6 +125,7 @@ func (p *Provider) ofVM(vm *compute.Instance) provider.Instance {
 		ID: place{p.config.Project, lastOf(vm.Zone), vm.Name}.String(), Marks: marksOf(vm.Labels, vm.Description),
 		Identity: identityOf(vm.Id), CreatedAt: createdAt(vm.CreationTimestamp),
 	}
+
 	s := p.stateOf(vm)
 	inst.State, inst.Message = s.state, message.Clean(s.message)
 	if s.state == provider.StateRunning {

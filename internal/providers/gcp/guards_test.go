@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A disk from an earlier attempt is reported as Terminated, even while the next attempt's insert may be pending.
+// A disk from an earlier attempt is reported as Terminated, even while the next attempt's insert
+// may be pending.
 func TestTheDiskOfAnotherAttempt(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -22,26 +23,30 @@ func TestTheDiskOfAnotherAttempt(t *testing.T) {
 	}
 }
 
-// A disk without a VM is reported as Provisioning while the insert operation is running, however long that takes.
+// A disk without a VM is reported as Provisioning while the insert operation is running, however
+// long that takes.
 func TestTheDiskOfACreationThatRuns(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Insert: 10 * time.Minute}})
 	p := w.provider()
 	ref, _ := w.create(p)
 	w.emulator.LoseMain(ref.ID)
 	w.advance(past)
-	if inst := w.get(p, ref); inst.State != provider.StateProvisioning || inst.Message != "the creation is in progress" || inst.Marks.Attempt != 1 {
+	if inst := w.get(p, ref); inst.State != provider.StateProvisioning ||
+		inst.Message != "the creation is in progress" || inst.Marks.Attempt != 1 {
 		t.Errorf("it is %+v", inst)
 	}
 }
 
-// A new disk can take the name between Delete's read and its request. The new disk survives, because it has another numeric ID.
+// A new disk can take the name between Delete's read and its request. The new disk survives,
+// because it has another numeric ID.
 func TestDeleteSparesTheDiskThatHasTakenTheName(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
 	ref, req := w.create(p)
 	w.emulator.LoseMain(ref.ID)
 	w.emulator.InjectOnce(gcpemulator.On("disks.delete"), gcpemulator.Fault{OnCall: func() {
-		if _, err := w.sdk().Disks.Delete("project-a", "us-central1-a", req.Name).Context(t.Context()).Do(); err != nil {
+		if _, err := w.sdk().Disks.Delete("project-a", "us-central1-a",
+			req.Name).Context(t.Context()).Do(); err != nil {
 			t.Errorf("the first disk: %v", err)
 		}
 		if err := w.provider().Create(t.Context(), req, w.ref(req, 2)); err != nil {
@@ -49,6 +54,7 @@ func TestDeleteSparesTheDiskThatHasTakenTheName(t *testing.T) {
 		}
 		w.emulator.LoseMain(ref.ID)
 	}})
+
 	must(w.t, p.Delete(t.Context(), ref))
 	if inst := w.get(p, ref); inst.Marks.Attempt != 2 || inst.State != provider.StateTerminated {
 		t.Errorf("it is %+v", inst)
@@ -61,6 +67,7 @@ func TestRestsOfOtherRegionsAreNotListed(t *testing.T) {
 	ref, _ := w.create(w.provider(), func(r *provider.CreateRequest) { r.Placement.Zone = "europe-west1-b" })
 	w.emulator.LoseMain(ref.ID)
 	w.advance(past)
+
 	for extra, want := range map[string][]string{"": {"Terminated " + ref.ID}, "regions: [us-central1]\n": nil} {
 		w.extra = extra
 		if shown, _ := w.list(w.provider()); !slices.Equal(shown, want) {

@@ -16,7 +16,8 @@ import (
 // slow returns emulator options with which every operation takes time and lists lag behind.
 func slow() gcpemulator.Options {
 	return gcpemulator.Options{Delays: gcpemulator.Delays{
-		Pending: time.Second, Show: 2 * time.Second, Insert: 6 * time.Second, Staging: 3 * time.Second, Boot: 8 * time.Second, Delete: 4 * time.Second, Stop: 2 * time.Second, Global: time.Second,
+		Pending: time.Second, Show: 2 * time.Second, Insert: 6 * time.Second, Staging: 3 * time.Second,
+		Boot: 8 * time.Second, Delete: 4 * time.Second, Stop: 2 * time.Second, Global: time.Second,
 	}, ListLag: 3 * time.Second}
 }
 
@@ -33,9 +34,12 @@ func TestConforms(t *testing.T) {
 				// Credentials are part of cloud-init, so changing them requires a new VM.
 				"update-credentials-changes-them", "update-credentials-spares-others",
 				// The gcp provider does not implement Watch.
-				"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone", "watch-tells-what-is-there",
+				"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes",
+				"watch-tells-what-ends", "watch-tells-what-is-gone", "watch-tells-what-is-there",
 			}
-			providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newWorld(t, opts).conformance() })
+			providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env {
+				return newWorld(t, opts).conformance()
+			})
 		})
 	}
 }
@@ -47,6 +51,7 @@ func (w *world) conformance() *providertest.Env {
 		change(&req)
 		return providertest.Invalid{Request: req, Field: field, Value: value}
 	}
+
 	name := provider.NameFromUID("x")
 	insert, get, remove := gcpemulator.On("instances.insert"), gcpemulator.On("instances.get"), gcpemulator.On("instances.delete")
 	return &providertest.Env{
@@ -59,8 +64,11 @@ func (w *world) conformance() *providertest.Env {
 		},
 		ForeignIDs: []string{"projects/project-b/zones/us-central1-a/instances/" + name},
 		MalformedIDs: []string{
-			"projects/project-a/zones/us-central1-a/instances/", "projects/project-a/zones//instances/" + name, "zones/us-central1-a/instances/" + name, name,
-			"projects/project-a/zones/us-central1-a/disks/" + name, "projects/project-a/zones/../instances/" + name, "projects/project-a/regions/us-central1/instances/" + name,
+			"projects/project-a/zones/us-central1-a/instances/", "projects/project-a/zones//instances/" + name,
+			"zones/us-central1-a/instances/" + name, name,
+			"projects/project-a/zones/us-central1-a/disks/" + name,
+			"projects/project-a/zones/../instances/" + name,
+			"projects/project-a/regions/us-central1/instances/" + name,
 		},
 		Window:    w.window,
 		Wait:      func(ctx context.Context) error { w.advance(time.Second); return ctx.Err() },
@@ -76,7 +84,9 @@ func (w *world) conformance() *providertest.Env {
 		ArriveLate: func(d time.Duration) { w.emulator.InjectOnce(insert, gcpemulator.Fault{ArriveAfter: d}) },
 		ShowLate:   func(d time.Duration) { w.emulator.InjectOnce(insert, gcpemulator.Fault{ShowAfter: d}) },
 		FailLate: func(class error, leave bool) {
-			late := &gcpemulator.Late{Errors: []gcpemulator.OperationError{{Code: codeOf(class), Message: "the creation failed"}}}
+			late := &gcpemulator.Late{
+				Errors: []gcpemulator.OperationError{{Code: codeOf(class), Message: "the creation failed"}},
+			}
 			if leave {
 				late.Leaves = gcpemulator.LeavesDisk
 			}
@@ -93,10 +103,15 @@ func (w *world) conformance() *providertest.Env {
 		LoseMain:   func(id string) { w.emulator.LoseMain(id) },
 		BreakScope: w.breakScope,
 		ExhaustQuota: func() func() {
-			return w.emulator.Inject(insert, gcpemulator.Fault{Status: 403, Reason: "quotaExceeded", Message: "Quota 'INSTANCES' exceeded.  Limit: 0.0 in region us-central1."})
+			return w.emulator.Inject(insert, gcpemulator.Fault{
+				Status: 403, Reason: "quotaExceeded",
+				Message: "Quota 'INSTANCES' exceeded.  Limit: 0.0 in region us-central1.",
+			})
 		},
 		Throttle: func(d time.Duration) func() {
-			return w.emulator.Inject(gcpemulator.Match{}, gcpemulator.Fault{Status: 429, Reason: "rateLimitExceeded", RetryAfter: strconv.Itoa(int(d.Seconds()))})
+			return w.emulator.Inject(gcpemulator.Match{}, gcpemulator.Fault{
+				Status: 429, Reason: "rateLimitExceeded", RetryAfter: strconv.Itoa(int(d.Seconds())),
+			})
 		},
 		Deny: func() func() { return w.emulator.Deny("authError") },
 	}

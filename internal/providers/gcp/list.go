@@ -13,14 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// List lists the disks and VMs with this installation's ownership labels in all zones of the project. Unreachable zones are
-// reported in Listing.Unread.
+// List lists the disks and VMs with this installation's ownership labels in all zones of the
+// project. Unreachable zones are reported in Listing.Unread.
 func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	const op = "list"
 	found := map[string]provider.Instance{}
 	used := usage{began: p.window.Clock.Now(), ports: map[int32]bool{}, shown: map[string]bool{}}
 	filter := mine(p.owner)
-	// List disks before VMs, so that an instance that is created during the listing appears with its VM and not as a leftover disk.
+
+	// List disks before VMs, so that an instance that is created during the listing appears with
+	// its VM and not as a leftover disk.
 	unread, err := p.api.disks(ctx, filter, func(d *compute.Disk) {
 		if len(d.Users) == 0 {
 			if inst := p.ofDisk(d); p.listed(inst) {
@@ -31,6 +33,7 @@ func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	if err != nil {
 		return provider.Listing{}, p.fail(op, "", err)
 	}
+
 	began := time.Now()
 	more, err := p.api.instances(ctx, filter, func(vm *compute.Instance) {
 		if inst := p.ofVM(vm); p.listed(inst) {
@@ -41,16 +44,22 @@ func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	if err != nil {
 		return provider.Listing{}, p.fail(op, "", err)
 	}
+
 	p.heard.note(p.window.Clock.Now(), time.Since(began))
-	listing := provider.Listing{Instances: slices.Collect(maps.Values(found)), Unread: scopesOf(slices.Concat(unread, more))}
+	listing := provider.Listing{
+		Instances: slices.Collect(maps.Values(found)),
+		Unread:    scopesOf(slices.Concat(unread, more)),
+	}
 	used.complete = len(listing.Unread) == 0
 	p.settle(ctx, used)
 	return listing, nil
 }
 
-// young reports a recently created disk as Provisioning instead of Terminated, because its VM may not be visible yet.
+// young reports a recently created disk as Provisioning instead of Terminated, because its VM may
+// not be visible yet.
 func (p *Provider) young(inst provider.Instance) provider.Instance {
-	if made := (provider.Ref{RequestedAt: inst.CreatedAt}); inst.State == provider.StateTerminated && !p.window.Passed(made) {
+	if made := (provider.Ref{RequestedAt: inst.CreatedAt}); inst.State == provider.StateTerminated &&
+		!p.window.Passed(made) {
 		inst.State, inst.Message = provider.StateProvisioning, cloudvm.NotVisibleYet
 	}
 	return inst
@@ -62,8 +71,9 @@ func (p *Provider) listed(inst provider.Instance) bool {
 	return err == nil && p.owner.Owns(inst.Marks)
 }
 
-// scopesOf converts the scopes that the API reports as unreachable ("zones/x", "projects/p/zones/x", full URLs, "regions/x") to the
-// form of Listing.Unread. Any scope other than a zone, such as a region, marks the whole project as unread.
+// scopesOf converts the scopes that the API reports as unreachable ("zones/x",
+// "projects/p/zones/x", full URLs, "regions/x") to the form of Listing.Unread. Any scope other than
+// a zone, such as a region, marks the whole project as unread.
 func scopesOf(unreached []string) []string {
 	var out []string
 	for _, u := range unreached {
@@ -73,6 +83,7 @@ func scopesOf(unreached []string) []string {
 		}
 		out = append(out, scope)
 	}
+
 	slices.Sort(out)
 	return slices.Compact(out)
 }

@@ -12,11 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// fill adds n instances of this installation to the emulator, spread over two zones, and returns their sorted IDs.
+// fill adds n instances of this installation to the emulator, spread over two zones, and returns
+// their sorted IDs.
 func (w *world) fill(n int) (ids []string) {
 	for i := range n {
 		uid := fmt.Sprintf("10000000-0000-4000-8000-%012d", i)
-		ids = append(ids, gcpemulator.ID("project-a", []string{"us-central1-a", "us-central1-b"}[i%2], provider.NameFromUID(uid)))
+		ids = append(ids,
+			gcpemulator.ID("project-a", []string{"us-central1-a", "us-central1-b"}[i%2], provider.NameFromUID(uid)))
 		w.emulator.Place(ids[i], marked(uid, 1))
 	}
 	slices.Sort(ids)
@@ -26,12 +28,15 @@ func (w *world) fill(n int) (ids []string) {
 // foreign adds n VMs that do not belong to the operator.
 func (w *world) foreign(n int) {
 	for i := range n {
-		w.emulator.Place(gcpemulator.ID("project-a", "us-central1-a", fmt.Sprintf("other-%d", i)), map[string]string{"team": "another"})
+		w.emulator.Place(gcpemulator.ID("project-a", "us-central1-a", fmt.Sprintf("other-%d", i)),
+			map[string]string{"team": "another"})
 	}
 }
 
 func TestEveryPageIsListed(t *testing.T) {
-	for name, opts := range map[string]gcpemulator.Options{"as the API cuts them": {}, "full pages": {DensePages: true}} {
+	for name, opts := range map[string]gcpemulator.Options{
+		"as the API cuts them": {}, "full pages": {DensePages: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newT(t, opts)
 			ids := w.fill(1100)
@@ -39,10 +44,12 @@ func TestEveryPageIsListed(t *testing.T) {
 			w.emulator.SetEmptyPages(2)
 			l, err := w.provider().ListByTag(t.Context())
 			must(w.t, err)
+
 			var got []string
 			for _, inst := range l.Instances {
 				got = append(got, inst.ID)
 			}
+
 			if !slices.Equal(got, ids) || len(l.Unread) > 0 {
 				t.Errorf("%d listed, %q unread", len(got), l.Unread)
 			}
@@ -57,6 +64,7 @@ func TestAListThatGoesInCirclesIsAnError(t *testing.T) {
 	w.emulator.SetLoopingPages(true)
 	_, err := p.ListByTag(t.Context())
 	expect(t, "ListByTag", err, provider.ErrTransient, "", "too many pages or repeated a page token")
+
 	_, err = p.Get(t.Context(), w.ref(w.request(), 1))
 	expect(t, "Get, which lists operations", err, provider.ErrTransient, "", "too many pages or repeated a page token")
 	w.emulator.SetLoopingPages(false)
@@ -75,6 +83,7 @@ func TestAPageThatFails(t *testing.T) {
 				w.emulator.InjectOnce(gcpemulator.On(call), gcpemulator.Fault{Status: 500})
 			}
 		}})
+
 		l, err := p.ListByTag(t.Context())
 		expect(t, call, err, provider.ErrTransient, "", "500")
 		if len(l.Instances) > 0 || n != 2 {
@@ -86,7 +95,9 @@ func TestAPageThatFails(t *testing.T) {
 
 func TestZonesThatCannotBeReachedAreUnread(t *testing.T) {
 	for name, how := range map[string]gcpemulator.Unreachable{
-		"the scope warns": gcpemulator.ScopeWarns, "the list fails without partial success": gcpemulator.ScopeFails, "the scope is missing": gcpemulator.ScopeMissing,
+		"the scope warns":                        gcpemulator.ScopeWarns,
+		"the list fails without partial success": gcpemulator.ScopeFails,
+		"the scope is missing":                   gcpemulator.ScopeMissing,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newT(t, gcpemulator.Options{})
@@ -95,9 +106,11 @@ func TestZonesThatCannotBeReachedAreUnread(t *testing.T) {
 			there, _ := w.create(p, func(r *provider.CreateRequest) { r.Placement.Zone = "europe-west1-b" })
 			w.emulator.SetUnreachable("project-a", "europe-west1-b", how)
 			shown, unread := w.list(p)
-			if !slices.Equal(shown, []string{"Running " + here.ID}) || !slices.Equal(unread, []string{"zones/europe-west1-b"}) {
+			if !slices.Equal(shown, []string{"Running " + here.ID}) ||
+				!slices.Equal(unread, []string{"zones/europe-west1-b"}) {
 				t.Errorf("listed is %q, unread %q", shown, unread)
 			}
+
 			w.advance(past)
 			_, err := p.Get(t.Context(), there)
 			expect(t, "Get", err, provider.ErrTransient, "", "503")
@@ -113,10 +126,14 @@ func TestZonesThatCannotBeReachedAreUnread(t *testing.T) {
 // A warning that names no zone marks the whole project as unread.
 func TestAWarningOfTheWholeList(t *testing.T) {
 	for _, call := range []string{"disks.aggregatedList", "instances.aggregatedList"} {
-		for code, want := range map[string][]string{"NO_RESULTS_ON_PAGE": nil, "UNREACHABLE": {"projects"}, "PARTIAL_SUCCESS": {"projects"}} {
+		for code, want := range map[string][]string{
+			"NO_RESULTS_ON_PAGE": nil, "UNREACHABLE": {"projects"}, "PARTIAL_SUCCESS": {"projects"},
+		} {
 			w := newT(t, gcpemulator.Options{})
 			p := w.provider()
-			w.emulator.InjectOnce(gcpemulator.On(call), gcpemulator.Fault{Status: 200, Body: `{"warning": {"code": "` + code + `"}}`})
+			w.emulator.InjectOnce(gcpemulator.On(call), gcpemulator.Fault{
+				Status: 200, Body: `{"warning": {"code": "` + code + `"}}`,
+			})
 			if _, unread := w.list(p); !slices.Equal(unread, want) {
 				t.Errorf("%s with %s: unread is %q, want %q", call, code, unread, want)
 			}
@@ -124,7 +141,8 @@ func TestAWarningOfTheWholeList(t *testing.T) {
 	}
 }
 
-// Lists lag behind. Get finds a VM that is not listed yet, and deleting a VM that is gone but still listed succeeds.
+// Lists lag behind. Get finds a VM that is not listed yet, and deleting a VM that is gone but still
+// listed succeeds.
 func TestGetAndDeleteWorkWhileTheListIsStale(t *testing.T) {
 	w := newT(t, gcpemulator.Options{ListLag: 30 * time.Second})
 	p := w.provider()
@@ -133,24 +151,31 @@ func TestGetAndDeleteWorkWhileTheListIsStale(t *testing.T) {
 	if len(shown) > 0 || len(unread) > 0 {
 		t.Errorf("listed is %q, unread %q", shown, unread)
 	}
+
 	w.expect(t, "not listed yet", p, ref, "Running")
 	w.advance(time.Minute)
 	if shown, _ := w.list(p); len(shown) != 1 {
 		t.Errorf("listed is %q", shown)
 	}
+
 	must(w.t, p.Delete(t.Context(), ref))
 	w.expect(t, "gone", p, ref, "not_found")
 	l, err := p.ListByTag(t.Context())
 	must(w.t, err)
+
 	for _, inst := range l.Instances {
-		must(w.t, p.Delete(t.Context(), provider.Ref{ID: inst.ID, UID: inst.Marks.UID, Attempt: inst.Marks.Attempt, Identity: inst.Identity}))
+		must(w.t, p.Delete(t.Context(), provider.Ref{
+			ID: inst.ID, UID: inst.Marks.UID, Attempt: inst.Marks.Attempt, Identity: inst.Identity,
+		}))
 	}
+
 	if n := len(w.operations("delete")); len(l.Instances) != 1 || n != 1 {
 		t.Errorf("%d listed, %d removals", len(l.Instances), n)
 	}
 }
 
-// A disk without a VM is listed as Provisioning until it is older than any Create can last, because its VM may be about to appear.
+// A disk without a VM is listed as Provisioning until it is older than any Create can last, because
+// its VM may be about to appear.
 func TestYoungDisksAreNoRests(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -159,6 +184,7 @@ func TestYoungDisksAreNoRests(t *testing.T) {
 	if shown, _ := w.list(p); !slices.Equal(shown, []string{"Provisioning " + ref.ID}) {
 		t.Errorf("at once: %q", shown)
 	}
+
 	w.advance(past)
 	if shown, _ := w.list(p); !slices.Equal(shown, []string{"Terminated " + ref.ID}) {
 		t.Errorf("later: %q", shown)
@@ -171,9 +197,11 @@ func TestTheVMCountsBeforeItsDisk(t *testing.T) {
 	p := w.provider()
 	ref, req := w.create(p)
 	w.emulator.LoseMain(ref.ID)
-	w.insert("us-central1-a", &compute.Instance{Name: req.Name, Labels: marked(req.UID, 2), Disks: []*compute.AttachedDisk{{
-		Boot: true, InitializeParams: &compute.AttachedDiskInitializeParams{DiskName: "another"},
-	}}})
+	w.insert("us-central1-a", &compute.Instance{Name: req.Name,
+		Labels: marked(req.UID, 2), Disks: []*compute.AttachedDisk{{
+			Boot: true, InitializeParams: &compute.AttachedDiskInitializeParams{DiskName: "another"},
+		}}})
+
 	l, err := p.ListByTag(t.Context())
 	must(w.t, err)
 	if len(l.Instances) != 1 || l.Instances[0].State != provider.StateRunning || l.Instances[0].Marks.Attempt != 2 {

@@ -7,8 +7,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// Filtered lists have a quota of their own, filtered_list_cost_overhead, so lists of operations can be rejected while every
-// other call works. The 403 must count neither as absence nor as a denial, which would open the project's circuit breaker.
+// Filtered lists have a quota of their own, filtered_list_cost_overhead, so lists of operations can
+// be rejected while every other call works. The 403 must count neither as absence nor as a denial,
+// which would open the project's circuit breaker.
 func TestOperations_ExhaustedListQuotaDelaysOnlyAbsence(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()

@@ -30,28 +30,35 @@ func grant(rw http.ResponseWriter) {
 // logIn writes a user's login, whose token endpoint is a server that calls respond.
 func (w *guarded) logIn(t *testing.T, respond func(http.ResponseWriter)) {
 	tokens := serve(t, http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { respond(rw) }))
-	w.write(fmt.Appendf(nil, `{"type": "authorized_user", "client_id": "a", "client_secret": "sentinel", "refresh_token": "sentinel", "token_uri": %q}`, tokens))
+	w.write(fmt.Appendf(nil,
+		`{"type": "authorized_user", "client_id": "a", "client_secret": "sentinel", "refresh_token": "sentinel", "token_uri": %q}`,
+		tokens))
 }
 
 // reopen replaces the provider with one that has this credentialsFile.
 func (w *guarded) reopen(t *testing.T, file string) {
-	p, err := w.open(entry, owner, fmt.Sprintf("project: project-a\nendpoint: %s\ncredentialsFile: %q\n", w.front, file))
+	p, err := w.open(entry, owner,
+		fmt.Sprintf("project: project-a\nendpoint: %s\ncredentialsFile: %q\n", w.front, file))
 	must(w.t, err)
 	t.Cleanup(func() { _ = p.Close() })
 	w.p = p
 }
 
 func TestLogin_AnExpiredLoginNamesTheRemedyAndANewLoginWorks(t *testing.T) {
-	for name, remedy := range map[string]string{gcloudFile: loginRemedy, "copy": "GOOGLE_APPLICATION_CREDENTIALS set to that file"} {
+	for name, remedy := range map[string]string{
+		gcloudFile: loginRemedy, "copy": "GOOGLE_APPLICATION_CREDENTIALS set to that file",
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newGuarded(t)
 			w.file = filepath.Join(t.TempDir(), name)
 			w.reopen(t, w.file)
 			w.logIn(t, rejectGrant)
 			expect(t, "Get", w.get(), provider.ErrDenied, "", "invalid_grant", loginRemedy, remedy)
-			if text := w.p.Check(t.Context())[0].Message; !strings.HasSuffix(text, remedy) || strings.Contains(text, "sentinel") {
+			if text := w.p.Check(t.Context())[0].Message; !strings.HasSuffix(text, remedy) ||
+				strings.Contains(text, "sentinel") {
 				t.Errorf("the check says %q, want the remedy and no secret", text)
 			}
+
 			w.logIn(t, grant)
 			must(w.t, w.get())
 			w.emulator.Deny("authError")

@@ -15,10 +15,12 @@ import (
 //	V(2)  each other request, and the instances that were read
 //	V(5)  HTTP requests and responses; see wireLog
 
-// detailed reports whether V(2) logging is enabled, so that callers can skip building log lines that would be discarded.
+// detailed reports whether V(2) logging is enabled, so that callers can skip building log lines
+// that would be discarded.
 func detailed(ctx context.Context) bool { return logf.FromContext(ctx).V(2).Enabled() }
 
-// done logs the result of an API request, and wraps a non-nil err with the request's verb, resource and name.
+// done logs the result of an API request, and wraps a non-nil err with the request's verb, resource
+// and name.
 func done(ctx context.Context, v verb, resource, name string, err error) error {
 	if err != nil {
 		err = &callError{v, resource, name, err}
@@ -26,10 +28,14 @@ func done(ctx context.Context, v verb, resource, name string, err error) error {
 	switch {
 	case err != nil && !absent(err):
 		calllog.Logger(ctx).V(1).Info("API call failed", "verb", string(v), "resource", resource, "object", name,
-			"class", provider.ClassName(&provider.Error{Class: classify(err).class, Err: err}), "error", said(err).Error())
+			"class", provider.ClassName(&provider.Error{
+				Class: classify(err).class,
+				Err:   err,
+			}), "error", said(err).Error())
 	case !detailed(ctx):
 	case err != nil: // A 404 for the resource is a normal result, not a failure.
-		calllog.Logger(ctx).V(2).Info("API call", "verb", string(v), "resource", resource, "object", name, "absent", true)
+		calllog.Logger(ctx).V(2).Info("API call", "verb", string(v), "resource",
+			resource, "object", name, "absent", true)
 	default:
 		calllog.Logger(ctx).V(2).Info("API call", "verb", string(v), "resource", resource, "object", name)
 	}

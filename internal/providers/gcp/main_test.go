@@ -8,7 +8,8 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
-// TestMain fails if goroutines remain, which means that a closed provider leaked them or a test did not close its provider.
+// TestMain fails if goroutines remain, which means that a closed provider leaked them or a test did
+// not close its provider.
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
 	goleak.VerifyTestMain(m)

@@ -14,7 +14,8 @@ import (
 
 const operationDone = "DONE"
 
-// creation is the insert operation of one creation attempt. A nil pointer means that the API knows no such operation.
+// creation is the insert operation of one creation attempt. A nil pointer means that the API knows
+// no such operation.
 type creation compute.Operation
 
 func (c *creation) running() bool { return c != nil && c.Status != operationDone }
@@ -29,14 +30,16 @@ func (c *creation) target() uint64 {
 	return c.TargetId
 }
 
-// creation finds an attempt's insert operation by its request ID. There can be several if the API forgot the ID between two
-// requests. It then returns an unfinished operation if there is any, and otherwise the newest.
+// creation finds an attempt's insert operation by its request ID. There can be several if the API
+// forgot the ID between two requests. It then returns an unfinished operation if there is any, and
+// otherwise the newest.
 func (p *Provider) creation(ctx context.Context, at place, ref provider.Ref) (*creation, error) {
 	token := provider.CreateToken(ref.UID, ref.Attempt)
 	all, err := p.api.operations(ctx, at.zone, fmt.Sprintf("clientOperationId=%q", token))
 	if err != nil {
 		return nil, err
 	}
+
 	var last *compute.Operation
 	for _, o := range all {
 		if o.ClientOperationId != token || o.OperationType != "insert" {
@@ -47,8 +50,9 @@ func (p *Provider) creation(ctx context.Context, at place, ref provider.Ref) (*c
 	return (*creation)(last), nil
 }
 
-// readableCreation is like creation, but treats the operation as unknown if the API refuses the list for good. Otherwise no deletion
-// could ever finish. The list of zones then confirms that the project and the zone exist.
+// readableCreation is like creation, but treats the operation as unknown if the API refuses the
+// list for good. Otherwise no deletion could ever finish. The list of zones then confirms that the
+// project and the zone exist.
 func (p *Provider) readableCreation(ctx context.Context, at place, ref provider.Ref) (*creation, error) {
 	c, err := p.creation(ctx, at, ref)
 	if !refusedForGood(err) {
@@ -60,16 +64,19 @@ func (p *Provider) readableCreation(ctx context.Context, at place, ref provider.
 	return nil, nil //nolint:nilnil // nil means that the operation is unknown
 }
 
-// later returns the more relevant of two operations: an unfinished operation, or else the operation that started last. It compares
-// parsed times and not strings, because the UTC offset in the timestamps changes with daylight saving time.
+// later returns the more relevant of two operations: an unfinished operation, or else the operation
+// that started last. It compares parsed times and not strings, because the UTC offset in the
+// timestamps changes with daylight saving time.
 func later(a, b *compute.Operation) *compute.Operation {
-	if a == nil || b.Status != operationDone || a.Status == operationDone && createdAt(b.InsertTime).After(createdAt(a.InsertTime)) {
+	if a == nil || b.Status != operationDone ||
+		a.Status == operationDone && createdAt(b.InsertTime).After(createdAt(a.InsertTime)) {
 		return b
 	}
 	return a
 }
 
-// failure returns the classified error of a failed insert operation, or nil if the operation is missing, unfinished or successful.
+// failure returns the classified error of a failed insert operation, or nil if the operation is
+// missing, unfinished or successful.
 func (p *Provider) failure(ref provider.Ref, c *creation) error {
 	if !c.ended() {
 		return nil
@@ -84,18 +91,21 @@ func (p *Provider) failure(ref provider.Ref, c *creation) error {
 type operationError struct {
 	// codes holds the sorted codes of the operation's errors, such as QUOTA_EXCEEDED.
 	codes []string
-	// status is the HTTP status that a synchronous call would have returned, or 0 if the operation has no status.
+	// status is the HTTP status that a synchronous call would have returned, or 0 if the operation
+	// has no status.
 	status int
 	text   string
 }
 
 func (e *operationError) Error() string { return e.text }
 
-// failed returns the errors of a finished operation, or nil if it succeeded. Warnings do not count as errors.
+// failed returns the errors of a finished operation, or nil if it succeeded. Warnings do not count
+// as errors.
 func failed(o *compute.Operation) error {
 	if o.Error == nil && o.HttpErrorStatusCode < 400 {
 		return nil
 	}
+
 	e := &operationError{status: int(o.HttpErrorStatusCode)}
 	var said, zones []string
 	if o.Error != nil {
@@ -105,6 +115,7 @@ func failed(o *compute.Operation) error {
 			zones = append(zones, zonesAvailable(one.ErrorDetails)...)
 		}
 	}
+
 	if len(said) == 0 {
 		said = []string{"the API gives no reason"}
 	}
@@ -114,6 +125,7 @@ func failed(o *compute.Operation) error {
 	if text := cloudvm.FirstNames(zones); text != "" {
 		said = append(said, "listed as available: "+text)
 	}
+
 	e.text = strings.Join(said, "; ")
 	return e
 }
@@ -128,12 +140,14 @@ func zonesAvailable(details []*compute.OperationErrorErrorsErrorDetails) (zones 
 	return zones
 }
 
-// deletion returns the latest delete operation for the VM or disk with this numeric ID, or nil if the API knows none.
+// deletion returns the latest delete operation for the VM or disk with this numeric ID, or nil if
+// the API knows none.
 func (p *Provider) deletion(ctx context.Context, zone, id string) (*compute.Operation, error) {
 	all, err := p.api.operations(ctx, zone, fmt.Sprintf("targetId=%s AND operationType=%q", id, "delete"))
 	if err != nil {
 		return nil, err
 	}
+
 	var last *compute.Operation
 	for _, o := range all {
 		if identityOf(o.TargetId) != id || o.OperationType != "delete" {

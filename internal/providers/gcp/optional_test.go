@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// tearDown makes the reconciler's calls until the instance is confirmed gone. Get must succeed before each Delete.
+// tearDown makes the reconciler's calls until the instance is confirmed gone. Get must succeed
+// before each Delete.
 func (w *world) tearDown(t *testing.T, ref provider.Ref) {
 	t.Helper()
 	p := w.provider()
@@ -34,10 +35,15 @@ func TestDelete_FinishesWithEachOptionalCallRefused(t *testing.T) {
 		"a stopped VM":    func(w *world, ref provider.Ref) { w.emulator.Stop(ref.ID) },
 		"a leftover disk": func(w *world, ref provider.Ref) { w.emulator.LoseMain(ref.ID) },
 		"a deletion that fails once": func(w *world, _ provider.Ref) {
-			w.emulator.InjectOnce(gcpemulator.On("instances.delete"), late(gcpemulator.OperationError{Code: "INTERNAL_ERROR"}))
+			w.emulator.InjectOnce(gcpemulator.On("instances.delete"),
+				late(gcpemulator.OperationError{Code: "INTERNAL_ERROR"}))
 		},
 	}
-	for _, call := range []string{"zoneOperations.list", "globalOperations.get", "zones.list", "regions.list", "firewalls.get", "firewalls.delete"} {
+
+	for _, call := range []string{
+		"zoneOperations.list", "globalOperations.get", "zones.list", "regions.list",
+		"firewalls.get", "firewalls.delete",
+	} {
 		for _, status := range []int{400, 403} {
 			for name, arrange := range scenes {
 				t.Run(fmt.Sprint(call, " ", status, " ", name), func(t *testing.T) {

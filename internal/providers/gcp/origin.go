@@ -34,7 +34,8 @@ func originOf(creds *auth.Credentials, file string) origin {
 
 // isLogin reports whether the credentials are of a kind that gcloud writes when a user logs in.
 func (o origin) isLogin() bool {
-	return o.kind == credentials.AuthorizedUser || o.kind == credentials.ExternalAccountAuthorizedUser || o.kind == credentials.ImpersonatedServiceAccount
+	return o.kind == credentials.AuthorizedUser || o.kind == credentials.ExternalAccountAuthorizedUser ||
+		o.kind == credentials.ImpersonatedServiceAccount
 }
 
 // rejected returns an error with the remedy for credentials that Google has rejected with code.
@@ -43,6 +44,7 @@ func (o origin) rejected(code string) error {
 		return &credentialsError{fmt.Errorf("the key or its account is no longer valid, or this host's clock is wrong (%s); "+
 			"replace credentialsFile, or repeat epx create provider with new credentials", code)}
 	}
+
 	remedy := loginCommand
 	if o.kind == credentials.ImpersonatedServiceAccount {
 		remedy += " --impersonate-service-account ACCOUNT"

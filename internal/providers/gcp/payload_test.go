@@ -29,27 +29,33 @@ func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
 	l := logtest.NewRecorder(t, hidden)
 	ctx := l.Into(t.Context())
 	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{
-		Status: 400, Reason: "invalid", Message: "Invalid value for field 'resource.metadata.items[0].value': '" + req.CloudInit + "'.",
+		Status: 400, Reason: "invalid",
+		Message: "Invalid value for field 'resource.metadata.items[0].value': '" + req.CloudInit + "'.",
 	})
+
 	if err := w.p.Create(ctx, req, ref); err == nil {
 		t.Error("it was taken")
 	}
+
 	must(w.t, w.p.Create(ctx, req, ref))
 	if inst, err := w.p.Get(ctx, ref); err != nil || inst.IP == "" { // Logging must not consume the response body.
 		t.Errorf("%+v, %v", inst, err)
 	}
+
 	_, err := w.p.ListByTag(ctx)
 	must(w.t, err)
 	asked, answered := strings.Join(bodies(l, "request"), "\n"), strings.Join(bodies(l, "answer"), "\n")
 	for _, want := range []string{
 		`"metadata":"withheld"`, `"machineType":"zones/us-central1-a/machineTypes/e2-micro"`,
-		// The disk has the same description as the VM, so that it can be attributed to its Proxy after the VM is gone.
+		// The disk has the same description as the VM, so that it can be attributed to its Proxy
+		// after the VM is gone.
 		fmt.Sprintf(`"initializeParams":{"description":"crawl.example.com/proxy %s/%s"`, req.Namespace, req.ProxyName),
 	} {
 		if !strings.Contains(asked, want) {
 			t.Errorf("asked is %s\nwant %s in it", asked, want)
 		}
 	}
+
 	for _, want := range []string{`"status":"RUNNING"`, "resource.metadata.items[0].value …"} {
 		if !strings.Contains(answered, want) {
 			t.Errorf("answered is %s\nwant %s in it", answered, want)
@@ -71,12 +77,14 @@ func TestPayloadsThatCannotBeJudgedAreWithheld(t *testing.T) {
 	if got := bodies(l, "answer"); len(got) != 2 || got[1] != `"withheld"` {
 		t.Errorf("the bodies are %.200q", got)
 	}
+
 	l = logtest.NewRecorder(t, hidden)
 	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 200, HTML: true})
 	_, _ = p.Get(l.Into(t.Context()), w.ref(w.request(), 1))
 	if got := bodies(l, "answer"); len(got) == 0 || got[0] != `"withheld"` {
 		t.Errorf("the bodies are %q", got)
 	}
+
 	// The request with the largest allowed cloud-init is still logged, without its metadata.
 	l = logtest.NewRecorder(t, hidden)
 	req := w.request()
@@ -87,15 +95,19 @@ func TestPayloadsThatCannotBeJudgedAreWithheld(t *testing.T) {
 	}
 }
 
-// Logging bodies does not hide the error of a truncated response or a reset connection from the provider.
+// Logging bodies does not hide the error of a truncated response or a reset connection from the
+// provider.
 func TestPayloadsThatBreakOff(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.settings.LogPayloads = true
 	l := logtest.NewRecorder(t, hidden)
-	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 200, Body: `{"id": "1", "status": "RUN`})
+	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{
+		Status: 200, Body: `{"id": "1", "status": "RUN`,
+	})
 	if _, err := w.provider().Get(l.Into(t.Context()), w.ref(w.request(), 1)); err == nil {
 		t.Error("it was taken")
 	}
+
 	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Reset: true})
 	if _, err := w.provider().Get(l.Into(t.Context()), w.ref(w.request(), 1)); err == nil {
 		t.Error("it was taken")

@@ -13,13 +13,15 @@ import (
 const (
 	// metadataKey is where cloud-init looks for user-data.
 	metadataKey = "user-data"
-	// maxMetadataValue is the maximum size of a metadata value in bytes. See https://cloud.google.com/compute/docs/metadata/overview.
+	// maxMetadataValue is the maximum size of a metadata value in bytes. See
+	// https://cloud.google.com/compute/docs/metadata/overview.
 	maxMetadataValue = 256 << 10
 )
 
 // Plan checks req and returns projects/<project>/zones/<zone>/instances/<name>.
 func (p driver) Plan(req provider.CreateRequest) (string, error) {
-	return p.planned(req).String(), cmp.Or(p.checkIdentity(req), p.checkPlace(req.Placement), checkMachineType(req.Placement), cloudvm.CheckUserData(req.CloudInit, maxMetadataValue))
+	return p.planned(req).String(), cmp.Or(p.checkIdentity(req), p.checkPlace(req.Placement),
+		checkMachineType(req.Placement), cloudvm.CheckUserData(req.CloudInit, maxMetadataValue))
 }
 
 func (p *Provider) planned(req provider.CreateRequest) place {
@@ -49,7 +51,8 @@ func (p *Provider) checkPlace(at provider.Placement) error {
 	case at.Region != "" && at.Region != regionOf(at.Zone):
 		return fmt.Errorf("placement.region %q does not contain placement.zone %q", at.Region, at.Zone)
 	case !p.inRegions(at.Zone):
-		return fmt.Errorf("placement.zone %q is outside the regions of provider %s: %s", at.Zone, p.name, strings.Join(p.config.Regions, ", "))
+		return fmt.Errorf("placement.zone %q is outside the regions of provider %s: %s",
+			at.Zone, p.name, strings.Join(p.config.Regions, ", "))
 	}
 	return nil
 }

@@ -35,7 +35,8 @@ type opening struct {
 // attemptAt returns the map key for one creation attempt of an instance.
 func attemptAt(id string, attempt int64) string { return id + "#" + strconv.FormatInt(attempt, 10) }
 
-// expected returns the ports of recent creations, whose VMs a list may not show yet. It drops creations that are too old to still appear.
+// expected returns the ports of recent creations, whose VMs a list may not show yet. It drops
+// creations that are too old to still appear.
 func (p *Provider) expected() map[int32]bool {
 	want := map[int32]bool{}
 	for key, o := range p.rule.soon {

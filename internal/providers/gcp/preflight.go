@@ -30,8 +30,10 @@ func (p *Provider) Preflight(ctx context.Context, req provider.PreflightRequest)
 		f.Error(subject, said(err))
 		return f
 	}
+
 	f.Pass(provider.SubjectCredentials, "the project accepts them")
-	f.Skip(provider.SubjectPermissions, "the operator can list VMs and disks, but Compute Engine has no dry run for a creation")
+	f.Skip(provider.SubjectPermissions,
+		"the operator can list VMs and disks, but Compute Engine has no dry run for a creation")
 	p.inspectFirewall(ctx, req.Port, &f)
 	at := req.Placement
 	p.inspectNetwork(ctx, at.Zone, &f)
@@ -42,8 +44,10 @@ func (p *Provider) Preflight(ctx context.Context, req provider.PreflightRequest)
 		f.Error(provider.SubjectPlacement, err)
 		return f
 	}
+
 	f.Skip(provider.SubjectStock, "Compute Engine does not report free capacity")
-	f.Skip(provider.SubjectPrice, "Compute Engine's API does not report prices; Google bills the VM, its disk and its address by the second, and at least a minute")
+	f.Skip(provider.SubjectPrice,
+		"Compute Engine's API does not report prices; Google bills the VM, its disk and its address by the second, and at least a minute")
 	p.inspectImage(ctx, at.Image, &f)
 	if p.inspectZone(ctx, at.Zone, &f) {
 		p.inspectOperations(ctx, at.Zone, &f)
@@ -52,18 +56,22 @@ func (p *Provider) Preflight(ctx context.Context, req provider.PreflightRequest)
 	return f
 }
 
-// classified wraps a request's error with its error class. Unlike fail, it does not affect the next health check.
+// classified wraps a request's error with its error class. Unlike fail, it does not affect the next
+// health check.
 func classified(err error) error { return &provider.Error{Class: classify(err).class, Err: said(err)} }
 
 func (p *Provider) inspectFirewall(ctx context.Context, port int32, f *provider.Findings) {
 	const subject = provider.SubjectFirewall
 	if !p.config.Firewall.Manage {
-		f.Skip(subject, "the operator does not manage it; your own rules must admit the operator and the gateways to port %d of the tag %s", port, p.config.NetworkTag)
+		f.Skip(subject,
+			"the operator does not manage it; your own rules must admit the operator and the gateways to port %d of the tag %s",
+			port, p.config.NetworkTag)
 		return
 	}
 	if p.config.AddressType == external && f.AdmitsNobody(p.config.Firewall.SourceRanges) {
 		return
 	}
+
 	found, err := p.api.firewall(ctx, p.rule.name)
 	switch failure := p.rule.failure.Load(); {
 	case failure != nil:
@@ -78,7 +86,9 @@ func (p *Provider) inspectFirewall(ctx context.Context, port int32, f *provider.
 		if ports, same := p.portsOf(found); same && slices.Contains(ports, port) {
 			f.Pass(subject, "%s admits %v to port %d", p.rule.name, p.config.Firewall.SourceRanges, port)
 		} else {
-			f.Warn(subject, "%s does not admit firewall.sourceRanges to port %d yet; the operator will try to correct that before it creates a VM", p.rule.name, port)
+			f.Warn(subject,
+				"%s does not admit firewall.sourceRanges to port %d yet; the operator will try to correct that before it creates a VM",
+				p.rule.name, port)
 		}
 	}
 }
@@ -96,16 +106,21 @@ func (p *Provider) inspectZone(ctx context.Context, zone string, f *provider.Fin
 	return zones[zone]
 }
 
-// inspectOperations warns if the operations cannot be listed, because Get and Delete then go on without an error.
+// inspectOperations warns if the operations cannot be listed, because Get and Delete then go on
+// without an error.
 func (p *Provider) inspectOperations(ctx context.Context, zone string, f *provider.Findings) {
 	if _, err := p.creation(ctx, place{zone: zone}, provider.Ref{}); err != nil {
-		f.Warn(provider.SubjectPermissions, "without compute.zoneOperations.list, the operator cannot tell why a creation or a deletion failed: %v", said(err))
+		f.Warn(provider.SubjectPermissions,
+			"without compute.zoneOperations.list, the operator cannot tell why a creation or a deletion failed: %v",
+			said(err))
 	}
 }
 
-// inspectType checks that the machine type exists, and returns the minimum number of CPUs that one VM takes from the quota.
+// inspectType checks that the machine type exists, and returns the minimum number of CPUs that one
+// VM takes from the quota.
 func (p *Provider) inspectType(ctx context.Context, at provider.Placement, f *provider.Findings) (cpus int64) {
-	t, err := p.api.api.MachineTypes.Get(p.api.project, at.Zone, at.MachineType).Fields("guestCpus", "isSharedCpu").Context(ctx).Do()
+	t, err := p.api.api.MachineTypes.Get(p.api.project, at.Zone, at.MachineType).Fields("guestCpus",
+		"isSharedCpu").Context(ctx).Do()
 	switch err = done(ctx, verbGet, "machineTypes", at.MachineType, err); {
 	case absent(err):
 		f.Fail(provider.SubjectMachineType, "there is no machine type %s in %s", at.MachineType, at.Zone)
@@ -126,11 +141,15 @@ func (p *Provider) inspectImage(ctx context.Context, url string, f *provider.Fin
 		f.Skip(provider.SubjectImage, "%s does not end in global/images/NAME or global/images/family/NAME", url)
 		return
 	}
+
 	project, name := cmp.Or(parts[1], p.api.project), parts[3]
-	get, permission := p.api.api.Images.Get(project, name).Fields("name", "status").Context(ctx).Do, "compute.images.get"
+	get, permission := p.api.api.Images.Get(project, name).Fields("name",
+		"status").Context(ctx).Do, "compute.images.get"
 	if parts[2] != "" {
-		get, permission = p.api.api.Images.GetFromFamily(project, name).Fields("name", "status").Context(ctx).Do, "compute.images.getFromFamily"
+		get, permission = p.api.api.Images.GetFromFamily(project, name).Fields("name",
+			"status").Context(ctx).Do, "compute.images.getFromFamily"
 	}
+
 	image, err := get()
 	switch err = done(ctx, verbGet, "images", name, err); {
 	case absent(err):
@@ -150,16 +169,19 @@ func (p *Provider) inspectQuota(ctx context.Context, at provider.Placement, cpus
 		f.Optional(provider.SubjectQuota, "compute.regions.list", classified(err))
 		return
 	}
+
 	var quotas []*compute.Quota
 	for _, r := range regions {
 		if r.Name == regionOf(at.Zone) {
 			quotas = r.Quotas
 		}
 	}
+
 	needs := map[string]int64{p.cpuMetric(at.MachineType, quotas): cpus, "INSTANCES": 1}
 	if p.config.AddressType == external {
 		needs["IN_USE_ADDRESSES"] = 1
 	}
+
 	var free []string
 	for _, q := range quotas {
 		need, needed := needs[q.Metric]
@@ -167,11 +189,13 @@ func (p *Provider) inspectQuota(ctx context.Context, at provider.Placement, cpus
 			continue
 		}
 		if q.Limit-q.Usage < float64(need) {
-			f.Fail(provider.SubjectQuota, "%g of %g %s are in use in %s, and a VM needs %d; request a higher quota", q.Usage, q.Limit, q.Metric, regionOf(at.Zone), need)
+			f.Fail(provider.SubjectQuota, "%g of %g %s are in use in %s, and a VM needs %d; request a higher quota",
+				q.Usage, q.Limit, q.Metric, regionOf(at.Zone), need)
 			return
 		}
 		free = append(free, fmt.Sprintf("%g of %g %s", q.Limit-q.Usage, q.Limit, q.Metric))
 	}
+
 	if len(free) == 0 {
 		f.Skip(provider.SubjectQuota, "%s reports no quotas", regionOf(at.Zone))
 		return
@@ -179,13 +203,16 @@ func (p *Provider) inspectQuota(ctx context.Context, at provider.Placement, cpus
 	f.Pass(provider.SubjectQuota, "%s are free in %s", strings.Join(free, ", "), regionOf(at.Zone))
 }
 
-// cpuMetric returns the quota metric that a machine type's CPUs count against. Spot VMs use PREEMPTIBLE_CPUS if the project has
-// been granted that quota.
+// cpuMetric returns the quota metric that a machine type's CPUs count against. Spot VMs use
+// PREEMPTIBLE_CPUS if the project has been granted that quota.
 func (p *Provider) cpuMetric(machineType string, quotas []*compute.Quota) string {
 	const preemptible = "PREEMPTIBLE_CPUS"
-	if p.config.Provisioning == spot && slices.ContainsFunc(quotas, func(q *compute.Quota) bool { return q.Metric == preemptible && q.Limit > 0 }) {
+	if p.config.Provisioning == spot && slices.ContainsFunc(quotas, func(q *compute.Quota) bool {
+		return q.Metric == preemptible && q.Limit > 0
+	}) {
 		return preemptible
 	}
+
 	family, _, _ := strings.Cut(machineType, "-")
 	if slices.Contains([]string{"e2", "n1", "f1", "g1", "custom"}, family) {
 		return "CPUS"

@@ -22,19 +22,22 @@ const (
 // shownQuotas lists the quota metrics that VMs consume and that the health check reports.
 var shownQuotas = []string{"CPUS", "INSTANCES", "IN_USE_ADDRESSES"}
 
-// quotas caches the last quota read. The mutex is not held during the API call, so that health checks never wait for each other.
+// quotas caches the last quota read. The mutex is not held during the API call, so that health
+// checks never wait for each other.
 type quotas struct {
 	mu    sync.Mutex
 	asked time.Time
 	shown map[string]string
 }
 
-// headroom adds the remaining quotas to details, using values that are at most quotasEvery old. The permission to read quotas is
-// optional: if the read fails, no quotas are reported, and the read is retried after quotasEvery.
+// headroom adds the remaining quotas to details, using values that are at most quotasEvery old. The
+// permission to read quotas is optional: if the read fails, no quotas are reported, and the read is
+// retried after quotasEvery.
 func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 	if len(p.config.Regions) == 0 {
 		return
 	}
+
 	q := &p.quotas
 	now := p.window.Clock.Now()
 	q.mu.Lock()
@@ -49,8 +52,10 @@ func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 		q.shown = shown
 		q.mu.Unlock()
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for _, key := range slices.Sorted(maps.Keys(q.shown)) {
 		if len(details) < maxDetails {
 			details[key] = q.shown[key]
@@ -63,10 +68,12 @@ func (p *Provider) readQuotas(ctx context.Context) map[string]string {
 	if err != nil {
 		return nil // The failed request has already been logged.
 	}
+
 	shown := map[string]string{}
 	for _, region := range p.config.Regions {
 		shown["quota/"+region] = "the project has no such region"
 	}
+
 	for _, r := range regions {
 		if _, ours := shown["quota/"+r.Name]; ours {
 			shown["quota/"+r.Name] = left(r)

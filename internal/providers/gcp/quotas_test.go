@@ -27,6 +27,7 @@ func TestCheckShowsWhatQuotasLeave(t *testing.T) {
 		}
 		return s.Details
 	}
+
 	details("CPUS 22 of 24, INSTANCES 9 of 10, IN_USE_ADDRESSES 7 of 8")
 	w.create(p)
 	w.advance(9 * time.Minute)
@@ -34,6 +35,7 @@ func TestCheckShowsWhatQuotasLeave(t *testing.T) {
 	if n := w.emulator.Calls("regions.list"); n != 1 {
 		t.Errorf("quotas were read %d times", n)
 	}
+
 	w.advance(time.Minute)
 	details("CPUS 20 of 24, INSTANCES 8 of 10, IN_USE_ADDRESSES 6 of 8")
 	w.emulator.SetQuota("project-a", "us-central1", "CPUS", 2) // The new limit is below the current usage.
@@ -47,15 +49,18 @@ func TestQuotasAreNotNeeded(t *testing.T) {
 	w.extra = "regions: [us-central1]\n"
 	p := w.provider()
 	remove := w.emulator.Inject(gcpemulator.On("regions.list"), gcpemulator.Fault{Status: 403})
+
 	for range 10 {
 		if s := checked(t.Context(), t, p); !s.Ready || len(s.Details) > 0 {
 			t.Errorf("the check says %+v", s)
 		}
 		w.advance(time.Minute)
 	}
+
 	if n := w.emulator.Calls("regions.list"); n != 1 {
 		t.Errorf("they were asked for %d times", n)
 	}
+
 	remove()
 	if s := checked(t.Context(), t, p); len(s.Details) != 1 {
 		t.Errorf("the check says %+v", s)
@@ -69,9 +74,11 @@ func TestDetailsAreBounded(t *testing.T) {
 		regions = append(regions, fmt.Sprintf("us-east%d", 10+i))
 	}
 	w.extra = "regions: [" + strings.Join(regions, ", ") + "]\n"
+
 	p := w.provider()
 	s := checked(t.Context(), t, p)
-	if got := slices.Sorted(maps.Keys(s.Details)); len(got) != 32 || got[0] != "quota/us-east10" || got[31] != "quota/us-east41" {
+	if got := slices.Sorted(maps.Keys(s.Details)); len(got) != 32 ||
+		got[0] != "quota/us-east10" || got[31] != "quota/us-east41" {
 		t.Errorf("the details are %q", got)
 	}
 }

@@ -23,9 +23,11 @@ func newT(t *testing.T, opts gcpemulator.Options) *world {
 func expect(t *testing.T, what string, err, class error, reason string, mentions ...string) {
 	t.Helper()
 	if err == nil || provider.Class(err) != class || provider.Reason(err) != reason {
-		t.Errorf("%s: %v (%s, reason %q), want %v with reason %q", what, err, provider.ClassName(err), provider.Reason(err), class, reason)
+		t.Errorf("%s: %v (%s, reason %q), want %v with reason %q",
+			what, err, provider.ClassName(err), provider.Reason(err), class, reason)
 		return
 	}
+
 	for _, m := range mentions {
 		if !strings.Contains(err.Error(), m) {
 			t.Errorf("%s: %v, want a mention of %q", what, err, m)
@@ -34,7 +36,9 @@ func expect(t *testing.T, what string, err, class error, reason string, mentions
 }
 
 // create calls Create for attempt 1 of a new request, after applying the given changes to the request.
-func (w *world) create(p provider.Provider, change ...func(*provider.CreateRequest)) (provider.Ref, provider.CreateRequest) {
+func (w *world) create(
+	p provider.Provider, change ...func(*provider.CreateRequest),
+) (provider.Ref, provider.CreateRequest) {
 	w.t.Helper()
 	req := w.request()
 	for _, f := range change {
@@ -51,6 +55,7 @@ func (w *world) state(p provider.Provider, ref provider.Ref) string {
 	if err != nil {
 		return strings.TrimSpace(provider.ClassName(err) + " " + provider.Reason(err))
 	}
+
 	s := string(inst.State)
 	if inst.Err != nil {
 		s += " " + provider.ClassName(inst.Err)
@@ -87,13 +92,15 @@ func (w *world) list(p provider.Provider) (shown []string, unread []string) {
 	return shown, l.Unread
 }
 
-// past is long enough that no earlier Create can still take effect, so that a missing instance counts as gone.
+// past is long enough that no earlier Create can still take effect, so that a missing instance
+// counts as gone.
 const past = 3 * time.Minute
 
 // sdk returns a Compute Engine client that talks directly to the emulator, bypassing the provider.
 func (w *world) sdk() *compute.Service {
 	w.t.Helper()
-	s, err := compute.NewService(w.t.Context(), option.WithEndpoint(w.emulator.URL+"/compute/v1/"), option.WithoutAuthentication())
+	s, err := compute.NewService(w.t.Context(),
+		option.WithEndpoint(w.emulator.URL+"/compute/v1/"), option.WithoutAuthentication())
 	must(w.t, err)
 	return s
 }
@@ -117,6 +124,7 @@ func (w *world) operations(kind string) (all []*compute.Operation) {
 			all = append(all, o)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *compute.Operation) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
@@ -131,7 +139,8 @@ func (w *world) left() (names []string) {
 	return names
 }
 
-// until advances the clock one second at a time until done returns true, and fails the test after ten simulated minutes.
+// until advances the clock one second at a time until done returns true, and fails the test after
+// ten simulated minutes.
 func (w *world) until(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	for range 600 {

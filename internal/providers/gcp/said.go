@@ -41,7 +41,8 @@ func (e *callError) Error() string {
 
 func (e *callError) Unwrap() error { return e.err }
 
-// fail classifies err and wraps it in a provider.Error. It also makes the next Check call the API instead of relying on the last list.
+// fail classifies err and wraps it in a provider.Error. It also makes the next Check call the API
+// instead of relying on the last list.
 func (p *Provider) fail(op, id string, err error) *provider.Error {
 	p.heard.forget()
 	v := classify(err)
@@ -53,13 +54,16 @@ func said(err error) error {
 		// The request does not matter, and its long URL would push the remedy out of the message.
 		return message.Wrap(unusable.Error(), err)
 	}
+
 	text := err.Error()
 	if answer, ok := errors.AsType[*googleapi.Error](err); ok {
-		// googleapi.Error's own text includes the whole response body, which is useless if it is an HTTP gateway's error page.
+		// googleapi.Error's own text includes the whole response body, which is useless if it is an
+		// HTTP gateway's error page.
 		what := answer.Message
 		if what == "" {
 			what = http.StatusText(answer.Code)
 		}
+
 		text = strconv.Itoa(answer.Code) + " " + what
 		if reasons := reasonsOf(answer); len(reasons) > 0 {
 			text += " (" + strings.Join(reasons, ", ") + ")"
@@ -71,15 +75,17 @@ func said(err error) error {
 	return message.Wrap(withoutMetadata(text), err)
 }
 
-// quoted matches an error message about instance metadata, up to the end of the value that it quotes. The metadata contains
-// cloud-init, which may hold secrets.
+// quoted matches an error message about instance metadata, up to the end of the value that it
+// quotes. The metadata contains cloud-init, which may hold secrets.
 var quoted = regexp.MustCompile(`(?is)(metadata[^'":]*)['":].*`)
 
-// withoutMetadata cuts quoted metadata from an error message, because the API echoes rejected values, which may include cloud-init.
+// withoutMetadata cuts quoted metadata from an error message, because the API echoes rejected
+// values, which may include cloud-init.
 func withoutMetadata(text string) string { return quoted.ReplaceAllString(text, "$1 …") }
 
-// absent reports whether the API responded that the requested resource does not exist. The response is the same if the zone or the
-// project does not exist, so a caller must confirm that both exist before it concludes that the resource is gone.
+// absent reports whether the API responded that the requested resource does not exist. The response
+// is the same if the zone or the project does not exist, so a caller must confirm that both exist
+// before it concludes that the resource is gone.
 func absent(err error) bool {
 	answer, ok := errors.AsType[*googleapi.Error](err)
 	return ok && answer.Code == http.StatusNotFound && len(answer.Errors) > 0 && answer.Errors[0].Reason == "notFound"

@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// The fields to request from the API. Instance metadata is left out on purpose, because it contains cloud-init, which may hold secrets.
+// The fields to request from the API. Instance metadata is left out on purpose, because it contains
+// cloud-init, which may hold secrets.
 const (
 	instanceFields  = "id,name,zone,status,statusMessage,description,labels,creationTimestamp,tags/items,scheduling(provisioningModel),networkInterfaces(networkIP,accessConfigs(natIP))"
 	diskFields      = "id,name,zone,status,description,labels,creationTimestamp,users"
@@ -26,15 +27,17 @@ const (
 	pageSize = 500
 	// noResults is the harmless warning code for a zone that has no results on the current page.
 	noResults = "NO_RESULTS_ON_PAGE"
-	// everything is the Listing.Unread entry that covers all instances. It is used when a warning names no zone.
+	// everything is the Listing.Unread entry that covers all instances. It is used when a warning
+	// names no zone.
 	everything = "projects"
 )
 
-// partial makes an aggregated list return the reachable zones. Without it, one unreachable zone fails the whole list.
+// partial makes an aggregated list return the reachable zones. Without it, one unreachable zone
+// fails the whole list.
 var partial = googleapi.QueryParameter("returnPartialSuccess", "true")
 
-// service is a client for the part of the Compute Engine API that the provider uses. It never retries a request, because only the
-// caller knows whether a retry is still allowed.
+// service is a client for the part of the Compute Engine API that the provider uses. It never
+// retries a request, because only the caller knows whether a retry is still allowed.
 type service struct {
 	project string
 	api     *compute.Service
@@ -47,6 +50,7 @@ func newService(c Config, o Settings) (*service, error) {
 	if !ok {
 		base = &http.Transport{Proxy: http.ProxyFromEnvironment}
 	}
+
 	base = base.Clone()
 	base.MaxIdleConnsPerHost = 16
 	base.TLSHandshakeTimeout = 10 * time.Second
@@ -54,12 +58,18 @@ func newService(c Config, o Settings) (*service, error) {
 	if !c.Anonymous {
 		way = &authenticated{file: c.CredentialsFile, next: base}
 	}
-	// Tracing and logging wrap the authentication, so that they never see the access token and spans include the time to get it.
-	client := &http.Client{Transport: tracing.Transport(&wireLog{next: way, payloads: o.LogPayloads}), CheckRedirect: noRedirects}
+
+	// Tracing and logging wrap the authentication, so that they never see the access token and
+	// spans include the time to get it.
+	client := &http.Client{
+		Transport:     tracing.Transport(&wireLog{next: way, payloads: o.LogPayloads}),
+		CheckRedirect: noRedirects,
+	}
 	opts := []option.ClientOption{option.WithHTTPClient(client)}
 	if c.Endpoint != "" {
 		opts = append(opts, option.WithEndpoint(c.Endpoint))
 	}
+
 	api, err := compute.NewService(context.Background(), opts...)
 	if err != nil {
 		return nil, err
@@ -68,7 +78,8 @@ func newService(c Config, o Settings) (*service, error) {
 	return &service{project: c.Project, api: api, client: client}, nil
 }
 
-// noRedirects disables redirects. The API never sends them, and following a redirect could leak the access token.
+// noRedirects disables redirects. The API never sends them, and following a redirect could leak the
+// access token.
 func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 func (s *service) close() { s.client.CloseIdleConnections() }
@@ -83,8 +94,8 @@ func (s *service) instance(ctx context.Context, at place) (*compute.Instance, er
 	return vm, done(ctx, verbGet, "instances", at.name, err)
 }
 
-// deleteInstance deletes a VM by its numeric ID, which the API accepts in place of a name. A newer VM with the same name is
-// therefore never deleted.
+// deleteInstance deletes a VM by its numeric ID, which the API accepts in place of a name. A newer
+// VM with the same name is therefore never deleted.
 func (s *service) deleteInstance(ctx context.Context, zone, id, token string) error {
 	_, err := s.api.Instances.Delete(s.project, zone, id).RequestId(token).Fields("name").Context(ctx).Do()
 	return done(ctx, verbDelete, "instances", id, err)
@@ -100,8 +111,9 @@ func (s *service) deleteDisk(ctx context.Context, zone, id, token string) error 
 	return done(ctx, verbDelete, "disks", id, err)
 }
 
-// operations lists a zone's operations that match filter. A list that filters out more than 10,000 operations also counts against
-// the quota filtered_list_cost_overhead (https://cloud.google.com/compute/api-quota), so polls of running VMs must not call it.
+// operations lists a zone's operations that match filter. A list that filters out more than 10,000
+// operations also counts against the quota filtered_list_cost_overhead
+// (https://cloud.google.com/compute/api-quota), so polls of running VMs must not call it.
 func (s *service) operations(ctx context.Context, zone, filter string) ([]*compute.Operation, error) {
 	var all []*compute.Operation
 	err := cloudvm.EachPage(func(token string) (string, error) {
@@ -117,18 +129,23 @@ func (s *service) operations(ctx context.Context, zone, filter string) ([]*compu
 }
 
 // instances calls each for every VM that matches, and returns the scopes that could not be reached.
-func (s *service) instances(ctx context.Context, filter string, each func(*compute.Instance)) (unread []string, err error) {
+func (s *service) instances(
+	ctx context.Context, filter string, each func(*compute.Instance),
+) (unread []string, err error) {
 	err = cloudvm.EachPage(func(token string) (string, error) {
 		page, err := s.api.Instances.AggregatedList(s.project).Filter(filter).MaxResults(pageSize).PageToken(token).
-			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/instances("+instanceFields+")"), "items/*/warning(code)").
+			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/instances("+
+				instanceFields+")"), "items/*/warning(code)").
 			Context(ctx).Do(partial)
 		if err != nil {
 			return "", err
 		}
+
 		unread = append(unread, page.Unreachables...)
 		if page.Warning != nil && page.Warning.Code != noResults {
 			unread = append(unread, everything)
 		}
+
 		for scope, list := range page.Items {
 			if list.Warning != nil && list.Warning.Code != noResults {
 				unread = append(unread, scope)
@@ -146,15 +163,18 @@ func (s *service) instances(ctx context.Context, filter string, each func(*compu
 func (s *service) disks(ctx context.Context, filter string, each func(*compute.Disk)) (unread []string, err error) {
 	err = cloudvm.EachPage(func(token string) (string, error) {
 		page, err := s.api.Disks.AggregatedList(s.project).Filter(filter).MaxResults(pageSize).PageToken(token).
-			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/disks("+diskFields+")"), "items/*/warning(code)").
+			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/disks("+
+				diskFields+")"), "items/*/warning(code)").
 			Context(ctx).Do(partial)
 		if err != nil {
 			return "", err
 		}
+
 		unread = append(unread, page.Unreachables...)
 		if page.Warning != nil && page.Warning.Code != noResults {
 			unread = append(unread, everything)
 		}
+
 		for scope, list := range page.Items {
 			if list.Warning != nil && list.Warning.Code != noResults {
 				unread = append(unread, scope)

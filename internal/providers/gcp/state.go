@@ -16,7 +16,8 @@ type condition struct {
 	ip, exit string
 }
 
-// stateOf maps a VM's status to an instance state. See https://cloud.google.com/compute/docs/instances/instance-lifecycle.
+// stateOf maps a VM's status to an instance state. See
+// https://cloud.google.com/compute/docs/instances/instance-lifecycle.
 //
 //	PENDING, PROVISIONING, STAGING           Provisioning
 //	RUNNING with an address                  Running
@@ -33,7 +34,10 @@ func (p *Provider) stateOf(vm *compute.Instance) condition {
 	case "PENDING_STOP", "STOPPING", "DEPROVISIONING":
 		return condition{state: provider.StateDeleting, message: strings.ToLower(vm.Status)}
 	case "STOPPED", "TERMINATED", "SUSPENDED":
-		return condition{state: provider.StateStopped, message: join("the VM is "+strings.ToLower(vm.Status), vm.StatusMessage)}
+		return condition{
+			state:   provider.StateStopped,
+			message: join("the VM is "+strings.ToLower(vm.Status), vm.StatusMessage),
+		}
 	case "":
 		return condition{state: provider.StateUnknown, message: "the VM has no status"}
 	}
@@ -46,6 +50,7 @@ func (p *Provider) running(vm *compute.Instance) condition {
 	if kind != external && kind != internal {
 		kind = p.config.AddressType
 	}
+
 	for _, nic := range vm.NetworkInterfaces {
 		if kind == internal {
 			c.ip = nic.NetworkIP
@@ -57,15 +62,23 @@ func (p *Provider) running(vm *compute.Instance) condition {
 				}
 			}
 		}
+
 		if c.ip != "" {
 			break
 		}
 	}
+
 	switch {
 	case c.ip == "":
-		return condition{state: provider.StateProvisioning, message: "the VM is running but has no " + kind + " address"}
+		return condition{
+			state:   provider.StateProvisioning,
+			message: "the VM is running but has no " + kind + " address",
+		}
 	case portOf(vm.Labels) == 0:
-		return condition{state: provider.StateUnknown, message: "the VM's label " + cloudvm.LabelPort + " is not a port"}
+		return condition{
+			state:   provider.StateUnknown,
+			message: "the VM's label " + cloudvm.LabelPort + " is not a port",
+		}
 	}
 	return c
 }

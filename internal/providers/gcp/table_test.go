@@ -42,12 +42,22 @@ func TestTheLaterOperationCounts(t *testing.T) {
 		want   string
 	}{
 		{"the only one", []*compute.Operation{op("a", "DONE", "")}, "a"},
-		{"listed first", []*compute.Operation{op("a", "DONE", "2024-05-02T00:00:00-07:00"), op("b", "DONE", "2024-05-01T00:00:00-07:00")}, "a"},
-		{"listed last", []*compute.Operation{op("a", "DONE", "2024-05-01T00:00:00-07:00"), op("b", "DONE", "2024-05-02T00:00:00-07:00")}, "b"},
+		{"listed first", []*compute.Operation{
+			op("a", "DONE", "2024-05-02T00:00:00-07:00"), op("b", "DONE", "2024-05-01T00:00:00-07:00"),
+		}, "a"},
+		{"listed last", []*compute.Operation{
+			op("a", "DONE", "2024-05-01T00:00:00-07:00"), op("b", "DONE", "2024-05-02T00:00:00-07:00"),
+		}, "b"},
 		// When daylight saving time ends, the later operation can have the earlier local time.
-		{"in the hour that comes twice", []*compute.Operation{op("a", "DONE", "2024-11-03T01:40:00-07:00"), op("b", "DONE", "2024-11-03T01:20:00-08:00")}, "b"},
-		{"one that has not ended", []*compute.Operation{op("a", "RUNNING", "2024-05-01T00:00:00-07:00"), op("b", "DONE", "2024-05-02T00:00:00-07:00")}, "a"},
-		{"one that has not begun", []*compute.Operation{op("a", "DONE", "2024-05-02T00:00:00-07:00"), op("b", "PENDING", "2024-05-01T00:00:00-07:00")}, "b"},
+		{"in the hour that comes twice", []*compute.Operation{
+			op("a", "DONE", "2024-11-03T01:40:00-07:00"), op("b", "DONE", "2024-11-03T01:20:00-08:00"),
+		}, "b"},
+		{"one that has not ended", []*compute.Operation{
+			op("a", "RUNNING", "2024-05-01T00:00:00-07:00"), op("b", "DONE", "2024-05-02T00:00:00-07:00"),
+		}, "a"},
+		{"one that has not begun", []*compute.Operation{
+			op("a", "DONE", "2024-05-02T00:00:00-07:00"), op("b", "PENDING", "2024-05-01T00:00:00-07:00"),
+		}, "b"},
 	} {
 		var last *compute.Operation
 		for _, o := range tc.ops {
@@ -64,7 +74,10 @@ func TestScopesThatCouldNotBeRead(t *testing.T) {
 		{nil, nil},
 		{[]string{"zones/us-central1-a"}, []string{"zones/us-central1-a"}},
 		{[]string{"projects/p/zones/us-central1-a", "zones/us-central1-a"}, []string{"zones/us-central1-a"}},
-		{[]string{"https://www.googleapis.com/compute/v1/projects/p/zones/us-central1-b", "zones/us-central1-a"}, []string{"zones/us-central1-a", "zones/us-central1-b"}},
+		{
+			[]string{"https://www.googleapis.com/compute/v1/projects/p/zones/us-central1-b", "zones/us-central1-a"},
+			[]string{"zones/us-central1-a", "zones/us-central1-b"},
+		},
 		// A scope that is not a zone may contain any zone, so the whole project counts as unread.
 		{[]string{"regions/us-central1"}, []string{"projects"}},
 		{[]string{""}, []string{"projects"}},
@@ -79,7 +92,9 @@ func TestScopesThatCouldNotBeRead(t *testing.T) {
 }
 
 func TestPortsOfLabels(t *testing.T) {
-	for text, want := range map[string]int32{"1": 1, "65535": 65535, "0": 0, "65536": 0, "-1": 0, "": 0, "x": 0, "3128-3130": 0, "99999999999": 0} {
+	for text, want := range map[string]int32{
+		"1": 1, "65535": 65535, "0": 0, "65536": 0, "-1": 0, "": 0, "x": 0, "3128-3130": 0, "99999999999": 0,
+	} {
 		if got := portOf(map[string]string{cloudvm.LabelPort: text}); got != want {
 			t.Errorf("%q is %d, want %d", text, got, want)
 		}

@@ -10,8 +10,9 @@ import (
 // maxTokenError bounds what is read of the error of a token endpoint, in bytes.
 const maxTokenError = 64 << 10
 
-// tokenTransport carries the SDK's requests for tokens, and turns their error responses into an *auth.Error. The SDK does that
-// itself only for keys and ordinary logins. For impersonation and federation, it keeps the status only in the text of its error.
+// tokenTransport carries the SDK's requests for tokens, and turns their error responses into an
+// *auth.Error. The SDK does that itself only for keys and ordinary logins. For impersonation and
+// federation, it keeps the status only in the text of its error.
 type tokenTransport struct{ next http.RoundTripper }
 
 func (t tokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -23,7 +23,8 @@ var hidden = regexp.MustCompile(`(?i)sentinel|token-of|PRIVATE KEY|bearer`)
 
 var resources = regexp.MustCompile(`/(instances|disks|firewalls|operations)\b`)
 
-// newTraced returns a test fixture whose provider authenticates with a service account key, and a caller that records spans and logs.
+// newTraced returns a test fixture whose provider authenticates with a service account key, and a
+// caller that records spans and logs.
 func newTraced(t *testing.T, settings ...func(*world)) (*guarded, *calltest.Caller) {
 	t.Helper()
 	w := newGuarded(t, settings...)
@@ -51,10 +52,13 @@ func TestCalls_EveryRequestHasASpanAndLogLines(t *testing.T) {
 	check := func(c calltest.Call, requests ...string) calltest.Call {
 		t.Helper()
 		c.WantRequests(resources, requests...)
+
 		// The wire log has two lines for each request, without bodies.
-		if sent += len(requests); w.sent() != sent || !slices.Equal(c.Log.At(5, "body"), make([]string, 2*len(requests))) {
+		if sent += len(requests); w.sent() != sent ||
+			!slices.Equal(c.Log.At(5, "body"), make([]string, 2*len(requests))) {
 			t.Errorf("%d requests were sent, want %d; the wire log is %q", w.sent(), sent, c.Log.At(5, "msg", "body"))
 		}
+
 		for _, query := range c.Log.At(5, "query") {
 			if query != "" && !strings.Contains(query, "fields=") || strings.Contains(query, "metadata") {
 				t.Errorf("the query %q does not leave out the metadata", query)
@@ -63,7 +67,9 @@ func TestCalls_EveryRequestHasASpanAndLogLines(t *testing.T) {
 		return c
 	}
 
-	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{Status: 403, Reason: "quotaExceeded", Message: "Quota 'CPUS' exceeded."})
+	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{
+		Status: 403, Reason: "quotaExceeded", Message: "Quota 'CPUS' exceeded.",
+	})
 	c := check(p.Create(req, ref), "GET instances 404", "GET disks 404", "POST instances 403")
 	c.WantLines(1, "API call failed quota_exceeded insert instances", "call failed quota_exceeded")
 	c.WantLines(2, "API call get instances true", "API call get disks true")
@@ -78,7 +84,8 @@ func TestCalls_EveryRequestHasASpanAndLogLines(t *testing.T) {
 
 	c = check(p.Get(never), "GET instances 404", "GET operations 200", "GET instances 404", "GET disks 404")
 	c.WantLines(1, "call failed not_found")
-	c.WantLines(2, "API call get instances true", "API call list zoneOperations", "API call get instances true", "API call get disks true")
+	c.WantLines(2, "API call get instances true", "API call list zoneOperations",
+		"API call get instances true", "API call get disks true")
 
 	c = check(p.List(), "GET disks 200", "GET instances 200")
 	c.WantLines(1, "call succeeded ok")
@@ -92,7 +99,8 @@ func TestCalls_EveryRequestHasASpanAndLogLines(t *testing.T) {
 func TestCalls_FirewallRequestsHaveSpans(t *testing.T) {
 	w, p := newTraced(t, func(w *world) { w.firewall = managed })
 	req := w.secret()
-	p.Create(req, w.ref(req, 1)).WantRequests(resources, "GET instances 404", "GET disks 404", "GET firewalls 404", "POST firewalls 200", "POST instances 200")
+	p.Create(req, w.ref(req, 1)).WantRequests(resources, "GET instances 404",
+		"GET disks 404", "GET firewalls 404", "POST firewalls 200", "POST instances 200")
 	// The last request reads the operation that created the firewall rule.
 	p.List().WantRequests(resources, "GET disks 200", "GET instances 200", "GET operations 200")
 }
@@ -101,13 +109,16 @@ func TestWhatFailsIsMarked(t *testing.T) {
 	w, p := newTraced(t)
 	req := w.secret()
 	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{
-		Status: 400, Reason: "invalid", Message: "Invalid value for field 'resource.metadata.items[0].value': '" + req.CloudInit + "'. It is not taken.",
+		Status: 400, Reason: "invalid", Message: "Invalid value for field 'resource.metadata.items[0].value': '" +
+			req.CloudInit + "'. It is not taken.",
 	})
+
 	c := p.Create(req, w.ref(req, 1))
 	expect(t, "Create that is quoted", c.Err, provider.ErrPermanent, "", "resource.metadata.items[0].value")
 	if !strings.HasPrefix(c.Span.Status().Description, "permanent: insert instances") {
 		t.Errorf("the call is %v", c.Span.Status())
 	}
+
 	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{Reset: true})
 	c = p.Create(req, w.ref(req, 1))
 	expect(t, "Create without an answer", c.Err, provider.ErrTransient, provider.ReasonUnreachable)
@@ -135,6 +146,7 @@ func TestVerbosityDecidesWhatIsWritten(t *testing.T) {
 		ref, _ := w.create(p)
 		l := logtest.NewRecorder(t, hidden)
 		l.Verbosity = limit
+
 		_, err := p.Get(l.Into(t.Context()), ref)
 		must(w.t, err)
 		if one, two := len(l.At(1)), len(l.At(2)); one != 1 || (two == 2) != (limit > 1) || len(l.Lines) != one+two {
@@ -148,7 +160,8 @@ func TestLinesOfAChecksFailure(t *testing.T) {
 	w.emulator.Inject(gcpemulator.On("instances.aggregatedList"), gcpemulator.Fault{Status: 403})
 	l := logtest.NewRecorder(t, hidden)
 	s := w.provider().Check(l.Into(t.Context()))[0]
-	if got, want := l.At(1, "logger", "provider", "op", "msg", "class", "verb", "resource"), "gcp "+entry+" check API call failed denied list instances"; s.Ready || !slices.Equal(got, []string{want}) {
+	if got, want := l.At(1, "logger", "provider", "op", "msg", "class", "verb", "resource"), "gcp "+entry+
+		" check API call failed denied list instances"; s.Ready || !slices.Equal(got, []string{want}) {
 		t.Errorf("V(1): %q, want %q", got, want)
 	}
 }

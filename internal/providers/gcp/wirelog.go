@@ -21,8 +21,9 @@ const (
 	withheld   = "withheld"
 )
 
-// wireLog is an http.RoundTripper that logs requests and responses at V(5). It runs before the access token is added. It logs the
-// length of each body and, if payloads is set, the content without the instance metadata, which contains cloud-init.
+// wireLog is an http.RoundTripper that logs requests and responses at V(5). It runs before the
+// access token is added. It logs the length of each body and, if payloads is set, the content
+// without the instance metadata, which contains cloud-init.
 type wireLog struct {
 	next     http.RoundTripper
 	payloads bool
@@ -33,6 +34,7 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !logf.FromContext(r.Context()).V(wireLevel).Enabled() {
 		return w.next.RoundTrip(r)
 	}
+
 	log := calllog.Logger(r.Context()).V(wireLevel).WithValues("method", r.Method, "path", r.URL.Path)
 	asked := []any{"query", r.URL.RawQuery, "bytes", r.ContentLength}
 	if w.payloads && r.GetBody != nil {
@@ -41,6 +43,7 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 			asked = append(asked, "body", shown(data))
 		}
 	}
+
 	log.Info("request", asked...)
 	began := time.Now()
 	resp, err := w.next.RoundTrip(r)
@@ -48,6 +51,7 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 		log.Info("no response", "took", time.Since(began).String())
 		return nil, err
 	}
+
 	answered := []any{"status", resp.StatusCode, "bytes", resp.ContentLength, "took", time.Since(began).String()}
 	if w.payloads {
 		head, err := io.ReadAll(io.LimitReader(resp.Body, maxPayload))
@@ -58,16 +62,18 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// shown returns a body for the log, as JSON with the metadata redacted. A body that is too large or is not valid JSON is withheld
-// entirely, because it cannot be checked for metadata.
+// shown returns a body for the log, as JSON with the metadata redacted. A body that is too large or
+// is not valid JSON is withheld entirely, because it cannot be checked for metadata.
 func shown(body []byte) any {
 	if len(body) == 0 {
 		return nil
 	}
+
 	var v any
 	if json.Unmarshal(body, &v) != nil {
 		return withheld
 	}
+
 	v = hideMetadata(v)
 	if out, err := json.Marshal(v); err != nil || len(out) > maxPayload {
 		return withheld
@@ -75,7 +81,8 @@ func shown(body []byte) any {
 	return v
 }
 
-// hideMetadata redacts instance metadata in decoded JSON, including metadata that an error message quotes.
+// hideMetadata redacts instance metadata in decoded JSON, including metadata that an error message
+// quotes.
 func hideMetadata(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -97,13 +104,15 @@ func hideMetadata(v any) any {
 	return v
 }
 
-// rejoined is a response body that replays the bytes that were read for the log, followed by the unread remainder.
+// rejoined is a response body that replays the bytes that were read for the log, followed by the
+// unread remainder.
 type rejoined struct {
 	io.Reader
 	io.Closer
 }
 
-// failing is a reader that replays the error, if any, that occurred while the start of the body was read for the log.
+// failing is a reader that replays the error, if any, that occurred while the start of the body was
+// read for the log.
 type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) {

@@ -18,7 +18,8 @@ const entry = "cloud"
 
 var owner = provider.Owner{Installation: "gcp-test", Cluster: "cluster-a"}
 
-// world is the test fixture: a private Compute Engine emulator with a fake clock, which the provider reaches over HTTP.
+// world is the test fixture: a private Compute Engine emulator with a fake clock, which the
+// provider reaches over HTTP.
 type world struct {
 	t        providertest.T
 	emulator *gcpemulator.Server
@@ -43,9 +44,12 @@ func newWorld(t providertest.T, opts gcpemulator.Options) *world {
 			t.Errorf("closing the emulator: %v", err)
 		}
 	})
+
 	return &world{
 		t: t, emulator: e, clock: c, firewall: restricted,
-		window: provider.Window{Clock: c, CallTimeout: 30 * time.Second, Visibility: gcp.Visibility, Skew: 5 * time.Second},
+		window: provider.Window{
+			Clock: c, CallTimeout: 30 * time.Second, Visibility: gcp.Visibility, Skew: 5 * time.Second,
+		},
 	}
 }
 
@@ -60,7 +64,8 @@ func (w *world) provider() *gcp.Provider { return w.providerOf(entry, owner) }
 
 func (w *world) providerOf(name string, o provider.Owner) *gcp.Provider {
 	w.t.Helper()
-	p, err := w.open(name, o, fmt.Sprintf("project: project-a\nendpoint: %s/compute/v1/\nanonymous: true\n%s", w.emulator.URL, w.extra))
+	p, err := w.open(name, o,
+		fmt.Sprintf("project: project-a\nendpoint: %s/compute/v1/\nanonymous: true\n%s", w.emulator.URL, w.extra))
 	must(w.t, err)
 	w.t.Cleanup(func() { _ = p.Close() })
 	return p
@@ -71,6 +76,7 @@ func (w *world) open(name string, o provider.Owner, config string) (*gcp.Provide
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := w.settings.New(w.t.Context(), provider.Options{Name: name, Block: block, Owner: o, Window: w.window})
 	if err != nil {
 		return nil, err
@@ -81,12 +87,17 @@ func (w *world) open(name string, o provider.Owner, config string) (*gcp.Provide
 func (w *world) request() provider.CreateRequest {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.uids++
 	uid := fmt.Sprintf("00000000-0000-4000-8000-%012d", w.uids)
 	return provider.CreateRequest{
-		Name: provider.NameFromUID(uid), UID: uid, Namespace: "crawlers", ProxyName: fmt.Sprintf("exit.%d", w.uids), Port: 3128,
-		Placement: provider.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"},
-		Spec:      "v1-0123456789abcdef",
+		Name: provider.NameFromUID(uid), UID: uid, Namespace: "crawlers",
+		ProxyName: fmt.Sprintf("exit.%d", w.uids), Port: 3128,
+		Placement: provider.Placement{
+			Zone: "us-central1-a", MachineType: "e2-micro",
+			Image: "projects/debian-cloud/global/images/family/debian-12",
+		},
+		Spec: "v1-0123456789abcdef",
 	}
 }
 

@@ -15,14 +15,16 @@ import (
 
 // Config is the entry's `hetzner` block.
 type Config struct {
-	// Project is a name that you choose for the project and use for no other. At least one SSH key in it must have the label
-	// proxy-operator-project with this value. Required.
+	// Project is a name that you choose for the project and use for no other. At least one SSH key
+	// in it must have the label proxy-operator-project with this value. Required.
 	Project string `json:"project"`
-	// TokenFile is the absolute path of a file with a read-write API token, and is reloaded when it changes. Required.
+	// TokenFile is the absolute path of a file with a read-write API token, and is reloaded when it
+	// changes. Required.
 	TokenFile string `json:"tokenFile"`
 	// Labels are added to servers next to the ownership labels, for example to select your own firewall.
 	Labels map[string]string `json:"labels"`
-	// Firewall restricts clients, through either a firewall that the operator manages or one of your own.
+	// Firewall restricts clients, through either a firewall that the operator manages or one of
+	// your own.
 	Firewall cloudvm.Firewall `json:"firewall"`
 	// Endpoint overrides the base URL of the API.
 	Endpoint string `json:"endpoint"`
@@ -40,9 +42,12 @@ func decode(block provider.Block) (c Config, err error) {
 		return c, err
 	}
 	if !projectName.MatchString(c.Project) {
-		return c, block.Errorf("project", "%q: want a name of 1 to 63 characters of a-z, 0-9 and '-', such as crawlers-production", c.Project)
+		return c, block.Errorf("project",
+			"%q: want a name of 1 to 63 characters of a-z, 0-9 and '-', such as crawlers-production", c.Project)
 	}
-	return c, cmp.Or(cloudvm.CheckPath(block, "tokenFile", c.TokenFile), checkLabels(block, c.Labels), c.Firewall.Check(block),
+
+	return c, cmp.Or(cloudvm.CheckPath(block, "tokenFile", c.TokenFile),
+		checkLabels(block, c.Labels), c.Firewall.Check(block),
 		cloudvm.CheckEndpoint(block, c.Endpoint, hcloud.Endpoint))
 }
 
@@ -51,6 +56,7 @@ func checkLabels(block provider.Block, labels map[string]string) error {
 	if len(labels) > maxLabels {
 		return block.Errorf("labels", "%d entries, at most %d are allowed", len(labels), maxLabels)
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		switch {
 		case key == "" || !labelValue.MatchString(key):

@@ -33,15 +33,19 @@ func (d *driver) Plan(req provider.CreateRequest) (string, error) {
 	)
 }
 
-func (d *driver) Prepare(ctx context.Context, req provider.CreateRequest, ref provider.Ref) (func(context.Context) error, error) {
+func (d *driver) Prepare(
+	ctx context.Context, req provider.CreateRequest, ref provider.Ref,
+) (func(context.Context) error, error) {
 	keys, err := d.sshKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	opts := hcloud.ServerCreateOpts{
 		Name: req.Name, Labels: encodeLabels(cloudvm.Labels(d.owner, req, ref)), UserData: req.CloudInit, SSHKeys: keys,
-		Location: &hcloud.Location{Name: req.Placement.Region}, ServerType: &hcloud.ServerType{Name: req.Placement.MachineType},
-		Image: &hcloud.Image{Name: cmp.Or(req.Placement.Image, defaultImage)},
+		Location:   &hcloud.Location{Name: req.Placement.Region},
+		ServerType: &hcloud.ServerType{Name: req.Placement.MachineType},
+		Image:      &hcloud.Image{Name: cmp.Or(req.Placement.Image, defaultImage)},
 		// With IPv6, some sites would see another address than the reported exit.
 		PublicNet: &hcloud.ServerCreatePublicNet{EnableIPv4: true},
 	}
@@ -52,6 +56,7 @@ func (d *driver) Prepare(ctx context.Context, req provider.CreateRequest, ref pr
 	if id, err := strconv.ParseInt(cloudvm.FirewallID(ctx), 10, 64); err == nil {
 		opts.Firewalls = []*hcloud.ServerCreateFirewall{{Firewall: hcloud.Firewall{ID: id}}}
 	}
+
 	return func(ctx context.Context) error {
 		err := d.api.Do(ctx, cloudvm.Request{Name: "create server", Write: true}, func(ctx context.Context) error {
 			_, _, err := d.client.Server.Create(ctx, opts)

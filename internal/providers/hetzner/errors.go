@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// classes classifies the codes of responses and of failed actions. The code takes precedence over the HTTP status, because
-// Hetzner sends quota and maintenance errors as 403.
+// classes classifies the codes of responses and of failed actions. The code takes precedence over
+// the HTTP status, because Hetzner sends quota and maintenance errors as 403.
 var classes = map[hcloud.ErrorCode]error{
 	hcloud.ErrorCodeResourceLimitExceeded: provider.ErrQuotaExceeded,
 	hcloud.ErrorCodeResourceUnavailable:   provider.ErrQuotaExceeded,
@@ -21,8 +21,9 @@ var classes = map[hcloud.ErrorCode]error{
 	hcloud.ErrorCodeInvalidServerType:     provider.ErrPermanent,
 	hcloud.ErrorCodeProtected:             provider.ErrPermanent,
 	hcloud.ErrorCodeUnauthorized:          provider.ErrDenied,
-	// From v2.51.0, the SDK's constant for this code equals "forbidden". That code can concern a single request, so it is left to
-	// the status: a forbidden read stops the provider, and a forbidden creation only its Proxy.
+	// From v2.51.0, the SDK's constant for this code equals "forbidden". That code can concern a
+	// single request, so it is left to the status: a forbidden read stops the provider, and a
+	// forbidden creation only its Proxy.
 	"token_readonly": provider.ErrDenied,
 }
 

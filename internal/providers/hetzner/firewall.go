@@ -12,18 +12,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// SyncFirewall sets only inbound rules. Hetzner allows all outbound traffic while a firewall has no outbound rule.
+// SyncFirewall sets only inbound rules. Hetzner allows all outbound traffic while a firewall has no
+// outbound rule.
 func (d *driver) SyncFirewall(ctx context.Context, want cloudvm.Rules) (string, error) {
 	var sources []net.IPNet
 	for _, s := range want.Sources {
 		sources = append(sources, net.IPNet{IP: s.Addr().AsSlice(), Mask: net.CIDRMask(s.Bits(), 32)})
 	}
+
 	var rules []hcloud.FirewallRule
 	for _, port := range want.Ports {
 		rules = append(rules, hcloud.FirewallRule{
-			Direction: hcloud.FirewallRuleDirectionIn, Protocol: hcloud.FirewallRuleProtocolTCP, Port: new(strconv.Itoa(int(port))), SourceIPs: sources,
+			Direction: hcloud.FirewallRuleDirectionIn, Protocol: hcloud.FirewallRuleProtocolTCP,
+			Port: new(strconv.Itoa(int(port))), SourceIPs: sources,
 		})
 	}
+
 	var found *hcloud.Firewall
 	err := d.api.Do(ctx, cloudvm.Request{Name: "read firewall"}, func(ctx context.Context) (err error) {
 		found, _, err = d.client.Firewall.GetByName(ctx, want.Name)
@@ -47,6 +51,7 @@ func (d *driver) SyncFirewall(ctx context.Context, want cloudvm.Rules) (string, 
 			return err
 		})
 	}
+
 	if err != nil {
 		return "", err
 	}
@@ -64,6 +69,7 @@ func flatten(rules []hcloud.FirewallRule) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s %s %s %s", r.Direction, r.Protocol, port, network.String()))
 		}
 	}
+
 	slices.Sort(lines)
 	return lines
 }

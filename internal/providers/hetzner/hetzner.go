@@ -1,7 +1,8 @@
 // Package hetzner runs proxies on Hetzner Cloud servers. It is a driver for package cloudvm.
 //
-// The ID is projects/<project>/servers/<name>. Server names are unique in a project, which makes a repeated creation harmless.
-// The API does not say which project a token belongs to, so the project is recognized by a label on its SSH keys.
+// The ID is projects/<project>/servers/<name>. Server names are unique in a project, which makes a
+// repeated creation harmless. The API does not say which project a token belongs to, so the project
+// is recognized by a label on its SSH keys.
 package hetzner
 
 import (
@@ -18,7 +19,8 @@ import (
 const (
 	// Type is the provider type's name in the configuration.
 	Type = "hetzner"
-	// Visibility is how long an accepted creation may stay invisible. Hetzner documents no delay and no guarantee.
+	// Visibility is how long an accepted creation may stay invisible. Hetzner documents no delay
+	// and no guarantee.
 	Visibility = time.Minute
 
 	labelProject = cloudvm.LabelPrefix + "project"
@@ -44,11 +46,19 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	if err != nil {
 		return nil, err
 	}
+
 	d := &driver{config: c, owner: opts.Owner, scope: "projects/" + c.Project + "/servers/"}
 	d.api = cloudvm.NewAPI(settings, d, budget)
 	d.stock = cloudvm.NewStock(d.api, opts.Window.Clock, d.offers)
 	d.connect()
-	return cloudvm.New(opts, cloudvm.Spec{Type: Type, Target: c.Project, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility}), nil
+	return cloudvm.New(opts, cloudvm.Spec{
+		Type:       Type,
+		Target:     c.Project,
+		Cloud:      d,
+		API:        d.api,
+		Firewall:   c.Firewall,
+		Visibility: Visibility,
+	}), nil
 }
 
 // connect makes the SDK's client, which sends through d.api.
@@ -73,12 +83,15 @@ func (d *driver) Verify(ctx context.Context) error {
 	return err
 }
 
-// sshKeys returns the keys that identify the project. Every server gets them, because Hetzner otherwise mails a root password.
+// sshKeys returns the keys that identify the project. Every server gets them, because Hetzner
+// otherwise mails a root password.
 func (d *driver) sshKeys(ctx context.Context) (keys []*hcloud.SSHKey, err error) {
 	selector := labelProject + "=" + d.config.Project
 	err = d.api.Do(ctx, cloudvm.Request{Name: "list SSH keys"}, func(ctx context.Context) error {
 		var resp *hcloud.Response
-		keys, resp, err = d.client.SSHKey.List(ctx, hcloud.SSHKeyListOpts{ListOpts: hcloud.ListOpts{LabelSelector: selector, PerPage: pageSize}})
+		keys, resp, err = d.client.SSHKey.List(ctx, hcloud.SSHKeyListOpts{
+			ListOpts: hcloud.ListOpts{LabelSelector: selector, PerPage: pageSize},
+		})
 		return listed(resp, err)
 	})
 	if err == nil && len(keys) == 0 {

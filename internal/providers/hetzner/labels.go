@@ -10,8 +10,9 @@ import (
 // chunkSize leaves room for the padding in a label value of 63 characters.
 const chunkSize = 61
 
-// encodeLabels splits each value that Hetzner would reject, such as a long Proxy name, over the keys KEY.0, KEY.1 and so on.
-// Each part is padded with "x" at both ends, because a value must begin and end with a letter or digit.
+// encodeLabels splits each value that Hetzner would reject, such as a long Proxy name, over the
+// keys KEY.0, KEY.1 and so on. Each part is padded with "x" at both ends, because a value must
+// begin and end with a letter or digit.
 func encodeLabels(plain map[string]string) map[string]string {
 	labels := map[string]string{}
 	for key, value := range plain {

@@ -24,11 +24,13 @@ func (d *driver) Inspect(ctx context.Context, req provider.PreflightRequest, f *
 	if at == (provider.Placement{}) {
 		return
 	}
+
 	located := d.inspectLocation(ctx, at.Region, f)
 	serverType := d.inspectType(ctx, at.MachineType, f)
 	if serverType == nil {
 		return
 	}
+
 	d.inspectImage(ctx, cmp.Or(at.Image, defaultImage), serverType, f)
 	if located {
 		inspectStock(at.Region, serverType, f)
@@ -37,7 +39,9 @@ func (d *driver) Inspect(ctx context.Context, req provider.PreflightRequest, f *
 }
 
 // fetch makes one request that changes nothing.
-func fetch[T any](ctx context.Context, d *driver, name string, get func(context.Context) (T, *hcloud.Response, error)) (found T, err error) {
+func fetch[T any](
+	ctx context.Context, d *driver, name string, get func(context.Context) (T, *hcloud.Response, error),
+) (found T, err error) {
 	err = d.api.Do(ctx, cloudvm.Request{Name: name}, func(ctx context.Context) error {
 		found, _, err = get(ctx)
 		return err
@@ -56,17 +60,20 @@ func (d *driver) request(ctx context.Context, name, method, path string, body io
 	})
 }
 
-// inspectToken looks for a read-only token, which no read reveals. It posts an SSH key without a name or a key, which can create nothing.
-// Hetzner does not document whether it checks the token or the body first, so only a denial is conclusive.
+// inspectToken looks for a read-only token, which no read reveals. It posts an SSH key without a
+// name or a key, which can create nothing. Hetzner does not document whether it checks the token or
+// the body first, so only a denial is conclusive.
 func (d *driver) inspectToken(ctx context.Context, f *provider.Findings) {
 	err := d.request(ctx, "send an empty write request", http.MethodPost, "/ssh_keys", strings.NewReader("{}"), nil)
 	switch provider.Class(err) {
 	case provider.ErrDenied:
-		f.Fail(provider.SubjectPermissions, "the token may not write; create one with Read & Write permission: %s", provider.Cause(err))
+		f.Fail(provider.SubjectPermissions, "the token may not write; create one with Read & Write permission: %s",
+			provider.Cause(err))
 	case provider.ErrTransient:
 		f.Skip(provider.SubjectPermissions, "%s", provider.Cause(err))
 	default:
-		f.Skip(provider.SubjectPermissions, "the token can read and was not rejected as read-only, but Hetzner has no dry run for a creation")
+		f.Skip(provider.SubjectPermissions,
+			"the token can read and was not rejected as read-only, but Hetzner has no dry run for a creation")
 	}
 }
 
@@ -78,11 +85,13 @@ func (d *driver) inspectLocation(ctx context.Context, name string, f *provider.F
 	for _, l := range locations {
 		names = append(names, l.Name)
 	}
+
 	switch {
 	case err != nil:
 		f.Error(provider.SubjectLocation, err)
 	case !slices.Contains(names, name):
-		f.Fail(provider.SubjectLocation, "there is no location %s; the locations are %s", name, strings.Join(names, ", "))
+		f.Fail(provider.SubjectLocation, "there is no location %s; the locations are %s",
+			name, strings.Join(names, ", "))
 	default:
 		f.Pass(provider.SubjectLocation, "%s exists", name)
 		return true
@@ -114,13 +123,15 @@ func inspectStock(location string, t *hcloud.ServerType, f *provider.Findings) {
 			available = append(available, l.Location.Name)
 		}
 	}
+
 	switch {
 	case slices.Contains(available, location):
 		f.Pass(provider.SubjectStock, "%s is listed as available in %s", t.Name, location)
 	case len(available) == 0:
 		f.Warn(provider.SubjectStock, "%s is listed as available in no location; %s", t.Name, advice)
 	default:
-		f.Warn(provider.SubjectStock, "%s is not listed as available in %s, but in %s; %s", t.Name, location, strings.Join(available, ", "), advice)
+		f.Warn(provider.SubjectStock, "%s is not listed as available in %s, but in %s; %s",
+			t.Name, location, strings.Join(available, ", "), advice)
 	}
 }
 
@@ -135,7 +146,8 @@ func (d *driver) inspectImage(ctx context.Context, name string, t *hcloud.Server
 	case err != nil:
 		f.Error(provider.SubjectImage, err)
 	case image == nil || image.Architecture != t.Architecture:
-		f.Fail(provider.SubjectImage, "there is no image %s for the architecture %s of %s", name, t.Architecture, t.Name)
+		f.Fail(provider.SubjectImage, "there is no image %s for the architecture %s of %s",
+			name, t.Architecture, t.Name)
 	case image.Status != hcloud.ImageStatusAvailable:
 		f.Fail(provider.SubjectImage, "%s has the status %s", name, image.Status)
 	case image.IsDeprecated():
@@ -159,6 +171,7 @@ func (d *driver) inspectPrice(ctx context.Context, at provider.Placement, f *pro
 			}
 		}
 	}
+
 	for _, ip := range pricing.PrimaryIPs {
 		for _, p := range ip.Prices {
 			if ip.Type == string(hcloud.PrimaryIPTypeIPv4) && p.Location == at.Region {
@@ -166,13 +179,15 @@ func (d *driver) inspectPrice(ctx context.Context, at provider.Placement, f *pro
 			}
 		}
 	}
+
 	switch {
 	case err != nil:
 		f.Skip(provider.SubjectPrice, "%s; %s", provider.Cause(err), billing)
 	case server == "" || address == "":
 		f.Skip(provider.SubjectPrice, "the price list lacks this server or its address; %s", billing)
 	default:
-		f.Pass(provider.SubjectPrice, "%s %s an hour, and %s for the IPv4 address, before VAT; %s", short(server), pricing.Currency, short(address), billing)
+		f.Pass(provider.SubjectPrice, "%s %s an hour, and %s for the IPv4 address, before VAT; %s",
+			short(server), pricing.Currency, short(address), billing)
 	}
 }
 

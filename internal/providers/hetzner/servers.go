@@ -37,7 +37,9 @@ func (d *driver) describe(s *hcloud.Server) provider.Instance {
 	return cloudvm.Describe(inst, decodeLabels(s.Labels), s.PublicNet.IPv4.IP.String())
 }
 
-func (d *driver) page(ctx context.Context, opts hcloud.ServerListOpts) (servers []*hcloud.Server, total int, err error) {
+func (d *driver) page(
+	ctx context.Context, opts hcloud.ServerListOpts,
+) (servers []*hcloud.Server, total int, err error) {
 	var resp *hcloud.Response
 	if err := d.api.Do(ctx, cloudvm.Request{Name: "list servers"}, func(ctx context.Context) error {
 		servers, resp, err = d.client.Server.List(ctx, opts)
@@ -56,6 +58,7 @@ func (d *driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (fou
 	if err != nil || len(servers) == 0 {
 		return found, err
 	}
+
 	inst := d.describe(servers[0])
 	if op == cloudvm.OpGet && servers[0].Status == hcloud.ServerStatusOff {
 		err = d.explainOff(ctx, servers[0], &inst)
@@ -63,7 +66,8 @@ func (d *driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (fou
 	return cloudvm.Found{Machines: []provider.Instance{inst}}, err
 }
 
-// explainOff tells a stopped server from one that has not started yet or has failed to start. All three are off.
+// explainOff tells a stopped server from one that has not started yet or has failed to start. All
+// three are off.
 func (d *driver) explainOff(ctx context.Context, s *hcloud.Server, inst *provider.Instance) error {
 	var actions []*hcloud.Action
 	err := d.api.Do(ctx, cloudvm.Request{Name: "list server actions"}, func(ctx context.Context) (err error) {
@@ -72,14 +76,17 @@ func (d *driver) explainOff(ctx context.Context, s *hcloud.Server, inst *provide
 		return listed(resp, err)
 	})
 	if status := cloudvm.Response(err).Status; status >= http.StatusBadRequest && status != http.StatusTooManyRequests {
-		// An error would keep the server from being deleted, and Stopped would replace a server that is only starting.
+		// An error would keep the server from being deleted, and Stopped would replace a server
+		// that is only starting.
 		inst.State = provider.StateUnknown
 		inst.Message = message.Clean("the server is off for an unknown reason: " + provider.Cause(err))
 		return nil
 	}
+
 	if err != nil {
 		return err
 	}
+
 	for _, a := range actions {
 		switch {
 		case a.Command != "create_server" && a.Command != "start_server":
@@ -87,7 +94,8 @@ func (d *driver) explainOff(ctx context.Context, s *hcloud.Server, inst *provide
 			inst.State, inst.Message = provider.StateProvisioning, "the server is starting"
 			return nil
 		case a.Status == hcloud.ActionStatusError:
-			inst.State, inst.Err = provider.StateFailed, errors.New(calllog.Redact(ctx, a.Command+": "+a.ErrorMessage+" ("+a.ErrorCode+")"))
+			inst.State, inst.Err = provider.StateFailed, errors.New(calllog.Redact(ctx,
+				a.Command+": "+a.ErrorMessage+" ("+a.ErrorCode+")"))
 			if class := classes[hcloud.ErrorCode(a.ErrorCode)]; class != nil {
 				inst.Err = cloudvm.Classified(class, inst.Err)
 			}
@@ -96,10 +104,13 @@ func (d *driver) explainOff(ctx context.Context, s *hcloud.Server, inst *provide
 			}
 		}
 	}
+
 	if inst.State != provider.StateStopped {
 		return nil
 	}
-	// The start may have finished between the two requests, so the server is read again before it is called stopped.
+
+	// The start may have finished between the two requests, so the server is read again before it
+	// is called stopped.
 	servers, _, err := d.page(ctx, hcloud.ServerListOpts{Name: s.Name})
 	if len(servers) > 0 {
 		*inst = d.describe(servers[0])
@@ -115,6 +126,7 @@ func (d *driver) Delete(ctx context.Context, machine provider.Instance) error {
 	if machine.State == provider.StateDeleting {
 		return nil
 	}
+
 	err = d.api.Do(ctx, cloudvm.Request{Name: "delete server", Write: true}, func(ctx context.Context) error {
 		_, _, err := d.client.Server.DeleteWithResult(ctx, &hcloud.Server{ID: id})
 		return err
@@ -128,15 +140,24 @@ func (d *driver) Delete(ctx context.Context, machine provider.Instance) error {
 // own selects the servers of this installation.
 func (d *driver) own(page, size int) hcloud.ServerListOpts {
 	var terms []string
-	for key, value := range encodeLabels(map[string]string{provider.LabelInstallation: d.owner.Installation, provider.LabelCluster: d.owner.Cluster}) {
+	for key, value := range encodeLabels(map[string]string{
+		provider.LabelInstallation: d.owner.Installation,
+		provider.LabelCluster:      d.owner.Cluster,
+	}) {
 		terms = append(terms, key+"="+value)
 	}
+
 	slices.Sort(terms)
-	return hcloud.ServerListOpts{ListOpts: hcloud.ListOpts{Page: page, PerPage: size, LabelSelector: strings.Join(terms, ",")}, Sort: []string{"id:asc"}}
+	return hcloud.ServerListOpts{
+		ListOpts: hcloud.ListOpts{Page: page, PerPage: size, LabelSelector: strings.Join(terms, ",")},
+		Sort:     []string{"id:asc"},
+	}
 }
 
 func (d *driver) List(ctx context.Context) (listing provider.Listing, err error) {
-	servers, err := cloudvm.NumberedPages(func(s *hcloud.Server) int64 { return s.ID }, func(number int) ([]*hcloud.Server, int, error) {
+	servers, err := cloudvm.NumberedPages(func(s *hcloud.Server) int64 {
+		return s.ID
+	}, func(number int) ([]*hcloud.Server, int, error) {
 		return d.page(ctx, d.own(number, pageSize))
 	})
 	for _, s := range servers {

@@ -28,13 +28,15 @@ func TestListShowsHalvesByTheirAge(t *testing.T) {
 	if got := state(); got != provider.StateProvisioning {
 		t.Errorf("a new Secret without a Pod is %s", got)
 	}
+
 	w.advance(time.Minute)
 	if got := state(); got != provider.StateTerminated {
 		t.Errorf("an old Secret without a Pod is %s", got)
 	}
 }
 
-// The API server also returns 404 for a Pod in a namespace that does not exist. Get must not take that as confirmation of absence.
+// The API server also returns 404 for a Pod in a namespace that does not exist. Get must not take
+// that as confirmation of absence.
 func TestAbsenceNeedsAReadableNamespace(t *testing.T) {
 	w := newT(t)
 	w.extra = "namespaces: [missing]"
@@ -48,7 +50,8 @@ func TestAbsenceNeedsAReadableNamespace(t *testing.T) {
 	expect(t, "Create there", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrPermanent, "")
 }
 
-// An instance is not confirmed absent while its Secret cannot be read, because the Secret may still exist.
+// An instance is not confirmed absent while its Secret cannot be read, because the Secret may still
+// exist.
 func TestAbsenceIsOfEveryPart(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -63,8 +66,10 @@ func TestForeignSecretIsLeftAlone(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	req := w.guarded()
-	placed, err := w.kube.CoreV1().Secrets(w.namespace).Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: req.Name}}, metav1.CreateOptions{})
+	placed, err := w.kube.CoreV1().Secrets(w.namespace).Create(t.Context(),
+		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: req.Name}}, metav1.CreateOptions{})
 	must(t0(t), err)
+
 	ref := w.ref(req, 1)
 	expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrConflict, "")
 	_, err = p.Get(t.Context(), w.old(ref))
@@ -73,6 +78,7 @@ func TestForeignSecretIsLeftAlone(t *testing.T) {
 	expect(t, "Get within the window", err, provider.ErrConflict, provider.ReasonAbsenceUnproven)
 	expect(t, "Delete", p.Delete(t.Context(), w.old(ref)), provider.ErrConflict, "")
 	expect(t, "UpdateCredentials", p.UpdateCredentials(t.Context(), ref, *req.Credentials), provider.ErrConflict, "")
+
 	now, err := w.kube.CoreV1().Secrets(w.namespace).Get(t.Context(), req.Name, metav1.GetOptions{})
 	if err != nil || now.ResourceVersion != placed.ResourceVersion {
 		t.Errorf("it was touched: %v", err)
@@ -90,6 +96,7 @@ func TestOwnRestBesideAStrangersPod(t *testing.T) {
 	if err != nil || inst.State != provider.StateTerminated {
 		t.Errorf("Get = %+v, %v", inst, err)
 	}
+
 	must(t0(t), p.Delete(t.Context(), w.old(ref)))
 	_, err = p.Get(t.Context(), w.old(ref))
 	expect(t, "Get after that", err, provider.ErrConflict, "")
@@ -98,17 +105,20 @@ func TestOwnRestBesideAStrangersPod(t *testing.T) {
 	}
 }
 
-// Another owner creates a Pod with the same name after Create has checked for it and before Create sends its own Pod.
+// Another owner creates a Pod with the same name after Create has checked for it and before Create
+// sends its own Pod.
 func TestStrangerIsFasterThanThePod(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	req := w.guarded()
 	ref := w.ref(req, 1)
 	untouched := func() bool { return false }
-	w.wire.add(&fault{match: on(http.MethodPost, "pods"), once: true, do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-		untouched = w.place(ref.ID)
-		return next.RoundTrip(r)
-	}})
+	w.wire.add(&fault{match: on(http.MethodPost, "pods"), once: true,
+		do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+			untouched = w.place(ref.ID)
+			return next.RoundTrip(r)
+		}})
+
 	expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrConflict, "")
 	if left, _ := w.leftovers(t.Context()); len(left) != 1 || !untouched() {
 		t.Errorf("left: %v", left)
@@ -124,16 +134,19 @@ func TestRestThatIsBeingDeleted(t *testing.T) {
 	secret, err := api.Get(t.Context(), nameIn(ref.ID), metav1.GetOptions{})
 	must(t0(t), err)
 	secret.Finalizers = []string{"example.com/held"}
+
 	secret, err = api.Update(t.Context(), secret, metav1.UpdateOptions{})
 	must(t0(t), err)
 	must(t0(t), p.Delete(t.Context(), ref))
 	must(t0(t), w.wait(t.Context()))
+
 	for range 2 {
 		if inst, err := p.Get(t.Context(), w.old(ref)); err != nil || inst.State != provider.StateDeleting {
 			t.Errorf("Get = %+v, %v", inst, err)
 		}
 		must(t0(t), p.Delete(t.Context(), ref))
 	}
+
 	secret, err = api.Get(t.Context(), secret.Name, metav1.GetOptions{})
 	must(t0(t), err)
 	secret.Finalizers = nil
@@ -147,7 +160,11 @@ func TestUnreadNamespacesAreNamed(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	w.created(p, w.guarded())
-	w.wire.add(&fault{match: on(http.MethodGet, "namespaces/default"), do: refuse(http.StatusForbidden, "Forbidden", "no", nil)})
+	w.wire.add(&fault{
+		match: on(http.MethodGet, "namespaces/default"),
+		do:    refuse(http.StatusForbidden, "Forbidden", "no", nil),
+	})
+
 	listing, err := p.ListByTag(t.Context())
 	must(t0(t), err)
 	if len(listing.Instances) != 1 || !slices.Equal(listing.Unread, []string{"default"}) {
@@ -170,6 +187,7 @@ func TestListOfAllNamespaces(t *testing.T) {
 		must(t0(t), p.Create(t.Context(), req, ref))
 		want[ref.ID] = true
 	}
+
 	listing, err := p.ListByTag(t.Context())
 	must(t0(t), err)
 	for _, inst := range listing.Instances {
@@ -178,6 +196,7 @@ func TestListOfAllNamespaces(t *testing.T) {
 		}
 		delete(want, inst.ID)
 	}
+
 	if len(want) > 0 {
 		t.Errorf("not listed: %v", want)
 	}
@@ -191,6 +210,7 @@ func TestCopiesUnderOtherNamesAreNotListed(t *testing.T) {
 	original := w.pod(ref.ID)
 	copied := bare("copy")
 	copied.Labels, copied.Annotations = original.Labels, original.Annotations
+
 	_, err := w.kube.CoreV1().Pods(w.namespace).Create(t.Context(), copied, metav1.CreateOptions{})
 	must(t0(t), err)
 	listing, err := p.ListByTag(t.Context())

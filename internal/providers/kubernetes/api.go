@@ -25,7 +25,8 @@ const (
 	namespaces = "namespaces"
 )
 
-// verb is the Kubernetes API verb of a request. The same error status can mean different things for different verbs.
+// verb is the Kubernetes API verb of a request. The same error status can mean different things for
+// different verbs.
 type verb string
 
 const (
@@ -37,7 +38,8 @@ const (
 	verbWatch  verb = "watch"
 )
 
-// callError is the error of a request to the API server, together with the request's verb, resource and object name.
+// callError is the error of a request to the API server, together with the request's verb, resource
+// and object name.
 type callError struct {
 	verb     verb
 	resource string
@@ -54,8 +56,9 @@ func (e *callError) Error() string {
 
 func (e *callError) Unwrap() error { return e.err }
 
-// api is a client for the part of the Kubernetes API that the provider uses. It never retries a request, because only the caller
-// knows whether a retry is still allowed, and the reconciler is responsible for honoring Retry-After.
+// api is a client for the part of the Kubernetes API that the provider uses. It never retries a
+// request, because only the caller knows whether a retry is still allowed, and the reconciler is
+// responsible for honoring Retry-After.
 type api struct {
 	// server is the URL of the API server.
 	server string
@@ -64,23 +67,26 @@ type api struct {
 	codec  runtime.ParameterCodec
 }
 
-// settings returns a copy of config with the client options that the provider applies to every kubeconfig.
+// settings returns a copy of config with the client options that the provider applies to every
+// kubeconfig.
 func settings(config *rest.Config) *rest.Config {
 	c := rest.CopyConfig(config)
 	c.UserAgent = "egress-proxies-operator"
-	// Disable client-side rate limiting. The wrapper in package instrument and the server's API Priority and Fairness limit the calls.
+	// Disable client-side rate limiting. The wrapper in package instrument and the server's API
+	// Priority and Fairness limit the calls.
 	c.QPS = -1
 	c.WarningHandler = rest.NoWarnings{}
 	return c
 }
 
-// newAPI returns a client for the API server in config. If file is not empty, the client reloads its credentials from that
-// kubeconfig when the file changes.
+// newAPI returns a client for the API server in config. If file is not empty, the client reloads
+// its credentials from that kubeconfig when the file changes.
 func newAPI(config *rest.Config, file string) (*api, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(corev1.AddToScheme(scheme), authorizationv1.AddToScheme(scheme)); err != nil {
 		return nil, err
 	}
+
 	c := settings(config)
 	c.APIPath = "/api"
 	c.GroupVersion = &corev1.SchemeGroupVersion
@@ -90,10 +96,13 @@ func newAPI(config *rest.Config, file string) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if file != "" {
 		transport = &rotating{file: file, first: c, with: transport}
 	}
-	// Tracing is the outermost transport, so that spans include the time to get credentials and never see the credentials themselves.
+
+	// Tracing is the outermost transport, so that spans include the time to get credentials and
+	// never see the credentials themselves.
 	client := &http.Client{Transport: tracing.Transport(transport), Timeout: c.Timeout}
 	r, err := rest.RESTClientForConfigAndClient(c, client)
 	if err != nil {
@@ -105,7 +114,8 @@ func newAPI(config *rest.Config, file string) (*api, error) {
 
 func (a *api) close() { a.client.CloseIdleConnections() }
 
-// quiet hides the caller's logger from client-go, which logs whole request and response bodies at high verbosity, including Secrets.
+// quiet hides the caller's logger from client-go, which logs whole request and response bodies at
+// high verbosity, including Secrets.
 func quiet(ctx context.Context) context.Context { return logr.NewContext(ctx, logr.Discard()) }
 
 func (a *api) get(ctx context.Context, resource string, at place, into runtime.Object) error {
@@ -120,20 +130,25 @@ func (a *api) namespace(ctx context.Context, name string) error {
 }
 
 // list reads one page of objects. An empty namespace means all namespaces.
-func (a *api) list(ctx context.Context, resource, namespace string, opts metav1.ListOptions, into runtime.Object) error {
+func (a *api) list(
+	ctx context.Context, resource, namespace string, opts metav1.ListOptions, into runtime.Object,
+) error {
 	err := a.rest.Get().MaxRetries(0).NamespaceIfScoped(namespace, namespace != "").Resource(resource).
 		VersionedParams(&opts, a.codec).Do(quiet(ctx)).Into(into)
 	return done(ctx, verbList, resource, "", err)
 }
 
-// create creates an object and passes limit to the API server as the request's timeout. Otherwise the server could still create the
-// object after the caller has given up.
-func (a *api) create(ctx context.Context, resource string, at place, limit time.Duration, object, into runtime.Object) error {
+// create creates an object and passes limit to the API server as the request's timeout. Otherwise
+// the server could still create the object after the caller has given up.
+func (a *api) create(
+	ctx context.Context, resource string, at place, limit time.Duration, object, into runtime.Object,
+) error {
 	err := a.rest.Post().MaxRetries(0).Namespace(at.namespace).Resource(resource).Timeout(limit).Body(object).Do(quiet(ctx)).Into(into)
 	return done(ctx, verbCreate, resource, at.name, err)
 }
 
-// updateSecret writes s back. The update fails with a conflict if the Secret was changed or replaced since s was read.
+// updateSecret writes s back. The update fails with a conflict if the Secret was changed or
+// replaced since s was read.
 func (a *api) updateSecret(ctx context.Context, s *corev1.Secret) error {
 	err := a.rest.Put().MaxRetries(0).Namespace(s.Namespace).Resource(secrets).Name(s.Name).Body(s).Do(quiet(ctx)).Error()
 	return done(ctx, verbUpdate, secrets, s.Name, err)

@@ -33,8 +33,8 @@ func (p *Provider) Target(ref provider.Ref) string {
 	return p.targetOf(namespace)
 }
 
-// targetOf makes each of several configured namespaces a backend with its own circuit breaker, because the operator can lose its
-// permissions in one of them. Otherwise the API server is the only backend.
+// targetOf makes each of several configured namespaces a backend with its own circuit breaker, because
+// the operator can lose its permissions in one of them. Otherwise the API server is the only backend.
 func (p *Provider) targetOf(namespace string) string {
 	if len(p.config.Namespaces) > 1 && p.inScope(namespace) {
 		return namespaces + "/" + namespace
@@ -42,11 +42,13 @@ func (p *Provider) targetOf(namespace string) string {
 	return target
 }
 
-// Check reads the API server's version. In each configured namespace it then lists one Pod and one Secret, as ListByTag does, and
-// asks whether the operator may create them. The details contain the version and, if the operator may read quotas, how many more
-// Pods they allow. Check warns about client networks that are too wide and about a Service range that proxies could reach.
+// Check reads the API server's version. In each configured namespace it then lists one Pod and one
+// Secret, as ListByTag does, and asks whether the operator may create them. The details contain the
+// version and, if the operator may read quotas, how many more Pods they allow. Check warns about
+// client networks that are too wide and about a Service range that proxies could reach.
 //
-// The API server's status comes first, and is ready if any namespace is. Each namespace that is a backend also has its own status.
+// The API server's status comes first, and is ready if any namespace is. Each namespace that is a
+// backend also has its own status.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
@@ -77,8 +79,8 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	return slices.Insert(scopes, 0, server)
 }
 
-// checkScopes returns the status of each configured namespace. If the API server has failed with serverErr, they all report that
-// error, and no request is sent.
+// checkScopes returns the status of each configured namespace. If the API server has failed with
+// serverErr, they all report that error, and no request is sent.
 func (p *Provider) checkScopes(ctx context.Context, serverErr error) (out []provider.TargetStatus) {
 	for _, namespace := range p.scopes() {
 		began := time.Now()
@@ -86,7 +88,13 @@ func (p *Provider) checkScopes(ctx context.Context, serverErr error) (out []prov
 		if err == nil {
 			err = withScope(namespace, p.checkScope(ctx, namespace))
 		}
-		s := provider.TargetStatus{Target: p.targetOf(namespace), Ready: err == nil, Reason: provider.CheckReachable, Latency: time.Since(began)}
+
+		s := provider.TargetStatus{
+			Target:  p.targetOf(namespace),
+			Ready:   err == nil,
+			Reason:  provider.CheckReachable,
+			Latency: time.Since(began),
+		}
 		if err != nil {
 			s.Reason = reasonOf(ctx, err)
 			s.Message = message.Clean(err.Error())
@@ -115,6 +123,7 @@ func (p *Provider) checkScope(ctx context.Context, namespace string) error {
 	if err := p.api.list(ctx, pods, namespace, one, &corev1.PodList{}); err != nil {
 		return err
 	}
+
 	for _, resource := range []string{secrets, pods} {
 		may, err := p.api.may(ctx, verbCreate, resource, place{namespace: namespace})
 		if err != nil {
@@ -142,6 +151,7 @@ func reasonOf(ctx context.Context, err error) string {
 	if _, ok := errors.AsType[*missingRightError](err); ok {
 		return provider.CheckForbidden
 	}
+
 	switch {
 	case apierrors.IsUnauthorized(err):
 		return provider.CheckUnauthorized
@@ -152,6 +162,7 @@ func reasonOf(ctx context.Context, err error) string {
 	case classify(err).reason == provider.ReasonUnreachable:
 		return provider.CheckUnreachable
 	}
+
 	// The API server responded, but with an error or an unexpected body.
 	return provider.CheckAPIError
 }
@@ -163,6 +174,7 @@ func (a *api) version(ctx context.Context) (string, error) {
 	if err := done(ctx, verbGet, "version", "", answer.Error()); err != nil {
 		return "", err
 	}
+
 	body, _ := answer.Raw()
 	var v version.Info
 	if err := json.Unmarshal(body, &v); err != nil || v.GitVersion == "" {
@@ -171,11 +183,16 @@ func (a *api) version(ctx context.Context) (string, error) {
 	return v.GitVersion, nil
 }
 
-// may asks the API server whether the operator has permission for a verb on a resource. An empty namespace means all namespaces,
-// and an empty name means all objects.
+// may asks the API server whether the operator has permission for a verb on a resource. An empty
+// namespace means all namespaces, and an empty name means all objects.
 func (a *api) may(ctx context.Context, v verb, resource string, at place) (bool, error) {
 	review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
-		ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: at.namespace, Name: at.name, Verb: string(v), Resource: resource},
+		ResourceAttributes: &authorizationv1.ResourceAttributes{
+			Namespace: at.namespace,
+			Name:      at.name,
+			Verb:      string(v),
+			Resource:  resource,
+		},
 	}}
 	err := a.rest.Post().MaxRetries(0).AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").Body(review).Do(quiet(ctx)).Into(review)
 	return review.Status.Allowed, done(ctx, verbCreate, "selfsubjectaccessreviews", "", err)

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// checked runs the health check twice, verifies that both results are equal, and returns the API server's status.
+// checked runs the health check twice, verifies that both results are equal, and returns the API
+// server's status.
 func checked(ctx context.Context, t *testing.T, p *kubernetes.Provider) provider.TargetStatus {
 	t.Helper()
 	var last []provider.TargetStatus
@@ -27,6 +28,7 @@ func checked(ctx context.Context, t *testing.T, p *kubernetes.Provider) provider
 		if len(got) == 0 || got[0].Latency <= 0 {
 			t.Fatalf("the check says %+v", got)
 		}
+
 		for i := range got {
 			got[i].Latency = 0
 		}
@@ -35,8 +37,10 @@ func checked(ctx context.Context, t *testing.T, p *kubernetes.Provider) provider
 		}
 		last = got
 	}
+
 	s := last[0]
-	if s.Target != "apiserver" || s.Ready != (s.Reason == provider.CheckReachable) || s.Ready != (s.Message == "") || len(s.Message) > 512 || len(s.Details) > 32 {
+	if s.Target != "apiserver" || s.Ready != (s.Reason == provider.CheckReachable) ||
+		s.Ready != (s.Message == "") || len(s.Message) > 512 || len(s.Details) > 32 {
 		t.Errorf("the check says %+v", s)
 	}
 	return s
@@ -65,18 +69,41 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 		{"401", always, unauthorized, provider.CheckUnauthorized, nil},
 		{"401 on a list", listsPods, unauthorized, provider.CheckUnauthorized, []string{"namespace NS", "list pods"}},
 		{"403 on the version", version, forbidden, provider.CheckForbidden, []string{"version", "you cannot do this"}},
-		{"403 on Pods", listsPods, forbidden, provider.CheckForbidden, []string{"namespace NS", "list pods", "you cannot do this"}},
+		{
+			"403 on Pods", listsPods, forbidden, provider.CheckForbidden,
+			[]string{"namespace NS", "list pods", "you cannot do this"},
+		},
 		{"403 on Secrets", listsSecrets, forbidden, provider.CheckForbidden, []string{"namespace NS", "list secrets"}},
-		{"403 on the question what may be done", reviews, forbidden, provider.CheckForbidden, []string{"namespace NS", "selfsubjectaccessreviews"}},
+		{
+			"403 on the question what may be done", reviews, forbidden,
+			provider.CheckForbidden, []string{"namespace NS", "selfsubjectaccessreviews"},
+		},
 		{"500", always, broken, provider.CheckAPIError, []string{"etcdserver"}},
-		{"500 on a list", listsPods, broken, provider.CheckAPIError, []string{"namespace NS", "list pods", "etcdserver"}},
-		{"429", listsPods, refuse(http.StatusTooManyRequests, "", "slow down", http.Header{"Retry-After": {"7"}}), provider.CheckAPIError, []string{"namespace NS"}},
-		{"404", version, say(http.StatusNotFound, "text/plain", "404 page not found"), provider.CheckAPIError, []string{"version"}},
+		{
+			"500 on a list", listsPods, broken, provider.CheckAPIError,
+			[]string{"namespace NS", "list pods", "etcdserver"},
+		},
+		{
+			"429", listsPods,
+			refuse(http.StatusTooManyRequests, "", "slow down", http.Header{"Retry-After": {"7"}}),
+			provider.CheckAPIError, []string{"namespace NS"},
+		},
+		{
+			"404", version, say(http.StatusNotFound, "text/plain", "404 page not found"),
+			provider.CheckAPIError, []string{"version"},
+		},
 		{"a page", always, page, provider.CheckAPIError, []string{"not from a Kubernetes API server"}},
 		{"a page instead of a list", listsPods, page, provider.CheckAPIError, []string{"namespace NS", "list pods"}},
-		{"something else in JSON", version, say(http.StatusOK, "application/json", `{"name":"elasticsearch"}`), provider.CheckAPIError, []string{"not from a Kubernetes API server"}},
+		{
+			"something else in JSON", version,
+			say(http.StatusOK, "application/json", `{"name":"elasticsearch"}`),
+			provider.CheckAPIError, []string{"not from a Kubernetes API server"},
+		},
 		{"no answer", always, lost, provider.CheckUnreachable, []string{"the answer is lost"}},
-		{"no answer to a list", listsPods, lost, provider.CheckUnreachable, []string{"namespace NS", "the answer is lost"}},
+		{
+			"no answer to a list", listsPods, lost, provider.CheckUnreachable,
+			[]string{"namespace NS", "the answer is lost"},
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := newT(t)
@@ -85,6 +112,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 			if s.Reason != tc.reason {
 				t.Errorf("the reason is %s (%s), want %s", s.Reason, s.Message, tc.reason)
 			}
+
 			for _, want := range tc.mentions {
 				if want = strings.ReplaceAll(want, "NS", w.namespace); !strings.Contains(s.Message, want) {
 					t.Errorf("the message is %q, want a mention of %q", s.Message, want)
@@ -94,7 +122,8 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// The check's message must not repeat secrets from an error response of the API server or of a proxy in front of it.
+// The check's message must not repeat secrets from an error response of the API server or of a
+// proxy in front of it.
 func TestCheckTellsNoSecrets(t *testing.T) {
 	w := newT(t)
 	said := strings.Repeat("Bearer eyJhbGciOi.sentinel.x refused, see https://u:sentinel@host/?sig=sentinel, password=sentinel. ", 20)
@@ -114,8 +143,8 @@ func TestCheckOfAServerThatIsNotThere(t *testing.T) {
 	}
 }
 
-// Check returns when its context ends, whichever request hangs. A hanging request for optional data, such as quotas, does not fail
-// the check.
+// Check returns when its context ends, whichever request hangs. A hanging request for optional
+// data, such as quotas, does not fail the check.
 func TestCheckEndsWithItsContext(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -132,6 +161,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 				w := newT(t)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
+
 				w.window.CallTimeout = time.Hour // Only the limit under test can end the check.
 				switch bound {
 				case "deadline":
@@ -140,16 +170,20 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 				case "call timeout":
 					w.window.CallTimeout = time.Second
 				}
-				w.wire.add(&fault{match: tc.match, do: func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
-					if bound == "cancellation" {
-						cancel()
-					}
-					<-r.Context().Done()
-					return nil, r.Context().Err()
-				}})
+
+				w.wire.add(&fault{match: tc.match,
+					do: func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
+						if bound == "cancellation" {
+							cancel()
+						}
+						<-r.Context().Done()
+						return nil, r.Context().Err()
+					}})
+
 				var got []provider.TargetStatus
 				eventually.Returns(t, "the check", func() { got = w.provider().Check(ctx) })
-				if len(got) != 3 || got[0].Reason != tc.reason || got[0].Ready != (tc.reason == provider.CheckReachable) {
+				if len(got) != 3 || got[0].Reason != tc.reason ||
+					got[0].Ready != (tc.reason == provider.CheckReachable) {
 					t.Errorf("the check says %+v", got)
 				}
 			})
@@ -171,10 +205,13 @@ func TestCheckIsCheap(t *testing.T) {
 		asked = append(asked, r.Method+" "+regexp.MustCompile(`.*/`).ReplaceAllString(r.URL.Path, ""))
 		return next.RoundTrip(r)
 	}})
+
 	if s := w.provider().Check(t.Context()); !s[0].Ready {
 		t.Errorf("the check says %+v", s)
 	}
-	want := []string{"GET version", "GET secrets", "GET pods", "POST selfsubjectaccessreviews", "POST selfsubjectaccessreviews", "GET resourcequotas",
+
+	want := []string{"GET version", "GET secrets", "GET pods", "POST selfsubjectaccessreviews",
+		"POST selfsubjectaccessreviews", "GET resourcequotas",
 		"POST selfsubjectaccessreviews", "GET kubernetes"}
 	if fmt.Sprint(asked) != fmt.Sprint(want) {
 		t.Errorf("asked was %q, want %q", asked, want)
@@ -197,12 +234,16 @@ func TestCheck_ADeniedNamespaceIsItsOwnBackend(t *testing.T) {
 		match: func(r *http.Request) bool { return strings.Contains(r.URL.Path, w.namespace) },
 		do:    refuse(http.StatusForbidden, "Forbidden", "you cannot do this", nil),
 	})
+
 	p := w.provider()
 	var got []string
 	for _, s := range p.Check(t.Context()) {
 		got = append(got, s.Target+" "+s.Reason)
 	}
-	want := []string{"apiserver Reachable", "namespaces/default Reachable", p.Target(w.ref(w.request(), 1)) + " Forbidden"}
+
+	want := []string{
+		"apiserver Reachable", "namespaces/default Reachable", p.Target(w.ref(w.request(), 1)) + " Forbidden",
+	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -34,7 +34,10 @@ type amount = map[corev1.ResourceName]string
 func (w *world) quota(name string, hard, used amount, scopes ...corev1.ResourceQuotaScope) {
 	w.t.Helper()
 	api := w.kube.CoreV1().ResourceQuotas(w.namespace)
-	q := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ResourceQuotaSpec{Hard: amounts(hard), Scopes: scopes}}
+	q := &corev1.ResourceQuota{
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec:       corev1.ResourceQuotaSpec{Hard: amounts(hard), Scopes: scopes},
+	}
 	q, err := api.Create(context.Background(), q, metav1.CreateOptions{})
 	must(w.t, err)
 	q.Status = corev1.ResourceQuotaStatus{Hard: amounts(hard), Used: amounts(used)}
@@ -48,6 +51,7 @@ func TestCheckSaysHowMuchRoomThereIs(t *testing.T) {
 		hard, used amount
 		scopes     []corev1.ResourceQuotaScope
 	}
+
 	for _, tc := range []struct {
 		name   string
 		quotas []quota
@@ -60,10 +64,20 @@ func TestCheckSaysHowMuchRoomThereIs(t *testing.T) {
 		{"lowered since", []quota{{hard: amount{"pods": "10"}, used: amount{"pods": "12"}}}, "0 Pods left"},
 		{"in thousands", []quota{{hard: amount{"pods": "2k"}, used: amount{"pods": "1"}}}, "1999 Pods left"},
 		{"of objects", []quota{{hard: amount{"count/pods": "5"}, used: amount{"count/pods": "1"}}}, "4 Pods left"},
-		{"of both kinds", []quota{{hard: amount{"pods": "9", "count/pods": "5"}, used: amount{"pods": "1", "count/pods": "3"}}}, "2 Pods left"},
-		{"several", []quota{{hard: amount{"pods": "9"}}, {hard: amount{"pods": "6"}}, {hard: amount{"pods": "8"}}}, "6 Pods left"},
+		{
+			"of both kinds",
+			[]quota{{hard: amount{"pods": "9", "count/pods": "5"}, used: amount{"pods": "1", "count/pods": "3"}}},
+			"2 Pods left",
+		},
+		{
+			"several",
+			[]quota{{hard: amount{"pods": "9"}}, {hard: amount{"pods": "6"}}, {hard: amount{"pods": "8"}}},
+			"6 Pods left",
+		},
 		{"of other things", []quota{{hard: amount{"requests.cpu": "1"}, used: amount{"requests.cpu": "1"}}}, ""},
-		{"of some Pods only", []quota{{hard: amount{"pods": "0"}, scopes: []corev1.ResourceQuotaScope{corev1.ResourceQuotaScopeTerminating}}}, ""},
+		{"of some Pods only", []quota{
+			{hard: amount{"pods": "0"}, scopes: []corev1.ResourceQuotaScope{corev1.ResourceQuotaScopeTerminating}},
+		}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := newT(t)
@@ -72,6 +86,7 @@ func TestCheckSaysHowMuchRoomThereIs(t *testing.T) {
 			for i, q := range tc.quotas {
 				w.quota(fmt.Sprint("q", i), q.hard, q.used, q.scopes...)
 			}
+
 			want := map[string]string{"version": server.GitVersion}
 			if tc.want != "" {
 				want["quota/"+w.namespace] = tc.want
@@ -95,7 +110,8 @@ func TestQuotasAreNotNeeded(t *testing.T) {
 			w := newT(t)
 			w.quota("q", amount{"pods": "10"}, amount{"pods": "7"})
 			w.wire.add(&fault{match: quotas, do: answer})
-			if s := checked(t.Context(), t, w.provider()); !s.Ready || len(s.Details) != 1 || s.Details["version"] == "" {
+			if s := checked(t.Context(), t, w.provider()); !s.Ready ||
+				len(s.Details) != 1 || s.Details["version"] == "" {
 				t.Errorf("the check says %+v", s)
 			}
 		})
@@ -111,7 +127,9 @@ func TestUnreadableQuotasHideNoOthers(t *testing.T) {
 		match: func(r *http.Request) bool { return quotas(r) && strings.Contains(r.URL.Path, "/namespaces/default/") },
 		do:    refuse(http.StatusForbidden, "Forbidden", "you cannot read quotas", nil),
 	})
-	if s := checked(t.Context(), t, w.provider()); !s.Ready || len(s.Details) != 2 || s.Details["quota/"+w.namespace] != "3 Pods left" {
+
+	if s := checked(t.Context(), t, w.provider()); !s.Ready || len(s.Details) != 2 ||
+		s.Details["quota/"+w.namespace] != "3 Pods left" {
 		t.Errorf("the check says %+v", s)
 	}
 }
@@ -123,7 +141,8 @@ func TestDetailsAreBounded(t *testing.T) {
 	list := corev1.ResourceQuotaList{TypeMeta: metav1.TypeMeta{Kind: "ResourceQuotaList", APIVersion: "v1"}}
 	want := map[string]string{}
 	for i := range 40 {
-		// The values are shuffled and repeat three times. The name breaks the tie at the cutoff, between ns-01, ns-08 and ns-15.
+		// The values are shuffled and repeat three times. The name breaks the tie at the cutoff,
+		// between ns-01, ns-08 and ns-15.
 		room, namespace := i*17%40/3, fmt.Sprintf("ns-%02d", i)
 		list.Items = append(list.Items, corev1.ResourceQuota{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "q"},
@@ -133,6 +152,7 @@ func TestDetailsAreBounded(t *testing.T) {
 			want["quota/"+namespace] = fmt.Sprintf("%d Pods left", room)
 		}
 	}
+
 	body, err := json.Marshal(list)
 	must(t0(t), err)
 	w.wire.add(&fault{match: quotas, do: say(http.StatusOK, "application/json", string(body))})
@@ -143,7 +163,8 @@ func TestDetailsAreBounded(t *testing.T) {
 	}
 }
 
-// The test impersonates a user and grants it permissions one by one. At each step, Check must name the next missing permission.
+// The test impersonates a user and grants it permissions one by one. At each step, Check must name
+// the next missing permission.
 func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 	w := newT(t)
 	w.extra += "namespace: " + w.namespace + "\n"
@@ -155,12 +176,14 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: "operator"}}
 	role, err := rbac.Roles(w.namespace).Create(ctx, role, metav1.CreateOptions{})
 	must(w.t, err)
+
 	_, err = rbac.RoleBindings(w.namespace).Create(ctx, &rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: "operator"},
 		Subjects:   []rbacv1.Subject{{Kind: "User", Name: user, APIGroup: rbacv1.GroupName}},
 		RoleRef:    rbacv1.RoleRef{Kind: "Role", Name: "operator", APIGroup: rbacv1.GroupName},
 	}, metav1.CreateOptions{})
 	must(w.t, err)
+
 	in := "namespace " + w.namespace + ": "
 	cannot := func(verb, resource string) string {
 		return fmt.Sprintf(`%s%s %s: %s is forbidden: User "%s" cannot %s resource "%s" in API group "" in the namespace "%s"`,
@@ -177,9 +200,12 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 		{"create", "secrets", false, in + "the operator may not create pods"},
 		{"create", "pods", true, ""},
 	} {
-		role.Rules = append(role.Rules, rbacv1.PolicyRule{Verbs: []string{step.verb}, APIGroups: []string{""}, Resources: []string{step.resource}})
+		role.Rules = append(role.Rules, rbacv1.PolicyRule{
+			Verbs: []string{step.verb}, APIGroups: []string{""}, Resources: []string{step.resource},
+		})
 		role, err = rbac.Roles(w.namespace).Update(ctx, role, metav1.UpdateOptions{})
 		must(w.t, err)
+
 		var s provider.TargetStatus
 		// The API server takes a moment to apply a new RBAC rule.
 		for deadline := time.Now().Add(patience); time.Now().Before(deadline); must(w.t, w.wait(ctx)) {
@@ -187,7 +213,9 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 				break
 			}
 		}
-		if s = checked(ctx, t, p); s.Ready != step.ready || s.Message != step.message || !s.Ready && s.Reason != provider.CheckForbidden {
+
+		if s = checked(ctx, t, p); s.Ready != step.ready || s.Message != step.message ||
+			!s.Ready && s.Reason != provider.CheckForbidden {
 			t.Errorf("with %s %s the check says %+v, want %q", step.verb, step.resource, s, step.message)
 		}
 		if len(s.Details) != 1 || s.Details["version"] == "" { // This user may not read quotas.

@@ -35,6 +35,7 @@ func TestConfig(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c, err := decode(block)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -42,6 +43,7 @@ func TestConfig(t *testing.T) {
 		if c.Image == "" || c.Resources == nil || c.Resources.Limits.Memory().IsZero() {
 			t.Errorf("%s: image %q, resources %v", name, c.Image, c.Resources)
 		}
+
 		for _, s := range c.TopologySpreadConstraints {
 			if s.MaxSkew == 0 || s.WhenUnsatisfiable == "" {
 				t.Errorf("%s: %+v", name, s)
@@ -66,7 +68,10 @@ func TestConfigRefuses(t *testing.T) {
 		{"resources: {requests: {cpu: -1}}", "kubernetes.resources", "requests.cpu"},
 		{"resources: {requests: {'c p u': 1}}", "kubernetes.resources", "c p u"},
 		{"resources: {requests: {memory: 2Gi}, limits: {memory: 1Gi}}", "kubernetes.resources", "more than the limit"},
-		{"machineTypes: {big: {requests: {memory: 2Gi}, limits: {memory: 1Gi}}}", "kubernetes.machineTypes.big", "requests.memory"},
+		{
+			"machineTypes: {big: {requests: {memory: 2Gi}, limits: {memory: 1Gi}}}",
+			"kubernetes.machineTypes.big", "requests.memory",
+		},
 		{"machineTypes: {big: {request: {}}}", "kubernetes.machineTypes.big.request", "unknown key"},
 		{"nodeSelector: {'a b': c}", "kubernetes.nodeSelector", "a b"},
 		{"nodeSelector: {a: 'b c'}", "kubernetes.nodeSelector", "b c"},
@@ -75,9 +80,18 @@ func TestConfigRefuses(t *testing.T) {
 		{"tolerations: [{key: a, operator: Exists, value: b}]", "kubernetes.tolerations[0]", "value"},
 		{"tolerations: [{key: a, effect: Never}]", "kubernetes.tolerations[0]", "Never"},
 		{"tolerations: [{key: a, tolerationSeconds: 3}]", "kubernetes.tolerations[0]", "tolerationSeconds"},
-		{"topologySpreadConstraints: [{maxSkew: 1}]", "kubernetes.topologySpreadConstraints[0].topologyKey", "valid label key"},
-		{"topologySpreadConstraints: [{topologyKey: a, maxSkew: -1}]", "kubernetes.topologySpreadConstraints[0].maxSkew", "-1"},
-		{"topologySpreadConstraints: [{topologyKey: a, whenUnsatisfiable: Cry}]", "kubernetes.topologySpreadConstraints[0].whenUnsatisfiable", "Cry"},
+		{
+			"topologySpreadConstraints: [{maxSkew: 1}]",
+			"kubernetes.topologySpreadConstraints[0].topologyKey", "valid label key",
+		},
+		{
+			"topologySpreadConstraints: [{topologyKey: a, maxSkew: -1}]",
+			"kubernetes.topologySpreadConstraints[0].maxSkew", "-1",
+		},
+		{
+			"topologySpreadConstraints: [{topologyKey: a, whenUnsatisfiable: Cry}]",
+			"kubernetes.topologySpreadConstraints[0].whenUnsatisfiable", "Cry",
+		},
 		{"annotations: {'a b': c}", "kubernetes.annotations", "a b"},
 		{"annotations: {proxy-operator-spec: c}", "kubernetes.annotations", "reserved for the operator"},
 		{"annotations: {proxy-operator-credentials: c}", "kubernetes.annotations", "reserved for the operator"},
@@ -94,8 +108,10 @@ func TestConfigRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", tc.text, err)
 		}
+
 		_, err = decode(block)
-		if err == nil || !strings.Contains(err.Error(), tc.key+": ") || !strings.Contains(err.Error(), tc.says) || !strings.Contains(err.Error(), `provider "test"`) {
+		if err == nil || !strings.Contains(err.Error(), tc.key+": ") ||
+			!strings.Contains(err.Error(), tc.says) || !strings.Contains(err.Error(), `provider "test"`) {
 			t.Errorf("%.60s: %v, want it to name %q and say %q", tc.text, err, tc.key, tc.says)
 		}
 	}

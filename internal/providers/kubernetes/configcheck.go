@@ -16,6 +16,7 @@ func checkImages(block provider.Block, c Config) error {
 	if err := imageName(c.Image); err != nil {
 		return block.Errorf("image", "%v", err)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.Images)) {
 		if err := imageName(c.Images[name]); err != nil {
 			return block.Errorf("images."+name, "%v", err)
@@ -24,8 +25,8 @@ func checkImages(block provider.Block, c Config) error {
 	return nil
 }
 
-// imageName rejects an image reference that is empty or contains spaces or characters outside printable ASCII. Further validation
-// is left to the registry.
+// imageName rejects an image reference that is empty or contains spaces or characters outside
+// printable ASCII. Further validation is left to the registry.
 func imageName(ref string) error {
 	if ref == "" || strings.ContainsFunc(ref, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return fmt.Errorf("%q: want an image such as %q", ref, DefaultImage)
@@ -44,6 +45,7 @@ func checkResources(block provider.Block, c Config) error {
 	if err := resources(*c.Resources); err != nil {
 		return block.Errorf("resources", "%v", err)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.MachineTypes)) {
 		if err := resources(c.MachineTypes[name]); err != nil {
 			return block.Errorf("machineTypes."+name, "%v", err)
@@ -63,6 +65,7 @@ func resources(r Resources) error {
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(r.Requests)) {
 		request := r.Requests[name]
 		if limit, ok := r.Limits[name]; ok && request.Cmp(limit) > 0 {
@@ -78,11 +81,13 @@ func checkScheduling(block provider.Block, c Config) error {
 			return block.Errorf("nodeSelector", "%v", err)
 		}
 	}
+
 	for i, t := range c.Tolerations {
 		if err := toleration(t); err != nil {
 			return block.Errorf(fmt.Sprintf("tolerations[%d]", i), "%v", err)
 		}
 	}
+
 	for i, s := range c.TopologySpreadConstraints {
 		key := fmt.Sprintf("topologySpreadConstraints[%d]", i)
 		switch {
@@ -91,9 +96,11 @@ func checkScheduling(block provider.Block, c Config) error {
 		case s.MaxSkew < 1:
 			return block.Errorf(key+".maxSkew", "%d: want at least 1", s.MaxSkew)
 		case s.WhenUnsatisfiable != corev1.DoNotSchedule && s.WhenUnsatisfiable != corev1.ScheduleAnyway:
-			return block.Errorf(key+".whenUnsatisfiable", "%q: want %s or %s", s.WhenUnsatisfiable, corev1.DoNotSchedule, corev1.ScheduleAnyway)
+			return block.Errorf(key+".whenUnsatisfiable", "%q: want %s or %s",
+				s.WhenUnsatisfiable, corev1.DoNotSchedule, corev1.ScheduleAnyway)
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(c.Annotations)) {
 		if len(validation.IsQualifiedName(strings.ToLower(key))) > 0 {
 			return block.Errorf("annotations", "%q is not a valid annotation key", key)
@@ -126,13 +133,16 @@ func toleration(t corev1.Toleration) error {
 			return fmt.Errorf("value: %q is not allowed with operator %s", t.Value, corev1.TolerationOpExists)
 		}
 	default:
-		return fmt.Errorf("operator: %q: want %s or %s", t.Operator, corev1.TolerationOpEqual, corev1.TolerationOpExists)
+		return fmt.Errorf("operator: %q: want %s or %s",
+			t.Operator, corev1.TolerationOpEqual, corev1.TolerationOpExists)
 	}
+
 	if t.Key != "" {
 		if err := labelPair(t.Key, t.Value); err != nil {
 			return err
 		}
 	}
+
 	switch t.Effect {
 	case "", corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule:
 		if t.TolerationSeconds != nil {

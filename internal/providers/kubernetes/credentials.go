@@ -12,9 +12,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// UpdateCredentials writes the new password hash into the Secret, provided that the Secret belongs to the attempt in ref. It then
-// annotates the Pod with the new revision, which makes the kubelet refresh the mounted file. It fails with ErrPermanent if the
-// instance was created without credentials.
+// UpdateCredentials writes the new password hash into the Secret, provided that the Secret belongs to
+// the attempt in ref. It then annotates the Pod with the new revision, which makes the kubelet refresh
+// the mounted file. It fails with ErrPermanent if the instance was created without credentials.
 func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	ctx = p.calling(ctx, opUpdate, ref.ID)
 	return calllog.Outcome(logger(ctx), p.updateCredentials(ctx, ref, creds))
@@ -30,10 +30,13 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	if err := checkCredentials(creds); err != nil {
 		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, err)
 	}
-	// Read the clock before the objects. Otherwise a Create that completes between the two reads could be reported as ErrNotFound.
+
+	// Read the clock before the objects. Otherwise a Create that completes between the two reads
+	// could be reported as ErrNotFound.
 	passed := p.window.Passed(ref)
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
+
 	found, err := p.look(ctx, at)
 	if err != nil {
 		return p.fail(opUpdate, ref.ID, err)
@@ -41,22 +44,26 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	if err := p.rotatable(ctx, ref, at, found, passed); err != nil {
 		return err
 	}
+
 	if secret := found.secret; secret.Annotations[annotationRevision] != creds.Revision {
 		hashed, err := htpasswd(creds)
 		if err != nil {
 			return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, err)
 		}
-		// The update carries the UID and resourceVersion that were read, so it fails with a conflict if the Secret was replaced or
-		// changed.
+
+		// The update carries the UID and resourceVersion that were read, so it fails with a
+		// conflict if the Secret was replaced or changed.
 		secret.Data = map[string][]byte{authFile: hashed}
 		secret.Annotations[annotationRevision] = creds.Revision
 		if err := p.api.updateSecret(ctx, secret); err != nil {
 			return p.fail(opUpdate, ref.ID, err)
 		}
 	}
+
 	if found.pod.Annotations[annotationRevision] == creds.Revision {
 		return nil
 	}
+
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid": found.pod.UID, "annotations": map[string]string{annotationRevision: creds.Revision},
 	}})
@@ -69,8 +76,8 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	return nil
 }
 
-// rotatable returns nil if the credentials can be changed: the Pod and the Secret exist, they belong to the attempt in ref, and the
-// Pod mounts the Secret.
+// rotatable returns nil if the credentials can be changed: the Pod and the Secret exist, they
+// belong to the attempt in ref, and the Pod mounts the Secret.
 func (p *Provider) rotatable(ctx context.Context, ref provider.Ref, at place, found parts, passed bool) error {
 	if found.empty() {
 		if !passed {
@@ -81,18 +88,22 @@ func (p *Provider) rotatable(ctx context.Context, ref provider.Ref, at place, fo
 		}
 		return provider.Wrap(provider.ErrNotFound, opUpdate, p.name, ref.ID, nil)
 	}
+
 	if err := p.sameAttempt(opUpdate, ref, found); err != nil {
 		return err
 	}
+
 	switch {
 	case found.pod == nil:
 		return provider.Wrap(provider.ErrTransient, opUpdate, p.name, ref.ID, errors.New("the Pod does not exist"))
 	case !slices.ContainsFunc(found.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == authVolume }):
-		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, errors.New("the instance was created without credentials")).
+		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID,
+			errors.New("the instance was created without credentials")).
 			WithReason(provider.ReasonCreatedWithoutCredentials)
 	case found.secret == nil:
 		// Do not recreate the Secret here, because only Create may create objects.
-		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, errors.New("the Pod's Secret was deleted; replace the instance with the annotation crawl.example.com/replace"))
+		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID,
+			errors.New("the Pod's Secret was deleted; replace the instance with the annotation crawl.example.com/replace"))
 	}
 	return nil
 }

@@ -9,12 +9,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// Squid's list of blocked destinations must agree with the policy of the operator's own proxy, package forwardproxy. The test
-// compares them at the edges of every network in either list, and at random addresses.
+// Squid's list of blocked destinations must agree with the policy of the operator's own proxy,
+// package forwardproxy. The test compares them at the edges of every network in either list, and at
+// random addresses.
 func TestSquidRefusesWhatTheLocalProxyRefuses(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, allow := range [][]netip.Prefix{
-		nil, prefixes("10.20.0.0/16"), prefixes("0.0.0.0/0"), prefixes("fd00::/8", "192.168.0.0/16"), prefixes("10.0.0.1/32", "::1/128"), prefixes("240.0.0.0/8"),
+		nil, prefixes("10.20.0.0/16"), prefixes("0.0.0.0/0"), prefixes("fd00::/8", "192.168.0.0/16"),
+		prefixes("10.0.0.1/32", "::1/128"), prefixes("240.0.0.0/8"),
 	} {
 		refused := refusedDestinations(nil, allow)
 		policy := forwardproxy.DestinationPolicy{Allow: allow}
@@ -36,6 +38,7 @@ func samples(random *rand.Rand, allow []netip.Prefix) (out []netip.Addr) {
 			out = append(out, s.from, s.to, s.from.Prev(), s.to.Next())
 		}
 	}
+
 	for range 20000 {
 		var four [4]byte
 		var six [16]byte
@@ -46,6 +49,7 @@ func samples(random *rand.Rand, allow []netip.Prefix) (out []netip.Addr) {
 		if random.IntN(2) == 0 {
 			six[0] = 0x20
 		}
+
 		out = append(out, netip.AddrFrom4(four), netip.AddrFrom16(six))
 		for _, outer := range []netip.Prefix{nat64, sixToFour} {
 			b := outer.Addr().As16()
@@ -53,6 +57,7 @@ func samples(random *rand.Rand, allow []netip.Prefix) (out []netip.Addr) {
 			out = append(out, netip.AddrFrom16(b))
 		}
 	}
+
 	// Leave out IPv4-mapped addresses, which Squid treats as plain IPv4 addresses.
 	return slices.DeleteFunc(out, func(a netip.Addr) bool { return !a.IsValid() || a.Is4In6() })
 }
@@ -86,11 +91,17 @@ func TestForSquid(t *testing.T) {
 		want     []string
 	}{
 		{"networks stay networks", prefixes("10.0.0.0/8", "fd00::/8"), []string{"10.0.0.0/8", "fd00::/8"}},
-		{"of two that overlap Squid would drop one", prefixes("10.1.0.0/16", "10.0.0.0/8", "11.0.0.0/8"), []string{"10.0.0.0/7"}},
+		{
+			"of two that overlap Squid would drop one",
+			prefixes("10.1.0.0/16", "10.0.0.0/8", "11.0.0.0/8"), []string{"10.0.0.0/7"},
+		},
 		{"0.0.0.0 is :: for Squid", prefixes("0.0.0.0/1"), []string{"0.0.0.1-127.255.255.255"}},
 		{"255.255.255.255 is IPv6's last", prefixes("128.0.0.0/1"), []string{"128.0.0.0-255.255.255.254"}},
 		{"nothing is left", prefixes("0.0.0.0/32"), nil},
-		{"mapped addresses are all of IPv4 for Squid", prefixes("::/8"), []string{"::-::fffe:ffff:ffff", "::1:0:0:0-ff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"}},
+		{
+			"mapped addresses are all of IPv4 for Squid", prefixes("::/8"),
+			[]string{"::-::fffe:ffff:ffff", "::1:0:0:0-ff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"},
+		},
 	} {
 		if got := forSquid(clientSpans(tc.networks)); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: %v: got %v, want %v", tc.reason, tc.networks, got, tc.want)

@@ -15,11 +15,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// quotaText appears in the message when the ResourceQuota admission plugin rejects a request. Nothing else distinguishes that
-// rejection from other 403 responses, so this is the only place where the provider inspects an error message.
+// quotaText appears in the message when the ResourceQuota admission plugin rejects a request.
+// Nothing else distinguishes that rejection from other 403 responses, so this is the only place
+// where the provider inspects an error message.
 const quotaText = "exceeded quota"
 
-// verdict is the classification of a failed request: its error class, an optional reason, and the delay before a retry.
+// verdict is the classification of a failed request: its error class, an optional reason, and the
+// delay before a retry.
 type verdict struct {
 	class  error
 	reason string
@@ -41,9 +43,10 @@ type verdict struct {
 //
 // * The same applies to watch.
 //
-// A 403 on a creation affects only that Proxy, whether it comes from RBAC or from a webhook. A 403 on a read means that the
-// operator itself is denied. Callers handle a 404 for the requested Pod or Secret themselves, so a 404 that gets here is about
-// something else. On a creation it means that the namespace is missing.
+// A 403 on a creation affects only that Proxy, whether it comes from RBAC or from a webhook. A 403
+// on a read means that the operator itself is denied. Callers handle a 404 for the requested Pod or
+// Secret themselves, so a 404 that gets here is about something else. On a creation it means that
+// the namespace is missing.
 func classify(err error) verdict {
 	var call *callError
 	v := verb("")
@@ -53,6 +56,7 @@ func classify(err error) verdict {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return verdict{class: provider.ErrTransient}
 	}
+
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) {
 		if _, ok := errors.AsType[*url.Error](err); ok {
@@ -60,6 +64,7 @@ func classify(err error) verdict {
 		}
 		return verdict{class: provider.ErrTransient}
 	}
+
 	switch code := int(status.Status().Code); {
 	case code == http.StatusUnauthorized:
 		return verdict{class: provider.ErrDenied}
@@ -86,8 +91,8 @@ func (p *Provider) fail(op, id string, err error) *provider.Error {
 
 func said(err error) error { return message.Wrap(err.Error(), err) }
 
-// absent reports whether err is a 404 for exactly this object. Any other 404, such as for the namespace or from an HTTP gateway
-// that does not know the path, says nothing about whether the object exists.
+// absent reports whether err is a 404 for exactly this object. Any other 404, such as for the namespace
+// or from an HTTP gateway that does not know the path, says nothing about whether the object exists.
 func absent(err error, resource string, at place) bool {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) {
@@ -98,7 +103,8 @@ func absent(err error, resource string, at place) bool {
 		s.Details != nil && s.Details.Kind == resource && s.Details.Name == at.name
 }
 
-// refusedForGood reports whether the API server definitely rejected the request, that is, with a 4xx status other than 408 and 429.
+// refusedForGood reports whether the API server definitely rejected the request, that is, with a
+// 4xx status other than 408 and 429.
 func refusedForGood(err error) bool {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) {
@@ -108,8 +114,9 @@ func refusedForGood(err error) bool {
 	return code >= 400 && code < 500 && code != http.StatusRequestTimeout && code != http.StatusTooManyRequests
 }
 
-// waiting maps the reason of a container's Waiting state to an error class, or to nil if the reason is not a failure. A failed
-// image pull is transient whatever the registry said, because the next pull may work. An invalid image name is permanent.
+// waiting maps the reason of a container's Waiting state to an error class, or to nil if the reason
+// is not a failure. A failed image pull is transient whatever the registry said, because the next
+// pull may work. An invalid image name is permanent.
 func waiting(reason string) (class error) {
 	switch reason {
 	case "InvalidImageName", "ErrImageNeverPull":

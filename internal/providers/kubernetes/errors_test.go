@@ -18,7 +18,9 @@ import (
 )
 
 func status(code int32, reason metav1.StatusReason, message string) error {
-	return &apierrors.StatusError{ErrStatus: metav1.Status{Status: metav1.StatusFailure, Code: code, Reason: reason, Message: message}}
+	return &apierrors.StatusError{
+		ErrStatus: metav1.Status{Status: metav1.StatusFailure, Code: code, Reason: reason, Message: message},
+	}
 }
 
 func TestClassify(t *testing.T) {
@@ -34,34 +36,87 @@ func TestClassify(t *testing.T) {
 		why       string
 		retrySecs int
 	}{
-		{"quota", verbCreate, status(forbidden, "Forbidden", `pods "p" is forbidden: exceeded quota: compute, requested: pods=1, used: pods=1, limited: pods=1`), provider.ErrQuotaExceeded, "", 0},
-		{"RBAC on a creation is this Proxy's", verbCreate, status(forbidden, "Forbidden", `pods is forbidden: User "u" cannot create resource "pods" in API group "" in the namespace "n"`), provider.ErrPermanent, "", 0},
-		{"a webhook's denial", verbCreate, status(forbidden, "Forbidden", `admission webhook "w" denied the request: no`), provider.ErrPermanent, "", 0},
-		{"Pod security", verbCreate, status(forbidden, "Forbidden", `pods "p" is forbidden: violates PodSecurity "restricted:latest"`), provider.ErrPermanent, "", 0},
-		{"a quota that wants limits is not exceeded", verbCreate, status(forbidden, "Forbidden", `pods "p" is forbidden: failed quota: compute: must specify limits.cpu`), provider.ErrPermanent, "", 0},
-		{"a namespace that ends", verbCreate, status(forbidden, "Forbidden", `pods "p" is forbidden: unable to create new content in namespace n because it is being terminated`), provider.ErrPermanent, "", 0},
+		{
+			"quota", verbCreate,
+			status(forbidden, "Forbidden",
+				`pods "p" is forbidden: exceeded quota: compute, requested: pods=1, used: pods=1, limited: pods=1`),
+			provider.ErrQuotaExceeded, "", 0,
+		},
+		{
+			"RBAC on a creation is this Proxy's", verbCreate,
+			status(forbidden, "Forbidden",
+				`pods is forbidden: User "u" cannot create resource "pods" in API group "" in the namespace "n"`),
+			provider.ErrPermanent, "", 0,
+		},
+		{
+			"a webhook's denial", verbCreate,
+			status(forbidden, "Forbidden", `admission webhook "w" denied the request: no`),
+			provider.ErrPermanent, "", 0,
+		},
+		{
+			"Pod security", verbCreate,
+			status(forbidden, "Forbidden", `pods "p" is forbidden: violates PodSecurity "restricted:latest"`),
+			provider.ErrPermanent, "", 0,
+		},
+		{
+			"a quota that wants limits is not exceeded", verbCreate,
+			status(forbidden, "Forbidden", `pods "p" is forbidden: failed quota: compute: must specify limits.cpu`),
+			provider.ErrPermanent, "", 0,
+		},
+		{
+			"a namespace that ends", verbCreate,
+			status(forbidden, "Forbidden",
+				`pods "p" is forbidden: unable to create new content in namespace n because it is being terminated`),
+			provider.ErrPermanent, "", 0,
+		},
 		{"RBAC on a read is the operator's", verbGet, status(forbidden, "Forbidden", "no"), provider.ErrDenied, "", 0},
 		{"RBAC on a list", verbList, status(forbidden, "Forbidden", "no"), provider.ErrDenied, "", 0},
-		{"a text decides about creations alone", verbList, status(forbidden, "Forbidden", "exceeded quota"), provider.ErrDenied, "", 0},
-		{"a removal refused", verbDelete, status(forbidden, "Forbidden", "exceeded quota"), provider.ErrPermanent, "", 0},
+		{
+			"a text decides about creations alone", verbList,
+			status(forbidden, "Forbidden", "exceeded quota"), provider.ErrDenied, "", 0,
+		},
+		{
+			"a removal refused", verbDelete,
+			status(forbidden, "Forbidden", "exceeded quota"), provider.ErrPermanent, "", 0,
+		},
 		{"a change refused", verbUpdate, status(forbidden, "Forbidden", "no"), provider.ErrPermanent, "", 0},
 		{"401 on a creation", verbCreate, apierrors.NewUnauthorized("no"), provider.ErrDenied, "", 0},
 		{"401 on a read", verbGet, apierrors.NewUnauthorized("no"), provider.ErrDenied, "", 0},
-		{"no such namespace", verbCreate, apierrors.NewNotFound(schema.GroupResource{Resource: "namespaces"}, "n"), provider.ErrPermanent, "", 0},
-		{"a 404 that is about nothing", verbGet, status(http.StatusNotFound, "NotFound", "the server could not find the requested resource"), provider.ErrTransient, "", 0},
-		{"somebody was faster", verbUpdate, apierrors.NewConflict(podsResource, "p", errors.New("modified")), provider.ErrTransient, "", 0},
+		{
+			"no such namespace", verbCreate,
+			apierrors.NewNotFound(schema.GroupResource{Resource: "namespaces"}, "n"),
+			provider.ErrPermanent, "", 0,
+		},
+		{
+			"a 404 that is about nothing", verbGet,
+			status(http.StatusNotFound, "NotFound", "the server could not find the requested resource"),
+			provider.ErrTransient, "", 0,
+		},
+		{
+			"somebody was faster", verbUpdate,
+			apierrors.NewConflict(podsResource, "p", errors.New("modified")), provider.ErrTransient, "", 0,
+		},
 		{"a list that took too long", verbList, apierrors.NewResourceExpired("too old"), provider.ErrTransient, "", 0},
-		{"invalid", verbCreate, apierrors.NewInvalid(schema.GroupKind{Kind: "Pod"}, "p", nil), provider.ErrPermanent, "", 0},
+		{
+			"invalid", verbCreate, apierrors.NewInvalid(schema.GroupKind{Kind: "Pod"}, "p", nil),
+			provider.ErrPermanent, "", 0,
+		},
 		{"a bad request", verbCreate, apierrors.NewBadRequest("no"), provider.ErrPermanent, "", 0},
 		{"too large", verbCreate, apierrors.NewRequestEntityTooLargeError("no"), provider.ErrPermanent, "", 0},
 		{"throttled", verbGet, throttled, provider.ErrTransient, "", 7},
 		{"throttled on a creation", verbCreate, throttled, provider.ErrTransient, "", 7},
-		{"the server's own time-out", verbCreate, apierrors.NewServerTimeout(podsResource, "create", 3), provider.ErrTransient, "", 3},
+		{
+			"the server's own time-out", verbCreate,
+			apierrors.NewServerTimeout(podsResource, "create", 3), provider.ErrTransient, "", 3,
+		},
 		{"a time-out", verbCreate, apierrors.NewTimeoutError("no", 0), provider.ErrTransient, "", 0},
 		{"an internal error", verbCreate, apierrors.NewInternalError(errors.New("etcd")), provider.ErrTransient, "", 0},
 		{"unavailable", verbGet, apierrors.NewServiceUnavailable("no"), provider.ErrTransient, "", 0},
 		{"no connection", verbGet, dial, provider.ErrTransient, provider.ReasonUnreachable, 0},
-		{"cancelled", verbGet, &url.Error{Op: "Get", URL: "https://api/", Err: context.Canceled}, provider.ErrTransient, "", 0},
+		{
+			"cancelled", verbGet, &url.Error{Op: "Get", URL: "https://api/", Err: context.Canceled},
+			provider.ErrTransient, "", 0,
+		},
 		{"out of time", verbCreate, fmt.Errorf("x: %w", context.DeadlineExceeded), provider.ErrTransient, "", 0},
 		{"not from the API", verbCreate, errors.New("what"), provider.ErrTransient, "", 0},
 	} {

@@ -15,6 +15,7 @@ func NewOn(opts provider.Options, cluster *rest.Config) (*Provider, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := newProvider(opts, c, cluster)
 	if err == nil {
 		p.pageSize = 3

@@ -29,25 +29,31 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
-	// Missing objects confirm absence only once no pending Create can still take effect. Read the clock before the objects, so that
-	// a Create that completes between the two reads is not reported as ErrNotFound.
+
+	// Missing objects confirm absence only once no pending Create can still take effect. Read the
+	// clock before the objects, so that a Create that completes between the two reads is not
+	// reported as ErrNotFound.
 	passed := p.window.Passed(ref)
 	pod, err := p.lookPod(ctx, at)
 	if err != nil {
 		return nil, p.fail(op, ref.ID, err)
 	}
+
 	var strange error
 	if pod != nil {
 		if strange = p.owner.Foreign(marksOf(&pod.ObjectMeta), ref.UID); strange == nil {
 			return p.ofPod(pod), nil
 		}
 	}
+
 	secret, err := p.lookSecret(ctx, at)
 	if err != nil {
 		return nil, p.fail(op, ref.ID, err)
 	}
+
 	if secret != nil {
 		m := marksOf(&secret.ObjectMeta)
 		notOurs := p.owner.Foreign(m, ref.UID)
@@ -55,8 +61,8 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		case notOurs != nil && strange == nil:
 			strange = notOurs
 		case notOurs == nil && strange == nil && !passed && m.Attempt == ref.Attempt:
-			// Only the Secret exists, so Create was interrupted or is still running. Report the instance as not visible yet,
-			// because a repeated Create will add the Pod.
+			// Only the Secret exists, so Create was interrupted or is still running. Report the
+			// instance as not visible yet, because a repeated Create will add the Pod.
 			return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: nothingYet}, nil
 		case notOurs == nil:
 			inst := describe(&secret.ObjectMeta)
@@ -64,6 +70,7 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 			return &inst, nil
 		}
 	}
+
 	if strange != nil {
 		e := provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, strange)
 		if !passed {
@@ -71,6 +78,7 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		}
 		return nil, e
 	}
+
 	if !passed {
 		return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: nothingYet}, nil
 	}

@@ -25,8 +25,8 @@ import (
 func TestConforms(t *testing.T) {
 	tier.Standard(t)
 	skipped := []string{
-		// These rules need a quota error after the Pod was accepted, which Kubernetes never returns. TestStates covers other late
-		// failures.
+		// These rules need a quota error after the Pod was accepted, which Kubernetes never
+		// returns. TestStates covers other late failures.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
 	}
 	providertest.Run(providertest.Skipping(t, skipped...), conformanceEnv)
@@ -57,13 +57,16 @@ func (w *world) conformance() *providertest.Env {
 			bad("cloudInit", "", func(r *provider.CreateRequest) { r.CloudInit = "#cloud-config" }),
 			bad("spec.auth", "", func(r *provider.CreateRequest) { r.Credentials = nil }),
 		},
-		ForeignIDs:   []string{"elsewhere/" + provider.NameFromUID("x")},
-		MalformedIDs: []string{w.namespace + "/", w.namespace + "/proxy-UPPER", "/" + provider.NameFromUID("x"), w.namespace + "/other"},
-		Window:       w.window,
-		Wait:         w.wait,
-		Leftovers:    w.leftovers,
-		Many:         8,
-		NoCloudInit:  true,
+		ForeignIDs: []string{"elsewhere/" + provider.NameFromUID("x")},
+		MalformedIDs: []string{
+			w.namespace + "/", w.namespace + "/proxy-UPPER",
+			"/" + provider.NameFromUID("x"), w.namespace + "/other",
+		},
+		Window:      w.window,
+		Wait:        w.wait,
+		Leftovers:   w.leftovers,
+		Many:        8,
+		NoCloudInit: true,
 
 		Advance:    w.advance,
 		HoldBoot:   w.holdBoot,
@@ -76,12 +79,15 @@ func (w *world) conformance() *providertest.Env {
 		ShowLate:   func(d time.Duration) { w.wire.delay(on(http.MethodPost, "pods"), d, true) },
 		Place:      w.place,
 		Terminate: func(id string) {
-			w.status(nameIn(id), corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted", Message: "The node was low on resource: memory."})
+			w.status(nameIn(id), corev1.PodStatus{
+				Phase: corev1.PodFailed, Reason: "Evicted", Message: "The node was low on resource: memory.",
+			})
 		},
 		Confuse: func(id string) { w.status(nameIn(id), corev1.PodStatus{Phase: corev1.PodUnknown}) },
 		Vanish: func(id string) {
 			w.remove(nameIn(id), w.pod(id).UID)
-			w.tolerate(w.kube.CoreV1().Secrets(w.namespace).Delete(context.Background(), nameIn(id), metav1.DeleteOptions{}))
+			w.tolerate(w.kube.CoreV1().Secrets(w.namespace).Delete(context.Background(),
+				nameIn(id), metav1.DeleteOptions{}))
 		},
 		LoseMain: func(id string) { w.remove(nameIn(id), w.pod(id).UID) },
 		BreakScope: func(string) func() {
@@ -93,17 +99,21 @@ func (w *world) conformance() *providertest.Env {
 		ExhaustQuota: w.exhaustQuota,
 		Throttle: func(d time.Duration) func() {
 			header := http.Header{"Retry-After": {strconv.Itoa(int(d.Seconds()))}}
-			return w.wire.add(&fault{match: always, do: refuse(http.StatusTooManyRequests, "", "too many requests", header)})
+			return w.wire.add(&fault{
+				match: always, do: refuse(http.StatusTooManyRequests, "", "too many requests", header),
+			})
 		},
 		Deny: func() func() {
-			return w.wire.add(&fault{match: always, do: refuse(http.StatusUnauthorized, "Unauthorized", "Unauthorized", nil)})
+			return w.wire.add(&fault{
+				match: always, do: refuse(http.StatusUnauthorized, "Unauthorized", "Unauthorized", nil),
+			})
 		},
 		CredentialRevision: w.acceptedRevision,
 	}
 }
 
-// conforming wraps the provider for the conformance suite. It derives a different password from each credentials revision, because
-// a new revision implies new credentials.
+// conforming wraps the provider for the conformance suite. It derives a different password from
+// each credentials revision, because a new revision implies new credentials.
 type conforming struct{ *kubernetes.Provider }
 
 func revised(c provider.Credentials) provider.Credentials {
@@ -152,13 +162,17 @@ func (w *world) leftovers(ctx context.Context) (left []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, p := range pods.Items {
-		left = append(left, fmt.Sprintf("%s/%s Pod %s %s deleting %v", p.Namespace, p.Name, p.UID, p.Status.Phase, p.DeletionTimestamp))
+		left = append(left,
+			fmt.Sprintf("%s/%s Pod %s %s deleting %v", p.Namespace, p.Name, p.UID, p.Status.Phase, p.DeletionTimestamp))
 	}
+
 	secrets, err := w.kube.CoreV1().Secrets(w.namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range secrets.Items {
 		left = append(left, fmt.Sprintf("%s/%s Secret %s", s.Namespace, s.Name, s.UID))
 	}
@@ -172,8 +186,10 @@ func (w *world) place(id string) func() bool {
 	must(w.t, err)
 	return func() bool {
 		now, err := w.kube.CoreV1().Pods(w.namespace).Get(context.Background(), placed.Name, metav1.GetOptions{})
-		// On a real cluster the scheduler may have updated the Pod, so the resourceVersion is not compared there.
-		return err == nil && now.UID == placed.UID && now.DeletionTimestamp == nil && reflect.DeepEqual(now.Labels, placed.Labels) &&
+		// On a real cluster the scheduler may have updated the Pod, so the resourceVersion is not
+		// compared there.
+		return err == nil && now.UID == placed.UID && now.DeletionTimestamp == nil &&
+			reflect.DeepEqual(now.Labels, placed.Labels) &&
 			len(now.Annotations) == 0 && (live.kubeconfig != "" || now.ResourceVersion == placed.ResourceVersion)
 	}
 }
@@ -184,7 +200,10 @@ func bare(name string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: corev1.PodSpec{
-			SecurityContext: &corev1.PodSecurityContext{RunAsNonRoot: &yes, SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
+			SecurityContext: &corev1.PodSecurityContext{
+				RunAsNonRoot:   &yes,
+				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+			},
 			Containers: []corev1.Container{{Name: "c", Image: "example.com/c", SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: &no, Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			}}},
@@ -192,7 +211,8 @@ func bare(name string) *corev1.Pod {
 	}
 }
 
-// exhaustQuota creates a ResourceQuota that allows no Pods, with the status that the controller manager would write.
+// exhaustQuota creates a ResourceQuota that allows no Pods, with the status that the controller
+// manager would write.
 func (w *world) exhaustQuota() (restore func()) {
 	api := w.kube.CoreV1().ResourceQuotas(w.namespace)
 	none := corev1.ResourceList{corev1.ResourcePods: resource.MustParse("0")}
@@ -204,6 +224,7 @@ func (w *world) exhaustQuota() (restore func()) {
 		_, err = api.UpdateStatus(context.Background(), q, metav1.UpdateOptions{})
 		must(w.t, err)
 	}
+
 	w.until(func(err error) bool { return err != nil && strings.Contains(err.Error(), "exceeded quota") })
 	return func() {
 		must(w.t, api.Delete(context.Background(), q.Name, metav1.DeleteOptions{}))
@@ -216,7 +237,9 @@ func (w *world) until(want func(error) bool) {
 	w.t.Helper()
 	var last error
 	for range 1000 {
-		_, last = w.kube.CoreV1().Pods(w.namespace).Create(context.Background(), bare("probe"), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		_, last = w.kube.CoreV1().Pods(w.namespace).Create(context.Background(), bare("probe"), metav1.CreateOptions{
+			DryRun: []string{metav1.DryRunAll},
+		})
 		if want(last) {
 			return
 		}

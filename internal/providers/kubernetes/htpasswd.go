@@ -13,29 +13,32 @@ import (
 const (
 	// maxPassword is the maximum password length in bytes. bcrypt ignores anything beyond it.
 	maxPassword = 72
-	// maxUser limits the user name, in bytes, so that a line stays well below the 8 KiB that basic_ncsa_auth reads, even after
-	// Squid has escaped it.
+	// maxUser limits the user name, in bytes, so that a line stays well below the 8 KiB that
+	// basic_ncsa_auth reads, even after Squid has escaped it.
 	maxUser = 1024
 )
 
-// htpasswd returns the line for the password file of basic_ncsa_auth. That helper accepts the crypt(3) hashes, which on Debian and
-// Ubuntu are those of libxcrypt. Of these, bcrypt is the slowest to brute-force that a maintained Go library can produce.
+// htpasswd returns the line for the password file of basic_ncsa_auth. That helper accepts the
+// crypt(3) hashes, which on Debian and Ubuntu are those of libxcrypt. Of these, bcrypt is the
+// slowest to brute-force that a maintained Go library can produce.
 func htpasswd(c provider.Credentials) ([]byte, error) {
 	hash, err := bcrypt.GenerateFromPassword([]byte(c.Password), bcrypt.DefaultCost)
 	if err != nil {
 		return nil, errors.New("spec.auth: the password cannot be hashed")
 	}
-	// The Go library writes the prefix $2a$, for which crypt(3) applies countermeasures against an old bug with non-ASCII
-	// characters in other implementations. $2b$ selects the unmodified algorithm, which is what the library computes.
+	// The Go library writes the prefix $2a$, for which crypt(3) applies countermeasures against an
+	// old bug with non-ASCII characters in other implementations. $2b$ selects the unmodified
+	// algorithm, which is what the library computes.
 	return []byte(c.Username + ":$2b$" + strings.TrimPrefix(string(hash), "$2a$") + "\n"), nil
 }
 
-// checkCredentials rejects credentials that basic_ncsa_auth would not accept, because a running proxy would silently keep the old
-// credentials. The errors contain neither the user name nor the password.
+// checkCredentials rejects credentials that basic_ncsa_auth would not accept, because a running proxy
+// would silently keep the old credentials. The errors contain neither the user name nor the password.
 func checkCredentials(c provider.Credentials) error {
 	if err := c.Check(); err != nil {
 		return err
 	}
+
 	switch {
 	case c.Username[0] == '#' || c.Username[0] == ' ':
 		return errors.New("spec.auth: the user name begins with '#' or a space, which Squid reads as a comment")

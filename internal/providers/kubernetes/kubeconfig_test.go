@@ -19,7 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 )
 
-// tenant is a fake API server of a remote cluster that accepts one token at a time, together with a kubeconfig file for it.
+// tenant is a fake API server of a remote cluster that accepts one token at a time, together with a
+// kubeconfig file for it.
 type tenant struct {
 	t      *testing.T
 	server *httptest.Server
@@ -50,6 +51,7 @@ func (x *tenant) serve(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"Unauthorized","reason":"Unauthorized","code":401}`)
 		return
 	}
+
 	kind := "PodList"
 	if strings.HasSuffix(r.URL.Path, "/secrets") {
 		kind = "SecretList"
@@ -91,6 +93,7 @@ func (x *tenant) provider(config string) *kubernetes.Provider {
 	if err != nil {
 		x.t.Fatal(err)
 	}
+
 	p, err := kubernetes.New(x.t.Context(), provider.Options{
 		Name: "tenant", Block: block, Owner: provider.Owner{Installation: "i", Cluster: "c"},
 		Window: provider.Window{Clock: clocks.RealClock{}, CallTimeout: 10 * time.Second},
@@ -173,6 +176,7 @@ func TestATokenFileIsReadByTheLibrary(t *testing.T) {
 	if err := os.WriteFile(token, []byte("token-1"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	x.text(strings.Replace(kubeconfigOf(x.server.URL, "T"), `token: "T"`, fmt.Sprintf("tokenFile: %q", token), 1))
 	p := x.provider("")
 	t.Cleanup(func() { _ = p.Close() })

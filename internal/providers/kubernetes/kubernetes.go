@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// visibility is how long a create request may still take effect after the call has ended. etcd abandons a write after 5 s plus two
-// election timeouts of 1 s each, even if the caller has given up earlier.
+// visibility is how long a create request may still take effect after the call has ended. etcd abandons
+// a write after 5 s plus two election timeouts of 1 s each, even if the caller has given up earlier.
 const visibility = 10 * time.Second
 
 var instanceName = regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
@@ -30,7 +30,8 @@ type Provider struct {
 	api    *api
 	owner  provider.Owner
 	window provider.Window
-	// squid holds the Squid settings that all Pods share. The port and authentication are added for each request.
+	// squid holds the Squid settings that all Pods share. The port and authentication are added for
+	// each request.
 	squid squidSettings
 	// pageSize is the number of objects per page of a list, which limits how many are in memory at once.
 	pageSize int64
@@ -44,12 +45,14 @@ var (
 	_ io.Closer                  = (*Provider)(nil)
 )
 
-// New returns a Kubernetes provider for the configuration in opts. It does not connect to the API server.
+// New returns a Kubernetes provider for the configuration in opts. It does not connect to the API
+// server.
 func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 	c, err := decode(opts.Block)
 	if err != nil {
 		return nil, err
 	}
+
 	cluster, err := clusterConfig(c.Kubeconfig)
 	if err != nil {
 		return nil, opts.Block.Errorf("kubeconfig", "%v", err)
@@ -63,19 +66,25 @@ func newProvider(opts provider.Options, c Config, cluster *rest.Config) (*Provid
 			return nil, opts.Block.Errorf("", "installation or cluster ID %q is not a valid label value", value)
 		}
 	}
+
 	a, err := newAPI(cluster, c.Kubeconfig)
 	if err != nil {
 		return nil, opts.Block.Errorf("kubeconfig", "%v", err)
 	}
+
 	w := opts.Window
 	w.Visibility = visibility
 	return &Provider{
 		name: opts.Name, config: c, api: a, owner: opts.Owner, window: w, pageSize: pageSize,
-		squid: squidSettings{clients: clientSpans(c.AllowClients), refused: refusedDestinations(clusterNetworks(c.ClusterCIDRs), c.AllowDestinations)},
+		squid: squidSettings{
+			clients: clientSpans(c.AllowClients),
+			refused: refusedDestinations(clusterNetworks(c.ClusterCIDRs), c.AllowDestinations),
+		},
 	}, nil
 }
 
-// clusterConfig loads the kubeconfig at path or, if path is empty, the client configuration for the operator's own cluster.
+// clusterConfig loads the kubeconfig at path or, if path is empty, the client configuration for the
+// operator's own cluster.
 func clusterConfig(path string) (*rest.Config, error) {
 	if path != "" {
 		return clientcmd.BuildConfigFromFlags("", path)
@@ -121,13 +130,14 @@ func (p *Provider) inScope(namespace string) bool {
 	return len(p.config.Namespaces) == 0 || slices.Contains(p.config.Namespaces, namespace)
 }
 
-// placeOf parses an instance ID. For a malformed ID or a namespace that is not configured, it returns ErrPermanent with reason
-// ScopeMismatch.
+// placeOf parses an instance ID. For a malformed ID or a namespace that is not configured, it
+// returns ErrPermanent with reason ScopeMismatch.
 func (p *Provider) placeOf(op, id string) (place, error) {
 	mismatch := func(format string, args ...any) (place, error) {
 		return place{}, provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...)).
 			WithReason(provider.ReasonScopeMismatch)
 	}
+
 	namespace, name, _ := strings.Cut(id, "/")
 	switch {
 	case len(validation.IsDNS1123Label(namespace)) > 0 || !instanceName.MatchString(name):

@@ -15,8 +15,9 @@ import (
 // pageSize keeps a page of Pods at a few MiB.
 const pageSize = 500
 
-// ListByTag lists the Pods and Secrets with this installation's ownership labels in every configured namespace. Namespaces that
-// cannot be read are reported in Listing.Unread. If no namespace can be read, it returns an error.
+// ListByTag lists the Pods and Secrets with this installation's ownership labels in every
+// configured namespace. Namespaces that cannot be read are reported in Listing.Unread. If no
+// namespace can be read, it returns an error.
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)
@@ -26,6 +27,7 @@ func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
+
 	var out provider.Listing
 	var first error
 	scopes := p.scopes()
@@ -35,11 +37,13 @@ func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 			out.Instances = append(out.Instances, found...)
 			continue
 		}
+
 		if first == nil {
 			first = err
 		}
 		out.Unread = append(out.Unread, namespace)
 	}
+
 	if len(out.Unread) == len(scopes) {
 		return provider.Listing{}, p.fail("list", "", first)
 	}
@@ -57,8 +61,8 @@ func (p *Provider) scopes() []string {
 	return []string{metav1.NamespaceAll}
 }
 
-// listIn lists the instances in one namespace. It reads Secrets before Pods, so that an instance that is created during the listing
-// appears with its Pod and not as a leftover Secret.
+// listIn lists the instances in one namespace. It reads Secrets before Pods, so that an instance
+// that is created during the listing appears with its Pod and not as a leftover Secret.
 func (p *Provider) listIn(ctx context.Context, namespace string) ([]provider.Instance, error) {
 	found := map[string]provider.Instance{}
 	for next := ""; ; {
@@ -66,29 +70,35 @@ func (p *Provider) listIn(ctx context.Context, namespace string) ([]provider.Ins
 		if err := p.api.list(ctx, secrets, namespace, p.page(next), page); err != nil {
 			return nil, err
 		}
+
 		for i := range page.Items {
 			if inst := p.rest(&page.Items[i].ObjectMeta); p.listed(inst) {
 				found[inst.ID] = inst
 			}
 		}
+
 		if next = page.Continue; next == "" {
 			break
 		}
 	}
+
 	for next := ""; ; {
 		page := &corev1.PodList{}
 		if err := p.api.list(ctx, pods, namespace, p.page(next), page); err != nil {
 			return nil, err
 		}
+
 		for i := range page.Items {
 			if inst := p.ofPod(&page.Items[i]); p.listed(*inst) {
 				found[inst.ID] = *inst
 			}
 		}
+
 		if next = page.Continue; next == "" {
 			break
 		}
 	}
+
 	out := make([]provider.Instance, 0, len(found))
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		out = append(out, found[id])
@@ -106,11 +116,12 @@ func (p *Provider) listed(inst provider.Instance) bool {
 	return err == nil && p.owner.Owns(inst.Marks)
 }
 
-// rest describes an instance for which a list found only the Secret. If the Secret is new, the Pod may not have been created yet.
-// If the Secret is old, the Pod is gone.
+// rest describes an instance for which a list found only the Secret. If the Secret is new, the Pod
+// may not have been created yet. If the Secret is old, the Pod is gone.
 func (p *Provider) rest(o *metav1.ObjectMeta) provider.Instance {
 	inst := describe(o)
-	// Once the Secret is older than the longest time that a Create can take, a missing Pod will never appear.
+	// Once the Secret is older than the longest time that a Create can take, a missing Pod will
+	// never appear.
 	if age := (provider.Ref{RequestedAt: o.CreationTimestamp.Time}); p.window.Passed(age) {
 		inst.State, inst.Message = ofRest(o), podGone
 	} else {

@@ -22,8 +22,8 @@ type call struct{ provider, op, id string }
 
 type callKey struct{}
 
-// calling returns a context that identifies one provider call. It leaves the context's logger unchanged, because other code logs
-// with it too. The function logger adds the call's fields instead.
+// calling returns a context that identifies one provider call. It leaves the context's logger unchanged,
+// because other code logs with it too. The function logger adds the call's fields instead.
 func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 	return context.WithValue(ctx, callKey{}, call{p.name, op, id})
 }
@@ -35,6 +35,7 @@ func logger(ctx context.Context) logr.Logger {
 	if !ok {
 		return log
 	}
+
 	log = log.WithValues("provider", c.provider, "op", c.op)
 	if c.id != "" {
 		log = log.WithValues("id", c.id)
@@ -42,10 +43,12 @@ func logger(ctx context.Context) logr.Logger {
 	return log
 }
 
-// detailed reports whether V(2) logging is enabled, so that callers can skip building log lines that would be discarded.
+// detailed reports whether V(2) logging is enabled, so that callers can skip building log lines
+// that would be discarded.
 func detailed(ctx context.Context) bool { return logf.FromContext(ctx).V(2).Enabled() }
 
-// done logs the result of a request to the API server, and wraps a non-nil err with the request's verb, resource and name.
+// done logs the result of a request to the API server, and wraps a non-nil err with the request's
+// verb, resource and name.
 func done(ctx context.Context, v verb, resource, name string, err error) error {
 	if err != nil {
 		err = &callError{v, resource, name, err}
@@ -63,8 +66,8 @@ func done(ctx context.Context, v verb, resource, name string, err error) error {
 	return err
 }
 
-// classOf returns the name of a failed request's error class, for the log. The provider call that made the request may return a
-// different class.
+// classOf returns the name of a failed request's error class, for the log. The provider call that
+// made the request may return a different class.
 func classOf(err error) string {
 	return provider.ClassName(&provider.Error{Class: classify(err).class, Err: err})
 }

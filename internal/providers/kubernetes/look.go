@@ -11,13 +11,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// parts holds the Pod and the Secret that exist under an instance's name. A field is nil if its object does not exist.
+// parts holds the Pod and the Secret that exist under an instance's name. A field is nil if its
+// object does not exist.
 type parts struct {
 	pod    *corev1.Pod
 	secret *corev1.Secret
 }
 
-// look reads the Pod and the Secret directly from the API server. A 404 for either object is not an error.
+// look reads the Pod and the Secret directly from the API server. A 404 for either object is not an
+// error.
 func (p *Provider) look(ctx context.Context, at place) (parts, error) {
 	pod, err := p.lookPod(ctx, at)
 	if err != nil {
@@ -64,7 +66,8 @@ func (s parts) metas() (out []*metav1.ObjectMeta) {
 
 func (s parts) empty() bool { return s.pod == nil && s.secret == nil }
 
-// foreign returns an error if any of the existing objects does not belong to this installation and to the Proxy with this UID.
+// foreign returns an error if any of the existing objects does not belong to this installation and
+// to the Proxy with this UID.
 func (p *Provider) foreign(s parts, uid string) error {
 	for _, o := range s.metas() {
 		if err := p.owner.Foreign(marksOf(o), uid); err != nil {
@@ -74,19 +77,23 @@ func (p *Provider) foreign(s parts, uid string) error {
 	return nil
 }
 
-// sameAttempt returns nil if all existing objects belong to the creation attempt in ref. It returns ErrConflict for another owner's
-// object, and ErrTransient for an object that is from another attempt or is being deleted.
+// sameAttempt returns nil if all existing objects belong to the creation attempt in ref. It returns
+// ErrConflict for another owner's object, and ErrTransient for an object that is from another
+// attempt or is being deleted.
 func (p *Provider) sameAttempt(op string, ref provider.Ref, s parts) error {
 	if err := p.foreign(s, ref.UID); err != nil {
 		return provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, err)
 	}
+
 	for _, o := range s.metas() {
 		switch m := marksOf(o); {
 		case m.Attempt != ref.Attempt:
 			return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID,
-				fmt.Errorf("the existing instance is from attempt %d, not %d", m.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
+				fmt.Errorf("the existing instance is from attempt %d, not %d",
+					m.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
 		case o.DeletionTimestamp != nil:
-			return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, errors.New("the existing instance is being deleted"))
+			return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID,
+				errors.New("the existing instance is being deleted"))
 		}
 	}
 	return nil

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// cluster returns the configuration of a real API server without nodes or controllers. world.kubelet simulates the kubelet.
+// cluster returns the configuration of a real API server without nodes or controllers.
+// world.kubelet simulates the kubelet.
 func cluster(t controlplane.T) *rest.Config { return controlplane.Config(t) }
 
 func TestMain(m *testing.M) {

@@ -15,9 +15,10 @@ const (
 	kindNamespace = "Namespace"
 )
 
-// needsNamespaceOwner reports whether a foreground deletion of the Pod's Proxy would delete the Pod before it is drained. Kubernetes'
-// garbage collector spares an object that has another owner, so the Pod's namespace becomes that owner. The Proxy stays the
-// controller, because kubectl drain and the cluster autoscaler do not evict a Pod that has none.
+// needsNamespaceOwner reports whether a foreground deletion of the Pod's Proxy would delete the Pod
+// before it is drained. Kubernetes' garbage collector spares an object that has another owner, so
+// the Pod's namespace becomes that owner. The Proxy stays the controller, because kubectl drain and
+// the cluster autoscaler do not evict a Pod that has none.
 func needsNamespaceOwner(pod *corev1.Pod) bool {
 	ownedBy := func(kind string) bool {
 		return slices.ContainsFunc(pod.OwnerReferences, func(o metav1.OwnerReference) bool { return o.Kind == kind })
@@ -33,8 +34,8 @@ func (a *api) namespaceOwner(ctx context.Context, name string) (metav1.OwnerRefe
 	return owner, done(ctx, verbGet, namespaces, name, err)
 }
 
-// setNamespaceOwner adds the second owner to a Pod that is about to be created. A failure does not stop the creation, because the
-// watcher adds the owner later.
+// setNamespaceOwner adds the second owner to a Pod that is about to be created. A failure does not
+// stop the creation, because the watcher adds the owner later.
 func (p *Provider) setNamespaceOwner(ctx context.Context, pod *corev1.Pod) {
 	if !needsNamespaceOwner(pod) {
 		return
@@ -50,19 +51,24 @@ func (p *Provider) patchNamespaceOwners(ctx context.Context, lacking map[place]t
 		if ctx.Err() != nil {
 			return
 		}
-		_ = p.patchNamespaceOwner(ctx, at, uid) // The failed request is logged, and the watcher's next list finds the Pod again.
+		// The failed request is logged, and the watcher's next list finds the Pod again.
+		_ = p.patchNamespaceOwner(ctx, at, uid)
 	}
 }
 
 func (p *Provider) patchNamespaceOwner(ctx context.Context, at place, uid types.UID) error {
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
+
 	owner, err := p.api.namespaceOwner(ctx, at.namespace)
 	if err != nil {
 		return err
 	}
+
 	// The UID makes the patch fail on a successor of the same name.
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": uid, "ownerReferences": []metav1.OwnerReference{owner}}})
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"uid": uid, "ownerReferences": []metav1.OwnerReference{owner}},
+	})
 	if err != nil {
 		return err
 	}

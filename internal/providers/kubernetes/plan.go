@@ -11,10 +11,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxMarks is the maximum total size, in bytes, of the ownership metadata that a request puts into annotations.
+// maxMarks is the maximum total size, in bytes, of the ownership metadata that a request puts into
+// annotations.
 const maxMarks = 4096
 
-// check returns ErrPermanent for a request that this provider can never satisfy. op and id identify the calling operation in the error.
+// check returns ErrPermanent for a request that this provider can never satisfy. op and id identify
+// the calling operation in the error.
 func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	permanent := func(format string, args ...any) *provider.Error {
 		return provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...))
@@ -28,11 +30,13 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	case req.UID == "" || invalidLabel(req.UID):
 		return permanent("UID %q: is not a valid label value", req.UID)
 	case len(req.Namespace)+len(req.ProxyName)+len(req.Spec) > maxMarks:
-		return permanent("ownership metadata has %d bytes, at most %d are allowed", len(req.Namespace)+len(req.ProxyName)+len(req.Spec), maxMarks)
+		return permanent("ownership metadata has %d bytes, at most %d are allowed",
+			len(req.Namespace)+len(req.ProxyName)+len(req.Spec), maxMarks)
 	case len(validation.IsDNS1123Label(req.Namespace)) > 0:
 		return permanent("namespace %q: is not a valid namespace name", req.Namespace)
 	case !p.inScope(p.planned(req).namespace):
-		return permanent("namespace %q: this provider creates Pods only in %s", req.Namespace, strings.Join(p.config.Namespaces, ", ")).
+		return permanent("namespace %q: this provider creates Pods only in %s",
+			req.Namespace, strings.Join(p.config.Namespaces, ", ")).
 			WithReason(provider.ReasonScopeMismatch)
 	case req.Port < 1 || req.Port > 65535:
 		return permanent("port %d: want 1 to 65535", req.Port)
@@ -49,6 +53,7 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	case !imageKnown:
 		return permanent("placement.image %q: not one of %s", place.Image, names(p.config.Images))
 	}
+
 	if req.Credentials != nil {
 		if err := checkCredentials(*req.Credentials); err != nil {
 			return permanent("%w", err)

@@ -18,14 +18,17 @@ const (
 	container = "squid"
 	portName  = "proxy"
 	runVolume = "run"
-	// authVolume is the volume with the credentials. A Pod has it if and only if its proxy requires authentication.
+	// authVolume is the volume with the credentials. A Pod has it if and only if its proxy requires
+	// authentication.
 	authVolume = "auth"
 	// proxyUser is the UID and GID of the user "proxy" on Debian and Ubuntu.
 	proxyUser = 13
 
-	// stopGrace is the Pod's termination grace period in seconds. It must exceed Squid's shutdown_lifetime of one second.
+	// stopGrace is the Pod's termination grace period in seconds. It must exceed Squid's
+	// shutdown_lifetime of one second.
 	stopGrace = 5
-	// unprivilegedPorts is the lowest port that a non-root process may bind, unless the Pod lowers it with a sysctl.
+	// unprivilegedPorts is the lowest port that a non-root process may bind, unless the Pod lowers
+	// it with a sysctl.
 	unprivilegedPorts = 1024
 )
 
@@ -33,11 +36,13 @@ const (
 func (p *Provider) meta(at place, req provider.CreateRequest, m provider.Marks) metav1.ObjectMeta {
 	o := metav1.ObjectMeta{Namespace: at.namespace, Name: at.name}
 	putMarks(&o, m)
-	// Set an owner only in the Proxy's own namespace and cluster. Elsewhere the garbage collector would not find the owner and
-	// would delete the object.
+
+	// Set an owner only in the Proxy's own namespace and cluster. Elsewhere the garbage collector
+	// would not find the owner and would delete the object.
 	if at.namespace == req.Namespace && p.config.Kubeconfig == "" {
 		o.OwnerReferences = []metav1.OwnerReference{{
-			APIVersion: v1alpha1.GroupVersion().String(), Kind: kindProxy, Name: req.ProxyName, UID: types.UID(req.UID), Controller: ptr.To(true),
+			APIVersion: v1alpha1.GroupVersion().String(), Kind: kindProxy,
+			Name: req.ProxyName, UID: types.UID(req.UID), Controller: ptr.To(true),
 		}}
 	}
 	return o
@@ -49,12 +54,18 @@ func (p *Provider) secret(at place, req provider.CreateRequest, m provider.Marks
 	if err != nil {
 		return nil, err
 	}
-	s := &corev1.Secret{ObjectMeta: p.meta(at, req, m), Type: corev1.SecretTypeOpaque, Data: map[string][]byte{authFile: hashed}}
+
+	s := &corev1.Secret{
+		ObjectMeta: p.meta(at, req, m),
+		Type:       corev1.SecretTypeOpaque,
+		Data:       map[string][]byte{authFile: hashed},
+	}
 	s.Annotations[annotationRevision] = req.Credentials.Revision
 	return s, nil
 }
 
-// pod builds the instance's Pod. The password hash is not part of the Pod but is mounted from the Secret.
+// pod builds the instance's Pod. The password hash is not part of the Pod but is mounted from the
+// Secret.
 func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *corev1.Pod {
 	image, _ := p.image(req)
 	need, _ := p.resources(req)
@@ -64,6 +75,7 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 	for key, value := range p.config.Annotations {
 		pod.Annotations[key] = value
 	}
+
 	pod.Spec = corev1.PodSpec{
 		AutomountServiceAccountToken:  ptr.To(false),
 		EnableServiceLinks:            ptr.To(false),
@@ -84,8 +96,8 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 			Env:       []corev1.EnvVar{{Name: configEnv, Value: squid.config()}},
 			Ports:     []corev1.ContainerPort{{Name: portName, ContainerPort: req.Port, Protocol: corev1.ProtocolTCP}},
 			Resources: corev1.ResourceRequirements{Requests: need.Requests, Limits: need.Limits},
-			// Squid has a minute to start, and is then restarted after 30 s without a response. A single failed probe has no
-			// effect, because the node may just be busy.
+			// Squid has a minute to start, and is then restarted after 30 s without a response. A
+			// single failed probe has no effect, because the node may just be busy.
 			StartupProbe:   probe(1, 60),
 			ReadinessProbe: probe(5, 2),
 			LivenessProbe:  probe(10, 3),
@@ -95,18 +107,27 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 			},
 			VolumeMounts: []corev1.VolumeMount{{Name: runVolume, MountPath: runDir}},
 		}},
-		Volumes: []corev1.Volume{{Name: runVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{
-			Medium: corev1.StorageMediumMemory, SizeLimit: ptr.To(resource.MustParse("4Mi")),
-		}}}},
+		Volumes: []corev1.Volume{{Name: runVolume,
+			VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{
+				Medium: corev1.StorageMediumMemory, SizeLimit: ptr.To(resource.MustParse("4Mi")),
+			}}}},
 	}
+
 	if req.Port < unprivilegedPorts {
 		pod.Spec.SecurityContext.Sysctls = []corev1.Sysctl{{Name: "net.ipv4.ip_unprivileged_port_start", Value: "0"}}
 	}
 	if req.Credentials != nil {
 		pod.Annotations[annotationRevision] = req.Credentials.Revision
 		c := &pod.Spec.Containers[0]
-		// Mount the whole directory, because the kubelet never updates a file that is mounted with subPath.
-		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: authVolume, MountPath: authDir, ReadOnly: true})
+
+		// Mount the whole directory, because the kubelet never updates a file that is mounted with
+		// subPath.
+		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{
+			Name:      authVolume,
+			MountPath: authDir,
+			ReadOnly:  true,
+		})
+
 		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: authVolume, VolumeSource: corev1.VolumeSource{
 			Secret: &corev1.SecretVolumeSource{SecretName: at.name, DefaultMode: ptr.To[int32](0o440)},
 		}})
@@ -141,17 +162,27 @@ func (p *Provider) spread() (out []corev1.TopologySpreadConstraint) {
 	return out
 }
 
-// affinity returns the node affinity that restricts a Pod to the requested region and zone, or nil if neither is set.
+// affinity returns the node affinity that restricts a Pod to the requested region and zone, or nil
+// if neither is set.
 func affinity(at provider.Placement) *corev1.Affinity {
 	var terms []corev1.NodeSelectorRequirement
-	for _, t := range []struct{ key, value string }{{corev1.LabelTopologyRegion, at.Region}, {corev1.LabelTopologyZone, at.Zone}} {
+	for _, t := range []struct{ key, value string }{
+		{corev1.LabelTopologyRegion, at.Region},
+		{corev1.LabelTopologyZone, at.Zone},
+	} {
 		if t.value != "" {
-			terms = append(terms, corev1.NodeSelectorRequirement{Key: t.key, Operator: corev1.NodeSelectorOpIn, Values: []string{t.value}})
+			terms = append(terms, corev1.NodeSelectorRequirement{
+				Key:      t.key,
+				Operator: corev1.NodeSelectorOpIn,
+				Values:   []string{t.value},
+			})
 		}
 	}
+
 	if terms == nil {
 		return nil
 	}
+
 	return &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
 		NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: terms}},
 	}}}

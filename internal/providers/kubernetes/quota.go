@@ -13,11 +13,13 @@ import (
 
 const resourceQuotas = "resourcequotas"
 
-// maxQuotas limits how many namespaces' quotas a health check reports, because a provider may cover many namespaces.
+// maxQuotas limits how many namespaces' quotas a health check reports, because a provider may cover
+// many namespaces.
 const maxQuotas = 16
 
-// headroom adds to details how many more Pods the ResourceQuotas allow in each namespace. Of many namespaces, it reports only the
-// maxQuotas with the least room. Errors are ignored, because the permission to read quotas is optional.
+// headroom adds to details how many more Pods the ResourceQuotas allow in each namespace. Of many
+// namespaces, it reports only the maxQuotas with the least room. Errors are ignored, because the
+// permission to read quotas is optional.
 func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 	left := map[string]int64{}
 	for _, namespace := range p.scopes() {
@@ -25,6 +27,7 @@ func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 		if err := p.api.list(ctx, resourceQuotas, namespace, metav1.ListOptions{Limit: p.pageSize}, list); err != nil {
 			continue
 		}
+
 		for i := range list.Items {
 			q := &list.Items[i]
 			if len(q.Spec.Scopes) > 0 || q.Spec.ScopeSelector != nil {
@@ -36,6 +39,7 @@ func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 			}
 		}
 	}
+
 	scarce := slices.SortedFunc(maps.Keys(left), func(a, b string) int {
 		return cmp.Or(cmp.Compare(left[a], left[b]), cmp.Compare(a, b))
 	})
@@ -44,8 +48,9 @@ func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 	}
 }
 
-// podsLeft returns how many more Pods the quota's Pod count allows. bounded is false if the quota does not limit the count. Limits
-// on other resources are ignored, because their effect depends on each Pod's requests.
+// podsLeft returns how many more Pods the quota's Pod count allows. bounded is false if the quota
+// does not limit the count. Limits on other resources are ignored, because their effect depends on
+// each Pod's requests.
 func podsLeft(s *corev1.ResourceQuotaStatus) (n int64, bounded bool) {
 	for _, name := range []corev1.ResourceName{corev1.ResourcePods, "count/pods"} {
 		hard, ok := s.Hard[name]

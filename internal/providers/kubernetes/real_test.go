@@ -22,7 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// realCluster is the complete cluster that KUBECONFIG points to. E2E_SQUID_IMAGE must name an image that its nodes have.
+// realCluster is the complete cluster that KUBECONFIG points to. E2E_SQUID_IMAGE must name an image
+// that its nodes have.
 var realCluster *rest.Config
 
 func cluster(controlplane.T) *rest.Config { return realCluster }
@@ -35,6 +36,7 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, "KUBECONFIG and E2E_SQUID_IMAGE have to be set")
 			return 1
 		}
+
 		var err error
 		if realCluster, err = clientcmd.BuildConfigFromFlags("", live.kubeconfig); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -45,7 +47,8 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// TestConformsOnARealCluster runs the provider conformance suite against a cluster that really runs the Pods.
+// TestConformsOnARealCluster runs the provider conformance suite against a cluster that really runs
+// the Pods.
 func TestConformsOnARealCluster(t *testing.T) {
 	skipped := []string{
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
@@ -56,16 +59,21 @@ func TestConformsOnARealCluster(t *testing.T) {
 		env := w.conformance()
 		env.Limit = 30 * time.Second
 		env.Wait = w.letRun
-		// The kubelet may revert a Pod's first Ready condition within milliseconds, until its next sync, although the container is
-		// healthy.
+
+		// The kubelet may revert a Pod's first Ready condition within milliseconds, until its next
+		// sync, although the container is healthy.
 		env.Steady = 6
 		env.HoldBoot = w.cordon
-		// Skip the rules that fake a Pod status, because the real kubelet overwrites any status that is not terminal.
+
+		// Skip the rules that fake a Pod status, because the real kubelet overwrites any status
+		// that is not terminal.
 		env.Confuse = nil
 		return env
 	})
+
 	if !t.Failed() {
-		fmt.Printf("proved: %d of %d rules of the provider contract hold with Pods that run\n", len(providertest.Rules())-len(skipped), len(providertest.Rules()))
+		fmt.Printf("proved: %d of %d rules of the provider contract hold with Pods that run\n",
+			len(providertest.Rules())-len(skipped), len(providertest.Rules()))
 	}
 }
 
@@ -73,11 +81,13 @@ func TestConformsOnARealCluster(t *testing.T) {
 func (w *world) letRun(ctx context.Context) error {
 	t := time.NewTimer(50 * time.Millisecond)
 	defer t.Stop()
+
 	select {
 	case <-t.C:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if w.wire.settle() {
 		w.advance(500 * time.Millisecond)
 	}
@@ -99,8 +109,10 @@ func (w *world) unschedulable(yes bool) {
 	if !yes {
 		patch = []byte(`{"spec":{"unschedulable":null}}`)
 	}
+
 	for _, n := range nodes.Items {
-		_, err := w.kube.CoreV1().Nodes().Patch(context.Background(), n.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+		_, err := w.kube.CoreV1().Nodes().Patch(context.Background(), n.Name,
+			types.MergePatchType, patch, metav1.PatchOptions{})
 		must(w.t, err)
 	}
 }

@@ -24,7 +24,8 @@ func TestUpgrade_RecognizesAndDeletesAReleasedPod(t *testing.T) {
 	w := newT(t)
 	data, err := os.ReadFile("testdata/released-c9625f6.yaml")
 	must(w.t, err)
-	must(w.t, yaml.UnmarshalStrict([]byte(strings.ReplaceAll(string(data), "released-namespace", w.namespace)), &stored))
+	must(w.t,
+		yaml.UnmarshalStrict([]byte(strings.ReplaceAll(string(data), "released-namespace", w.namespace)), &stored))
 	stored.Pod.ResourceVersion = ""
 	pod, err := w.kube.CoreV1().Pods(w.namespace).Create(t.Context(), &stored.Pod, metav1.CreateOptions{})
 	must(w.t, err)

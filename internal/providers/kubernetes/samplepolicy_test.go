@@ -38,10 +38,13 @@ func TestSamplePolicy_AllowsOnlyDNSInsideTheCluster(t *testing.T) {
 		for _, protocol := range []corev1.Protocol{corev1.ProtocolUDP, corev1.ProtocolTCP} {
 			for port, want := range map[int]bool{53: tc.dns, 80: tc.rest, 443: tc.rest, 988: tc.rest} {
 				got := slices.ContainsFunc(policy.Spec.Egress, func(rule networkingv1.NetworkPolicyEgressRule) bool {
-					return slices.ContainsFunc(rule.To, func(peer networkingv1.NetworkPolicyPeer) bool { return selects(t, peer, tc.to) }) &&
-						(len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, func(p networkingv1.NetworkPolicyPort) bool {
-							return *p.Protocol == protocol && p.Port.IntValue() == port
-						}))
+					return slices.ContainsFunc(rule.To, func(peer networkingv1.NetworkPolicyPeer) bool {
+						return selects(t, peer, tc.to)
+					}) &&
+						(len(rule.Ports) == 0 ||
+							slices.ContainsFunc(rule.Ports, func(p networkingv1.NetworkPolicyPort) bool {
+								return *p.Protocol == protocol && p.Port.IntValue() == port
+							}))
 				})
 				if got != want {
 					t.Errorf("%s port %d of %s is allowed: %v, want %v", protocol, port, tc.to, got, want)
@@ -59,6 +62,7 @@ func selects(t *testing.T, peer networkingv1.NetworkPolicyPeer, to string) bool 
 		must(t0(t), err)
 		return selector.Matches(labels.Set{"k8s-app": to})
 	}
+
 	address, err := netip.ParseAddr(to)
 	contains := func(network string) bool { return netip.MustParsePrefix(network).Contains(address) }
 	return err == nil && contains(peer.IPBlock.CIDR) && !slices.ContainsFunc(peer.IPBlock.Except, contains)

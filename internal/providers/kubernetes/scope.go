@@ -13,7 +13,8 @@ func (p *Provider) InScope(id string) error {
 	return err
 }
 
-// Sites returns the API server's URL, because an ID does not identify the cluster: namespace names repeat across clusters.
+// Sites returns the API server's URL, because an ID does not identify the cluster: namespace names
+// repeat across clusters.
 func (p *Provider) Sites(string) []string { return []string{p.api.server} }
 
 // InNamespace implements provider.Namespaced.

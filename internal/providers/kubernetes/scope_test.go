@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// InScope and Get must agree on which IDs are out of scope, because configuration reloads rely on InScope and reconciles on Get.
+// InScope and Get must agree on which IDs are out of scope, because configuration reloads rely on
+// InScope and reconciles on Get.
 func TestScopeIsWhatGetSays(t *testing.T) {
 	t.Parallel()
 	x := newTenant(t)
@@ -20,17 +21,20 @@ func TestScopeIsWhatGetSays(t *testing.T) {
 		"namespace: elsewhere\n":          {false, false},
 	} {
 		p := x.provider(config)
-		for i, id := range append(names, "", "proxy-abcdefghij234567", "crawlers/", "crawlers/proxy-ABC", "a/b/c", "/proxy-abcdefghij234567",
+		for i, id := range append(names, "", "proxy-abcdefghij234567", "crawlers/",
+			"crawlers/proxy-ABC", "a/b/c", "/proxy-abcdefghij234567",
 			"crawlers/proxy-abcdefghij234567/x", "Crawlers/proxy-abcdefghij234567") {
 			_, err := p.Get(t.Context(), provider.Ref{ID: id, UID: "u", Attempt: 1})
 			scope := p.InScope(id)
-			if outside := provider.Reason(err) == provider.ReasonScopeMismatch; outside != (scope != nil) || outside && scope.Error() != err.Error() {
+			if outside := provider.Reason(err) == provider.ReasonScopeMismatch; outside != (scope != nil) ||
+				outside && scope.Error() != err.Error() {
 				t.Errorf("%q: %q: InScope says %v, Get %v", config, id, scope, err)
 			}
 			if i < len(names) && (scope == nil) != want[i] {
 				t.Errorf("%q: %q: %v, want in scope %v", config, id, scope, want[i])
 			}
 		}
+
 		if got := p.Sites(names[0]); len(got) != 1 || got[0] != x.server.URL {
 			t.Errorf("sites %q, want the API server's", got)
 		}
@@ -43,7 +47,8 @@ func TestScopeIsToldAfterClose(t *testing.T) {
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if p.InScope("crawlers/proxy-abcdefghij234567") != nil || p.InScope("other/proxy-abcdefghij234567") == nil || len(p.Sites("")) != 1 {
+	if p.InScope("crawlers/proxy-abcdefghij234567") != nil ||
+		p.InScope("other/proxy-abcdefghij234567") == nil || len(p.Sites("")) != 1 {
 		t.Error("a closed provider tells another scope")
 	}
 }
@@ -58,6 +63,7 @@ func TestAnotherServerIsAnotherSite(t *testing.T) {
 	if got := x.provider("").Sites(renamed); got[0] != before.Sites("")[0] {
 		t.Errorf("the same server in another file is another site: %q", got)
 	}
+
 	x.write(x.server.URL, "token-1")
 	if got := x.provider("").Sites(""); got[0] == before.Sites("")[0] {
 		t.Errorf("another server is the same site: %q", got)

@@ -42,8 +42,13 @@ func TestCheck_WarnsIfTheKubernetesServiceIsNotBlocked(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			w := newT(t)
 			w.extra += tc.extra
-			service := fmt.Sprintf(`{"kind": "Service", "apiVersion": "v1", "spec": {"clusterIPs": [%s]}}`, tc.addresses)
-			w.wire.add(&fault{match: on(http.MethodGet, "default/services/kubernetes"), do: say(http.StatusOK, "application/json", service)})
+			service := fmt.Sprintf(`{"kind": "Service", "apiVersion": "v1", "spec": {"clusterIPs": [%s]}}`,
+				tc.addresses)
+			w.wire.add(&fault{
+				match: on(http.MethodGet, "default/services/kubernetes"),
+				do:    say(http.StatusOK, "application/json", service),
+			})
+
 			s := w.provider().Check(t.Context())[0]
 			if !s.Ready || (s.Message == "") != (tc.warnsOf == "") || !strings.Contains(s.Message, tc.warnsOf) {
 				t.Errorf("got %+v, want a ready backend that warns of %q", s, tc.warnsOf)
@@ -57,16 +62,23 @@ func TestCheck_ReadsTheServiceOfARealAPIServer(t *testing.T) {
 	w.extra += "allowDestinations: [0.0.0.0/0]\n"
 	p := w.provider()
 	// The API server creates the Service shortly after it starts.
-	eventually.True(t, "a warning", func() bool { return strings.Contains(p.Check(t.Context())[0].Message, "the kubernetes Service") })
+	eventually.True(t, "a warning", func() bool {
+		return strings.Contains(p.Check(t.Context())[0].Message, "the kubernetes Service")
+	})
 }
 
 func TestCheck_NeedsNoPermissionForTheServiceOfItsOwnCluster(t *testing.T) {
 	w := newT(t)
 	w.extra += "allowDestinations: [127.0.0.0/8]\n"
-	w.wire.add(&fault{match: on(http.MethodGet, "services"), do: refuse(http.StatusForbidden, "Forbidden", "you cannot do this", nil)})
+	w.wire.add(&fault{
+		match: on(http.MethodGet, "services"),
+		do:    refuse(http.StatusForbidden, "Forbidden", "you cannot do this", nil),
+	})
+
 	if s := w.provider().Check(t.Context())[0]; !s.Ready || s.Message != "" {
 		t.Errorf("without the Service's address, got %+v, want no warning", s)
 	}
+
 	server, _, err := rest.DefaultServerUrlFor(w.config)
 	must(w.t, err)
 	t.Setenv("KUBERNETES_SERVICE_HOST", server.Hostname())

@@ -12,8 +12,8 @@ const (
 	authFile   = "htpasswd"
 	authHelper = "/usr/lib/squid/basic_ncsa_auth"
 
-	// maxDescriptors limits Squid's file descriptors. Otherwise Squid sizes its tables by the node's limit, which is a billion on
-	// some nodes.
+	// maxDescriptors limits Squid's file descriptors. Otherwise Squid sizes its tables by the
+	// node's limit, which is a billion on some nodes.
 	maxDescriptors = 16384
 )
 
@@ -27,16 +27,17 @@ type squidSettings struct {
 	runDir, authFile, helper string
 }
 
-// command returns the container's command, which writes squid.conf into dir and execs Squid in the foreground, with important
-// messages on standard error.
+// command returns the container's command, which writes squid.conf into dir and execs Squid in the
+// foreground, with important messages on standard error.
 func command(dir string) []string {
 	file := dir + "/squid.conf"
 	return []string{"/bin/sh", "-c", `printf '%s' "$` + configEnv + `" > ` + file + ` && exec squid -N -d 1 -f ` + file}
 }
 
-// config returns the text of squid.conf. Its access rules apply in this order: allow only forward-proxy requests, only from the
-// allowed networks, only with the credentials if there are any, and not to blocked destinations. The destination rule comes last,
-// so that Squid resolves host names only for requests that have passed the other three.
+// config returns the text of squid.conf. Its access rules apply in this order: allow only
+// forward-proxy requests, only from the allowed networks, only with the credentials if there are
+// any, and not to blocked destinations. The destination rule comes last, so that Squid resolves
+// host names only for requests that have passed the other three.
 func (s squidSettings) config() string {
 	dir, auth, helper := or(s.runDir, runDir), or(s.authFile, authDir+"/"+authFile), or(s.helper, authHelper)
 	var b strings.Builder
@@ -51,7 +52,8 @@ func (s squidSettings) config() string {
 	line("pinger_enable off")
 	line("netdb_filename none")
 
-	// Log only to the standard streams. The -d flag sends errors to standard error, so Squid needs no cache log file.
+	// Log only to the standard streams. The -d flag sends errors to standard error, so Squid needs
+	// no cache log file.
 	line("cache_log /dev/null")
 	line("logformat egress %%ts.%%03tu %%6tr %%>a %%Ss/%%03>Hs %%<st %%rm %%ru %%<a")
 	line("acl spoken has request") // Keeps the kubelet's TCP probes, which send no request, out of the access log.
@@ -106,7 +108,8 @@ func (s squidSettings) config() string {
 		line("http_access deny refused")
 	}
 	if !s.auth && len(s.clients) == 0 {
-		// Plan rejects a proxy with neither credentials nor client networks. Deny everything in case that check is ever bypassed.
+		// Plan rejects a proxy with neither credentials nor client networks. Deny everything in
+		// case that check is ever bypassed.
 		line("http_access deny all")
 	}
 	line("http_access allow all")

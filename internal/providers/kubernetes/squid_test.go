@@ -19,7 +19,9 @@ func TestSquidConfig(t *testing.T) {
 		},
 		"both, everything allowed": {
 			port: 65535, auth: true, clients: clientSpans(prefixes("10.0.0.0/8")),
-			refused: refusedDestinations(nil, []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}),
+			refused: refusedDestinations(nil, []netip.Prefix{
+				netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"),
+			}),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -30,6 +32,7 @@ func TestSquidConfig(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			want, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -41,7 +44,8 @@ func TestSquidConfig(t *testing.T) {
 	}
 }
 
-// A Squid configuration with neither credentials nor client networks must deny every request instead of being an open proxy.
+// A Squid configuration with neither credentials nor client networks must deny every request
+// instead of being an open proxy.
 func TestNothingRestrictsNobodyIsServed(t *testing.T) {
 	rules := accessRules(squidSettings{port: 3128}.config())
 	if rules[len(rules)-2] != "http_access deny all" {
@@ -49,7 +53,8 @@ func TestNothingRestrictsNobodyIsServed(t *testing.T) {
 	}
 }
 
-// The client and credential rules come before the destination rule, so that Squid resolves names only for authorized clients.
+// The client and credential rules come before the destination rule, so that Squid resolves names
+// only for authorized clients.
 func TestRestrictionsComeBeforeNames(t *testing.T) {
 	rules := strings.Join(accessRules(squidSettings{
 		port: 3128, auth: true, clients: clientSpans(prefixes("10.0.0.0/8")), refused: refusedDestinations(nil, nil),
@@ -69,16 +74,22 @@ func accessRules(config string) (rules []string) {
 	return rules
 }
 
-// The largest possible configuration must fit Linux's limit of 128 KiB per environment variable, which includes the name and the
-// terminating zero.
+// The largest possible configuration must fit Linux's limit of 128 KiB per environment variable,
+// which includes the name and the terminating zero.
 func TestEnvironmentHoldsTheLargestConfig(t *testing.T) {
 	var clients, cluster, allowed []netip.Prefix
 	for i := range maxNetworks {
-		clients = append(clients, netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, byte(i), 1}), 128))
+		clients = append(clients, netip.PrefixFrom(netip.AddrFrom16([16]byte{
+			0x20, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, byte(i), 1,
+		}), 128))
 		cluster = append(cluster, netip.PrefixFrom(netip.AddrFrom4([4]byte{122, 123, byte(i), 101}), 32))
 		allowed = append(allowed, netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 16, byte(i), 101}), 32))
 	}
-	s := squidSettings{port: 65535, auth: true, clients: clientSpans(clients), refused: refusedDestinations(clusterNetworks(cluster), allowed)}
+
+	s := squidSettings{
+		port: 65535, auth: true, clients: clientSpans(clients),
+		refused: refusedDestinations(clusterNetworks(cluster), allowed),
+	}
 	if n := len(configEnv) + 1 + len(s.config()) + 1; n > 128<<10 {
 		t.Errorf("%d bytes", n)
 	}

@@ -27,7 +27,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// squidProcess is a real Squid that runs with the provider's configuration and command, as the same user as in a Pod.
+// squidProcess is a real Squid that runs with the provider's configuration and command, as the same
+// user as in a Pod.
 type squidProcess struct {
 	t      *testing.T
 	dir    string
@@ -71,11 +72,14 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	s := &squidProcess{t: t, dir: dir, port: int32(ports.Reserve(t)), exited: make(chan struct{})}
-	settings.port, settings.runDir, settings.authFile, settings.auth = s.port, dir, filepath.Join(dir, authFile), creds != nil
+	settings.port, settings.runDir, settings.authFile, settings.auth = s.port, dir, filepath.Join(dir,
+		authFile), creds != nil
 	if creds != nil {
 		s.accept(*creds, time.Now().Add(-time.Minute))
 	}
+
 	args := command(dir)
 	s.cmd = exec.CommandContext(context.Background(), args[0], args[1:]...)
 	s.cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/bin", configEnv + "=" + settings.config()}
@@ -83,18 +87,22 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s.cmd.Stdout, s.cmd.Stderr = in, in
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{}
 	if os.Geteuid() == 0 {
-		// Squid reopens its standard output, so its user must own the pipe. In a container, runc ensures that (fixStdioPermissions).
+		// Squid reopens its standard output, so its user must own the pipe. In a container, runc
+		// ensures that (fixStdioPermissions).
 		if err := errors.Join(os.Chown(dir, proxyUser, proxyUser), in.Chown(proxyUser, proxyUser)); err != nil {
 			t.Fatal(err)
 		}
 		s.cmd.SysProcAttr.Credential = &syscall.Credential{Uid: proxyUser, Gid: proxyUser}
 	}
+
 	if err := s.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	_ = in.Close()
 	go func() {
 		_, _ = io.Copy(s, out)
@@ -103,6 +111,7 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 		close(s.exited)
 	}()
 	t.Cleanup(func() { s.stop(); s.check() })
+
 	s.eventually("Squid listening", func() bool {
 		c, err := net.DialTimeout("tcp", s.address(), time.Second)
 		if err == nil {
@@ -113,7 +122,8 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 	return s
 }
 
-// accept replaces the password file atomically, as the kubelet does, and sets its modification time to at.
+// accept replaces the password file atomically, as the kubelet does, and sets its modification time
+// to at.
 func (s *squidProcess) accept(c provider.Credentials, at time.Time) {
 	s.t.Helper()
 	line, err := htpasswd(c)
@@ -123,6 +133,7 @@ func (s *squidProcess) accept(c provider.Credentials, at time.Time) {
 	if err == nil {
 		err = os.Chtimes(filepath.Join(s.dir, "new"), at, at)
 	}
+
 	if err = errors.Join(err, os.Rename(filepath.Join(s.dir, "new"), filepath.Join(s.dir, authFile))); err != nil {
 		s.t.Fatal(err)
 	}
@@ -140,16 +151,20 @@ func (s *squidProcess) stop() time.Duration {
 	return time.Since(began)
 }
 
-// check fails the test if Squid logged an unexpected warning or error, because Squid may be ignoring an access rule.
+// check fails the test if Squid logged an unexpected warning or error, because Squid may be
+// ignoring an access rule.
 func (s *squidProcess) check() {
 	for line := range strings.Lines(s.said()) {
-		// Some warnings are expected: Via is off, Squid is not root and cannot switch users, and this host's descriptor limit may
-		// be lower.
-		known := strings.Contains(line, "HTTP requires the use of Via") || strings.Contains(line, "no_suid") || strings.Contains(line, "max_filedescriptors")
-		if (strings.Contains(line, "WARNING") || strings.Contains(line, "ERROR") || strings.Contains(line, "FATAL")) && !known {
+		// Some warnings are expected: Via is off, Squid is not root and cannot switch users, and
+		// this host's descriptor limit may be lower.
+		known := strings.Contains(line, "HTTP requires the use of Via") ||
+			strings.Contains(line, "no_suid") || strings.Contains(line, "max_filedescriptors")
+		if (strings.Contains(line, "WARNING") || strings.Contains(line, "ERROR") || strings.Contains(line, "FATAL")) &&
+			!known {
 			s.t.Errorf("Squid says: %s", line)
 		}
 	}
+
 	if s.t.Failed() {
 		s.t.Logf("Squid said:\n%s", s.said())
 	}
@@ -182,10 +197,12 @@ func (s *squidProcess) get(target string, user *url.Userinfo) (status int, why s
 	tr := &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}
 	ctx, cancel := context.WithTimeout(s.t.Context(), answerTime)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	resp, err := tr.RoundTrip(req)
 	if err != nil {
 		return 0, err.Error()
@@ -203,6 +220,7 @@ func (s *squidProcess) raw(line string, headers ...string) int {
 		s.t.Fatal(err)
 	}
 	defer c.Close()
+
 	_ = c.SetDeadline(time.Now().Add(answerTime))
 	fmt.Fprintf(c, "%s\r\n%s\r\n\r\n", line, strings.Join(headers, "\r\n"))
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
@@ -213,19 +231,22 @@ func (s *squidProcess) raw(line string, headers ...string) int {
 	return resp.StatusCode
 }
 
-// origin starts a web server on the given IP address, which lists the names of the request's headers in its response.
+// origin starts a web server on the given IP address, which lists the names of the request's
+// headers in its response.
 func origin(t *testing.T, address string) *httptest.Server {
 	t.Helper()
 	l, err := net.Listen("tcp", address+":0")
 	if err != nil {
 		t.Skipf("cannot listen on %s: %v", address, err)
 	}
-	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for name := range r.Header {
-			w.Header().Add("Saw", name)
-		}
-		w.Header().Set("Cache-Status", "origin") // Squid adds this field itself from version 6.
-	})}}
+
+	s := &httptest.Server{Listener: l,
+		Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			for name := range r.Header {
+				w.Header().Add("Saw", name)
+			}
+			w.Header().Set("Cache-Status", "origin") // Squid adds this field itself from version 6.
+		})}}
 	s.Start()
 	t.Cleanup(s.Close)
 	return s

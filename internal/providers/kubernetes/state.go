@@ -28,14 +28,15 @@ type condition struct {
 //	started earlier but not ready                   Unknown: the kubelet is restarting it, or its node is unreachable
 //	anything else (unscheduled, pulling, starting)  Provisioning
 //
-// A Pod that has already run must never be reported as Provisioning, because instances that provision for too long are deleted, and
-// a short outage does not justify that. An address is reported only while the Pod is ready, so that a stale address, which another
-// Pod may have taken over, is never handed out.
+// A Pod that has already run must never be reported as Provisioning, because instances that provision
+// for too long are deleted, and a short outage does not justify that. An address is reported only while
+// the Pod is ready, so that a stale address, which another Pod may have taken over, is never handed out.
 func stateOf(pod *corev1.Pod) condition {
 	status := &pod.Status
 	if pod.DeletionTimestamp != nil {
 		return condition{state: provider.StateDeleting, message: ofReason("", status.Reason, "")}
 	}
+
 	switch status.Phase {
 	case corev1.PodSucceeded:
 		return condition{state: provider.StateTerminated, message: "the proxy container exited"}
@@ -47,17 +48,26 @@ func stateOf(pod *corev1.Pod) condition {
 		return condition{state: provider.StateTerminated, message: ofReason("the Pod has failed", reason, message)}
 	case corev1.PodPending, corev1.PodRunning, "":
 	default:
-		return condition{state: provider.StateUnknown, message: ofReason("the Pod's phase is "+string(status.Phase), status.Reason, status.Message)}
+		return condition{
+			state:   provider.StateUnknown,
+			message: ofReason("the Pod's phase is "+string(status.Phase), status.Reason, status.Message),
+		}
 	}
+
 	if status.Reason == "NodeLost" {
-		return condition{state: provider.StateUnknown, message: ofReason("the Pod's node is lost", status.Reason, status.Message)}
+		return condition{
+			state:   provider.StateUnknown,
+			message: ofReason("the Pod's node is lost", status.Reason, status.Message),
+		}
 	}
+
 	squid := containerOf(status)
 	if squid != nil && squid.State.Waiting != nil {
 		if class := waiting(squid.State.Waiting.Reason); class != nil {
 			return condition{state: provider.StateFailed, class: class, message: whyWaiting(squid)}
 		}
 	}
+
 	ready := find(status, corev1.PodReady)
 	switch {
 	case ready != nil && ready.Status == corev1.ConditionTrue && status.PodIP != "" && portOf(pod) != 0:
@@ -72,7 +82,8 @@ func stateOf(pod *corev1.Pod) condition {
 	return condition{state: provider.StateProvisioning, message: whyNotYet(status, squid)}
 }
 
-// wasUp reports whether the container has run before: it has passed its startup probe, terminated or been restarted.
+// wasUp reports whether the container has run before: it has passed its startup probe, terminated
+// or been restarted.
 func wasUp(squid *corev1.ContainerStatus) bool {
 	return squid.RestartCount > 0 || squid.Started != nil && *squid.Started ||
 		squid.State.Terminated != nil || squid.LastTerminationState.Terminated != nil
@@ -83,8 +94,10 @@ func whyWaiting(squid *corev1.ContainerStatus) string {
 	w := squid.State.Waiting
 	last := squid.LastTerminationState.Terminated
 	if w.Reason == "CrashLoopBackOff" && last != nil {
-		// The kubelet's own message is not used, because it contains the back-off delay, which keeps changing.
-		return ofReason(fmt.Sprintf("the proxy container keeps exiting, most recently with exit code %d", last.ExitCode), w.Reason, last.Reason)
+		// The kubelet's own message is not used, because it contains the back-off delay, which
+		// keeps changing.
+		return ofReason(fmt.Sprintf("the proxy container keeps exiting, most recently with exit code %d",
+			last.ExitCode), w.Reason, last.Reason)
 	}
 	return ofReason("", w.Reason, w.Message)
 }
@@ -119,7 +132,8 @@ func find(status *corev1.PodStatus, typ corev1.PodConditionType) *corev1.PodCond
 	return nil
 }
 
-// containerOf returns the status of the Squid container. It searches by name, because sidecars may have been injected.
+// containerOf returns the status of the Squid container. It searches by name, because sidecars may
+// have been injected.
 func containerOf(status *corev1.PodStatus) *corev1.ContainerStatus {
 	for i := range status.ContainerStatuses {
 		if status.ContainerStatuses[i].Name == container {

@@ -20,12 +20,14 @@ import (
 )
 
 const (
-	// watchSeconds is the timeout after which the API server ends a watch. The watcher then starts again with a new list.
+	// watchSeconds is the timeout after which the API server ends a watch. The watcher then starts
+	// again with a new list.
 	watchSeconds = 600
-	// watchLasted is how long a watch must have run for the backoff to be reset. If such a watch ends without an error, it is
-	// restarted immediately.
+	// watchLasted is how long a watch must have run for the backoff to be reset. If such a watch
+	// ends without an error, it is restarted immediately.
 	watchLasted = 30 * time.Second
-	// firstListTimeout limits the list that precedes each watch. The API server needs at most a second per page.
+	// firstListTimeout limits the list that precedes each watch. The API server needs at most a
+	// second per page.
 	firstListTimeout = time.Minute
 )
 
@@ -34,9 +36,10 @@ func rewatch() wait.Backoff {
 	return wait.Backoff{Duration: 500 * time.Millisecond, Factor: 2, Jitter: 0.5, Steps: 8, Cap: 30 * time.Second}
 }
 
-// Watch calls tell for each of this installation's Pods in the configured namespaces, and for each change, until ctx ends. Secrets
-// are not watched: an instance without a Pod serves no traffic, so the next list finds its Secret soon enough. Watch also adds
-// a missing second owner to the Pods that it lists (see needsNamespaceOwner).
+// Watch calls tell for each of this installation's Pods in the configured namespaces, and for each
+// change, until ctx ends. Secrets are not watched: an instance without a Pod serves no traffic, so
+// the next list finds its Secret soon enough. Watch also adds a missing second owner to the Pods
+// that it lists (see needsNamespaceOwner).
 func (p *Provider) Watch(ctx context.Context, tell func(provider.Change)) {
 	var all sync.WaitGroup
 	for _, namespace := range p.scopes() {
@@ -69,10 +72,12 @@ func (w *watcher) run(ctx context.Context) {
 				continue
 			}
 		}
+
 		if ctx.Err() == nil && err != nil {
 			logger(ctx).V(1).Info("the watch of Pods ended", "namespace", w.namespace,
 				"class", provider.ClassName(w.p.fail("watch", "", err)), "error", message.Clean(err.Error()))
 		}
+
 		rest := time.NewTimer(pause.Step())
 		select {
 		case <-ctx.Done():
@@ -89,9 +94,11 @@ func (w *watcher) once(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	// Patch beside the watch, so that a large fleet does not delay the reports of changes.
 	var patching sync.WaitGroup
 	defer patching.Wait()
+
 	patching.Go(func() { w.p.patchNamespaceOwners(ctx, lacking) })
 	stream, err := w.p.api.watch(ctx, pods, w.namespace, metav1.ListOptions{
 		LabelSelector: selector(w.p.owner), ResourceVersion: version, TimeoutSeconds: ptr.To[int64](watchSeconds),
@@ -100,6 +107,7 @@ func (w *watcher) once(ctx context.Context) error {
 		return err
 	}
 	defer stream.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -115,33 +123,38 @@ func (w *watcher) once(ctx context.Context) error {
 	}
 }
 
-// list reports every existing Pod, and reports as gone the known Pods that no longer exist. It returns the resourceVersion to watch from.
-// It adds the Pods that need their second owner to lacking.
+// list reports every existing Pod, and reports as gone the known Pods that no longer exist. It returns
+// the resourceVersion to watch from. It adds the Pods that need their second owner to lacking.
 func (w *watcher) list(ctx context.Context, lacking map[place]types.UID) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, firstListTimeout)
 	defer cancel()
+
 	gone := maps.Clone(w.known)
 	for next := ""; ; {
 		page := &corev1.PodList{}
 		if err := w.p.api.list(ctx, pods, w.namespace, w.p.page(next), page); err != nil {
 			return "", err
 		}
+
 		for i := range page.Items {
 			pod := &page.Items[i]
 			inst := w.p.ofPod(pod)
 			if !w.p.listed(*inst) {
 				continue
 			}
+
 			delete(gone, inst.ID)
 			w.is(inst)
 			if needsNamespaceOwner(pod) {
 				lacking[place{pod.Namespace, pod.Name}] = pod.UID
 			}
 		}
+
 		if version, next = page.ResourceVersion, page.Continue; next == "" {
 			break
 		}
 	}
+
 	for _, inst := range gone {
 		w.went(&inst)
 	}
@@ -157,10 +170,12 @@ func (w *watcher) take(e watch.Event) error {
 	default:
 		return nil
 	}
+
 	pod, ok := e.Object.(*corev1.Pod)
 	if !ok {
 		return &callError{verbWatch, pods, "", fmt.Errorf("got a %T", e.Object)}
 	}
+
 	inst := w.p.ofPod(pod)
 	before, known := w.known[inst.ID]
 	switch mine := w.p.listed(*inst); {
@@ -176,7 +191,8 @@ func (w *watcher) take(e watch.Event) error {
 }
 
 func (w *watcher) is(inst *provider.Instance) {
-	// A Pod with the same name but another UID is a new instance, so first report the previous instance as gone.
+	// A Pod with the same name but another UID is a new instance, so first report the previous
+	// instance as gone.
 	if before, ok := w.known[inst.ID]; ok && before.Identity != inst.Identity {
 		w.went(&before)
 	}

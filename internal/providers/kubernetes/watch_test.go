@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// Watch first reports all existing Pods, across several pages and for every way of configuring namespaces.
+// Watch first reports all existing Pods, across several pages and for every way of configuring
+// namespaces.
 func TestWatchTellsWhatIsThereFirst(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -23,6 +24,7 @@ func TestWatchTellsWhatIsThereFirst(t *testing.T) {
 		ref, _ := w.created(p, w.guarded())
 		refs = append(refs, ref)
 	}
+
 	for _, tc := range []struct{ name, scope string }{
 		{"several namespaces", ""},
 		{"one namespace", "namespace: " + w.namespace + "\n"},
@@ -32,12 +34,15 @@ func TestWatchTellsWhatIsThereFirst(t *testing.T) {
 			before := w.extra
 			w.extra += tc.scope
 			defer func() { w.extra = before }()
+
 			l := w.listen(t, w.provider())
 			for _, ref := range refs {
 				want, err := p.Get(t.Context(), ref)
 				must(w.t, err)
 				l.again()
-				if got := l.hears("the first list", ref.ID, func(provider.Change) bool { return true }); got.Gone || got.Instance != *want {
+				if got := l.hears("the first list", ref.ID, func(provider.Change) bool {
+					return true
+				}); got.Gone || got.Instance != *want {
 					t.Errorf("told was %+v, Get says %+v", got, *want)
 				}
 			}
@@ -45,14 +50,18 @@ func TestWatchTellsWhatIsThereFirst(t *testing.T) {
 	}
 }
 
-// Watch reports a Pod's state changes in order, and each change, including the last, has the attempt's ownership labels.
+// Watch reports a Pod's state changes in order, and each change, including the last, has the
+// attempt's ownership labels.
 func TestWatchTellsTheLifeOfAPod(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	l := w.listen(t, p)
 	evict := func(id string) {
-		w.status(nameIn(id), corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted", Message: "The node was low on resource: memory."})
+		w.status(nameIn(id), corev1.PodStatus{
+			Phase: corev1.PodFailed, Reason: "Evicted", Message: "The node was low on resource: memory.",
+		})
 	}
+
 	for n, tc := range []struct {
 		name   string
 		evict  bool
@@ -69,16 +78,19 @@ func TestWatchTellsTheLifeOfAPod(t *testing.T) {
 		if up := heard[1].Instance; up.IP == "" || up.Port != req.Port || identity == "" {
 			t.Errorf("%s: running as %+v", tc.name, up)
 		}
+
 		if tc.evict {
 			evict(ref.ID)
 			heard = append(heard, l.hears(tc.name, ref.ID, is(provider.StateTerminated)))
 		}
+
 		if tc.remove {
 			w.remove(nameIn(ref.ID), w.pod(ref.ID).UID)
 		} else {
 			must(w.t, p.Delete(t.Context(), ref))
 			heard = append(heard, l.hears(tc.name, ref.ID, is(provider.StateDeleting)))
 		}
+
 		heard = append(heard, l.hears(tc.name, ref.ID, isGone))
 		for _, c := range heard {
 			want := owner.MarksFor(req, ref)
@@ -89,8 +101,8 @@ func TestWatchTellsTheLifeOfAPod(t *testing.T) {
 	}
 }
 
-// A new Pod with the same name is a new instance. Watch first reports the old Pod as gone, even if it was disconnected during the
-// replacement.
+// A new Pod with the same name is a new instance. Watch first reports the old Pod as gone, even if
+// it was disconnected during the replacement.
 func TestAnotherPodOfTheSameName(t *testing.T) {
 	for _, connected := range []bool{true, false} {
 		t.Run(fmt.Sprintf("connected %v", connected), func(t *testing.T) {
@@ -103,9 +115,13 @@ func TestAnotherPodOfTheSameName(t *testing.T) {
 			old := l.hears("before", ref.ID, is(provider.StateRunning)).Instance
 			restore := func() {}
 			if !connected {
-				restore = w.wire.first(&fault{match: on(http.MethodGet, "pods"), do: refuse(http.StatusServiceUnavailable, "", "down", nil)})
+				restore = w.wire.first(&fault{
+					match: on(http.MethodGet, "pods"),
+					do:    refuse(http.StatusServiceUnavailable, "", "down", nil),
+				})
 				cut()
 			}
+
 			pod := w.pod(ref.ID)
 			w.remove(pod.Name, pod.UID)
 			made := w.remake(pod, func(p *corev1.Pod) { p.Labels[provider.LabelAttempt] = "2" })
@@ -114,6 +130,7 @@ func TestAnotherPodOfTheSameName(t *testing.T) {
 			if gone.Instance.Identity != old.Identity || gone.Instance.Marks != old.Marks {
 				t.Errorf("gone is %+v, want %+v", gone.Instance, old)
 			}
+
 			is := l.hears("the new Pod", ref.ID, func(provider.Change) bool { return true })
 			if is.Gone || is.Instance.Identity != string(made.UID) || is.Instance.Marks.Attempt != 2 {
 				t.Errorf("then told was %+v", is)
@@ -132,6 +149,7 @@ func TestAWatchBeginsWhereItsListEnded(t *testing.T) {
 	l.hears("the first list", ended.ID, is(provider.StateRunning))
 	eventually.Receive(t, "the watch", reached)
 	w.remove(nameIn(ended.ID), w.pod(ended.ID).UID)
+
 	begun, _ := w.created(p, w.guarded())
 	release()
 	l.hears("meanwhile", ended.ID, isGone)
@@ -139,7 +157,8 @@ func TestAWatchBeginsWhereItsListEnded(t *testing.T) {
 	l.hears("meanwhile", begun.ID, is(provider.StateRunning))
 }
 
-// The watch selects only this installation's Pods. It also has a timeout, so that the next list repairs any missed event.
+// The watch selects only this installation's Pods. It also has a timeout, so that the next list
+// repairs any missed event.
 func TestAWatchAsksForNoMoreThanItNeeds(t *testing.T) {
 	w := newT(t)
 	asked := make(chan url.Values, 10)
@@ -147,10 +166,12 @@ func TestAWatchAsksForNoMoreThanItNeeds(t *testing.T) {
 		asked <- r.URL.Query()
 		return next.RoundTrip(r)
 	}})
+
 	w.listen(t, w.provider())
 	q := eventually.Receive(t, "the watch", asked)
 	seconds, _ := strconv.Atoi(q.Get("timeoutSeconds"))
-	if seconds < 60 || seconds > 3600 || !strings.Contains(q.Get("labelSelector"), provider.LabelInstallation+"="+owner.Installation) {
+	if seconds < 60 || seconds > 3600 ||
+		!strings.Contains(q.Get("labelSelector"), provider.LabelInstallation+"="+owner.Installation) {
 		t.Errorf("asked was %v", q)
 	}
 }

@@ -39,16 +39,18 @@ func TestAWatchEndsWithItsContext(t *testing.T) {
 			if _, err := p.ListByTag(t.Context()); err != nil {
 				t.Fatal(err)
 			}
+
 			ignored := goleak.IgnoreCurrent()
 			reached := make(chan struct{}, 100)
-			remove := w.wire.add(&fault{match: tc.match, do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-				reached <- struct{}{}
-				if !tc.holds {
-					return next.RoundTrip(r)
-				}
-				<-r.Context().Done()
-				return nil, r.Context().Err()
-			}})
+			remove := w.wire.add(&fault{match: tc.match,
+				do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+					reached <- struct{}{}
+					if !tc.holds {
+						return next.RoundTrip(r)
+					}
+					<-r.Context().Done()
+					return nil, r.Context().Err()
+				}})
 			defer remove()
 			l := w.listen(t, p)
 			eventually.Receive(t, "the request", reached)
@@ -66,6 +68,7 @@ func TestWatch_EndsDuringItsBackoff(t *testing.T) {
 		tries.Add(1)
 		return nil, errLost
 	}})
+
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 20 * time.Second
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -98,7 +101,8 @@ func (b *openBody) Close() error {
 	return nil
 }
 
-// After an error or an invalid event, the provider closes the watch even if the server keeps it open, and starts a new watch.
+// After an error or an invalid event, the provider closes the watch even if the server keeps it
+// open, and starts a new watch.
 func TestAWatchThatMakesNoSenseIsLeft(t *testing.T) {
 	for name, event := range map[string]string{
 		"an error":       `{"type":"ERROR","object":` + expired + "}\n",
@@ -109,9 +113,15 @@ func TestAWatchThatMakesNoSenseIsLeft(t *testing.T) {
 			w := newT(t)
 			body := &openBody{Reader: strings.NewReader(event), closed: make(chan struct{})}
 			defer func() { _ = body.Close() }()
-			w.wire.add(&fault{match: watchesIn(w.namespace), once: true, do: func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
-				return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: body, Request: r}, nil
-			}})
+
+			w.wire.add(&fault{match: watchesIn(w.namespace), once: true,
+				do: func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
+					return &http.Response{
+						StatusCode: http.StatusOK,
+						Header:     http.Header{"Content-Type": {"application/json"}}, Body: body, Request: r,
+					}, nil
+				}})
+
 			_, through := w.wire.cuttable(watchesIn(w.namespace))
 			w.listen(t, w.provider())
 			eventually.Receive(t, "the end of the watch", body.closed)
@@ -120,7 +130,8 @@ func TestAWatchThatMakesNoSenseIsLeft(t *testing.T) {
 	}
 }
 
-// The deletion of a Pod that this watch has never seen is reported too, because the caller may know the Pod from an earlier call.
+// The deletion of a Pod that this watch has never seen is reported too, because the caller may know
+// the Pod from an earlier call.
 func TestTheEndOfAPodThatWasNeverSeenIsToldToo(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -128,11 +139,17 @@ func TestTheEndOfAPodThatWasNeverSeenIsToldToo(t *testing.T) {
 	pod := w.pod(ref.ID)
 	pod.TypeMeta = metav1.TypeMeta{Kind: "Pod", APIVersion: "v1"}
 	pod.Name, pod.UID = provider.NameFromUID("x"), "y"
+
 	object, err := json.Marshal(pod)
 	must(t0(t), err)
-	w.wire.add(&fault{match: watchesIn(w.namespace), once: true, do: say(http.StatusOK, "application/json", `{"type":"DELETED","object":`+string(object)+"}\n")})
+	w.wire.add(&fault{
+		match: watchesIn(w.namespace), once: true,
+		do: say(http.StatusOK, "application/json", `{"type":"DELETED","object":`+string(object)+"}\n"),
+	})
+
 	l := w.listen(t, p)
-	if c := l.hears("its end", w.namespace+"/"+pod.Name, isGone); c.Instance.Identity != "y" || c.Instance.Marks.UID != ref.UID {
+	if c := l.hears("its end", w.namespace+"/"+pod.Name, isGone); c.Instance.Identity != "y" ||
+		c.Instance.Marks.UID != ref.UID {
 		t.Errorf("told was %+v", c)
 	}
 }

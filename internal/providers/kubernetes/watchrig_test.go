@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 )
 
-// patience is the timeout for events that are normally immediate. It is generous, because the machine may be busy.
+// patience is the timeout for events that are normally immediate. It is generous, because the
+// machine may be busy.
 const patience = 30 * time.Second
 
 // listener records the changes that Watch reports.
@@ -58,8 +59,8 @@ func (l *listener) end() {
 	}
 }
 
-// hears waits for a change of instance id that satisfies wanted, and runs the simulated kubelet meanwhile. It considers only
-// changes after the previous match.
+// hears waits for a change of instance id that satisfies wanted, and runs the simulated kubelet
+// meanwhile. It considers only changes after the previous match.
 func (l *listener) hears(what, id string, wanted func(provider.Change) bool) provider.Change {
 	l.t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); must(l.w.t, l.w.wait(l.t.Context())) {
@@ -73,6 +74,7 @@ func (l *listener) hears(what, id string, wanted func(provider.Change) bool) pro
 		}
 		l.mu.Unlock()
 	}
+
 	l.t.Fatalf("%s: not told of %s; told was\n%s", what, id, l)
 	return provider.Change{}
 }
@@ -81,7 +83,8 @@ func (l *listener) hears(what, id string, wanted func(provider.Change) bool) pro
 func (l *listener) String() string {
 	var out strings.Builder
 	for _, c := range l.all() {
-		fmt.Fprintf(&out, "%s %s gone %v, attempt %d, %s\n", c.Instance.ID, c.Instance.State, c.Gone, c.Instance.Marks.Attempt, c.Instance.Identity)
+		fmt.Fprintf(&out, "%s %s gone %v, attempt %d, %s\n",
+			c.Instance.ID, c.Instance.State, c.Gone, c.Instance.Marks.Attempt, c.Instance.Identity)
 	}
 	return out.String()
 }
@@ -119,7 +122,8 @@ func watchesIn(namespace string) func(*http.Request) bool {
 	}
 }
 
-// cuttable tracks the responses to matching requests, so that cut can close their bodies. through receives one value for each response.
+// cuttable tracks the responses to matching requests, so that cut can close their bodies. through
+// receives one value for each response.
 func (w *wire) cuttable(match func(*http.Request) bool) (cut func(), through <-chan struct{}) {
 	var mu sync.Mutex
 	var bodies []io.Closer
@@ -134,6 +138,7 @@ func (w *wire) cuttable(match func(*http.Request) bool) (cut func(), through <-c
 		}
 		return resp, err
 	}})
+
 	return func() {
 		mu.Lock()
 		defer mu.Unlock()
@@ -157,7 +162,8 @@ func (w *wire) first(f *fault) (remove func()) {
 func say(code int, contentType, body string) func(*http.Request, http.RoundTripper) (*http.Response, error) {
 	return func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 		return &http.Response{
-			StatusCode: code, Header: http.Header{"Content-Type": {contentType}}, Body: io.NopCloser(strings.NewReader(body)), Request: r,
+			StatusCode: code, Header: http.Header{"Content-Type": {contentType}},
+			Body: io.NopCloser(strings.NewReader(body)), Request: r,
 		}, nil
 	}
 }
@@ -172,6 +178,7 @@ func (w *world) remake(pod *corev1.Pod, change ...func(*corev1.Pod)) *corev1.Pod
 	for _, f := range change {
 		f(next)
 	}
+
 	made, err := w.kube.CoreV1().Pods(w.namespace).Create(context.Background(), next, metav1.CreateOptions{})
 	must(w.t, err)
 	return made

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// wire is an http.RoundTripper between the provider and the API server that records requests and injects faults.
+// wire is an http.RoundTripper between the provider and the API server that records requests and
+// injects faults.
 type wire struct {
 	next http.RoundTripper
 
@@ -27,7 +28,8 @@ type wire struct {
 type fault struct {
 	match func(*http.Request) bool
 	once  bool
-	// do handles the request instead of the server. It can forward the request to the RoundTripper that it is given.
+	// do handles the request instead of the server. It can forward the request to the RoundTripper
+	// that it is given.
 	do func(*http.Request, http.RoundTripper) (*http.Response, error)
 }
 
@@ -49,6 +51,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 			break
 		}
 	}
+
 	next := w.next // Read under the lock, because creating another provider changes this field.
 	w.mu.Unlock()
 	if hit != nil {
@@ -61,6 +64,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 func (w *wire) add(f *fault) (remove func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.faults = append(w.faults, f)
 	return func() {
 		w.mu.Lock()
@@ -76,7 +80,8 @@ func (w *wire) add(f *fault) (remove func()) {
 
 func on(method, resource string) func(*http.Request) bool {
 	return func(r *http.Request) bool {
-		return r.Method == method && (strings.HasSuffix(r.URL.Path, "/"+resource) || strings.Contains(r.URL.Path, "/"+resource+"/"))
+		return r.Method == method &&
+			(strings.HasSuffix(r.URL.Path, "/"+resource) || strings.Contains(r.URL.Path, "/"+resource+"/"))
 	}
 }
 
@@ -98,6 +103,7 @@ func (w *wire) hold(match func(*http.Request) bool) (<-chan struct{}, func()) {
 		}
 		return next.RoundTrip(r)
 	}})
+
 	var once sync.Once
 	return reached, func() { once.Do(func() { close(released) }) }
 }
@@ -114,14 +120,15 @@ func (w *wire) lose(match func(*http.Request) bool) {
 	}})
 }
 
-// delay delivers the next matching request to the server only after d. The caller immediately gets a fake success if answered is
-// true, and an error otherwise.
+// delay delivers the next matching request to the server only after d. The caller immediately gets
+// a fake success if answered is true, and an error otherwise.
 func (w *wire) delay(match func(*http.Request) bool, d time.Duration, answered bool) {
 	w.add(&fault{match: match, once: true, do: func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			return nil, err
 		}
+
 		again := r.Clone(context.Background())
 		again.Body = io.NopCloser(bytes.NewReader(body))
 		w.mu.Lock()
@@ -130,6 +137,7 @@ func (w *wire) delay(match func(*http.Request) bool, d time.Duration, answered b
 		if !answered {
 			return nil, errLost
 		}
+
 		return &http.Response{
 			StatusCode: http.StatusCreated, Header: http.Header{"Content-Type": {r.Header.Get("Content-Type")}},
 			Body: io.NopCloser(bytes.NewReader(body)), Request: r,
@@ -148,6 +156,7 @@ func (w *wire) settle() (waiting bool) {
 			due = append(due, l)
 		}
 	}
+
 	w.late = later
 	next := w.next
 	w.mu.Unlock()
@@ -159,15 +168,19 @@ func (w *wire) settle() (waiting bool) {
 	return len(later) > 0
 }
 
-// refuse returns a fault handler that responds with an error in the API server's Status format, or in plain text if reason is empty.
-func refuse(code int, reason, message string, header http.Header) func(*http.Request, http.RoundTripper) (*http.Response, error) {
+// refuse returns a fault handler that responds with an error in the API server's Status format, or
+// in plain text if reason is empty.
+func refuse(
+	code int, reason, message string, header http.Header,
+) func(*http.Request, http.RoundTripper) (*http.Response, error) {
 	return func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 		h := header.Clone()
 		if h == nil {
 			h = http.Header{}
 		}
 		h.Set("Content-Type", "application/json")
-		body := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","message":%q,"reason":%q,"code":%d}`, message, reason, code)
+		body := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","message":%q,"reason":%q,"code":%d}`,
+			message, reason, code)
 		if reason == "" {
 			h.Set("Content-Type", "text/plain")
 			body = message

@@ -30,8 +30,8 @@ var owner = provider.Owner{Installation: "kubernetes-test", Cluster: "cluster-a"
 // live is set only when the tests run against a complete cluster. See TestConformsOnARealCluster.
 var live struct{ kubeconfig, image string }
 
-// world is the test fixture: a namespace on a real API server that enforces the restricted Pod Security Standard, and a simulated
-// kubelet.
+// world is the test fixture: a namespace on a real API server that enforces the restricted Pod
+// Security Standard, and a simulated kubelet.
 type world struct {
 	t         providertest.T
 	kube      clientgo.Interface
@@ -48,7 +48,8 @@ type world struct {
 	pods   int
 }
 
-// clock is the real time plus an offset that the test can advance. It follows real time because the API server sets creation timestamps.
+// clock is the real time plus an offset that the test can advance. It follows real time because the
+// API server sets creation timestamps.
 type clock struct{ w *world }
 
 func (c clock) Now() time.Time {
@@ -64,7 +65,11 @@ func newWorld(t providertest.T) *world {
 	kube, err := clientgo.NewForConfig(cluster(t))
 	must(t, err)
 	w := &world{t: t, kube: kube, boots: true, extra: "resources: {requests: {cpu: 10m}}\n"}
-	w.window = provider.Window{Clock: clock{w}, CallTimeout: 30 * time.Second, Visibility: kubernetes.Visibility, Skew: 5 * time.Second}
+	w.window = provider.Window{
+		Clock: clock{w}, CallTimeout: 30 * time.Second,
+		Visibility: kubernetes.Visibility, Skew: 5 * time.Second,
+	}
+
 	w.wire = &wire{now: clock{w}.Now}
 	w.config = rest.CopyConfig(cluster(t))
 	w.config.Wrap(func(next http.RoundTripper) http.RoundTripper {
@@ -73,14 +78,15 @@ func newWorld(t providertest.T) *world {
 		w.wire.next = next
 		return w.wire
 	})
+
 	ns, err := kube.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		GenerateName: "epx-", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"},
 	}}, metav1.CreateOptions{})
 	must(t, err)
 	w.namespace = ns.Name
 	if live.kubeconfig != "" {
-		// With a kubeconfig the provider sets no owner references. The test's Proxies do not exist, so a real cluster would
-		// otherwise garbage-collect the Pods.
+		// With a kubeconfig the provider sets no owner references. The test's Proxies do not exist,
+		// so a real cluster would otherwise garbage-collect the Pods.
 		w.extra += fmt.Sprintf("kubeconfig: %q\nimage: %q\n", live.kubeconfig, live.image)
 		t.Cleanup(func() {
 			must(t, kube.CoreV1().Namespaces().Delete(context.Background(), ns.Name, metav1.DeleteOptions{}))
@@ -97,7 +103,9 @@ func (w *world) block() string {
 	return fmt.Sprintf("namespaces: [%s, default]\n%s", w.namespace, w.extra)
 }
 
-func open(config, name string, o provider.Owner, window provider.Window, cluster *rest.Config) (*kubernetes.Provider, error) {
+func open(
+	config, name string, o provider.Owner, window provider.Window, cluster *rest.Config,
+) (*kubernetes.Provider, error) {
 	block, err := registry.ParseBlock(kubernetes.Type, []byte(config))
 	if err != nil {
 		return nil, err
@@ -138,7 +146,8 @@ func (w *world) ref(req provider.CreateRequest, attempt int64) provider.Ref {
 	return provider.Ref{ID: req.Namespace + "/" + req.Name, UID: req.UID, Attempt: attempt, RequestedAt: clock{w}.Now()}
 }
 
-// old backdates ref, so that no Create for it can still be pending and a missing instance counts as gone.
+// old backdates ref, so that no Create for it can still be pending and a missing instance counts as
+// gone.
 func (w *world) old(ref provider.Ref) provider.Ref {
 	ref.RequestedAt = clock{w}.Now().Add(-time.Minute)
 	return ref
@@ -155,11 +164,13 @@ func (w *world) advance(d time.Duration) {
 func (w *world) wait(ctx context.Context) error {
 	t := time.NewTimer(2 * time.Millisecond)
 	defer t.Stop()
+
 	select {
 	case <-t.C:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if w.wire.settle() {
 		w.advance(500 * time.Millisecond)
 	}
@@ -175,13 +186,17 @@ func (w *world) kubelet() {
 	api := w.kube.CoreV1().Pods(w.namespace)
 	list, err := api.List(context.Background(), metav1.ListOptions{LabelSelector: provider.LabelManaged})
 	must(w.t, err)
+
 	for i := range list.Items {
 		pod := &list.Items[i]
 		switch {
 		case pod.DeletionTimestamp != nil:
 			w.remove(pod.Name, pod.UID)
 		case pod.Spec.NodeName == "":
-			err := api.Bind(context.Background(), &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID}, Target: corev1.ObjectReference{Kind: "Node", Name: "node"}}, metav1.CreateOptions{})
+			err := api.Bind(context.Background(), &corev1.Binding{
+				ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID},
+				Target:     corev1.ObjectReference{Kind: "Node", Name: "node"},
+			}, metav1.CreateOptions{})
 			w.tolerate(err)
 		case boots && pod.Status.Phase == corev1.PodPending && pod.Status.PodIP == "":
 			w.mu.Lock()
@@ -197,8 +212,11 @@ func (w *world) kubelet() {
 func running(ip string) corev1.PodStatus {
 	return corev1.PodStatus{
 		Phase: corev1.PodRunning, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}},
-		Conditions:        []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
-		ContainerStatuses: []corev1.ContainerStatus{{Name: "squid", Ready: true, Started: ptr.To(true), State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}},
+		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+		ContainerStatuses: []corev1.ContainerStatus{{
+			Name: "squid", Ready: true, Started: ptr.To(true),
+			State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
+		}},
 	}
 }
 
@@ -206,7 +224,8 @@ func running(ip string) corev1.PodStatus {
 func (w *world) status(name string, s corev1.PodStatus) {
 	patch, err := json.Marshal(map[string]any{"status": s})
 	must(w.t, err)
-	_, err = w.kube.CoreV1().Pods(w.namespace).Patch(context.Background(), name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+	_, err = w.kube.CoreV1().Pods(w.namespace).Patch(context.Background(), name,
+		types.MergePatchType, patch, metav1.PatchOptions{}, "status")
 	w.tolerate(err)
 }
 
@@ -255,6 +274,7 @@ func (w *world) reach(p *kubernetes.Provider, ref provider.Ref, want provider.St
 		last = inst.State
 		must(w.t, w.wait(w.t.Context()))
 	}
+
 	w.t.Fatalf("%s is %s, want %s", ref.ID, last, want)
 	return nil
 }

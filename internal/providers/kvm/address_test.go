@@ -73,7 +73,8 @@ func (g *guest) ip() string {
 	return inst.IP
 }
 
-// Each address source reports a different address. The first configured source that knows an address wins.
+// Each address source reports a different address. The first configured source that knows an
+// address wins.
 func TestTheOrderOfSources(t *testing.T) {
 	broken := func(w *world, calls ...string) {
 		for _, call := range calls {
@@ -91,10 +92,19 @@ func TestTheOrderOfSources(t *testing.T) {
 		{"[arp, lease]", nil, "10.0.0.3", []string{"interfaces"}},
 		{"[]", nil, "10.0.0.1", []string{"lease"}},
 		{"[lease, agent, arp]", func(g *guest) { g.d.Forget() }, "10.0.0.2", []string{"lease", "interfaces"}},
-		{"[lease, agent, arp]", func(g *guest) { g.d.Forget(); g.answer(fromAgent) }, "10.0.0.3", []string{"lease", "interfaces", "interfaces"}},
+		{
+			"[lease, agent, arp]", func(g *guest) { g.d.Forget(); g.answer(fromAgent) },
+			"10.0.0.3", []string{"lease", "interfaces", "interfaces"},
+		},
 		{"[lease, arp]", func(g *guest) { broken(g.world, "NetworkLookupByName") }, "10.0.0.3", []string{"interfaces"}},
-		{"[lease, arp]", func(g *guest) { broken(g.world, "NetworkGetDhcpLeases") }, "10.0.0.3", []string{"lease", "interfaces"}},
-		{"[agent, lease]", func(g *guest) { broken(g.world, "DomainInterfaceAddresses") }, "10.0.0.1", []string{"interfaces", "lease"}},
+		{
+			"[lease, arp]", func(g *guest) { broken(g.world, "NetworkGetDhcpLeases") },
+			"10.0.0.3", []string{"lease", "interfaces"},
+		},
+		{
+			"[agent, lease]", func(g *guest) { broken(g.world, "DomainInterfaceAddresses") },
+			"10.0.0.1", []string{"interfaces", "lease"},
+		},
 		{"[agent]", func(g *guest) { broken(g.world, "DomainInterfaceAddresses") }, "", []string{"interfaces"}},
 	} {
 		g := newGuest(t, "addressSources: "+tc.sources+"\n")
@@ -104,10 +114,12 @@ func TestTheOrderOfSources(t *testing.T) {
 		if tc.change != nil {
 			tc.change(g)
 		}
+
 		calls := g.since(func() {
 			_, err := g.p.Get(t.Context(), g.ref)
 			must(g.t, err)
 		})
+
 		var asked []string
 		for _, call := range calls {
 			switch call {
@@ -117,13 +129,15 @@ func TestTheOrderOfSources(t *testing.T) {
 				asked = append(asked, "interfaces")
 			}
 		}
+
 		if got := g.ip(); got != tc.want || !slices.Equal(asked, tc.asked) {
 			t.Errorf("%s: %q after %v, want %q after %v", tc.sources, got, asked, tc.want, tc.asked)
 		}
 	}
 }
 
-// Of the addresses that a source reports, the provider takes the first global unicast address of the configured family.
+// Of the addresses that a source reports, the provider takes the first global unicast address of
+// the configured family.
 func TestTheAddressThatIsChosen(t *testing.T) {
 	for _, tc := range []struct {
 		reason    string
@@ -140,7 +154,8 @@ func TestTheAddressThatIsChosen(t *testing.T) {
 		{"the first", "", []string{"10.0.0.2", "10.0.0.1"}, "10.0.0.2"},
 		{"IPv4 written as IPv6", "ipv4", []string{"::ffff:10.0.0.1"}, "10.0.0.1"},
 		{"none that others cannot reach", "", []string{
-			"127.0.0.1", "169.254.1.1", "224.0.0.1", "0.0.0.0", "255.255.255.255", "::1", "fe80::1", "fe80::1%eth0", "ff02::1", "::", "::ffff:127.0.0.1",
+			"127.0.0.1", "169.254.1.1", "224.0.0.1", "0.0.0.0", "255.255.255.255",
+			"::1", "fe80::1", "fe80::1%eth0", "ff02::1", "::", "::ffff:127.0.0.1",
 			"", "x", "10.0.0", "10.0.0.1/24", "10.0.0.256", "[2001:db8::1]",
 		}, ""},
 		{"the good one amongst others", "", []string{"127.0.0.1", "fe80::1", "garbage", "2001:db8::1"}, "2001:db8::1"},
@@ -151,39 +166,48 @@ func TestTheAddressThatIsChosen(t *testing.T) {
 		if got := g.ip(); got != tc.want {
 			t.Errorf("%s, by the agent: %q, want %q", tc.reason, got, tc.want)
 		}
+
 		g = newGuest(t, "addressFamily: "+fmt.Sprintf("%q", tc.family)+"\n")
 		for _, a := range tc.addresses {
 			g.lease(g.mac, a, 1)
 		}
+
 		if got := g.ip(); got != tc.want {
 			t.Errorf("%s, by leases: %q, want %q", tc.reason, got, tc.want)
 		}
 	}
 }
 
-// The provider recognizes the guest's interface by its MAC address, in upper or lower case. Of several leases, the newest wins.
+// The provider recognizes the guest's interface by its MAC address, in upper or lower case. Of
+// several leases, the newest wins.
 func TestWhoseAnAddressIs(t *testing.T) {
 	g := newGuest(t, "addressSources: [lease, agent]\n")
 	other := "52:00:00:00:00:01"
 	g.lease(other, "10.0.0.9", 99)
 	g.d.Lease(libvirt.NetworkDhcpLease{Ipaddr: "10.0.0.8", Expirytime: 99})
-	g.answer(fromAgent, nic(other, "10.0.0.7"), libvirt.DomainInterface{Name: "lo", Addrs: []libvirt.DomainIPAddr{{Addr: "10.0.0.6"}}})
+	g.answer(fromAgent, nic(other, "10.0.0.7"), libvirt.DomainInterface{
+		Name: "lo", Addrs: []libvirt.DomainIPAddr{{Addr: "10.0.0.6"}},
+	})
 	if got := g.ip(); got != "" {
 		t.Errorf("it has the address %q of another", got)
 	}
+
 	g.answer(fromAgent, nic(other, "10.0.0.7"), nic(strings.ToUpper(g.mac), "10.0.0.2"))
 	if got := g.ip(); got != "10.0.0.2" {
 		t.Errorf("by the agent: %q", got)
 	}
+
 	g.lease(strings.ToUpper(g.mac), "10.0.0.3", 10)
 	if got := g.ip(); got != "10.0.0.3" {
 		t.Errorf("by its lease: %q", got)
 	}
+
 	g.lease(g.mac, "10.0.0.4", 12)
 	g.lease(g.mac, "10.0.0.5", 11)
 	if got := g.ip(); got != "10.0.0.4" {
 		t.Errorf("by the newest lease: %q", got)
 	}
+
 	// The MAC address in the domain's metadata may be in upper case too.
 	g.d.SetMetadata(g.only().Name, strings.Replace(g.only().Metadata, g.mac, strings.ToUpper(g.mac), 1))
 	if got := g.ip(); got != "10.0.0.4" {
@@ -191,12 +215,15 @@ func TestWhoseAnAddressIs(t *testing.T) {
 	}
 }
 
-// On a host that uses a bridge, the provider does not query DHCP leases, because there is no libvirt network.
+// On a host that uses a bridge, the provider does not query DHCP leases, because there is no
+// libvirt network.
 func TestABridge(t *testing.T) {
 	w := newT(t)
-	p, err := w.open(entry, owner, strings.Replace(w.block(), "{name: hv-a, socket: /run/a}", "{name: hv-a, bridge: br0}", 1))
+	p, err := w.open(entry, owner,
+		strings.Replace(w.block(), "{name: hv-a, socket: /run/a}", "{name: hv-a, bridge: br0}", 1))
 	must(w.t, err)
 	t.Cleanup(func() { _ = p.Close() })
+
 	_, ref := w.made(p)
 	e := w.only()
 	w.daemons[hostA].Answer(e.Name, fromAgent, nic(e.MAC, "192.0.2.7"))
@@ -209,7 +236,8 @@ func TestABridge(t *testing.T) {
 	}
 }
 
-// If the caller's context ends during the address lookup, Get returns that error instead of reporting a guest without an address.
+// If the caller's context ends during the address lookup, Get returns that error instead of
+// reporting a guest without an address.
 func TestGivingUpOnAnAddress(t *testing.T) {
 	w := newT(t)
 	w.extra = "addressSources: [agent]\n"
@@ -219,7 +247,12 @@ func TestGivingUpOnAnAddress(t *testing.T) {
 		_, ref := w.made(p)
 		free := make(chan struct{})
 		defer close(free)
-		w.wires[hostA].Add(libvirttest.On("DomainInterfaceAddresses"), func(string, func() error) error { <-free; return errLost })
+
+		w.wires[hostA].Add(libvirttest.On("DomainInterfaceAddresses"), func(string, func() error) error {
+			<-free
+			return errLost
+		})
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := p.Get(ctx, ref)

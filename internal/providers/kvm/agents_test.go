@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// Guests are not trusted. Unresponsive guest agents may occupy only a few of the daemon's worker threads, and at most one per guest.
+// Guests are not trusted. Unresponsive guest agents may occupy only a few of the daemon's worker
+// threads, and at most one per guest.
 func TestSilentAgents(t *testing.T) {
 	w := newT(t)
 	w.extra = "addressSources: [agent]\n"
@@ -27,6 +28,7 @@ func TestSilentAgents(t *testing.T) {
 			_, ref := w.made(p)
 			refs = append(refs, ref)
 		}
+
 		var asked, most, now atomic.Int32
 		free := make(chan struct{})
 		hang := func(_ string, do func() error) error {
@@ -41,11 +43,13 @@ func TestSilentAgents(t *testing.T) {
 		if shown, _ := w.list(p); len(shown) != guests {
 			t.Errorf("list %q", shown)
 		}
+
 		if d := time.Since(began); d != kvm.AgentPatience || asked.Load() != kvm.MaxAgents {
 			t.Errorf("%d agents asked in %v, want %d in %v", asked.Load(), d, kvm.MaxAgents, kvm.AgentPatience)
 		}
-		// While the hung queries hold all slots, no further agent is queried. The guests whose agents hang are reported without an
-		// address, and the state of the other guests is unknown.
+
+		// While the hung queries hold all slots, no further agent is queried. The guests whose agents
+		// hang are reported without an address, and the state of the other guests is unknown.
 		began = time.Now()
 		states := map[provider.State]int{}
 		for _, ref := range refs {
@@ -53,12 +57,15 @@ func TestSilentAgents(t *testing.T) {
 			must(w.t, err)
 			states[inst.State]++
 		}
-		if states[provider.StateProvisioning] != kvm.MaxAgents || states[provider.StateUnknown] != guests-kvm.MaxAgents {
+
+		if states[provider.StateProvisioning] != kvm.MaxAgents ||
+			states[provider.StateUnknown] != guests-kvm.MaxAgents {
 			t.Errorf("meanwhile they are %v", states)
 		}
 		if d := time.Since(began); d > (guests-kvm.MaxAgents)*kvm.SourceLimit || asked.Load() != kvm.MaxAgents {
 			t.Errorf("%d agents asked, after %v", asked.Load(), d)
 		}
+
 		close(free)
 		synctest.Wait()
 		remove()
@@ -71,6 +78,7 @@ func TestSilentAgents(t *testing.T) {
 			}
 			w.expect(t, "once they answer", p, ref, "Running")
 		}
+
 		if most.Load() != kvm.MaxAgents {
 			t.Errorf("%d at a time", most.Load())
 		}
@@ -94,6 +102,7 @@ func TestManyAgents(t *testing.T) {
 				}
 			}
 		}
+
 		var most, now atomic.Int32
 		w.wires[hostA].Add(libvirttest.On("DomainInterfaceAddresses"), func(_ string, do func() error) error {
 			most.Store(max(most.Load(), now.Add(1)))
@@ -101,6 +110,7 @@ func TestManyAgents(t *testing.T) {
 			<-time.After(time.Second) // fake time in the synctest bubble
 			return do()
 		})
+
 		l, err := p.ListByTag(t.Context())
 		must(w.t, err)
 		for _, inst := range l.Instances {
@@ -108,6 +118,7 @@ func TestManyAgents(t *testing.T) {
 				t.Errorf("%s is %s at %q: %s", inst.ID, inst.State, inst.IP, inst.Message)
 			}
 		}
+
 		if len(l.Instances) != guests || most.Load() != kvm.MaxAgents {
 			t.Errorf("%d instances, %d agents at a time", len(l.Instances), most.Load())
 		}
@@ -129,6 +140,7 @@ func TestOneCallForAGuest(t *testing.T) {
 			<-free
 			return do()
 		})
+
 		var wg sync.WaitGroup
 		for range 10 {
 			wg.Go(func() { w.expect(t, "meanwhile", p, ref, "Provisioning") })
@@ -137,6 +149,7 @@ func TestOneCallForAGuest(t *testing.T) {
 		if n := asked.Load(); n != 1 {
 			t.Errorf("%d calls", n)
 		}
+
 		close(free)
 		synctest.Wait()
 		w.expect(t, "after it", p, ref, "Provisioning")
@@ -157,15 +170,18 @@ func TestAnAgentThatWasNotAsked(t *testing.T) {
 		wire, free := w.wires[hostA], make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
+
 		// Fill all 64 call slots of the connection just before the agent is queried.
 		wire.Once(libvirttest.On("DomainGetState"), func(_ string, do func() error) error {
-			wire.Add(libvirttest.On("ConnectListAllDomains", "StoragePoolLookupByName"), func(_ string, do func() error) error { <-free; return do() })
+			wire.Add(libvirttest.On("ConnectListAllDomains", "StoragePoolLookupByName"),
+				func(_ string, do func() error) error { <-free; return do() })
 			for range 64 {
 				wg.Go(func() { _, _ = p.ListByTag(ctx) })
 			}
 			time.Sleep(time.Second) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 			return do()
 		})
+
 		seen := func() (n int) {
 			for _, call := range wire.Seen() {
 				if call == "DomainInterfaceAddresses" {
@@ -174,6 +190,7 @@ func TestAnAgentThatWasNotAsked(t *testing.T) {
 			}
 			return n
 		}
+
 		w.expect(t, "without a free place", p, ref, "Provisioning")
 		if n := seen(); n != 0 {
 			t.Errorf("%d calls", n)

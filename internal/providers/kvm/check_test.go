@@ -33,12 +33,20 @@ func TestTheCheckOfHosts(t *testing.T) {
 	if len(got) != 2 || got[0].Target != hostA || got[1].Target != hostB {
 		t.Fatalf("%+v", got)
 	}
+
 	for i, want := range []map[string]string{
-		{"libvirt": "9.0.0", "hypervisor": "7.2.0", "memoryTotalMiB": "8192", "memoryFreeMiB": "6144", "domains": "0", "poolCapacityGiB": "2048", "poolFreeGiB": "1024"},
-		{"libvirt": "9.0.0", "hypervisor": "7.2.0", "memoryTotalMiB": "32768", "memoryFreeMiB": "4096", "domains": "1", "poolCapacityGiB": "2048", "poolFreeGiB": "10"},
+		{
+			"libvirt": "9.0.0", "hypervisor": "7.2.0", "memoryTotalMiB": "8192",
+			"memoryFreeMiB": "6144", "domains": "0", "poolCapacityGiB": "2048", "poolFreeGiB": "1024",
+		},
+		{
+			"libvirt": "9.0.0", "hypervisor": "7.2.0", "memoryTotalMiB": "32768",
+			"memoryFreeMiB": "4096", "domains": "1", "poolCapacityGiB": "2048", "poolFreeGiB": "10",
+		},
 	} {
 		s := got[i]
-		if !s.Ready || s.Reason != provider.CheckReachable || s.Message != "" || s.Latency <= 0 || !maps.Equal(s.Details, want) {
+		if !s.Ready || s.Reason != provider.CheckReachable || s.Message != "" ||
+			s.Latency <= 0 || !maps.Equal(s.Details, want) {
 			t.Errorf("%+v, want details %v", s, want)
 		}
 	}
@@ -58,6 +66,7 @@ func TestReasonsOfACheck(t *testing.T) {
 			}
 		}
 	}
+
 	opening := func(err error) func(*world) {
 		return func(w *world) {
 			w.speak = func(host string, next speaking) speaking {
@@ -68,6 +77,7 @@ func TestReasonsOfACheck(t *testing.T) {
 			}
 		}
 	}
+
 	host := func(more string) func(*world) {
 		return func(w *world) { w.hostA = more }
 	}
@@ -81,36 +91,67 @@ func TestReasonsOfACheck(t *testing.T) {
 		says   string
 		half   bool // whether the status has some details despite the failure
 	}
+
 	rows := []row{
-		{"another host", host("hostUUID: 00000000-0000-4000-8000-000000000000"), kvm.CheckHostMismatch, "does not match hostUUID", false},
+		{
+			"another host", host("hostUUID: 00000000-0000-4000-8000-000000000000"),
+			kvm.CheckHostMismatch, "does not match hostUUID", false,
+		},
 		{"no pool", host("pool: other"), kvm.CheckPoolNotFound, "'other'", true},
 		{"no network", host("network: other"), kvm.CheckNetworkNotFound, "'other'", true},
 		{"a pool that is off", pool("", libvirt.StoragePoolInactive), kvm.CheckPoolUnusable, "not running", true},
-		{"a pool of another kind", pool("<pool type='rbd'/>", libvirt.StoragePoolRunning), kvm.CheckPoolUnusable, "rbd", true},
-		{"no authorisation", code("ConnectGetLibVersion", libvirt.ErrAuthFailed), provider.CheckUnauthorized, "", false},
+		{
+			"a pool of another kind", pool("<pool type='rbd'/>", libvirt.StoragePoolRunning),
+			kvm.CheckPoolUnusable, "rbd", true,
+		},
+		{
+			"no authorisation", code("ConnectGetLibVersion", libvirt.ErrAuthFailed),
+			provider.CheckUnauthorized, "", false,
+		},
 		{"it was cancelled", code("ConnectGetVersion", libvirt.ErrAuthCancelled), provider.CheckUnauthorized, "", true},
-		{"no way to get it", opening(libvirt.Error{Code: uint32(libvirt.ErrAuthUnavailable), Message: "polkit"}), provider.CheckUnauthorized, "polkit", false},
+		{
+			"no way to get it",
+			opening(libvirt.Error{Code: uint32(libvirt.ErrAuthUnavailable), Message: "polkit"}),
+			provider.CheckUnauthorized, "polkit", false,
+		},
 		{"read-only", code("StoragePoolLookupByName", libvirt.ErrOperationDenied), provider.CheckForbidden, "", true},
 		{"not allowed", code("ConnectListAllDomains", libvirt.ErrAccessDenied), provider.CheckForbidden, "", true},
-		{"an error", code("StoragePoolGetInfo", libvirt.ErrInternalError), provider.CheckAPIError, "StoragePoolGetInfo", true},
+		{
+			"an error", code("StoragePoolGetInfo", libvirt.ErrInternalError),
+			provider.CheckAPIError, "StoragePoolGetInfo", true,
+		},
 		{"no statistics", func(w *world) { w.daemons[hostA].SetStats() }, provider.CheckAPIError, "statistics", true},
 		{"one that hangs up", opening(io.EOF), provider.CheckUnreachable, "opening", false},
-		{"dialing too long", dialing(&dial.Error{Reason: dial.Timeout, Err: errors.New("by the test")}), provider.CheckTimeout, "by the test", false},
+		{
+			"dialing too long", dialing(&dial.Error{Reason: dial.Timeout, Err: errors.New("by the test")}),
+			provider.CheckTimeout, "by the test", false,
+		},
 	}
-	for _, reason := range []string{dial.Unreachable, dial.SSHHandshakeFailed, dial.HostKeyUnknown, dial.HostKeyMismatch, dial.HostKeyRevoked, dial.SSHAuthFailed, dial.KeyUnreadable, dial.KnownHostsUnreadable, dial.LibvirtUnreachable} {
-		rows = append(rows, row{"dialing: " + reason, dialing(&dial.Error{Reason: reason, Err: errors.New("by the test")}), reason, "by the test", false})
+
+	for _, reason := range []string{
+		dial.Unreachable, dial.SSHHandshakeFailed, dial.HostKeyUnknown,
+		dial.HostKeyMismatch, dial.HostKeyRevoked, dial.SSHAuthFailed,
+		dial.KeyUnreadable, dial.KnownHostsUnreadable, dial.LibvirtUnreachable,
+	} {
+		rows = append(rows, row{
+			"dialing: " + reason, dialing(&dial.Error{Reason: reason, Err: errors.New("by the test")}),
+			reason, "by the test", false,
+		})
 	}
+
 	for _, tc := range rows {
 		w := newT(t)
 		tc.spoil(w)
 		got := w.provider().Check(t.Context())
 		s := got[0]
-		if s.Target != hostA || s.Ready || s.Reason != tc.want || s.Message == "" || !strings.Contains(s.Message, tc.says) || (len(s.Details) > 0) != tc.half {
+		if s.Target != hostA || s.Ready || s.Reason != tc.want || s.Message == "" ||
+			!strings.Contains(s.Message, tc.says) || (len(s.Details) > 0) != tc.half {
 			t.Errorf("%s: %+v, want %s with %q", tc.reason, s, tc.want, tc.says)
 		}
 		if !got[1].Ready {
 			t.Errorf("%s: the other host is %+v", tc.reason, got[1])
 		}
+
 		for range 2 {
 			if again := w.provider().Check(t.Context())[0]; again.Message != s.Message {
 				t.Errorf("%s: %q, then %q", tc.reason, s.Message, again.Message)
@@ -129,7 +170,8 @@ func TestTheCheckOfABridge(t *testing.T) {
 	}
 }
 
-// An unresponsive host does not delay the check of other hosts, and the check's timeout does not abort other calls to that host.
+// An unresponsive host does not delay the check of other hosts, and the check's timeout does not
+// abort other calls to that host.
 func TestTheCheckOfASilentHost(t *testing.T) {
 	w := newT(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -141,34 +183,50 @@ func TestTheCheckOfASilentHost(t *testing.T) {
 			answered = time.Now()
 			return do()
 		})
+
 		free := make(chan struct{})
-		w.wires[hostA].Once(libvirttest.On("ConnectGetVersion"), func(_ string, do func() error) error { <-free; return do() })
+		w.wires[hostA].Once(libvirttest.On("ConnectGetVersion"), func(_ string, do func() error) error {
+			<-free
+			return do()
+		})
+
 		at, release := w.wires[hostA].Hold(libvirttest.On("DomainGetMetadata"))
 		done := make(chan error, 1)
 		go func() { _, err := p.Get(context.WithoutCancel(t.Context()), ref); done <- err }()
 		<-at
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
+
 		began := time.Now()
 		got := p.Check(ctx)
-		if d := time.Since(began); d != 5*time.Second || got[0].Ready || got[0].Reason != provider.CheckTimeout || !got[1].Ready || !answered.Equal(began) {
+		if d := time.Since(began); d != 5*time.Second || got[0].Ready ||
+			got[0].Reason != provider.CheckTimeout || !got[1].Ready || !answered.Equal(began) {
 			t.Errorf("after %v, the other host after %v: %+v", d, answered.Sub(began), got)
 		}
 		if got[0].Details["libvirt"] == "" {
 			t.Errorf("details %v", got[0].Details)
 		}
+
 		synctest.Wait()
 		release()
 		if err := <-done; err != nil {
 			t.Errorf("the call that was under way: %v", err)
 		}
+
 		close(free)
 		// Without a deadline from the caller, the check ends after the timeout for one libvirt call.
 		hang := make(chan struct{})
 		defer close(hang)
-		w.wires[hostA].Once(libvirttest.On("ConnectGetVersion"), func(string, func() error) error { <-hang; return errLost })
+
+		w.wires[hostA].Once(libvirttest.On("ConnectGetVersion"), func(string, func() error) error {
+			<-hang
+			return errLost
+		})
+
 		began = time.Now()
-		if got := p.Check(t.Context()); time.Since(began) != kvm.CallLimit || got[0].Reason != provider.CheckTimeout || !strings.Contains(got[0].Message, "no response to ConnectGetVersion") {
+		if got := p.Check(t.Context()); time.Since(began) != kvm.CallLimit ||
+			got[0].Reason != provider.CheckTimeout ||
+			!strings.Contains(got[0].Message, "no response to ConnectGetVersion") {
 			t.Errorf("after %v: %+v", time.Since(began), got[0])
 		}
 	})
@@ -180,11 +238,13 @@ func TestTheCheckThatComesTooLate(t *testing.T) {
 	p := w.provider()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	for _, s := range p.Check(ctx) {
 		if s.Ready || s.Reason != provider.CheckTimeout || len(s.Details) > 0 {
 			t.Errorf("%+v", s)
 		}
 	}
+
 	if n := len(w.wires[hostA].Seen()); n > 0 {
 		t.Errorf("%d calls", n)
 	}
@@ -193,10 +253,12 @@ func TestTheCheckThatComesTooLate(t *testing.T) {
 // Check returns the hosts sorted by name, whatever their order in the configuration.
 func TestTheOrderOfChecks(t *testing.T) {
 	w := newT(t)
-	block := strings.Replace(w.block(), "- {name: hv-a, socket: /run/a}\n- {name: hv-b, socket: /run/b}\n", "- {name: hv-b, socket: /run/b}\n- {name: hv-a, socket: /run/a}\n", 1)
+	block := strings.Replace(w.block(), "- {name: hv-a, socket: /run/a}\n- {name: hv-b, socket: /run/b}\n",
+		"- {name: hv-b, socket: /run/b}\n- {name: hv-a, socket: /run/a}\n", 1)
 	p, err := w.open(entry, owner, block)
 	must(w.t, err)
 	t.Cleanup(func() { _ = p.Close() })
+
 	for range 5 {
 		got := p.Check(t.Context())
 		if order := fmt.Sprint(got[0].Target, got[1].Target); order != hostA+hostB && order != hostA+" "+hostB {
@@ -205,29 +267,33 @@ func TestTheOrderOfChecks(t *testing.T) {
 	}
 }
 
-// A host that is configured under two names is rejected under the second name. Otherwise its domains would be listed twice, and one
-// of each pair would be deleted as a duplicate.
+// A host that is configured under two names is rejected under the second name. Otherwise its
+// domains would be listed twice, and one of each pair would be deleted as a duplicate.
 func TestOneHostUnderTwoNames(t *testing.T) {
 	w := newT(t)
 	w.daemons[hostB] = w.daemons[hostA]
 	p := w.provider()
 	_, ref := w.made(p)
 	listing, err := p.ListByTag(t.Context())
-	if err != nil || len(listing.Instances) != 1 || listing.Instances[0].ID != ref.ID || !slices.Equal(listing.Unread, []string{"hosts/" + hostB}) {
+	if err != nil || len(listing.Instances) != 1 || listing.Instances[0].ID != ref.ID ||
+		!slices.Equal(listing.Unread, []string{"hosts/" + hostB}) {
 		t.Errorf("listed is %+v, %v", listing, err)
 	}
+
 	other := ref
 	other.ID = "hosts/" + hostB + "/domains/" + provider.NameFromUID(ref.UID)
-	if err := p.Delete(t.Context(), other); !errors.Is(err, provider.ErrDenied) || len(w.daemons[hostA].Domains()) != 1 {
+	if err := p.Delete(t.Context(), other); !errors.Is(err, provider.ErrDenied) ||
+		len(w.daemons[hostA].Domains()) != 1 {
 		t.Errorf("Delete by the other name = %v, left %v", err, w.daemons[hostA].Domains())
 	}
-	if all := p.Check(t.Context()); len(all) != 2 || !all[0].Ready || all[1].Reason != kvm.CheckHostMismatch || !strings.Contains(all[1].Message, hostA) {
+	if all := p.Check(t.Context()); len(all) != 2 || !all[0].Ready ||
+		all[1].Reason != kvm.CheckHostMismatch || !strings.Contains(all[1].Message, hostA) {
 		t.Errorf("Check = %+v", all)
 	}
 }
 
-// If the configured pool has changed since the instance was created, Delete finds the volumes in the pool that the domain's metadata
-// names.
+// If the configured pool has changed since the instance was created, Delete finds the volumes in
+// the pool that the domain's metadata names.
 func TestThePoolOfOld(t *testing.T) {
 	w := newT(t)
 	_, ref := w.made(w.provider())

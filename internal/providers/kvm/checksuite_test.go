@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestCheckConforms runs the shared conformance suite for provider.Checker. It is not parallel, because the suite counts goroutines.
+// TestCheckConforms runs the shared conformance suite for provider.Checker. It is not parallel,
+// because the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
 	providertest.RunChecker(providertest.Skipping(t), func(t providertest.T) *providertest.CheckerEnv {
@@ -25,18 +26,32 @@ func TestCheckConforms(t *testing.T) {
 		for _, host := range []string{hostA, hostB} {
 			ids[host] = "hosts/" + host + "/domains/" + provider.NameFromUID("x")
 		}
+
 		a := []string{hostA}
 		return &providertest.CheckerEnv{
 			Env: w.conformance(), Targets: []string{hostB, hostA}, IDs: ids,
 			States: []providertest.CheckState{
-				{Name: "no authorisation", Reason: provider.CheckUnauthorized, Targets: a, Bring: on(hostA, libvirttest.On("ConnectGetVersion"), libvirt.ErrAuthFailed)},
-				{Name: "not allowed", Reason: provider.CheckForbidden, Targets: a, Bring: on(hostA, libvirttest.On("ConnectListAllDomains"), libvirt.ErrAccessDenied)},
-				{Name: "no pool", Reason: kvm.CheckPoolNotFound, Targets: a, Bring: on(hostA, libvirttest.On("StoragePoolLookupByName"), libvirt.ErrNoStoragePool)},
-				{Name: "a pool that is off", Reason: kvm.CheckPoolUnusable, Targets: []string{hostB}, Bring: func() func() {
-					w.daemons[hostB].SetPool("", libvirt.StoragePoolInactive)
-					return func() { w.daemons[hostB].SetPool("", libvirt.StoragePoolRunning) }
-				}},
-				{Name: "an error", Reason: provider.CheckAPIError, Targets: []string{hostB}, Bring: on(hostB, libvirttest.On("StoragePoolGetInfo"), libvirt.ErrInternalError)},
+				{
+					Name: "no authorisation", Reason: provider.CheckUnauthorized, Targets: a,
+					Bring: on(hostA, libvirttest.On("ConnectGetVersion"), libvirt.ErrAuthFailed),
+				},
+				{
+					Name: "not allowed", Reason: provider.CheckForbidden, Targets: a,
+					Bring: on(hostA, libvirttest.On("ConnectListAllDomains"), libvirt.ErrAccessDenied),
+				},
+				{
+					Name: "no pool", Reason: kvm.CheckPoolNotFound, Targets: a,
+					Bring: on(hostA, libvirttest.On("StoragePoolLookupByName"), libvirt.ErrNoStoragePool),
+				},
+				{Name: "a pool that is off", Reason: kvm.CheckPoolUnusable,
+					Targets: []string{hostB}, Bring: func() func() {
+						w.daemons[hostB].SetPool("", libvirt.StoragePoolInactive)
+						return func() { w.daemons[hostB].SetPool("", libvirt.StoragePoolRunning) }
+					}},
+				{
+					Name: "an error", Reason: provider.CheckAPIError, Targets: []string{hostB},
+					Bring: on(hostB, libvirttest.On("StoragePoolGetInfo"), libvirt.ErrInternalError),
+				},
 			},
 			Say: func(text string) func() {
 				say := func(string, func() error) error {
@@ -47,7 +62,10 @@ func TestCheckConforms(t *testing.T) {
 			},
 			Hang: func(host string) func() {
 				free := make(chan struct{})
-				mend := w.wires[host].Add(libvirttest.All, func(_ string, do func() error) error { <-free; return do() })
+				mend := w.wires[host].Add(libvirttest.All, func(_ string, do func() error) error {
+					<-free
+					return do()
+				})
 				return sync.OnceFunc(func() { mend(); close(free) })
 			},
 		}

@@ -16,22 +16,24 @@ const (
 
 // Config is the `kvm` block of a provider in the operator's configuration.
 type Config struct {
-	// Hosts lists 1 to 256 hypervisors. Instance IDs contain the host's name, so a host with instances cannot be renamed or
-	// removed.
+	// Hosts lists 1 to 256 hypervisors. Instance IDs contain the host's name, so a host with
+	// instances cannot be renamed or removed.
 	Hosts []HostConfig `json:"hosts"`
-	// Images and MachineTypes define the names that a Proxy's placement may use, at most 256 each. Changes apply only to new
-	// instances.
+	// Images and MachineTypes define the names that a Proxy's placement may use, at most 256 each.
+	// Changes apply only to new instances.
 	Images       map[string]Image       `json:"images"`
 	MachineTypes map[string]MachineType `json:"machineTypes"`
-	// AddressSources lists where to look up a guest's address, in order: lease (the libvirt network's DHCP server), agent
-	// (qemu-guest-agent) or arp (the host's neighbour table). The default is lease, then agent.
+	// AddressSources lists where to look up a guest's address, in order: lease (the libvirt
+	// network's DHCP server), agent (qemu-guest-agent) or arp (the host's neighbour table). The
+	// default is lease, then agent.
 	AddressSources []string `json:"addressSources"`
 	// AddressFamily is ipv4 or ipv6. By default IPv4 is preferred and IPv6 is the fallback.
 	AddressFamily string `json:"addressFamily"`
-	// InstallGuestAgent installs qemu-guest-agent at first boot through vendor data. The guest needs a package mirror.
+	// InstallGuestAgent installs qemu-guest-agent at first boot through vendor data. The guest
+	// needs a package mirror.
 	InstallGuestAgent bool `json:"installGuestAgent"`
-	// Clients declares the networks that your own firewall allows to reach the guests. The operator does not verify it. Without
-	// it, every Proxy needs credentials.
+	// Clients declares the networks that your own firewall allows to reach the guests. The operator
+	// does not verify it. Without it, every Proxy needs credentials.
 	Clients []netip.Prefix `json:"clients"`
 }
 
@@ -41,10 +43,11 @@ type HostConfig struct {
 	Name string `json:"name"`
 	// Region is matched against a Proxy's placement.region.
 	Region string `json:"region"`
-	// Address is a host name or IP address, with an optional SSH port. If it is empty, the operator opens Socket on its own
-	// machine.
+	// Address is a host name or IP address, with an optional SSH port. If it is empty, the operator
+	// opens Socket on its own machine.
 	Address string `json:"address"`
-	// User, KeyFile and KnownHostsFile configure SSH. The files are absolute paths and are read for every new connection.
+	// User, KeyFile and KnownHostsFile configure SSH. The files are absolute paths and are read for
+	// every new connection.
 	User           string `json:"user"`
 	KeyFile        string `json:"keyFile"`
 	KnownHostsFile string `json:"knownHostsFile"`
@@ -54,7 +57,8 @@ type HostConfig struct {
 	HostUUID string `json:"hostUUID"`
 	// Pool is the storage pool for volumes, of type dir, fs or netfs. It defaults to "default".
 	Pool string `json:"pool"`
-	// Network names a libvirt network and Bridge a bridge on the host. Set at most one; the default is the network "default".
+	// Network names a libvirt network and Bridge a bridge on the host. Set at most one; the default
+	// is the network "default".
 	Network string `json:"network"`
 	Bridge  string `json:"bridge"`
 }
@@ -79,13 +83,13 @@ type MachineType struct {
 	DiskGiB int64 `json:"diskGiB"`
 	// DomainType is kvm (default), or qemu for hosts without hardware virtualization.
 	DomainType string `json:"domainType"`
-	// CPUMode is host-passthrough, host-model or maximum. It defaults to host-passthrough with domainType kvm, and otherwise to
-	// the hypervisor's default.
+	// CPUMode is host-passthrough, host-model or maximum. It defaults to host-passthrough with
+	// domainType kvm, and otherwise to the hypervisor's default.
 	CPUMode string `json:"cpuMode"`
 	// Machine is QEMU's machine type, q35 by default.
 	Machine string `json:"machine"`
-	// SeedBus attaches the cloud-init data as a virtio disk (default) or as a scsi, sata or ide CD-ROM. Small cloud kernels lack
-	// drivers for the last two, and ide requires the machine pc.
+	// SeedBus attaches the cloud-init data as a virtio disk (default) or as a scsi, sata or ide
+	// CD-ROM. Small cloud kernels lack drivers for the last two, and ide requires the machine pc.
 	SeedBus string `json:"seedBus"`
 }
 
@@ -97,7 +101,10 @@ func decode(block provider.Block) (Config, error) {
 	if len(c.AddressSources) == 0 {
 		c.AddressSources = []string{sourceLease, sourceAgent}
 	}
-	for _, check := range []func(provider.Block, *Config) error{checkHosts, checkImages, checkMachineTypes, checkAddresses, checkClients} {
+
+	for _, check := range []func(provider.Block, *Config) error{
+		checkHosts, checkImages, checkMachineTypes, checkAddresses, checkClients,
+	} {
 		if err := check(block, &c); err != nil {
 			return c, err
 		}

@@ -12,13 +12,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 )
 
-// parse decodes a kvm configuration from YAML. If the configuration is valid, it also checks that New accepts it.
+// parse decodes a kvm configuration from YAML. If the configuration is valid, it also checks that
+// New accepts it.
 func parse(t *testing.T, text string) (kvm.Config, error) {
 	t.Helper()
 	b, err := registry.ParseBlock(kvm.Type, []byte(text))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
+
 	c, err := kvm.Decode(b)
 	if err == nil {
 		p, e := kvm.New(t.Context(), provider.Options{Name: "test", Block: b, Owner: owner})
@@ -65,12 +67,15 @@ func TestACompleteConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := kvm.Config{
 		Hosts: []kvm.HostConfig{
 			{
-				Name: "hv1.rack-2", Region: "eu-1", Address: "hv1.example.com:2222", User: "egress", KeyFile: "/etc/kvm-ssh/id_ed25519",
-				KnownHostsFile: "/etc/kvm-ssh/known_hosts", Socket: "/run/libvirt/virtqemud-sock", HostUUID: "4c4c4544-0042-4810-8054-b7c04f4a3232",
-				Pool: "proxies", Network: "egress",
+				Name: "hv1.rack-2", Region: "eu-1", Address: "hv1.example.com:2222",
+				User: "egress", KeyFile: "/etc/kvm-ssh/id_ed25519",
+				KnownHostsFile: "/etc/kvm-ssh/known_hosts", Socket: "/run/libvirt/virtqemud-sock",
+				HostUUID: "4c4c4544-0042-4810-8054-b7c04f4a3232",
+				Pool:     "proxies", Network: "egress",
 			},
 			{Name: "local", Socket: "/var/run/libvirt/libvirt-sock", Pool: "default", Bridge: "br0"},
 		},
@@ -79,8 +84,14 @@ func TestACompleteConfiguration(t *testing.T) {
 			"raw":       {URL: "http://images.example.com/raw", SHA256: sha, Format: "raw"},
 		},
 		MachineTypes: map[string]kvm.MachineType{
-			"small": {VCPUs: 1, MemoryMiB: 1024, DiskGiB: 10, DomainType: "kvm", CPUMode: "host-model", Machine: "q35", SeedBus: "sata"},
-			"old":   {VCPUs: 512, MemoryMiB: 16 << 20, DiskGiB: 65536, DomainType: "qemu", CPUMode: "maximum", Machine: "pc-i440fx-7.2", SeedBus: "ide"},
+			"small": {
+				VCPUs: 1, MemoryMiB: 1024, DiskGiB: 10, DomainType: "kvm",
+				CPUMode: "host-model", Machine: "q35", SeedBus: "sata",
+			},
+			"old": {
+				VCPUs: 512, MemoryMiB: 16 << 20, DiskGiB: 65536, DomainType: "qemu",
+				CPUMode: "maximum", Machine: "pc-i440fx-7.2", SeedBus: "ide",
+			},
 		},
 		AddressSources: []string{"lease", "agent", "arp"}, AddressFamily: "ipv4", InstallGuestAgent: true,
 		Clients: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::/32")},
@@ -97,11 +108,17 @@ func TestConfigurationDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := kvm.Config{
-		Hosts:  []kvm.HostConfig{{Name: "a", Socket: "/var/run/libvirt/libvirt-sock", Pool: "default", Network: "default"}},
+		Hosts: []kvm.HostConfig{
+			{Name: "a", Socket: "/var/run/libvirt/libvirt-sock", Pool: "default", Network: "default"},
+		},
 		Images: map[string]kvm.Image{"i": {URL: "http://h/x", SHA256: sha, Format: "qcow2"}},
 		MachineTypes: map[string]kvm.MachineType{
-			"m": {VCPUs: 1, MemoryMiB: 64, DiskGiB: 1, DomainType: "kvm", CPUMode: "host-passthrough", Machine: "q35", SeedBus: "virtio"},
+			"m": {
+				VCPUs: 1, MemoryMiB: 64, DiskGiB: 1, DomainType: "kvm",
+				CPUMode: "host-passthrough", Machine: "q35", SeedBus: "virtio",
+			},
 			"q": {VCPUs: 1, MemoryMiB: 64, DiskGiB: 1, DomainType: "qemu", Machine: "q35", SeedBus: "virtio"},
 		},
 		AddressSources: []string{"lease", "agent"},
@@ -120,7 +137,8 @@ func many(n int, format string) string {
 	return strings.Join(all, ", ")
 }
 
-// overSSH returns the configuration of one SSH host. more overrides some of its keys, and the value "-" omits a key.
+// overSSH returns the configuration of one SSH host. more overrides some of its keys, and the value
+// "-" omits a key.
 func overSSH(more string) string {
 	all := map[string]string{"name": "a", "address": "h", "user": "u", "keyFile": "/k", "knownHostsFile": "/h"}
 	var order []string
@@ -128,6 +146,7 @@ func overSSH(more string) string {
 		k, v, _ := strings.Cut(kv, ": ")
 		all[k] = v
 	}
+
 	for _, k := range []string{"name", "address", "user", "keyFile", "knownHostsFile"} {
 		if all[k] != "-" {
 			order = append(order, k+": "+all[k])
@@ -150,6 +169,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		}
 		return "machineTypes:\n  m: {" + all + ", " + more + "}"
 	}
+
 	const two = 2
 	for _, tc := range []struct {
 		text, key string
@@ -168,7 +188,10 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"hosts:\n- {name: -a}", "hosts[0].name", two, "-a"},
 		{"hosts:\n- {name: a.}", "hosts[0].name", two, "a."},
 		{"hosts:\n- {name: " + strings.Repeat("a", 64) + "}", "hosts[0].name", two, "aaa"},
-		{"hosts:\n- {name: a}\n- {name: b, socket: /b}\n- {name: a}", "hosts[2].name", 4, `"a": another host has the same name`},
+		{
+			"hosts:\n- {name: a}\n- {name: b, socket: /b}\n- {name: a}",
+			"hosts[2].name", 4, `"a": another host has the same name`,
+		},
 		{host("region: 'a b'"), "hosts[0].region", two, "a b"},
 		{host("region: " + strings.Repeat("a", 64)), "hosts[0].region", two, "aaa"},
 		{host("socket: libvirt-sock"), "hosts[0].socket", two, "libvirt-sock"},
@@ -181,7 +204,10 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{host("bridge: abcdefghijklmnop"), "hosts[0].bridge", two, "abcdefghijklmnop"},
 		{host("hostUUID: 4c4c"), "hosts[0].hostUUID", two, "4c4c"},
 		{"hosts:\n- {name: a}\n- {name: b}", "hosts[1].address", 3, "host a has the same address"},
-		{"hosts:\n- {name: a, socket: /a, hostUUID: 4c4c4544-0042-4810-8054-b7c04f4a3232}\n- {name: b, hostUUID: 4C4C4544-0042-4810-8054-B7C04F4A3232}", "hosts[1].hostUUID", 3, "host a has the same UUID"},
+		{
+			"hosts:\n- {name: a, socket: /a, hostUUID: 4c4c4544-0042-4810-8054-b7c04f4a3232}\n- {name: b, hostUUID: 4C4C4544-0042-4810-8054-B7C04F4A3232}",
+			"hosts[1].hostUUID", 3, "host a has the same UUID",
+		},
 		{host("user: u, keyFile: /k, knownHostsFile: /h"), "hosts[0].user", two, "requires address"},
 		{host("keyFile: /k, knownHostsFile: /h"), "hosts[0].keyFile", two, "requires address"},
 		{host("knownHostsFile: /h"), "hosts[0].knownHostsFile", two, "requires address"},
@@ -227,7 +253,10 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"addressSources: [dhcp]", "addressSources[0]", 1, "dhcp"},
 		{"addressSources: [agent, arp, agent]", "addressSources[2]", 1, "agent"},
 		{"addressFamily: both", "addressFamily", 1, "both"},
-		{"addressSources: [lease]\nhosts: [{name: a}, {name: b, socket: /b, bridge: br0}]", "addressSources", 1, "host b"},
+		{
+			"addressSources: [lease]\nhosts: [{name: a}, {name: b, socket: /b, bridge: br0}]",
+			"addressSources", 1, "host b",
+		},
 		{"installGuestAgent: 'yes'", "installGuestAgent", 1, "true or false"},
 		{"clients: [0.0.0.0/0]", "clients[0]", 1, "all or nearly all addresses"},
 		{"clients: ['2001:db8::/32', '::/0']", "clients[1]", 1, "all or nearly all addresses"},
@@ -238,13 +267,22 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"clients: [192.0.2.1/24]", "clients[0]", 1, "want 192.0.2.0/24"},
 		// The error does not show a value that looks like a misplaced password or key.
 		{host(`keyFile: "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2"`), "hosts[0].keyFile", two, ""},
-		{host(`address: h, knownHostsFile: /h, user: u, keyFile: "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2"`), "hosts[0].keyFile", two, "not shown"},
-		{host(`address: h, knownHostsFile: /h, user: "root:hunter2", keyFile: /k`), "hosts[0].user", two, "without a password"},
+		{
+			host(`address: h, knownHostsFile: /h, user: u, keyFile: "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2"`),
+			"hosts[0].keyFile", two, "not shown",
+		},
+		{
+			host(`address: h, knownHostsFile: /h, user: "root:hunter2", keyFile: /k`),
+			"hosts[0].user", two, "without a password",
+		},
 		{host("address: 'ssh://root:hunter2@h'"), "hosts[0].address", two, "not shown"},
 		{host("address: 'root:hunter2@h'"), "hosts[0].address", two, "not shown"},
 		{host("socket: 'qemu+ssh://root:hunter2@h/system'"), "hosts[0].socket", two, "not shown"},
 		{img("url: 'http://h/x', sha256: 'https://u:hunter2@h/x'"), "images.i.sha256", two, "not shown"},
-		{img("url: 'http://h/x', sha256: " + sha + ", format: 'https://u:hunter2@h/x'"), "images.i.format", two, "not shown"},
+		{
+			img("url: 'http://h/x', sha256: " + sha + ", format: 'https://u:hunter2@h/x'"),
+			"images.i.format", two, "not shown",
+		},
 		{"clients: [192.0.2.1]", "clients[0]", 1, ""},
 		{"clients: [" + many(1025, "10.0.%d.0/24") + "]", "clients", 1, ""},
 		{"clients: [" + strings.TrimSuffix(strings.Repeat("10.0.0.0/24, ", 1025), ", ") + "]", "clients", 1, "1025"},
@@ -253,9 +291,11 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		if !strings.Contains(text, "hosts:") {
 			text += "\nhosts: [{name: a}]"
 		}
+
 		_, err := parse(t, text)
 		where := fmt.Sprintf("line %d", tc.line)
-		if err == nil || !strings.Contains(err.Error(), kvm.Type+"."+tc.key) || !strings.Contains(err.Error(), tc.says) ||
+		if err == nil || !strings.Contains(err.Error(), kvm.Type+"."+tc.key) ||
+			!strings.Contains(err.Error(), tc.says) ||
 			!strings.Contains(err.Error(), `provider "test"`) || !strings.Contains(err.Error(), where) {
 			t.Errorf("%.70s: %v, want it to name %s and %s and to say %q", tc.text, err, where, tc.key, tc.says)
 			continue
@@ -291,11 +331,14 @@ func TestConfigurationsThatAreTaken(t *testing.T) {
 func TestAddressesOfHosts(t *testing.T) {
 	for address, good := range map[string]bool{
 		"hv1": true, "hv1.example.com": true, "hv1.example.com.": true, "hv1:22": true, "hv1.example.com:65535": true,
-		"192.0.2.1": true, "192.0.2.1:2222": true, "2001:db8::1": true, "[2001:db8::1]:22": true, "::1": true, "fe80::1%eth0": true,
+		"192.0.2.1": true, "192.0.2.1:2222": true, "2001:db8::1": true,
+		"[2001:db8::1]:22": true, "::1": true, "fe80::1%eth0": true,
 		"hv1:0": false, "hv1:65536": false, "hv1:ssh": false, "hv1:": false, "hv1:22:22": false, ":22": false,
-		"[2001:db8::1]": true, "[fe80::1%eth0]:22": true, "[192.0.2.1]": false, "[hv1]": false, "2001:db8::1:zz": false, "[hv1": false, "[]": false,
+		"[2001:db8::1]": true, "[fe80::1%eth0]:22": true, "[192.0.2.1]": false,
+		"[hv1]": false, "2001:db8::1:zz": false, "[hv1": false, "[]": false,
 		"fe80::1%a b": false, "[fe80::1%a b]": false, "[fe80::1%a b]:22": false,
-		"root@hv1": false, "ssh://hv1": false, "hv 1": false, "hv1/x": false, "-hv1": false, "hv1-": false, "hv_1": false, "a..b": false,
+		"root@hv1": false, "ssh://hv1": false, "hv 1": false, "hv1/x": false,
+		"-hv1": false, "hv1-": false, "hv_1": false, "a..b": false,
 		strings.Repeat("a", 64): false, strings.Repeat("a.", 127) + "a": false, strings.Repeat("a.", 126) + "a": true,
 	} {
 		_, err := parse(t, overSSH(fmt.Sprintf("address: %q", address)))

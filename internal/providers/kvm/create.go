@@ -14,11 +14,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
 )
 
-// Create defines the domain with its ownership metadata, creates its volumes and starts it. It returns once the domain has been
-// started. If an earlier call for the same attempt left a partly created instance, Create completes that instance.
+// Create defines the domain with its ownership metadata, creates its volumes and starts it. It
+// returns once the domain has been started. If an earlier call for the same attempt left a partly
+// created instance, Create completes that instance.
 //
-// Create never deletes or replaces anything, because another process may have created it for the same attempt and may already be
-// using it. An existing domain or volume either matches what is needed or makes Create fail.
+// Create never deletes or replaces anything, because another process may have created it for the
+// same attempt and may already be using it. An existing domain or volume either matches what is
+// needed or makes Create fail.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	ctx = p.calling(ctx, "create", ref.ID)
 	return calllog.Outcome(logger(ctx), p.create(ctx, req, ref))
@@ -31,16 +33,20 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 		return err
 	}
 	if at.String() != ref.ID || req.UID != ref.UID {
-		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the request now resolves to a different instance ID, %s", at))
+		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID,
+			fmt.Errorf("the request now resolves to a different instance ID, %s", at))
 	}
 	if err := p.window.CheckSend(p.name, ref); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, p.window.Deadline(ref).Sub(p.window.Clock.Now()))
 	defer cancel()
+
 	m := &making{
 		p: p, h: p.hosts[at.host], at: at, req: req, ref: ref,
-		uuid: domainUUID(p.owner, ref.UID, ref.Attempt), names: volumesOf(p.owner, at.host, at.name, ref.UID, ref.Attempt),
+		uuid:    domainUUID(p.owner, ref.UID, ref.Attempt),
+		names:   volumesOf(p.owner, at.host, at.name, ref.UID, ref.Attempt),
 		machine: p.config.MachineTypes[req.Placement.MachineType],
 	}
 	if err := m.run(ctx); err != nil {
@@ -74,6 +80,7 @@ func (m *making) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if f != nil {
 		if err := m.p.sameAttempt("create", m.h, m.ref, f); err != nil {
 			return err
@@ -86,18 +93,21 @@ func (m *making) run(ctx context.Context) (err error) {
 			return errOtherSpec
 		}
 	}
+
 	if f == nil {
 		// The host may have run out of memory or disk space since Plan checked it.
 		if err := m.p.fits(ctx, m.h, m.at, m.req, 0); err != nil {
 			return err
 		}
 	}
+
 	if m.base, err = m.h.base(ctx, m.req.Placement.Image, m.p.config.Images[m.req.Placement.Image]); err != nil {
 		return err
 	}
 	if m.pool, err = m.h.pool(ctx); err != nil {
 		return err
 	}
+
 	domain, err := m.define(ctx, f)
 	if err != nil {
 		return err
@@ -111,18 +121,20 @@ func (m *making) run(ctx context.Context) (err error) {
 	return m.start(ctx, domain)
 }
 
-// sending returns an error if the create request is now too old to be sent (see provider.Window.CheckSend). Call it before every
-// libvirt call that changes something.
+// sending returns an error if the create request is now too old to be sent (see
+// provider.Window.CheckSend). Call it before every libvirt call that changes something.
 func (m *making) sending() error { return m.p.window.CheckSend(m.p.name, m.ref) }
 
-// define defines the domain unless f already holds it. If another caller has just defined the domain for the same attempt, define
-// returns that domain.
+// define defines the domain unless f already holds it. If another caller has just defined the
+// domain for the same attempt, define returns that domain.
 func (m *making) define(ctx context.Context, f *found) (libvirt.Domain, error) {
 	if f != nil {
 		return f.domain, nil
 	}
+
 	text, err := domainXML(guest{
-		record:  recordOf(m.p.owner.MarksFor(m.req, m.ref), m.req.Port, macOf(m.uuid), m.h.config, m.p.window.Clock.Now()),
+		record: recordOf(m.p.owner.MarksFor(m.req, m.ref), m.req.Port,
+			macOf(m.uuid), m.h.config, m.p.window.Clock.Now()),
 		name:    m.at.name,
 		uuid:    m.uuid.String(),
 		machine: m.machine,
@@ -132,14 +144,18 @@ func (m *making) define(ctx context.Context, f *found) (libvirt.Domain, error) {
 	if err != nil {
 		return libvirt.Domain{}, err
 	}
+
 	if err := m.sending(); err != nil {
 		return libvirt.Domain{}, err
 	}
+
 	d, err := m.h.define(ctx, text)
 	if !answered(err) {
 		return d, err
 	}
-	// libvirt uses the same error code for a name conflict and for many other failures, so check whether the domain exists now.
+
+	// libvirt uses the same error code for a name conflict and for many other failures, so check
+	// whether the domain exists now.
 	f, lookErr := m.p.look(ctx, m.h, m.at, m.ref.UID, m.ref.Attempt)
 	if lookErr != nil || f == nil {
 		return d, err
@@ -147,7 +163,8 @@ func (m *making) define(ctx context.Context, f *found) (libvirt.Domain, error) {
 	return f.domain, m.p.sameAttempt("create", m.h, m.ref, f)
 }
 
-// disk creates the qcow2 overlay on the base image. It reuses an existing overlay that has the expected base image and size.
+// disk creates the qcow2 overlay on the base image. It reuses an existing overlay that has the
+// expected base image and size.
 func (m *making) disk(ctx context.Context) error {
 	basePath := m.pool.path(m.base.Volume)
 	capacity := rounded(max(m.machine.DiskGiB*gib, m.base.VirtualSize))
@@ -158,14 +175,17 @@ func (m *making) disk(ctx context.Context) error {
 	if err := m.sending(); err != nil {
 		return err
 	}
+
 	_, err = createVolume(ctx, m.h, m.pool.StoragePool, xml)
 	if !exists(err) {
 		return m.h.explainFull(ctx, m.h, m.pool.StoragePool, 0, err) // a new overlay needs almost no space
 	}
+
 	v, err := lookupVolume(ctx, m.h, m.pool.StoragePool, m.names.disk())
 	if err != nil {
 		return err
 	}
+
 	desc, err := m.h.describeVolume(ctx, v)
 	if err != nil {
 		return err
@@ -173,6 +193,7 @@ func (m *making) disk(ctx context.Context) error {
 	if b := desc.BackingStore; b == nil || b.Path != basePath || b.Format == nil || b.Format.Type != m.base.Format {
 		return errors.New("the existing disk uses a different base image and is not reused")
 	}
+
 	if s, err := volumeSizes(ctx, m.h, v); err != nil {
 		return err
 	} else if s.capacity != capacity {
@@ -184,13 +205,14 @@ func (m *making) disk(ctx context.Context) error {
 // rounded rounds a size in bytes up to whole KiB, as libvirt does when it creates a volume.
 func rounded(size int64) int64 { return (size + 1023) &^ 1023 }
 
-// seed creates the volume with the cloud-init data and uploads the data. An existing volume of the same size may be only partly
-// written, so seed uploads again. That is safe because the content is the same.
+// seed creates the volume with the cloud-init data and uploads the data. An existing volume of the same
+// size may be only partly written, so seed uploads again. That is safe because the content is the same.
 func (m *making) seed(ctx context.Context) error {
 	image, err := seedISO(m.uuid.String(), m.at.name, m.req.CloudInit, m.p.config.InstallGuestAgent)
 	if err != nil {
 		return err
 	}
+
 	size := int64(len(image))
 	xml, err := rawXML(m.names.seed(), size, size)
 	if err != nil {
@@ -199,11 +221,13 @@ func (m *making) seed(ctx context.Context) error {
 	if err := m.sending(); err != nil {
 		return err
 	}
+
 	v, err := createVolume(ctx, m.h, m.pool.StoragePool, xml)
 	if exists(err) {
 		if v, err = lookupVolume(ctx, m.h, m.pool.StoragePool, m.names.seed()); err != nil {
 			return err
 		}
+
 		s, err := volumeSizes(ctx, m.h, v)
 		if err != nil {
 			return err
@@ -214,7 +238,9 @@ func (m *making) seed(ctx context.Context) error {
 	} else if err != nil {
 		return m.h.explainFull(ctx, m.h, m.pool.StoragePool, size, err)
 	}
-	// Take the host's upload slot before the provider-wide slot, so that uploads that queue for a slow host do not block other hosts.
+
+	// Take the host's upload slot before the provider-wide slot, so that uploads that queue for a
+	// slow host do not block other hosts.
 	for _, places := range []chan struct{}{m.h.seeds, m.p.seeds} {
 		select {
 		case places <- struct{}{}:
@@ -223,17 +249,20 @@ func (m *making) seed(ctx context.Context) error {
 		}
 		defer func() { <-places }()
 	}
+
 	if err := m.sending(); err != nil {
 		return err
 	}
 	return m.h.explainFull(ctx, m.h, m.pool.StoragePool, size, upload(ctx, m.h, v, bytes.NewReader(image), size))
 }
 
-// start starts the domain. It is the last step of Create, so a domain that has ever run is known to have all its volumes.
+// start starts the domain. It is the last step of Create, so a domain that has ever run is known to
+// have all its volumes.
 func (m *making) start(ctx context.Context, d libvirt.Domain) error {
 	if err := m.sending(); err != nil {
 		return err
 	}
+
 	if err := m.h.start(ctx, d); err != nil {
 		if !answered(err) {
 			return err
@@ -244,15 +273,17 @@ func (m *making) start(ctx context.Context, d libvirt.Domain) error {
 			return err
 		}
 	}
-	// Limit the wait for the guest agent, so that an unresponsive guest cannot block the daemon. A failure of this call does not fail
-	// Create, because old daemons do not support the call.
+
+	// Limit the wait for the guest agent, so that an unresponsive guest cannot block the daemon. A
+	// failure of this call does not fail Create, because old daemons do not support the call.
 	if err := m.h.limitAgent(ctx, d, agentSeconds); err != nil && ctx.Err() != nil {
 		return err
 	}
 	return nil
 }
 
-// answered reports whether err is an error response from the libvirt daemon, which means that the request did not take effect.
+// answered reports whether err is an error response from the libvirt daemon, which means that the
+// request did not take effect.
 func answered(err error) bool {
 	_, ok := errors.AsType[libvirt.Error](err)
 	return ok

@@ -27,20 +27,25 @@ func (w *world) nothing(t *testing.T, when string) {
 			}
 		}
 	}
+
 	if left := w.instances(); len(left) > 0 {
 		t.Errorf("%s: volumes %q", when, left)
 	}
 }
 
-// Delete removes the domain last, so that the domain's metadata identifies the owner for as long as any volume remains.
+// Delete removes the domain last, so that the domain's metadata identifies the owner for as long as
+// any volume remains.
 func TestTheStepsOfARemoval(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	_, ref := w.made(p)
 	calls := w.since(func() { must(w.t, p.Delete(t.Context(), ref)) })
-	if got, want := changes(calls), []string{"DomainDestroyFlags", "StorageVolDelete", "StorageVolDelete", "DomainUndefineFlags"}; !slices.Equal(got, want) {
+	if got, want := changes(calls), []string{
+		"DomainDestroyFlags", "StorageVolDelete", "StorageVolDelete", "DomainUndefineFlags",
+	}; !slices.Equal(got, want) {
 		t.Errorf("changes %v, want %v", got, want)
 	}
+
 	w.nothing(t, "a removal")
 	calls = w.since(func() { must(w.t, p.Delete(t.Context(), ref)) })
 	if got := changes(calls); len(got) > 0 {
@@ -57,6 +62,7 @@ func TestDelete_FinishesWithEachOptionalCallRefused(t *testing.T) {
 		d, _ := w.daemon(ref.ID)
 		d.Forget()
 		w.wires[hostA].Add(libvirttest.On(call), fails(libvirt.ErrAccessDenied))
+
 		calls := w.since(func() {
 			_, err := p.Get(t.Context(), ref)
 			must(w.t, err)
@@ -77,7 +83,9 @@ func TestARemovalFromEveryState(t *testing.T) {
 			_, ref := w.made(p)
 			d, name := w.daemon(ref.ID)
 			d.Set(name, state, reason)
-			d.Keep(name, libvirt.DomainUndefineManagedSave|libvirt.DomainUndefineSnapshotsMetadata|libvirt.DomainUndefineNvram|libvirt.DomainUndefineCheckpointsMetadata)
+			d.Keep(name, libvirt.DomainUndefineManagedSave|libvirt.DomainUndefineSnapshotsMetadata|
+				libvirt.DomainUndefineNvram|libvirt.DomainUndefineCheckpointsMetadata)
+
 			when := fmt.Sprintf("state %d, reason %d", state, reason)
 			if err := p.Delete(t.Context(), ref); err != nil {
 				t.Errorf("%s: %v", when, err)
@@ -87,8 +95,8 @@ func TestARemovalFromEveryState(t *testing.T) {
 	}
 }
 
-// At whichever libvirt call the operator crashes during Delete, Get still reports what remains, and the next process completes the
-// deletion.
+// At whichever libvirt call the operator crashes during Delete, Get still reports what remains, and
+// the next process completes the deletion.
 func TestARemovalThatIsInterrupted(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -106,6 +114,7 @@ func TestARemovalThatIsInterrupted(t *testing.T) {
 			if err == nil && n < steps {
 				t.Errorf("%s: it has not failed", when)
 			}
+
 			anything := len(w.daemons[hostA].Domains())+len(w.instances()) > 0
 			next := w.provider()
 			if got := w.state(next, w.old(ref)); (got == "not_found") == anything {
@@ -132,10 +141,15 @@ func TestAStuckDomain(t *testing.T) {
 	_, ref := w.made(p)
 	w.wires[hostA].Once(libvirttest.On("DomainDestroyFlags"), fails(libvirt.ErrSystemError))
 	calls := w.since(func() { must(w.t, p.Delete(t.Context(), ref)) })
-	if got, want := changes(calls), []string{"DomainDestroyFlags", "DomainDestroyFlags", "StorageVolDelete", "StorageVolDelete", "DomainUndefineFlags"}; !slices.Equal(got, want) {
+	if got, want := changes(calls), []string{
+		"DomainDestroyFlags", "DomainDestroyFlags", "StorageVolDelete",
+		"StorageVolDelete", "DomainUndefineFlags",
+	}; !slices.Equal(got, want) {
 		t.Errorf("changes %v, want %v", got, want)
 	}
-	if got, want := w.daemons[hostA].Destroyed(), []libvirt.DomainDestroyFlagsValues{libvirt.DomainDestroyDefault}; !slices.Equal(got, want) {
+	if got, want := w.daemons[hostA].Destroyed(), []libvirt.DomainDestroyFlagsValues{
+		libvirt.DomainDestroyDefault,
+	}; !slices.Equal(got, want) {
 		t.Errorf("flags %v, want %v", got, want)
 	}
 	w.nothing(t, "a stuck one")
@@ -172,6 +186,7 @@ func TestADomainThatEndsMeanwhile(t *testing.T) {
 		if hard { // the domain shuts down between the graceful and the forced request
 			w.wires[hostA].Once(libvirttest.On("DomainDestroyFlags"), fails(libvirt.ErrSystemError))
 		}
+
 		n := 0
 		w.wires[hostA].Add(libvirttest.On("DomainDestroyFlags"), func(_ string, do func() error) error {
 			if n++; n == 1 {
@@ -184,7 +199,8 @@ func TestADomainThatEndsMeanwhile(t *testing.T) {
 	}
 }
 
-// Delete retries if the domain is started while it is being deleted, and gives up if that keeps happening.
+// Delete retries if the domain is started while it is being deleted, and gives up if that keeps
+// happening.
 func TestADomainThatIsStartedMeanwhile(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -209,7 +225,8 @@ func TestADomainThatIsStartedMeanwhile(t *testing.T) {
 		d.Set(name, libvirt.DomainRunning, 1) // undefining a running domain only makes it transient
 		return nil
 	})
-	expect(t, "one that is always started", p.Delete(t.Context(), ref), provider.ErrTransient, "", "keeps being restarted")
+	expect(t, "one that is always started", p.Delete(t.Context(), ref),
+		provider.ErrTransient, "", "keeps being restarted")
 	if rounds.Load() != 3 {
 		t.Errorf("%d rounds", rounds.Load())
 	}
@@ -242,6 +259,7 @@ func TestThingsThatVanish(t *testing.T) {
 				}
 				return do()
 			})
+
 			when := fmt.Sprintf("%s before call %d (%s)", what, n+1, steps[n])
 			if err := p.Delete(t.Context(), ref); err != nil {
 				t.Errorf("%s: %v", when, err)
@@ -275,16 +293,20 @@ func TestARemovalOfAnother(t *testing.T) {
 		}
 		w.expect(t, reason, p, ref, "Running")
 	}
-	expect(t, "another UID's", p.Delete(t.Context(), provider.Ref{ID: ref.ID, UID: "x", Attempt: 1}), provider.ErrConflict, "", ref.UID)
-	expect(t, "an ID of somewhere else", p.Delete(t.Context(), provider.Ref{ID: "hosts/hv-c/domains/" + req.Name, UID: ref.UID, Attempt: 1}), provider.ErrPermanent, provider.ReasonScopeMismatch)
+
+	expect(t, "another UID's", p.Delete(t.Context(), provider.Ref{ID: ref.ID, UID: "x", Attempt: 1}),
+		provider.ErrConflict, "", ref.UID)
+	expect(t, "an ID of somewhere else",
+		p.Delete(t.Context(), provider.Ref{ID: "hosts/hv-c/domains/" + req.Name, UID: ref.UID, Attempt: 1}),
+		provider.ErrPermanent, provider.ReasonScopeMismatch)
 	w.whole(t, "after all", req, ref)
 	ref.Identity = kvm.DomainUUID(owner, ref.UID, 1)
 	must(w.t, p.Delete(t.Context(), ref))
 	w.nothing(t, "with its identity")
 }
 
-// A later attempt may create a domain with the same name after Delete has read the old domain. Delete leaves the new domain alone,
-// because it addresses domains by UUID.
+// A later attempt may create a domain with the same name after Delete has read the old domain.
+// Delete leaves the new domain alone, because it addresses domains by UUID.
 func TestALaterAttemptComesMeanwhile(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -294,6 +316,7 @@ func TestALaterAttemptComesMeanwhile(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- p.Delete(t.Context(), ref) }()
 	<-at
+
 	other := w.provider()
 	must(w.t, other.Delete(t.Context(), ref))
 	must(w.t, other.Create(t.Context(), req, later))

@@ -27,12 +27,14 @@ type guest struct {
 	disk, seed string
 }
 
-// domainXML returns the XML definition of the domain. The machine is a minimal server without a graphical console, USB or sound.
+// domainXML returns the XML definition of the domain. The machine is a minimal server without a
+// graphical console, USB or sound.
 func domainXML(g guest) (string, error) {
 	meta, err := xml.Marshal(g.record)
 	if err != nil {
 		return "", fmt.Errorf("marks: %w", err)
 	}
+
 	m := g.machine
 	d := libvirtxml.Domain{
 		Type: m.DomainType, Name: g.name, UUID: g.uuid,
@@ -44,9 +46,13 @@ func domainXML(g guest) (string, error) {
 			Type:        &libvirtxml.DomainOSType{Machine: m.Machine, Type: "hvm"},
 			BootDevices: []libvirtxml.DomainBootDevice{{Dev: "hd"}},
 		},
-		Features: &libvirtxml.DomainFeatureList{ACPI: &libvirtxml.DomainFeature{}, APIC: &libvirtxml.DomainFeatureAPIC{}},
-		Clock:    &libvirtxml.DomainClock{Offset: "utc"},
-		// A guest that powers off or crashes stays off, so that the operator notices it. A guest that reboots is restarted.
+		Features: &libvirtxml.DomainFeatureList{
+			ACPI: &libvirtxml.DomainFeature{},
+			APIC: &libvirtxml.DomainFeatureAPIC{},
+		},
+		Clock: &libvirtxml.DomainClock{Offset: "utc"},
+		// A guest that powers off or crashes stays off, so that the operator notices it. A guest
+		// that reboots is restarted.
 		OnPoweroff: "destroy", OnReboot: "restart", OnCrash: "destroy",
 		Devices: &libvirtxml.DomainDeviceList{
 			Disks:       []libvirtxml.DomainDisk{disk(g.disk), seedDisk(g.seed, m.SeedBus)},
@@ -54,25 +60,34 @@ func domainXML(g guest) (string, error) {
 			Controllers: []libvirtxml.DomainController{{Type: "usb", Model: "none"}},
 			Channels: []libvirtxml.DomainChannel{{
 				Source: &libvirtxml.DomainChardevSource{UNIX: &libvirtxml.DomainChardevSourceUNIX{}},
-				Target: &libvirtxml.DomainChannelTarget{VirtIO: &libvirtxml.DomainChannelTargetVirtIO{Name: "org.qemu.guest_agent.0"}},
+				Target: &libvirtxml.DomainChannelTarget{
+					VirtIO: &libvirtxml.DomainChannelTargetVirtIO{Name: "org.qemu.guest_agent.0"},
+				},
 			}},
 			Serials: []libvirtxml.DomainSerial{{
 				Source: &libvirtxml.DomainChardevSource{Pty: &libvirtxml.DomainChardevSourcePty{}},
 			}},
 			RNGs: []libvirtxml.DomainRNG{{
-				Model:   "virtio",
-				Backend: &libvirtxml.DomainRNGBackend{Random: &libvirtxml.DomainRNGBackendRandom{Device: "/dev/urandom"}},
+				Model: "virtio",
+				Backend: &libvirtxml.DomainRNGBackend{
+					Random: &libvirtxml.DomainRNGBackendRandom{Device: "/dev/urandom"},
+				},
 			}},
-			// Without a video device, Debian 13's cloud images loop in GRUB: https://bugs.debian.org/1111240
+			// Without a video device, Debian 13's cloud images loop in GRUB:
+			// https://bugs.debian.org/1111240
 			Videos:     []libvirtxml.DomainVideo{{Model: libvirtxml.DomainVideoModel{Type: "vga"}}},
 			MemBalloon: &libvirtxml.DomainMemBalloon{Model: "none"},
 		},
 	}
+
 	if m.CPUMode != "" {
 		d.CPU = &libvirtxml.DomainCPU{Mode: m.CPUMode}
 	}
 	if m.SeedBus == busSCSI {
-		d.Devices.Controllers = append(d.Devices.Controllers, libvirtxml.DomainController{Type: "scsi", Model: "virtio-scsi"})
+		d.Devices.Controllers = append(d.Devices.Controllers, libvirtxml.DomainController{
+			Type:  "scsi",
+			Model: "virtio-scsi",
+		})
 	}
 	return d.Marshal()
 }
@@ -98,6 +113,7 @@ func seedDisk(path, bus string) libvirtxml.DomainDisk {
 		Target:   &libvirtxml.DomainDiskTarget{Bus: bus},
 		ReadOnly: &libvirtxml.DomainDiskReadOnly{},
 	}
+
 	switch bus {
 	case busVirtio: // virtio does not support CD-ROMs
 		d.Device, d.Target.Dev = "disk", "vdb"
@@ -125,8 +141,9 @@ func nic(g guest) libvirtxml.DomainInterface {
 
 // The functions below build the XML of storage volumes.
 
-// overlayXML returns the XML of a qcow2 overlay on a base image. It states the base image's format explicitly. If the format were
-// probed, a guest could write a header into its raw disk that refers to a file on the host.
+// overlayXML returns the XML of a qcow2 overlay on a base image. It states the base image's format
+// explicitly. If the format were probed, a guest could write a header into its raw disk that refers
+// to a file on the host.
 func overlayXML(name string, capacity int64, basePath, baseFormat string) (string, error) {
 	v := libvirtxml.StorageVolume{
 		Name:     name,

@@ -14,11 +14,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// codes maps libvirt error codes to the provider's error classes. Codes that are not listed are transient, because most problems on a
-// host are temporary.
+// codes maps libvirt error codes to the provider's error classes. Codes that are not listed are
+// transient, because most problems on a host are temporary.
 //
-// Callers handle "not found" for the domain or volume that they asked for, so that error never gets here. Error messages are never
-// parsed. A full pool, for example, is detected from the pool's free space (see Plan and explainFull).
+// Callers handle "not found" for the domain or volume that they asked for, so that error never gets
+// here. Error messages are never parsed. A full pool, for example, is detected from the pool's free
+// space (see Plan and explainFull).
 var codes = map[libvirt.ErrorNumber]error{
 	// The host denies access or forbids the operation. That affects the whole host, not a single Proxy.
 	libvirt.ErrAuthFailed:      provider.ErrDenied,
@@ -26,8 +27,9 @@ var codes = map[libvirt.ErrorNumber]error{
 	libvirt.ErrAuthUnavailable: provider.ErrDenied,
 	libvirt.ErrAccessDenied:    provider.ErrDenied,
 	libvirt.ErrOperationDenied: provider.ErrDenied,
-	// The request is impossible with this configuration. A missing pool or network is deliberately not listed: an administrator may
-	// be about to start it, and after a permanent error the operator would not retry until the Proxy's spec changed.
+	// The request is impossible with this configuration. A missing pool or network is deliberately
+	// not listed: an administrator may be about to start it, and after a permanent error the
+	// operator would not retry until the Proxy's spec changed.
 	libvirt.ErrXMLError:             provider.ErrPermanent,
 	libvirt.ErrXMLDetail:            provider.ErrPermanent,
 	libvirt.ErrXMLInvalidSchema:     provider.ErrPermanent,
@@ -41,11 +43,12 @@ var codes = map[libvirt.ErrorNumber]error{
 	libvirt.ErrNoMemory:             provider.ErrQuotaExceeded,
 }
 
-// silentRest is how long a host is not dialed again after a connection attempt timed out. Otherwise calls that query all hosts, such
-// as ListByTag, would wait for that host every time.
+// silentRest is how long a host is not dialed again after a connection attempt timed out. Otherwise
+// calls that query all hosts, such as ListByTag, would wait for that host every time.
 const silentRest = 10 * time.Second
 
-// refusals is the set of dial failure reasons that a retry does not fix: problems with the SSH key or the host key.
+// refusals is the set of dial failure reasons that a retry does not fix: problems with the SSH key
+// or the host key.
 var refusals = map[string]bool{
 	dial.SSHAuthFailed: true, dial.HostKeyUnknown: true, dial.HostKeyMismatch: true, dial.HostKeyRevoked: true,
 	dial.KeyUnreadable: true, dial.KnownHostsUnreadable: true,
@@ -59,15 +62,18 @@ var refusals = map[string]bool{
 //	the caller's context ended                   transient
 //	an error response from libvirt               see codes
 func classify(err error) (reason string, class error) {
-	// An error that is already classified, for example from a base image download, keeps its class and reason.
+	// An error that is already classified, for example from a base image download, keeps its class
+	// and reason.
 	if e, ok := errors.AsType[*provider.Error](err); ok {
 		return e.Reason, e.Class
 	}
+
 	for _, class := range []error{provider.ErrQuotaExceeded, provider.ErrPermanent, provider.ErrDenied} {
 		if errors.Is(err, class) {
 			return "", class
 		}
 	}
+
 	if e, ok := errors.AsType[*dial.Error](err); ok {
 		if refusals[e.Reason] {
 			return "", provider.ErrDenied
@@ -80,6 +86,7 @@ func classify(err error) (reason string, class error) {
 	if e, ok := errors.AsType[*noAnswerError](err); ok && e.domain {
 		return "", provider.ErrTransient
 	}
+
 	if _, ok := errors.AsType[*noAnswerError](err); ok || session.Lost(err) || session.Unopened(err) {
 		return provider.ReasonUnreachable, provider.ErrTransient
 	}
@@ -92,6 +99,7 @@ func classify(err error) (reason string, class error) {
 		}
 		return "", provider.ErrTransient
 	}
+
 	if e, ok := errors.AsType[*poolError](err); ok && !e.passing {
 		return "", provider.ErrPermanent
 	}
@@ -107,7 +115,8 @@ func (p *Provider) fail(op, id string, err error) *provider.Error {
 // downloadPoll is how soon the caller is told to retry while a base image is being downloaded.
 const downloadPoll = 10 * time.Second
 
-// retryAfter returns the retry delay for a running or failed base image download, and 0 for any other error.
+// retryAfter returns the retry delay for a running or failed base image download, and 0 for any
+// other error.
 func retryAfter(err error) time.Duration {
 	if _, ok := errors.AsType[*baseimage.Progress](err); ok {
 		return downloadPoll

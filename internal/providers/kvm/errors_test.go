@@ -31,7 +31,8 @@ type step struct {
 	all []string // the libvirt calls that the step makes
 }
 
-// steps returns a step for each provider method and creates the instances that the steps need. The steps can be repeated.
+// steps returns a step for each provider method and creates the instances that the steps need. The
+// steps can be repeated.
 func (w *world) steps(p *kvm.Provider) []step {
 	w.t.Helper()
 	_, ref := w.made(p)
@@ -39,7 +40,8 @@ func (w *world) steps(p *kvm.Provider) []step {
 	freshRef := w.ref(fresh, 1)
 	return []step{
 		{"plan", "", func(ctx context.Context) error { _, err := p.Plan(ctx, w.request()); return err }, []string{
-			"NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo", "StoragePoolListAllVolumes", "StorageVolLookupByName", "StorageVolGetInfo",
+			"NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
+			"StoragePoolListAllVolumes", "StorageVolLookupByName", "StorageVolGetInfo",
 			"NetworkLookupByName",
 		}},
 		{"get", ref.ID, func(ctx context.Context) error { _, err := p.Get(ctx, ref); return err }, []string{
@@ -49,15 +51,18 @@ func (w *world) steps(p *kvm.Provider) []step {
 			"DomainLookupByName", "DomainLookupByUUID", "StoragePoolLookupByName", "StoragePoolListAllVolumes",
 		}},
 		{"list", "", func(ctx context.Context) error { _, err := p.ListByTag(ctx); return err }, []string{
-			"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState",
+			"StoragePoolLookupByName", "StoragePoolListAllVolumes",
+			"ConnectListAllDomains", "DomainGetMetadata", "DomainGetState",
 		}},
 		{"create", freshRef.ID, func(ctx context.Context) error { return p.Create(ctx, fresh, freshRef) }, []string{
-			"DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
+			"DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats",
+			"StoragePoolLookupByName", "StoragePoolGetInfo",
 			"StoragePoolListAllVolumes", "StorageVolLookupByName", "StorageVolGetInfo", "StoragePoolGetXMLDesc",
 			"DomainDefineXMLFlags", "StorageVolCreateXML", "StorageVolUpload", "DomainCreateWithFlags",
 		}},
 		{"delete", ref.ID, func(ctx context.Context) error { return p.Delete(ctx, ref) }, []string{
-			"DomainLookupByName", "DomainGetMetadata", "DomainGetState", "DomainDestroyFlags", "StoragePoolLookupByName", "StorageVolLookupByName",
+			"DomainLookupByName", "DomainGetMetadata", "DomainGetState",
+			"DomainDestroyFlags", "StoragePoolLookupByName", "StorageVolLookupByName",
 			"StorageVolDelete", "DomainUndefineFlags", "DomainLookupByUUID",
 		}},
 	}
@@ -70,6 +75,7 @@ func (w *world) fresh() {
 			d.Undefine(e.Name)
 		}
 	}
+
 	for _, v := range w.instances() {
 		w.daemons[hostA].RemoveVolume(v)
 		w.daemons[hostB].RemoveVolume(v)
@@ -88,22 +94,32 @@ func (w *world) onlyA() *kvm.Provider {
 // A libvirt error code maps to the same error class, whichever call returned it.
 func TestErrorsOfLibvirt(t *testing.T) {
 	want := map[libvirt.ErrorNumber]error{
-		libvirt.ErrInternalError: provider.ErrTransient, libvirt.ErrOperationFailed: provider.ErrTransient, libvirt.ErrSystemError: provider.ErrTransient,
-		libvirt.ErrOperationTimeout: provider.ErrTransient, libvirt.ErrOperationInvalid: provider.ErrTransient, libvirt.ErrAgentUnresponsive: provider.ErrTransient,
-		libvirt.ErrRPC: provider.ErrTransient, libvirt.ErrResourceBusy: provider.ErrTransient, libvirt.ErrorNumber(9999): provider.ErrTransient,
-		libvirt.ErrAuthFailed: provider.ErrDenied, libvirt.ErrAuthCancelled: provider.ErrDenied, libvirt.ErrAuthUnavailable: provider.ErrDenied,
-		libvirt.ErrAccessDenied: provider.ErrDenied, libvirt.ErrOperationDenied: provider.ErrDenied,
-		libvirt.ErrXMLError: provider.ErrPermanent, libvirt.ErrXMLDetail: provider.ErrPermanent, libvirt.ErrXMLInvalidSchema: provider.ErrPermanent,
-		libvirt.ErrConfigUnsupported: provider.ErrPermanent, libvirt.ErrInvalidArg: provider.ErrPermanent, libvirt.ErrNoSupport: provider.ErrPermanent,
-		libvirt.ErrArgumentUnsupported: provider.ErrPermanent, libvirt.ErrOperationUnsupported: provider.ErrPermanent, libvirt.ErrOsType: provider.ErrPermanent,
-		libvirt.ErrNoStoragePool: provider.ErrTransient, libvirt.ErrNoNetwork: provider.ErrTransient, libvirt.ErrInvalidNetwork: provider.ErrPermanent,
-		libvirt.ErrNoMemory: provider.ErrQuotaExceeded,
+		libvirt.ErrInternalError: provider.ErrTransient, libvirt.ErrOperationFailed: provider.ErrTransient,
+		libvirt.ErrSystemError:      provider.ErrTransient,
+		libvirt.ErrOperationTimeout: provider.ErrTransient, libvirt.ErrOperationInvalid: provider.ErrTransient,
+		libvirt.ErrAgentUnresponsive: provider.ErrTransient,
+		libvirt.ErrRPC:               provider.ErrTransient, libvirt.ErrResourceBusy: provider.ErrTransient,
+		libvirt.ErrorNumber(9999): provider.ErrTransient,
+		libvirt.ErrAuthFailed:     provider.ErrDenied, libvirt.ErrAuthCancelled: provider.ErrDenied,
+		libvirt.ErrAuthUnavailable: provider.ErrDenied,
+		libvirt.ErrAccessDenied:    provider.ErrDenied, libvirt.ErrOperationDenied: provider.ErrDenied,
+		libvirt.ErrXMLError: provider.ErrPermanent, libvirt.ErrXMLDetail: provider.ErrPermanent,
+		libvirt.ErrXMLInvalidSchema:  provider.ErrPermanent,
+		libvirt.ErrConfigUnsupported: provider.ErrPermanent,
+		libvirt.ErrInvalidArg:        provider.ErrPermanent, libvirt.ErrNoSupport: provider.ErrPermanent,
+		libvirt.ErrArgumentUnsupported:  provider.ErrPermanent,
+		libvirt.ErrOperationUnsupported: provider.ErrPermanent, libvirt.ErrOsType: provider.ErrPermanent,
+		libvirt.ErrNoStoragePool: provider.ErrTransient, libvirt.ErrNoNetwork: provider.ErrTransient,
+		libvirt.ErrInvalidNetwork: provider.ErrPermanent,
+		libvirt.ErrNoMemory:       provider.ErrQuotaExceeded,
 	}
+
 	for code, class := range kvm.Codes() {
 		if want[code] != class {
 			t.Errorf("%v is %v in the table, %v here", code, class, want[code])
 		}
 	}
+
 	w := newT(t)
 	p := w.onlyA()
 	steps := w.steps(p)
@@ -113,10 +129,14 @@ func TestErrorsOfLibvirt(t *testing.T) {
 				remove := w.wires[hostA].Add(libvirttest.On(call), fails(code))
 				err := s.do(t.Context())
 				remove()
-				expect(t, fmt.Sprintf("%s with %v from %s", s.op, code, call), err, class, "", call, "refused by the test")
-				if e, ok := errors.AsType[*provider.Error](err); ok && (e.Op != s.op || e.Provider != entry || e.ID != s.id) {
-					t.Errorf("%s with %v from %s: it says it is of %q by %q for %q", s.op, code, call, e.Op, e.Provider, e.ID)
+				expect(t, fmt.Sprintf("%s with %v from %s", s.op, code, call), err,
+					class, "", call, "refused by the test")
+				if e, ok := errors.AsType[*provider.Error](err); ok &&
+					(e.Op != s.op || e.Provider != entry || e.ID != s.id) {
+					t.Errorf("%s with %v from %s: it says it is of %q by %q for %q",
+						s.op, code, call, e.Op, e.Provider, e.ID)
 				}
+
 				if s.op == "create" || s.op == "delete" {
 					w.fresh()
 					if s.op == "delete" {
@@ -156,6 +176,7 @@ func TestErrorsOfDialing(t *testing.T) {
 		}
 		return w.daemons[host].Dial()
 	}
+
 	for _, tc := range []struct {
 		reason string
 		class  error
@@ -182,6 +203,7 @@ func TestErrorsOfDialing(t *testing.T) {
 		before := dials.Load()
 		req := w.request()
 		ref := w.ref(req, 1)
+
 		for what, err := range map[string]error{
 			"Plan":   second(p.Plan(t.Context(), req)),
 			"Get":    second(p.Get(t.Context(), ref)),
@@ -191,15 +213,18 @@ func TestErrorsOfDialing(t *testing.T) {
 		} {
 			expect(t, what+" with "+tc.reason, err, tc.class, tc.mark, "by the test")
 		}
+
 		if n := dials.Load() - before; rests != (n == 1) || !rests && n < 5 {
 			t.Errorf("%s: dialed %d times, at rest: %t", tc.reason, n, rests)
 		}
+
 		// Once the fault is fixed, calls succeed again, but only after the cooldown.
 		fault = nil
 		w.clock.Step(max(tc.rest-1, 0))
 		if _, err := p.Get(t.Context(), ref); rests != (err != nil) {
 			t.Errorf("%s: before the rest has ended: %v", tc.reason, err)
 		}
+
 		w.clock.Step(1)
 		if _, err := p.Get(t.Context(), ref); err != nil {
 			t.Errorf("%s: after the rest: %v", tc.reason, err)
@@ -215,11 +240,13 @@ func second[T any](_ T, err error) error { return err }
 func TestErrorsOfTheOpening(t *testing.T) {
 	w := newT(t)
 	open := func(extra string) *kvm.Provider {
-		p, err := w.open(entry, owner, strings.Replace(w.block(), "- {name: hv-a, socket: /run/a}\n- {name: hv-b, socket: /run/b}\n", "- {name: hv-a"+extra+"}\n", 1))
+		p, err := w.open(entry, owner, strings.Replace(w.block(),
+			"- {name: hv-a, socket: /run/a}\n- {name: hv-b, socket: /run/b}\n", "- {name: hv-a"+extra+"}\n", 1))
 		must(w.t, err)
 		t.Cleanup(func() { _ = p.Close() })
 		return p
 	}
+
 	ref := w.ref(w.request(), 1)
 	_, err := open(", hostUUID: "+strings.ToUpper(w.daemons[hostA].UUID())).Get(t.Context(), ref)
 	must(w.t, err)
@@ -231,6 +258,7 @@ func TestErrorsOfTheOpening(t *testing.T) {
 		}
 	}
 	saying(io.EOF)
+
 	_, err = open("").Get(t.Context(), ref)
 	expect(t, "one that hangs up", err, provider.ErrTransient, provider.ReasonUnreachable, "opening")
 	saying(libvirt.Error{Code: uint32(libvirt.ErrAuthUnavailable), Message: "polkit"})
@@ -238,7 +266,8 @@ func TestErrorsOfTheOpening(t *testing.T) {
 	expect(t, "one that refuses", err, provider.ErrDenied, "", "polkit")
 }
 
-// A host that accepts the connection and then never responds is reported as unreachable when the dial timeout expires.
+// A host that accepts the connection and then never responds is reported as unreachable when the
+// dial timeout expires.
 func TestASilentHost(t *testing.T) {
 	w := newT(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -249,6 +278,7 @@ func TestASilentHost(t *testing.T) {
 				return nil, err
 			}
 		}
+
 		p := w.onlyA()
 		began := time.Now()
 		_, err := p.Get(t.Context(), w.ref(w.request(), 1))
@@ -271,12 +301,14 @@ func TestACallWithoutAnAnswer(t *testing.T) {
 			hang := make(chan struct{})
 			call := steps[i].all[0]
 			w.wires[hostA].Add(libvirttest.On(call), func(string, func() error) error { <-hang; return errLost })
+
 			began := time.Now()
 			err := steps[i].do(t.Context())
 			expect(t, op, err, provider.ErrTransient, provider.ReasonUnreachable, "no response to "+call+" within 20s")
 			if d := time.Since(began); d != kvm.CallLimit {
 				t.Errorf("%s took %v", op, d)
 			}
+
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(time.Second, cancel)
 			expect(t, op+" cancelled", steps[i].do(ctx), provider.ErrTransient, "", "canceled")
@@ -288,21 +320,24 @@ func TestACallWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// A call whose connection is lost fails with a transient error, because it may or may not have taken effect. The next call
-// reconnects.
+// A call whose connection is lost fails with a transient error, because it may or may not have
+// taken effect. The next call reconnects.
 func TestALostConnection(t *testing.T) {
 	for i, op := range []string{"plan", "get", "get", "list", "create", "delete"} {
 		w := newT(t)
 		p := w.onlyA()
 		s := w.steps(p)[i]
 		at, release := w.wires[hostA].Hold(libvirttest.On(s.all[0]))
-		remove := w.wires[hostA].Add(libvirttest.On("ConnectGetLibVersion"), func(string, func() error) error { return io.ErrUnexpectedEOF })
+		remove := w.wires[hostA].Add(libvirttest.On("ConnectGetLibVersion"), func(string, func() error) error {
+			return io.ErrUnexpectedEOF
+		})
 		done := make(chan error, 1)
 		go func() { done <- s.do(t.Context()) }()
 		<-at
 		for !w.clock.HasWaiters() {
 			must(w.t, pause(t.Context()))
 		}
+
 		w.clock.Step(15 * time.Second) // triggers the keepalive call
 		expect(t, op, <-done, provider.ErrTransient, provider.ReasonUnreachable, "connection was lost")
 		remove()
@@ -313,7 +348,8 @@ func TestALostConnection(t *testing.T) {
 	}
 }
 
-// libvirt has no error code for a full pool. The provider detects a full pool from its free space, not from the error message.
+// libvirt has no error code for a full pool. The provider detects a full pool from its free space,
+// not from the error message.
 func TestAFullPool(t *testing.T) {
 	const little = 64 << 20
 	for _, tc := range []struct {
@@ -337,14 +373,17 @@ func TestAFullPool(t *testing.T) {
 			w.daemons[hostA].SetRoom(16<<20, tc.room)
 			return libvirt.Error{Code: uint32(tc.code), Message: "no words that say why"}
 		})
+
 		err := p.Create(t.Context(), req, ref)
 		expect(t, tc.reason, err, tc.class, "", "no words that say why")
-		if full := strings.Contains(err.Error(), "pool default is full"); full != (tc.class == provider.ErrQuotaExceeded) {
+		if full := strings.Contains(err.Error(),
+			"pool default is full"); full != (tc.class == provider.ErrQuotaExceeded) {
 			t.Errorf("%s: %v", tc.reason, err)
 		}
 		// A retry fails with the same error class, although the domain is already defined.
 		expect(t, tc.reason+", again", p.Create(t.Context(), req, ref), tc.class, "")
 	}
+
 	// The pool fills up after the disk was created, just before the seed volume is created.
 	w := newT(t)
 	p := w.provider()
@@ -356,7 +395,10 @@ func TestAFullPool(t *testing.T) {
 		}
 		return do()
 	})
-	expect(t, "full after the disk", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrQuotaExceeded, "", "pool default is full")
+
+	expect(t, "full after the disk", p.Create(t.Context(), req, w.ref(req, 1)),
+		provider.ErrQuotaExceeded, "", "pool default is full")
+
 	// If the pool's free space cannot be read, the failure is not reported as a full pool.
 	w = newT(t)
 	p = w.provider()
@@ -367,8 +409,10 @@ func TestAFullPool(t *testing.T) {
 		}
 		return do()
 	})
+
 	w.wires[hostA].Add(libvirttest.On("StorageVolCreateXML"), fails(libvirt.ErrInternalError))
-	expect(t, "without figures", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "StorageVolCreateXML")
+	expect(t, "without figures", p.Create(t.Context(), req, w.ref(req, 1)),
+		provider.ErrTransient, "", "StorageVolCreateXML")
 }
 
 // Create rejects a pool that is not of type dir, fs or netfs, or that has no path.
@@ -381,17 +425,21 @@ func TestPoolsOfOtherKinds(t *testing.T) {
 		w := newT(t)
 		w.daemons[hostA].SetPool(tc.text, libvirt.StoragePoolRunning)
 		req := w.request()
-		expect(t, tc.text, w.provider().Create(t.Context(), req, w.ref(req, 1)), provider.ErrPermanent, "", "pool default "+tc.says)
+		expect(t, tc.text, w.provider().Create(t.Context(), req, w.ref(req, 1)),
+			provider.ErrPermanent, "", "pool default "+tc.says)
 		if did := changes(w.wires[hostA].Seen()); len(did) > 0 {
 			t.Errorf("%s: %v", tc.text, did)
 		}
 	}
+
 	for _, kind := range []string{"fs", "netfs"} {
 		w := newT(t)
-		w.daemons[hostA].SetPool("<pool type='"+kind+"'><name>default</name><target><path>"+libvirttest.PoolFolder+"</path></target></pool>", libvirt.StoragePoolRunning)
+		w.daemons[hostA].SetPool("<pool type='"+kind+"'><name>default</name><target><path>"+
+			libvirttest.PoolFolder+"</path></target></pool>", libvirt.StoragePoolRunning)
 		req := w.request()
 		must(w.t, w.provider().Create(t.Context(), req, w.ref(req, 1)))
 	}
+
 	w := newT(t)
 	w.daemons[hostA].SetPool("<pool", libvirt.StoragePoolRunning)
 	req := w.request()

@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// comesUp gives all running guests a DHCP lease and checks that Get then reports the instance as Running.
+// comesUp gives all running guests a DHCP lease and checks that Get then reports the instance as
+// Running.
 func (w *world) comesUp(t *testing.T, when string, p *kvm.Provider, ref provider.Ref) {
 	t.Helper()
 	for _, d := range w.daemons {
@@ -29,22 +30,30 @@ func (w *world) comesUp(t *testing.T, when string, p *kvm.Provider, ref provider
 // aliveLimit is the timeout of package session's keepalive call.
 const aliveLimit = 10 * time.Second
 
-// blackHoles lists, for each provider operation, the libvirt calls during which the test makes the host stop responding.
+// blackHoles lists, for each provider operation, the libvirt calls during which the test makes the
+// host stop responding.
 var blackHoles = map[string][]string{
 	"create": {
-		"DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
-		"StoragePoolListAllVolumes", "StorageVolLookupByName", "StoragePoolGetXMLDesc", "DomainDefineXMLFlags", "StorageVolCreateXML",
+		"DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats",
+		"StoragePoolLookupByName", "StoragePoolGetInfo",
+		"StoragePoolListAllVolumes", "StorageVolLookupByName",
+		"StoragePoolGetXMLDesc", "DomainDefineXMLFlags", "StorageVolCreateXML",
 		"DomainCreateWithFlags", "DomainAgentSetResponseTimeout",
 	},
 	"delete": {
-		"DomainLookupByName", "DomainGetMetadata", "DomainGetState", "DomainDestroyFlags", "StoragePoolLookupByName", "StorageVolLookupByName",
+		"DomainLookupByName", "DomainGetMetadata", "DomainGetState",
+		"DomainDestroyFlags", "StoragePoolLookupByName", "StorageVolLookupByName",
 		"StorageVolDelete", "DomainUndefineFlags", "DomainLookupByUUID",
 	},
-	"list": {"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases"},
+	"list": {
+		"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains",
+		"DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases",
+	},
 }
 
-// A host that stops responding during a call, before or after executing it, is reported as unreachable. The call ends within its
-// timeout, other hosts are not affected, and everything works again once the host responds.
+// A host that stops responding during a call, before or after executing it, is reported as
+// unreachable. The call ends within its timeout, other hosts are not affected, and everything works
+// again once the host responds.
 func TestABlackHole(t *testing.T) {
 	for op, calls := range blackHoles {
 		for _, call := range calls {
@@ -73,6 +82,7 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 	other.Placement.Zone = hostB
 	otherRef := w.ref(other, 1)
 	must(w.t, p.Create(t.Context(), other, otherRef))
+
 	req := w.request()
 	ref := w.ref(req, 1)
 	struck := false
@@ -80,6 +90,7 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 		if c.Name != call || struck && call != "ConnectGetLibVersion" {
 			return false
 		}
+
 		struck = true
 		if done {
 			host.Make(c)
@@ -87,6 +98,7 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 		c.Conn.Silence()
 		return true
 	})
+
 	began := time.Now()
 	var err error
 	switch op {
@@ -105,23 +117,27 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 			t.Errorf("the other host's instance is not in %v", l.Instances)
 		}
 	}
+
 	if op != "list" && call != "DomainAgentSetResponseTimeout" {
 		expect(t, op, err, provider.ErrTransient, provider.ReasonUnreachable, "no response to "+call+" within 20s")
 	}
 	if d := time.Since(began); d > w.window.CallTimeout {
 		t.Errorf("it took %v", d)
 	}
+
 	began = time.Now()
 	_, err = p.Get(t.Context(), otherRef)
 	must(w.t, err)
 	if d := time.Since(began); d != 0 {
 		t.Errorf("the other host took %v", d)
 	}
+
 	time.Sleep(aliveLimit) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 	synctest.Wait()
 	if n := host.Open(); n > 1 {
 		t.Errorf("%d connections are open", n)
 	}
+
 	switch op {
 	case "create":
 		must(w.t, p.Create(t.Context(), req, ref))
@@ -137,14 +153,18 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 	}
 }
 
-// Like TestABlackHole, but over SSH and in real time. The SSH server goes completely silent, as a host does when it loses power.
+// Like TestABlackHole, but over SSH and in real time. The SSH server goes completely silent, as a
+// host does when it loses power.
 func TestABlackHoleBySSH(t *testing.T) {
 	t.Parallel()
 	tier.Standard(t)
 	var finish []func()
-	for op, call := range map[string]string{"create": "StorageVolCreateXML", "delete": "StorageVolDelete", "list": "ConnectListAllDomains"} {
+	for op, call := range map[string]string{
+		"create": "StorageVolCreateXML", "delete": "StorageVolDelete", "list": "ConnectListAllDomains",
+	} {
 		finish = append(finish, blackHoleBySSH(t, op, call))
 	}
+
 	for _, f := range finish { // the timeouts of all cases have been running in parallel
 		f()
 	}
@@ -168,6 +188,7 @@ func blackHoleBySSH(t *testing.T, op, call string) (finish func()) {
 		}
 		return second(p.ListByTag(t.Context()))
 	}
+
 	failed := make(chan error, 1)
 	go func() { failed <- do() }()
 	<-at
@@ -179,6 +200,7 @@ func blackHoleBySSH(t *testing.T, op, call string) (finish func()) {
 		if d := time.Since(began); d > w.window.CallTimeout {
 			t.Errorf("%s took %v", op, d)
 		}
+
 		release()
 		must(w.t, do())
 		switch op {
@@ -190,7 +212,8 @@ func blackHoleBySSH(t *testing.T, op, call string) (finish func()) {
 	}
 }
 
-// libvirt rejects changes to a pool while a long job is running in it. The provider treats that error as transient.
+// libvirt rejects changes to a pool while a long job is running in it. The provider treats that
+// error as transient.
 func TestAsynchronousJobs(t *testing.T) {
 	const says = "internal error: pool 'default' has asynchronous jobs running."
 	for _, code := range []libvirt.ErrorNumber{libvirt.ErrInternalError, libvirt.ErrOperationInvalid} {
@@ -199,12 +222,14 @@ func TestAsynchronousJobs(t *testing.T) {
 		wire := w.wires[hostA]
 		busy := func(string, func() error) error { return libvirt.Error{Code: uint32(code), Message: says} }
 		req := w.request()
+
 		// Fail the creation of the base image's data volume in two consecutive downloads.
 		for range 2 {
 			wire.Once(libvirttest.On("StorageVolCreateXML"), busy)
 			expect(t, "Plan", w.planned(p, req), provider.ErrTransient, "", "StorageVolCreateXML", "asynchronous jobs")
 			w.clock.Step(2 * time.Minute)
 		}
+
 		must(w.t, w.planned(p, req))
 		// Fail the creation of the disk, and then of the seed.
 		ref := w.ref(req, 1)
@@ -216,12 +241,16 @@ func TestAsynchronousJobs(t *testing.T) {
 				}
 				return do()
 			})
-			expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrTransient, "", "StorageVolCreateXML", "asynchronous jobs")
+
+			expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrTransient,
+				"", "StorageVolCreateXML", "asynchronous jobs")
 			remove()
 			w.expect(t, "in between", p, ref, "Provisioning")
 		}
+
 		must(w.t, p.Create(t.Context(), req, ref))
 		w.comesUp(t, "created", p, ref)
+
 		// Fail the calls that delete or read volumes.
 		for _, call := range []string{"StorageVolDelete", "StoragePoolLookupByName"} {
 			wire.Once(libvirttest.On(call), busy)
@@ -230,6 +259,7 @@ func TestAsynchronousJobs(t *testing.T) {
 				t.Errorf("in between: %s", s)
 			}
 		}
+
 		wire.Once(libvirttest.On("StoragePoolListAllVolumes"), busy)
 		_, err := p.ListByTag(t.Context())
 		expect(t, "List", err, provider.ErrTransient, "", "StoragePoolListAllVolumes", "asynchronous jobs")
@@ -239,8 +269,8 @@ func TestAsynchronousJobs(t *testing.T) {
 	}
 }
 
-// Hosts that accept a connection and then never respond are reported as unreachable and do not delay other hosts. The test runs in
-// real time.
+// Hosts that accept a connection and then never respond are reported as unreachable and do not
+// delay other hosts. The test runs in real time.
 func TestSilentHosts(t *testing.T) {
 	t.Parallel()
 	tier.Standard(t)
@@ -248,6 +278,7 @@ func TestSilentHosts(t *testing.T) {
 	for name, f := range silentHosts(func(c *wiretest.Call) { c.Conn.Silence() }) {
 		finish = append(finish, silentHost(t, name, f))
 	}
+
 	for _, f := range finish { // the timeouts of all cases have been running in parallel
 		f()
 	}
@@ -268,6 +299,7 @@ func silentHost(t *testing.T, name string, hush func(*hypervisor)) (finish func(
 	go func() { failed <- second(p.Get(t.Context(), ref)) }()
 	go func() { failed <- p.Delete(t.Context(), ref) }()
 	go func() { status <- p.Check(t.Context()) }()
+
 	other := w.request()
 	other.Placement.Zone = hostB
 	otherRef := w.ref(other, 1)
@@ -276,6 +308,7 @@ func silentHost(t *testing.T, name string, hush func(*hypervisor)) (finish func(
 	if d := time.Since(began); d > aliveLimit/2 {
 		t.Errorf("%s: the other host took %v", name, d)
 	}
+
 	return func() {
 		for range cap(failed) {
 			expect(t, name, <-failed, provider.ErrTransient, provider.ReasonUnreachable)

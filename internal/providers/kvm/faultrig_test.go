@@ -20,7 +20,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
-// hypervisor is a fake host: an SSH server that forwards to an in-memory daemon that speaks libvirt's protocol.
+// hypervisor is a fake host: an SSH server that forwards to an in-memory daemon that speaks
+// libvirt's protocol.
 type hypervisor struct {
 	*sshtest.Server
 	t       *testing.T
@@ -30,7 +31,8 @@ type hypervisor struct {
 	socket, keyFile, knownHosts string
 }
 
-// overSSH puts an SSH server and a libvirt protocol server in front of each in-memory daemon, and returns them by host name.
+// overSSH puts an SSH server and a libvirt protocol server in front of each in-memory daemon, and
+// returns them by host name.
 func (w *world) overSSH(t *testing.T) map[string]*hypervisor {
 	t.Helper()
 	out := map[string]*hypervisor{}
@@ -40,9 +42,11 @@ func (w *world) overSSH(t *testing.T) map[string]*hypervisor {
 		dir := t.TempDir()
 		h := &hypervisor{
 			t: t, libvirt: wiretest.New(t, w.wires[name].Over(api)),
-			socket: filepath.Join(dir, "s"), keyFile: filepath.Join(dir, "id"), knownHosts: filepath.Join(dir, "known_hosts"),
+			socket: filepath.Join(dir, "s"), keyFile: filepath.Join(dir, "id"),
+			knownHosts: filepath.Join(dir, "known_hosts"),
 		}
 		h.stop = h.libvirt.Listen(t, h.socket)
+
 		data, key := sshtest.NewKeyFile(t, sshtest.Ed25519, "")
 		h.Server = sshtest.Start(t, sshtest.Options{Authorized: []xssh.PublicKey{key.PublicKey()}})
 		h.write(h.keyFile, data)
@@ -74,7 +78,8 @@ func (h *hypervisor) config(name string) string {
 		name, h.Address(), sshtest.DefaultUser, h.keyFile, h.knownHosts, h.socket)
 }
 
-// through returns a provider that connects to the hosts over SSH, as in production. If a name is given, only that host is configured.
+// through returns a provider that connects to the hosts over SSH, as in production. If a name is
+// given, only that host is configured.
 func (w *world) through(all map[string]*hypervisor, names ...string) *kvm.Provider {
 	w.t.Helper()
 	block := w.block()
@@ -83,22 +88,25 @@ func (w *world) through(all map[string]*hypervisor, names ...string) *kvm.Provid
 		if len(names) > 0 && names[0] != name {
 			with = ""
 		}
+
 		line := regexp.MustCompile(`(?m)^- \{name: ` + name + `[^}]*\}\n`)
 		if !line.MatchString(block) {
 			w.t.Fatalf("host %s is not in\n%s", name, block)
 		}
 		block = line.ReplaceAllLiteralString(block, with)
 	}
+
 	b, err := registry.ParseBlock(kvm.Type, []byte(block))
 	must(w.t, err)
-	p, err := kvm.NewOn(provider.Options{Name: entry, Block: b, Owner: owner, Window: w.window}, kvm.Seams{Client: w.server.Client()})
+	p, err := kvm.NewOn(provider.Options{Name: entry, Block: b, Owner: owner, Window: w.window},
+		kvm.Seams{Client: w.server.Client()})
 	must(w.t, err)
 	w.t.Cleanup(func() { _ = p.Close() })
 	return p
 }
 
-// inBubble returns a provider that talks libvirt's protocol over in-memory connections, so that it can run on the fake clock of a
-// synctest bubble.
+// inBubble returns a provider that talks libvirt's protocol over in-memory connections, so that it
+// can run on the fake clock of a synctest bubble.
 func (w *world) inBubble(t *testing.T) (*kvm.Provider, map[string]*wiretest.Server) {
 	t.Helper()
 	servers := map[string]*wiretest.Server{}
@@ -107,6 +115,7 @@ func (w *world) inBubble(t *testing.T) (*kvm.Provider, map[string]*wiretest.Serv
 		must(w.t, err)
 		servers[name] = wiretest.New(t, w.wires[name].Over(api))
 	}
+
 	b, err := registry.ParseBlock(kvm.Type, []byte(w.block()))
 	must(w.t, err)
 	p, err := kvm.NewOn(provider.Options{Name: entry, Block: b, Owner: owner, Window: w.window}, kvm.Seams{

@@ -19,11 +19,13 @@ const (
 	domainGone     = "the domain is gone but its volumes still exist"
 )
 
-// bootLimit is the age up to which a running domain without an IP address is reported as still provisioning. An older domain is
-// assumed to have lost its address, and must not be mistaken for an instance that never came up.
+// bootLimit is the age up to which a running domain without an IP address is reported as still
+// provisioning. An older domain is assumed to have lost its address, and must not be mistaken for
+// an instance that never came up.
 const bootLimit = 30 * time.Minute
 
-// Get returns the state of the instance's domain. If the Proxy has no domain, Get searches the pool for its leftover volumes.
+// Get returns the state of the instance's domain. If the Proxy has no domain, Get searches the pool
+// for its leftover volumes.
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	ctx = p.calling(ctx, "get", ref.ID)
 	inst, err := p.get(ctx, ref)
@@ -36,23 +38,29 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
-	// Read the clock before the domain. If the time in which a Create can still take effect ran out between the two reads, a domain
-	// that was just not visible yet would be reported as confirmed absent.
+
+	// Read the clock before the domain. If the time in which a Create can still take effect ran out
+	// between the two reads, a domain that was just not visible yet would be reported as confirmed
+	// absent.
 	passed := p.window.Passed(ref)
 	f, err := p.look(ctx, h, at, ref.UID, ref.Attempt)
 	if err != nil {
 		return nil, p.fail(op, ref.ID, err)
 	}
+
 	waiting := &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: nothingYet}
 	var strange error
 	if f != nil {
 		if strange = p.strange(h, f, ref.UID); strange == nil {
 			if !passed && f.marks.Attempt == ref.Attempt && halfMade(f.power) {
-				// A Create was interrupted or is still running. Calling Create again completes the instance.
+				// A Create was interrupted or is still running. Calling Create again completes the
+				// instance.
 				return waiting, nil
 			}
+
 			inst, err := p.instance(ctx, h, f, newLookup(ctx, h, &p.config, sourceLimit))
 			if err != nil {
 				return nil, p.fail(op, ref.ID, err)
@@ -61,6 +69,7 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 			return inst, nil
 		}
 	}
+
 	rests, err := p.rests(ctx, h, ref.UID)
 	if err != nil {
 		return nil, p.fail(op, ref.ID, err)
@@ -68,12 +77,14 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	if strange != nil && p.runsOn(f, ref) {
 		rests = nil // the attempt's domain still uses these volumes, so they are not leftovers
 	}
+
 	for _, v := range rests {
 		if passed || v.attempt != ref.Attempt {
 			inst := p.rest(at, v)
 			return &inst, nil
 		}
 	}
+
 	switch {
 	case strange != nil:
 		e := provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, strange)
@@ -126,12 +137,17 @@ func (p *Provider) instance(ctx context.Context, h *host, f *found, addresses *l
 	return inst, nil
 }
 
-// rest builds the provider.Instance for leftover volumes whose domain is gone. Volume names identify the owner, but they hold only
-// part of the domain's ownership metadata.
+// rest builds the provider.Instance for leftover volumes whose domain is gone. Volume names
+// identify the owner, but they hold only part of the domain's ownership metadata.
 func (p *Provider) rest(at place, v volumes) provider.Instance {
 	return provider.Instance{
 		ID: at.String(), State: provider.StateTerminated, Message: domainGone,
-		Marks:    provider.Marks{UID: v.uid, Installation: p.owner.Installation, Cluster: p.owner.Cluster, Attempt: v.attempt},
+		Marks: provider.Marks{
+			UID:          v.uid,
+			Installation: p.owner.Installation,
+			Cluster:      p.owner.Cluster,
+			Attempt:      v.attempt,
+		},
 		Identity: domainUUID(p.owner, v.uid, v.attempt).String(),
 	}
 }

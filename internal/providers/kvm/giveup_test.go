@@ -16,17 +16,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// If the connection is lost during the address lookup, Get fails instead of reporting a guest without an address.
+// If the connection is lost during the address lookup, Get fails instead of reporting a guest
+// without an address.
 func TestAConnectionThatIsLostDuringALookup(t *testing.T) {
 	for _, call := range []string{"NetworkGetDhcpLeases", "DomainInterfaceAddresses"} {
 		w := newT(t)
 		if call == "DomainInterfaceAddresses" {
 			w.extra = "addressSources: [arp, lease]\n"
 		}
+
 		p := w.onlyA()
 		_, ref := w.made(p)
 		at, release := w.wires[hostA].Hold(libvirttest.On(call))
-		w.wires[hostA].Once(libvirttest.On("ConnectGetLibVersion"), func(string, func() error) error { return io.ErrUnexpectedEOF })
+		w.wires[hostA].Once(libvirttest.On("ConnectGetLibVersion"), func(string, func() error) error {
+			return io.ErrUnexpectedEOF
+		})
+
 		done := make(chan error, 1)
 		go func() { _, err := p.Get(t.Context(), ref); done <- err }()
 		<-at
@@ -56,6 +61,7 @@ func TestAnUploadThatIsGivenUp(t *testing.T) {
 		ended <- err
 		return err
 	})
+
 	expect(t, "Create", p.Create(ctx, req, ref), provider.ErrTransient, "", "canceled")
 	close(free)
 	if err := <-ended; err == nil {
@@ -68,7 +74,8 @@ func TestAnUploadThatIsGivenUp(t *testing.T) {
 	w.whole(t, "the next one", req, ref)
 }
 
-// If the operator crashed after uploading part of the seed, the next Create uploads the whole seed again.
+// If the operator crashed after uploading part of the seed, the next Create uploads the whole seed
+// again.
 func TestAProcessThatDiesInMidUpload(t *testing.T) {
 	w := newT(t)
 	req := w.request()
@@ -80,6 +87,7 @@ func TestAProcessThatDiesInMidUpload(t *testing.T) {
 		w.daemons[hostA].Cut(w.volume(ref, "seed.iso"), 1000)
 		return errLost
 	})
+
 	expect(t, "Create", w.provider().Create(t.Context(), req, ref), provider.ErrTransient, "")
 	must(w.t, w.provider().Create(t.Context(), req, ref))
 	w.whole(t, "the next process", req, ref)
@@ -96,6 +104,7 @@ func TestABaseImageThatVanishes(t *testing.T) {
 		d.RemoveVolume("epx-base-other")
 		return err
 	})
+
 	_, err := p.Plan(t.Context(), w.request())
 	must(w.t, err)
 }
@@ -117,7 +126,8 @@ func TestContextsThatHaveEnded(t *testing.T) {
 	}
 }
 
-// A download opens its own libvirt connection. A failure of that connection is classified like the failure of any other call.
+// A download opens its own libvirt connection. A failure of that connection is classified like the
+// failure of any other call.
 func TestADownloadThatCannotConnect(t *testing.T) {
 	for _, tc := range []struct {
 		reason string
@@ -135,7 +145,8 @@ func TestADownloadThatCannotConnect(t *testing.T) {
 			}
 		}, provider.ErrDenied, "the key is refused"},
 		{"its pool is full", func(w *world) {
-			// Only the download's connection sees a full pool, as if the pool had filled up after Plan checked it.
+			// Only the download's connection sees a full pool, as if the pool had filled up after
+			// Plan checked it.
 			full, n := libvirttest.NewDaemon(), 0
 			full.SetRoom(16<<20, 0)
 			w.speak = func(_ string, next speaking) speaking {
@@ -153,6 +164,7 @@ func TestADownloadThatCannotConnect(t *testing.T) {
 		p := w.provider()
 		_, err := p.Plan(t.Context(), w.request())
 		expect(t, tc.reason, err, provider.ErrTransient, "", "0 %")
+
 		req := w.request()
 		for range 5000 {
 			if _, err = p.Plan(t.Context(), req); err == nil {

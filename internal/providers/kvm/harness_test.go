@@ -16,20 +16,26 @@ import (
 
 func TestConforms(t *testing.T) {
 	skipped := []string{
-		// A creation that libvirt has accepted cannot fail later. Only the guest itself can fail after that.
+		// A creation that libvirt has accepted cannot fail later. Only the guest itself can fail
+		// after that.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
 		// libvirt does not throttle its clients.
 		"throttling-is-transient",
 		// Credentials are part of the cloud-init data, so changing them requires a new instance.
 		"update-credentials-changes-them", "update-credentials-spares-others",
 		// The provider lists domains and does not support watching them.
-		"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone",
+		"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes",
+		"watch-tells-what-ends", "watch-tells-what-is-gone",
 		"watch-tells-what-is-there",
 	}
-	providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newWorld(t).conformance() })
+
+	providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env {
+		return newWorld(t).conformance()
+	})
 }
 
-// conformance returns the environment in which the provider conformance suite runs against the in-memory hosts.
+// conformance returns the environment in which the provider conformance suite runs against the
+// in-memory hosts.
 func (w *world) conformance() *providertest.Env {
 	w.extra += "clients: [192.0.2.0/24]\n" // required because the suite's cloud-init data uses no password
 	w.warm()
@@ -42,6 +48,7 @@ func (w *world) environment() *providertest.Env {
 		change(&req)
 		return providertest.Invalid{Request: req, Field: field, Value: value}
 	}
+
 	wire := w.wires[hostA]
 	lose := func(_ string, do func() error) error {
 		if err := do(); err != nil {
@@ -55,7 +62,9 @@ func (w *world) environment() *providertest.Env {
 		Request:  w.request,
 		Invalid: []providertest.Invalid{
 			bad("placement.zone", "hv-c", func(r *provider.CreateRequest) { r.Placement.Zone = "hv-c" }),
-			bad("placement.region", "mars", func(r *provider.CreateRequest) { r.Placement.Zone, r.Placement.Region = "", "mars" }),
+			bad("placement.region", "mars", func(r *provider.CreateRequest) {
+				r.Placement.Zone, r.Placement.Region = "", "mars"
+			}),
 			bad("placement.machineType", "huge", func(r *provider.CreateRequest) { r.Placement.MachineType = "huge" }),
 			bad("placement.image", "alpine", func(r *provider.CreateRequest) { r.Placement.Image = "alpine" }),
 			bad("port", "70000", func(r *provider.CreateRequest) { r.Port = 70000 }),
@@ -65,8 +74,10 @@ func (w *world) environment() *providertest.Env {
 		},
 		ForeignIDs: []string{"hosts/hv-c/domains/" + provider.NameFromUID("x")},
 		MalformedIDs: []string{
-			"hosts/" + hostA + "/domains/", "hosts/" + hostA + "/domains/other", "hosts//domains/" + provider.NameFromUID("x"),
-			"hosts/" + hostA + "/volumes/" + provider.NameFromUID("x"), "hosts/" + hostA + "/domains/" + provider.NameFromUID("x") + "/x",
+			"hosts/" + hostA + "/domains/", "hosts/" + hostA + "/domains/other",
+			"hosts//domains/" + provider.NameFromUID("x"),
+			"hosts/" + hostA + "/volumes/" + provider.NameFromUID("x"),
+			"hosts/" + hostA + "/domains/" + provider.NameFromUID("x") + "/x",
 		},
 		Window:    w.window,
 		Wait:      w.wait,
@@ -115,7 +126,9 @@ func (w *world) environment() *providertest.Env {
 			d.Undefine(name)
 		},
 		BreakScope: func(id string) func() {
-			return w.wires[strings.Split(id, "/")[1]].Add(libvirttest.All, func(string, func() error) error { return errLost })
+			return w.wires[strings.Split(id, "/")[1]].Add(libvirttest.All, func(string, func() error) error {
+				return errLost
+			})
 		},
 		ExhaustQuota: func() func() {
 			d := w.daemons[hostA]

@@ -16,12 +16,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// refusedRest is how long a host is not dialed again after SSH access failed or the host turned out to be the wrong machine.
-// Brute-force protection such as fail2ban counts failed logins.
+// refusedRest is how long a host is not dialed again after SSH access failed or the host turned out
+// to be the wrong machine. Brute-force protection such as fail2ban counts failed logins.
 const refusedRest = 30 * time.Second
 
-// maxAgentCalls limits the concurrent guest agent queries on one host. Each query occupies a worker thread of the libvirt daemon
-// until the guest responds, and guests are not trusted.
+// maxAgentCalls limits the concurrent guest agent queries on one host. Each query occupies a worker
+// thread of the libvirt daemon until the guest responds, and guests are not trusted.
 const maxAgentCalls = 3
 
 // host is one hypervisor.
@@ -35,7 +35,13 @@ type host struct {
 
 // reached returns the function that dials the libvirt daemon of the configured host.
 func reached(c HostConfig) func(ctx context.Context) (net.Conn, error) {
-	t := dial.Target{Address: c.Address, User: c.User, KeyFile: c.KeyFile, KnownHostsFile: c.KnownHostsFile, Socket: c.Socket}
+	t := dial.Target{
+		Address:        c.Address,
+		User:           c.User,
+		KeyFile:        c.KeyFile,
+		KnownHostsFile: c.KnownHostsFile,
+		Socket:         c.Socket,
+	}
 	return t.Dial
 }
 
@@ -57,6 +63,7 @@ func newHost(c HostConfig, s Seams, clk session.Clock, slots chan struct{}, clai
 			return 0 // no cooldown: errors from libvirt itself do not count as failed logins
 		},
 	}
+
 	if s.Dial != nil {
 		opts.Dial = s.Dial(c)
 	}
@@ -73,23 +80,27 @@ func (h *host) close() {
 	h.shared.host.Close()
 }
 
-// claims records which configured host name belongs to which physical host, to detect a machine that is configured twice.
+// claims records which configured host name belongs to which physical host, to detect a machine
+// that is configured twice.
 type claims struct {
 	mu   sync.Mutex
 	name map[string]string // the configured name, keyed by the host's UUID
 }
 
-// take records that name refers to the host with this UUID. It fails if the host is already known under another name, because its
-// domains would be listed under both names and one of each pair would be treated as a duplicate.
+// take records that name refers to the host with this UUID. It fails if the host is already known
+// under another name, because its domains would be listed under both names and one of each pair
+// would be treated as a duplicate.
 func (c *claims) take(uuid, name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if uuid == "" {
 		return nil
 	}
 	if other, taken := c.name[uuid]; taken && other != name {
 		return &sameHostError{other}
 	}
+
 	maps.DeleteFunc(c.name, func(_, n string) bool { return n == name }) // the name may have had another UUID before
 	if c.name == nil {
 		c.name = map[string]string{}
@@ -102,7 +113,8 @@ func (c *claims) take(uuid, name string) error {
 type sameHostError struct{ other string }
 
 func (e *sameHostError) Error() string {
-	return "the host has the same UUID as host " + e.other + " of this provider; if they are different machines, give each its own host_uuid in libvirtd.conf"
+	return "the host has the same UUID as host " + e.other +
+		" of this provider; if they are different machines, give each its own host_uuid in libvirtd.conf"
 }
 
 func (e *sameHostError) Unwrap() error { return provider.ErrDenied }
@@ -120,22 +132,26 @@ func newAgents() *agents {
 }
 
 var (
-	// errAsked means that the guest has not responded to the previous query yet. Such a guest is treated as having no agent.
+	// errAsked means that the guest has not responded to the previous query yet. Such a guest is
+	// treated as having no agent.
 	errAsked = errors.New("the guest agent has not responded to the previous call yet")
 	// errCrowded means that queries to other guests hold all slots. It says nothing about this guest.
 	errCrowded = errors.New("too many guest agent queries are in progress")
 )
 
-// take reserves a slot to query a guest's agent, waiting until the context patience ends. It fails with errAsked or errCrowded.
+// take reserves a slot to query a guest's agent, waiting until the context patience ends. It fails
+// with errAsked or errCrowded.
 func (a *agents) take(patience context.Context, id uuid.UUID) error {
 	if !a.mark(id) {
 		return errAsked
 	}
+
 	select {
 	case a.places <- struct{}{}:
 		return nil
 	default:
 	}
+
 	select {
 	case a.places <- struct{}{}:
 		return nil

@@ -36,7 +36,8 @@ func (p *Provider) PlaceOf(id string) (host, name string, err error) {
 	return at.host, at.name, err
 }
 
-// ParseVolume parses a volume name. again holds the disk and seed names that are rebuilt from the parsed parts.
+// ParseVolume parses a volume name. again holds the disk and seed names that are rebuilt from the
+// parsed parts.
 func ParseVolume(name string) (uid string, attempt int64, again [2]string, ok bool) {
 	v, ok := parseVolume(name)
 	return v.uid, v.attempt, [2]string{v.disk(), v.seed()}, ok
@@ -53,7 +54,8 @@ func DomainUUID(o provider.Owner, uid string, attempt int64) string {
 	return domainUUID(o, uid, attempt).String()
 }
 
-// Metadata returns the XML element that the provider stores in a domain with the given ownership metadata.
+// Metadata returns the XML element that the provider stores in a domain with the given ownership
+// metadata.
 func Metadata(m provider.Marks, port int32, mac string, created time.Time) (string, error) {
 	text, err := xml.Marshal(recordOf(m, port, mac, HostConfig{}, created))
 	return string(text), err

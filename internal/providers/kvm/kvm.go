@@ -12,16 +12,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// visibility is how long after a create call has ended the call may still take effect. A daemon that is waiting for a domain or pool
-// lock carries on with the call even if the caller has disconnected. libvirt waits at most 30 s for such a lock (QEMU_JOB_WAIT_TIME).
+// visibility is how long after a create call has ended the call may still take effect. A daemon
+// that is waiting for a domain or pool lock carries on with the call even if the caller has
+// disconnected. libvirt waits at most 30 s for such a lock (QEMU_JOB_WAIT_TIME).
 const visibility = 30 * time.Second
 
-// maxDownloads limits the concurrent base image downloads across all hosts. Each download needs a 4 MiB upload buffer, and all of
-// them share the operator's network bandwidth.
+// maxDownloads limits the concurrent base image downloads across all hosts. Each download needs a 4
+// MiB upload buffer, and all of them share the operator's network bandwidth.
 const maxDownloads = 4
 
-// maxSeeds limits the concurrent uploads of cloud-init seeds across all hosts, because the libvirt client library allocates 4 MiB for
-// each upload. A single host receives one upload at a time.
+// maxSeeds limits the concurrent uploads of cloud-init seeds across all hosts, because the libvirt
+// client library allocates 4 MiB for each upload. A single host receives one upload at a time.
 const maxSeeds = 8
 
 // Provider runs libvirt domains. It is safe for concurrent use, also by several operator processes.
@@ -54,7 +55,15 @@ func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 func newProvider(opts provider.Options, c Config, s Seams) *Provider {
 	w := opts.Window
 	w.Visibility = visibility
-	p := &Provider{name: opts.Name, config: c, owner: opts.Owner, window: w, hosts: map[string]*host{}, seeds: make(chan struct{}, maxSeeds)}
+	p := &Provider{
+		name:   opts.Name,
+		config: c,
+		owner:  opts.Owner,
+		window: w,
+		hosts:  map[string]*host{},
+		seeds:  make(chan struct{}, maxSeeds),
+	}
+
 	slots, claims := make(chan struct{}, maxDownloads), claims{}
 	for _, h := range c.Hosts {
 		p.hosts[h.Name] = newHost(h, s, ticking(w.Clock), slots, &claims)
@@ -70,7 +79,8 @@ func ticking(c clock.PassiveClock) session.Clock {
 	return clock.RealClock{}
 }
 
-// Close cancels all downloads, closes all connections and waits until they have ended. The domains keep running.
+// Close cancels all downloads, closes all connections and waits until they have ended. The domains
+// keep running.
 func (p *Provider) Close() error {
 	var wg sync.WaitGroup
 	for _, h := range p.hosts {
@@ -80,7 +90,8 @@ func (p *Provider) Close() error {
 	return nil
 }
 
-// Target returns the name of the instance's host, because each host can fail independently. It returns "" for an unknown ID.
+// Target returns the name of the instance's host, because each host can fail independently. It
+// returns "" for an unknown ID.
 func (p *Provider) Target(ref provider.Ref) string {
 	if at, _, err := p.placeOf("", ref.ID); err == nil {
 		return at.host

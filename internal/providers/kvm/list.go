@@ -18,8 +18,9 @@ import (
 // listWidth is how many domains of a host are read at a time.
 const listWidth = 8
 
-// ListByTag lists the domains and volumes that this operator installation owns, querying all hosts in parallel. A host that cannot be
-// read is reported in Listing.Unread. ListByTag fails only if no host can be read.
+// ListByTag lists the domains and volumes that this operator installation owns, querying all hosts
+// in parallel. A host that cannot be read is reported in Listing.Unread. ListByTag fails only if no
+// host can be read.
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)
@@ -29,6 +30,7 @@ func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
+
 	hosts := sorted(p.hosts)
 	found, errs := make([][]provider.Instance, len(hosts)), make([]error, len(hosts))
 	var wg sync.WaitGroup
@@ -36,6 +38,7 @@ func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 		wg.Go(func() { found[i], errs[i] = p.listOn(placed(ctx, place{host: name}), p.hosts[name]) })
 	}
 	wg.Wait()
+
 	var out provider.Listing
 	for i, name := range hosts {
 		if errs[i] != nil {
@@ -43,31 +46,36 @@ func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 		}
 		out.Instances = append(out.Instances, found[i]...)
 	}
+
 	if len(out.Unread) == len(hosts) {
 		return provider.Listing{}, p.fail("list", "", errs[0])
 	}
 	return out, nil
 }
 
-// listOn lists the instances on one host. It reads the volumes before the domains, so that an instance that is created in between is
-// listed with its domain and is not mistaken for leftover volumes.
+// listOn lists the instances on one host. It reads the volumes before the domains, so that an instance
+// that is created in between is listed with its domain and is not mistaken for leftover volumes.
 func (p *Provider) listOn(ctx context.Context, h *host) ([]provider.Instance, error) {
 	pl, err := h.poolOn(ctx, h)
 	if err != nil {
 		return nil, err
 	}
+
 	names, err := volumeNames(ctx, h, pl)
 	if err != nil {
 		return nil, err
 	}
+
 	domains, err := h.domains(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	addresses := newLookup(ctx, h, &p.config, agentPatience)
 	read, there := make([]*provider.Instance, len(domains)), make([]bool, len(domains))
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(listWidth)
+
 	for i, d := range domains {
 		group.Go(func() error {
 			ctx := placed(gctx, place{h.config.Name, d.Name})
@@ -79,9 +87,11 @@ func (p *Provider) listOn(ctx context.Context, h *host) ([]provider.Instance, er
 			return err
 		})
 	}
+
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
+
 	var out []provider.Instance
 	whole := map[string]bool{} // UUIDs of the domains that exist, whatever their ownership metadata says
 	for i, inst := range read {
@@ -92,25 +102,30 @@ func (p *Provider) listOn(ctx context.Context, h *host) ([]provider.Instance, er
 			whole[uuid.UUID(domains[i].UUID).String()] = true
 		}
 	}
+
 	owner := volumesOf(p.owner, h.config.Name, "", "", 0).owner
 	for _, name := range names {
 		v, ok := parseVolume(name)
 		if !ok || v.owner != owner {
 			continue
 		}
+
 		inst := p.rest(place{h.config.Name, v.name}, v)
 		if !whole[inst.Identity] {
 			out = append(out, inst)
 			whole[inst.Identity] = true
 		}
 	}
+
 	slices.SortStableFunc(out, func(a, b provider.Instance) int { return strings.Compare(a.ID, b.ID) })
 	return out, nil
 }
 
-// listed returns the instance for a domain, or nil if this provider does not own the domain. For a foreign domain it reads only the
-// metadata.
-func (p *Provider) listed(ctx context.Context, h *host, d libvirt.Domain, addresses *lookup) (*provider.Instance, error) {
+// listed returns the instance for a domain, or nil if this provider does not own the domain. For a
+// foreign domain it reads only the metadata.
+func (p *Provider) listed(
+	ctx context.Context, h *host, d libvirt.Domain, addresses *lookup,
+) (*provider.Instance, error) {
 	f, err := h.marked(ctx, d)
 	if err != nil || !p.owner.Owns(f.marks) || p.strange(h, f, f.marks.UID) != nil {
 		return nil, err

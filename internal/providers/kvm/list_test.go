@@ -33,7 +33,9 @@ func TestTheListOfTwoHosts(t *testing.T) {
 		want = append(want, "Running "+w.on(p, []string{hostA, hostB}[i%2]).ID)
 	}
 	slices.Sort(want)
-	// Add a foreign domain, and instances of another installation and another cluster. None of them may be listed.
+
+	// Add a foreign domain, and instances of another installation and another cluster. None of them
+	// may be listed.
 	w.daemons[hostA].Place("web", "")
 	other := w.providerOf(entry, provider.Owner{Installation: "other", Cluster: owner.Cluster})
 	w.on(other, hostA)
@@ -42,33 +44,41 @@ func TestTheListOfTwoHosts(t *testing.T) {
 	if shown, unread := w.list(p); !slices.Equal(shown, want) || len(unread) > 0 {
 		t.Errorf("%q, unread %q, want %q", shown, unread, want)
 	}
+
 	// While one host is unreachable, the instances of the other host are still listed.
 	remove := w.wires[hostB].Add(libvirttest.All, func(string, func() error) error { return errLost })
 	half := slices.DeleteFunc(slices.Clone(want), func(s string) bool { return strings.Contains(s, hostB) })
 	if shown, unread := w.list(p); !slices.Equal(shown, half) || !slices.Equal(unread, []string{"hosts/" + hostB}) {
 		t.Errorf("%q, unread %q, want %q", shown, unread, half)
 	}
+
 	w.wires[hostA].Add(libvirttest.On("DomainGetState"), fails(libvirt.ErrAccessDenied))
 	l, err := p.ListByTag(t.Context())
 	expect(t, "both away", err, provider.ErrDenied, "", "DomainGetState")
 	if len(l.Instances)+len(l.Unread) > 0 {
 		t.Errorf("%+v beside an error", l)
 	}
+
 	remove()
 	if shown, unread := w.list(p); len(shown) != 3 || !slices.Equal(unread, []string{"hosts/" + hostA}) {
 		t.Errorf("%q, unread %q", shown, unread)
 	}
 }
 
-// If any call to a host fails, the whole host is reported as unread. A partial list would make the missing instances look deleted.
+// If any call to a host fails, the whole host is reported as unread. A partial list would make the
+// missing instances look deleted.
 func TestWhatCannotBeListed(t *testing.T) {
-	for _, call := range []string{"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState"} {
+	for _, call := range []string{
+		"StoragePoolLookupByName", "StoragePoolListAllVolumes",
+		"ConnectListAllDomains", "DomainGetMetadata", "DomainGetState",
+	} {
 		w := newT(t)
 		p := w.provider()
 		w.on(p, hostA)
 		ref := w.on(p, hostB)
 		w.wires[hostA].Add(libvirttest.On(call), fails(libvirt.ErrInternalError))
-		if shown, unread := w.list(p); !slices.Equal(shown, []string{"Running " + ref.ID}) || !slices.Equal(unread, []string{"hosts/" + hostA}) {
+		if shown, unread := w.list(p); !slices.Equal(shown, []string{"Running " + ref.ID}) ||
+			!slices.Equal(unread, []string{"hosts/" + hostA}) {
 			t.Errorf("without %s: %q, unread %q", call, shown, unread)
 		}
 	}
@@ -93,12 +103,14 @@ func TestTheListIsSorted(t *testing.T) {
 			want = append(want, "Running "+ref.ID)
 		}
 	}
+
 	byID := func(a, b string) int {
 		_, a, _ = strings.Cut(a, " ")
 		_, b, _ = strings.Cut(b, " ")
 		return strings.Compare(a, b)
 	}
 	slices.SortFunc(want, byID)
+
 	for range 3 {
 		if shown, _ := w.list(p); !slices.Equal(shown, want) {
 			t.Errorf("%q, want %q", shown, want)
@@ -106,7 +118,8 @@ func TestTheListIsSorted(t *testing.T) {
 	}
 }
 
-// The leftover volumes of one attempt and the domain of another attempt are listed as two instances with the same ID.
+// The leftover volumes of one attempt and the domain of another attempt are listed as two instances
+// with the same ID.
 func TestTwoAttemptsAreListed(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -115,13 +128,15 @@ func TestTwoAttemptsAreListed(t *testing.T) {
 	w.daemons[hostA].AddVolume(disk, 1)
 	l, err := p.ListByTag(t.Context())
 	must(w.t, err)
-	if len(l.Instances) != 2 || l.Instances[0].ID != ref.ID || l.Instances[1].ID != ref.ID || l.Instances[0].Identity == l.Instances[1].Identity ||
+	if len(l.Instances) != 2 || l.Instances[0].ID != ref.ID || l.Instances[1].ID != ref.ID ||
+		l.Instances[0].Identity == l.Instances[1].Identity ||
 		l.Instances[0].Marks.Attempt+l.Instances[1].Marks.Attempt != 8 {
 		t.Errorf("%+v", l.Instances)
 	}
 }
 
-// A domain that is deleted after it was listed, but before its details are read, does not make the listing fail.
+// A domain that is deleted after it was listed, but before its details are read, does not make the
+// listing fail.
 func TestADomainThatVanishesFromTheList(t *testing.T) {
 	for _, call := range []string{"DomainGetMetadata", "DomainGetState", "NetworkLookupByName"} {
 		w := newT(t)
@@ -138,6 +153,7 @@ func TestADomainThatVanishesFromTheList(t *testing.T) {
 			})
 			return do()
 		})
+
 		shown, unread := w.list(p)
 		if !slices.Contains(shown, "Running "+stays.ID) || len(unread) > 0 {
 			t.Errorf("before %s: %q, unread %q", call, shown, unread)
@@ -172,27 +188,32 @@ func TestTheCostOfAList(t *testing.T) {
 	for range domains {
 		w.on(p, hostA)
 	}
+
 	var shown []string
 	calls := w.since(func() { shown, _ = w.list(p) })
 	if len(shown) != domains || len(calls) > 3*domains+6 {
 		t.Errorf("%d calls for %d domains", len(calls), len(shown))
 	}
+
 	leases := 0
 	for _, call := range calls {
 		if call == "NetworkGetDhcpLeases" {
 			leases++
 		}
 	}
+
 	if leases != 1 {
 		t.Errorf("leases were read %d times", leases)
 	}
+
 	w.daemons[hostA].Forget()
 	if calls := w.since(func() { _, _ = w.list(p) }); len(calls) > 3*domains+6 {
 		t.Errorf("%d calls for %d domains whose agents are asked", len(calls), domains)
 	}
 }
 
-// Two hosts may share a pool. The volumes of one host are neither listed nor deleted through the other host.
+// Two hosts may share a pool. The volumes of one host are neither listed nor deleted through the
+// other host.
 func TestTwoHostsWithOnePool(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -200,11 +221,13 @@ func TestTwoHostsWithOnePool(t *testing.T) {
 	for _, v := range w.daemons[hostA].Volumes() {
 		w.daemons[hostB].AddVolume(v, 1)
 	}
+
 	shared := w.daemons[hostB].Volumes()
 	listing, err := p.ListByTag(t.Context())
 	if err != nil || len(listing.Instances) != 1 || listing.Instances[0].ID != ref.ID {
 		t.Errorf("listed is %+v, %v", listing, err)
 	}
+
 	other := w.old(ref)
 	other.ID = "hosts/" + hostB + "/domains/" + provider.NameFromUID(ref.UID)
 	must(w.t, p.Delete(t.Context(), other))

@@ -14,15 +14,16 @@ import (
 //
 // Log lines contain the names of domains and volumes, but never the content of a cloud-init seed.
 
-// Each log line has the host and the domain name. They are empty if the line is about all hosts or all domains.
+// Each log line has the host and the domain name. They are empty if the line is about all hosts or
+// all domains.
 
 // call holds the values that all log lines of one provider call share.
 type call struct{ provider, op, id, host, name string }
 
 type callKey struct{}
 
-// calling returns a context that carries the log values of one provider call. It leaves the context's logger unchanged, because other
-// packages log with it too. The function logger adds the values.
+// calling returns a context that carries the log values of one provider call. It leaves the context's
+// logger unchanged, because other packages log with it too. The function logger adds the values.
 func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 	c := call{provider: p.name, op: op, id: id}
 	if at, _, err := p.placeOf(op, id); err == nil {
@@ -50,9 +51,9 @@ func placed(ctx context.Context, at place) context.Context {
 // linedKey marks a context whose logger already has the log values of the provider call.
 type linedKey struct{}
 
-// lined returns a context for a libvirt call, whose logger has the log values of the provider call. Package session logs the libvirt
-// call but adds only the host. A base image download passes such a context on to further libvirt calls, so lined takes care not to
-// add the values twice.
+// lined returns a context for a libvirt call, whose logger has the log values of the provider call.
+// Package session logs the libvirt call but adds only the host. A base image download passes such a
+// context on to further libvirt calls, so lined takes care not to add the values twice.
 func lined(ctx context.Context) context.Context {
 	log := logf.FromContext(ctx)
 	c, ok := ctx.Value(callKey{}).(call)

@@ -18,9 +18,10 @@ import (
 // namespace is the XML namespace of the element that this provider adds to a domain's metadata.
 const namespace = "https://crawl.example.com/xmlns/egress-proxies-operator/1"
 
-// record is the XML element in a domain's metadata that identifies the domain's owner. The values are attributes, because there
-// encoding/xml preserves every character that XML allows. libvirt looks the element up by namespace but returns it without the
-// namespace, so the namespace is written but not required when parsing.
+// record is the XML element in a domain's metadata that identifies the domain's owner. The values
+// are attributes, because there encoding/xml preserves every character that XML allows. libvirt
+// looks the element up by namespace but returns it without the namespace, so the namespace is
+// written but not required when parsing.
 type record struct {
 	XMLName      xml.Name `xml:"instance"`
 	Xmlns        string   `xml:"xmlns,attr"`
@@ -34,8 +35,9 @@ type record struct {
 	Attempt      string   `xml:"attempt,attr"`
 	Port         string   `xml:"port,attr"`
 	MAC          string   `xml:"mac,attr"`
-	// Host, Pool and Network record the configuration at the time of creation, because it may have changed since. The volume names
-	// depend on Host, the volumes are in Pool, and the DHCP lease comes from Network.
+	// Host, Pool and Network record the configuration at the time of creation, because it may have
+	// changed since. The volume names depend on Host, the volumes are in Pool, and the DHCP lease
+	// comes from Network.
 	Host    string `xml:"host,attr"`
 	Pool    string `xml:"pool,attr"`
 	Network string `xml:"network,attr"`
@@ -45,21 +47,25 @@ type record struct {
 func recordOf(m provider.Marks, port int32, mac string, h HostConfig, created time.Time) record {
 	l := m.ToMap()
 	return record{
-		Xmlns: namespace, Managed: l[provider.LabelManaged], UID: m.UID, Namespace: m.Namespace, Name: m.Name, Installation: m.Installation, Cluster: m.Cluster,
+		Xmlns: namespace, Managed: l[provider.LabelManaged], UID: m.UID, Namespace: m.Namespace,
+		Name: m.Name, Installation: m.Installation, Cluster: m.Cluster,
 		Spec: m.Spec, Attempt: l[provider.LabelAttempt], Port: strconv.Itoa(int(port)), MAC: mac,
 		Host: h.Name, Pool: h.Pool, Network: h.Network, Created: created.UTC().Format(time.RFC3339Nano),
 	}
 }
 
-// parseRecord parses the provider's metadata element. If any ownership field is invalid, it returns zero values, so the domain counts
-// as foreign.
+// parseRecord parses the provider's metadata element. If any ownership field is invalid, it returns
+// zero values, so the domain counts as foreign.
 func parseRecord(text string) (r record, m provider.Marks) {
 	if err := xml.Unmarshal([]byte(text), &r); err != nil {
 		return record{}, provider.Marks{}
 	}
+
 	m, ok := provider.MarksFromMap(map[string]string{
-		provider.LabelManaged: r.Managed, provider.LabelUID: r.UID, provider.LabelNamespace: r.Namespace, provider.LabelName: r.Name,
-		provider.LabelInstallation: r.Installation, provider.LabelCluster: r.Cluster, provider.LabelSpec: r.Spec, provider.LabelAttempt: r.Attempt,
+		provider.LabelManaged: r.Managed, provider.LabelUID: r.UID,
+		provider.LabelNamespace: r.Namespace, provider.LabelName: r.Name,
+		provider.LabelInstallation: r.Installation, provider.LabelCluster: r.Cluster,
+		provider.LabelSpec: r.Spec, provider.LabelAttempt: r.Attempt,
 	})
 	if !ok {
 		return record{}, provider.Marks{}
@@ -94,20 +100,23 @@ func representable(s string) bool {
 	})
 }
 
-// domainUUID derives the UUID of one attempt's domain. The installation and the cluster are part of the input, so that a cluster that
-// was restored from another cluster's backup, with the same Proxy UIDs, cannot redefine the other cluster's domains.
+// domainUUID derives the UUID of one attempt's domain. The installation and the cluster are part of
+// the input, so that a cluster that was restored from another cluster's backup, with the same Proxy
+// UIDs, cannot redefine the other cluster's domains.
 func domainUUID(o provider.Owner, uid string, attempt int64) uuid.UUID {
 	space := uuid.NewSHA1(uuid.NameSpaceOID, []byte("egress-proxies-operator/kvm/"+o.Installation+"/"+o.Cluster))
 	return uuid.NewSHA1(space, []byte(provider.CreateToken(uid, attempt)))
 }
 
-// macOf derives a domain's MAC address from its UUID. The address is in the locally administered range, which is free to use.
+// macOf derives a domain's MAC address from its UUID. The address is in the locally administered
+// range, which is free to use.
 func macOf(id uuid.UUID) string {
 	sum := sha256.Sum256(id[:])
 	return fmt.Sprintf("52:%02x:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3], sum[4])
 }
 
-// The suffixes of an instance's volume names. A full name is proxy-….<uid>.<attempt>.<digest of the owner>.<kind>.
+// The suffixes of an instance's volume names. A full name is proxy-….<uid>.<attempt>.<digest of the
+// owner>.<kind>.
 const (
 	kindDisk = "disk.qcow2"
 	kindSeed = "seed.iso"
@@ -120,8 +129,9 @@ type volumes struct {
 	owner     string
 }
 
-// volumesOf returns the volume names of one attempt on a host. The digest includes the host's name because two hosts may share a
-// pool, and one host must not mistake the other host's volumes for its own leftovers.
+// volumesOf returns the volume names of one attempt on a host. The digest includes the host's name
+// because two hosts may share a pool, and one host must not mistake the other host's volumes for
+// its own leftovers.
 func volumesOf(o provider.Owner, host, name, uid string, attempt int64) volumes {
 	sum := sha256.Sum256([]byte(o.Installation + "/" + o.Cluster + "/" + host))
 	return volumes{name, uid, attempt, hex.EncodeToString(sum[:8])}
@@ -139,6 +149,7 @@ func parseVolume(name string) (v volumes, ok bool) {
 	if len(part) != 5 || part[4] != kindDisk && part[4] != kindSeed {
 		return v, false
 	}
+
 	attempt, err := strconv.ParseInt(part[2], 10, 64)
 	if err != nil || attempt <= 0 || part[0] != provider.NameFromUID(part[1]) {
 		return v, false

@@ -23,19 +23,25 @@ func (h *host) pool(ctx context.Context) (pool, error) {
 	if err != nil {
 		return pool{}, err
 	}
-	text, err := ask(ctx, h, "StoragePoolGetXMLDesc", func(api session.API) (string, error) { return api.StoragePoolGetXMLDesc(p, 0) })
+
+	text, err := ask(ctx, h, "StoragePoolGetXMLDesc", func(api session.API) (string, error) {
+		return api.StoragePoolGetXMLDesc(p, 0)
+	})
 	if err != nil {
 		return pool{}, err
 	}
+
 	var desc libvirtxml.StoragePool
 	if err := desc.Unmarshal(text); err != nil {
 		return pool{}, fmt.Errorf("reading pool %s: %w", h.config.Pool, err)
 	}
+
 	switch desc.Type {
 	case "dir", "fs", "netfs":
 	default:
 		return pool{}, &poolError{pool: h.config.Pool, what: "is of type " + desc.Type + ": want dir, fs or netfs"}
 	}
+
 	if desc.Target == nil || desc.Target.Path == "" {
 		return pool{}, &poolError{pool: h.config.Pool, what: "has no path"}
 	}
@@ -45,7 +51,8 @@ func (h *host) pool(ctx context.Context) (pool, error) {
 // poolError means that a storage pool cannot hold this provider's volumes.
 type poolError struct {
 	pool, what string
-	// passing is true if the problem is temporary, as with a stopped pool that an administrator may start at any time.
+	// passing is true if the problem is temporary, as with a stopped pool that an administrator may
+	// start at any time.
 	passing bool
 }
 
@@ -61,12 +68,14 @@ func poolNamed(ctx context.Context, c caller, name string) (libvirt.StoragePool,
 	})
 }
 
-// room returns a pool's capacity and free space in bytes. It returns an error if the pool is not running.
+// room returns a pool's capacity and free space in bytes. It returns an error if the pool is not
+// running.
 func (h *host) room(ctx context.Context, c caller, p libvirt.StoragePool) (capacity, available uint64, err error) {
 	type info struct {
 		state               uint8
 		capacity, available uint64
 	}
+
 	i, err := ask(ctx, c, "StoragePoolGetInfo", func(api session.API) (info, error) {
 		state, capacity, _, available, err := api.StoragePoolGetInfo(p)
 		return info{state, capacity, available}, err
@@ -77,12 +86,13 @@ func (h *host) room(ctx context.Context, c caller, p libvirt.StoragePool) (capac
 	return i.capacity, i.available, err
 }
 
-// fullBelow is the free space, in bytes, below which a failed call is blamed on a full pool even if the call needed less, because
-// other writers use up space at the same time. For a small pool, explainFull uses 1% of the capacity instead.
+// fullBelow is the free space, in bytes, below which a failed call is blamed on a full pool even if
+// the call needed less, because other writers use up space at the same time. For a small pool,
+// explainFull uses 1% of the capacity instead.
 const fullBelow = uint64(64 << 20)
 
-// explainFull checks whether a libvirt call that needed need bytes failed because the pool is full, and if so wraps err in a
-// fullError. libvirt has no error code for a full pool.
+// explainFull checks whether a libvirt call that needed need bytes failed because the pool is full,
+// and if so wraps err in a fullError. libvirt has no error code for a full pool.
 func (h *host) explainFull(ctx context.Context, c caller, p libvirt.StoragePool, need int64, err error) error {
 	if !answered(err) {
 		return err
@@ -123,10 +133,13 @@ func volumeSizes(ctx context.Context, c caller, v libvirt.StorageVol) (sizes, er
 }
 
 func (h *host) describeVolume(ctx context.Context, v libvirt.StorageVol) (*libvirtxml.StorageVolume, error) {
-	text, err := ask(ctx, h, "StorageVolGetXMLDesc", func(api session.API) (string, error) { return api.StorageVolGetXMLDesc(v, 0) })
+	text, err := ask(ctx, h, "StorageVolGetXMLDesc", func(api session.API) (string, error) {
+		return api.StorageVolGetXMLDesc(v, 0)
+	})
 	if err != nil {
 		return nil, err
 	}
+
 	desc := &libvirtxml.StorageVolume{}
 	if err := desc.Unmarshal(text); err != nil {
 		return nil, fmt.Errorf("reading volume %s: %w", v.Name, err)
@@ -140,14 +153,16 @@ func createVolume(ctx context.Context, c caller, p libvirt.StoragePool, xml stri
 	return createLarge(ctx, c, p, xml)
 }
 
-// createLarge is createVolume with no timeout other than ctx. Allocating a large volume can be slow, because on a file system that
-// cannot reserve space libvirt writes the whole volume.
+// createLarge is createVolume with no timeout other than ctx. Allocating a large volume can be
+// slow, because on a file system that cannot reserve space libvirt writes the whole volume.
 func createLarge(ctx context.Context, c caller, p libvirt.StoragePool, xml string) (libvirt.StorageVol, error) {
-	return unlimited(ctx, c, "StorageVolCreateXML", func(api session.API) (libvirt.StorageVol, error) { return api.StorageVolCreateXML(p, xml, 0) })
+	return unlimited(ctx, c, "StorageVolCreateXML", func(api session.API) (libvirt.StorageVol, error) {
+		return api.StorageVolCreateXML(p, xml, 0)
+	})
 }
 
-// upload writes length bytes to the start of a volume. After it has returned, the reader is no longer used, even if the libvirt call
-// is still running.
+// upload writes length bytes to the start of a volume. After it has returned, the reader is no
+// longer used, even if the libvirt call is still running.
 func upload(ctx context.Context, c caller, v libvirt.StorageVol, from io.Reader, length int64) error {
 	g := &gate{r: from}
 	defer g.shut()
@@ -188,6 +203,7 @@ func removeVolume(ctx context.Context, c caller, p libvirt.StoragePool, name str
 	if err != nil {
 		return err
 	}
+
 	err = tell(ctx, c, "StorageVolDelete", func(api session.API) error { return api.StorageVolDelete(v, 0) })
 	if session.Absent(err) {
 		return nil

@@ -32,20 +32,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// TestConformsOnARealLibvirt runs the suite of TestConforms over SSH on the two hosts that `hack/hypervisor -hosts 2` provides. The
-// guests are real domains without an operating system, so the test writes their DHCP leases itself.
+// TestConformsOnARealLibvirt runs the suite of TestConforms over SSH on the two hosts that
+// `hack/hypervisor -hosts 2` provides. The guests are real domains without an operating system, so
+// the test writes their DHCP leases itself.
 func TestConformsOnARealLibvirt(t *testing.T) {
 	if os.Getenv("E2E_KVM_ADDRESS_2") == "" {
 		t.Skip("run it with: go run ./hack/hypervisor -hosts 2 -- go test -tags e2e ./internal/providers/kvm -run OnARealLibvirt")
 	}
+
 	seen := &tally{T: providertest.Go(t)}
 	providertest.Run(seen, func(t providertest.T) *providertest.Env { return newReal(t).conformance() })
 	if !t.Failed() {
-		fmt.Printf("proved: %d of %d rules of the provider contract hold on a real libvirt, by SSH\n", seen.ended, seen.begun)
+		fmt.Printf("proved: %d of %d rules of the provider contract hold on a real libvirt, by SSH\n",
+			seen.ended, seen.begun)
 	}
 }
 
-// tally counts the conformance tests that -run selected, and how many of them ran to the end without being skipped.
+// tally counts the conformance tests that -run selected, and how many of them ran to the end
+// without being skipped.
 type tally struct {
 	providertest.T
 	begun, ended int
@@ -76,15 +80,22 @@ func newReal(t providertest.T) *realWorld {
 	t.Helper()
 	r := &realWorld{
 		// Give each conformance test its own range of UIDs, because DHCP leases outlive their domains.
-		world: &world{t: t, boots: true, uids: int(firstUID.Add(1000)), wires: map[string]*libvirttest.Wire{hostA: {}, hostB: {}}},
-		pool:  os.Getenv("E2E_KVM_POOL"), network: os.Getenv("E2E_KVM_NETWORK"),
+		world: &world{
+			t: t, boots: true, uids: int(firstUID.Add(1000)),
+			wires: map[string]*libvirttest.Wire{hostA: {}, hostB: {}},
+		},
+		pool: os.Getenv("E2E_KVM_POOL"), network: os.Getenv("E2E_KVM_NETWORK"),
 		targets: map[string]dial.Target{}, hand: map[string]*libvirt.Libvirt{},
 	}
+
 	for name, suffix := range map[string]string{hostA: "", hostB: "_2"} {
 		r.targets[name] = dial.Target{
-			Address: os.Getenv("E2E_KVM_ADDRESS" + suffix), User: os.Getenv("E2E_KVM_USER" + suffix), KeyFile: os.Getenv("E2E_KVM_KEY_FILE" + suffix),
-			KnownHostsFile: os.Getenv("E2E_KVM_KNOWN_HOSTS_FILE" + suffix), Socket: os.Getenv("E2E_KVM_SOCKET" + suffix),
+			Address: os.Getenv("E2E_KVM_ADDRESS" + suffix), User: os.Getenv("E2E_KVM_USER" + suffix),
+			KeyFile:        os.Getenv("E2E_KVM_KEY_FILE" + suffix),
+			KnownHostsFile: os.Getenv("E2E_KVM_KNOWN_HOSTS_FILE" + suffix),
+			Socket:         os.Getenv("E2E_KVM_SOCKET" + suffix),
 		}
+
 		conn, err := r.targets[name].Dial(t.Context())
 		must(t, err)
 		client := libvirt.NewWithDialer(already{conn})
@@ -92,7 +103,10 @@ func newReal(t providertest.T) *realWorld {
 		r.hand[name] = client
 		t.Cleanup(func() { _ = conn.Close() })
 	}
-	r.window = provider.Window{Clock: passing{r}, CallTimeout: 30 * time.Second, Visibility: kvm.Visibility, Skew: 5 * time.Second}
+
+	r.window = provider.Window{
+		Clock: passing{r}, CallTimeout: 30 * time.Second, Visibility: kvm.Visibility, Skew: 5 * time.Second,
+	}
 	r.server = httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) {
 		http.ServeContent(rw, req, "", time.Time{}, bytes.NewReader(image))
 	}))
@@ -126,7 +140,9 @@ func (r *realWorld) providerOf(name string, o provider.Owner) *kvm.Provider {
 		text += fmt.Sprintf("- {name: %s, address: %q, user: %s, keyFile: %s, knownHostsFile: %s, socket: %s, pool: %s, network: %s}\n",
 			host, t.Address, t.User, t.KeyFile, t.KnownHostsFile, t.Socket, r.pool, r.network)
 	}
-	text += fmt.Sprintf("images:\n  debian: {url: %q, sha256: %s, format: raw}\n", r.server.URL+"/debian.raw", sum(image)) +
+
+	text += fmt.Sprintf("images:\n  debian: {url: %q, sha256: %s, format: raw}\n",
+		r.server.URL+"/debian.raw", sum(image)) +
 		"machineTypes:\n  small: {vcpus: 1, memoryMiB: 64, diskGiB: 1, domainType: qemu, machine: pc}\nclients: [192.0.2.0/24]\n"
 	block, err := registry.ParseBlock(kvm.Type, []byte(text))
 	must(r.t, err)
@@ -154,6 +170,7 @@ func (a *altered) NodeGetMemoryStats(n, cell int32, flags uint32) ([]libvirt.Nod
 	stats, total, err := a.API.NodeGetMemoryStats(n, cell, flags)
 	a.r.lock.Lock()
 	defer a.r.lock.Unlock()
+
 	for i := range stats {
 		if a.r.scarce {
 			stats[i].Value = 1 << 10
@@ -177,17 +194,20 @@ func (r *realWorld) conformance() *providertest.Env {
 		d := r.lookup(id)
 		must(r.t, r.handOf(id).DomainSuspend(d))
 	}
+
 	env.Vanish = func(id string) {
 		d := r.lookup(id)
 		r.off(id)
 		must(r.t, r.handOf(id).DomainUndefineFlags(d, 0))
 		r.removeVolumes(id)
 	}
+
 	env.LoseMain = func(id string) {
 		d := r.lookup(id)
 		r.off(id)
 		must(r.t, r.handOf(id).DomainUndefineFlags(d, 0))
 	}
+
 	env.ExhaustQuota = func() func() {
 		set := func(v bool) { r.lock.Lock(); defer r.lock.Unlock(); r.scarce = v }
 		set(true)
@@ -233,6 +253,7 @@ func (r *realWorld) volumesOf(host string) (out []libvirt.StorageVol) {
 	must(r.t, err)
 	all, _, err := r.hand[host].StoragePoolListAllVolumes(p, 1, 0)
 	must(r.t, err)
+
 	for _, v := range all {
 		if strings.HasPrefix(v.Name, "proxy-") {
 			out = append(out, v)
@@ -256,6 +277,7 @@ func (r *realWorld) leftovers(context.Context) (left []string, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, d := range all {
 			left = append(left, fmt.Sprintf("hosts/%s/domains/%s domain %s", host, d.Name, uuid.UUID(d.UUID)))
 		}
@@ -264,6 +286,7 @@ func (r *realWorld) leftovers(context.Context) (left []string, err error) {
 			left = append(left, fmt.Sprintf("hosts/%s/domains/%s volume %s", host, name, v.Name))
 		}
 	}
+
 	slices.Sort(left)
 	return left, nil
 }
@@ -276,6 +299,7 @@ func (r *realWorld) place(id string) func() bool {
 	}
 	text, err := desc.Marshal()
 	must(r.t, err)
+
 	d, err := hand.DomainDefineXML(text)
 	must(r.t, err)
 	before, err := hand.DomainGetXMLDesc(d, 0)
@@ -297,11 +321,13 @@ func (r *realWorld) advance(d time.Duration) {
 func (r *realWorld) wait(ctx context.Context) error {
 	t := time.NewTimer(50 * time.Millisecond)
 	defer t.Stop()
+
 	select {
 	case <-t.C:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	r.advance(500 * time.Millisecond)
 	r.mu.Lock()
 	boots := r.boots
@@ -312,53 +338,64 @@ func (r *realWorld) wait(ctx context.Context) error {
 	return nil
 }
 
-// lease writes DHCP leases for the running domains to the status file, as libvirt's dnsmasq lease helper would.
+// lease writes DHCP leases for the running domains to the status file, as libvirt's dnsmasq lease
+// helper would.
 func (r *realWorld) lease() error {
 	hand := r.hand[hostA]
 	all, _, err := hand.ConnectListAllDomains(1, libvirt.ConnectListDomainsActive)
 	if err != nil {
 		return err
 	}
+
 	if r.folder == "" {
 		n, err := hand.NetworkLookupByName(r.network)
 		if err != nil {
 			return err
 		}
+
 		bridge, err := hand.NetworkGetBridgeName(n)
 		if err != nil {
 			return err
 		}
 		r.folder = filepath.Join("/var/lib/libvirt/dnsmasq", bridge+".status")
 	}
+
 	var leases []map[string]any
 	if data, err := os.ReadFile(r.folder); err == nil && len(bytes.TrimSpace(data)) > 0 {
 		if err := json.Unmarshal(data, &leases); err != nil {
 			return err
 		}
 	}
+
 	changed := false
 	for _, d := range all {
 		text, err := hand.DomainGetXMLDesc(d, 0)
 		if err != nil {
 			continue
 		}
+
 		var desc libvirtxml.Domain
 		if err := desc.Unmarshal(text); err != nil || desc.Devices == nil || len(desc.Devices.Interfaces) == 0 {
 			continue
 		}
+
 		mac := desc.Devices.Interfaces[0].MAC.Address
 		if slices.ContainsFunc(leases, func(l map[string]any) bool { return l["mac-address"] == mac }) {
 			continue
 		}
+
 		n := len(leases)
 		leases = append(leases, map[string]any{
-			"ip-address": fmt.Sprintf("10.77.%d.%d", 100+n/250, 2+n%250), "mac-address": mac, "expiry-time": time.Now().Add(24 * time.Hour).Unix(),
+			"ip-address":  fmt.Sprintf("10.77.%d.%d", 100+n/250, 2+n%250),
+			"mac-address": mac, "expiry-time": time.Now().Add(24 * time.Hour).Unix(),
 		})
 		changed = true
 	}
+
 	if !changed {
 		return nil
 	}
+
 	data, err := json.Marshal(leases)
 	if err != nil {
 		return err
@@ -375,6 +412,7 @@ func (r *realWorld) sweep() {
 			_ = hand.DomainDestroy(d)
 			must(r.t, hand.DomainUndefineFlags(d, 0))
 		}
+
 		for _, v := range r.volumesOf(host) {
 			must(r.t, hand.StorageVolDelete(v, 0))
 		}

@@ -42,7 +42,8 @@ func TestUpgrade_RecognizesAndDeletesAReleasedDomain(t *testing.T) {
 		t.Fatalf("the list has %+v", listing.Instances)
 	}
 	for _, got := range []provider.Instance{*got, listing.Instances[0]} {
-		if got.ID != want.ID || got.Marks != want.Marks || got.Identity != want.Identity || got.State != want.State || got.Port != want.Port {
+		if got.ID != want.ID || got.Marks != want.Marks || got.Identity != want.Identity ||
+			got.State != want.State || got.Port != want.Port {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}

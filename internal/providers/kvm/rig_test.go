@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// base caches the volumes that a finished base image download leaves in a pool, so that tests need not repeat the download.
+// base caches the volumes that a finished base image download leaves in a pool, so that tests need
+// not repeat the download.
 var base struct {
 	once    sync.Once
 	volumes map[string]uint64 // capacities by name
@@ -35,6 +36,7 @@ func newT(t *testing.T) *world {
 			base.volumes[name] = s.Capacity
 		}
 	})
+
 	for _, d := range w.daemons {
 		for name, capacity := range base.volumes {
 			d.AddVolume(name, capacity)
@@ -46,9 +48,11 @@ func newT(t *testing.T) *world {
 func expect(t *testing.T, what string, err, class error, reason string, mentions ...string) {
 	t.Helper()
 	if err == nil || provider.Class(err) != class || provider.Reason(err) != reason {
-		t.Errorf("%s: %v (%s, reason %q), want %v with reason %q", what, err, provider.ClassName(err), provider.Reason(err), class, reason)
+		t.Errorf("%s: %v (%s, reason %q), want %v with reason %q",
+			what, err, provider.ClassName(err), provider.Reason(err), class, reason)
 		return
 	}
+
 	for _, m := range mentions {
 		if !strings.Contains(err.Error(), m) {
 			t.Errorf("%s: %v, want a mention of %q", what, err, m)
@@ -62,6 +66,7 @@ func (w *world) state(p *kvm.Provider, ref provider.Ref) string {
 	if err != nil {
 		return strings.TrimSpace(provider.ClassName(err) + " " + provider.Reason(err))
 	}
+
 	s := string(inst.State)
 	if inst.Marks.Attempt != ref.Attempt && inst.Identity != "" {
 		s += fmt.Sprintf(" (attempt %d)", inst.Marks.Attempt)
@@ -82,7 +87,8 @@ func (w *world) expect(t *testing.T, when string, p *kvm.Provider, ref provider.
 	}
 }
 
-// list calls ListByTag and returns "<state> <ID>" for each instance, and the hosts that could not be read.
+// list calls ListByTag and returns "<state> <ID>" for each instance, and the hosts that could not
+// be read.
 func (w *world) list(p *kvm.Provider) (shown, unread []string) {
 	w.t.Helper()
 	l, err := p.ListByTag(w.t.Context())

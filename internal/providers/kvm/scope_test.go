@@ -14,11 +14,13 @@ import (
 
 func scopedTo(t *testing.T, hosts string) *kvm.Provider {
 	t.Helper()
-	block, err := registry.ParseBlock(kvm.Type, []byte("hosts: ["+hosts+"]\nimages: {i: {url: 'http://192.0.2.1/i', sha256: '"+
-		"0000000000000000000000000000000000000000000000000000000000000000'}}\nmachineTypes: {small: {vcpus: 1, memoryMiB: 512, diskGiB: 10}}\n"))
+	block, err := registry.ParseBlock(kvm.Type,
+		[]byte("hosts: ["+hosts+"]\nimages: {i: {url: 'http://192.0.2.1/i', sha256: '"+
+			"0000000000000000000000000000000000000000000000000000000000000000'}}\nmachineTypes: {small: {vcpus: 1, memoryMiB: 512, diskGiB: 10}}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := kvm.New(t.Context(), provider.Options{
 		Name: "hosts", Block: block, Owner: provider.Owner{Installation: "i", Cluster: "c"},
 		Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: time.Second},
@@ -30,17 +32,20 @@ func scopedTo(t *testing.T, hosts string) *kvm.Provider {
 	return p.(*kvm.Provider)
 }
 
-// InScope and Get must agree on which IDs are out of scope, because a configuration reload relies on InScope and a reconcile on Get.
+// InScope and Get must agree on which IDs are out of scope, because a configuration reload relies
+// on InScope and a reconcile on Get.
 func TestScopeIsWhatGetSays(t *testing.T) {
 	t.Parallel()
 	const name = "proxy-abcdefghij234567"
 	p := scopedTo(t, "{name: h1, socket: /nonexistent/h1}, {name: h2, socket: /nonexistent/h2}")
 	valid := []string{"hosts/h1/domains/" + name, "hosts/h2/domains/" + name}
-	for i, id := range append(valid, "", "hosts/h1", "hosts/h3/domains/"+name, "hosts/h1/domains/x", "hosts/h1/domains/"+name+"/x",
+	for i, id := range append(valid, "", "hosts/h1", "hosts/h3/domains/"+name,
+		"hosts/h1/domains/x", "hosts/h1/domains/"+name+"/x",
 		"hosts/H1/domains/"+name, "hosts/h1/processes/"+name) {
 		_, err := p.Get(t.Context(), provider.Ref{ID: id, UID: "u", Attempt: 1})
 		scope := p.InScope(id)
-		if outside := provider.Reason(err) == provider.ReasonScopeMismatch; outside != (scope != nil) || outside && scope.Error() != err.Error() {
+		if outside := provider.Reason(err) == provider.ReasonScopeMismatch; outside != (scope != nil) ||
+			outside && scope.Error() != err.Error() {
 			t.Errorf("%q: InScope says %v, Get %v", id, scope, err)
 		}
 		if (scope == nil) != (i < len(valid)) {
@@ -49,7 +54,8 @@ func TestScopeIsWhatGetSays(t *testing.T) {
 	}
 }
 
-// Sites identifies a host by its address or its UUID. With hostUUID set, the address can change while the host has instances.
+// Sites identifies a host by its address or its UUID. With hostUUID set, the address can change
+// while the host has instances.
 func TestAHostIsKnownByItsAddressOrItsUUID(t *testing.T) {
 	t.Parallel()
 	const ssh, id = ", user: u, keyFile: /k, knownHostsFile: /h", "hosts/h/domains/proxy-abcdefghij234567"

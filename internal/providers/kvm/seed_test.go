@@ -24,14 +24,17 @@ func filesOf(t *testing.T, iso []byte) (label string, files map[string]string) {
 	if label, err = img.Label(); err != nil {
 		t.Fatal(err)
 	}
+
 	root, err := img.RootDir()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	children, err := root.GetChildren()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	files = map[string]string{}
 	for _, c := range children {
 		content, err := io.ReadAll(c.Reader())
@@ -45,24 +48,32 @@ func filesOf(t *testing.T, iso []byte) (label string, files map[string]string) {
 
 func TestTheSeed(t *testing.T) {
 	for reason, data := range map[string]string{
-		"plain": "#cloud-config\nruncmd: [true]\n", "nothing": "", "no line break at its end": "#!/bin/sh", "line ends of Windows": "#cloud-config\r\n",
-		"not ASCII": "#cloud-config\n# ä😀\u0000\n", "a sector": strings.Repeat("x", 2048), "a sector and a byte": strings.Repeat("x", 2049), "the largest": strings.Repeat("y", 2<<20),
+		"plain": "#cloud-config\nruncmd: [true]\n", "nothing": "",
+		"no line break at its end": "#!/bin/sh", "line ends of Windows": "#cloud-config\r\n",
+		"not ASCII": "#cloud-config\n# ä😀\u0000\n", "a sector": strings.Repeat("x", 2048),
+		"a sector and a byte": strings.Repeat("x", 2049), "the largest": strings.Repeat("y", 2<<20),
 	} {
 		for _, agent := range []bool{false, true} {
 			iso, err := kvm.SeedISO("id-1", "proxy-a", data, agent)
 			if err != nil {
 				t.Fatalf("%s: %v", reason, err)
 			}
+
 			label, files := filesOf(t, iso)
 			if label != "cidata" || files["user-data"] != data {
-				t.Errorf("%s: label %q, %d bytes of user-data, want %d", reason, label, len(files["user-data"]), len(data))
+				t.Errorf("%s: label %q, %d bytes of user-data, want %d",
+					reason, label, len(files["user-data"]), len(data))
 			}
+
 			var meta map[string]string
-			if err := yaml.UnmarshalStrict([]byte(files["meta-data"]), &meta); err != nil || len(meta) != 2 || meta["instance-id"] != "id-1" || meta["local-hostname"] != "proxy-a" {
+			if err := yaml.UnmarshalStrict([]byte(files["meta-data"]), &meta); err != nil ||
+				len(meta) != 2 || meta["instance-id"] != "id-1" || meta["local-hostname"] != "proxy-a" {
 				t.Errorf("%s: meta-data %q (%v)", reason, files["meta-data"], err)
 			}
+
 			vendor, ok := files["vendor-data"]
-			if ok != agent || agent && (!strings.HasPrefix(vendor, "#cloud-config\n") || !strings.Contains(vendor, "qemu-guest-agent")) {
+			if ok != agent || agent &&
+				(!strings.HasPrefix(vendor, "#cloud-config\n") || !strings.Contains(vendor, "qemu-guest-agent")) {
 				t.Errorf("%s: vendor-data %q", reason, vendor)
 			}
 			if want := 2; len(files) != want && !agent || len(files) != want+1 && agent {
@@ -72,8 +83,8 @@ func TestTheSeed(t *testing.T) {
 	}
 }
 
-// cloud-init runs the user-data once per instance-id. The instance-id is the domain's UUID, so it is the same whenever the seed is
-// built and differs for each attempt.
+// cloud-init runs the user-data once per instance-id. The instance-id is the domain's UUID, so it
+// is the same whenever the seed is built and differs for each attempt.
 func TestTheSeedOfADomain(t *testing.T) {
 	w := newT(t)
 	w.extra = "installGuestAgent: true\n"
@@ -89,12 +100,14 @@ func TestTheSeedOfADomain(t *testing.T) {
 	}
 	first := read()
 	var meta map[string]string
-	if err := yaml.Unmarshal([]byte(first["meta-data"]), &meta); err != nil || meta["instance-id"] != w.only().UUID || meta["local-hostname"] != req.Name {
+	if err := yaml.Unmarshal([]byte(first["meta-data"]), &meta); err != nil ||
+		meta["instance-id"] != w.only().UUID || meta["local-hostname"] != req.Name {
 		t.Errorf("meta-data %q (%v)", first["meta-data"], err)
 	}
 	if first["user-data"] != req.CloudInit || first["vendor-data"] == "" {
 		t.Errorf("files %v", first)
 	}
+
 	must(w.t, p.Delete(t.Context(), ref))
 	ref = w.ref(req, 2)
 	must(w.t, p.Create(t.Context(), req, ref))
@@ -110,30 +123,37 @@ func TestTheSeedLeavesNothing(t *testing.T) {
 	if _, err := kvm.SeedISO("i", "h", "sentinel", true); err != nil {
 		t.Fatal(err)
 	}
+
 	left, err := os.ReadDir(folder)
 	if err != nil || len(left) > 0 {
 		t.Errorf("left %v (%v)", left, err)
 	}
+
 	t.Setenv("TMPDIR", folder+"/none")
-	if iso, err := kvm.SeedISO("i", "h", "sentinel", true); err == nil || iso != nil || strings.Contains(err.Error(), "sentinel") {
+	if iso, err := kvm.SeedISO("i", "h", "sentinel", true); err == nil ||
+		iso != nil || strings.Contains(err.Error(), "sentinel") {
 		t.Errorf("without a folder: %d bytes, %v", len(iso), err)
 	}
 }
 
-// The proxy password appears in neither the volumes nor the domain XML unless the cloud-init data uses it.
+// The proxy password appears in neither the volumes nor the domain XML unless the cloud-init data
+// uses it.
 func TestTheSeedHasNoCredentials(t *testing.T) {
 	w := newT(t)
 	w.extra = "clients: [192.0.2.0/24]\n"
 	req := w.request()
 	req.Credentials.Password = "sentinel-password"
 	must(w.t, w.provider().Create(t.Context(), req, w.ref(req, 1)))
+
 	d := w.daemons[hostA]
 	for _, v := range d.Volumes() {
 		if content, _ := d.Volume(v); bytes.Contains(content, []byte("sentinel")) {
 			t.Errorf("%s holds the password, which no template asked for", v)
 		}
 	}
-	if e := w.only(); strings.Contains(e.XML, "sentinel") || !slices.Contains(d.Volumes(), w.volume(w.ref(req, 1), "seed.iso")) {
+
+	if e := w.only(); strings.Contains(e.XML, "sentinel") ||
+		!slices.Contains(d.Volumes(), w.volume(w.ref(req, 1), "seed.iso")) {
 		t.Error("the domain holds the password")
 	}
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// A hung domain must not make its host count as unreachable, because that would delay all other instances on the host.
+// A hung domain must not make its host count as unreachable, because that would delay all other
+// instances on the host.
 func TestADomainThatIsStuck(t *testing.T) {
 	for _, tc := range []struct {
 		op, call string
@@ -39,16 +40,19 @@ func TestADomainThatIsStuck(t *testing.T) {
 			if tc.op == "delete" {
 				req, ref = w.made(p)
 			}
+
 			free := make(chan struct{})
 			w.wires[hostA].Add(libvirttest.On(tc.call), func(_ string, do func() error) error { <-free; return do() })
 			ctx, cancel := context.WithTimeout(t.Context(), tc.left)
 			defer cancel()
+
 			var err error
 			if tc.op == "delete" {
 				err = p.Delete(ctx, ref)
 			} else {
 				err = p.Create(ctx, req, ref)
 			}
+
 			expect(t, tc.call, err, provider.ErrTransient, "", tc.call, "may be hung")
 			if ctx.Err() != nil {
 				t.Errorf("%s: the caller's time was used up", tc.call)
@@ -59,7 +63,8 @@ func TestADomainThatIsStuck(t *testing.T) {
 	}
 }
 
-// A disk is never smaller than its base image, whatever the machine type says, so the pool needs space for the image's virtual size.
+// A disk is never smaller than its base image, whatever the machine type says, so the pool needs
+// space for the image's virtual size.
 func TestRoomForALargeImage(t *testing.T) {
 	const gib = 1 << 30
 	w := newT(t)
@@ -70,6 +75,7 @@ func TestRoomForALargeImage(t *testing.T) {
 			d.AddVolume(v, 20*gib) // the capacity of the ready marker is the image's virtual size
 		}
 	}
+
 	p := w.provider()
 	d.SetRoom(16<<20, 20*gib-1)
 	_, err := p.Plan(t.Context(), w.request())
@@ -79,8 +85,8 @@ func TestRoomForALargeImage(t *testing.T) {
 	must(w.t, err)
 }
 
-// While a download runs, Plan answers from memory without calling the host. Only an occasional call checks whether another process
-// has published the image first.
+// While a download runs, Plan answers from memory without calling the host. Only an occasional call
+// checks whether another process has published the image first.
 func TestTheCostOfWaitingForADownload(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	began, stop := make(chan struct{}, 1), make(chan struct{})
@@ -92,6 +98,7 @@ func TestTheCostOfWaitingForADownload(t *testing.T) {
 		}
 	})
 	defer close(stop)
+
 	p := w.provider()
 	plan := func() (calls []string, err error) {
 		req := w.request()
@@ -101,12 +108,14 @@ func TestTheCostOfWaitingForADownload(t *testing.T) {
 	_, err := plan()
 	expect(t, "the first", err, provider.ErrTransient, "", "being downloaded")
 	<-began
+
 	for range 20 {
 		calls, err := plan()
 		if expect(t, "those who wait", err, provider.ErrTransient, "", "being downloaded"); len(calls) > 0 {
 			t.Fatalf("one of those who wait has made calls: %v", calls)
 		}
 	}
+
 	w.clock.Step(10 * time.Second)
 	if calls, _ := plan(); !slices.Contains(calls, "StoragePoolListAllVolumes") {
 		t.Errorf("after a while one makes the calls %v", calls)
@@ -114,6 +123,7 @@ func TestTheCostOfWaitingForADownload(t *testing.T) {
 	if calls, _ := plan(); len(calls) > 0 {
 		t.Errorf("and the next one %v", calls)
 	}
+
 	for name, capacity := range published(t) {
 		w.daemons[hostA].AddVolume(name, capacity)
 	}
@@ -132,6 +142,7 @@ func TestManyBaseImages(t *testing.T) {
 			d.AddVolume(strings.Replace(v, sum(image), sum([]byte{byte(i)}), 1), 1<<20)
 		}
 	}
+
 	p := w.provider()
 	calls := w.since(func() {
 		_, err := p.Plan(t.Context(), w.request())
@@ -142,7 +153,8 @@ func TestManyBaseImages(t *testing.T) {
 	}
 }
 
-// Each upload costs memory in the libvirt client library, so a host receives only one seed upload at a time.
+// Each upload costs memory in the libvirt client library, so a host receives only one seed upload
+// at a time.
 func TestSeedsAtATime(t *testing.T) {
 	w := newT(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -155,6 +167,7 @@ func TestSeedsAtATime(t *testing.T) {
 			<-time.After(time.Second) // fake time in the synctest bubble
 			return do()
 		})
+
 		failed := make(chan error)
 		const guests = 4
 		for range guests {
@@ -162,6 +175,7 @@ func TestSeedsAtATime(t *testing.T) {
 			ref := w.ref(req, 1)
 			go func() { failed <- p.Create(t.Context(), req, ref) }()
 		}
+
 		for range guests {
 			must(w.t, <-failed)
 		}
@@ -171,7 +185,8 @@ func TestSeedsAtATime(t *testing.T) {
 	})
 }
 
-// A host with the wrong UUID is not dialed again during a cooldown, just like a host that rejects the SSH key.
+// A host with the wrong UUID is not dialed again during a cooldown, just like a host that rejects
+// the SSH key.
 func TestAnotherHostIsLeftAlone(t *testing.T) {
 	w := newT(t)
 	w.hostA = "hostUUID: 11111111-2222-3333-4444-555555555555"
@@ -180,9 +195,11 @@ func TestAnotherHostIsLeftAlone(t *testing.T) {
 		_, err := p.Plan(t.Context(), w.request())
 		expect(t, "Plan", err, provider.ErrDenied, "")
 	}
+
 	if n := counted(w.wires[hostA].Seen(), "ConnectGetCapabilities"); n != 1 {
 		t.Errorf("it was asked %d times", n)
 	}
+
 	w.clock.Step(kvm.RefusedRest)
 	_, err := p.Plan(t.Context(), w.request())
 	expect(t, "after a while", err, provider.ErrDenied, "")
@@ -207,7 +224,8 @@ func published(t *testing.T) map[string]uint64 {
 	return base.volumes
 }
 
-// A pool with plenty of free space is still reported as full if it is too small for the fully allocated image.
+// A pool with plenty of free space is still reported as full if it is too small for the fully
+// allocated image.
 func TestAPoolThatIsTooSmallForAnImage(t *testing.T) {
 	const length, room = 6 << 30, 5 << 30
 	w := newWorld(providertest.Go(t))
@@ -216,6 +234,7 @@ func TestAPoolThatIsTooSmallForAnImage(t *testing.T) {
 		_, _ = rw.Write(image)
 		<-r.Context().Done()
 	})
+
 	w.daemons[hostA].SetRoom(16<<20, room)
 	w.wires[hostA].Add(libvirttest.On("StorageVolCreateXML"), fails(libvirt.ErrSystemError))
 	p := w.provider()

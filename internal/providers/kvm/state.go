@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// neverStarted is the shutoff reason of a domain that has not run since the libvirt daemon started, such as a newly defined domain.
+// neverStarted is the shutoff reason of a domain that has not run since the libvirt daemon started,
+// such as a newly defined domain.
 const neverStarted = int32(libvirt.DomainShutoffUnknown)
 
 // condition is the instance state and message that a libvirt domain state maps to.
@@ -52,7 +53,10 @@ func stateOf(p power) condition {
 func paused(reason libvirt.DomainPausedReason) condition {
 	switch reason {
 	case libvirt.DomainPausedIoerror:
-		return condition{state: provider.StateStopped, message: "the domain is paused by an I/O error; the pool may be full"}
+		return condition{
+			state:   provider.StateStopped,
+			message: "the domain is paused by an I/O error; the pool may be full",
+		}
 	case libvirt.DomainPausedCrashed:
 		return condition{state: provider.StateStopped, message: "the guest has crashed"}
 	case libvirt.DomainPausedWatchdog:

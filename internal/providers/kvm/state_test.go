@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 )
 
-// Check the instance state for every libvirt domain state and reason, and for some values that libvirt does not define yet.
+// Check the instance state for every libvirt domain state and reason, and for some values that
+// libvirt does not define yet.
 func TestStates(t *testing.T) {
 	const (
 		running, blocked = libvirt.DomainRunning, libvirt.DomainBlocked
@@ -22,6 +23,7 @@ func TestStates(t *testing.T) {
 	p := w.provider()
 	_, ref := w.made(p)
 	d, name := w.daemon(ref.ID)
+
 	for _, tc := range []struct {
 		state  libvirt.DomainState
 		reason int32
@@ -52,7 +54,8 @@ func TestStates(t *testing.T) {
 		{paused, 99, "Unknown", "reason 99"},
 		{libvirt.DomainShutdown, 0, "Unknown", "shutting down"},
 		{libvirt.DomainShutdown, 1, "Unknown", "shutting down"},
-		{off, int32(libvirt.DomainShutoffUnknown), "Provisioning", "not visible at the backend"}, // the Create may still be running
+		// the Create may still be running
+		{off, int32(libvirt.DomainShutoffUnknown), "Provisioning", "not visible at the backend"},
 		{off, int32(libvirt.DomainShutoffShutdown), "Stopped", "guest has shut down"},
 		{off, int32(libvirt.DomainShutoffDestroyed), "Stopped", "powered off"},
 		{off, int32(libvirt.DomainShutoffCrashed), "Stopped", "crashed"},
@@ -76,17 +79,22 @@ func TestStates(t *testing.T) {
 		if !strings.Contains(inst.Message, tc.says) || (inst.Message == "") != (tc.says == "") {
 			t.Errorf("%s: message %q, want %q in it", what, inst.Message, tc.says)
 		}
-		if running := inst.State == provider.StateRunning; running != (inst.IP != "") || running != (inst.Port == 3128) {
+		if running := inst.State == provider.StateRunning; running != (inst.IP != "") ||
+			running != (inst.Port == 3128) {
 			t.Errorf("%s: %s:%d while %s", what, inst.IP, inst.Port, inst.State)
 		}
-		// ListByTag reports the same state as Get, except that only Get knows whether a Create may still be running.
-		if shown, _ := w.list(p); !strings.HasPrefix(tc.want, "Provisioning") && shown[0] != string(inst.State)+" "+ref.ID {
+
+		// ListByTag reports the same state as Get, except that only Get knows whether a Create may
+		// still be running.
+		if shown, _ := w.list(p); !strings.HasPrefix(tc.want, "Provisioning") &&
+			shown[0] != string(inst.State)+" "+ref.ID {
 			t.Errorf("%s: listed as %q", what, shown)
 		}
 	}
 }
 
-// A domain that has never run is Provisioning while its Create may still take effect (the "window"), and Stopped afterwards.
+// A domain that has never run is Provisioning while its Create may still take effect (the
+// "window"), and Stopped afterwards.
 func TestAHalfMadeDomain(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -96,14 +104,18 @@ func TestAHalfMadeDomain(t *testing.T) {
 	if inst, err := p.Get(t.Context(), ref); err != nil || inst.Identity != "" || inst.Marks != (provider.Marks{}) {
 		t.Errorf("%+v, %v: it says more than there is to be seen", inst, err)
 	}
+
 	w.expect(t, "an older attempt's, within the window", p, w.ref(req, 2), "Stopped (attempt 1)")
 	w.expect(t, "after the window", p, w.old(ref), "Stopped")
-	if inst, err := p.Get(t.Context(), w.old(ref)); err != nil || inst.Message != "the domain is off, probably because its host restarted" || inst.Marks != owner.MarksFor(req, ref) {
+	if inst, err := p.Get(t.Context(), w.old(ref)); err != nil ||
+		inst.Message != "the domain is off, probably because its host restarted" ||
+		inst.Marks != owner.MarksFor(req, ref) {
 		t.Errorf("%+v, %v", inst, err)
 	}
 	if shown, _ := w.list(p); len(shown) != 1 || shown[0] != "Stopped "+ref.ID {
 		t.Errorf("list %q", shown)
 	}
+
 	// Check the exact moment at which the window ends.
 	ends := ref
 	ends.RequestedAt = w.clock.Now().Add(-(w.window.CallTimeout + kvm.Visibility + w.window.Skew))
@@ -123,20 +135,25 @@ func TestARenamedDomain(t *testing.T) {
 		if taken {
 			d.Place(name, "")
 		}
+
 		w.expect(t, "a renamed one", p, ref, "Running")
-		if inst, err := p.Get(t.Context(), ref); err != nil || inst.ID != ref.ID || inst.Identity != kvm.DomainUUID(owner, req.UID, 1) {
+		if inst, err := p.Get(t.Context(), ref); err != nil || inst.ID != ref.ID ||
+			inst.Identity != kvm.DomainUUID(owner, req.UID, 1) {
 			t.Errorf("%+v, %v", inst, err)
 		}
 		if shown, _ := w.list(p); len(shown) != 1 || shown[0] != "Running "+ref.ID {
 			t.Errorf("list %q", shown)
 		}
+
 		must(w.t, p.Create(t.Context(), req, ref))
 		if err := p.Delete(t.Context(), ref); err != nil {
 			t.Errorf("name taken %t: %v", taken, err)
 		}
-		if all := d.Domains(); taken && (len(all) != 1 || all[0].Name != name) || !taken && len(all) != 0 || len(w.instances()) != 0 {
+		if all := d.Domains(); taken && (len(all) != 1 || all[0].Name != name) ||
+			!taken && len(all) != 0 || len(w.instances()) != 0 {
 			t.Errorf("name taken %t: left %v and %q", taken, all, w.instances())
 		}
+
 		want := "not_found"
 		if taken {
 			want = "conflict"
@@ -145,7 +162,8 @@ func TestARenamedDomain(t *testing.T) {
 	}
 }
 
-// A domain with this provider's metadata but a different UUID is a copy. The provider neither lists nor deletes it.
+// A domain with this provider's metadata but a different UUID is a copy. The provider neither lists
+// nor deletes it.
 func TestACopyOfADomain(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -156,10 +174,12 @@ func TestACopyOfADomain(t *testing.T) {
 	if shown, _ := w.list(p); len(shown) != 1 || shown[0] != "Running "+ref.ID {
 		t.Errorf("list %q", shown)
 	}
+
 	must(w.t, p.Delete(t.Context(), ref))
 	if all := d.Domains(); len(all) != 1 || all[0].Name != "copy" {
 		t.Errorf("left %v", all)
 	}
+
 	d.Place(name, marks)
 	_, err := p.Get(t.Context(), ref)
 	expect(t, "Get of a copy under our name", err, provider.ErrConflict, provider.ReasonAbsenceUnproven, "copy")
@@ -175,14 +195,15 @@ func TestACopyOfADomain(t *testing.T) {
 	}
 }
 
-// A domain whose ownership metadata is missing or incomplete is foreign, even if it has the expected UUID. Delete does not remove the
-// volumes that this domain uses.
+// A domain whose ownership metadata is missing or incomplete is foreign, even if it has the
+// expected UUID. Delete does not remove the volumes that this domain uses.
 func TestStrangeMetadata(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	req, ref := w.made(p)
 	d, name := w.daemon(ref.ID)
 	good := w.only().Metadata
+
 	other := func(attr, value string) string {
 		head, rest, ok := strings.Cut(good, attr+`="`)
 		if !ok {
@@ -191,12 +212,16 @@ func TestStrangeMetadata(t *testing.T) {
 		_, tail, _ := strings.Cut(rest, `"`)
 		return head + attr + `="` + value + `"` + tail
 	}
+
 	for reason, text := range map[string]string{
 		"none": "", "no XML": "<", "another element": "<instance/>", "no managed mark": other("managed", "false"),
-		"another installation": other("installation", "x"), "another cluster": other("cluster", "x"), "another UID": other("uid", "x"),
+		"another installation": other("installation", "x"),
+		"another cluster":      other("cluster", "x"), "another UID": other("uid", "x"),
 		"another name of the host": other("host", "x"), "no name of the host": other("host", ""),
-		"no UID": other("uid", ""), "attempt 0": other("attempt", "0"), "attempt x": other("attempt", "x"), "attempt 2, whose UUID it has not": other("attempt", "2"),
-		"a huge attempt": other("attempt", strings.Repeat("9", 30)), "entities": `<!DOCTYPE x [<!ENTITY a "b">]>` + other("uid", "&a;"),
+		"no UID": other("uid", ""), "attempt 0": other("attempt", "0"), "attempt x": other("attempt", "x"),
+		"attempt 2, whose UUID it has not": other("attempt", "2"),
+		"a huge attempt":                   other("attempt", strings.Repeat("9", 30)),
+		"entities":                         `<!DOCTYPE x [<!ENTITY a "b">]>` + other("uid", "&a;"),
 	} {
 		d.SetMetadata(name, text)
 		w.expect(t, reason, p, w.old(ref), "conflict")
@@ -207,15 +232,23 @@ func TestStrangeMetadata(t *testing.T) {
 			t.Errorf("%s: list %q", reason, shown)
 		}
 	}
+
 	if got := w.only(); got.State != libvirt.DomainRunning || len(w.instances()) != 2 {
 		t.Errorf("left %+v, %q", got, w.instances())
 	}
+
 	// Invalid values in attributes that do not identify the owner do not make the domain foreign.
-	for reason, text := range map[string]string{"no port": other("port", ""), "port 0": other("port", "0"), "port 70000": other("port", "70000"), "port -1": other("port", "-1")} {
+	for reason, text := range map[string]string{
+		"no port": other("port", ""), "port 0": other("port", "0"),
+		"port 70000": other("port", "70000"), "port -1": other("port", "-1"),
+	} {
 		d.SetMetadata(name, text)
 		w.expect(t, reason, p, ref, "Provisioning")
 	}
-	for reason, text := range map[string]string{"no time": other("created", ""), "garbled time": other("created", "yesterday")} {
+
+	for reason, text := range map[string]string{
+		"no time": other("created", ""), "garbled time": other("created", "yesterday"),
+	} {
 		d.SetMetadata(name, text)
 		inst, err := p.Get(t.Context(), ref)
 		if err != nil || inst.State != provider.StateRunning || !inst.CreatedAt.IsZero() {
@@ -224,8 +257,8 @@ func TestStrangeMetadata(t *testing.T) {
 	}
 }
 
-// If a foreign domain has taken the name of an instance whose volumes remain, Delete removes the volumes and keeps the foreign
-// domain.
+// If a foreign domain has taken the name of an instance whose volumes remain, Delete removes the
+// volumes and keeps the foreign domain.
 func TestAStrangerBesideOurVolumes(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -239,13 +272,15 @@ func TestAStrangerBesideOurVolumes(t *testing.T) {
 	if left := w.instances(); len(left) != 0 {
 		t.Errorf("left %q", left)
 	}
+
 	w.expect(t, "after that", p, w.old(ref), "conflict")
 	if w.only().State != libvirt.DomainRunning {
 		t.Error("the stranger was touched")
 	}
 }
 
-// Volumes whose domain is gone still count as an instance: Get and ListByTag report them, and another process can delete them.
+// Volumes whose domain is gone still count as an instance: Get and ListByTag report them, and
+// another process can delete them.
 func TestVolumesAlone(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -255,25 +290,31 @@ func TestVolumesAlone(t *testing.T) {
 	d.RemoveVolume(w.volume(ref, "disk.qcow2"))
 	w.expect(t, "the seed alone, within the window", p, ref, "Provisioning")
 	w.expect(t, "the seed alone", p, w.old(ref), "Terminated")
+
 	inst, err := p.Get(t.Context(), w.old(ref))
 	must(w.t, err)
 	want := owner.MarksFor(req, ref)
 	want.Namespace, want.Name, want.Spec = "", "", ""
-	if inst.Marks != want || inst.Identity != kvm.DomainUUID(owner, req.UID, 1) || inst.Message != "the domain is gone but its volumes still exist" || inst.ID != ref.ID {
+	if inst.Marks != want || inst.Identity != kvm.DomainUUID(owner, req.UID, 1) ||
+		inst.Message != "the domain is gone but its volumes still exist" || inst.ID != ref.ID {
 		t.Errorf("%+v, want the marks %+v", inst, want)
 	}
+
 	l, err := p.ListByTag(t.Context())
 	must(w.t, err)
 	if len(l.Instances) != 1 || l.Instances[0] != *inst {
 		t.Errorf("listed %+v, want %+v", l.Instances, inst)
 	}
-	// The volumes of an older attempt are reported even while the current attempt's Create may still take effect.
+
+	// The volumes of an older attempt are reported even while the current attempt's Create may
+	// still take effect.
 	w.expect(t, "for the next attempt", p, w.ref(req, 2), "Terminated (attempt 1)")
 	other := w.providerOf("other", provider.Owner{Installation: "other", Cluster: owner.Cluster})
 	w.expect(t, "for another installation", other, w.old(ref), "not_found")
 	if shown, _ := w.list(other); len(shown) != 0 {
 		t.Errorf("another installation lists %q", shown)
 	}
+
 	must(w.t, other.Delete(t.Context(), ref))
 	w.expect(t, "after another installation's Delete", p, w.old(ref), "Terminated")
 	must(w.t, w.provider().Delete(t.Context(), ref))
@@ -283,7 +324,8 @@ func TestVolumesAlone(t *testing.T) {
 	}
 }
 
-// Deleting one attempt keeps the volumes of other attempts and other installations, and volumes that the operator did not create.
+// Deleting one attempt keeps the volumes of other attempts and other installations, and volumes
+// that the operator did not create.
 func TestVolumesOfOthers(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -291,13 +333,17 @@ func TestVolumesOfOthers(t *testing.T) {
 	d, _ := w.daemon(ref.ID)
 	disk2, seed2 := kvm.VolumesOf(owner, hostA, req.UID, 2)
 	foreign, _ := kvm.VolumesOf(provider.Owner{Installation: "other", Cluster: "x"}, hostA, req.UID, 1)
-	for _, v := range []string{disk2, seed2, foreign, "web.qcow2", req.Name + ".disk.qcow2", w.volume(ref, "disk.qcow2") + ".bak"} {
+	for _, v := range []string{
+		disk2, seed2, foreign, "web.qcow2", req.Name + ".disk.qcow2", w.volume(ref, "disk.qcow2") + ".bak",
+	} {
 		d.AddVolume(v, 1)
 	}
+
 	must(w.t, p.Delete(t.Context(), ref))
 	if all := d.Volumes(); len(all) != len(base.volumes)+6 {
 		t.Errorf("left %q", all)
 	}
+
 	w.expect(t, "the other attempt", p, w.old(ref), "Terminated (attempt 2)")
 	if shown, _ := w.list(p); len(shown) != 1 {
 		t.Errorf("list %q", shown)
@@ -306,7 +352,8 @@ func TestVolumesOfOthers(t *testing.T) {
 	w.expect(t, "after all", p, w.old(ref), "not_found")
 }
 
-// A guest without an IP address is assumed to be booting. After the boot time limit, it is assumed to have lost its address.
+// A guest without an IP address is assumed to be booting. After the boot time limit, it is assumed
+// to have lost its address.
 func TestAGuestWithoutAnAddress(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -314,18 +361,23 @@ func TestAGuestWithoutAnAddress(t *testing.T) {
 	ref := w.ref(req, 1)
 	must(w.t, p.Create(t.Context(), req, ref))
 	w.expect(t, "at first", p, ref, "Provisioning")
-	if inst, err := p.Get(t.Context(), ref); err != nil || inst.Message != "the guest has no address yet" || !inst.CreatedAt.Equal(w.clock.Now()) || inst.Identity == "" {
+	if inst, err := p.Get(t.Context(), ref); err != nil || inst.Message != "the guest has no address yet" ||
+		!inst.CreatedAt.Equal(w.clock.Now()) || inst.Identity == "" {
 		t.Errorf("%+v, %v", inst, err)
 	}
+
 	w.clock.Step(kvm.BootLimit - time.Second)
 	w.expect(t, "after half an hour less a second", p, ref, "Provisioning")
 	w.clock.Step(time.Second)
 	w.expect(t, "after half an hour", p, ref, "Unknown")
-	if inst, err := p.Get(t.Context(), ref); err != nil || !strings.Contains(inst.Message, "no longer has a known address") {
+	if inst, err := p.Get(t.Context(), ref); err != nil ||
+		!strings.Contains(inst.Message, "no longer has a known address") {
 		t.Errorf("%+v, %v", inst, err)
 	}
+
 	w.daemons[hostA].Boot()
 	w.expect(t, "with an address", p, ref, "Running")
+
 	// A domain whose creation time cannot be parsed is treated as still booting.
 	d, name := w.daemon(ref.ID)
 	d.Forget()
@@ -342,6 +394,7 @@ func TestAHostThatHasRebooted(t *testing.T) {
 	w.daemons[hostA].Restart()
 	w.expect(t, "after the reboot", p, ref, "Stopped")
 	must(w.t, p.Delete(t.Context(), ref))
+
 	again := w.ref(req, 2)
 	must(w.t, p.Create(t.Context(), req, again))
 	w.daemons[hostA].Boot()

@@ -14,8 +14,8 @@ import (
 // basePrefix is the name prefix of the volumes that hold base images and their ready markers.
 const basePrefix = "epx-base-"
 
-// newCache returns the base image cache of a host. Each download uses a dedicated libvirt connection, because it takes long and
-// aborting it must not interrupt other calls.
+// newCache returns the base image cache of a host. Each download uses a dedicated libvirt
+// connection, because it takes long and aborting it must not interrupt other calls.
 func newCache(h *host, clk session.Clock, client *http.Client, slots chan struct{}) *baseimage.Cache {
 	return baseimage.New(baseimage.Options{
 		Host: h.config.Name, Prefix: basePrefix, Clock: clk, HTTPClient: client, Slots: slots,
@@ -24,6 +24,7 @@ func newCache(h *host, clk session.Clock, client *http.Client, slots chan struct
 			if err != nil {
 				return nil, nil, judged(err)
 			}
+
 			store, err := h.store(ctx, own{link})
 			if err != nil {
 				_ = link.Close()
@@ -34,7 +35,8 @@ func newCache(h *host, clk session.Clock, client *http.Client, slots chan struct
 	})
 }
 
-// judged adds the provider's error class to err, because package baseimage cannot classify libvirt and SSH errors itself.
+// judged adds the provider's error class to err, because package baseimage cannot classify libvirt
+// and SSH errors itself.
 func judged(err error) error {
 	if err == nil {
 		return nil
@@ -65,12 +67,14 @@ func (h *host) store(ctx context.Context, c caller) (*store, error) {
 	return &store{c, h, pl}, nil
 }
 
-// Volumes lists the pool's volumes. It reads the capacity only of the volumes for which sized returns true.
+// Volumes lists the pool's volumes. It reads the capacity only of the volumes for which sized
+// returns true.
 func (s *store) Volumes(ctx context.Context, sized func(string) bool) ([]baseimage.Volume, error) {
 	names, err := volumeNames(ctx, s, s.pool)
 	if err != nil {
 		return nil, judged(err)
 	}
+
 	out := make([]baseimage.Volume, 0, len(names))
 	for _, name := range names {
 		v := baseimage.Volume{Name: name}
@@ -122,7 +126,8 @@ func (s *store) Delete(ctx context.Context, name string) error {
 	return judged(removeVolume(ctx, s, s.pool, name))
 }
 
-// explain marks err as a full-pool error if the pool has too little space for the need bytes that the failed call required.
+// explain marks err as a full-pool error if the pool has too little space for the need bytes that
+// the failed call required.
 func (s *store) explain(ctx context.Context, need int64, err error) error {
 	return s.host.explainFull(ctx, s, s.pool, need, err)
 }

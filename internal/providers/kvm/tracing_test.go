@@ -26,7 +26,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
 
-// secret returns a request whose cloud-init data and credentials contain "sentinel", which must never appear in logs or spans.
+// secret returns a request whose cloud-init data and credentials contain "sentinel", which must
+// never appear in logs or spans.
 func (w *world) secret() provider.CreateRequest {
 	req := w.request()
 	req.CloudInit = "#cloud-config\n# sentinel-cloud-init sentinel-password\n"
@@ -37,8 +38,9 @@ func (w *world) secret() provider.CreateRequest {
 // hidden matches the secrets that must never appear in logs or spans.
 var hidden = regexp.MustCompile(`sentinel`)
 
-// daemonCalls returns the names of the libvirt spans within a provider call. Each span must name host A and be a child of the call's
-// span, except that a dial span is a child of the libvirt request that waited for it.
+// daemonCalls returns the names of the libvirt spans within a provider call. Each span must name
+// host A and be a child of the call's span, except that a dial span is a child of the libvirt
+// request that waited for it.
 func daemonCalls(t *testing.T, c calltest.Call) (names []string) {
 	t.Helper()
 	for i, s := range c.Below {
@@ -64,12 +66,17 @@ func TestCalls_EveryRequestToTheDaemonHasASpanAndALogLine(t *testing.T) {
 		if got := daemonCalls(t, c); !slices.Equal(got, requests) {
 			t.Errorf("%s has the requests %q, want %q", c.Span.Name(), got, requests)
 		}
+
 		// A "not found" response must not mark a span as failed.
-		if i := slices.IndexFunc(c.Below, func(s sdktrace.ReadOnlySpan) bool { return s.Status().Code == codes.Error }); i >= 0 {
+		if i := slices.IndexFunc(c.Below, func(s sdktrace.ReadOnlySpan) bool {
+			return s.Status().Code == codes.Error
+		}); i >= 0 {
 			t.Errorf("%s is %v", c.Below[i].Name(), c.Below[i].Status())
 		}
+
 		for _, line := range c.Log.Lines {
-			if line["host"] == nil || line["domain"] == nil || domain != "" && (line["host"] != hostA || line["domain"] != domain) {
+			if line["host"] == nil || line["domain"] == nil ||
+				domain != "" && (line["host"] != hostA || line["domain"] != domain) {
 				t.Errorf("the line %v does not name the host and the domain %s", line, domain)
 			}
 		}
@@ -78,27 +85,41 @@ func TestCalls_EveryRequestToTheDaemonHasASpanAndALogLine(t *testing.T) {
 	const ok = "call succeeded ok"
 	lookup := []string{"DomainLookupByName", "DomainGetMetadata", "DomainGetState"}
 	check(p.Create(req, ref), ok, req.Name,
-		"dial", "DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
+		"dial", "DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats",
+		"StoragePoolLookupByName", "StoragePoolGetInfo",
 		"StoragePoolLookupByName", "StoragePoolListAllVolumes",
 		"StorageVolLookupByName", "StorageVolGetInfo", // these two calls read the base image's ready marker
-		"StoragePoolLookupByName", "StoragePoolGetXMLDesc", "DomainDefineXMLFlags", "StorageVolCreateXML", "StorageVolCreateXML", "StorageVolUpload",
+		"StoragePoolLookupByName", "StoragePoolGetXMLDesc", "DomainDefineXMLFlags",
+		"StorageVolCreateXML", "StorageVolCreateXML", "StorageVolUpload",
 		"DomainCreateWithFlags", "DomainAgentSetResponseTimeout")
-	check(p.Create(req, ref), ok, req.Name, lookup...).WantLines(2, append(logged(lookup), "the domain already exists")...)
+	check(p.Create(req, ref), ok, req.Name, lookup...).WantLines(2,
+		append(logged(lookup), "the domain already exists")...)
 
 	w.daemons[hostA].Boot()
 	get := slices.Concat(lookup, []string{"NetworkGetDhcpLeases"})
 	check(p.Get(ref), ok, req.Name, get...).WantLines(2, append(logged(get), "instance Running")...)
-	check(p.Get(never), "call failed not_found", path.Base(never.ID), "DomainLookupByName", "DomainLookupByUUID", "StoragePoolLookupByName", "StoragePoolListAllVolumes").
-		WantLines(2, logged([]string{"DomainLookupByName true", "DomainLookupByUUID true", "StoragePoolLookupByName", "StoragePoolListAllVolumes"})...)
+	check(p.Get(never), "call failed not_found", path.Base(never.ID), "DomainLookupByName",
+		"DomainLookupByUUID", "StoragePoolLookupByName", "StoragePoolListAllVolumes").
+		WantLines(2, logged([]string{
+			"DomainLookupByName true", "DomainLookupByUUID true",
+			"StoragePoolLookupByName", "StoragePoolListAllVolumes",
+		})...)
 
-	list := []string{"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases"}
+	list := []string{
+		"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains",
+		"DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases",
+	}
 	check(p.List(), ok, "", list...).WantLines(2, append(logged(list), "instances 1")...)
-	check(p.Delete(ref), ok, req.Name, "DomainLookupByName", "DomainGetMetadata", "DomainGetState", "DomainDestroyFlags", "StoragePoolLookupByName",
-		"StorageVolLookupByName", "StorageVolDelete", "StorageVolLookupByName", "StorageVolDelete", "DomainUndefineFlags", "DomainLookupByUUID")
+	check(p.Delete(ref), ok, req.Name, "DomainLookupByName", "DomainGetMetadata",
+		"DomainGetState", "DomainDestroyFlags", "StoragePoolLookupByName",
+		"StorageVolLookupByName", "StorageVolDelete", "StorageVolLookupByName",
+		"StorageVolDelete", "DomainUndefineFlags", "DomainLookupByUUID")
 
 	plan := logtest.NewRecorder(t, hidden)
 	_, _ = p.Provider.Plan(plan.Into(p.Context), req)
-	if got := plan.At(1, "op", "host", "domain", "msg"); !slices.Equal(got, []string{"plan " + hostA + " " + req.Name + " call succeeded"}) {
+	if got := plan.At(1, "op", "host", "domain", "msg"); !slices.Equal(got, []string{
+		"plan " + hostA + " " + req.Name + " call succeeded",
+	}) {
 		t.Errorf("a plan logs %q", got)
 	}
 }
@@ -117,18 +138,25 @@ func TestCallsThatFailAreMarked(t *testing.T) {
 	req := w.secret()
 	ref := w.ref(req, 1)
 	w.wires[hostA].Once(libvirttest.On("DomainDefineXMLFlags"), func(string, func() error) error {
-		return libvirt.Error{Code: uint32(libvirt.ErrXMLError), Message: "not at https://user:sentinel-password@h/ with password=sentinel"}
+		return libvirt.Error{
+			Code:    uint32(libvirt.ErrXMLError),
+			Message: "not at https://user:sentinel-password@h/ with password=sentinel",
+		}
 	})
+
 	c := p.Create(req, ref)
 	c.WantLines(1, "libvirt call failed DomainDefineXMLFlags", "call failed permanent")
 	expect(t, "Create", c.Err, provider.ErrPermanent, "", "not at https://h/ with password=…")
 	i := slices.Index(daemonCalls(t, c), "DomainDefineXMLFlags")
-	if i < 0 || c.Below[i].Status().Code != codes.Error || calltest.Attributes(c.Below[i])["libvirt.code"] != fmt.Sprint(int(libvirt.ErrXMLError)) {
+	if i < 0 || c.Below[i].Status().Code != codes.Error ||
+		calltest.Attributes(c.Below[i])["libvirt.code"] != fmt.Sprint(int(libvirt.ErrXMLError)) {
 		t.Errorf("calls %q", daemonCalls(t, c))
 	}
-	if s := c.Span.Status(); s.Code != codes.Error || !strings.HasPrefix(s.Description, "permanent: DomainDefineXMLFlags: ") {
+	if s := c.Span.Status(); s.Code != codes.Error ||
+		!strings.HasPrefix(s.Description, "permanent: DomainDefineXMLFlags: ") {
 		t.Errorf("the call is %v", s)
 	}
+
 	// When the connection to the host fails, the spans are marked as failed too.
 	must(w.t, plain.Close())
 	w.dial = func(context.Context, string) (net.Conn, error) {
@@ -136,25 +164,32 @@ func TestCallsThatFailAreMarked(t *testing.T) {
 	}
 	c = calltest.New(t, w.onlyA(), kvm.Type, entry, hidden).Get(ref)
 	expect(t, "Get", c.Err, provider.ErrDenied, "", "the key is refused")
+
 	for _, s := range c.Below {
 		if s.Status().Code != codes.Error || s.Status().Description != "the key is refused" {
 			t.Errorf("%s is %v", s.Name(), s.Status())
 		}
 	}
+
 	if got := daemonCalls(t, c); !slices.Equal(got, []string{"dial", "DomainLookupByName"}) {
 		t.Errorf("calls %q", got)
 	}
 }
 
-// If a libvirt error message quotes a secret, the secret appears in neither the libvirt call's span nor its parent span.
+// If a libvirt error message quotes a secret, the secret appears in neither the libvirt call's span
+// nor its parent span.
 func TestSpansHideWhatADaemonQuotes(t *testing.T) {
 	w := newT(t)
 	plain := w.onlyA()
 	p := calltest.New(t, plain, kvm.Type, entry, hidden)
 	req := w.secret()
 	w.wires[hostA].Once(libvirttest.On("DomainDefineXMLFlags"), func(string, func() error) error {
-		return libvirt.Error{Code: uint32(libvirt.ErrXMLError), Message: "not understood: " + req.Credentials.Password + " of " + req.CloudInit}
+		return libvirt.Error{
+			Code:    uint32(libvirt.ErrXMLError),
+			Message: "not understood: " + req.Credentials.Password + " of " + req.CloudInit,
+		}
 	})
+
 	known := message.NewSecrets([]string{req.Credentials.Password}, []string{req.CloudInit})
 	p.Context = instrument.WithSecrets(p.Context, known)
 	expect(t, "Create", p.Provider.Create(p.Context, req, w.ref(req, 1)), provider.ErrPermanent, "")
@@ -167,6 +202,7 @@ func TestSpansHideWhatADaemonQuotes(t *testing.T) {
 			marked++
 		}
 	}
+
 	if marked != 2 {
 		t.Errorf("%d spans say what was wrong, want that of the call and that of the operation", marked)
 	}
@@ -184,6 +220,7 @@ func TestTheSpanOfADownload(t *testing.T) {
 		rw.Header().Set("Content-Length", fmt.Sprint(len(image)))
 		_, _ = rw.Write(image)
 	})
+
 	var err error
 	for range 5000 {
 		if _, err = plain.Plan(p.Context, w.secret()); err == nil {
@@ -191,6 +228,7 @@ func TestTheSpanOfADownload(t *testing.T) {
 		}
 		must(w.t, pause(t.Context()))
 	}
+
 	must(w.t, err)
 	must(w.t, plain.Close())
 	var found int
@@ -198,19 +236,24 @@ func TestTheSpanOfADownload(t *testing.T) {
 		if s.Name() != "kvm.download" {
 			continue
 		}
+
 		found++
 		id := s.SpanContext()
-		if s.Parent().IsValid() || len(s.Links()) != 1 || calltest.Attributes(s)["kvm.host"] != hostA || calltest.Attributes(s)["kvm.image"] != "debian" {
+		if s.Parent().IsValid() || len(s.Links()) != 1 || calltest.Attributes(s)["kvm.host"] != hostA ||
+			calltest.Attributes(s)["kvm.image"] != "debian" {
 			t.Errorf("%+v with %v", s, s.Attributes())
 		}
+
 		var below []string
 		for _, c := range p.Spans.Ended() {
 			if c.Parent().SpanID() == id.SpanID() {
 				below = append(below, c.Name())
 			}
 		}
+
 		want := []string{
-			"kvm.dial", "kvm.StoragePoolLookupByName", "kvm.StoragePoolListAllVolumes", "kvm.StorageVolCreateXML", "kvm.StorageVolLookupByName",
+			"kvm.dial", "kvm.StoragePoolLookupByName", "kvm.StoragePoolListAllVolumes",
+			"kvm.StorageVolCreateXML", "kvm.StorageVolLookupByName",
 			"HTTP GET", // this span ends when the upload has read the last byte
 			"kvm.StorageVolUpload",
 		}
@@ -218,6 +261,7 @@ func TestTheSpanOfADownload(t *testing.T) {
 			t.Errorf("below it are\n%s, want first\n%s", strings.Join(below, "\n"), strings.Join(want, "\n"))
 		}
 	}
+
 	if found != 1 {
 		t.Errorf("%d downloads", found)
 	}
@@ -242,6 +286,7 @@ func TestLinesOfAListNameDomains(t *testing.T) {
 	l := logtest.NewRecorder(t, hidden)
 	_, err := p.ListByTag(l.Into(t.Context()))
 	must(w.t, err)
+
 	for _, ref := range []provider.Ref{a, b} {
 		n := 0
 		for _, line := range l.Lines {
@@ -249,6 +294,7 @@ func TestLinesOfAListNameDomains(t *testing.T) {
 				n++
 			}
 		}
+
 		if n != 3 {
 			t.Errorf("%d lines name %s", n, ref.ID)
 		}
@@ -279,12 +325,18 @@ func TestLinesOfAChecksFailure(t *testing.T) {
 		}
 		return w.daemons[host].Dial()
 	}
+
 	l := logtest.NewRecorder(t, hidden)
 	w.provider().Check(l.Into(t.Context()))
-	want := []string{"kvm hypervisors check hv-b libvirt call failed dial", "kvm hypervisors check hv-b libvirt call failed ConnectGetLibVersion", "kvm hypervisors check hv-b host not ready HostKeyMismatch"}
+	want := []string{
+		"kvm hypervisors check hv-b libvirt call failed dial",
+		"kvm hypervisors check hv-b libvirt call failed ConnectGetLibVersion",
+		"kvm hypervisors check hv-b host not ready HostKeyMismatch",
+	}
 	if got := l.At(1, "logger", "provider", "op", "host", "msg", "call", "reason"); !slices.Equal(got, want) {
 		t.Errorf("V(1): %q, want %q", got, want)
 	}
+
 	for _, line := range l.Lines {
 		if _, ok := line["domain"]; !ok || line["host"] == "" || line["host"] == nil {
 			t.Errorf("line %v has no host and name", line)

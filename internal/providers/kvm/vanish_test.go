@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// Another process or an administrator may delete a domain, volume, pool or network while the provider is using it.
+// Another process or an administrator may delete a domain, volume, pool or network while the
+// provider is using it.
 func TestObjectsThatVanish(t *testing.T) {
 	type vanishing struct {
 		at   string         // the libvirt call before which the object disappears
@@ -18,12 +19,14 @@ func TestObjectsThatVanish(t *testing.T) {
 		op   string
 		want string // the expected state or error class, "" for success
 	}
+
 	domain := func(w *world) { w.daemons[hostA].Undefine(w.daemons[hostA].Domains()[0].Name) }
 	volumes := func(w *world) {
 		for _, v := range w.instances() {
 			w.daemons[hostA].RemoveVolume(v)
 		}
 	}
+
 	base := func(w *world) {
 		for _, v := range w.daemons[hostA].Volumes() {
 			if strings.HasPrefix(v, "epx-base-") {
@@ -31,6 +34,7 @@ func TestObjectsThatVanish(t *testing.T) {
 			}
 		}
 	}
+
 	missing := func(code libvirt.ErrorNumber, call string) func(w *world) {
 		return func(w *world) { w.wires[hostA].Add(libvirttest.On(call), fails(code)) }
 	}
@@ -48,13 +52,21 @@ func TestObjectsThatVanish(t *testing.T) {
 		{"StorageVolLookupByName", base, "plan", "being downloaded"},
 		{"StorageVolGetInfo", base, "plan", "being downloaded"},
 		{"StorageVolCreateXML", base, "create", "transient"},
-		{"StorageVolUpload", func(w *world) { w.daemons[hostA].RemoveVolume(w.instances()[len(w.instances())-1]) }, "create", "transient"},
+		{
+			"StorageVolUpload",
+			func(w *world) { w.daemons[hostA].RemoveVolume(w.instances()[len(w.instances())-1]) },
+			"create", "transient",
+		},
 		{"DomainCreateWithFlags", domain, "create", "transient"},
 		{"DomainCreateWithFlags", volumes, "create", "transient"},
 		{"DomainAgentSetResponseTimeout", domain, "create", ""},
 		{"StoragePoolLookupByName", missing(libvirt.ErrNoStoragePool, "StoragePoolGetXMLDesc"), "create", "transient"},
-		{"StoragePoolLookupByName", missing(libvirt.ErrNoStoragePool, "StoragePoolListAllVolumes"), "list", "transient"},
-		{"DomainGetState", missing(libvirt.ErrNoNetwork, "NetworkGetDhcpLeases"), "get", "Unknown"}, // the guest's address cannot be queried
+		{
+			"StoragePoolLookupByName",
+			missing(libvirt.ErrNoStoragePool, "StoragePoolListAllVolumes"), "list", "transient",
+		},
+		// the guest's address cannot be queried
+		{"DomainGetState", missing(libvirt.ErrNoNetwork, "NetworkGetDhcpLeases"), "get", "Unknown"},
 		{"DomainGetState", missing(libvirt.ErrNoNetwork, "NetworkLookupByName"), "get", "Unknown"},
 	} {
 		t.Run(v.op+" before "+v.at, func(t *testing.T) {
@@ -68,6 +80,7 @@ func TestObjectsThatVanish(t *testing.T) {
 				v.do(w)
 				return do()
 			})
+
 			req := w.request()
 			var got string
 			var err error
@@ -85,7 +98,8 @@ func TestObjectsThatVanish(t *testing.T) {
 					got = string(inst.State)
 				}
 			case "delete":
-				if err = p.Delete(t.Context(), ref); err == nil && len(w.instances())+len(w.daemons[hostA].Domains()) > 0 {
+				if err = p.Delete(t.Context(), ref); err == nil &&
+					len(w.instances())+len(w.daemons[hostA].Domains()) > 0 {
 					got = "something is left"
 				}
 			case "plan":
@@ -93,6 +107,7 @@ func TestObjectsThatVanish(t *testing.T) {
 			case "create":
 				err = p.Create(t.Context(), req, w.ref(req, 1))
 			}
+
 			if err != nil {
 				got = provider.ClassName(err) + ": " + err.Error()
 			}

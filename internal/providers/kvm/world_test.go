@@ -44,7 +44,8 @@ func sum(b []byte) string {
 // speaking is a function that starts a libvirt client on a connection.
 type speaking = func(net.Conn) (session.API, error)
 
-// world is the test fixture: two hosts, each with an in-memory libvirt daemon, and an HTTP server that serves the base image.
+// world is the test fixture: two hosts, each with an in-memory libvirt daemon, and an HTTP server
+// that serves the base image.
 type world struct {
 	t       providertest.T
 	clock   *clocktesting.FakeClock
@@ -54,7 +55,8 @@ type world struct {
 	server  *httptest.Server
 	extra   string
 	hostA   string // additional YAML keys for the first host
-	// dial and speak are optional hooks that replace or wrap the connection to a daemon and its libvirt client.
+	// dial and speak are optional hooks that replace or wrap the connection to a daemon and its
+	// libvirt client.
 	dial  func(ctx context.Context, host string) (net.Conn, error)
 	speak func(host string, next speaking) speaking
 
@@ -72,7 +74,9 @@ func newWorld(t providertest.T) *world {
 		daemons: map[string]*libvirttest.Daemon{hostA: libvirttest.NewDaemon(), hostB: libvirttest.NewDaemon()},
 		wires:   map[string]*libvirttest.Wire{hostA: {}, hostB: {}},
 	}
-	w.window = provider.Window{Clock: w.clock, CallTimeout: 30 * time.Second, Visibility: kvm.Visibility, Skew: 5 * time.Second}
+	w.window = provider.Window{
+		Clock: w.clock, CallTimeout: 30 * time.Second, Visibility: kvm.Visibility, Skew: 5 * time.Second,
+	}
 	w.server = httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		http.ServeContent(rw, r, "", time.Time{}, bytes.NewReader(image))
 	}))
@@ -95,6 +99,7 @@ func (w *world) open(name string, o provider.Owner, block string) (*kvm.Provider
 	if err != nil {
 		return nil, err
 	}
+
 	return kvm.NewOn(provider.Options{Name: name, Block: b, Owner: o, Window: w.window}, kvm.Seams{
 		Dial: func(c kvm.HostConfig) func(context.Context) (net.Conn, error) {
 			return func(ctx context.Context) (net.Conn, error) {
@@ -159,17 +164,23 @@ func pause(ctx context.Context) error {
 func (w *world) request() provider.CreateRequest {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.uids++
 	uid := fmt.Sprintf("00000000-0000-4000-8000-%012d", w.uids)
 	return provider.CreateRequest{
-		Name: provider.NameFromUID(uid), UID: uid, Namespace: "crawlers", ProxyName: fmt.Sprintf("exit-%d", w.uids), Port: 3128,
-		Spec: "v1-0123456789abcdef", CloudInit: "#cloud-config\n# password\n", Placement: provider.Placement{Zone: hostA, MachineType: "small", Image: "debian"},
+		Name: provider.NameFromUID(uid), UID: uid, Namespace: "crawlers",
+		ProxyName: fmt.Sprintf("exit-%d", w.uids), Port: 3128,
+		Spec: "v1-0123456789abcdef", CloudInit: "#cloud-config\n# password\n",
+		Placement:   provider.Placement{Zone: hostA, MachineType: "small", Image: "debian"},
 		Credentials: &provider.Credentials{Username: "user", Password: "password", Revision: "r1"},
 	}
 }
 
 func (w *world) ref(req provider.CreateRequest, attempt int64) provider.Ref {
-	return provider.Ref{ID: "hosts/" + req.Placement.Zone + "/domains/" + req.Name, UID: req.UID, Attempt: attempt, RequestedAt: w.window.Clock.Now()}
+	return provider.Ref{
+		ID: "hosts/" + req.Placement.Zone + "/domains/" + req.Name, UID: req.UID,
+		Attempt: attempt, RequestedAt: w.window.Clock.Now(),
+	}
 }
 
 // old returns ref with a request time so long ago that its Create can no longer take effect.
@@ -212,10 +223,12 @@ func (w *world) wait(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	w.advance(500 * time.Millisecond)
 	w.mu.Lock()
 	boots := w.boots
 	w.mu.Unlock()
+
 	for _, d := range w.daemons {
 		if boots {
 			d.Boot()

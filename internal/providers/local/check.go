@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// Reasons for a failed health check that only this provider reports. They are separate because each needs a different fix.
+// Reasons for a failed health check that only this provider reports. They are separate because each
+// needs a different fix.
 const (
 	CheckStateDirMissing     = "StateDirMissing"
 	CheckStateDirReplaced    = "StateDirReplaced"
@@ -32,12 +33,14 @@ type checkError struct {
 func (e *checkError) Error() string { return e.err.Error() }
 func (e *checkError) Unwrap() error { return e.err }
 
-// Check verifies that this host can create instances: the binary is executable, the state directory can be locked and has free
-// space, and the host has the pool's addresses. It returns one status, for the host, and creates nothing. A full pool is not a
-// failure and shows only in the details. Check returns when ctx ends or after five seconds, even if the file system hangs.
+// Check verifies that this host can create instances: the binary is executable, the state directory
+// can be locked and has free space, and the host has the pool's addresses. It returns one status,
+// for the host, and creates nothing. A full pool is not a failure and shows only in the details.
+// Check returns when ctx ends or after five seconds, even if the file system hangs.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
+
 	for ctx.Err() == nil {
 		l := p.inspections.join(ctx, p.look)
 		select {
@@ -48,6 +51,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 			return []provider.TargetStatus{s}
 		}
 	}
+
 	return []provider.TargetStatus{{
 		Target: p.host, Reason: provider.CheckTimeout, Details: map[string]string{},
 		Message: "the check timed out: the state directory's file system hangs, or another process holds its lock",
@@ -65,6 +69,7 @@ func (p *Provider) look(ctx context.Context) provider.TargetStatus {
 		logger(ctx).V(1).Info("host not ready", "reason", s.Reason, "error", s.Message)
 		return s
 	}
+
 	s.Ready, s.Reason = true, provider.CheckReachable
 	s.Warn(provider.ClientsWarning("allowClients", p.config.AllowClients))
 	logger(ctx).V(2).Info("host ready")
@@ -76,6 +81,7 @@ func checkReason(ctx context.Context, err error) string {
 	if e, ok := errors.AsType[*checkError](err); ok {
 		return e.reason
 	}
+
 	switch {
 	case ctx.Err() != nil:
 		return provider.CheckTimeout
@@ -91,8 +97,9 @@ func checkReason(ctx context.Context, err error) string {
 	return provider.CheckAPIError
 }
 
-// inspections lets concurrent Check calls share one inspection of the host. An inspection can block in the kernel for as long as a
-// file system hangs, so a second inspection is never started while the first is still running.
+// inspections lets concurrent Check calls share one inspection of the host. An inspection can block
+// in the kernel for as long as a file system hangs, so a second inspection is never started while
+// the first is still running.
 type inspections struct {
 	mu      sync.Mutex
 	current *inspection
@@ -101,21 +108,24 @@ type inspections struct {
 type inspection struct {
 	done   chan struct{}
 	cancel context.CancelFunc
-	// waiting counts the Check calls that wait for the result. When it drops to zero, the inspection is marked as abandoned and its
-	// result is discarded.
+	// waiting counts the Check calls that wait for the result. When it drops to zero, the
+	// inspection is marked as abandoned and its result is discarded.
 	waiting   int
 	abandoned bool
 	ended     bool
 	status    provider.TargetStatus
 }
 
-// join returns the running inspection, or starts a new inspection that calls do. The caller must call leave afterwards.
+// join returns the running inspection, or starts a new inspection that calls do. The caller must
+// call leave afterwards.
 func (s *inspections) join(ctx context.Context, do func(context.Context) provider.TargetStatus) *inspection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	l := s.current
 	if l == nil {
-		// Detach from the first caller's context: the inspection is canceled only when the last waiting caller leaves.
+		// Detach from the first caller's context: the inspection is canceled only when the last
+		// waiting caller leaves.
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		l = &inspection{done: make(chan struct{}), cancel: cancel}
 		s.current = l
@@ -128,20 +138,24 @@ func (s *inspections) join(ctx context.Context, do func(context.Context) provide
 			l.status, l.ended, s.current = status, true, nil
 		}()
 	}
+
 	l.waiting++
 	return l
 }
 
-// leave stops waiting for l and returns its result. ok is false if the inspection has not finished or was abandoned earlier.
+// leave stops waiting for l and returns its result. ok is false if the inspection has not finished
+// or was abandoned earlier.
 func (s *inspections) leave(l *inspection) (status provider.TargetStatus, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	l.waiting--
 	if l.ended && !l.abandoned {
 		status = l.status
 		status.Details = maps.Clone(status.Details)
 		return status, true
 	}
+
 	if l.waiting == 0 {
 		l.abandoned = true
 		l.cancel()

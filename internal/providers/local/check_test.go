@@ -34,7 +34,8 @@ func (w *world) checked(p *local.Provider) provider.TargetStatus {
 
 func (w *world) expectCheck(when string, p *local.Provider, reason, says string) {
 	w.t.Helper()
-	if s := w.checked(p); s.Reason != reason || s.Ready != (reason == provider.CheckReachable) || !strings.Contains(s.Message, says) {
+	if s := w.checked(p); s.Reason != reason || s.Ready != (reason == provider.CheckReachable) ||
+		!strings.Contains(s.Message, says) {
 		w.t.Errorf("%s: %+v, want %s with %q", when, s, reason, says)
 	}
 }
@@ -48,10 +49,12 @@ func TestTheCheckCountsSlots(t *testing.T) {
 		if s.Details["stateDirFreeMiB"] == "" {
 			t.Errorf("details: %v", s.Details)
 		}
+
 		delete(s.Details, "stateDirFreeMiB")
 		if !s.Ready || s.Latency <= 0 || !maps.Equal(s.Details, want) {
 			t.Errorf("the check says %+v, want details %v", s, want)
 		}
+
 		if want["slotsFree"] == "30" {
 			w.created(p, w.request())
 			want["slotsFree"] = "29"
@@ -90,7 +93,8 @@ func TestTheCheckOfAddresses(t *testing.T) {
 	}
 }
 
-// Health checks must not occupy a port that a proxy needs, even while proxies are being created and deleted.
+// Health checks must not occupy a port that a proxy needs, even while proxies are being created and
+// deleted.
 func TestTheCheckTakesNoPort(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	w.shrink(1)
@@ -103,6 +107,7 @@ func TestTheCheckTakesNoPort(t *testing.T) {
 			p.Check(ctx)
 		}
 	}()
+
 	for range 10 {
 		ref, _ := w.created(p, w.request())
 		w.deleted(p, ref)
@@ -126,7 +131,8 @@ func TestTheCheckOfTheFolder(t *testing.T) {
 	w.expectCheck("after Close", p, provider.CheckUnreachable, "closed")
 }
 
-// The test mounts a separate file system to provoke the state directory failures that depend on the file system.
+// The test mounts a separate file system to provoke the state directory failures that depend on the
+// file system.
 func TestTheCheckOfTheFileSystem(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	must(w.t, os.MkdirAll(w.dir, 0o700))
@@ -167,8 +173,8 @@ func TestTheCheckOfTheFileSystem(t *testing.T) {
 	w.expectCheck("where nothing may run", q, local.CheckBinaryNotExecutable, "permission denied")
 }
 
-// Checks share a blocked inspection of the host. A later check neither starts a second inspection nor gets the result of an
-// abandoned inspection.
+// Checks share a blocked inspection of the host. A later check neither starts a second inspection
+// nor gets the result of an abandoned inspection.
 func TestAnAbandonedLookMeansNothing(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
@@ -180,8 +186,10 @@ func TestAnAbandonedLookMeansNothing(t *testing.T) {
 		}
 		cancel()
 	}
+
 	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
+
 	done := make(chan struct{})
 	go func() { defer close(done); p.Check(short) }()
 	long := make(chan []provider.TargetStatus)
@@ -193,11 +201,13 @@ func TestAnAbandonedLookMeansNothing(t *testing.T) {
 	}
 }
 
-// An inspection's goroutine ends when the last waiting check gives up, even though the state directory stays locked.
+// An inspection's goroutine ends when the last waiting check gives up, even though the state
+// directory stays locked.
 func TestALookEndsWithThoseWhoWaitForIt(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
 	defer w.keepLocked("")()
+
 	before := goleak.IgnoreCurrent()
 	for range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
@@ -207,7 +217,8 @@ func TestALookEndsWithThoseWhoWaitForIt(t *testing.T) {
 	eventually.True(w.t, "the look's end", func() bool { return goleak.Find(before) == nil })
 }
 
-// Check returns after the provider's own call timeout when the state directory stays locked and the context has no deadline.
+// Check returns after the provider's own call timeout when the state directory stays locked and the
+// context has no deadline.
 func TestTheCheckHasALimitOfItsOwn(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	w.window.CallTimeout = 50 * time.Millisecond
@@ -218,7 +229,8 @@ func TestTheCheckHasALimitOfItsOwn(t *testing.T) {
 	timing.AtMost(t, "local_check_of_locked_directory", time.Since(began), 5*time.Second)
 }
 
-// An operator that does not run as root can be denied access to the state directory, and the check must report that.
+// An operator that does not run as root can be denied access to the state directory, and the check
+// must report that.
 func TestTheCheckOfAFolderThatRefuses(t *testing.T) {
 	if os.Geteuid() != 0 {
 		w := newWorld(providertest.Go(t))
@@ -227,11 +239,13 @@ func TestTheCheckOfAFolderThatRefuses(t *testing.T) {
 		w.expectCheck("refused", p, provider.CheckForbidden, "permission denied")
 		return
 	}
+
 	w := newWorld(providertest.Go(t))
 	must(w.t, errors.Join(os.MkdirAll(w.dir, 0o755), os.Chmod(filepath.Dir(w.dir), 0o755)))
 	w.ownBinary()
 	h := w.start(job{Do: "check", As: 65534})
-	if a, err := h.begin().next(); err != nil || a.Class != provider.CheckForbidden || !strings.Contains(a.Text, "cannot be written to") {
+	if a, err := h.begin().next(); err != nil || a.Class != provider.CheckForbidden ||
+		!strings.Contains(a.Text, "cannot be written to") {
 		t.Errorf("the check of another user says %+v, %v", a, err)
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestCheckConforms runs the conformance suite for provider.Checker. It is not parallel, because the suite counts goroutines.
+// TestCheckConforms runs the conformance suite for provider.Checker. It is not parallel, because
+// the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
 	providertest.RunChecker(providertest.Go(t), func(t providertest.T) *providertest.CheckerEnv {
@@ -24,7 +25,8 @@ func TestCheckConforms(t *testing.T) {
 		env := w.environment()
 		env.HoldSend = func() (<-chan struct{}, func()) { return w.holdStep("looked") }
 		return &providertest.CheckerEnv{
-			Env: env, Targets: []string{host}, IDs: map[string]string{host: "hosts/" + host + "/processes/" + w.request().Name},
+			Env: env, Targets: []string{host},
+			IDs: map[string]string{host: "hosts/" + host + "/processes/" + w.request().Name},
 			States: []providertest.CheckState{
 				{Name: "no binary", Reason: local.CheckBinaryMissing, Bring: func() func() {
 					must(w.t, os.Rename(w.binary, w.binary+".away"))
@@ -60,8 +62,8 @@ func (w *world) ownBinary() {
 	w.binary = own
 }
 
-// keepLocked locks the state directory as another process would, until restore is called. If the directory is already locked, it
-// does nothing, because calls block in that case too.
+// keepLocked locks the state directory as another process would, until restore is called. If the
+// directory is already locked, it does nothing, because calls block in that case too.
 func (w *world) keepLocked(string) (restore func()) {
 	f, err := os.Open(w.dir)
 	must(w.t, err)
@@ -71,8 +73,8 @@ func (w *world) keepLocked(string) (restore func()) {
 	return sync.OnceFunc(func() { _ = f.Close() })
 }
 
-// holdStep pauses the next provider call that reaches the named step. It returns a channel that is closed then, and a function that
-// resumes the call.
+// holdStep pauses the next provider call that reaches the named step. It returns a channel that is
+// closed then, and a function that resumes the call.
 func (w *world) holdStep(at string) (<-chan struct{}, func()) {
 	reached, released := make(chan struct{}), make(chan struct{})
 	var arrive sync.Once

@@ -14,9 +14,11 @@ func TestConforms(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
 	skipped := []string{
-		// Create returns only when the process listens, so there is no booting state in which to hold an instance.
+		// Create returns only when the process listens, so there is no booting state in which to
+		// hold an instance.
 		"create-returns-once-accepted", "delete-works-before-running",
-		// Create checks for an existing instance and creates its own under one lock, so no other caller can get in between.
+		// Create checks for an existing instance and creates its own under one lock, so no other
+		// caller can get in between.
 		"create-judges-who-was-faster",
 		// Create is synchronous: a creation cannot fail after the call has returned.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
@@ -26,6 +28,7 @@ func TestConforms(t *testing.T) {
 		// The host has no rate limit.
 		"throttling-is-transient",
 	}
+
 	if os.Geteuid() == 0 {
 		// Root is never denied access. TestADeniedFolder covers this case as another user.
 		skipped = append(skipped, "refused-operator-is-denied")

@@ -13,7 +13,8 @@ import (
 
 func TestDestinationsAreRefusedUnlessAllowed(t *testing.T) {
 	s := target(t)
-	// No case allows this address. Nothing listens there, so a proxy that tried to connect would respond with 502.
+	// No case allows this address. Nothing listens there, so a proxy that tried to connect would
+	// respond with 502.
 	other := fmt.Sprintf("http://127.0.0.2:%d/", ports.Reserve(t))
 	for name, tc := range map[string]struct {
 		extra string

@@ -18,8 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// everyCall makes each provider call that needs the state directory, and returns the errors by call name. It backdates ref, so that
-// no Create for it can still be pending.
+// everyCall makes each provider call that needs the state directory, and returns the errors by call
+// name. It backdates ref, so that no Create for it can still be pending.
 func (w *world) everyCall(ctx context.Context, p provider.Provider, ref provider.Ref) map[string]error {
 	req := w.request()
 	errs := map[string]error{"create": p.Create(ctx, req, w.ref(req, 1)), "delete": p.Delete(ctx, w.old(ref))}
@@ -42,6 +42,7 @@ func TestAFolderThatIsGoneProvesNothing(t *testing.T) {
 			p := w.provider()
 			ref, _ := w.created(p, w.request())
 			restore := w.moveAway()
+
 			switch tc.replacement {
 			case "folder":
 				must(t, os.Mkdir(w.dir, 0o700))
@@ -50,11 +51,14 @@ func TestAFolderThatIsGoneProvesNothing(t *testing.T) {
 			case "link":
 				must(t, os.Symlink(w.dir+".nowhere", w.dir))
 			}
+
 			for call, err := range w.everyCall(context.Background(), p, ref) {
-				if provider.Class(err) != provider.ErrTransient || !strings.Contains(err.Error(), "the state directory") {
+				if provider.Class(err) != provider.ErrTransient ||
+					!strings.Contains(err.Error(), "the state directory") {
 					t.Errorf("%s: %s = %v, want ErrTransient about the state folder", tc.reason, call, err)
 				}
 			}
+
 			if tc.replacement != "" {
 				must(t, os.Remove(w.dir))
 			}
@@ -77,9 +81,11 @@ func TestADeniedFolder(t *testing.T) {
 		}
 		return
 	}
+
 	p := w.provider()
 	restore := w.deny()
 	defer restore()
+
 	for call, err := range w.everyCall(context.Background(), p, ref) {
 		if provider.Class(err) != provider.ErrDenied {
 			t.Errorf("%s = %v, want ErrDenied", call, err)
@@ -94,6 +100,7 @@ func TestWaitingForTheLockEnds(t *testing.T) {
 	p := w.provider()
 	_, release := w.holdFolder()
 	defer release()
+
 	began := time.Now()
 	for call, err := range w.everyCall(context.Background(), p, w.ref(w.request(), 1)) {
 		if provider.Class(err) != provider.ErrTransient || !errors.Is(err, context.DeadlineExceeded) {
@@ -115,7 +122,8 @@ func TestStrangeThingsInTheFolder(t *testing.T) {
 			return os.WriteFile(path, []byte(foreignRecord(filepath.Base(path))+strings.Repeat(" ", 64<<10)), 0o600)
 		},
 		"another host's": func(path string) error {
-			return os.WriteFile(path, []byte(strings.Replace(foreignRecord(filepath.Base(path)), host, "elsewhere", 1)), 0o600)
+			return os.WriteFile(path,
+				[]byte(strings.Replace(foreignRecord(filepath.Base(path)), host, "elsewhere", 1)), 0o600)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -126,6 +134,7 @@ func TestStrangeThingsInTheFolder(t *testing.T) {
 			must(t, put(w.file(ref.ID, ".json")))
 			before, err := os.Lstat(w.file(ref.ID, ".json"))
 			must(t, err)
+
 			_, err = p.Get(context.Background(), w.old(ref))
 			expectClass(t, err, provider.ErrConflict)
 			expectClass(t, p.Create(context.Background(), req, ref), provider.ErrConflict)
@@ -140,9 +149,11 @@ func TestStrangeThingsInTheFolder(t *testing.T) {
 	}
 }
 
-// foreignRecord returns the content of a well-formed state file for the instance that file is named after.
+// foreignRecord returns the content of a well-formed state file for the instance that file is named
+// after.
 func foreignRecord(file string) string {
 	return recordOf(strings.TrimSuffix(file, ".json"), "127.0.0.1", provider.Marks{
-		UID: "00000000-0000-4000-8000-000000000001", Installation: owner.Installation, Cluster: owner.Cluster, Attempt: 1,
+		UID:          "00000000-0000-4000-8000-000000000001",
+		Installation: owner.Installation, Cluster: owner.Cluster, Attempt: 1,
 	})
 }

@@ -43,19 +43,23 @@ func (w *world) environment() *providertest.Env {
 		Invalid: []providertest.Invalid{
 			bad("placement.zone", "nowhere", func(r *provider.CreateRequest) { r.Placement.Zone = "nowhere" }),
 			bad("placement.region", "eu", func(r *provider.CreateRequest) { r.Placement.Region = "eu" }),
-			bad("placement.machineType", "large", func(r *provider.CreateRequest) { r.Placement.MachineType = "large" }),
+			bad("placement.machineType", "large", func(r *provider.CreateRequest) {
+				r.Placement.MachineType = "large"
+			}),
 			bad("placement.image", "debian", func(r *provider.CreateRequest) { r.Placement.Image = "debian" }),
 			bad("port", "70000", func(r *provider.CreateRequest) { r.Port = 70000 }),
 			bad("name", "proxy-somebody", func(r *provider.CreateRequest) { r.Name = "proxy-somebody" }),
 			bad("cloudInit", "", func(r *provider.CreateRequest) { r.CloudInit = "#cloud-config" }),
 		},
-		ForeignIDs:   []string{"hosts/other-host/processes/" + w.request().Name},
-		MalformedIDs: []string{"hosts/" + host + "/processes/", "hosts/" + host + "/processes/proxy-UPPER", "hosts//processes/x"},
-		Window:       provider.Window{Clock: w.clock, CallTimeout: w.window.CallTimeout}, // one host has no clock skew
-		Wait:         w.wait,
-		Leftovers:    func(context.Context) ([]string, error) { return w.leftovers(), nil },
-		Many:         8,
-		NoCloudInit:  true,
+		ForeignIDs: []string{"hosts/other-host/processes/" + w.request().Name},
+		MalformedIDs: []string{
+			"hosts/" + host + "/processes/", "hosts/" + host + "/processes/proxy-UPPER", "hosts//processes/x",
+		},
+		Window:      provider.Window{Clock: w.clock, CallTimeout: w.window.CallTimeout}, // one host has no clock skew
+		Wait:        w.wait,
+		Leftovers:   func(context.Context) ([]string, error) { return w.leftovers(), nil },
+		Many:        8,
+		NoCloudInit: true,
 
 		Advance:    w.advance,
 		HoldCreate: w.holdFolder,
@@ -80,14 +84,16 @@ func (w *world) environment() *providertest.Env {
 		},
 		CredentialRevision: w.acceptedRevision,
 	}
+
 	if os.Geteuid() != 0 {
 		env.Deny = w.deny
 	}
 	return env
 }
 
-// conforming wraps the provider for the conformance suite. It derives a different password from each credentials revision, because
-// a new revision implies new credentials, and it injects the faults that the suite has requested.
+// conforming wraps the provider for the conformance suite. It derives a different password from
+// each credentials revision, because a new revision implies new credentials, and it injects the
+// faults that the suite has requested.
 type conforming struct {
 	*local.Provider
 	w *world
@@ -103,11 +109,15 @@ func (c conforming) Create(ctx context.Context, req provider.CreateRequest, ref 
 		changed := revised(*req.Credentials)
 		req.Credentials = &changed
 	}
+
 	switch w := c.w; {
 	case w.loseAnswer:
 		w.loseAnswer = false
-		w.start(job{Do: "create", Reqs: []provider.CreateRequest{req}, Refs: []provider.Ref{ref}, DieAt: "done"}).begin().ended()
-		return provider.Wrap(provider.ErrTransient, "create", "hosts", ref.ID, errors.New("the process died after its call"))
+		w.start(job{
+			Do: "create", Reqs: []provider.CreateRequest{req}, Refs: []provider.Ref{ref}, DieAt: "done",
+		}).begin().ended()
+		return provider.Wrap(provider.ErrTransient, "create", "hosts", ref.ID,
+			errors.New("the process died after its call"))
 	case w.arriveLate > 0:
 		w.due, w.late = w.clock.Now().Add(w.arriveLate), func() {
 			if err := c.Provider.Create(context.Background(), req, ref); err != nil {
@@ -127,11 +137,13 @@ func (c conforming) UpdateCredentials(ctx context.Context, ref provider.Ref, cre
 func (w *world) wait(ctx context.Context) error {
 	t := time.NewTimer(tick)
 	defer t.Stop()
+
 	select {
 	case <-t.C:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	w.advance(tick)
 	if w.late != nil {
 		w.advance(100 * time.Millisecond)

@@ -20,22 +20,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// helperEnv is the environment variable that makes the test binary act as a second operator process, which reads a job from
-// standard input and runs it.
+// helperEnv is the environment variable that makes the test binary act as a second operator
+// process, which reads a job from standard input and runs it.
 const helperEnv = "EPX_LOCAL_TEST_HELPER"
 
 // job describes the work of a helper process. The process reports each step as one line of JSON.
 type job struct {
-	// Do is create, delete, cycle (create and delete in an endless loop), check, or hold (lock the file Path as a proxy process would).
+	// Do is create, delete, cycle (create and delete in an endless loop), check, or hold (lock the
+	// file Path as a proxy process would).
 	Do     string
 	Path   string
 	Config string
 	Now    time.Time
 	Reqs   []provider.CreateRequest
 	Refs   []provider.Ref
-	// As, if not 0, is the user ID that the helper process switches to after it has created its provider.
+	// As, if not 0, is the user ID that the helper process switches to after it has created its
+	// provider.
 	As int
-	// DieAt names the step at which the helper process kills itself. "done" means after the call has finished.
+	// DieAt names the step at which the helper process kills itself. "done" means after the call
+	// has finished.
 	DieAt string
 }
 
@@ -49,6 +52,7 @@ func help() int {
 		fmt.Println(err)
 		return 1
 	}
+
 	out := json.NewEncoder(os.Stdout)
 	if j.Do == "hold" {
 		f, err := os.OpenFile(j.Path, os.O_RDWR, 0)
@@ -60,6 +64,7 @@ func help() int {
 		runtime.KeepAlive(f)
 		return 0
 	}
+
 	p, err := open(j.Config, "hosts", owner, provider.Window{
 		Clock: clocktesting.NewFakePassiveClock(j.Now), CallTimeout: 30 * time.Second, Skew: 5 * time.Second,
 	})
@@ -67,22 +72,26 @@ func help() int {
 		_ = out.Encode(answerOf(err))
 		return 1
 	}
+
 	if j.As != 0 {
 		if err := errors.Join(syscall.Setgroups(nil), syscall.Setgid(j.As), syscall.Setuid(j.As)); err != nil {
 			_ = out.Encode(answerOf(err))
 			return 1
 		}
 	}
+
 	p.OnStep(func(step string) { dieAt(j.DieAt, step) })
 	_ = out.Encode(answer{Class: "ready"})
 	var begin struct{}
 	if err := in.Decode(&begin); err != nil {
 		return 0
 	}
+
 	if j.Do == "check" {
 		s := p.Check(context.Background())[0]
 		_ = out.Encode(answer{s.Reason, s.Message})
 	}
+
 	for again := true; again; again = j.Do == "cycle" {
 		for i, ref := range j.Refs {
 			if j.Do != "delete" {
@@ -93,6 +102,7 @@ func help() int {
 			}
 		}
 	}
+
 	dieAt(j.DieAt, "done")
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	return 0
@@ -120,7 +130,8 @@ type helper struct {
 	out *json.Decoder
 }
 
-// start launches a helper process for j and waits until it is ready. The job does not run until begin is called.
+// start launches a helper process for j and waits until it is ready. The job does not run until
+// begin is called.
 func (w *world) start(j job) *helper {
 	w.t.Helper()
 	j.Config, j.Now = w.config(), w.clock.Now()
@@ -128,6 +139,7 @@ func (w *world) start(j job) *helper {
 	must(w.t, err)
 	h := &helper{w: w, cmd: exec.Command(self)}
 	h.cmd.Env = append(os.Environ(), helperEnv+"=1")
+
 	h.in, err = h.cmd.StdinPipe()
 	must(w.t, err)
 	out, err := h.cmd.StdoutPipe()

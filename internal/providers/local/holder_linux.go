@@ -20,15 +20,18 @@ func stateFileOf(pid int) (path string, k knowledge) {
 		data, err = readBounded(f, maxArguments)
 		_ = f.Close()
 	}
+
 	switch {
 	case err != nil && errors.Is(unix.Kill(pid, 0), unix.ESRCH):
 		return "", gone
 	case err != nil:
 		return "", unknown
 	case len(data) == 0:
-		// An empty command line means that the process is exiting: the kernel frees its memory before it releases its locks.
+		// An empty command line means that the process is exiting: the kernel frees its memory
+		// before it releases its locks.
 		return "", gone
 	}
+
 	for arg := range strings.SplitSeq(string(data), "\x00") {
 		if path, ok := strings.CutPrefix(arg, stateFlag); ok {
 			return path, seen

@@ -42,8 +42,9 @@ func (w *world) holdDelete() (<-chan struct{}, func()) {
 	return reached, func() { release.Do(func() { close(released) }) }
 }
 
-// holdFolder locks the state directory. The returned channel is closed when a provider call in this process waits for the lock,
-// which holdFolder detects from the file descriptor that the call has opened.
+// holdFolder locks the state directory. The returned channel is closed when a provider call in this
+// process waits for the lock, which holdFolder detects from the file descriptor that the call has
+// opened.
 func (w *world) holdFolder() (<-chan struct{}, func()) {
 	f, err := os.Open(w.dir)
 	must(w.t, err)
@@ -63,6 +64,7 @@ func (w *world) holdFolder() (<-chan struct{}, func()) {
 			close(reached)
 		}
 	}()
+
 	var once sync.Once
 	release := func() { once.Do(func() { close(stop); <-stopped; _ = f.Close() }) }
 	w.t.Cleanup(release)
@@ -124,10 +126,13 @@ func (w *world) fillPool() (restore func()) {
 	for i := 1; i < 31; i++ {
 		uid := fmt.Sprintf("filler-%d", i)
 		id := "hosts/" + host + "/processes/" + provider.NameFromUID(uid)
-		content := recordOf(provider.NameFromUID(uid), block+strconv.Itoa(i), provider.Marks{UID: uid, Installation: "x", Cluster: "y", Attempt: 1})
+		content := recordOf(provider.NameFromUID(uid), block+strconv.Itoa(i), provider.Marks{
+			UID: uid, Installation: "x", Cluster: "y", Attempt: 1,
+		})
 		must(w.t, os.WriteFile(w.file(id, ".json"), []byte(content), 0o600))
 		files = append(files, w.file(id, ".json"))
 	}
+
 	return func() {
 		for _, file := range files {
 			must(w.t, os.Remove(file))
@@ -135,7 +140,8 @@ func (w *world) fillPool() (restore func()) {
 	}
 }
 
-// recordOf returns the content of a state file, in the provider's format, for an instance with the given address.
+// recordOf returns the content of a state file, in the provider's format, for an instance with the
+// given address.
 func recordOf(name, address string, m provider.Marks) string {
 	data, err := json.Marshal(map[string]any{
 		"version": 1, "host": host, "name": name, "identity": "i", "createdAt": time.Unix(0, 0).UTC(), "marks": m,

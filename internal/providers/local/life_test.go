@@ -52,7 +52,9 @@ func TestInstancesOutliveTheOperator(t *testing.T) {
 	s := target(t)
 	req := w.request()
 	ref := w.ref(req, 1)
-	w.start(job{Do: "create", Reqs: []provider.CreateRequest{req}, Refs: []provider.Ref{ref}, DieAt: "done"}).begin().ended()
+	w.start(job{
+		Do: "create", Reqs: []provider.CreateRequest{req}, Refs: []provider.Ref{ref}, DieAt: "done",
+	}).begin().ended()
 
 	p := w.provider()
 	inst := w.running(p, ref)
@@ -72,6 +74,7 @@ func TestInstancesOutliveTheProviderObject(t *testing.T) {
 	if _, err := p.Get(context.Background(), ref); err == nil {
 		t.Error("a closed provider answers")
 	}
+
 	p = w.provider()
 	if now := w.running(p, ref); now.Identity != before.Identity {
 		t.Errorf("it has identity %s, before %s", now.Identity, before.Identity)
@@ -106,7 +109,8 @@ func TestRecordRemovedByHandEndsTheProcess(t *testing.T) {
 	w.nothingLeft("after Delete: the credentials too were without a record")
 }
 
-// An instance with a damaged state file must not be reported as absent while its proxy process is still running.
+// An instance with a damaged state file must not be reported as absent while its proxy process is
+// still running.
 func TestADamagedRecordIsNoProofWhileItsProcessRuns(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
@@ -118,6 +122,7 @@ func TestADamagedRecordIsNoProofWhileItsProcessRuns(t *testing.T) {
 	if _, err := p.Get(context.Background(), w.old(ref)); provider.Class(err) != provider.ErrTransient {
 		t.Errorf("Get = %v, want a transient error: neither absence nor somebody else's", err)
 	}
+
 	must(t, os.WriteFile(path, whole, 0o600))
 	w.deleted(p, ref)
 	w.nothingLeft("after Delete")
@@ -133,24 +138,28 @@ func TestDeleteLetsARequestFinish(t *testing.T) {
 		fmt.Fprint(rw, "whole")
 	}))
 	defer s.Close()
+
 	p := w.provider()
 	p.OnStep(func(step string) {
 		if step == "signalled" {
 			close(signalled)
 		}
 	})
+
 	ref, inst := w.created(p, w.request())
 	type reply struct {
 		status int
 		body   string
 		err    error
 	}
+
 	replies := make(chan reply, 1)
 	go func() {
 		var r reply
 		r.status, r.body, r.err = through(address(inst), s.URL, nil)
 		replies <- r
 	}()
+
 	<-asked
 	w.deleted(p, ref)
 	if r := <-replies; r.err != nil || r.status != http.StatusOK || r.body != "whole" {
@@ -179,6 +188,7 @@ func TestAnOldRequestStartsNothing(t *testing.T) {
 			t.Errorf("Create came as far as %q", step)
 		}
 	})
+
 	req := w.request()
 	err := p.Create(context.Background(), req, w.old(w.ref(req, 1)))
 	expectClass(t, err, provider.ErrTransient)

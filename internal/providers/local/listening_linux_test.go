@@ -13,11 +13,13 @@ func TestStopListening_FreesTheAddressWhileACopyOfTheSocketIsOpen(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inherited, err := l.(*net.TCPListener).File()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer inherited.Close()
+
 	if err := stopListening(l); err != nil {
 		t.Fatal(err)
 	}

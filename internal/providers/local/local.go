@@ -17,12 +17,14 @@ const callTimeout = 5 * time.Second
 
 var instanceName = regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
 
-// Provider runs egress-proxy processes. It is safe for concurrent use, even by several operator processes that share a state directory.
+// Provider runs egress-proxy processes. It is safe for concurrent use, even by several operator
+// processes that share a state directory.
 type Provider struct {
 	name string
 	host string
 	dir  string
-	// folder is the state directory, opened when the provider was created. Files are accessed through this handle and not by path.
+	// folder is the state directory, opened when the provider was created. Files are accessed
+	// through this handle and not by path.
 	folder      *os.Root
 	config      Config
 	pool        []slotRange
@@ -42,40 +44,46 @@ var (
 	_ io.Closer                  = (*Provider)(nil)
 )
 
-// New returns a local provider for the configuration in opts, and creates the state directory if necessary. It fails only on
-// configuration errors.
+// New returns a local provider for the configuration in opts, and creates the state directory if
+// necessary. It fails only on configuration errors.
 func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 	c, pool, err := decode(opts.Block)
 	if err != nil {
 		return nil, err
 	}
+
 	folder, err := openFolder(c.StateDir)
 	if err != nil {
 		return nil, opts.Block.Errorf("stateDir", "%v", err)
 	}
+
 	w := opts.Window
-	// Only operators on this host can create an instance here, so there is no clock skew to allow for. That shortens the wait
-	// before a recently requested instance can be confirmed as deleted.
+	// Only operators on this host can create an instance here, so there is no clock skew to allow
+	// for. That shortens the wait before a recently requested instance can be confirmed as deleted.
 	w.CallTimeout, w.Skew = min(w.CallTimeout, callTimeout), 0
 	return &Provider{
-		name: opts.Name, host: c.Host, dir: c.StateDir, folder: folder, config: c, pool: pool, owner: opts.Owner, window: w,
+		name: opts.Name, host: c.Host, dir: c.StateDir, folder: folder, config: c,
+		pool: pool, owner: opts.Owner, window: w,
 	}, nil
 }
 
-// openFolder opens the state directory, and creates it if it is missing. It rejects a world-writable directory, because anyone who
-// can write there controls what the operator runs and stops.
+// openFolder opens the state directory, and creates it if it is missing. It rejects a world-writable
+// directory, because anyone who can write there controls what the operator runs and stops.
 func openFolder(dir string) (*os.Root, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	folder, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
 	}
+
 	info, err := folder.Stat(".")
 	if err == nil && info.Mode().Perm()&0o002 != 0 {
 		err = fmt.Errorf("mode %04o makes it world-writable; want 0700", info.Mode().Perm())
 	}
+
 	if err != nil {
 		_ = folder.Close()
 		return nil, err
@@ -92,7 +100,8 @@ func (p *Provider) step(name string) {
 	}
 }
 
-// Target returns the host's name for every instance, because the host is this provider's only failure domain.
+// Target returns the host's name for every instance, because the host is this provider's only
+// failure domain.
 func (p *Provider) Target(provider.Ref) string { return p.host }
 
 // Plan checks req and returns hosts/<host>/processes/<name>.

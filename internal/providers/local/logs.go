@@ -17,7 +17,8 @@ import (
 //	V(1)  the result of each provider call, and each host call that failed
 //	V(2)  each other host call, the slot that a creation chose, and the instances that were read
 
-// calling returns ctx with a logger that names one provider call. id is empty if the call is not about one instance.
+// calling returns ctx with a logger that names one provider call. id is empty if the call is not
+// about one instance.
 func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 	log := logf.FromContext(ctx).WithName(Type).WithValues("provider", p.name, "op", op)
 	if id != "" {
@@ -28,14 +29,15 @@ func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 
 func logger(ctx context.Context) logr.Logger { return logf.FromContext(ctx) }
 
-// hostCall runs a step that waits for another process, logs it, and records it as the span local.<name>. A step outside
-// any trace does not start one.
+// hostCall runs a step that waits for another process, logs it, and records it as the span
+// local.<name>. A step outside any trace does not start one.
 func hostCall(ctx context.Context, name string, do func() error) error {
 	span := trace.SpanFromContext(ctx)
 	if span.SpanContext().IsValid() {
 		ctx, span = tracing.Start(ctx, Type+"."+name)
 		defer span.End()
 	}
+
 	err := do()
 	if err != nil {
 		text := message.Clean(tracing.Hide(ctx, err.Error()))

@@ -20,11 +20,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// traceAndLog runs call in a trace. It returns the child spans as "name status" and the log lines as "level op message".
+// traceAndLog runs call in a trace. It returns the child spans as "name status" and the log lines
+// as "level op message".
 func traceAndLog(t *testing.T, call func(context.Context) error) (spans, lines []string) {
 	t.Helper()
 	recorder := tracetest.NewSpanRecorder()
-	ctx, parent := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder)).Tracer("test").Start(t.Context(), "call")
+	ctx, parent := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder)).Tracer("test").Start(t.Context(),
+		"call")
 	_ = call(logr.NewContext(ctx, funcr.NewJSON(func(text string) {
 		var line map[string]any
 		must(t, json.Unmarshal([]byte(text), &line))
@@ -33,6 +35,7 @@ func traceAndLog(t *testing.T, call func(context.Context) error) (spans, lines [
 		}
 		lines = append(lines, fmt.Sprint(line["level"], " ", line["op"], " ", line["msg"]))
 	}, funcr.Options{Verbosity: 10})))
+
 	for _, s := range recorder.Ended() {
 		if s.Parent().SpanID() != parent.SpanContext().SpanID() {
 			t.Errorf("%s is not a child of the call's span", s.Name())
@@ -55,7 +58,8 @@ func TestProvider_LogsAndTracesEveryCall(t *testing.T) {
 	}{
 		{
 			func(ctx context.Context) error { return p.Create(ctx, req, ref) },
-			[]string{lock, "local.start Unset"}, []string{"2 create host call", "2 create slot", "2 create host call", "1 create call succeeded"},
+			[]string{lock, "local.start Unset"},
+			[]string{"2 create host call", "2 create slot", "2 create host call", "1 create call succeeded"},
 		},
 		{
 			func(ctx context.Context) error { _, err := p.Get(ctx, ref); return err },
@@ -75,7 +79,8 @@ func TestProvider_LogsAndTracesEveryCall(t *testing.T) {
 		},
 		{
 			func(ctx context.Context) error { return p.Delete(ctx, ref) },
-			[]string{lock, "local.stop Unset", lock}, []string{"2 delete host call", "2 delete host call", "2 delete host call", "1 delete call succeeded"},
+			[]string{lock, "local.stop Unset", lock},
+			[]string{"2 delete host call", "2 delete host call", "2 delete host call", "1 delete call succeeded"},
 		},
 		{
 			func(ctx context.Context) error { must(t, os.Remove(w.dir)); return p.Create(ctx, req, ref) },

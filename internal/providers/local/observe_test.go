@@ -56,6 +56,7 @@ func (w *world) pid(id string) int {
 	if os.IsNotExist(err) {
 		return 0
 	}
+
 	must(w.t, err)
 	defer f.Close()
 	pid, _, err := instancelock.Holder(f)
@@ -77,10 +78,12 @@ func (w *world) leftovers() (left []string) {
 	if err != nil && !os.IsNotExist(err) {
 		w.t.Fatalf("%v", err)
 	}
+
 	for _, e := range entries {
 		name, _, _ := strings.Cut(e.Name(), ".")
 		left = append(left, "hosts/"+host+"/processes/"+name+" file "+e.Name())
 	}
+
 	for name, pids := range w.processes() {
 		left = append(left, fmt.Sprintf("hosts/%s/processes/%s processes %v", host, name, pids))
 	}

@@ -6,10 +6,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxMarks is the maximum total size, in bytes, of the ownership labels that a request puts into the state file.
+// maxMarks is the maximum total size, in bytes, of the ownership labels that a request puts into
+// the state file.
 const maxMarks = 4096
 
-// check returns ErrPermanent for a request that this provider can never satisfy. op and id identify the calling operation in the error.
+// check returns ErrPermanent for a request that this provider can never satisfy. op and id identify
+// the calling operation in the error.
 func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	permanent := func(format string, args ...any) *provider.Error {
 		return provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...))
@@ -34,6 +36,7 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	case place.Image != "":
 		return permanent(none, "placement.image", place.Image)
 	}
+
 	if req.Credentials != nil {
 		if err := checkCredentials(*req.Credentials); err != nil {
 			return permanent("%w", err)
@@ -47,8 +50,8 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	return nil
 }
 
-// reachable reports whether the pool has a listen address other than loopback. A single such address counts, because an instance
-// may be given any free address.
+// reachable reports whether the pool has a listen address other than loopback. A single such
+// address counts, because an instance may be given any free address.
 func (p *Provider) reachable() bool {
 	for _, r := range p.pool {
 		if !r.loopback() {

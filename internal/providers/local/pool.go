@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// maxPoolAddresses limits how many addresses are scanned in search of a free address. maxUnusable limits how many free
-	// addresses are tried when the host cannot bind to them.
+	// maxPoolAddresses limits how many addresses are scanned in search of a free address.
+	// maxUnusable limits how many free addresses are tried when the host cannot bind to them.
 	maxPoolAddresses = 65536
 	maxUnusable      = 1024
 )
 
-// slot is the pair of addresses that one instance takes from the pool: it listens on listen and connects to sites from exit.
+// slot is the pair of addresses that one instance takes from the pool: it listens on listen and
+// connects to sites from exit.
 type slot struct{ listen, exit netip.Addr }
 
 // slotRange is one entry of the pool: a single slot, or every address of a network.
@@ -34,6 +35,7 @@ func (r slotRange) slots() iter.Seq[slot] {
 			yield(r.single)
 			return
 		}
+
 		for a := r.network.Addr(); a.IsValid() && r.network.Contains(a); a = a.Next() {
 			if r.reserved(a) {
 				continue
@@ -45,8 +47,8 @@ func (r slotRange) slots() iter.Seq[slot] {
 	}
 }
 
-// reserved reports whether a is an address that no host can have: the first or last address of an IPv4 network, or the first
-// address of an IPv6 network, which is the subnet-router anycast address.
+// reserved reports whether a is an address that no host can have: the first or last address of an IPv4
+// network, or the first address of an IPv6 network, which is the subnet-router anycast address.
 func (r slotRange) reserved(a netip.Addr) bool {
 	if r.network.Bits() >= a.BitLen()-1 {
 		return false
@@ -70,10 +72,13 @@ func (r slotRange) loopback() bool {
 	return r.single.listen.IsLoopback()
 }
 
-// free picks the addresses for a new instance: the least recently used free slot that usable accepts, so that a replacement gets a
-// different exit address. Slots that were never used come first, in pool order. An unusable slot is skipped, so that another
-// program on one address does not block the whole pool.
-func free(pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port int32, usable func(slot) error) (slot, error) {
+// free picks the addresses for a new instance: the least recently used free slot that usable
+// accepts, so that a replacement gets a different exit address. Slots that were never used come
+// first, in pool order. An unusable slot is skipped, so that another program on one address does
+// not block the whole pool.
+func free(
+	pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port int32, usable func(slot) error,
+) (slot, error) {
 	var unused, used []slot
 	for _, s := range vacant(pool, taken, port) {
 		if _, ok := lastUse[s.exit]; ok {
@@ -82,9 +87,10 @@ func free(pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port 
 			unused = append(unused, s)
 		}
 	}
+
 	slices.SortFunc(used, func(a, b slot) int { return cmp.Compare(lastUse[a.exit], lastUse[b.exit]) })
-	// Limit the unused and the previously used slots separately, so that many addresses that the host lacks cannot crowd out
-	// addresses that have worked before.
+	// Limit the unused and the previously used slots separately, so that many addresses that the
+	// host lacks cannot crowd out addresses that have worked before.
 	candidates := slices.Concat(unused, used[:min(len(used), maxUnusable)])
 	var why error
 	for _, s := range candidates {
@@ -99,8 +105,8 @@ func free(pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port 
 	return slot{}, noSlot(port, len(taken), len(candidates), why)
 }
 
-// vacant returns the free slots of the pool. A slot is free if no instance in taken uses its exit address, or listens on its listen
-// address with the same port.
+// vacant returns the free slots of the pool. A slot is free if no instance in taken uses its exit
+// address, or listens on its listen address with the same port.
 func vacant(pool []slotRange, taken []record, port int32) (out []slot) {
 	exits := make(map[netip.Addr]bool, len(taken))
 	listeners := make(map[netip.Addr]bool, len(taken))
@@ -110,6 +116,7 @@ func vacant(pool []slotRange, taken []record, port int32) (out []slot) {
 			listeners[r.Listen] = true
 		}
 	}
+
 	looked := 0
 	for _, r := range pool {
 		for s := range r.slots() {
@@ -131,8 +138,9 @@ func noSlot(port int32, taken, refused int, why error) error {
 	return fmt.Errorf("%w for port %d; tried %d free slots, first error: %w", errUnusable, port, refused, why)
 }
 
-// usableFor returns a function that tests whether a process could listen on a slot's listen address and port, and bind to its exit
-// address. The function closes its sockets immediately and accepts no connections.
+// usableFor returns a function that tests whether a process could listen on a slot's listen address
+// and port, and bind to its exit address. The function closes its sockets immediately and accepts
+// no connections.
 func usableFor(ctx context.Context, port int32) func(slot) error {
 	return func(s slot) error {
 		var c net.ListenConfig
@@ -143,18 +151,21 @@ func usableFor(ctx context.Context, port int32) func(slot) error {
 		if err := stopListening(l); err != nil || s.exit == s.listen {
 			return err
 		}
-		// Binding any socket shows whether the host has the exit address. A UDP socket does so without accepting or making a connection.
+
+		// Binding any socket shows whether the host has the exit address. A UDP socket does so
+		// without accepting or making a connection.
 		u, err := c.ListenPacket(ctx, "udp", netip.AddrPortFrom(s.exit, 0).String())
 		return errors.Join(err, closeIf(u))
 	}
 }
 
-// stopListening frees the address of l at once. Close alone does not: a child that another goroutine has forked holds a copy of
-// the socket until it calls exec, and the copy keeps listening.
+// stopListening frees the address of l at once. Close alone does not: a child that another goroutine has
+// forked holds a copy of the socket until it calls exec, and the copy keeps listening.
 func stopListening(l net.Listener) error {
 	if tcp, ok := l.(*net.TCPListener); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			// Only Linux supports shutdown on a listening socket. On other systems this call fails, and only Close takes effect.
+			// Only Linux supports shutdown on a listening socket. On other systems this call fails,
+			// and only Close takes effect.
 			_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
 		}
 	}

@@ -66,7 +66,8 @@ func TestAddressThatIsNotThisHosts(t *testing.T) {
 			req := w.request()
 			err := w.provider().Create(context.Background(), req, w.ref(req, 1))
 			expectClass(t, err, provider.ErrTransient)
-			if !strings.Contains(err.Error(), "192.0.2.1") || !strings.Contains(err.Error(), "cannot assign requested address") {
+			if !strings.Contains(err.Error(), "192.0.2.1") ||
+				!strings.Contains(err.Error(), "cannot assign requested address") {
 				t.Errorf("the message does not say which address is missing: %v", err)
 			}
 			w.nothingLeft("after a refused Create")
@@ -81,12 +82,15 @@ func TestFullPoolIsQuotaExceeded(t *testing.T) {
 	first, _ := w.created(p, w.request())
 	second, _ := w.created(p, w.request())
 	w.kill(second.ID) // A stopped instance keeps its address.
+
 	req := w.request()
 	err := p.Create(context.Background(), req, w.ref(req, 1))
 	expectClass(t, err, provider.ErrQuotaExceeded)
-	if want := fmt.Sprintf("no free address in the pool for port %d; 2 slots are in use", w.port); provider.Cause(err) != want {
+	if want := fmt.Sprintf("no free address in the pool for port %d; 2 slots are in use",
+		w.port); provider.Cause(err) != want {
 		t.Errorf("the message is %q, want %q", provider.Cause(err), want)
 	}
+
 	other := w.request()
 	other.Port++ // Another port does not help, because the exit addresses are still in use.
 	expectClass(t, p.Create(context.Background(), other, w.ref(other, 1)), provider.ErrQuotaExceeded)
@@ -95,6 +99,7 @@ func TestFullPoolIsQuotaExceeded(t *testing.T) {
 	if inst.IP == w.running(p, first).IP {
 		t.Errorf("two instances listen on %s", inst.IP)
 	}
+
 	w.deleted(p, first)
 	w.deleted(p, third)
 	w.nothingLeft("in the end")
@@ -110,6 +115,7 @@ func TestOneListenAddressServesSeveralExits(t *testing.T) {
 	same := w.request()
 	expectClass(t, p.Create(context.Background(), same, w.ref(same, 1)), provider.ErrQuotaExceeded)
 	same.Port = int32(ports.Reserve(w.t))
+
 	b, two := w.created(p, same)
 	if one.IP != two.IP || one.ExitAddress == two.ExitAddress || one.Port == two.Port {
 		t.Errorf("got %+v and %+v, want one address with two ports and two exits", one, two)

@@ -15,9 +15,11 @@ var (
 	multicast4 = netip.MustParsePrefix("224.0.0.0/4")
 	multicast6 = netip.MustParsePrefix("ff00::/8")
 	linkLocal6 = netip.MustParsePrefix("fe80::/10")
-	// unusable lists the addresses that a host cannot use as its own. A network in the pool must not overlap them.
+	// unusable lists the addresses that a host cannot use as its own. A network in the pool must
+	// not overlap them.
 	unusable = []netip.Prefix{
-		netip.PrefixFrom(netip.IPv4Unspecified(), 32), netip.PrefixFrom(netip.IPv6Unspecified(), 128), multicast4, multicast6, linkLocal6,
+		netip.PrefixFrom(netip.IPv4Unspecified(), 32),
+		netip.PrefixFrom(netip.IPv6Unspecified(), 128), multicast4, multicast6, linkLocal6,
 	}
 )
 
@@ -28,15 +30,18 @@ func parsePool(block provider.Block, entries []PoolEntry) ([]slotRange, error) {
 	if len(entries) > maxPoolEntries {
 		return nil, block.Errorf("pool", "%d entries, at most %d are allowed", len(entries), maxPoolEntries)
 	}
+
 	var out []slotRange
 	for i, e := range entries {
 		r, key, err := parseEntry(e)
 		if err != nil {
 			return nil, block.Errorf(fmt.Sprintf("pool[%d].%s", i, key), "%v", err)
 		}
+
 		for j, earlier := range out {
 			if earlier.exits().Overlaps(r.exits()) {
-				return nil, block.Errorf(fmt.Sprintf("pool[%d]", i), "exit %s is already used by pool[%d]", text(r.exits()), j)
+				return nil, block.Errorf(fmt.Sprintf("pool[%d]", i), "exit %s is already used by pool[%d]",
+					text(r.exits()), j)
 			}
 		}
 		out = append(out, r)
@@ -52,10 +57,12 @@ func parseEntry(e PoolEntry) (r slotRange, key string, err error) {
 		}
 		return slotRange{network: network}, "listen", checkNetwork(network)
 	}
+
 	listen, err := hostAddress(e.Listen)
 	if err != nil {
 		return r, "listen", err
 	}
+
 	s := slot{listen: listen, exit: listen}
 	if e.Exit != "" {
 		if s.exit, err = hostAddress(e.Exit); err != nil {
@@ -69,6 +76,7 @@ func checkNetwork(n netip.Prefix) error {
 	if err := canonical(n); err != nil {
 		return err
 	}
+
 	for _, other := range unusable {
 		if n.Overlaps(other) {
 			return fmt.Errorf("%q: the network overlaps %s, which has no usable host addresses", n, text(other))
@@ -77,8 +85,8 @@ func checkNetwork(n netip.Prefix) error {
 	return nil
 }
 
-// canonical rejects networks that egress-proxy would reject in its flags, and notations that are easy to misread: IPv4-mapped IPv6,
-// and a prefix with host bits set.
+// canonical rejects networks that egress-proxy would reject in its flags, and notations that are
+// easy to misread: IPv4-mapped IPv6, and a prefix with host bits set.
 func canonical(n netip.Prefix) error {
 	switch {
 	case !n.IsValid():
@@ -96,6 +104,7 @@ func hostAddress(s string) (netip.Addr, error) {
 	if err != nil || a.Zone() != "" {
 		return a, fmt.Errorf("%q: want an IP address", s)
 	}
+
 	a = a.Unmap()
 	if a.IsUnspecified() || a.IsMulticast() || linkLocal6.Contains(a) {
 		return a, fmt.Errorf("%q: want a unicast host address that is not IPv6 link-local", s)

@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// pretend makes the test binary act as a faulty proxy if it was started under the name hangs, dies or chatters.
+// pretend makes the test binary act as a faulty proxy if it was started under the name hangs, dies
+// or chatters.
 func pretend(name string) {
 	switch name {
 	case "hangs":
@@ -33,6 +34,7 @@ func pretend(name string) {
 	default:
 		return
 	}
+
 	forever := make(chan os.Signal, 1)
 	signal.Notify(forever, syscall.SIGUSR1)
 	<-forever
@@ -52,6 +54,7 @@ func TestAProcessThatDoesNotComeUpLeavesNothing(t *testing.T) {
 			if name == "hangs" { // The other cases keep the longer timeout, because their processes need time to start.
 				w.window.CallTimeout = 2 * time.Second
 			}
+
 			p := w.provider()
 			began := time.Now()
 			req := w.request()
@@ -66,7 +69,8 @@ func TestAProcessThatDoesNotComeUpLeavesNothing(t *testing.T) {
 	}
 }
 
-// pretends makes the provider run the test binary instead of egress-proxy, under a name that selects a fault in pretend.
+// pretends makes the provider run the test binary instead of egress-proxy, under a name that
+// selects a fault in pretend.
 func (w *world) pretends(name string) {
 	w.t.Helper()
 	self, err := os.Executable()
@@ -83,6 +87,7 @@ func TestACreateEndsWithItsWindow(t *testing.T) {
 	req := w.request()
 	ref := w.ref(req, 1)
 	ref.RequestedAt = ref.RequestedAt.Add(-4900 * time.Millisecond) // This leaves 100 ms of the 5 s call timeout.
+
 	began := time.Now()
 	expectClass(t, p.Create(context.Background(), req, ref), provider.ErrTransient)
 	timing.AtMost(t, "local_create_at_end_of_window", time.Since(began), 4*time.Second)

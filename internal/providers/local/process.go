@@ -16,11 +16,12 @@ import (
 	"syscall"
 )
 
-// maxReport is the maximum number of bytes to read from the pipe on which a process reports the result of its startup.
+// maxReport is the maximum number of bytes to read from the pipe on which a process reports the
+// result of its startup.
 const maxReport = 1024
 
-// start runs the proxy process of r and waits until it listens and has locked its state file. If the process is not ready before
-// ctx ends, start kills it.
+// start runs the proxy process of r and waits until it listens and has locked its state file. If
+// the process is not ready before ctx ends, start kills it.
 func (p *Provider) start(ctx context.Context, r record) error {
 	log, err := p.folder.OpenFile(r.Name+logSuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -83,11 +84,12 @@ func (p *Provider) arguments(r record) []string {
 	return args
 }
 
-// waitReady reads the line in which the process reports "ready" or a startup error. It returns io.EOF if the process closes the
-// pipe without writing anything.
+// waitReady reads the line in which the process reports "ready" or a startup error. It returns
+// io.EOF if the process closes the pipe without writing anything.
 func waitReady(ctx context.Context, ready *os.File) error {
 	stop := context.AfterFunc(ctx, func() { _ = ready.Close() })
 	defer stop()
+
 	line, err := bufio.NewReader(io.LimitReader(ready, maxReport)).ReadString('\n')
 	line = strings.TrimSpace(line)
 	switch {

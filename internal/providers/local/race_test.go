@@ -17,6 +17,7 @@ func TestTwoOperatorsNeverShareASlot(t *testing.T) {
 	const slots, each = 9, 6
 	w := newWorld(providertest.Go(t))
 	w.shrink(slots)
+
 	var jobs [2]job
 	for i := range jobs {
 		jobs[i].Do = "create"
@@ -26,6 +27,7 @@ func TestTwoOperatorsNeverShareASlot(t *testing.T) {
 			jobs[i].Refs = append(jobs[i].Refs, w.ref(req, 1))
 		}
 	}
+
 	first, second := w.start(jobs[0]), w.start(jobs[1])
 	first.begin()
 	second.begin()
@@ -42,9 +44,11 @@ func TestTwoOperatorsNeverShareASlot(t *testing.T) {
 			}
 		}
 	}
+
 	if created != slots || full != 2*each-slots {
 		t.Errorf("%d were created and %d refused, want %d and %d", created, full, slots, 2*each-slots)
 	}
+
 	p := w.provider()
 	listing, err := p.ListByTag(context.Background())
 	must(t, err)
@@ -59,6 +63,7 @@ func TestTwoOperatorsNeverShareASlot(t *testing.T) {
 		ref := provider.Ref{ID: inst.ID, UID: inst.Marks.UID, Attempt: inst.Marks.Attempt, Identity: inst.Identity}
 		w.deleted(p, ref)
 	}
+
 	if len(listing.Instances) != slots {
 		t.Errorf("%d are listed, want %d", len(listing.Instances), slots)
 	}
@@ -76,6 +81,7 @@ func TestCreateRacingDelete(t *testing.T) {
 		if attempt%2 == 0 {
 			must(t, a.Create(context.Background(), req, ref)) // In half of the rounds there is an instance to delete.
 		}
+
 		var wg sync.WaitGroup
 		for _, call := range []func() error{
 			func() error { return a.Create(context.Background(), req, ref) },
@@ -90,10 +96,12 @@ func TestCreateRacingDelete(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		if n := len(w.processes()[req.Name]); n > 1 {
 			t.Fatalf("attempt %d has %d processes", attempt, n)
 		}
+
 		switch inst, err := a.Get(context.Background(), w.old(ref)); {
 		case provider.Class(err) == provider.ErrNotFound:
 			w.nothingLeft(fmt.Sprintf("attempt %d is absent, but", attempt))

@@ -24,8 +24,8 @@ const (
 	tlsSuffix                                      = ".pem"
 )
 
-// record is the content of an instance's state file. It contains no secrets. The file is never rewritten, because the proxy process
-// holds a lock on it.
+// record is the content of an instance's state file. It contains no secrets. The file is never
+// rewritten, because the proxy process holds a lock on it.
 type record struct {
 	Version int    `json:"version"`
 	Host    string `json:"host"`
@@ -49,8 +49,8 @@ func (r record) valid(host, name string) bool {
 		r.Port >= 1 && r.Port <= 65535 && r.Listen.IsValid() && r.Exit.IsValid()
 }
 
-// openRecord opens the state file of the named instance for reading. The error matches fs.ErrNotExist if the file is missing, and
-// errForeignFile if it is not a regular file.
+// openRecord opens the state file of the named instance for reading. The error matches
+// fs.ErrNotExist if the file is missing, and errForeignFile if it is not a regular file.
 func (p *Provider) openRecord(name string) (*os.File, error) {
 	file := name + recordSuffix
 	if info, err := p.folder.Lstat(file); err != nil {
@@ -62,17 +62,20 @@ func (p *Provider) openRecord(name string) (*os.File, error) {
 	return p.folder.OpenFile(file, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 
-// read parses the state file of the named instance. The error matches errForeignFile if the content is invalid.
+// read parses the state file of the named instance. The error matches errForeignFile if the content
+// is invalid.
 func (p *Provider) read(name string) (record, error) {
 	f, err := p.openRecord(name)
 	if err != nil {
 		return record{}, err
 	}
 	defer f.Close() //nolint:errcheck // the file is only read
+
 	data, err := readBounded(f, maxRecord)
 	if err != nil {
 		return record{}, err
 	}
+
 	var r record
 	if len(data) > maxRecord || json.Unmarshal(data, &r) != nil || !r.valid(p.host, name) {
 		return record{}, fmt.Errorf("%s: %w", name+recordSuffix, errForeignFile)
@@ -86,10 +89,12 @@ func (p *Provider) write(r record) error {
 	if err != nil {
 		return err
 	}
+
 	tmp, err := p.writeTemp(r.Name+recordSuffix, append(data, '\n'))
 	if err != nil {
 		return err
 	}
+
 	// Use a hard link, which fails if the file already exists. A rename would silently replace the file.
 	if err := p.folder.Link(tmp, r.Name+recordSuffix); err != nil {
 		_ = p.folder.Remove(tmp)
@@ -122,7 +127,8 @@ func (p *Provider) replaceFile(file, content string) error {
 	return p.sync()
 }
 
-// remove deletes all files of the instance. The state file goes last, so that the instance stays visible while any of its files remain.
+// remove deletes all files of the instance. The state file goes last, so that the instance stays
+// visible while any of its files remain.
 func (p *Provider) remove(name string) error {
 	for _, suffix := range []string{authSuffix, tlsSuffix, logSuffix, recordSuffix} {
 		p.step("remove" + suffix)
@@ -133,19 +139,21 @@ func (p *Provider) remove(name string) error {
 	return p.sync()
 }
 
-// all returns every valid state file of this host. It includes those of other installations, because their instances also occupy
-// addresses of the pool.
+// all returns every valid state file of this host. It includes those of other installations,
+// because their instances also occupy addresses of the pool.
 func (p *Provider) all() ([]record, error) {
 	names, err := p.entries()
 	if err != nil {
 		return nil, err
 	}
+
 	var out []record
 	for _, file := range names {
 		name, ok := strings.CutSuffix(file, recordSuffix)
 		if !ok || !instanceName.MatchString(name) {
 			continue
 		}
+
 		switch r, err := p.read(name); {
 		case err == nil:
 			out = append(out, r)

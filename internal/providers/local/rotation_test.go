@@ -13,8 +13,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
-// replacements creates three instances in a pool of five addresses and replaces them in a fixed order. It calls next to get the
-// provider for each call, and returns the last byte of each replacement's exit address.
+// replacements creates three instances in a pool of five addresses and replaces them in a fixed
+// order. It calls next to get the provider for each call, and returns the last byte of each
+// replacement's exit address.
 func (w *world) replacements(next func() *local.Provider) (exits []string) {
 	w.t.Helper()
 	first, _ := w.created(next(), w.request())
@@ -33,7 +34,8 @@ func (w *world) replacements(next func() *local.Provider) (exits []string) {
 	return exits
 }
 
-// Unused slots come first. Slot 1 was taken before slot 3 but released after it, and slot 2 stays in use.
+// Unused slots come first. Slot 1 was taken before slot 3 but released after it, and slot 2 stays
+// in use.
 var leastRecentlyUsed = []string{"4", "5", "3", "1", "4"}
 
 func TestCreate_TakesTheLeastRecentlyUsedSlot(t *testing.T) {
@@ -51,6 +53,7 @@ func TestCreate_RemembersUsedSlotsAcrossRestarts(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	w.shrink(5)
 	w.provider() // creates the state directory
+
 	// The content is damaged on purpose: it must be ignored and overwritten.
 	if err := unix.Setxattr(w.dir, "user.egress-proxies.exits", []byte("\xff not an address"), 0); err != nil {
 		t.Skipf("the file system has no extended attributes: %v", err)

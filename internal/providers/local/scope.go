@@ -10,5 +10,6 @@ func (p *Provider) InScope(id string) error {
 	return err
 }
 
-// Sites returns the state directory, because the host name in an instance ID does not say where the state files are kept.
+// Sites returns the state directory, because the host name in an instance ID does not say where the
+// state files are kept.
 func (p *Provider) Sites(string) []string { return []string{p.dir} }

@@ -44,17 +44,21 @@ func TestFreeLooksThroughABoundedPart(t *testing.T) {
 	for a := netip.MustParseAddr("2001:db8::1"); len(taken) < maxPoolAddresses-1; a = a.Next() {
 		taken = append(taken, record{Listen: a, Exit: a, Port: 3128})
 	}
+
 	s, err := free(pool, taken, nil, 3128, fine)
 	if err != nil || s.listen != netip.MustParseAddr("2001:db8::1:0") {
 		t.Errorf("the last one = %v, %v", s, err)
 	}
+
 	taken = append(taken, record{Listen: s.listen, Exit: s.exit, Port: 3128})
 	if _, err := free(pool, taken, nil, 3128, fine); classOf(err) != provider.ErrQuotaExceeded {
 		t.Errorf("one more = %v, want ErrQuotaExceeded", err)
 	}
+
 	tried := 0
 	_, err = free(pool, nil, nil, 3128, func(slot) error { tried++; return fmt.Errorf("number %d: not here", tried) })
-	if classOf(err) != provider.ErrTransient || tried != maxUnusable || !strings.Contains(err.Error(), "number 1: not here") {
+	if classOf(err) != provider.ErrTransient || tried != maxUnusable ||
+		!strings.Contains(err.Error(), "number 1: not here") {
 		t.Errorf("after %d tries: %v", tried, err)
 	}
 }
@@ -74,7 +78,9 @@ func TestFreeTakesTheFirstThatCanBeUsed(t *testing.T) {
 
 func TestAForbiddenPortIsTheProxysAffair(t *testing.T) {
 	pool := []slotRange{{network: netip.MustParsePrefix("192.0.2.0/29")}}
-	_, err := free(pool, nil, nil, 80, func(slot) error { return &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", unix.EACCES)} })
+	_, err := free(pool, nil, nil, 80, func(slot) error {
+		return &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", unix.EACCES)}
+	})
 	if classOf(err) != provider.ErrPermanent {
 		t.Errorf("%v is %v, want ErrPermanent: ErrDenied would stop the provider for everybody", err, classOf(err))
 	}
@@ -99,17 +105,20 @@ func TestHistory_StoresTheNewestExitsWhenNotAllFit(t *testing.T) {
 	if err := unix.Setxattr(dir, historyAttribute, []byte(" "), 0); err != nil {
 		t.Skipf("the file system has no extended attributes: %v", err)
 	}
+
 	folder, err := os.OpenRoot(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer folder.Close()
+
 	var before, after history
 	exit := netip.MustParseAddr("2001:db8:1111:2222:3333:4444:5555:6666")
 	for range 100 {
 		exit = exit.Next()
 		before.use(folder, exit)
 	}
+
 	if n := len(before.order(folder)); n != 100 {
 		t.Errorf("memory holds %d exits, want 100", n)
 	}

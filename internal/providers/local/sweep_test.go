@@ -21,12 +21,14 @@ func TestLeftoversOfCrashesAreSwept(t *testing.T) {
 	plant := func() {
 		t.Helper()
 		for _, path := range append([]string{
-			w.file(kept.ID, ".json.tmp"), w.file(kept.ID, ".auth.tmp"), w.file(gone.ID, ".json.tmp"), w.file(gone.ID, ".auth"),
+			w.file(kept.ID, ".json.tmp"), w.file(kept.ID, ".auth.tmp"),
+			w.file(gone.ID, ".json.tmp"), w.file(gone.ID, ".auth"),
 			w.file(gone.ID, ".log"),
 		}, others...) {
 			must(t, os.WriteFile(path, nil, 0o600))
 		}
 	}
+
 	check := func(by string) {
 		t.Helper()
 		var files []string
@@ -35,11 +37,14 @@ func TestLeftoversOfCrashesAreSwept(t *testing.T) {
 				files = append(files, line)
 			}
 		}
-		// Only the running instance's state file and log may remain, plus the files that do not belong to the provider.
+
+		// Only the running instance's state file and log may remain, plus the files that do not
+		// belong to the provider.
 		if len(files) != 2+len(others) {
 			t.Errorf("after %s there are %v", by, files)
 		}
 	}
+
 	plant()
 	must(t, p.Delete(context.Background(), gone))
 	check("a Delete of what is absent")
@@ -51,6 +56,7 @@ func TestLeftoversOfCrashesAreSwept(t *testing.T) {
 	for _, path := range others {
 		must(t, os.Remove(path))
 	}
+
 	w.deleted(p, kept)
 	w.nothingLeft("in the end")
 }

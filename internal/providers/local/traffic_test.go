@@ -21,18 +21,23 @@ func through(addr, url string, creds *provider.Credentials) (status int, body st
 		return 0, "", err
 	}
 	defer c.Close()
+
 	_ = c.SetDeadline(time.Now().Add(patience))
 	req, err := http.NewRequest(http.MethodGet, url, nil)
 	if err != nil {
 		return 0, "", err
 	}
+
 	if creds != nil {
-		req.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(creds.Username+":"+creds.Password)))
+		req.Header.Set("Proxy-Authorization",
+			"Basic "+base64.StdEncoding.EncodeToString([]byte(creds.Username+":"+creds.Password)))
 	}
+
 	req.Close = true
 	if err := req.WriteProxy(c); err != nil {
 		return 0, "", err
 	}
+
 	resp, err := http.ReadResponse(bufio.NewReader(c), req)
 	if err != nil {
 		return 0, "", err
@@ -46,7 +51,8 @@ func address(inst *provider.Instance) string {
 	return net.JoinHostPort(inst.IP, strconv.Itoa(int(inst.Port)))
 }
 
-// acceptedRevision sends requests to the proxy process to find out which revision of the suite's credentials it accepts.
+// acceptedRevision sends requests to the proxy process to find out which revision of the suite's
+// credentials it accepts.
 func (w *world) acceptedRevision(id string) string {
 	w.t.Helper()
 	r := w.record(id)

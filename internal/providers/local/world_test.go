@@ -56,6 +56,7 @@ func newWorld(t providertest.T) *world {
 	c := clocktesting.NewFakePassiveClock(time.Date(2024, 5, 1, 12, 0, 0, 0, time.UTC))
 	w := &world{t: t, dir: filepath.Join(dir, "state"), binary: binary, clock: c}
 	w.window = provider.Window{Clock: c, CallTimeout: 30 * time.Second, Skew: 5 * time.Second}
+
 	block := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
 	w.pool = "[{listen: " + block + ".0/27}]"
 	w.port = int32(ports.Reserve(t))
@@ -80,6 +81,7 @@ func open(config, name string, o provider.Owner, window provider.Window) (*local
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := local.New(context.Background(), provider.Options{Name: name, Block: block, Owner: o, Window: window})
 	if err != nil {
 		return nil, err
@@ -110,10 +112,14 @@ func (w *world) request() provider.CreateRequest {
 }
 
 func (w *world) ref(req provider.CreateRequest, attempt int64) provider.Ref {
-	return provider.Ref{ID: "hosts/" + host + "/processes/" + req.Name, UID: req.UID, Attempt: attempt, RequestedAt: w.clock.Now()}
+	return provider.Ref{
+		ID: "hosts/" + host + "/processes/" + req.Name, UID: req.UID,
+		Attempt: attempt, RequestedAt: w.clock.Now(),
+	}
 }
 
-// old backdates ref, so that no Create for it can still be pending and a missing instance counts as gone.
+// old backdates ref, so that no Create for it can still be pending and a missing instance counts as
+// gone.
 func (w *world) old(ref provider.Ref) provider.Ref {
 	ref.RequestedAt = w.clock.Now().Add(-time.Minute)
 	return ref

@@ -31,19 +31,23 @@ var (
 type Options struct {
 	// Host is the name of the hypervisor in logs and trace spans.
 	Host string
-	// Prefix is the name prefix of all volumes, "epx-base-" by default. Caches with the same prefix share their images.
+	// Prefix is the name prefix of all volumes, "epx-base-" by default. Caches with the same prefix
+	// share their images.
 	Prefix string
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
-	// HTTPClient downloads the images. The cache uses a copy and ignores the client's redirect policy and Timeout. The default client
-	// takes its proxy settings from the environment and uses only HTTP/1.1, because with HTTP/2 each download may buffer up to 4 MiB.
+	// HTTPClient downloads the images. The cache uses a copy and ignores the client's redirect
+	// policy and Timeout. The default client takes its proxy settings from the environment and uses
+	// only HTTP/1.1, because with HTTP/2 each download may buffer up to 4 MiB.
 	HTTPClient *http.Client
-	// Open connects to the storage pool for one download, which closes the connection when it ends. Open blocks until it is connected
-	// or ctx ends. Its errors are classified in the same way as the errors of a Store.
+	// Open connects to the storage pool for one download, which closes the connection when it ends.
+	// Open blocks until it is connected or ctx ends. Its errors are classified in the same way as
+	// the errors of a Store.
 	Open func(ctx context.Context) (Store, io.Closer, error)
 	// MaxLength is the size of the largest file that may be downloaded, in bytes. The default is 64 GiB.
 	MaxLength int64
-	// Slots is an optional semaphore that limits concurrent downloads to its capacity. Several caches may share it.
+	// Slots is an optional semaphore that limits concurrent downloads to its capacity. Several
+	// caches may share it.
 	Slots chan struct{}
 }
 
@@ -82,8 +86,8 @@ type verified struct {
 	size int64 // the image's virtual size in bytes
 }
 
-// attempt is the key under which download failures are recorded. It includes the URL, because another URL for the same image may
-// work.
+// attempt is the key under which download failures are recorded. It includes the URL, because
+// another URL for the same image may work.
 type attempt struct {
 	target
 	url string
@@ -106,6 +110,7 @@ func New(opts Options) *Cache {
 	if opts.MaxLength <= 0 {
 		opts.MaxLength = defaultMaxLength
 	}
+
 	opts.MaxLength = min(opts.MaxLength, largestLength)
 	return &Cache{
 		opts: opts, names: newNames(opts.Prefix), client: newClient(opts.HTTPClient),
@@ -113,13 +118,14 @@ func New(opts Options) *Cache {
 	}
 }
 
-// Find looks for the image in the pool without changing anything. It blocks while the store lists its volumes. It returns the store's
-// errors, or a *Failure if the checksum or format in img is invalid.
+// Find looks for the image in the pool without changing anything. It blocks while the store lists its
+// volumes. It returns the store's errors, or a *Failure if the checksum or format in img is invalid.
 func (c *Cache) Find(ctx context.Context, store Store, img Image) (Base, bool, error) {
 	t, f := img.target()
 	if f != nil {
 		return Base{}, false, f
 	}
+
 	volumes, err := store.Volumes(ctx, c.names.marks(t))
 	if err != nil {
 		return Base{}, false, err
@@ -128,20 +134,22 @@ func (c *Cache) Find(ctx context.Context, store Store, img Image) (Base, bool, e
 	return base, ok, nil
 }
 
-// lookAgain is how often a caller is told to check the pool while a download is running, because another process may have published
-// the image in the meantime.
+// lookAgain is how often a caller is told to check the pool while a download is running, because
+// another process may have published the image in the meantime.
 const lookAgain = 10 * time.Second
 
-// Running returns the progress of this process's download of the image, so that the many callers who wait for it need not query the
-// pool. It returns nil if no download is running. Every 10 s it also returns nil to one caller, who then checks the pool again.
-// Running does not block.
+// Running returns the progress of this process's download of the image, so that the many callers
+// who wait for it need not query the pool. It returns nil if no download is running. Every 10 s it
+// also returns nil to one caller, who then checks the pool again. Running does not block.
 func (c *Cache) Running(img Image) *Progress {
 	t, f := img.target()
 	if f != nil {
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if e := c.entries[t]; e != nil && e.running != nil {
 		now := c.opts.Clock.Now()
 		if now.Sub(e.running.looked) >= lookAgain {
@@ -153,29 +161,36 @@ func (c *Cache) Running(img Image) *Progress {
 	return nil
 }
 
-// Prepare starts a background download of an image that Find did not find, unless a download is running or has failed recently. It
-// never blocks and always returns an error: a *Progress while the download runs, or a *Failure until the next retry is due. A
-// download that finds the image already in the pool ends immediately.
+// Prepare starts a background download of an image that Find did not find, unless a download is
+// running or has failed recently. It never blocks and always returns an error: a *Progress while
+// the download runs, or a *Failure until the next retry is due. A download that finds the image
+// already in the pool ends immediately.
 //
-// The download takes its logger from ctx and links its trace to the span in ctx, but is not cancelled when ctx ends.
+// The download takes its logger from ctx and links its trace to the span in ctx, but is not
+// cancelled when ctx ends.
 func (c *Cache) Prepare(ctx context.Context, img Image) error {
 	t, f := img.target()
 	if f != nil {
 		return f
 	}
+
 	u, f := img.location()
 	if f != nil {
 		return f
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.closed {
 		return fail(provider.ErrTransient, "the provider is closed").of(img)
 	}
+
 	e := c.entry(t)
 	if e.running != nil {
 		return &Progress{Image: img.Name, Percent: e.running.source.Load().percent()}
 	}
+
 	if last := c.failures[attempt{t, img.URL}]; last != nil {
 		if left := last.until.Sub(c.opts.Clock.Now()); left > 0 {
 			now := last.what.of(img)
@@ -183,6 +198,7 @@ func (c *Cache) Prepare(ctx context.Context, img Image) error {
 			return now
 		}
 	}
+
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	e.running = &run{url: img.URL, cancel: cancel, looked: c.opts.Clock.Now()}
 	d := &download{cache: c, image: img, url: u, target: t, run: e.running, debris: e.debris, verified: e.verified}
@@ -205,10 +221,12 @@ func (c *Cache) entry(t target) *entry {
 	return e
 }
 
-// ended records the result of a finished download: the volumes that it left behind and, after a failure, the time of the next retry.
+// ended records the result of a finished download: the volumes that it left behind and, after a
+// failure, the time of the next retry.
 func (c *Cache) ended(d *download, err *Failure, cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	e := c.entry(d.target)
 	e.running, e.debris, e.verified = nil, d.debris, d.verified
 	key := attempt{d.target, d.image.URL}
@@ -228,18 +246,20 @@ func (c *Cache) ended(d *download, err *Failure, cause error) {
 		last.count++
 		last.what, last.until = err, c.opts.Clock.Now().Add(err.backoff(last.count))
 	}
+
 	if len(e.debris) == 0 && e.verified == nil {
 		delete(c.entries, d.target)
 	}
 }
 
-// Drop cancels a running download of the image from img.URL and forgets earlier failures of that URL. It leaves published images in
-// the pool and does not wait for the download to end.
+// Drop cancels a running download of the image from img.URL and forgets earlier failures of that
+// URL. It leaves published images in the pool and does not wait for the download to end.
 func (c *Cache) Drop(img Image) {
 	t, f := img.target()
 	if f != nil {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.failures, attempt{t, img.URL})
@@ -248,8 +268,8 @@ func (c *Cache) Drop(img Image) {
 	}
 }
 
-// Close cancels all downloads and waits, for up to about 15 seconds, until they have deleted their unfinished volumes. It may be
-// called more than once. Find still works afterwards.
+// Close cancels all downloads and waits, for up to about 15 seconds, until they have deleted their
+// unfinished volumes. It may be called more than once. Find still works afterwards.
 func (c *Cache) Close() {
 	c.mu.Lock()
 	c.closed = true

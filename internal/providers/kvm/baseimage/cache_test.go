@@ -35,6 +35,7 @@ func TestAnImageIsDownloadedOnce(t *testing.T) {
 			if _, ok := r.find(); ok {
 				t.Fatal("it is there before")
 			}
+
 			r.download()
 			base := r.found()
 			want := int64(virtual)
@@ -44,15 +45,19 @@ func TestAnImageIsDownloadedOnce(t *testing.T) {
 			if base.Format != r.image.Format || base.VirtualSize != want {
 				t.Errorf("%+v, want %d bytes", base, want)
 			}
+
 			data, marker := r.pool.volumes[base.Volume], r.pool.volumes[base.Volume+ready]
-			if n := int64(len(r.data)); data.capacity != n || data.allocation != n || marker.capacity != want || marker.allocation != 0 {
+			if n := int64(len(r.data)); data.capacity != n || data.allocation != n ||
+				marker.capacity != want || marker.allocation != 0 {
 				t.Errorf("data %d/%d, marker %d/%d", data.capacity, data.allocation, marker.capacity, marker.allocation)
 			}
+
 			// Another process finds the published image and does not download it again.
 			r.cache = r.process(r.pool)
 			if other := r.found(); other != base {
 				t.Errorf("then it is %+v", other)
 			}
+
 			r.download()
 			if got := r.hits.Load(); got != 1 || len(r.pool.names()) != 2 {
 				t.Errorf("%d downloads, volumes %q", got, r.pool.names())
@@ -68,6 +73,7 @@ func TestManyWaitForOneDownload(t *testing.T) {
 		<-gate
 		r.serve(w, r.data)
 	})
+
 	var wg sync.WaitGroup
 	for range 50 {
 		wg.Go(func() {
@@ -80,6 +86,7 @@ func TestManyWaitForOneDownload(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	close(gate)
 	r.cache.Wait()
@@ -103,6 +110,7 @@ func TestProgress(t *testing.T) {
 	r.data = make([]byte, 1000448)
 	r.image.Format, r.image.SHA256 = baseimage.Raw, sum(r.data)
 	r.prepare()
+
 	sent := int64(0)
 	for _, tc := range []struct {
 		n, percent int
@@ -113,10 +121,13 @@ func TestProgress(t *testing.T) {
 		eventually.True(t, "the bytes", func() bool { return r.cache.Received(r.image) == sent })
 		err := r.cache.Prepare(t.Context(), r.image)
 		p, ok := errors.AsType[*baseimage.Progress](err)
-		if !ok || p.Percent != tc.percent || err.Error() != `image "debian" is being downloaded, `+tc.says+" so far" || !errors.Is(err, provider.ErrTransient) {
+		if !ok || p.Percent != tc.percent ||
+			err.Error() != `image "debian" is being downloaded, `+tc.says+" so far" ||
+			!errors.Is(err, provider.ErrTransient) {
 			t.Errorf("after %d bytes: %v", sent, err)
 		}
 	}
+
 	gate <- 1
 	close(gate)
 	r.cache.Wait()
@@ -143,8 +154,14 @@ func TestWhatCounts(t *testing.T) {
 		{"the first with a marker", []string{a, b, b + ready}, b},
 		{"the first with data", []string{a + ready, b, b + ready}, b},
 		{"the earlier start", []string{a, a + ready, c, c + ready}, c},
-		{"another checksum", []string{strings.Replace(a, r.image.SHA256, sum(nil), 1), strings.Replace(a+ready, r.image.SHA256, sum(nil), 1)}, ""},
-		{"another format", []string{strings.Replace(a, "qcow2", "raw", 1), strings.Replace(a+ready, "qcow2", "raw", 1)}, ""},
+		{"another checksum", []string{
+			strings.Replace(a, r.image.SHA256, sum(nil), 1),
+			strings.Replace(a+ready, r.image.SHA256, sum(nil), 1),
+		}, ""},
+		{
+			"another format",
+			[]string{strings.Replace(a, "qcow2", "raw", 1), strings.Replace(a+ready, "qcow2", "raw", 1)}, "",
+		},
 		{"another prefix", []string{"x" + a, "x" + a + ready}, ""},
 		{"almost", []string{a + "x", a + "x" + ready}, ""},
 	} {
@@ -153,12 +170,15 @@ func TestWhatCounts(t *testing.T) {
 			for i, name := range tc.volumes {
 				r.pool.put(name, int64(i+7))
 			}
+
 			base, ok := r.find()
-			if base.Volume != tc.want || ok != (tc.want != "") || ok && base.VirtualSize != r.pool.volumes[tc.want+ready].capacity {
+			if base.Volume != tc.want || ok != (tc.want != "") ||
+				ok && base.VirtualSize != r.pool.volumes[tc.want+ready].capacity {
 				t.Errorf("%+v, want %q", base, tc.want)
 			}
 		})
 	}
+
 	r.pool = newPool(t)
 	r.pool.put(a, 5)
 	r.pool.put(a+ready, 0)
@@ -178,18 +198,24 @@ func TestImagesThatCannotBe(t *testing.T) {
 		set(&img)
 		_, _, err := r.cache.Find(t.Context(), r.pool, img)
 		for _, err := range []error{err, r.cache.Prepare(t.Context(), img)} {
-			if !errors.Is(err, provider.ErrPermanent) || !strings.Contains(err.Error(), reason) || !strings.Contains(err.Error(), `"debian"`) {
+			if !errors.Is(err, provider.ErrPermanent) || !strings.Contains(err.Error(), reason) ||
+				!strings.Contains(err.Error(), `"debian"`) {
 				t.Errorf("%v, want %s", err, reason)
 			}
 		}
 	}
-	for _, url := range []string{"", "/x", "file:///etc/passwd", "ftp://host/x", "http://user:secret/x@host/", "http://h/%zz?secret"} {
+
+	for _, url := range []string{
+		"", "/x", "file:///etc/passwd", "ftp://host/x", "http://user:secret/x@host/", "http://h/%zz?secret",
+	} {
 		img := good
 		img.URL = url
-		if err := r.cache.Prepare(t.Context(), img); !errors.Is(err, provider.ErrPermanent) || strings.Contains(err.Error(), "secret") {
+		if err := r.cache.Prepare(t.Context(), img); !errors.Is(err, provider.ErrPermanent) ||
+			strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", url, err)
 		}
 	}
+
 	if r.pool.count("volumes") > 2 {
 		t.Error("the pool was asked")
 	}
@@ -203,7 +229,8 @@ func TestErrorsOfFindAreTheStores(t *testing.T) {
 	}
 }
 
-// The same checksum with another format is a different image, because a file verified as qcow2 has not been verified as raw.
+// The same checksum with another format is a different image, because a file verified as qcow2 has
+// not been verified as raw.
 func TestAFormatBelongsToTheImage(t *testing.T) {
 	r := newRig(t, nil)
 	r.download()
@@ -220,6 +247,7 @@ func TestSlotsAreShared(t *testing.T) {
 		<-gate
 		r.serve(w, r.data)
 	})
+
 	slots := make(chan struct{}, 1)
 	shared := func(o *baseimage.Options) { o.Slots = slots }
 	second := newPool(t)
@@ -227,18 +255,24 @@ func TestSlotsAreShared(t *testing.T) {
 	for _, c := range caches {
 		_ = c.Prepare(t.Context(), r.image)
 	}
+
 	eventually.True(t, "one download", func() bool { return r.hits.Load() == 1 })
-	eventually.True(t, "both looked for the image", func() bool { return r.pool.count("volumes") == 1 && second.count("volumes") == 1 })
+	eventually.True(t, "both looked for the image", func() bool {
+		return r.pool.count("volumes") == 1 && second.count("volumes") == 1
+	})
 	if r.hits.Load() != 1 {
 		t.Error("both run")
 	}
+
 	close(gate)
 	for _, c := range caches {
 		c.Wait()
 	}
+
 	if len(r.pool.names()) != 2 || len(second.names()) != 2 || len(slots) != 0 {
 		t.Errorf("%q, %q, %d slots in use", r.pool.names(), second.names(), len(slots))
 	}
+
 	// Close cancels a download that is waiting for a slot.
 	slots <- struct{}{}
 	third := newPool(t)
@@ -264,6 +298,7 @@ func TestAPoolThatHangsHoldsNoSlot(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	}
+
 	healthy := newPool(t)
 	first, second := r.process(r.pool, shared), r.process(healthy, shared)
 	_ = first.Prepare(t.Context(), r.image)
@@ -273,6 +308,7 @@ func TestAPoolThatHangsHoldsNoSlot(t *testing.T) {
 	if len(healthy.names()) != 2 {
 		t.Errorf("the other host has %q", healthy.names())
 	}
+
 	first.Close()
 	if len(slots) != 0 {
 		t.Errorf("%d slots are in use", len(slots))
@@ -294,9 +330,12 @@ func TestCloseDuringADownload(t *testing.T) {
 			}
 			<-q.Context().Done()
 		})
+
 		r.image.Format = baseimage.Raw
 		r.prepare()
-		eventually.True(t, "bytes in the pool", func() bool { return r.cache.Received(r.image) == 1<<18 && len(r.pool.names()) == 1 })
+		eventually.True(t, "bytes in the pool", func() bool {
+			return r.cache.Received(r.image) == 1<<18 && len(r.pool.names()) == 1
+		})
 		if closing {
 			r.cache.Close()
 			r.cache.Close()
@@ -305,13 +344,17 @@ func TestCloseDuringADownload(t *testing.T) {
 			other.URL += "x"
 			r.cache.Drop(other)
 			close(more)
-			eventually.True(t, "it to go on, since another URL was dropped", func() bool { return r.cache.Received(r.image) == 1<<19 })
+			eventually.True(t, "it to go on, since another URL was dropped", func() bool {
+				return r.cache.Received(r.image) == 1<<19
+			})
 			r.cache.Drop(r.image)
 			r.cache.Wait()
 		}
+
 		if left := r.pool.names(); len(left) > 0 {
 			t.Errorf("left: %q", left)
 		}
+
 		err := r.cache.Prepare(t.Context(), r.image)
 		if _, ok := errors.AsType[*baseimage.Progress](err); ok == closing {
 			t.Errorf("closed %v: %v", closing, err)
@@ -366,11 +409,13 @@ func TestPrepareNeverBlocks(t *testing.T) {
 		}
 		return ctx.Err()
 	}
+
 	eventually.Returns(t, "Prepare while the pool hangs", func() {
 		for range 3 {
 			r.prepare()
 		}
 	})
+
 	close(gate)
 	r.cache.Wait()
 	r.found()

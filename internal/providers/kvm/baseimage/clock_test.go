@@ -8,7 +8,8 @@ import (
 	testingclock "k8s.io/utils/clock/testing"
 )
 
-// handClock is a fake clock whose ticker ticks only in rig.step, so that a test knows when the watchdog has checked a download.
+// handClock is a fake clock whose ticker ticks only in rig.step, so that a test knows when the
+// watchdog has checked a download.
 type handClock struct {
 	*testingclock.FakeClock
 	latest atomic.Pointer[handTicker]
@@ -28,7 +29,8 @@ func (c *handClock) NewTicker(time.Duration) clock.Ticker {
 func (t *handTicker) C() <-chan time.Time { return t.ticks }
 func (t *handTicker) Stop()               { close(t.stopped) }
 
-// step advances the clock, lets the watchdog of the latest download run its check, and reports whether the watchdog has stopped.
+// step advances the clock, lets the watchdog of the latest download run its check, and reports
+// whether the watchdog has stopped.
 func (r *rig) step(d time.Duration) (ended bool) {
 	r.clock.Step(d)
 	t := r.clock.latest.Load()

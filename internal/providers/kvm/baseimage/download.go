@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// The timeouts for deleting the volume of an interrupted download: first on the download's own connection, then on a new connection.
+// The timeouts for deleting the volume of an interrupted download: first on the download's own
+// connection, then on a new connection.
 const (
 	removeSoon = 5 * time.Second
 	removeAnew = 10 * time.Second
@@ -32,12 +33,14 @@ type download struct {
 	watch  *watch
 	holds  bool // whether the download holds a slot of Options.Slots
 
-	// debris and verified are inherited from the previous attempt and passed on to the next attempt. See entry.
+	// debris and verified are inherited from the previous attempt and passed on to the next
+	// attempt. See entry.
 	debris   []string
 	verified *verified
 }
 
-// do downloads, verifies and publishes the image, unless it is already in the pool. It blocks until it succeeds, fails or ctx ends.
+// do downloads, verifies and publishes the image, unless it is already in the pool. It blocks until
+// it succeeds, fails or ctx ends.
 func (d *download) do(ctx context.Context) *Failure {
 	opts := []trace.SpanStartOption{trace.WithNewRoot(), trace.WithAttributes(
 		attribute.String("kvm.host", d.cache.opts.Host), attribute.String("kvm.image", d.image.Name))}
@@ -64,13 +67,14 @@ func (d *download) do(ctx context.Context) *Failure {
 	return failed
 }
 
-// take waits for a download slot, and give releases the slot if the download holds one. A download holds no slot while it connects to
-// the host or waits for the host to allocate the volume.
+// take waits for a download slot, and give releases the slot if the download holds one. A download
+// holds no slot while it connects to the host or waits for the host to allocate the volume.
 func (d *download) take(ctx context.Context) error {
 	slots := d.cache.opts.Slots
 	if slots == nil {
 		return nil
 	}
+
 	d.watch.enter(queueing)
 	select {
 	case slots <- struct{}{}:
@@ -107,6 +111,7 @@ func (d *download) connect(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = closer.Close() }() // no call is pending on the connection, so the error does not matter
+
 	d.watch.enter(listing)
 	volumes, err := store.Volumes(ctx, d.cache.names.marks(d.target))
 	if err != nil {
@@ -119,6 +124,7 @@ func (d *download) connect(ctx context.Context) error {
 	if v := d.verified; v != nil && has(volumes, v.name) && !d.late(v.name) {
 		return d.publish(ctx, store, v)
 	}
+
 	d.verified = nil
 	if err := d.sweep(ctx, store, volumes); err != nil {
 		return err
@@ -126,8 +132,8 @@ func (d *download) connect(ctx context.Context) error {
 	return d.transfer(ctx, store, volumes)
 }
 
-// sweep deletes the unfinished volumes of this checksum that no process is writing any more. It fails if too many unfinished volumes
-// remain.
+// sweep deletes the unfinished volumes of this checksum that no process is writing any more. It
+// fails if too many unfinished volumes remain.
 func (d *download) sweep(ctx context.Context, store Store, volumes []Volume) error {
 	left, now := 0, d.cache.opts.Clock.Now()
 	ours := d.debris
@@ -140,24 +146,29 @@ func (d *download) sweep(ctx context.Context, store Store, volumes []Volume) err
 				continue
 			}
 		}
+
 		if own {
 			d.debris = append(d.debris, name)
 		}
 		left++
 	}
+
 	if left >= Unfinished {
-		return fail(provider.ErrTransient, "the pool has %d unfinished copies of the image; each counts as abandoned %.0f hours after its start",
+		return fail(provider.ErrTransient,
+			"the pool has %d unfinished copies of the image; each counts as abandoned %.0f hours after its start",
 			left, Abandoned.Hours())
 	}
 	return nil
 }
 
-// transfer downloads the image into a new volume and publishes it. It deletes the volume if the upload or the verification fails.
+// transfer downloads the image into a new volume and publishes it. It deletes the volume if the
+// upload or the verification fails.
 func (d *download) transfer(ctx context.Context, store Store, volumes []Volume) error {
 	if err := d.take(ctx); err != nil {
 		return err
 	}
 	defer d.give()
+
 	d.watch.begin()
 	d.watch.enter(asking)
 	opts := d.cache.opts
@@ -166,16 +177,19 @@ func (d *download) transfer(ctx context.Context, store Store, volumes []Volume) 
 		return f
 	}
 	defer func() { _ = resp.Body.Close() }() // an error from closing the body does not affect the download
+
 	src := newSource(resp.Body, resp.ContentLength, d.watch)
 	d.run.source.Store(src)
 	head, err := src.peek(headSize)
 	if err != nil {
 		return err
 	}
+
 	size, f := virtualSize(d.target.format, head, src.length)
 	if f != nil {
 		return f
 	}
+
 	name := d.cache.names.new(d.target, d.watch.began, volumes)
 	if err := d.fill(ctx, store, name, src); err != nil {
 		d.remove(ctx, store, name)
@@ -184,10 +198,12 @@ func (d *download) transfer(ctx context.Context, store Store, volumes []Volume) 
 	return d.publish(ctx, store, &verified{name, size})
 }
 
-// fill creates the volume, uploads the image and verifies it. The whole volume is allocated first, so that a pool that is too small
-// fails immediately, before the VMs that write to the pool run out of space.
+// fill creates the volume, uploads the image and verifies it. The whole volume is allocated first,
+// so that a pool that is too small fails immediately, before the VMs that write to the pool run out
+// of space.
 func (d *download) fill(ctx context.Context, store Store, name string, src *source) error {
-	// Allocating the volume may take minutes or hang, so release the download slot for other downloads in the meantime.
+	// Allocating the volume may take minutes or hang, so release the download slot for other
+	// downloads in the meantime.
 	d.give()
 	d.watch.enter(creating)
 	if err := store.Create(ctx, name, src.length, src.length); err != nil {
@@ -196,6 +212,7 @@ func (d *download) fill(ctx context.Context, store Store, name string, src *sour
 	if err := d.take(ctx); err != nil {
 		return err
 	}
+
 	d.watch.enter(sending)
 	err := store.Upload(ctx, name, src, src.length)
 	if src.err != nil {

@@ -27,15 +27,18 @@ func (c *Cache) Received(img Image) int64 {
 	return -1
 }
 
-// Idle returns how long the running download has made no progress. It returns 0 before the server has responded.
+// Idle returns how long the running download has made no progress. It returns 0 before the server
+// has responded.
 func (c *Cache) Idle(img Image) time.Duration {
 	t, _ := img.target()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	running := c.entries[t].running
 	if running == nil || running.source.Load() == nil {
 		return 0
 	}
+
 	w := running.source.Load().watch
 	w.mu.Lock()
 	defer w.mu.Unlock()

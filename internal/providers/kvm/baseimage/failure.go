@@ -9,14 +9,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// The delay before a failed download is retried. It doubles after each failure. A permanent failure, which needs a manual fix, gets
-// maxBackoff immediately.
+// The delay before a failed download is retried. It doubles after each failure. A permanent
+// failure, which needs a manual fix, gets maxBackoff immediately.
 const (
 	firstBackoff = 30 * time.Second
 	maxBackoff   = 30 * time.Minute
 )
 
-// Progress is the error that reports that an image is still being downloaded. Its class is provider.ErrTransient.
+// Progress is the error that reports that an image is still being downloaded. Its class is
+// provider.ErrTransient.
 type Progress struct { //nolint:errname // it reports a download in progress, not a failure
 	// Image is the name of the image.
 	Image string
@@ -36,10 +37,11 @@ func (*Progress) Unwrap() error { return provider.ErrTransient }
 type Failure struct { //nolint:errname // it is named to match Progress
 	// Class is ErrTransient, ErrPermanent, ErrQuotaExceeded or ErrDenied of package provider.
 	Class error
-	// Message is safe to show to users. It is one line of at most 512 bytes, has no secrets, and is the same for the same failure.
+	// Message is safe to show to users. It is one line of at most 512 bytes, has no secrets, and is
+	// the same for the same failure.
 	Message string
-	// RetryAfter is the time until Prepare will retry the download. It is 0 if retrying cannot help, because the image's settings are
-	// invalid or the cache is closed.
+	// RetryAfter is the time until Prepare will retry the download. It is 0 if retrying cannot
+	// help, because the image's settings are invalid or the cache is closed.
 	RetryAfter time.Duration
 	// asked is the delay that the server requested in its Retry-After header.
 	asked time.Duration
@@ -48,7 +50,8 @@ type Failure struct { //nolint:errname // it is named to match Progress
 // Error returns the message.
 func (f *Failure) Error() string { return f.Message }
 
-// Unwrap makes the class visible to errors.Is. The underlying error is not exposed, because it may contain secrets.
+// Unwrap makes the class visible to errors.Is. The underlying error is not exposed, because it may
+// contain secrets.
 func (f *Failure) Unwrap() error { return f.Class }
 
 func fail(class error, format string, args ...any) *Failure {
@@ -67,6 +70,7 @@ func (n names) failed(err error) *Failure {
 	if f, ok := errors.AsType[*Failure](err); ok {
 		return f
 	}
+
 	class := provider.ErrTransient
 	for _, c := range []error{provider.ErrQuotaExceeded, provider.ErrDenied, provider.ErrPermanent} {
 		if errors.Is(err, c) {

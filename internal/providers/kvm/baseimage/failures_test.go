@@ -30,7 +30,11 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 			w.(http.Flusher).Flush()
 			_, _ = w.Write(r.data)
 		}, provider.ErrPermanent, "/debian.qcow2: the server sent no Content-Length"},
-		{"empty", func(_ *rig, w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "0") }, provider.ErrPermanent, "is empty"},
+		{
+			"empty",
+			func(_ *rig, w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "0") },
+			provider.ErrPermanent, "is empty",
+		},
 		{"too long", func(_ *rig, w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", strconv.Itoa(64<<30+1))
 			w.(http.Flusher).Flush()
@@ -77,8 +81,16 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 		{"huge headers", func(_ *rig, w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("X-Secret", strings.Repeat("secret", 1<<20))
 		}, provider.ErrTransient, "response is malformed"},
-		{"a web page", func(r *rig, w http.ResponseWriter, _ *http.Request) { r.serve(w, []byte("<html>secret")) }, provider.ErrPermanent, "is not a qcow2 image"},
-		{"an overlay", func(r *rig, w http.ResponseWriter, _ *http.Request) { r.serve(w, image(headBacking)) }, provider.ErrPermanent, "has a backing file"},
+		{
+			"a web page",
+			func(r *rig, w http.ResponseWriter, _ *http.Request) { r.serve(w, []byte("<html>secret")) },
+			provider.ErrPermanent, "is not a qcow2 image",
+		},
+		{
+			"an overlay",
+			func(r *rig, w http.ResponseWriter, _ *http.Request) { r.serve(w, image(headBacking)) },
+			provider.ErrPermanent, "has a backing file",
+		},
 		{"redirected for ever", func(_ *rig, w http.ResponseWriter, q *http.Request) {
 			http.Redirect(w, q, "/debian.qcow2?secret=1", http.StatusFound)
 		}, provider.ErrPermanent, "redirects too often"},
@@ -89,7 +101,11 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 			w.Header().Set("Location", "http://user:secret@%zz/?secret")
 			w.WriteHeader(http.StatusFound)
 		}, provider.ErrTransient, "response is malformed"},
-		{"redirected nowhere", func(_ *rig, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusFound) }, provider.ErrPermanent, "responded with status 302"},
+		{
+			"redirected nowhere",
+			func(_ *rig, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusFound) },
+			provider.ErrPermanent, "responded with status 302",
+		},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			var r *rig
@@ -98,10 +114,13 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 			u.User, u.RawQuery, u.Fragment = url.UserPassword("user", "secret"), "X-Signature=secret&secret", "secret"
 			r.image.URL = u.String()
 			r.download()
+
 			f := r.failed(tc.class, tc.says, `image "debian": `)
-			if strings.Contains(f.Error(), "secret") || strings.Contains(f.Error(), "epx-base-") || len(f.Error()) > 512 {
+			if strings.Contains(f.Error(), "secret") ||
+				strings.Contains(f.Error(), "epx-base-") || len(f.Error()) > 512 {
 				t.Errorf("it says %s", f)
 			}
+
 			// Another process reports exactly the same message.
 			other := r.process(r.pool)
 			_ = other.Prepare(t.Context(), r.image)
@@ -145,12 +164,14 @@ func TestBackoff(t *testing.T) {
 		if header != "" {
 			w.Header().Set("Retry-After", header)
 		}
+
 		if status == http.StatusOK {
 			r.serve(w, r.data)
 			return
 		}
 		w.WriteHeader(status)
 	})
+
 	try := func(want time.Duration) {
 		t.Helper()
 		before := r.hits.Load()
@@ -159,15 +180,21 @@ func TestBackoff(t *testing.T) {
 		if f.RetryAfter != want || r.hits.Load() != before+1 {
 			t.Errorf("next in %s after %d tries, want %s", f.RetryAfter, r.hits.Load()-before, want)
 		}
+
 		r.clock.Step(want - time.Second)
 		if f := r.failed(f.Class); f.RetryAfter != time.Second || r.hits.Load() != before+1 {
 			t.Errorf("a second before: %s, %d tries", f.RetryAfter, r.hits.Load()-before)
 		}
 		r.clock.Step(time.Second)
 	}
-	for _, want := range []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 16 * time.Minute, 30 * time.Minute, 30 * time.Minute} {
+
+	for _, want := range []time.Duration{
+		30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute,
+		8 * time.Minute, 16 * time.Minute, 30 * time.Minute, 30 * time.Minute,
+	} {
 		try(want)
 	}
+
 	status = http.StatusOK
 	r.download()
 	r.pool.vanish(r.pool.names()...)
@@ -175,12 +202,14 @@ func TestBackoff(t *testing.T) {
 	try(100 * time.Second)
 	header = "5"
 	try(time.Minute)
+
 	header = r.clock.Now().Add(10 * time.Minute).UTC().Format(http.TimeFormat)
 	try(10 * time.Minute)
 	header = "9999999"
 	try(30 * time.Minute)
 	header = "99999999999999999999"
 	try(30 * time.Minute)
+
 	header = "soon"
 	try(16 * time.Minute)
 	header = ""
@@ -216,11 +245,13 @@ func TestRedirects(t *testing.T) {
 		}
 		r.serve(w, r.data)
 	})
+
 	r.download()
 	r.failed(provider.ErrPermanent, "redirects too often")
 	if got := r.hits.Load(); got != 11 {
 		t.Errorf("%d requests", got)
 	}
+
 	last = 10
 	r.later()
 	r.download()
@@ -240,6 +271,7 @@ func TestHTTPS(t *testing.T) {
 	}))
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	t.Cleanup(s.Close)
+
 	r.image.URL = strings.Replace(s.URL, "https://", "https://user:secret@", 1)
 	r.download()
 	r.failed(provider.ErrTransient, "certificate is not trusted")
@@ -251,7 +283,8 @@ func TestHTTPS(t *testing.T) {
 	client.CloseIdleConnections()
 }
 
-// more is a transport whose response body is longer than its Content-Length, which net/http's own transport would not allow.
+// more is a transport whose response body is longer than its Content-Length, which net/http's own
+// transport would not allow.
 type more struct{ r *rig }
 
 func (m more) RoundTrip(*http.Request) (*http.Response, error) {
@@ -270,7 +303,9 @@ func TestMoreThanAnnounced(t *testing.T) {
 type none struct{}
 
 func (none) RoundTrip(*http.Request) (*http.Response, error) {
-	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, ContentLength: 512, Body: io.NopCloser(none{})}, nil
+	return &http.Response{
+		StatusCode: http.StatusOK, Header: http.Header{}, ContentLength: 512, Body: io.NopCloser(none{}),
+	}, nil
 }
 
 func (none) Read([]byte) (int, error) { return 0, nil }
@@ -318,11 +353,13 @@ func TestFaultsOfThePool(t *testing.T) {
 			if wait := f.RetryAfter; wait != 30*time.Second && tc.class != provider.ErrPermanent {
 				t.Errorf("next in %s", wait)
 			}
+
 			r.later()
 			r.download()
 			r.found()
 		})
 	}
+
 	t.Run("create with effect", func(t *testing.T) {
 		r := newRig(t, nil)
 		r.pool.after = nth("create", 1, errBoom)
@@ -336,10 +373,12 @@ func TestMessagesNameNoVolume(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.before = func(_ context.Context, call, name string) error {
 		if call == "create" {
-			return fmt.Errorf("volume '%s' and '%s' at http://u:secret@h/x?secret=1 %s", name, name+ready, strings.Repeat("long ", 1000))
+			return fmt.Errorf("volume '%s' and '%s' at http://u:secret@h/x?secret=1 %s",
+				name, name+ready, strings.Repeat("long ", 1000))
 		}
 		return nil
 	}
+
 	r.download()
 	f := r.failed(provider.ErrTransient, "volume '…' and '…' at")
 	if strings.Contains(f.Error(), "secret") || len(f.Error()) > 512 {

@@ -25,23 +25,26 @@ var (
 	errScheme    = errors.New("the server redirects to neither http nor https")
 )
 
-// newClient returns a copy of c with tracing, this package's redirect policy and no timeout. If c is nil, it returns a new client
-// that keeps no idle connections.
+// newClient returns a copy of c with tracing, this package's redirect policy and no timeout. If c
+// is nil, it returns a new client that keeps no idle connections.
 func newClient(c *http.Client) *http.Client {
 	own := http.Client{}
 	if c != nil {
 		own = *c
 	}
+
 	next := own.Transport
 	if c == nil {
 		next = newTransport()
 	} else if next == nil {
 		next = http.DefaultTransport
 	}
+
 	own.Transport = tracing.Transport(next)
 	own.Timeout = 0 // the download's watchdog enforces the timeouts
 	own.CheckRedirect = func(r *http.Request, via []*http.Request) error {
-		// net/http sends the previous URL to the next server as the Referer, including any signature in its query.
+		// net/http sends the previous URL to the next server as the Referer, including any
+		// signature in its query.
 		r.Header.Del("Referer")
 		if len(via) > maxRedirects {
 			return errRedirects
@@ -54,8 +57,8 @@ func newClient(c *http.Client) *http.Client {
 	return &own
 }
 
-// newTransport returns a transport without HTTP/2. An HTTP/2 client buffers up to 4 MiB per download ahead of the upload to the pool,
-// and the operator has little memory.
+// newTransport returns a transport without HTTP/2. An HTTP/2 client buffers up to 4 MiB per
+// download ahead of the upload to the pool, and the operator has little memory.
 func newTransport() *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
@@ -71,13 +74,16 @@ func newTransport() *http.Transport {
 	}
 }
 
-// fetch sends the GET request for an image. On success, the response has a Content-Length between 1 and limit, and the caller must
-// close its body.
-func fetch(ctx context.Context, client *http.Client, u *url.URL, limit int64, now time.Time) (*http.Response, *Failure) {
+// fetch sends the GET request for an image. On success, the response has a Content-Length between 1
+// and limit, and the caller must close its body.
+func fetch(
+	ctx context.Context, client *http.Client, u *url.URL, limit int64, now time.Time,
+) (*http.Response, *Failure) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, refuse("the URL is not valid")
 	}
+
 	r.Header.Set("Accept-Encoding", "identity") // a response that is compressed in transit has no usable length
 	r.Header.Set("User-Agent", "egress-proxies-operator")
 	resp, err := client.Do(r)
@@ -89,6 +95,7 @@ func fetch(ctx context.Context, client *http.Client, u *url.URL, limit int64, no
 		}
 		return nil, fail(provider.ErrTransient, "%s: %s", shown(u), explain(err))
 	}
+
 	if f := judge(resp, limit, now); f != nil {
 		_ = resp.Body.Close()
 		f.Message = shown(u) + ": " + f.Message
@@ -97,7 +104,8 @@ func fetch(ctx context.Context, client *http.Client, u *url.URL, limit int64, no
 	return resp, nil
 }
 
-// judge classifies the server's response. Permanent failures are still retried, after a long delay, because the server may be fixed.
+// judge classifies the server's response. Permanent failures are still retried, after a long delay,
+// because the server may be fixed.
 //
 //	200 with a length up to the limit      success
 //	200 without a length, or too long      permanent
@@ -121,7 +129,8 @@ func judge(resp *http.Response, limit int64, now time.Time) *Failure {
 	return nil
 }
 
-// retryAfter parses a Retry-After header, which holds seconds or a date. The result is between 0 and maxBackoff.
+// retryAfter parses a Retry-After header, which holds seconds or a date. The result is between 0
+// and maxBackoff.
 func retryAfter(s string, now time.Time) time.Duration {
 	if seconds, err := strconv.ParseUint(s, 10, 31); err == nil || errors.Is(err, strconv.ErrRange) {
 		return min(time.Duration(seconds)*time.Second, maxBackoff)
@@ -133,8 +142,8 @@ func retryAfter(s string, now time.Time) time.Duration {
 	return min(max(at.Sub(now), 0), maxBackoff)
 }
 
-// explain describes why a request failed or its response was cut off. It returns only text that is known to contain neither a URL nor
-// anything that the server sent.
+// explain describes why a request failed or its response was cut off. It returns only text that is
+// known to contain neither a URL nor anything that the server sent.
 func explain(err error) string {
 	var (
 		dns  *net.DNSError
@@ -143,6 +152,7 @@ func explain(err error) string {
 		op   *net.OpError
 		timo net.Error
 	)
+
 	switch {
 	case errors.As(err, &dns):
 		return "the server's name cannot be resolved"

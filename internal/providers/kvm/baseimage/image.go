@@ -36,8 +36,8 @@ type Base struct {
 	VirtualSize int64
 }
 
-// target identifies the content of a download. It includes the format, because a file that was verified as raw has not been verified
-// as qcow2, and vice versa.
+// target identifies the content of a download. It includes the format, because a file that was
+// verified as raw has not been verified as qcow2, and vice versa.
 type target struct{ sum, format string }
 
 var checksum = regexp.MustCompile(`^[0-9a-f]{64}$`)
@@ -54,8 +54,8 @@ func (i Image) target() (target, *Failure) {
 	return t, nil
 }
 
-// location parses and validates the URL. The error omits an unparsable URL, because a password in it could not be located and
-// removed.
+// location parses and validates the URL. The error omits an unparsable URL, because a password in
+// it could not be located and removed.
 func (i Image) location() (*url.URL, *Failure) {
 	u, err := url.Parse(i.URL)
 	switch {

@@ -15,8 +15,8 @@ import (
 
 const ready = ".ready"
 
-// pool is an in-memory storage pool that several simulated processes can share. It fails the test on forbidden operations, such as
-// writing to a published volume.
+// pool is an in-memory storage pool that several simulated processes can share. It fails the test
+// on forbidden operations, such as writing to a published volume.
 type pool struct {
 	t *testing.T
 
@@ -25,8 +25,8 @@ type pool struct {
 	calls   []string // "create", "upload" and so on; "create marker" for a ready marker
 	open    int
 
-	// before is a hook that runs before each call, without the lock, and after runs once the call has taken effect. An error from
-	// either hook becomes the call's error.
+	// before is a hook that runs before each call, without the lock, and after runs once the call
+	// has taken effect. An error from either hook becomes the call's error.
 	before, after func(ctx context.Context, call, name string) error
 }
 
@@ -41,8 +41,10 @@ func (p *pool) connect(ctx context.Context) (baseimage.Store, io.Closer, error) 
 	if err := p.hook(ctx, p.before, "open", ""); err != nil {
 		return nil, nil, err
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.open++
 	return p, closer(func() {
 		p.mu.Lock()
@@ -69,12 +71,14 @@ func (p *pool) around(ctx context.Context, call, name string, do func() error) e
 	if err := p.hook(ctx, p.before, call, name); err != nil {
 		return err
 	}
+
 	p.mu.Lock()
 	kind := call
 	if strings.HasSuffix(name, ready) {
 		kind += " marker"
 	}
 	p.calls = append(p.calls, kind)
+
 	err := do()
 	p.mu.Unlock()
 	if err != nil {
@@ -111,11 +115,13 @@ func (p *pool) Upload(ctx context.Context, name string, r io.Reader, length int6
 	if err := p.around(ctx, "upload", name, func() error { return nil }); err != nil {
 		return err
 	}
+
 	buf := make([]byte, 8<<10)
 	for done := int64(0); done < length; {
 		if err := p.hook(ctx, p.before, "write", name); err != nil {
 			return err
 		}
+
 		n, err := r.Read(buf)
 		p.mu.Lock()
 		switch v := p.volumes[name]; {
@@ -125,6 +131,7 @@ func (p *pool) Upload(ctx context.Context, name string, r io.Reader, length int6
 			v.data = append(v.data, buf[:n]...)
 		}
 		p.mu.Unlock()
+
 		done += int64(n)
 		if err != nil {
 			return fmt.Errorf("stream of %s ended", name) // like libvirt, hide the reader's error
@@ -179,10 +186,12 @@ func (p *pool) count(call string) (n int) {
 	return n
 }
 
-// survivor returns the pool as a crash would leave it: a copy with the same volumes and no open connections.
+// survivor returns the pool as a crash would leave it: a copy with the same volumes and no open
+// connections.
 func (p *pool) survivor() *pool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	q := newPool(p.t)
 	for name, v := range p.volumes {
 		c := *v

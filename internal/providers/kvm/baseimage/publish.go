@@ -9,16 +9,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// late reports whether the data volume is too old to publish, because other processes may soon delete it as abandoned. It uses the
-// wall clock, as those processes do. The monotonic clock may stop while the machine is suspended.
+// late reports whether the data volume is too old to publish, because other processes may soon
+// delete it as abandoned. It uses the wall clock, as those processes do. The monotonic clock may
+// stop while the machine is suspended.
 func (d *download) late(name string) bool {
 	_, start, ok := d.cache.names.read(name)
 	return !ok || d.cache.opts.Clock.Now().Round(0).Sub(start) >= Whole
 }
 
-// publish creates the ready marker, unless another copy of the image has been published in the meantime. Until the request for the
-// marker is sent, no other process can be using the data volume, so publish deletes the volume if it is not published. Once the
-// request has been sent, the volume is never deleted.
+// publish creates the ready marker, unless another copy of the image has been published in the
+// meantime. Until the request for the marker is sent, no other process can be using the data
+// volume, so publish deletes the volume if it is not published. Once the request has been sent, the
+// volume is never deleted.
 func (d *download) publish(ctx context.Context, store Store, v *verified) error {
 	sent := d.verified != nil // an earlier attempt already sent the request to create the marker
 	d.watch.enter(listing)
@@ -41,6 +43,7 @@ func (d *download) publish(ctx context.Context, store Store, v *verified) error 
 		d.verified = nil
 		return nil
 	}
+
 	if !sent {
 		d.remove(ctx, store, v.name)
 	} else if err == nil {
@@ -49,8 +52,8 @@ func (d *download) publish(ctx context.Context, store Store, v *verified) error 
 	return err
 }
 
-// remove deletes a data volume for which no marker was ever requested, even if ctx has ended. If the deletion fails, the volume is
-// recorded so that the next download attempt deletes it.
+// remove deletes a data volume for which no marker was ever requested, even if ctx has ended. If
+// the deletion fails, the volume is recorded so that the next download attempt deletes it.
 func (d *download) remove(ctx context.Context, store Store, name string) {
 	ctx = context.WithoutCancel(ctx)
 	err := within(ctx, removeSoon, func(ctx context.Context) error { return store.Delete(ctx, name) })
@@ -64,9 +67,11 @@ func (d *download) remove(ctx context.Context, store Store, name string) {
 			return fresh.Delete(ctx, name)
 		})
 	}
+
 	if err != nil {
 		d.debris = append(d.debris, name)
-		logf.FromContext(ctx).WithName("baseimage").V(1).Info("an unfinished volume could not be deleted", "host", d.cache.opts.Host,
+		logf.FromContext(ctx).WithName("baseimage").V(1).Info("an unfinished volume could not be deleted",
+			"host", d.cache.opts.Host,
 			"image", d.image.Name, "error", d.cache.names.failed(err).of(d.image).Message)
 	}
 }

@@ -7,9 +7,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Constants of the qcow2 header, whose fields are all big-endian: https://github.com/qemu/qemu/blob/master/docs/interop/qcow2.rst
+// Constants of the qcow2 header, whose fields are all big-endian:
+// https://github.com/qemu/qemu/blob/master/docs/interop/qcow2.rst
 const (
-	// headSize is how many bytes at the start of an image are inspected. The header and its extensions take a few hundred bytes.
+	// headSize is how many bytes at the start of an image are inspected. The header and its
+	// extensions take a few hundred bytes.
 	headSize = 64 << 10
 
 	v2Header = 72
@@ -27,8 +29,8 @@ const (
 	extensionCrypto   = 0x0537be77
 
 	sector = 512
-	// maxVirtual is the largest accepted virtual disk size, in bytes. The ready marker is a sparse file of that size, which common
-	// file systems must be able to hold.
+	// maxVirtual is the largest accepted virtual disk size, in bytes. The ready marker is a sparse
+	// file of that size, which common file systems must be able to hold.
 	maxVirtual = 8 << 40
 	maxL1      = 32 << 20 // the largest L1 table in bytes, as in QEMU
 )
@@ -37,14 +39,18 @@ var qcowMagic = []byte("QFI\xfb")
 
 // others lists the magic bytes of file formats that are neither qcow2 nor a raw disk.
 var others = []struct{ magic, name string }{
-	{"QED\x00", "a QED image"}, {"OOOM", "a COW image"}, {"KDMV", "a VMDK image"}, {"COWD", "a VMDK image"}, {"# Disk DescriptorFile", "a VMDK descriptor"},
-	{"vhdxfile", "a VHDX image"}, {"conectix", "a VHD image"}, {"<<< ", "a VDI image"}, {"\x1f\x8b", "compressed with gzip"},
-	{"\xfd7zXZ\x00", "compressed with xz"}, {"BZh", "compressed with bzip2"}, {"\x28\xb5\x2f\xfd", "compressed with zstd"},
+	{"QED\x00", "a QED image"}, {"OOOM", "a COW image"}, {"KDMV", "a VMDK image"},
+	{"COWD", "a VMDK image"}, {"# Disk DescriptorFile", "a VMDK descriptor"},
+	{"vhdxfile", "a VHDX image"}, {"conectix", "a VHD image"},
+	{"<<< ", "a VDI image"}, {"\x1f\x8b", "compressed with gzip"},
+	{"\xfd7zXZ\x00", "compressed with xz"}, {"BZh", "compressed with bzip2"},
+	{"\x28\xb5\x2f\xfd", "compressed with zstd"},
 	{"PK\x03\x04", "a zip archive"},
 }
 
-// virtualSize validates the header of an image file of length bytes and returns the virtual disk size in bytes. head is the first
-// headSize bytes of the file, or the whole file if it is shorter. Every failure is permanent.
+// virtualSize validates the header of an image file of length bytes and returns the virtual disk
+// size in bytes. head is the first headSize bytes of the file, or the whole file if it is shorter.
+// Every failure is permanent.
 func virtualSize(format string, head []byte, length int64) (int64, *Failure) {
 	if format == QCOW2 {
 		return qcow2Size(head, length)
@@ -89,7 +95,8 @@ func qcow2Size(head []byte, length int64) (int64, *Failure) {
 	switch {
 	case version != 2 && version != 3:
 		return 0, refuse("its qcow2 version is %d, neither 2 nor 3", version)
-	// Check both the offset and the length of the backing file name, because some qcow2 readers look at only one of them.
+	// Check both the offset and the length of the backing file name, because some qcow2 readers
+	// look at only one of them.
 	case u64(8) != 0 || u32(16) != 0:
 		return 0, refuse("it has a backing file")
 	case u32(32) != 0:
@@ -102,10 +109,12 @@ func qcow2Size(head []byte, length int64) (int64, *Failure) {
 		if len(head) < v3Header {
 			return 0, refuse("its qcow2 header is truncated")
 		}
+
 		f := features(head)
 		if f != nil {
 			return 0, f
 		}
+
 		extensions = u32(100)
 		if u64(72)&featureExtendedL2 != 0 {
 			entry = 16
@@ -120,13 +129,15 @@ func qcow2Size(head []byte, length int64) (int64, *Failure) {
 	return checkTables(u64(24), u32(36), u64(40), u64(48), clusterBits, entry, length)
 }
 
-// features validates the header fields that qcow2 version 3 adds. head must have at least v3Header bytes.
+// features validates the header fields that qcow2 version 3 adds. head must have at least v3Header
+// bytes.
 func features(head []byte) *Failure {
 	set, length := binary.BigEndian.Uint64(head[72:]), binary.BigEndian.Uint32(head[100:])
 	compression := byte(0)
 	if length > v3Header && len(head) > v3Header {
 		compression = head[v3Header]
 	}
+
 	switch {
 	case set&featureDataFile != 0:
 		return refuse("it has an external data file")
@@ -144,14 +155,15 @@ func features(head []byte) *Failure {
 	return nil
 }
 
-// checkExtensions rejects header extensions for encryption or an external data file. Like QEMU, it scans up to the end of the first
-// cluster.
+// checkExtensions rejects header extensions for encryption or an external data file. Like QEMU, it
+// scans up to the end of the first cluster.
 func checkExtensions(head []byte, at, cluster uint32) *Failure {
 	data := head[:min(len(head), int(cluster))]
 	for pos := int64(at); pos < int64(cluster); {
 		if pos+8 > int64(len(data)) {
 			return refuse("its header extensions are not terminated")
 		}
+
 		kind, length := binary.BigEndian.Uint32(data[pos:]), int64(binary.BigEndian.Uint32(data[pos+4:]))
 		switch kind {
 		case extensionEnd:
@@ -161,6 +173,7 @@ func checkExtensions(head []byte, at, cluster uint32) *Failure {
 		case extensionCrypto:
 			return refuse("it is encrypted")
 		}
+
 		pos += 8 + (length+7)/8*8
 		if pos > int64(len(data)) {
 			return refuse("its header extensions are not terminated")
@@ -169,11 +182,15 @@ func checkExtensions(head []byte, at, cluster uint32) *Failure {
 	return nil
 }
 
-// checkTables checks that the L1 table covers the virtual disk size, and that the L1 and refcount tables lie inside the file.
-func checkTables(size uint64, l1Entries uint32, l1, refcounts uint64, clusterBits, entry uint32, length int64) (int64, *Failure) {
+// checkTables checks that the L1 table covers the virtual disk size, and that the L1 and refcount
+// tables lie inside the file.
+func checkTables(
+	size uint64, l1Entries uint32, l1, refcounts uint64, clusterBits, entry uint32, length int64,
+) (int64, *Failure) {
 	if size == 0 || size%sector != 0 || size > maxVirtual {
 		return 0, refuse("its virtual size of %d bytes is invalid", size)
 	}
+
 	cluster := uint64(1) << clusterBits
 	perL1 := cluster * (cluster / uint64(entry)) // bytes of the virtual disk that one L1 entry maps
 	l1Size := uint64(l1Entries) * 8

@@ -24,13 +24,17 @@ const (
 	headV2 = "514649fb000000020000000000000000000000000000001000000000400000000000000000000002000000000003000000000000000100000000000100000000" +
 		"00000000000000000000000000000000"
 	headBacking = "514649fb000000030000000000000210000000080000001000000000400000000000000000000002000000000003000000000000000100000000000100000000" +
-		"00000000000000000000000000000000000000000000000000000000000000000000000400000070000000000000000" + "0e2792aca0000000571636f7732000000"
+		"00000000000000000000000000000000000000000000000000000000000000000000000400000070000000000000000" +
+		"0e2792aca0000000571636f7732000000"
 	headDataFile = "514649fb000000030000000000000000000000000000001000000000001000000000000000000001000000000003000000000000000100000000000100000000" +
-		"00000000000000000000000000000004000000000000000000000000000000020000000400000070000000000000000044415441000000057" + "82e726177000000"
+		"00000000000000000000000000000004000000000000000000000000000000020000000400000070000000000000000044415441000000057" +
+		"82e726177000000"
 	headLUKS = "514649fb000000030000000000000000000000000000001000000000001000000000000200000001000000000003000000000000000100000000000100000000" +
-		"000000000000000000000000000000000000000000000000000000000000000000000004000000700000000000000000" + "0537be770000001000000000000400000000000000" + "1f9000"
+		"000000000000000000000000000000000000000000000000000000000000000000000004000000700000000000000000" +
+		"0537be770000001000000000000400000000000000" + "1f9000"
 	headZstd = "514649fb000000030000000000000000000000000000001000000000c0000000000000000000000c000000000003000000000000000100000000000100000000" +
-		"000000000000000000000000000000180000000000000001000000000000000000000004000000700100000000000000" + "0000000000000000"
+		"000000000000000000000000000000180000000000000001000000000000000000000004000000700100000000000000" +
+		"0000000000000000"
 )
 
 // image pads a header to a complete image file of three 64 KiB clusters and 512 more bytes.
@@ -39,8 +43,10 @@ func image(head string) []byte {
 	if err != nil {
 		panic(err)
 	}
+
 	out := make([]byte, 0x30000+512)
 	copy(out, b)
+
 	// Write a byte pattern, so that data at the wrong offset would be noticed.
 	for i := 0x10000; i < 0x10200; i++ {
 		out[i] = byte(i)
@@ -77,14 +83,21 @@ func TestTheBeginningOfAnImage(t *testing.T) {
 		{"a raw disk", "raw", make([]byte, 1024), 1024, ""},
 
 		{"qemu's backing file", "qcow2", image(headBacking), 0, "has a backing file"},
-		{"backing file in version 2", "qcow2", with(with(v2, 8, uint64(0x100)), 16, uint32(4)), 0, "has a backing file"},
+		{
+			"backing file in version 2", "qcow2",
+			with(with(v2, 8, uint64(0x100)), 16, uint32(4)), 0, "has a backing file",
+		},
 		{"only an offset", "qcow2", with(v3, 8, uint64(1)), 0, "has a backing file"},
 		{"only a length", "qcow2", with(v3, 16, uint32(4)), 0, "has a backing file"},
 		{"qemu's data file", "qcow2", image(headDataFile), 0, "external data file"},
 		{"only the feature", "qcow2", with(v3, 72, uint64(4)), 0, "external data file"},
 		{"only the extension", "qcow2", with(image(headDataFile), 72, uint64(0)), 0, "external data file"},
 		{"an extension in version 2", "qcow2", with(v2, 72, uint32(0x44415441)), 0, "external data file"},
-		{"the extension behind another", "qcow2", with(with(with(v3, 112, uint32(0x6803f857)), 116, uint32(5)), 128, uint32(0x44415441)), 0, "external data file"},
+		{
+			"the extension behind another", "qcow2",
+			with(with(with(v3, 112, uint32(0x6803f857)), 116, uint32(5)), 128, uint32(0x44415441)),
+			0, "external data file",
+		},
 		{"qemu's LUKS", "qcow2", image(headLUKS), 0, "encrypted"},
 		{"AES", "qcow2", with(v2, 32, uint32(1)), 0, "encrypted"},
 		{"a key without its method", "qcow2", with(image(headLUKS), 32, uint32(0)), 0, "encrypted"},
@@ -99,7 +112,10 @@ func TestTheBeginningOfAnImage(t *testing.T) {
 		{"huge clusters", "qcow2", with(v3, 20, uint32(22)), 0, "cluster size"},
 		{"a header of 0 bytes", "qcow2", with(v3, 100, uint32(0)), 0, "invalid length"},
 		{"a header longer than its cluster", "qcow2", with(v3, 100, uint32(0xfffffff8)), 0, "invalid length"},
-		{"an extension without end", "qcow2", with(with(v3, 112, uint32(7)), 116, uint32(0xffffffff)), 0, "not terminated"},
+		{
+			"an extension without end", "qcow2",
+			with(with(v3, 112, uint32(7)), 116, uint32(0xffffffff)), 0, "not terminated",
+		},
 		{"wide reference counts", "qcow2", with(v3, 96, uint32(7)), 0, "width"},
 		{"no disk", "qcow2", qcow2(0), 0, "size of 0 bytes"},
 		{"a disk of half a sector", "qcow2", qcow2(1<<30 + 256), 0, "bytes is invalid"},
@@ -145,6 +161,7 @@ func TestImagesOfTheInstalledQEMU(t *testing.T) {
 	if err != nil {
 		t.Skip("no qemu-img")
 	}
+
 	dir := t.TempDir()
 	run := func(t *testing.T, args ...string) []byte {
 		c := exec.CommandContext(t.Context(), tool, args...)
@@ -156,6 +173,7 @@ func TestImagesOfTheInstalledQEMU(t *testing.T) {
 		return out
 	}
 	run(t, "create", "-f", "qcow2", "base", "64M")
+
 	for name, tc := range map[string]struct {
 		args []string
 		says string
@@ -177,6 +195,7 @@ func TestImagesOfTheInstalledQEMU(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			size, err := baseimage.VirtualSize("qcow2", head(data), int64(len(data)))
 			if tc.says != "" {
 				if err == nil || !strings.Contains(err.Error(), tc.says) {
@@ -184,6 +203,7 @@ func TestImagesOfTheInstalledQEMU(t *testing.T) {
 				}
 				return
 			}
+
 			var info struct {
 				Size int64 `json:"virtual-size"`
 			}
@@ -204,6 +224,7 @@ func FuzzQCOW2(f *testing.F) {
 		f.Add(b[:1024], int64(len(b)))
 		f.Add(with(b[:1024], 20, uint32(9)), int64(len(b)))
 	}
+
 	f.Add([]byte("QFI\xfb"), int64(4))
 	f.Fuzz(func(t *testing.T, data []byte, length int64) {
 		length = max(length, int64(len(data)))
@@ -213,6 +234,7 @@ func FuzzQCOW2(f *testing.F) {
 			(bytes.HasPrefix(full, []byte("QFI")) && full[3] == 0xfb || raw != length || raw%512 != 0) {
 			t.Errorf("raw: %d for %x", raw, full[:min(len(full), 16)])
 		}
+
 		size, err := baseimage.VirtualSize("qcow2", full, length)
 		if err != nil {
 			if !errors.Is(err, provider.ErrPermanent) || len(err.Error()) > 200 || size != 0 {
@@ -220,6 +242,7 @@ func FuzzQCOW2(f *testing.F) {
 			}
 			return
 		}
+
 		u32 := func(at int) uint32 { return binary.BigEndian.Uint32(full[at:]) }
 		u64 := func(at int) uint64 { return binary.BigEndian.Uint64(full[at:]) }
 		switch v := u32(4); {

@@ -37,19 +37,28 @@ type rig struct {
 
 const virtual = 1 << 30
 
-// newRig returns a fixture whose web server uses handler. If handler is nil, the server serves a valid qcow2 image.
+// newRig returns a fixture whose web server uses handler. If handler is nil, the server serves a
+// valid qcow2 image.
 func newRig(t *testing.T, handler http.HandlerFunc, settings ...func(*baseimage.Options)) *rig {
 	t.Helper()
-	r := &rig{T: t, clock: &handClock{FakeClock: testingclock.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}, pool: newPool(t), reached: make(chan struct{}), data: qcow2(virtual)}
+	r := &rig{
+		T:     t,
+		clock: &handClock{FakeClock: testingclock.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))},
+		pool:  newPool(t), reached: make(chan struct{}), data: qcow2(virtual),
+	}
 	if handler == nil {
 		handler = func(w http.ResponseWriter, _ *http.Request) { r.serve(w, r.data) }
 	}
+
 	r.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		r.hits.Add(1)
 		handler(w, q)
 	}))
 	t.Cleanup(r.server.Close)
-	r.image = baseimage.Image{Name: "debian", URL: r.server.URL + "/debian.qcow2", SHA256: sum(r.data), Format: baseimage.QCOW2}
+
+	r.image = baseimage.Image{
+		Name: "debian", URL: r.server.URL + "/debian.qcow2", SHA256: sum(r.data), Format: baseimage.QCOW2,
+	}
 	r.cache = r.process(r.pool, settings...)
 	return r
 }
@@ -60,6 +69,7 @@ func (r *rig) process(p *pool, settings ...func(*baseimage.Options)) *baseimage.
 	for _, s := range settings {
 		s(&opts)
 	}
+
 	c := baseimage.New(opts)
 	r.Cleanup(func() {
 		c.Close()
@@ -109,6 +119,7 @@ func (r *rig) found() baseimage.Base {
 	if !ok {
 		r.Fatalf("the image is not there; %v; volumes %q", r.cache.Prepare(r.Context(), r.image), r.pool.names())
 	}
+
 	r.pool.mu.Lock()
 	defer r.pool.mu.Unlock()
 	if v := r.pool.volumes[base.Volume]; v == nil || sum(v.data) != strings.ToLower(r.image.SHA256) {
@@ -117,7 +128,8 @@ func (r *rig) found() baseimage.Base {
 	return base
 }
 
-// failed checks that the last download failed with the given class and message parts, and left no volume behind.
+// failed checks that the last download failed with the given class and message parts, and left no
+// volume behind.
 func (r *rig) failed(class error, says ...string) *baseimage.Failure {
 	r.Helper()
 	f := r.failure(class, says...)
@@ -134,11 +146,13 @@ func (r *rig) failure(class error, says ...string) *baseimage.Failure {
 	if !ok || !errors.Is(err, class) || f.Class != class {
 		r.Fatalf("it says %v (%T), want %v", err, err, class)
 	}
+
 	for _, s := range says {
 		if !strings.Contains(err.Error(), s) {
 			r.Errorf("%q does not say %q", err, s)
 		}
 	}
+
 	if again := r.cache.Prepare(r.Context(), r.image); again == nil || again.Error() != err.Error() {
 		r.Errorf("it first says %v and then %v", err, again)
 	}

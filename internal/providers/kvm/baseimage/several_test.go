@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
 )
 
-// If a process is killed during a download, its volume is never used, and is deleted once no process can still be writing it.
+// If a process is killed during a download, its volume is never used, and is deleted once no
+// process can still be writing it.
 func TestKilledInMidDownload(t *testing.T) {
 	reached, gate := make(chan struct{}), make(chan struct{})
 	r := newRig(t, nil)
@@ -72,18 +73,22 @@ func TestWhatIsRemoved(t *testing.T) {
 	keep := []string{
 		r.dataName(r.clock.Now(), "00000003"), r.dataName(r.clock.Now().Add(100*time.Hour), "00000004"), other,
 		"vm1", "x" + remove[0], remove[0] + "x",
-		strings.Replace(r.dataName(old, "00000006"), "qcow2", "raw", 1), strings.Replace(r.dataName(old, "00000006"), "qcow2", "raw", 1) + ready,
-		r.dataName(old, "00000007") + ready, // a marker without data is kept, because the listing may have missed the data
+		strings.Replace(r.dataName(old, "00000006"), "qcow2", "raw", 1),
+		strings.Replace(r.dataName(old, "00000006"), "qcow2", "raw", 1) + ready,
+		// a marker without data is kept, because the listing may have missed the data
+		r.dataName(old, "00000007") + ready,
 	}
 	for _, name := range slices.Concat(remove, keep) {
 		r.pool.put(name, 9)
 	}
+
 	// A data volume with a marker was published and is kept, even if the marker's capacity is 0.
 	odd := r.dataName(old, "00000008")
 	r.pool.put(odd, 9)
 	r.pool.put(odd+ready, 0)
 	keep = append(keep, odd, odd+ready)
 	r.download()
+
 	base := r.found()
 	want := slices.Concat(keep, []string{base.Volume, base.Volume + ready})
 	slices.Sort(want)
@@ -112,6 +117,7 @@ func TestUnfinishedCopiesAreBounded(t *testing.T) {
 	if r.hits.Load() != 0 || r.pool.count("create") != 0 {
 		t.Error("it was downloaded")
 	}
+
 	r.clock.Step(f.RetryAfter)
 	r.clock.Step(baseimage.Abandoned)
 	r.download()
@@ -134,6 +140,7 @@ func TestTheSlowerOfTwo(t *testing.T) {
 	})
 	r.prepare()
 	<-first
+
 	fast := r.process(r.pool)
 	_ = fast.Prepare(t.Context(), r.image)
 	fast.Wait()
@@ -147,7 +154,8 @@ func TestTheSlowerOfTwo(t *testing.T) {
 	r.cache.Wait()
 }
 
-// If two processes publish at the same instant, both copies stay, and all processes use the copy whose name sorts first.
+// If two processes publish at the same instant, both copies stay, and all processes use the copy
+// whose name sorts first.
 func TestTwoPublishAtOnce(t *testing.T) {
 	r := newRig(t, nil)
 	var both sync.WaitGroup
@@ -159,6 +167,7 @@ func TestTwoPublishAtOnce(t *testing.T) {
 		}
 		return nil
 	}
+
 	other := r.process(r.pool)
 	r.prepare()
 	_ = other.Prepare(t.Context(), r.image)
@@ -168,6 +177,7 @@ func TestTwoPublishAtOnce(t *testing.T) {
 	if len(names) != 4 || r.found().Volume != names[0] {
 		t.Errorf("volumes %q, found %+v", names, r.found())
 	}
+
 	// The unused second copy is never deleted.
 	r.clock.Step(100 * time.Hour)
 	r.download()
@@ -184,10 +194,12 @@ func TestManyProcessesAtOnce(t *testing.T) {
 		caches = append(caches, c)
 		_ = c.Prepare(t.Context(), r.image)
 	}
+
 	for _, c := range caches {
 		c.Wait()
 	}
 	r.found()
+
 	for _, name := range r.pool.names() {
 		if data := strings.TrimSuffix(name, ready); !slices.Contains(r.pool.names(), data+ready) {
 			t.Errorf("unpublished data %q is left", name)
@@ -195,8 +207,8 @@ func TestManyProcessesAtOnce(t *testing.T) {
 	}
 }
 
-// If the request to create the ready marker gets no response, the data volume is kept, because the marker may exist and the image may
-// be in use.
+// If the request to create the ready marker gets no response, the data volume is kept, because the
+// marker may exist and the image may be in use.
 func TestAMarkerWithoutAnswer(t *testing.T) {
 	for _, effect := range []bool{true, false} {
 		r := newRig(t, nil)
@@ -205,15 +217,18 @@ func TestAMarkerWithoutAnswer(t *testing.T) {
 		} else {
 			r.pool.before = nth("create marker", 1, errBoom)
 		}
+
 		r.download()
 		if r.pool.count("delete") != 0 {
 			t.Fatal("its data was removed")
 		}
+
 		if effect {
 			r.found()
 		} else {
 			r.failure(provider.ErrTransient, "boom")
 		}
+
 		r.later()
 		r.download()
 		r.found()
@@ -223,7 +238,8 @@ func TestAMarkerWithoutAnswer(t *testing.T) {
 	}
 }
 
-// A copy whose marker could not be created is not published later, once other processes may consider it abandoned.
+// A copy whose marker could not be created is not published later, once other processes may
+// consider it abandoned.
 func TestAMarkerThatComesTooLate(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.before = nth("create marker", 1, errBoom)
@@ -237,8 +253,8 @@ func TestAMarkerThatComesTooLate(t *testing.T) {
 	}
 }
 
-// Another process publishes its copy after this process's marker request failed. That marker could still appear, so this process
-// keeps its data volume.
+// Another process publishes its copy after this process's marker request failed. That marker could
+// still appear, so this process keeps its data volume.
 func TestAMarkerThatIsSentKeepsItsData(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.before = nth("create marker", 1, errBoom)
@@ -247,6 +263,7 @@ func TestAMarkerThatIsSentKeepsItsData(t *testing.T) {
 	ours := r.pool.names()[0]
 	theirs := r.dataName(r.clock.Now(), "00000000")
 	r.clock.Step(f.RetryAfter)
+
 	lists := 0
 	r.pool.before = func(_ context.Context, call, _ string) error {
 		if call == "volumes" {
@@ -257,6 +274,7 @@ func TestAMarkerThatIsSentKeepsItsData(t *testing.T) {
 		}
 		return nil
 	}
+
 	r.download()
 	if !slices.Contains(r.pool.names(), ours) || slices.Contains(r.pool.names(), ours+ready) {
 		t.Errorf("volumes %q", r.pool.names())
@@ -266,7 +284,8 @@ func TestAMarkerThatIsSentKeepsItsData(t *testing.T) {
 	}
 }
 
-// After the machine was suspended for a long time, other processes may consider the download abandoned, so it must not be published.
+// After the machine was suspended for a long time, other processes may consider the download
+// abandoned, so it must not be published.
 func TestPublishingTooLate(t *testing.T) {
 	r := newRig(t, nil)
 	lists := 0
@@ -278,6 +297,7 @@ func TestPublishingTooLate(t *testing.T) {
 		}
 		return nil
 	}
+
 	r.download()
 	if r.pool.count("create marker") != 0 {
 		t.Error("a marker was made")
@@ -285,7 +305,8 @@ func TestPublishingTooLate(t *testing.T) {
 	r.failed(provider.ErrTransient, "download timed out")
 }
 
-// The download fails if an administrator or another process deletes the data volume before it is published.
+// The download fails if an administrator or another process deletes the data volume before it is
+// published.
 func TestDataThatVanishes(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.after = func(_ context.Context, call, name string) error {
@@ -298,7 +319,8 @@ func TestDataThatVanishes(t *testing.T) {
 	r.failed(provider.ErrTransient, "has vanished")
 }
 
-// A process that failed to delete its own unfinished volume deletes the volume when it retries the download.
+// A process that failed to delete its own unfinished volume deletes the volume when it retries the
+// download.
 func TestOwnDebris(t *testing.T) {
 	r := newRig(t, nil)
 	broken := true
@@ -308,11 +330,13 @@ func TestOwnDebris(t *testing.T) {
 		}
 		return nil
 	}
+
 	r.download()
 	left := r.pool.names()
 	if len(left) != 1 || r.pool.count("delete") != 0 {
 		t.Fatalf("volumes %q", left)
 	}
+
 	f := r.failure(provider.ErrTransient, "boom")
 	broken = false
 	r.clock.Step(f.RetryAfter)
@@ -342,6 +366,7 @@ func TestRemovalOnANewConnection(t *testing.T) {
 			return nil
 		}
 	}()
+
 	r.download()
 	r.failed(provider.ErrTransient, "connection lost")
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// source is the reader that streams an image from the HTTP response to the pool and hashes it. It returns exactly Content-Length
-// bytes, or fails. One goroutine reads from it, and other goroutines may query its progress.
+// source is the reader that streams an image from the HTTP response to the pool and hashes it. It
+// returns exactly Content-Length bytes, or fails. One goroutine reads from it, and other goroutines
+// may query its progress.
 type source struct {
 	body   io.Reader
 	length int64 // the response's Content-Length, > 0
@@ -30,8 +31,8 @@ func newSource(body io.Reader, length int64, w *watch) *source {
 	return &source{body: body, length: length, watch: w, hash: sha256.New()}
 }
 
-// peek returns the first size bytes of the image, or the whole image if it is shorter. Read returns the same bytes again later. peek
-// must be called before Read.
+// peek returns the first size bytes of the image, or the whole image if it is shorter. Read returns
+// the same bytes again later. peek must be called before Read.
 func (s *source) peek(size int64) ([]byte, error) {
 	head := make([]byte, min(size, s.length))
 	if _, err := io.ReadFull(s, head); err != nil {
@@ -57,6 +58,7 @@ func (s *source) Read(p []byte) (int, error) {
 	case left == 0:
 		return 0, io.EOF
 	}
+
 	n, err := s.receive(p[:min(int64(len(p)), left)])
 	if err != nil && int64(n) < left {
 		s.err = fail(provider.ErrTransient, "%s", explain(err))
@@ -73,6 +75,7 @@ func (s *source) receive(p []byte) (n int, err error) {
 			break
 		}
 	}
+
 	if n == 0 && err == nil {
 		err = io.ErrNoProgress
 	}
@@ -84,8 +87,8 @@ func (s *source) receive(p []byte) (n int, err error) {
 	return n, err
 }
 
-// handed tells the watchdog that the download now waits for the host, either to accept more data or, after the last byte, to flush
-// it.
+// handed tells the watchdog that the download now waits for the host, either to accept more data
+// or, after the last byte, to flush it.
 func (s *source) handed() {
 	if s.received.Load() == s.length && len(s.head) == 0 {
 		s.watch.enter(flushing)
@@ -94,8 +97,8 @@ func (s *source) handed() {
 	}
 }
 
-// verify checks that all bytes were received and uploaded, that the server sent no extra bytes, and that the checksum matches. Like
-// Read, it may block on the server.
+// verify checks that all bytes were received and uploaded, that the server sent no extra bytes, and
+// that the checksum matches. Like Read, it may block on the server.
 func (s *source) verify(sum string) *Failure {
 	if s.err != nil {
 		return s.err
@@ -103,6 +106,7 @@ func (s *source) verify(sum string) *Failure {
 	if s.received.Load() != s.length || len(s.head) > 0 {
 		return fail(provider.ErrTransient, "the pool accepted only part of the file")
 	}
+
 	s.watch.enter(receiving)
 	if n, _ := io.ReadFull(s.body, make([]byte, 1)); n > 0 {
 		return refuse("the server sends more than it announced")
@@ -113,7 +117,8 @@ func (s *source) verify(sum string) *Failure {
 	return nil
 }
 
-// percent returns the share of the file that has been received, rounded down to a multiple of 10. It returns 0 for a nil source.
+// percent returns the share of the file that has been received, rounded down to a multiple of 10.
+// It returns 0 for a nil source.
 func (s *source) percent() int {
 	if s == nil {
 		return 0

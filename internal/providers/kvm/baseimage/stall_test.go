@@ -26,6 +26,7 @@ func TestStalls(t *testing.T) {
 			}
 		}
 	}
+
 	for _, tc := range []struct {
 		reason string
 		answer func(*rig, http.ResponseWriter, *http.Request)
@@ -35,7 +36,10 @@ func TestStalls(t *testing.T) {
 
 		received int64
 	}{
-		{"no answer", func(_ *rig, _ http.ResponseWriter, q *http.Request) { <-q.Context().Done() }, nil, "server did not respond", false, 0},
+		{
+			"no answer", func(_ *rig, _ http.ResponseWriter, q *http.Request) { <-q.Context().Done() },
+			nil, "server did not respond", false, 0,
+		},
 		{"no more of it", func(r *rig, w http.ResponseWriter, q *http.Request) {
 			w.Header().Set("Content-Length", strconv.Itoa(len(r.data)))
 			_, _ = w.Write(r.data[:len(r.data)/2])
@@ -60,6 +64,7 @@ func TestStalls(t *testing.T) {
 			if tc.answer != nil {
 				handler = func(w http.ResponseWriter, q *http.Request) { tc.answer(r, w, q) }
 			}
+
 			r = newRig(t, handler)
 			if tc.set != nil {
 				tc.set(r)
@@ -73,14 +78,17 @@ func TestStalls(t *testing.T) {
 					return r.hits.Load() > 0 && tc.answer != nil && r.cache.Received(r.image) == tc.received
 				}
 			})
+
 			step, limit := time.Minute, 6
 			if tc.slow {
 				step = 9 * time.Minute
 			}
+
 			steps := r.pass(step, limit)
 			if tc.slow && steps < 2 {
 				t.Error("it was given no time")
 			}
+
 			r.failed(provider.ErrTransient, tc.says)
 			if r.pool.before = nil; r.cache.Received(r.image) >= 0 {
 				t.Error("it still runs")
@@ -89,7 +97,8 @@ func TestStalls(t *testing.T) {
 	}
 }
 
-// After the last byte, the host may flush the whole volume to disk, so that step has a longer timeout than the upload itself.
+// After the last byte, the host may flush the whole volume to disk, so that step has a longer
+// timeout than the upload itself.
 func TestTheEndOfAnUploadMayTakeLong(t *testing.T) {
 	r := newRig(t, nil)
 	reached, gate := make(chan struct{}), make(chan struct{})
@@ -104,11 +113,13 @@ func TestTheEndOfAnUploadMayTakeLong(t *testing.T) {
 		}
 		return nil
 	}
+
 	r.prepare()
 	<-reached
 	if r.step(5 * time.Minute) {
 		t.Error("five minutes were too long")
 	}
+
 	close(gate)
 	r.cache.Wait()
 	r.found()
@@ -130,16 +141,18 @@ func TestASlowLoris(t *testing.T) {
 			w.(http.Flusher).Flush()
 		}
 	})
+
 	r.prepare()
 	began := r.clock.Now()
 	for sent := int64(1); ; sent++ {
 		next <- struct{}{}
-		// A byte is counted just before the watchdog is told of it. Wait for both, because advancing the clock in between would make
-		// the last progress look two steps old.
+		// A byte is counted just before the watchdog is told of it. Wait for both, because
+		// advancing the clock in between would make the last progress look two steps old.
 		eventually.True(t, "the byte to count as progress", func() bool {
 			got := r.cache.Received(r.image)
 			return got == sent && r.cache.Idle(r.image) == 0 || got < 0
 		})
+
 		if r.clock.Since(began) < baseimage.Whole-time.Minute {
 			if r.cache.Received(r.image) < 0 {
 				t.Fatalf("it ended after %s", r.clock.Since(began))

@@ -11,11 +11,14 @@ import (
 )
 
 const (
-	// Whole is the time limit for a whole download. An image is not published later than this after its download started.
+	// Whole is the time limit for a whole download. An image is not published later than this after
+	// its download started.
 	Whole = 2 * time.Hour
-	// Abandoned is the age at which a data volume without a ready marker is considered abandoned and may be deleted.
+	// Abandoned is the age at which a data volume without a ready marker is considered abandoned
+	// and may be deleted.
 	Abandoned = Whole + time.Hour
-	// Unfinished is the maximum number of data volumes without a ready marker that a pool may hold for one checksum.
+	// Unfinished is the maximum number of data volumes without a ready marker that a pool may hold
+	// for one checksum.
 	Unfinished = 8
 
 	stall  = time.Minute
@@ -52,8 +55,8 @@ type watch struct {
 	ended chan struct{}
 }
 
-// startWatch starts a watchdog that checks the download every few seconds until ctx ends. On a timeout it calls cancel with a
-// *Failure.
+// startWatch starts a watchdog that checks the download every few seconds until ctx ends. On a
+// timeout it calls cancel with a *Failure.
 func startWatch(ctx context.Context, c clock.WithTicker, cancel context.CancelCauseFunc) *watch {
 	now := c.Now()
 	w := &watch{clock: c, began: now, in: connecting, since: now, ended: make(chan struct{})}
@@ -61,6 +64,7 @@ func startWatch(ctx context.Context, c clock.WithTicker, cancel context.CancelCa
 	go func() {
 		defer close(w.ended)
 		defer tick.Stop()
+
 		for {
 			select {
 			case <-ctx.Done():
@@ -96,6 +100,7 @@ func (w *watch) begin() {
 func (w *watch) look() *Failure {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	now := w.clock.Now()
 	switch {
 	case now.Sub(w.began) >= Whole:

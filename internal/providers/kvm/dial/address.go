@@ -19,7 +19,8 @@ var (
 
 // endpoint is where an SSH server listens.
 type endpoint struct {
-	// host is a DNS name as written in the configuration, or an IP address in the canonical form that known_hosts files use.
+	// host is a DNS name as written in the configuration, or an IP address in the canonical form
+	// that known_hosts files use.
 	host string
 	port uint16
 }
@@ -27,8 +28,8 @@ type endpoint struct {
 // String returns "host:port", with brackets around an IPv6 address.
 func (e endpoint) String() string { return net.JoinHostPort(e.host, strconv.Itoa(int(e.port))) }
 
-// Host returns the host part of a Target.Address: a name as written, or an IP address in canonical form. The error describes the
-// expected format and does not quote the input.
+// Host returns the host part of a Target.Address: a name as written, or an IP address in canonical
+// form. The error describes the expected format and does not quote the input.
 func Host(address string) (string, error) {
 	e, err := parseAddress(address)
 	return e.host, err
@@ -39,6 +40,7 @@ func parseAddress(s string) (endpoint, error) {
 	if host, err := parseHost(s); err == nil {
 		return endpoint{host, defaultPort}, nil
 	}
+
 	if inner, ok := strings.CutPrefix(s, "["); ok && strings.HasSuffix(inner, "]") {
 		host, err := parseHost(strings.TrimSuffix(inner, "]"))
 		if err != nil || !strings.Contains(host, ":") {
@@ -46,14 +48,17 @@ func parseAddress(s string) (endpoint, error) {
 		}
 		return endpoint{host, defaultPort}, nil
 	}
+
 	host, port, err := net.SplitHostPort(s)
 	if err != nil {
 		return endpoint{}, errAddress
 	}
+
 	host, err = parseHost(host)
 	if err != nil {
 		return endpoint{}, err
 	}
+
 	// Unlike Atoi, ParseUint rejects a sign. In base 10 it also rejects underscores.
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {

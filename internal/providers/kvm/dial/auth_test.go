@@ -14,7 +14,8 @@ func TestKindsOfKeys(t *testing.T) {
 	for _, kind := range sshtest.Kinds() {
 		data, key := sshtest.NewKeyFile(t, kind, "")
 		write(t, r.target.KeyFile, data)
-		r.fails(dial.SSHAuthFailed, r.Address(), r.target.KeyFile, sshtest.DefaultUser, ssh.FingerprintSHA256(key.PublicKey()))
+		r.fails(dial.SSHAuthFailed, r.Address(), r.target.KeyFile,
+			sshtest.DefaultUser, ssh.FingerprintSHA256(key.PublicKey()))
 		r.Change(func(o *sshtest.Options) { o.Authorized = []ssh.PublicKey{key.PublicKey()} })
 		r.works()
 	}
@@ -51,18 +52,24 @@ func TestUserCertificate(t *testing.T) {
 		write(t, file, []byte("nonsense"))
 		r.fails(dial.KeyUnreadable, file)
 	}
-	// If the host rejects the certificate but has authorized the plain key, authentication still succeeds.
-	write(t, file, ssh.MarshalAuthorizedKey(sshtest.Certify(t, sshtest.NewKey(t, sshtest.Ed25519), r.key.PublicKey(), ssh.UserCert, nil, sshtest.DefaultUser)))
+
+	// If the host rejects the certificate but has authorized the plain key, authentication still
+	// succeeds.
+	write(t, file, ssh.MarshalAuthorizedKey(sshtest.Certify(t, sshtest.NewKey(t, sshtest.Ed25519),
+		r.key.PublicKey(), ssh.UserCert, nil, sshtest.DefaultUser)))
 	data, key := sshtest.NewKeyFile(t, sshtest.Ed25519, "")
 	write(t, r.target.KeyFile, data)
-	write(t, file, ssh.MarshalAuthorizedKey(sshtest.Certify(t, r.key, key.PublicKey(), ssh.UserCert, nil, sshtest.DefaultUser)))
+	write(t, file,
+		ssh.MarshalAuthorizedKey(sshtest.Certify(t, r.key, key.PublicKey(), ssh.UserCert, nil, sshtest.DefaultUser)))
 	r.Change(func(o *sshtest.Options) { o.Authorized = []ssh.PublicKey{key.PublicKey()} })
 	r.works()
 }
 
 func TestNoSignaturesWithSHA1(t *testing.T) {
 	data, key := sshtest.NewKeyFile(t, sshtest.RSA, "")
-	r := newRig(t, sshtest.Options{Authorized: []ssh.PublicKey{key.PublicKey()}, UserAlgorithms: []string{ssh.KeyAlgoRSA}})
+	r := newRig(t, sshtest.Options{
+		Authorized: []ssh.PublicKey{key.PublicKey()}, UserAlgorithms: []string{ssh.KeyAlgoRSA},
+	})
 	write(t, r.target.KeyFile, data)
 	r.fails(dial.SSHAuthFailed)
 	r.Change(func(o *sshtest.Options) { o.UserAlgorithms = []string{ssh.KeyAlgoRSASHA256} })

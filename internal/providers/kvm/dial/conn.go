@@ -11,7 +11,8 @@ import (
 // closeWait limits how long Close waits for the SSH library's goroutines to exit.
 const closeWait = time.Second
 
-// conn is an SSH channel to libvirt's socket. It owns the SSH connection, which carries no other channel.
+// conn is an SSH channel to libvirt's socket. It owns the SSH connection, which carries no other
+// channel.
 type conn struct {
 	net.Conn // the SSH channel; nil until it is open
 	tcp      net.Conn
@@ -22,7 +23,8 @@ type conn struct {
 	once    sync.Once
 }
 
-// newConn returns a conn that monitors client and sends it keepalives at the interval every, until Close is called.
+// newConn returns a conn that monitors client and sends it keepalives at the interval every, until
+// Close is called.
 func newConn(tcp net.Conn, client *ssh.Client, every time.Duration) *conn {
 	c := &conn{tcp: tcp, stop: make(chan struct{}), gone: make(chan struct{})}
 	go func() {
@@ -51,14 +53,16 @@ func (c *conn) Write(b []byte) (int, error) {
 	return n, c.outcome(err)
 }
 
-// Close closes the TCP connection, which also ends the SSH connection and the channel. It sends no SSH close message, because an
-// unresponsive host would not read the message and a healthy host does not need it.
+// Close closes the TCP connection, which also ends the SSH connection and the channel. It sends no
+// SSH close message, because an unresponsive host would not read the message and a healthy host
+// does not need it.
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		close(c.stop)
 		_ = c.tcp.Close()
 		bound := time.NewTimer(closeWait)
 		defer bound.Stop()
+
 		select {
 		case <-c.gone:
 			c.helpers.Wait()

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// prompt is how long Close may take in these tests: its own one-second limit plus a margin for a busy machine.
+// prompt is how long Close may take in these tests: its own one-second limit plus a margin for a
+// busy machine.
 const prompt = 3 * time.Second
 
 func (r *rig) connected(f sshtest.Fault) net.Conn {
@@ -40,11 +41,13 @@ func TestClose(t *testing.T) {
 		_, err := c.Read(make([]byte, 1))
 		waiting <- err
 	}()
+
 	for range 2 {
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
 	}
+
 	if err := <-waiting; !errors.Is(err, net.ErrClosed) {
 		t.Errorf("a read that waited: %v", err)
 	}
@@ -66,6 +69,7 @@ func TestReadAfterCloseDropsWhatHadArrived(t *testing.T) {
 	if _, err := c.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
+
 	_ = c.Close()
 	if n, err := c.Read(make([]byte, 1)); n != 0 || !errors.Is(err, net.ErrClosed) {
 		t.Errorf("got %d, %v", n, err)
@@ -83,11 +87,13 @@ func TestCloseWhileSilent(t *testing.T) {
 				t.Error("a silent host took everything")
 			}
 		})
+
 		work.Go(func() { _, _ = io.Copy(io.Discard, c) })
 		select {
 		case <-time.After(300 * time.Millisecond): // give both the reader and the writer time to block
 		case <-t.Context().Done():
 		}
+
 		began := time.Now()
 		eventually.Returns(t, "Close", func() { _ = c.Close() })
 		timing.AtMost(t, "kvm_connection_close", time.Since(began), prompt)
@@ -102,16 +108,19 @@ func TestTransportThatBreaks(t *testing.T) {
 	if _, err := c.Write(bytes.Repeat([]byte("x"), 20)); err != nil {
 		t.Fatal(err)
 	}
+
 	eventually.Returns(t, "a read", func() {
 		if got, err := io.ReadAll(c); err != nil || len(got) > 10 {
 			t.Errorf("got %d bytes, %v", len(got), err)
 		}
 	})
+
 	_ = c.Close()
 	c = r.connected(sshtest.Fault{At: sshtest.ToClient, Do: sshtest.Cut, After: 10})
 	if _, err := c.Write(bytes.Repeat([]byte("x"), 20)); err != nil {
 		t.Fatal(err)
 	}
+
 	eventually.Returns(t, "a read", func() {
 		if got, err := io.ReadAll(c); err != nil || len(got) > 10 {
 			t.Errorf("got %d bytes, %v", len(got), err)
@@ -120,6 +129,7 @@ func TestTransportThatBreaks(t *testing.T) {
 			t.Error("a read works after the end")
 		}
 	})
+
 	eventually.Returns(t, "a write", func() {
 		if _, err := c.Write([]byte("x")); err == nil {
 			t.Error("a write works after the end")
@@ -136,12 +146,14 @@ func TestLibvirtThatCloses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	r := newRig(t, sshtest.Options{Socket: path})
 	c := r.connected(sshtest.Fault{})
 	far, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, _ = far.Write([]byte("bye"))
 	_ = far.Close()
 	eventually.Returns(t, "a read", func() {
@@ -175,6 +187,7 @@ func TestManyAtOnce(t *testing.T) {
 				return
 			}
 			defer c.Close()
+
 			text := []byte("connection " + strconv.Itoa(i))
 			got := make([]byte, len(text))
 			if _, err := c.Write(text); err != nil {
@@ -185,33 +198,40 @@ func TestManyAtOnce(t *testing.T) {
 			}
 		})
 	}
+
 	work.Wait()
 	r.nothingLeft()
 }
 
-// A host that loses power sends nothing more, not even a TCP reset, so only the keepalive can end a blocked read.
+// A host that loses power sends nothing more, not even a TCP reset, so only the keepalive can end a
+// blocked read.
 func TestKeepaliveEndsReads(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	tcp, err := r.dialer(t.Context(), "tcp", r.Address())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	transport, channels, requests, err := ssh.NewClientConn(tcp, r.Address(), &ssh.ClientConfig{
-		User: sshtest.DefaultUser, Auth: []ssh.AuthMethod{ssh.PublicKeys(r.key)}, HostKeyCallback: ssh.FixedHostKey(r.HostKey()),
+		User: sshtest.DefaultUser, Auth: []ssh.AuthMethod{ssh.PublicKeys(r.key)},
+		HostKeyCallback: ssh.FixedHostKey(r.HostKey()),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const every = 100 * time.Millisecond
 	c, err := dial.NewConn(tcp, ssh.NewClient(transport, channels, requests), dial.DefaultSocket, every)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
+
 	for range 3 {
 		<-time.After(every)
 		roundTrip(t, c, "a host that answers keeps its connection")
 	}
+
 	r.SilenceAll()
 	eventually.Returns(t, "a read", func() {
 		if _, err := c.Read(make([]byte, 1)); err == nil {

@@ -12,24 +12,27 @@ import (
 
 // The values of Error.Reason.
 const (
-	// Unreachable means that the address is invalid or does not resolve, there is no route to the host, or the host refuses the
-	// connection.
+	// Unreachable means that the address is invalid or does not resolve, there is no route to the
+	// host, or the host refuses the connection.
 	Unreachable = "Unreachable"
-	// Timeout means that the context ended, or the operating system timed out, before the host responded.
+	// Timeout means that the context ended, or the operating system timed out, before the host
+	// responded.
 	Timeout = "Timeout"
-	// SSHHandshakeFailed means that the server does not speak SSH, closes the connection, or has no algorithm in common with the
-	// client.
+	// SSHHandshakeFailed means that the server does not speak SSH, closes the connection, or has no
+	// algorithm in common with the client.
 	SSHHandshakeFailed = "SSHHandshakeFailed"
 	// HostKeyUnknown means that the known_hosts file has no key for the host.
 	HostKeyUnknown = "HostKeyUnknown"
-	// HostKeyMismatch means that the host presents none of its keys in the known_hosts file, or a certificate that is not valid for
-	// it.
+	// HostKeyMismatch means that the host presents none of its keys in the known_hosts file, or a
+	// certificate that is not valid for it.
 	HostKeyMismatch = "HostKeyMismatch"
-	// HostKeyRevoked means that the known_hosts file revokes the host's key, or the authority that signed the host's certificate.
+	// HostKeyRevoked means that the known_hosts file revokes the host's key, or the authority that
+	// signed the host's certificate.
 	HostKeyRevoked = "HostKeyRevoked"
 	// SSHAuthFailed means that the host rejects the user or the user's key.
 	SSHAuthFailed = "SSHAuthFailed"
-	// KeyUnreadable means that the private key, or the certificate next to it, is missing, malformed or protected by a passphrase.
+	// KeyUnreadable means that the private key, or the certificate next to it, is missing,
+	// malformed or protected by a passphrase.
 	KeyUnreadable = "KeyUnreadable"
 	// KnownHostsUnreadable means that the known_hosts file is missing, malformed or empty.
 	KnownHostsUnreadable = "KnownHostsUnreadable"
@@ -37,9 +40,10 @@ const (
 	LibvirtUnreachable = "LibvirtUnreachable"
 )
 
-// Error explains why Dial failed. Its text names the host or the file and suggests a fix. The text is safe to show in a status
-// condition: it is always the same for the same cause, and contains neither private key material nor any text from the remote side.
-// The errors that Err wraps come from libraries and give none of these guarantees.
+// Error explains why Dial failed. Its text names the host or the file and suggests a fix. The text
+// is safe to show in a status condition: it is always the same for the same cause, and contains
+// neither private key material nor any text from the remote side. The errors that Err wraps come
+// from libraries and give none of these guarantees.
 type Error struct {
 	// Reason is one of the reasons above.
 	Reason string
@@ -76,11 +80,12 @@ func ended(ctx context.Context, whom, doing string) *Error {
 }
 
 func late(cause error, whom, doing string) *Error {
-	return failed(Timeout, cause, "%s timed out while the operator tried to %s; check the host's load and the network", whom, doing)
+	return failed(Timeout, cause, "%s timed out while the operator tried to %s; check the host's load and the network",
+		whom, doing)
 }
 
-// reduced describes a failed system call in text that is the same each time. The net package's own messages include the local address
-// and port, which change.
+// reduced describes a failed system call in text that is the same each time. The net package's own
+// messages include the local address and port, which change.
 func reduced(err error) string {
 	if e, ok := errors.AsType[syscall.Errno](err); ok {
 		return e.Error()
@@ -105,7 +110,8 @@ func timedOut(err error) bool {
 
 // broken reports whether err is a failure of the connection itself, as opposed to an SSH protocol error.
 func broken(err error) bool {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) {
 		return true
 	}
 	_, ok := errors.AsType[net.Error](err)

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// stages maps each point at which the server can stop responding during Dial to the step that the error message must name.
+// stages maps each point at which the server can stop responding during Dial to the step that the
+// error message must name.
 var stages = map[sshtest.Point]string{
 	sshtest.Accept:      "SSH handshake",
 	sshtest.KeyExchange: "authenticate",
@@ -26,7 +27,8 @@ var stages = map[sshtest.Point]string{
 	sshtest.Channel:     "open libvirt's socket",
 }
 
-// untilStage is enough time for Dial to reach the point at which the server stops responding, even on a busy machine.
+// untilStage is enough time for Dial to reach the point at which the server stops responding, even
+// on a busy machine.
 const untilStage = time.Second
 
 func TestDeadlineAtEachStage(t *testing.T) {
@@ -40,6 +42,7 @@ func TestDeadlineAtEachStage(t *testing.T) {
 		if c != nil {
 			t.Fatal("a connection to a silent host")
 		}
+
 		isFor(t, err, dial.Timeout, r.Address(), doing)
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v is no DeadlineExceeded", err)
@@ -62,6 +65,7 @@ func TestCancelAtEachStage(t *testing.T) {
 				t.Errorf("%v is no Canceled", err)
 			}
 		})
+
 		timer.Stop()
 		cancel()
 		r.nothingLeft()
@@ -79,7 +83,8 @@ func TestContextThatHasEnded(t *testing.T) {
 	r.untouched()
 }
 
-// Whenever the context ends, Dial either returns a working connection or leaves no socket or goroutine behind.
+// Whenever the context ends, Dial either returns a working connection or leaves no socket or
+// goroutine behind.
 func TestContextThatEndsAnywhere(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	for i := range 60 {
@@ -118,7 +123,9 @@ func TestUnreachable(t *testing.T) {
 	dialer := r.target.Dialer
 	refuse := func(err error) {
 		r.target.Dialer = func(context.Context, string, string) (net.Conn, error) {
-			return nil, &net.OpError{Op: "dial", Net: "tcp", Source: &net.TCPAddr{Port: time.Now().Nanosecond() % 65536}, Err: err}
+			return nil, &net.OpError{
+				Op: "dial", Net: "tcp", Source: &net.TCPAddr{Port: time.Now().Nanosecond() % 65536}, Err: err,
+			}
 		}
 	}
 	refuse(os.NewSyscallError("connect", syscall.EHOSTUNREACH))
@@ -143,7 +150,11 @@ func TestUnreachable(t *testing.T) {
 
 func TestHandshakeThatFails(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
-	for _, f := range []sshtest.Fault{{At: sshtest.Accept, Do: sshtest.Cut}, {At: sshtest.Accept, Do: sshtest.Babble}, {At: sshtest.KeyExchange, Do: sshtest.Cut}} {
+	for _, f := range []sshtest.Fault{
+		{At: sshtest.Accept, Do: sshtest.Cut},
+		{At: sshtest.Accept, Do: sshtest.Babble},
+		{At: sshtest.KeyExchange, Do: sshtest.Cut},
+	} {
 		r.SetFault(f)
 		r.fails(dial.SSHHandshakeFailed, r.Address())
 	}
@@ -161,6 +172,7 @@ func TestLibvirtUnreachable(t *testing.T) {
 		r.SetFault(f)
 		r.fails(dial.LibvirtUnreachable, r.Address(), says)
 	}
+
 	r.SetFault(sshtest.Fault{})
 	r.Change(func(o *sshtest.Options) { o.Socket = filepath.Join(t.TempDir(), "gone") })
 	r.fails(dial.LibvirtUnreachable, r.target.Socket)
@@ -182,17 +194,20 @@ func TestVerdictBeforeTheContext(t *testing.T) {
 	r.know(line(r.Address(), sshtest.NewKey(t, sshtest.RSA).PublicKey()))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	dialer := r.target.Dialer
 	r.target.Dialer = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dialer(ctx, network, address)
 		return &cancelling{c, cancel}, err
 	}
+
 	_, err := r.target.Dial(ctx)
 	isFor(t, err, dial.HostKeyMismatch)
 	r.nothingLeft()
 }
 
-// cancelling is a connection that cancels a context when it is closed. The SSH library closes it after the host key was rejected.
+// cancelling is a connection that cancels a context when it is closed. The SSH library closes it
+// after the host key was rejected.
 type cancelling struct {
 	net.Conn
 	cancel func()

@@ -11,17 +11,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readFile reads a regular file of at most limit bytes. Its errors contain neither the path nor any of the file's content.
+// readFile reads a regular file of at most limit bytes. Its errors contain neither the path nor any
+// of the file's content.
 func readFile(path string, limit int64) ([]byte, error) {
 	if !filepath.IsAbs(path) {
 		return nil, errors.New("its path is not absolute")
 	}
+
 	// Without O_NONBLOCK, opening a FIFO would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, withoutPath(err)
 	}
 	defer func() { _ = f.Close() }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, withoutPath(err)
@@ -29,6 +32,7 @@ func readFile(path string, limit int64) ([]byte, error) {
 	if !info.Mode().IsRegular() {
 		return nil, errors.New("not a regular file")
 	}
+
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err != nil {
 		return nil, withoutPath(err)

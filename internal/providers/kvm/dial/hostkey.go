@@ -22,8 +22,8 @@ type record struct {
 	wanted []knownhosts.PublicKey
 }
 
-// recordOf looks up a host's keys, first by the name as written and then in lower case. ssh-keyscan writes names as they were given,
-// and OpenSSH writes them in lower case.
+// recordOf looks up a host's keys, first by the name as written and then in lower case. ssh-keyscan
+// writes names as they were given, and OpenSSH writes them in lower case.
 func recordOf(db *knownhosts.HostKeyDB, file string, at endpoint) *record {
 	r := &record{at: at, file: file, db: db}
 	for _, host := range []string{at.host, strings.ToLower(at.host)} {
@@ -35,9 +35,10 @@ func recordOf(db *knownhosts.HostKeyDB, file string, at endpoint) *record {
 	return r
 }
 
-// algorithms returns the host key algorithms to negotiate, which are those of the host's keys in known_hosts. A host with several
-// keys would otherwise present the key that the SSH library prefers, which may not be listed. For an unknown host it returns nil, so
-// that the handshake yields a key that the error message can name.
+// algorithms returns the host key algorithms to negotiate, which are those of the host's keys in
+// known_hosts. A host with several keys would otherwise present the key that the SSH library
+// prefers, which may not be listed. For an unknown host it returns nil, so that the handshake
+// yields a key that the error message can name.
 func (r *record) algorithms() []string {
 	var algorithms []string
 	add := func(names ...string) {
@@ -47,6 +48,7 @@ func (r *record) algorithms() []string {
 			}
 		}
 	}
+
 	for _, key := range r.wanted {
 		switch {
 		case key.Cert:
@@ -80,32 +82,46 @@ func (r *record) kinds() string {
 	return strings.Join(kinds, ", ")
 }
 
-// check verifies the key that the host presented against known_hosts, and returns nil if the key is accepted.
+// check verifies the key that the host presented against known_hosts, and returns nil if the key is
+// accepted.
 func (r *record) check(key ssh.PublicKey) *Error {
 	if r.revoked(key) {
-		return failed(HostKeyRevoked, nil, "host %s presented the key %s, which is revoked in %s; give the host a new key", r.at, shown(key), r.file)
+		return failed(HostKeyRevoked, nil,
+			"host %s presented the key %s, which is revoked in %s; give the host a new key",
+			r.at, shown(key), r.file)
 	}
+
 	err := r.ask(key)
 	if err == nil {
 		return nil
 	}
+
 	cert, ok := key.(*ssh.Certificate)
 	switch {
 	case len(r.wanted) == 0:
-		return failed(HostKeyUnknown, err, "host %s presented the key %s, but %s has no key for this host; verify the fingerprint on the host, then add it", r.at, shown(key), r.file)
+		return failed(HostKeyUnknown, err,
+			"host %s presented the key %s, but %s has no key for this host; verify the fingerprint on the host, then add it",
+			r.at, shown(key), r.file)
 	case ok && r.authority(cert.SignatureKey):
-		return failed(HostKeyMismatch, err, "host %s presented a certificate from the authority in %s that is not valid for this name or at this time; renew it", r.at, r.file)
+		return failed(HostKeyMismatch, err,
+			"host %s presented a certificate from the authority in %s that is not valid for this name or at this time; renew it",
+			r.at, r.file)
 	}
-	return failed(HostKeyMismatch, err, "host %s presented the key %s, which differs from the one in %s: either this is a different host or its key changed; verify the key on the host", r.at, shown(key), r.file)
+
+	return failed(HostKeyMismatch, err,
+		"host %s presented the key %s, which differs from the one in %s: either this is a different host or its key changed; verify the key on the host",
+		r.at, shown(key), r.file)
 }
 
-// revoked reports whether known_hosts revokes the key. For a certificate it checks both the certified key and the signing key. The
-// library also rejects such a certificate, but its error does not identify revocation as the cause.
+// revoked reports whether known_hosts revokes the key. For a certificate it checks both the
+// certified key and the signing key. The library also rejects such a certificate, but its error
+// does not identify revocation as the cause.
 func (r *record) revoked(key ssh.PublicKey) bool {
 	keys := []ssh.PublicKey{key}
 	if cert, ok := key.(*ssh.Certificate); ok {
 		keys = []ssh.PublicKey{cert.Key, cert.SignatureKey}
 	}
+
 	for _, key := range keys {
 		if _, ok := errors.AsType[*xknownhosts.RevokedError](r.ask(key)); ok {
 			return true
@@ -127,8 +143,8 @@ func (r *record) ask(key ssh.PublicKey) error {
 	return r.db.HostKeyCallback()(r.name, nowhere, key)
 }
 
-// callback adapts check to ssh.HostKeyCallback. It ignores the remote IP address: whichever address a name resolves to, the host must
-// present the key that is listed for that name.
+// callback adapts check to ssh.HostKeyCallback. It ignores the remote IP address: whichever address
+// a name resolves to, the host must present the key that is listed for that name.
 func (r *record) callback(_ string, _ net.Addr, key ssh.PublicKey) error {
 	if err := r.check(key); err != nil {
 		return err
@@ -136,7 +152,8 @@ func (r *record) callback(_ string, _ net.Addr, key ssh.PublicKey) error {
 	return nil
 }
 
-// shown returns a key's type and fingerprint, as ssh-keygen -l does. For a certificate it describes the certified key.
+// shown returns a key's type and fingerprint, as ssh-keygen -l does. For a certificate it describes
+// the certified key.
 func shown(key ssh.PublicKey) string {
 	if cert, ok := key.(*ssh.Certificate); ok {
 		key = cert.Key

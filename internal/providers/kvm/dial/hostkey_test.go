@@ -27,7 +27,8 @@ func TestUnknownHost(t *testing.T) {
 		line("other.example", r.HostKey()),
 		line("127.0.0.1", r.HostKey()),   // port 22
 		line("127.0.0.1:1", r.HostKey()), // another port
-		"!" + xknownhosts.Normalize(r.Address()) + ",[127.0.0.1]:* " + strings.SplitN(line("x", r.HostKey()), " ", 2)[1],
+		"!" + xknownhosts.Normalize(r.Address()) + ",[127.0.0.1]:* " +
+			strings.SplitN(line("x", r.HostKey()), " ", 2)[1],
 	} {
 		r.know(known)
 		r.fails(dial.HostKeyUnknown, r.Address(), r.target.KnownHostsFile, ssh.FingerprintSHA256(r.HostKey()))
@@ -73,6 +74,7 @@ func TestRevocationThatCannotBeRead(t *testing.T) {
 		r.know(good, bad)
 		r.fails(dial.KnownHostsUnreadable, r.target.KnownHostsFile, "line 2")
 	}
+
 	r.know(good, "@revoked "+line("x", sshtest.NewKey(t, sshtest.Ed25519).PublicKey()), "what is this", "  # a comment")
 	r.works()
 }
@@ -92,19 +94,23 @@ func TestFormsOfRecords(t *testing.T) {
 		r.know("# comment", "", line("other.example", sshtest.NewKey(t, sshtest.Ed25519).PublicKey()), known)
 		r.works()
 	}
-	r.know(xknownhosts.HashHostname(xknownhosts.Normalize(r.Address())) + " " + strings.SplitN(line("x", sshtest.NewKey(t, sshtest.Ed25519).PublicKey()), " ", 2)[1])
+
+	r.know(xknownhosts.HashHostname(xknownhosts.Normalize(r.Address())) + " " +
+		strings.SplitN(line("x", sshtest.NewKey(t, sshtest.Ed25519).PublicKey()), " ", 2)[1])
 	r.fails(dial.HostKeyMismatch)
 	r.know(xknownhosts.HashHostname("127.0.0.1") + key)
 	r.fails(dial.HostKeyUnknown)
 }
 
-// Host keys are looked up by the configured name, as written or in lower case, and not by the IP address that the name resolves to.
+// Host keys are looked up by the configured name, as written or in lower case, and not by the IP
+// address that the name resolves to.
 func TestRecordsAreOfNames(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	_, port, _ := net.SplitHostPort(r.Address())
 	r.know(line("127.0.0.1:"+port, r.HostKey()))
 	r.target.Address = "LocalHost:" + port
 	r.fails(dial.HostKeyUnknown, r.target.Address)
+
 	for _, name := range []string{"LocalHost", "localhost"} {
 		r.know(line(name+":"+port, r.HostKey()))
 		r.works()
@@ -119,6 +125,7 @@ func TestKindOfKeyOnRecordIsAskedFor(t *testing.T) {
 			keys[k] = sshtest.NewKey(t, k)
 			all = append(all, keys[k])
 		}
+
 		r := newRig(t, sshtest.Options{HostKeys: all})
 		r.know(line(r.Address(), keys[kind].PublicKey()))
 		r.works()
@@ -133,6 +140,7 @@ func TestHostCertificates(t *testing.T) {
 	expired := func(c *ssh.Certificate) { c.ValidBefore = uint64(time.Now().Add(-time.Hour).Unix()) }
 	good := certified(ca, nil, "127.0.0.1")
 	authority := "@cert-authority * " + strings.SplitN(line("x", ca.PublicKey()), " ", 2)[1]
+
 	for _, tc := range []struct {
 		name   string
 		shows  ssh.Signer
@@ -140,14 +148,24 @@ func TestHostCertificates(t *testing.T) {
 		reason string
 	}{
 		{"of another kind than the authority's key", good, []string{authority}, ""},
-		{"another authority", certified(sshtest.NewKey(t, sshtest.Ed25519), nil, "127.0.0.1"), []string{authority}, dial.HostKeyMismatch},
+		{
+			"another authority", certified(sshtest.NewKey(t, sshtest.Ed25519), nil, "127.0.0.1"),
+			[]string{authority}, dial.HostKeyMismatch,
+		},
 		{"expired", certified(ca, expired, "127.0.0.1"), []string{authority}, dial.HostKeyMismatch},
 		{"another name", certified(ca, nil, "other.example"), []string{authority}, dial.HostKeyMismatch},
-		{"a user's", sshtest.NewCertSigner(t, sshtest.Certify(t, ca, plain.PublicKey(), ssh.UserCert, nil, "127.0.0.1"), plain), []string{authority}, dial.HostKeyMismatch},
+		{
+			"a user's",
+			sshtest.NewCertSigner(t, sshtest.Certify(t, ca, plain.PublicKey(), ssh.UserCert, nil, "127.0.0.1"), plain),
+			[]string{authority}, dial.HostKeyMismatch,
+		},
 		{"not certified", plain, []string{authority}, dial.HostKeyMismatch},
 		{"key revoked", good, []string{authority, "@revoked " + line("*", plain.PublicKey())}, dial.HostKeyRevoked},
 		{"authority revoked", good, []string{authority, "@revoked " + line("*", ca.PublicKey())}, dial.HostKeyRevoked},
-		{"authority of others", good, []string{"@cert-authority *.example " + strings.SplitN(authority, " ", 3)[2]}, dial.HostKeyUnknown},
+		{
+			"authority of others", good,
+			[]string{"@cert-authority *.example " + strings.SplitN(authority, " ", 3)[2]}, dial.HostKeyUnknown,
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRig(t, sshtest.Options{HostKeys: []ssh.Signer{tc.shows}})

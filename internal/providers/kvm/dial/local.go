@@ -12,6 +12,7 @@ func (t Target) local(ctx context.Context) (net.Conn, error) {
 	if ctx.Err() != nil {
 		return nil, ended(ctx, whom, connecting)
 	}
+
 	conn, err := t.Dialer(ctx, "unix", t.Socket)
 	switch {
 	case err == nil:
@@ -21,10 +22,14 @@ func (t Target) local(ctx context.Context) (net.Conn, error) {
 	case timedOut(err):
 		return nil, late(err, whom, connecting)
 	}
-	return nil, failed(LibvirtUnreachable, err, "%s cannot be reached: %s; check that libvirtd runs and that the operator may use its socket", whom, reduced(err))
+
+	return nil, failed(LibvirtUnreachable, err,
+		"%s cannot be reached: %s; check that libvirtd runs and that the operator may use its socket",
+		whom, reduced(err))
 }
 
-// localConn is a unix socket connection that may be closed more than once. Unlike the SSH connection, it supports deadlines.
+// localConn is a unix socket connection that may be closed more than once. Unlike the SSH
+// connection, it supports deadlines.
 type localConn struct {
 	net.Conn
 	once sync.Once

@@ -16,15 +16,18 @@ func TestLocal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	roundTrip(t, c, "hello")
 	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Error(err)
 	}
+
 	for range 2 {
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
 	}
+
 	if _, err := c.Read(make([]byte, 1)); err == nil {
 		t.Error("a read works after Close")
 	}
@@ -38,6 +41,7 @@ func TestLocalThatFails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	l.(*net.UnixListener).SetUnlinkOnClose(false)
 	_ = l.Close()
 	_, err = dial.Target{Socket: path}.Dial(t.Context())
@@ -45,6 +49,7 @@ func TestLocalThatFails(t *testing.T) {
 	denied := func(context.Context, string, string) (net.Conn, error) { return nil, os.ErrPermission }
 	_, err = dial.Target{Socket: path, Dialer: denied}.Dial(t.Context())
 	isFor(t, err, dial.LibvirtUnreachable, path)
+
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err = dial.Target{Dialer: blackhole}.Dial(ctx)

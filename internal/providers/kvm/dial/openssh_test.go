@@ -27,28 +27,37 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 	if _, err := os.Stat(path); err != nil {
 		t.Skip("sshd is not installed (Debian and Ubuntu: apt-get install openssh-server)")
 	}
+
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "host"), hostKey)
-	write(t, filepath.Join(dir, "authorized"), append([]byte("restrict,port-forwarding "), ssh.MarshalAuthorizedKey(authorized)...))
+	write(t, filepath.Join(dir, "authorized"),
+		append([]byte("restrict,port-forwarding "), ssh.MarshalAuthorizedKey(authorized)...))
 	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: ports.Reserve(t)}
 	write(t, filepath.Join(dir, "config"), fmt.Appendf(nil,
 		"ListenAddress %s\nHostKey %s\nAuthorizedKeysFile %s\nStrictModes no\nUsePAM no\nPidFile none\nPermitRootLogin yes\n%s\n",
 		address, filepath.Join(dir, "host"), filepath.Join(dir, "authorized"), extra))
+
 	args := []string{path, "-D", "-e", "-f", filepath.Join(dir, "config")}
 	if _, err := os.Stat("/run/sshd"); err != nil && os.Geteuid() == 0 {
-		// When run as root, sshd needs /run/sshd, which only its system service creates. Give it a private /run in a mount namespace.
-		own := []string{"unshare", "--mount", "sh", "-c", `mount -t tmpfs -o mode=755 none /run && mkdir -m 755 /run/sshd && exec "$@"`, "-"}
+		// When run as root, sshd needs /run/sshd, which only its system service creates. Give it a
+		// private /run in a mount namespace.
+		own := []string{
+			"unshare", "--mount", "sh", "-c",
+			`mount -t tmpfs -o mode=755 none /run && mkdir -m 755 /run/sshd && exec "$@"`, "-",
+		}
 		if out, err := exec.Command(own[0], append(own[1:], "true")...).CombinedOutput(); err != nil {
 			t.Skipf("there is no /run/sshd, and no mount namespace to make one in: %v: %s", err, out)
 		}
 		args = append(own, args...)
 	}
+
 	var said bytes.Buffer
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stderr, cmd.WaitDelay = &said, time.Second // sshd's session processes may outlive it and keep stderr open
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -58,17 +67,20 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 		_ = cmd.Process.Kill()
 		<-ended
 	})
+
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
 		if c, err := net.Dial("tcp", address.String()); err == nil {
 			_ = c.Close()
 			return address.String()
 		}
+
 		select {
 		case <-ended:
 			t.Fatalf("sshd has ended: %s", &said)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+
 	t.Fatal("sshd does not listen")
 	return ""
 }
@@ -78,9 +90,11 @@ func TestOpenSSH(t *testing.T) {
 	if err != nil {
 		t.Skipf("there is no user to log in as: %v", err)
 	}
-	if entry, _ := exec.CommandContext(t.Context(), "getent", "shadow", me.Username).Output(); os.Geteuid() != 0 && bytes.HasPrefix(entry, []byte(me.Username+":!")) {
+	if entry, _ := exec.CommandContext(t.Context(), "getent", "shadow", me.Username).Output(); os.Geteuid() != 0 &&
+		bytes.HasPrefix(entry, []byte(me.Username+":!")) {
 		t.Skipf("sshd refuses %s, because that account is locked", me.Username)
 	}
+
 	for _, kind := range sshtest.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			data, host := sshtest.NewKeyFile(t, kind, "")
@@ -99,6 +113,7 @@ func TestOpenSSH(t *testing.T) {
 			r.fails(dial.HostKeyMismatch)
 		})
 	}
+
 	t.Run("no forwarding", func(t *testing.T) {
 		data, host := sshtest.NewKeyFile(t, sshtest.Ed25519, "")
 		r := newRig(t, sshtest.Options{})
@@ -107,6 +122,7 @@ func TestOpenSSH(t *testing.T) {
 		r.know(line(r.target.Address, host.PublicKey()))
 		r.fails(dial.LibvirtUnreachable, "AllowStreamLocalForwarding")
 	})
+
 	t.Run("no keys taken", func(t *testing.T) {
 		data, host := sshtest.NewKeyFile(t, sshtest.Ed25519, "")
 		r := newRig(t, sshtest.Options{})

@@ -23,18 +23,22 @@ func (t Target) remote(ctx context.Context) (net.Conn, error) {
 	if t.User == "" {
 		return nil, failed(SSHAuthFailed, nil, "host %s: no SSH user is configured; set user", at)
 	}
+
 	keys, err := readKey(t.KeyFile)
 	if err != nil {
 		return nil, err
 	}
+
 	db, err := readKnownHosts(t.KnownHostsFile)
 	if err != nil {
 		return nil, err
 	}
+
 	tcp, err := t.connect(ctx, at)
 	if err != nil {
 		return nil, err
 	}
+
 	release := closeWith(ctx, tcp)
 	s := &session{target: t, record: recordOf(db, t.KnownHostsFile, at), keys: keys, tcp: tcp}
 	conn, err := s.open()
@@ -45,6 +49,7 @@ func (t Target) remote(ctx context.Context) (net.Conn, error) {
 	if conn != nil {
 		_ = conn.Close()
 	}
+
 	if over && (err == nil || broken(err)) {
 		return nil, ended(ctx, host(at), s.waitingFor())
 	}
@@ -56,6 +61,7 @@ func (t Target) connect(ctx context.Context, at endpoint) (net.Conn, error) {
 	if ctx.Err() != nil {
 		return nil, ended(ctx, host(at), connecting)
 	}
+
 	tcp, err := t.Dialer(ctx, "tcp", at.String())
 	switch {
 	case err == nil:
@@ -65,11 +71,13 @@ func (t Target) connect(ctx context.Context, at endpoint) (net.Conn, error) {
 	case timedOut(err):
 		return nil, late(err, host(at), connecting)
 	}
-	return nil, failed(Unreachable, err, "%s cannot be reached: %s; check the address and that sshd is listening", host(at), reduced(err))
+
+	return nil, failed(Unreachable, err, "%s cannot be reached: %s; check the address and that sshd is listening",
+		host(at), reduced(err))
 }
 
-// closeWith closes c when ctx ends, which unblocks any pending I/O on c. Call release exactly once to cancel that. If closing has
-// already begun, release waits for it to finish and returns true.
+// closeWith closes c when ctx ends, which unblocks any pending I/O on c. Call release exactly once
+// to cancel that. If closing has already begun, release waits for it to finish and returns true.
 func closeWith(ctx context.Context, c io.Closer) (release func() bool) {
 	done := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {

@@ -22,10 +22,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// patience is the timeout for waits in these tests. It is far longer than any successful operation takes.
+// patience is the timeout for waits in these tests. It is far longer than any successful operation
+// takes.
 const patience = 10 * time.Second
 
-// rig is the test fixture: an SSH server with an echo server in place of libvirt's socket, and a Target that connects to it.
+// rig is the test fixture: an SSH server with an echo server in place of libvirt's socket, and a
+// Target that connects to it.
 type rig struct {
 	*sshtest.Server
 	t      *testing.T
@@ -44,12 +46,14 @@ func newRig(t *testing.T, opts sshtest.Options) *rig {
 	if opts.Socket == "" {
 		opts.Socket = echo(t)
 	}
+
 	r := &rig{Server: sshtest.Start(t, opts), t: t, key: key}
 	r.target = dial.Target{
 		Address: r.Address(), User: sshtest.DefaultUser,
 		KeyFile: filepath.Join(dir, "id"), KnownHostsFile: filepath.Join(dir, "known_hosts"),
 		Dialer: r.dialer,
 	}
+
 	write(t, r.target.KeyFile, data)
 	r.know(line(r.Address(), r.HostKey()))
 	return r
@@ -78,6 +82,7 @@ func (r *rig) dialer(ctx context.Context, network, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
+
 	counted := &counted{Conn: c, closed: make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,11 +90,13 @@ func (r *rig) dialer(ctx context.Context, network, address string) (net.Conn, er
 	return counted, nil
 }
 
-// nothingLeft checks that the client's sockets are closed, and that its goroutines have ended or are about to.
+// nothingLeft checks that the client's sockets are closed, and that its goroutines have ended or
+// are about to.
 func (r *rig) nothingLeft() {
 	r.t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, c := range r.dialed {
 		select {
 		case <-c.closed:
@@ -97,6 +104,7 @@ func (r *rig) nothingLeft() {
 			r.t.Error("a socket is left open")
 		}
 	}
+
 	var left string
 	if !eventually.Holds(func() bool { left = goroutines(); return left == "" }) {
 		r.t.Errorf("goroutines are left:\n%s", left)
@@ -108,7 +116,10 @@ func goroutines() string {
 	buf := make([]byte, 4<<20)
 	var left []string
 	for g := range strings.SplitSeq(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
-		for _, by := range []string{"ssh.newClientTransport", "ssh.NewClient", "ssh.(*Client)", "dial.newConn", "dial.(*conn)", "dial.closeWith"} {
+		for _, by := range []string{
+			"ssh.newClientTransport", "ssh.NewClient", "ssh.(*Client)",
+			"dial.newConn", "dial.(*conn)", "dial.closeWith",
+		} {
 			if _, after, ok := strings.Cut(g, "created by "); ok && strings.Contains(after, by) {
 				left = append(left, g)
 				break
@@ -125,13 +136,15 @@ func (r *rig) dial() (net.Conn, error) {
 	return r.target.Dial(ctx)
 }
 
-// works checks that Dial succeeds, that data reaches the socket and comes back, and that Close leaves nothing behind.
+// works checks that Dial succeeds, that data reaches the socket and comes back, and that Close
+// leaves nothing behind.
 func (r *rig) works() {
 	r.t.Helper()
 	c, err := r.dial()
 	if err != nil {
 		r.t.Fatal(err)
 	}
+
 	roundTrip(r.t, c, "hello")
 	if err := c.Close(); err != nil {
 		r.t.Error(err)
@@ -166,15 +179,18 @@ func isFor(t *testing.T, err error, reason string, names ...string) *dial.Error 
 	if !ok {
 		t.Fatalf("got %v, want an *Error", err)
 	}
+
 	t.Log(e.Reason + ": " + e.Error())
 	if e.Reason != reason {
 		t.Fatalf("got %s, want %s: %v", e.Reason, reason, err)
 	}
+
 	for _, name := range names {
 		if !strings.Contains(e.Error(), name) {
 			t.Errorf("%q is not in the message: %v", name, err)
 		}
 	}
+
 	if len(e.Error()) > 512 || strings.ContainsAny(e.Error(), "\r\n") {
 		t.Errorf("the message does not fit into a condition: %v", err)
 	}

@@ -17,19 +17,22 @@ type session struct {
 	keys   []ssh.Signer
 	tcp    net.Conn
 
-	// These flags record whether the host key was accepted, the user's keys were requested, and the user was authenticated. They are
-	// atomic because the SSH library runs the callbacks on its own goroutines, and checks the host key again at every rekeying.
+	// These flags record whether the host key was accepted, the user's keys were requested, and the
+	// user was authenticated. They are atomic because the SSH library runs the callbacks on its own
+	// goroutines, and checks the host key again at every rekeying.
 	accepted, asked, admitted atomic.Bool
 }
 
-// open performs the SSH handshake, authenticates and opens the channel. It blocks until it succeeds, fails or the TCP connection is
-// closed. After an error, the TCP connection is closed. open avoids the SSH library's context-aware calls, because on cancellation
-// they leave behind a goroutine that is still opening the channel.
+// open performs the SSH handshake, authenticates and opens the channel. It blocks until it
+// succeeds, fails or the TCP connection is closed. After an error, the TCP connection is closed.
+// open avoids the SSH library's context-aware calls, because on cancellation they leave behind a
+// goroutine that is still opening the channel.
 func (s *session) open() (net.Conn, error) {
 	transport, channels, requests, err := ssh.NewClientConn(s.tcp, s.record.at.String(), s.config())
 	if err != nil {
 		return nil, err
 	}
+
 	s.admitted.Store(true)
 	client := ssh.NewClient(transport, channels, requests)
 	c := newConn(s.tcp, client, keepaliveEvery)
@@ -42,7 +45,8 @@ func (s *session) open() (net.Conn, error) {
 	return c, nil
 }
 
-// config returns the SSH client configuration. It has no banner callback, because the operator has no use for the server's banner.
+// config returns the SSH client configuration. It has no banner callback, because the operator has
+// no use for the server's banner.
 func (s *session) config() *ssh.ClientConfig {
 	return &ssh.ClientConfig{
 		User: s.target.User,

@@ -12,9 +12,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// Daemon is an in-memory libvirt daemon with one storage pool and one network. Every call takes effect immediately, and guests get
-// their IP addresses when Boot is called. It rejects the same requests as libvirt 9.0, with the same error codes. The same tests also
-// run against a real daemon.
+// Daemon is an in-memory libvirt daemon with one storage pool and one network. Every call takes effect
+// immediately, and guests get their IP addresses when Boot is called. It rejects the same requests as
+// libvirt 9.0, with the same error codes. The same tests also run against a real daemon.
 type Daemon struct {
 	mu      sync.Mutex
 	uuid    string
@@ -65,7 +65,8 @@ const (
 // NewDaemon returns a daemon with 16 GiB of free memory and 1 TiB of free space in its pool.
 func NewDaemon() *Daemon {
 	return &Daemon{
-		uuid: uuid.NewString(), domains: map[libvirt.UUID]*domain{}, volumes: map[string]*volume{}, freeKiB: 16 << 20, room: 1 << 40,
+		uuid: uuid.NewString(), domains: map[libvirt.UUID]*domain{},
+		volumes: map[string]*volume{}, freeKiB: 16 << 20, room: 1 << 40,
 		state: libvirt.StoragePoolRunning,
 	}
 }
@@ -73,7 +74,8 @@ func NewDaemon() *Daemon {
 // Speak returns a client of this daemon and ignores the connection. Use it as session.Options.Speak.
 func (d *Daemon) Speak(net.Conn) (session.API, error) { return &calls{d}, nil }
 
-// Dial returns a dummy connection for session.Options.Dial. No data passes over it, because Speak calls the daemon directly.
+// Dial returns a dummy connection for session.Options.Dial. No data passes over it, because Speak
+// calls the daemon directly.
 func (d *Daemon) Dial() (net.Conn, error) {
 	here, _ := net.Pipe()
 	return here, nil
@@ -83,14 +85,17 @@ func (d *Daemon) Dial() (net.Conn, error) {
 func (d *Daemon) Boot() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, dom := range d.sorted() {
 		has := slices.ContainsFunc(d.leases, func(l libvirt.NetworkDhcpLease) bool { return l.Mac[0] == dom.mac })
 		if dom.state != libvirt.DomainRunning || has {
 			continue
 		}
+
 		d.next++
 		d.leases = append(d.leases, libvirt.NetworkDhcpLease{
-			Iface: "virbr0", Expirytime: int64(d.next), Mac: libvirt.OptString{dom.mac}, Ipaddr: address(d.next), Prefix: 16,
+			Iface: "virbr0", Expirytime: int64(d.next), Mac: libvirt.OptString{dom.mac},
+			Ipaddr: address(d.next), Prefix: 16,
 		})
 	}
 }
@@ -114,7 +119,8 @@ func (d *Daemon) Set(name string, state libvirt.DomainState, reason int32) bool 
 	return true
 }
 
-// Undefine removes a domain but not its volumes, as an administrator might do by hand. It reports whether the domain existed.
+// Undefine removes a domain but not its volumes, as an administrator might do by hand. It reports
+// whether the domain existed.
 func (d *Daemon) Undefine(name string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -138,13 +144,19 @@ func (d *Daemon) Rename(name, to string) bool {
 	return true
 }
 
-// Place adds a running domain with a random UUID. With empty metadata it is a foreign domain, and with an instance's metadata it is a
-// copy of that instance.
+// Place adds a running domain with a random UUID. With empty metadata it is a foreign domain, and
+// with an instance's metadata it is a copy of that instance.
 func (d *Daemon) Place(name, metadata string) libvirt.UUID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	id := libvirt.UUID(uuid.New())
-	d.domains[id] = &domain{Domain: libvirt.Domain{Name: name, UUID: id, ID: -1}, metadata: metadata, state: libvirt.DomainRunning, reason: 1}
+	d.domains[id] = &domain{
+		Domain:   libvirt.Domain{Name: name, UUID: id, ID: -1},
+		metadata: metadata,
+		state:    libvirt.DomainRunning,
+		reason:   1,
+	}
 	return id
 }
 
@@ -156,13 +168,17 @@ func (d *Daemon) SetMetadata(name, text string) bool {
 	return d.change(name, func(dom *domain) { dom.metadata = text })
 }
 
-// Keep makes undefining the domain fail unless the given flags are passed, as if it had a managed save image, snapshots or NVRAM.
+// Keep makes undefining the domain fail unless the given flags are passed, as if it had a managed
+// save image, snapshots or NVRAM.
 func (d *Daemon) Keep(name string, what libvirt.DomainUndefineFlagsValues) bool {
 	return d.change(name, func(dom *domain) { dom.keeps = what })
 }
 
-// Answer sets the interfaces that an address source (the guest agent or the host's ARP table) reports for a domain.
-func (d *Daemon) Answer(name string, source libvirt.DomainInterfaceAddressesSource, all ...libvirt.DomainInterface) bool {
+// Answer sets the interfaces that an address source (the guest agent or the host's ARP table)
+// reports for a domain.
+func (d *Daemon) Answer(
+	name string, source libvirt.DomainInterfaceAddressesSource, all ...libvirt.DomainInterface,
+) bool {
 	return d.change(name, func(dom *domain) {
 		if dom.answers == nil {
 			dom.answers = map[libvirt.DomainInterfaceAddressesSource][]libvirt.DomainInterface{}
@@ -260,7 +276,9 @@ func (d *Daemon) Domains() (out []Entry) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, dom := range d.sorted() {
-		out = append(out, Entry{dom.Name, uuid.UUID(dom.UUID).String(), dom.xml, dom.metadata, dom.mac, dom.state, dom.reason})
+		out = append(out, Entry{
+			dom.Name, uuid.UUID(dom.UUID).String(), dom.xml, dom.metadata, dom.mac, dom.state, dom.reason,
+		})
 	}
 	return out
 }
@@ -314,7 +332,8 @@ func (d *Daemon) Forget() {
 	d.leases = nil
 }
 
-// Reshape replaces the named volume with an empty volume that matches s, or adds the volume if it does not exist.
+// Reshape replaces the named volume with an empty volume that matches s, or adds the volume if it
+// does not exist.
 func (d *Daemon) Reshape(name string, s Shape) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

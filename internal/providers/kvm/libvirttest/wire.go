@@ -7,8 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// Fault intercepts a libvirt call. It may run do to execute the real call, and the caller receives the error that the Fault returns.
-// It may block.
+// Fault intercepts a libvirt call. It may run do to execute the real call, and the caller receives
+// the error that the Fault returns. It may block.
 type Fault func(call string, do func() error) error
 
 // Wire records the calls to a libvirt daemon and injects faults into them.
@@ -27,7 +27,8 @@ type installed struct {
 // Over returns an API that passes every call through the Wire to next.
 func (w *Wire) Over(next session.API) session.API { return &wired{next, w} }
 
-// Speak wraps a session.Options.Speak function so that all calls of the resulting client pass through the Wire.
+// Speak wraps a session.Options.Speak function so that all calls of the resulting client pass
+// through the Wire.
 func (w *Wire) Speak(speak func(net.Conn) (session.API, error)) func(net.Conn) (session.API, error) {
 	return func(c net.Conn) (session.API, error) {
 		api, err := speak(c)
@@ -70,6 +71,7 @@ func (w *Wire) add(match func(string) bool, f Fault, once bool) func() {
 func (w *Wire) take(i *installed) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for n, f := range w.faults {
 		if f == i {
 			w.faults = append(w.faults[:n:n], w.faults[n+1:]...)
@@ -79,7 +81,8 @@ func (w *Wire) take(i *installed) bool {
 	return false
 }
 
-// Hold blocks the next matching call, before it is executed, until release is called. reached is closed when that call arrives.
+// Hold blocks the next matching call, before it is executed, until release is called. reached is
+// closed when that call arrives.
 func (w *Wire) Hold(match func(string) bool) (reached <-chan struct{}, release func()) {
 	at, free := make(chan struct{}), make(chan struct{})
 	var once sync.Once

@@ -38,7 +38,9 @@ func (w *wired) ConnectGetCapabilities() (r0 string, err error) {
 	return r0, err
 }
 
-func (w *wired) NodeGetMemoryStats(nparams, cell int32, flags uint32) (r0 []libvirt.NodeGetMemoryStats, r1 int32, err error) {
+func (w *wired) NodeGetMemoryStats(
+	nparams, cell int32, flags uint32,
+) (r0 []libvirt.NodeGetMemoryStats, r1 int32, err error) {
 	err = w.wire.pass("NodeGetMemoryStats", func() (e error) {
 		r0, r1, e = w.next.NodeGetMemoryStats(nparams, cell, flags)
 		return e
@@ -46,7 +48,9 @@ func (w *wired) NodeGetMemoryStats(nparams, cell int32, flags uint32) (r0 []libv
 	return r0, r1, err
 }
 
-func (w *wired) ConnectListAllDomains(needResults int32, flags libvirt.ConnectListAllDomainsFlags) (r0 []libvirt.Domain, r1 uint32, err error) {
+func (w *wired) ConnectListAllDomains(
+	needResults int32, flags libvirt.ConnectListAllDomainsFlags,
+) (r0 []libvirt.Domain, r1 uint32, err error) {
 	err = w.wire.pass("ConnectListAllDomains", func() (e error) {
 		r0, r1, e = w.next.ConnectListAllDomains(needResults, flags)
 		return e
@@ -70,7 +74,9 @@ func (w *wired) DomainLookupByUUID(uuid libvirt.UUID) (r0 libvirt.Domain, err er
 	return r0, err
 }
 
-func (w *wired) DomainGetMetadata(d libvirt.Domain, kind int32, uri libvirt.OptString, impact libvirt.DomainModificationImpact) (r0 string, err error) {
+func (w *wired) DomainGetMetadata(
+	d libvirt.Domain, kind int32, uri libvirt.OptString, impact libvirt.DomainModificationImpact,
+) (r0 string, err error) {
 	err = w.wire.pass("DomainGetMetadata", func() (e error) {
 		r0, e = w.next.DomainGetMetadata(d, kind, uri, impact)
 		return e
@@ -126,7 +132,9 @@ func (w *wired) DomainAgentSetResponseTimeout(d libvirt.Domain, seconds int32, f
 	return r0, err
 }
 
-func (w *wired) DomainInterfaceAddresses(d libvirt.Domain, source, flags uint32) (r0 []libvirt.DomainInterface, err error) {
+func (w *wired) DomainInterfaceAddresses(
+	d libvirt.Domain, source, flags uint32,
+) (r0 []libvirt.DomainInterface, err error) {
 	err = w.wire.pass("DomainInterfaceAddresses", func() (e error) {
 		r0, e = w.next.DomainInterfaceAddresses(d, source, flags)
 		return e
@@ -142,7 +150,9 @@ func (w *wired) NetworkLookupByName(name string) (r0 libvirt.Network, err error)
 	return r0, err
 }
 
-func (w *wired) NetworkGetDhcpLeases(n libvirt.Network, mac libvirt.OptString, needResults int32, flags uint32) (r0 []libvirt.NetworkDhcpLease, r1 uint32, err error) {
+func (w *wired) NetworkGetDhcpLeases(
+	n libvirt.Network, mac libvirt.OptString, needResults int32, flags uint32,
+) (r0 []libvirt.NetworkDhcpLease, r1 uint32, err error) {
 	err = w.wire.pass("NetworkGetDhcpLeases", func() (e error) {
 		r0, r1, e = w.next.NetworkGetDhcpLeases(n, mac, needResults, flags)
 		return e
@@ -174,7 +184,9 @@ func (w *wired) StoragePoolGetXMLDesc(p libvirt.StoragePool, flags libvirt.Stora
 	return r0, err
 }
 
-func (w *wired) StoragePoolListAllVolumes(p libvirt.StoragePool, needResults int32, flags uint32) (r0 []libvirt.StorageVol, r1 uint32, err error) {
+func (w *wired) StoragePoolListAllVolumes(
+	p libvirt.StoragePool, needResults int32, flags uint32,
+) (r0 []libvirt.StorageVol, r1 uint32, err error) {
 	err = w.wire.pass("StoragePoolListAllVolumes", func() (e error) {
 		r0, r1, e = w.next.StoragePoolListAllVolumes(p, needResults, flags)
 		return e
@@ -206,7 +218,9 @@ func (w *wired) StorageVolGetXMLDesc(v libvirt.StorageVol, flags uint32) (r0 str
 	return r0, err
 }
 
-func (w *wired) StorageVolCreateXML(p libvirt.StoragePool, xml string, flags libvirt.StorageVolCreateFlags) (r0 libvirt.StorageVol, err error) {
+func (w *wired) StorageVolCreateXML(
+	p libvirt.StoragePool, xml string, flags libvirt.StorageVolCreateFlags,
+) (r0 libvirt.StorageVol, err error) {
 	err = w.wire.pass("StorageVolCreateXML", func() (e error) {
 		r0, e = w.next.StorageVolCreateXML(p, xml, flags)
 		return e
@@ -214,8 +228,12 @@ func (w *wired) StorageVolCreateXML(p libvirt.StoragePool, xml string, flags lib
 	return r0, err
 }
 
-func (w *wired) StorageVolUpload(v libvirt.StorageVol, from io.Reader, offset, length uint64, flags libvirt.StorageVolUploadFlags) (err error) {
-	return w.wire.pass("StorageVolUpload", func() error { return w.next.StorageVolUpload(v, from, offset, length, flags) })
+func (w *wired) StorageVolUpload(
+	v libvirt.StorageVol, from io.Reader, offset, length uint64, flags libvirt.StorageVolUploadFlags,
+) (err error) {
+	return w.wire.pass("StorageVolUpload", func() error {
+		return w.next.StorageVolUpload(v, from, offset, length, flags)
+	})
 }
 
 func (w *wired) StorageVolDelete(v libvirt.StorageVol, flags libvirt.StorageVolDeleteFlags) (err error) {

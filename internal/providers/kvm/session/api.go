@@ -6,8 +6,8 @@ import (
 	"github.com/digitalocean/go-libvirt"
 )
 
-// API is the subset of the methods of *libvirt.Libvirt that the provider uses. Each call blocks until the daemon responds or the
-// connection ends.
+// API is the subset of the methods of *libvirt.Libvirt that the provider uses. Each call blocks
+// until the daemon responds or the connection ends.
 type API interface {
 	ConnectGetLibVersion() (uint64, error)
 	ConnectGetVersion() (uint64, error)

@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// minFrame is the size of a packet's length field and header. maxFrame is enough for the longest volume list that libvirt returns
-	// (16,384 volumes). libvirt's own clients accept four times as much (VIR_NET_MESSAGE_MAX), which is more memory than the operator
-	// can spare.
+	// minFrame is the size of a packet's length field and header. maxFrame is enough for the
+	// longest volume list that libvirt returns (16,384 volumes). libvirt's own clients accept four
+	// times as much (VIR_NET_MESSAGE_MAX), which is more memory than the operator can spare.
 	minFrame = 28
 	maxFrame = 8<<20 + 64
 
 	programRemote = 0x20008086
-	// procedureUpload is REMOTE_PROC_STORAGE_VOL_UPLOAD, the only call of this provider that uses a stream.
+	// procedureUpload is REMOTE_PROC_STORAGE_VOL_UPLOAD, the only call of this provider that uses a
+	// stream.
 	procedureUpload = 208
 	procedureOpen   = 1 // REMOTE_PROC_CONNECT_OPEN, the last call of the client library's handshake
 )
@@ -38,28 +39,29 @@ func parseHeader(b *[minFrame]byte) header {
 	return header{n(0), n(1), n(3), n(4), int32(n(5)), n(6)} //nolint:gosec // go-libvirt represents the serial number as an int32
 }
 
-// framed wraps a connection and validates incoming packets before the libvirt client library sees them. It ends the connection on an
-// invalid packet, because the library would trust any length field and allocate that much memory. It also drops packets that the
-// library is not waiting for.
+// framed wraps a connection and validates incoming packets before the libvirt client library sees
+// them. It ends the connection on an invalid packet, because the library would trust any length
+// field and allocate that much memory. It also drops packets that the library is not waiting for.
 type framed struct {
 	net.Conn
 	from  *bufio.Reader
 	ended func(error)
 	calls calls
-	// opened is closed when the client library's handshake has succeeded or failed. After the last handshake response, reads block
-	// until then. If the library saw the connection end earlier, it would write the same field from two goroutines (ConnectToURI and
-	// waitAndDisconnect).
+	// opened is closed when the client library's handshake has succeeded or failed. After the last
+	// handshake response, reads block until then. If the library saw the connection end earlier, it
+	// would write the same field from two goroutines (ConnectToURI and waitAndDisconnect).
 	opened chan struct{}
 	once   sync.Once
 
-	// in is the part of the current packet that Read has not returned yet. Only one goroutine reads, so these fields need no lock.
+	// in is the part of the current packet that Read has not returned yet. Only one goroutine
+	// reads, so these fields need no lock.
 	in   []byte
 	bad  error
 	last bool // whether the current packet is the last response of the handshake
 	buf  [minFrame]byte
 
-	// The library writes one packet at a time. head is the part of the outgoing packet's header that has been written so far, and
-	// rest is the number of payload bytes still to come.
+	// The library writes one packet at a time. head is the part of the outgoing packet's header
+	// that has been written so far, and rest is the number of payload bytes still to come.
 	head []byte
 	rest int
 }
@@ -79,9 +81,11 @@ func (f *framed) Read(b []byte) (int, error) {
 	if f.bad != nil {
 		return 0, f.bad
 	}
+
 	n, err := f.read(b)
 	if err != nil {
-		// Wrap the error and keep returning it, because the client library retries a read whose error looks temporary.
+		// Wrap the error and keep returning it, because the client library retries a read whose
+		// error looks temporary.
 		f.bad = fmt.Errorf("reading: %w", err)
 		f.ended(f.bad)
 	}
@@ -105,6 +109,7 @@ func (f *framed) next() error {
 		<-f.opened
 		f.last = false
 	}
+
 	if _, err := io.ReadFull(f.from, f.buf[:4]); err != nil {
 		return err
 	}
@@ -114,12 +119,14 @@ func (f *framed) next() error {
 	if _, err := io.ReadFull(f.from, f.buf[4:]); err != nil {
 		return err
 	}
+
 	h := parseHeader(&f.buf)
 	procedure, awaited := f.calls.awaited(h)
 	if !awaited {
 		_, err := f.from.Discard(int(h.length) - minFrame)
 		return err
 	}
+
 	packet := bytes.NewBuffer(f.buf[:])
 	// Grow the buffer as data arrives, instead of allocating the length that the header claims.
 	if n, err := io.CopyN(packet, f.from, int64(h.length)-minFrame); err != nil {
@@ -129,11 +136,13 @@ func (f *framed) next() error {
 	return judge(h, procedure, f.in[minFrame:])
 }
 
-// judge checks that the client library can decode a response safely: the lengths inside the payload must fit the payload.
+// judge checks that the client library can decode a response safely: the lengths inside the payload
+// must fit the payload.
 func judge(h header, procedure uint32, payload []byte) error {
 	if h.kind != socket.Reply && h.status != socket.StatusError {
 		return nil
 	}
+
 	shape, read := answers[procedure]
 	if h.status == socket.StatusError {
 		shape, read = reflect.TypeFor[refusal](), true
@@ -144,7 +153,8 @@ func judge(h header, procedure uint32, payload []byte) error {
 	return fits(shape, payload)
 }
 
-// Write records the outgoing calls and passes the bytes on. It blocks while the remote side accepts no data.
+// Write records the outgoing calls and passes the bytes on. It blocks while the remote side accepts
+// no data.
 func (f *framed) Write(b []byte) (int, error) {
 	for p := b; len(p) > 0; {
 		if f.rest > 0 {
@@ -152,6 +162,7 @@ func (f *framed) Write(b []byte) (int, error) {
 			p, f.rest = p[n:], f.rest-n
 			continue
 		}
+
 		n := min(minFrame-len(f.head), len(p))
 		f.head = append(f.head, p[:n]...)
 		p = p[n:]
@@ -161,6 +172,7 @@ func (f *framed) Write(b []byte) (int, error) {
 			f.head, f.rest = f.head[:0], int(h.length)-minFrame
 		}
 	}
+
 	n, err := f.Conn.Write(b)
 	if err != nil {
 		// End the connection here, because the reading goroutine may not notice that it is broken.
@@ -169,12 +181,13 @@ func (f *framed) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// calls tracks the calls for which the client library expects a packet, and which packet it expects next. The library holds a lock
-// while it delivers a packet to the caller, and never releases the lock if no caller receives the packet (digitalocean/go-libvirt,
-// callback in rpc.go). So the library must get only the packets that it expects for a serial number: one reply, and one more packet
-// if a stream was started. It must not get an empty data packet either, which it would mistake for the end of the stream. libvirtd
-// sends such a packet when the process behind a stream dies, before it reports the stream's failure (daemonStreamEvent in its
-// remote_daemon_stream.c).
+// calls tracks the calls for which the client library expects a packet, and which packet it expects
+// next. The library holds a lock while it delivers a packet to the caller, and never releases the
+// lock if no caller receives the packet (digitalocean/go-libvirt, callback in rpc.go). So the
+// library must get only the packets that it expects for a serial number: one reply, and one more
+// packet if a stream was started. It must not get an empty data packet either, which it would
+// mistake for the end of the stream. libvirtd sends such a packet when the process behind a stream
+// dies, before it reports the stream's failure (daemonStreamEvent in its remote_daemon_stream.c).
 type calls struct {
 	mu   sync.Mutex
 	open map[int32]pending
@@ -198,8 +211,10 @@ func (c *calls) sent(h header) {
 	if h.kind != socket.Call {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.open == nil {
 		c.open = map[int32]pending{}
 	}
@@ -210,11 +225,12 @@ func (c *calls) sent(h header) {
 	c.open[h.serial] = pending{h.procedure, now}
 }
 
-// awaited reports whether the client library expects the packet with header h, and returns the procedure of the matching call. It
-// also advances or removes that call's entry.
+// awaited reports whether the client library expects the packet with header h, and returns the
+// procedure of the matching call. It also advances or removes that call's entry.
 func (c *calls) awaited(h header) (procedure uint32, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	to, ok := c.open[h.serial]
 	now := to.progress
 	switch {
@@ -223,7 +239,8 @@ func (c *calls) awaited(h header) (procedure uint32, ok bool) {
 	case h.kind == socket.Reply && now == calledToUpload && h.status == socket.StatusOK:
 		c.open[h.serial] = pending{to.procedure, uploading}
 		return to.procedure, true
-	case h.kind == socket.Reply && now != uploading, h.kind == socket.Stream && now == uploading && h.status != socket.StatusContinue:
+	case h.kind == socket.Reply && now != uploading,
+		h.kind == socket.Stream && now == uploading && h.status != socket.StatusContinue:
 		delete(c.open, h.serial)
 		return to.procedure, true
 	}

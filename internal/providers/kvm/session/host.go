@@ -21,7 +21,8 @@ import (
 const (
 	// dialLimit is the timeout for connecting to a host, including TCP, SSH and the libvirt handshake.
 	dialLimit = 10 * time.Second
-	// idle is the interval between routine keepalive calls on a connection, and aliveLimit is the timeout for a keepalive call.
+	// idle is the interval between routine keepalive calls on a connection, and aliveLimit is the
+	// timeout for a keepalive call.
 	idle       = 15 * time.Second
 	aliveLimit = 10 * time.Second
 )
@@ -30,28 +31,31 @@ const (
 type Options struct {
 	// Dial opens a connection to the daemon's socket. It returns soon after its context has ended.
 	Dial func(ctx context.Context) (net.Conn, error)
-	// Speak starts a libvirt client on a connection. It defaults to Client and exists so that tests can replace it.
+	// Speak starts a libvirt client on a connection. It defaults to Client and exists so that tests
+	// can replace it.
 	Speak func(net.Conn) (API, error)
 	// Name identifies the host in trace spans and log lines.
 	Name string
 	// UUID is optional. If it is set, a host that reports a different UUID is rejected.
 	UUID string
-	// Identified is an optional callback that receives the host's UUID, in lower case, on every new connection. If it returns an
-	// error, the connection is rejected. It must not block.
+	// Identified is an optional callback that receives the host's UUID, in lower case, on every new
+	// connection. If it returns an error, the connection is rejected. It must not block.
 	Identified func(uuid string) error
 	Clock      Clock
-	// Patience is the timeout for a keepalive call, 10 s by default. It is measured in real time, not on Clock.
+	// Patience is the timeout for a keepalive call, 10 s by default. It is measured in real time,
+	// not on Clock.
 	Patience time.Duration
-	// Rest returns the cooldown after a failed dial, or 0 for none. During the cooldown, calls fail with the same error without
-	// dialing. That keeps a thousand callers from each retrying a key that the host rejects.
+	// Rest returns the cooldown after a failed dial, or 0 for none. During the cooldown, calls fail
+	// with the same error without dialing. That keeps a thousand callers from each retrying a key
+	// that the host rejects.
 	Rest func(error) time.Duration
 }
 
 // Clock is the clock interface that this package needs: the current time and tickers.
 type Clock = clock.WithTicker
 
-// Host is a client for the libvirt daemon of one host. It connects on the first call and reconnects after the connection was lost. It
-// is safe for concurrent use.
+// Host is a client for the libvirt daemon of one host. It connects on the first call and reconnects
+// after the connection was lost. It is safe for concurrent use.
 type Host struct {
 	opts Options
 	ctx  context.Context //nolint:containedctx // it controls the connections, which all callers share
@@ -61,12 +65,14 @@ type Host struct {
 	mu      sync.Mutex
 	link    *Link
 	dialing *dialing
-	// failed is the error of the last dial. Calls return it without dialing again until the time in the field until.
+	// failed is the error of the last dial. Calls return it without dialing again until the time in
+	// the field until.
 	failed error
 	until  time.Time
 }
 
-// dialing is a connection attempt in progress. All callers that need the connection wait for the same attempt.
+// dialing is a connection attempt in progress. All callers that need the connection wait for the
+// same attempt.
 type dialing struct {
 	done chan struct{}
 	link *Link
@@ -79,7 +85,8 @@ func New(o Options) *Host {
 	return &Host{opts: o, ctx: ctx, stop: stop}
 }
 
-// Close closes all connections to the host and returns when they are closed. Calls that are in progress fail soon afterwards.
+// Close closes all connections to the host and returns when they are closed. Calls that are in
+// progress fail soon afterwards.
 func (h *Host) Close() {
 	h.stop(errClosed)
 	h.mu.Lock()   // wait for any caller that is adding to h.wg under the lock
@@ -107,8 +114,9 @@ func (e *MismatchError) Error() string {
 	return "the UUID of the host at this address does not match hostUUID (compare with virsh capabilities)"
 }
 
-// Call runs f on the host's shared connection. name is the libvirt procedure's name, for logs and traces. Call returns when the
-// daemon responds or ctx ends. If ctx ends first, the call may still take effect.
+// Call runs f on the host's shared connection. name is the libvirt procedure's name, for logs and
+// traces. Call returns when the daemon responds or ctx ends. If ctx ends first, the call may still
+// take effect.
 func Call[T any](ctx context.Context, h *Host, name string, f func(API) (T, error)) (T, error) {
 	ctx, span := start(ctx, h, name)
 	v, err := call(ctx, h, f)
@@ -125,17 +133,19 @@ func call[T any](ctx context.Context, h *Host, f func(API) (T, error)) (T, error
 	return on(ctx, l, f)
 }
 
-// connected returns the shared connection, dialing if necessary. The end of ctx does not cancel the dial, because other callers may
-// be waiting for it too.
+// connected returns the shared connection, dialing if necessary. The end of ctx does not cancel the
+// dial, because other callers may be waiting for it too.
 func (h *Host) connected(ctx context.Context) (*Link, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
 	}
+
 	h.mu.Lock()
 	if h.link != nil && h.link.alive() {
 		defer h.mu.Unlock()
 		return h.link, nil
 	}
+
 	d := h.dialing
 	if d == nil {
 		if h.ctx.Err() != nil {
@@ -146,8 +156,10 @@ func (h *Host) connected(ctx context.Context) (*Link, error) {
 			defer h.mu.Unlock()
 			return nil, h.failed
 		}
+
 		d = &dialing{done: make(chan struct{})}
 		h.dialing = d
+
 		// The dial is traced as a child of the first caller's span.
 		dctx, span := start(context.WithoutCancel(ctx), h, "dial")
 		h.wg.Go(func() {
@@ -157,6 +169,7 @@ func (h *Host) connected(ctx context.Context) (*Link, error) {
 		})
 	}
 	h.mu.Unlock()
+
 	select {
 	case <-d.done:
 		return d.link, d.err
@@ -169,6 +182,7 @@ func (h *Host) dial(ctx context.Context, d *dialing) {
 	link, err := h.reach(ctx)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.dialing = nil
 	if h.ctx.Err() != nil {
 		err = errClosed // closing the Host has also closed the new connection
@@ -182,7 +196,8 @@ func (h *Host) dial(ctx context.Context, d *dialing) {
 	}
 }
 
-// Open opens a dedicated connection, which the caller must close. Closing the Host also closes the connection.
+// Open opens a dedicated connection, which the caller must close. Closing the Host also closes the
+// connection.
 func (h *Host) Open(ctx context.Context) (*Link, error) {
 	ctx, span := start(ctx, h, "dial")
 	link, err := h.reach(ctx)
@@ -196,13 +211,16 @@ func (h *Host) reach(ctx context.Context) (*Link, error) {
 		return nil, errClosed
 	}
 	defer h.leave()
+
 	ctx, cancel := context.WithTimeoutCause(ctx, dialLimit, errTooLong)
 	defer cancel()
 	defer context.AfterFunc(h.ctx, cancel)()
+
 	conn, err := h.opts.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	link, err := h.open(ctx, conn)
 	if err != nil {
 		return nil, &openingError{err}
@@ -225,6 +243,7 @@ func (h *Host) identify(ctx context.Context, link *Link) error {
 	if err != nil {
 		return &openingError{fmt.Errorf("reading the host's UUID: %w", err)}
 	}
+
 	var caps libvirtxml.Caps
 	if err := caps.Unmarshal(text); err != nil {
 		return fmt.Errorf("reading the host's UUID: %w", err)
@@ -238,11 +257,12 @@ func (h *Host) identify(ctx context.Context, link *Link) error {
 	return h.opts.Identified(strings.ToLower(caps.Host.UUID))
 }
 
-// watch closes the connection when the host stops responding. It sends a keepalive call at regular intervals, and whenever a caller
-// has abandoned a call.
+// watch closes the connection when the host stops responding. It sends a keepalive call at regular
+// intervals, and whenever a caller has abandoned a call.
 func (h *Host) watch(l *Link) {
 	ticker := h.opts.Clock.NewTicker(idle)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-l.life.Done():
@@ -250,6 +270,7 @@ func (h *Host) watch(l *Link) {
 		case <-l.suspect:
 		case <-ticker.C():
 		}
+
 		if err := h.ask(l); err != nil {
 			l.end(fmt.Errorf("the host stopped responding: %w", err))
 			return
@@ -269,7 +290,8 @@ func (h *Host) ask(l *Link) error {
 	return err
 }
 
-// start starts the trace span of one call. If ctx is not part of a trace, as in a health check, it starts no span.
+// start starts the trace span of one call. If ctx is not part of a trace, as in a health check, it
+// starts no span.
 func start(ctx context.Context, h *Host, name string) (context.Context, trace.Span) {
 	if above := trace.SpanFromContext(ctx); !above.SpanContext().IsValid() {
 		return ctx, above

@@ -29,11 +29,13 @@ func TestConnectsOnce(t *testing.T) {
 		}
 		synctest.Wait()
 		close(free)
+
 		for _, c := range all {
 			if err := received(t, c); !session.Absent(err) {
 				t.Error(err)
 			}
 		}
+
 		r.works("afterwards")
 		r.connections("after all", 1, 1)
 		if n := r.dials.Load(); n != 1 {
@@ -55,7 +57,8 @@ func TestDoesNotDialByItself(t *testing.T) {
 	})
 }
 
-// If the caller that started a dial gives up, the dial continues, because other callers wait for the same connection.
+// If the caller that started a dial gives up, the dial continues, because other callers wait for
+// the same connection.
 func TestGivingUpEndsNoDialing(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		r.reach(func(ctx context.Context) (net.Conn, error) {
@@ -66,8 +69,10 @@ func TestGivingUpEndsNoDialing(t *testing.T) {
 				return nil, ctx.Err()
 			}
 		})
+
 		first, cancel := context.WithTimeoutCause(t.Context(), time.Second, errors.New("given up"))
 		defer cancel()
+
 		a := r.going(first)
 		synctest.Wait()
 		b := r.going(t.Context())
@@ -90,7 +95,8 @@ func TestDialingIsBounded(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		r.reach(func(ctx context.Context) (net.Conn, error) { <-ctx.Done(); return nil, context.Cause(ctx) })
 		if d := took(func() {
-			if err := version(t.Context(), r.Host); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "within 10s") {
+			if err := version(t.Context(), r.Host); !errors.Is(err, context.DeadlineExceeded) ||
+				!strings.Contains(err.Error(), "within 10s") {
 				t.Error(err)
 			}
 		}); d != 10*time.Second {
@@ -108,8 +114,10 @@ func TestACallGivenUpLeavesOthersAlone(t *testing.T) {
 				late = c
 			}
 		}))
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		slow := r.going(t.Context())
 		synctest.Wait()
 		gone := r.going(ctx)
@@ -120,10 +128,12 @@ func TestACallGivenUpLeavesOthersAlone(t *testing.T) {
 		}); d != time.Second {
 			t.Errorf("giving up took %v", d)
 		}
+
 		time.Sleep(9 * time.Minute) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 		if n := r.times("ConnectGetLibVersion"); n < 9*4 {
 			t.Errorf("the host was asked %d times whether it is alive", n)
 		}
+
 		r.server.SetFault(nil)
 		for i := range 10 {
 			r.works(fmt.Sprintf("after %d", i))
@@ -149,6 +159,7 @@ func TestLateAnswers(t *testing.T) {
 			}
 			cancel()
 		}
+
 		synctest.Wait()
 		for i, c := range held {
 			c.Conn.Send(c.Answer(make([]byte, 8)).Bytes())
@@ -168,20 +179,25 @@ func TestSilence(t *testing.T) {
 			all = append(all, r.going(t.Context()))
 		}
 		synctest.Wait()
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		began := time.Now()
 		if err := version(ctx, r.Host); !errors.Is(err, context.DeadlineExceeded) || session.Lost(err) {
 			t.Error(err)
 		}
+
 		for _, c := range all {
 			if err := received(t, c); !session.Lost(err) {
 				t.Error(err)
 			}
 		}
+
 		if d := time.Since(began); d != 8*time.Second {
 			t.Errorf("they were freed after %v", d)
 		}
+
 		r.connections("found out", 1, 0)
 		r.server.SetFault(nil)
 		r.works("the next call")
@@ -202,12 +218,14 @@ func TestKeepalive(t *testing.T) {
 			if n := r.times("ConnectGetLibVersion"); n != i {
 				t.Errorf("asked %d times before interval %d has passed", n, i)
 			}
+
 			clk.Step(1)
 			synctest.Wait()
 			if n := r.times("ConnectGetLibVersion"); n != i+1 {
 				t.Errorf("asked %d times after interval %d", n, i)
 			}
 		}
+
 		// An error response to the keepalive also shows that the host is alive.
 		r.server.SetFault(on("ConnectGetLibVersion", func(c *wiretest.Call) {
 			c.Conn.Send(c.Refuse(libvirt.Error{Code: uint32(libvirt.ErrAccessDenied), Message: "no"}).Bytes())
@@ -228,8 +246,8 @@ func TestKeepalive(t *testing.T) {
 	})
 }
 
-// Abandoned calls keep their slots until the daemon responds. When all slots are taken, the keepalive fails and the connection is
-// closed.
+// Abandoned calls keep their slots until the daemon responds. When all slots are taken, the
+// keepalive fails and the connection is closed.
 func TestAbandonedCallsAreBounded(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		r.works("before")
@@ -242,15 +260,18 @@ func TestAbandonedCallsAreBounded(t *testing.T) {
 			}
 			cancel()
 		}
+
 		if n := runtime.NumGoroutine() - before; n > 64+8 {
 			t.Errorf("%d goroutines more", n)
 		}
 		if n := r.times("DomainLookupByName"); n != 1+64 {
 			t.Errorf("%d calls went out", n-1)
 		}
+
 		r.server.SetFault(nil)
 		ctx, cancel := context.WithTimeout(t.Context(), 26*time.Second)
 		defer cancel()
+
 		if err := version(ctx, r.Host); !session.Lost(err) {
 			t.Errorf("the one who waits for a place: %v", err)
 		}
@@ -267,7 +288,10 @@ func TestADeadHostBlocksNoOther(t *testing.T) {
 		"accepts":     func(_ *testing.T, r *rig) { r.server.SetFault(on("AuthList", silent)) },
 		"stalls":      func(_ *testing.T, r *rig) { r.server.SetFault(on("ConnectOpen", silent)) },
 		"works on it": func(_ *testing.T, r *rig) { r.server.SetFault(on("DomainLookupByName", unanswered)) },
-		"fell silent": func(_ *testing.T, r *rig) { r.works("before"); r.server.SetFault(on("DomainLookupByName", silent)) },
+		"fell silent": func(_ *testing.T, r *rig) {
+			r.works("before")
+			r.server.SetFault(on("DomainLookupByName", silent))
+		},
 		"hangs up": func(_ *testing.T, r *rig) {
 			r.server.SetFault(on("DomainLookupByName", func(c *wiretest.Call) { c.Conn.Cut() }))
 		},
@@ -278,6 +302,7 @@ func TestADeadHostBlocksNoOther(t *testing.T) {
 			r.server.SetFault(on("DomainLookupByName", func(c *wiretest.Call) { c.Conn.Send(make([]byte, 100)) }))
 		},
 	}
+
 	for name, kill := range dead {
 		bubble(t, name, nil, func(t *testing.T, r *rig) {
 			kill(t, r)
@@ -289,6 +314,7 @@ func TestADeadHostBlocksNoOther(t *testing.T) {
 			if name == "accepts" || name == "works on it" || name == "fell silent" {
 				calls = 1000
 			}
+
 			for range calls {
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 				began := time.Now()
@@ -304,14 +330,18 @@ func TestADeadHostBlocksNoOther(t *testing.T) {
 				}
 				most = max(most, runtime.NumGoroutine()-before)
 			}
-			// Allow for the limit of 64 calls per connection, plus a few goroutines on each end of a connection.
+
+			// Allow for the limit of 64 calls per connection, plus a few goroutines on each end of
+			// a connection.
 			if most > 2*64+20 {
 				t.Errorf("%d goroutines more", most)
 			}
+
 			synctest.Wait()
 			if n := r.open.Load(); n > 1 {
 				t.Errorf("%d connections are open", n)
 			}
+
 			// Repeat the calls, but concurrently.
 			var wg sync.WaitGroup
 			for range 200 {
@@ -321,6 +351,7 @@ func TestADeadHostBlocksNoOther(t *testing.T) {
 					_, _ = lookup(ctx, r.Host, "x")
 				})
 			}
+
 			other.works("meanwhile")
 			wg.Wait()
 			synctest.Wait()

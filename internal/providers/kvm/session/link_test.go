@@ -21,25 +21,32 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
-// If the daemon stops responding during the libvirt handshake, callers wait no longer than the dial timeout.
+// If the daemon stops responding during the libvirt handshake, callers wait no longer than the dial
+// timeout.
 func TestStalls(t *testing.T) {
 	for _, at := range []string{"AuthList", "ConnectOpen", "ConnectGetCapabilities"} {
-		bubble(t, at, func(o *session.Options) { o.UUID = "01234567-89ab-cdef-0123-456789abcdef" }, func(t *testing.T, r *rig) {
+		bubble(t, at, func(o *session.Options) {
+			o.UUID = "01234567-89ab-cdef-0123-456789abcdef"
+		}, func(t *testing.T, r *rig) {
 			r.server.SetFault(on(at, silent))
 			all := []<-chan error{r.going(t.Context()), r.going(t.Context())}
 			if d := took(func() {
 				for _, c := range all {
-					if err := received(t, c); !session.Unopened(err) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no response within 10s") {
+					if err := received(t, c); !session.Unopened(err) ||
+						!errors.Is(err, context.DeadlineExceeded) ||
+						!strings.Contains(err.Error(), "no response within 10s") {
 						t.Error(err)
 					}
 				}
 			}); d != 10*time.Second {
 				t.Errorf("it took %v", d)
 			}
+
 			r.connections("afterwards", 1, 0)
 			// A caller's deadline applies if it is shorter than the dial timeout.
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
+
 			if err := version(ctx, r.Host); !errors.Is(err, context.DeadlineExceeded) {
 				t.Error(err)
 			}
@@ -52,7 +59,8 @@ func TestStalls(t *testing.T) {
 	}
 }
 
-// If the peer closes the connection during the libvirt handshake, the error matches Unopened and not Lost.
+// If the peer closes the connection during the libvirt handshake, the error matches Unopened and
+// not Lost.
 func TestHangsUpWhileOpening(t *testing.T) {
 	for _, at := range []string{"AuthList", "ConnectOpen"} {
 		bubble(t, at, nil, func(t *testing.T, r *rig) {
@@ -60,13 +68,19 @@ func TestHangsUpWhileOpening(t *testing.T) {
 			if err := version(t.Context(), r.Host); !session.Unopened(err) || session.Lost(err) {
 				t.Error(err)
 			}
+
 			r.server.SetFault(on(at, func(c *wiretest.Call) {
-				c.Conn.Send(c.Refuse(libvirt.Error{Code: uint32(libvirt.ErrAuthUnavailable), Message: "polkit"}).Bytes())
+				c.Conn.Send(c.Refuse(libvirt.Error{
+					Code: uint32(libvirt.ErrAuthUnavailable), Message: "polkit",
+				}).Bytes())
 			}))
+
 			err := version(t.Context(), r.Host)
-			if e, ok := errors.AsType[libvirt.Error](err); !ok || session.Unopened(err) || e.Code != uint32(libvirt.ErrAuthUnavailable) {
+			if e, ok := errors.AsType[libvirt.Error](err); !ok || session.Unopened(err) ||
+				e.Code != uint32(libvirt.ErrAuthUnavailable) {
 				t.Error(err)
 			}
+
 			r.connections("refused", 2, 0)
 			r.server.SetFault(nil)
 			r.works("afterwards")
@@ -83,6 +97,7 @@ func TestCutInMidAnswer(t *testing.T) {
 				c.Conn.Send(c.Answer(make([]byte, 16)).Bytes()[:n])
 				c.Conn.Cut()
 			}))
+
 			other := r.going(t.Context())
 			if err := received(t, other); !session.Absent(err) {
 				t.Error(err)
@@ -90,6 +105,7 @@ func TestCutInMidAnswer(t *testing.T) {
 			if err := version(t.Context(), r.Host); !session.Lost(err) || session.Unopened(err) {
 				t.Error(err)
 			}
+
 			r.server.SetFault(nil)
 			r.works("the next call")
 			r.connections("after all", 2, 1)
@@ -107,6 +123,7 @@ func TestPieces(t *testing.T) {
 				c.Conn.Send(b[i : i+1])
 			}
 		}))
+
 		for range 20 {
 			v, err := session.Call(t.Context(), r.Host, "ConnectGetVersion", session.API.ConnectGetVersion)
 			if err != nil || v != 1024 {
@@ -123,6 +140,7 @@ func TestGarbage(t *testing.T) {
 		b := binary.BigEndian.AppendUint32(nil, length)
 		return append(b, make([]byte, 1000)...)
 	}
+
 	garbage := map[string][]byte{
 		"text":       []byte("220 mail.example ESMTP\r\n"),
 		"nothing":    packet(0),
@@ -133,6 +151,7 @@ func TestGarbage(t *testing.T) {
 		"HTTP":       []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"),
 		"TLS":        {0x15, 3, 3, 0, 2, 2, 0x28},
 	}
+
 	for name, raw := range garbage {
 		for _, at := range []string{"AuthList", "ConnectOpen", "ConnectGetVersion"} {
 			bubble(t, name+" at "+at, nil, func(t *testing.T, r *rig) {
@@ -143,19 +162,23 @@ func TestGarbage(t *testing.T) {
 					}
 					c.Conn.Send(b)
 				}))
+
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
 				other := r.going(t.Context())
 				synctest.Wait()
 				err := version(t.Context(), r.Host)
-				if at == "ConnectGetVersion" && !session.Lost(err) || at != "ConnectGetVersion" && !session.Unopened(err) {
+				if at == "ConnectGetVersion" && !session.Lost(err) ||
+					at != "ConnectGetVersion" && !session.Unopened(err) {
 					t.Error(err)
 				}
+
 				_ = received(t, other)
 				runtime.ReadMemStats(&after)
 				if n := after.TotalAlloc - before.TotalAlloc; n > 4<<20 {
 					t.Errorf("it took %d MiB of memory", n>>20)
 				}
+
 				synctest.Wait()
 				if n := r.open.Load(); n != 0 {
 					t.Errorf("%d connections are open", n)
@@ -167,14 +190,15 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// The client library holds a lock while it delivers a packet, and never releases the lock if no caller receives the packet. Packets
-// that no call is waiting for must therefore never reach the library.
+// The client library holds a lock while it delivers a packet, and never releases the lock if no caller
+// receives the packet. Packets that no call is waiting for must therefore never reach the library.
 func TestPacketsThatNobodyWaitsFor(t *testing.T) {
 	event := func(c *wiretest.Call) wiretest.Packet {
 		p := c.Packet
 		p.Procedure, p.Type, p.Payload = 318, socket.Message, make([]byte, 64)
 		return p
 	}
+
 	superfluous := map[string]func(c *wiretest.Call) []wiretest.Packet{
 		"the same twice": func(c *wiretest.Call) []wiretest.Packet {
 			a := c.Answer(make([]byte, 8))
@@ -184,7 +208,10 @@ func TestPacketsThatNobodyWaitsFor(t *testing.T) {
 			return []wiretest.Packet{c.Answer(make([]byte, 8)), c.Refuse(io.EOF)}
 		},
 		"a stream": func(c *wiretest.Call) []wiretest.Packet {
-			return []wiretest.Packet{c.Stream(0, nil), c.Stream(2, []byte("x")), c.StreamError(io.EOF), c.Answer(make([]byte, 8)), c.Stream(0, nil), c.StreamError(io.EOF)}
+			return []wiretest.Packet{
+				c.Stream(0, nil), c.Stream(2, []byte("x")), c.StreamError(io.EOF),
+				c.Answer(make([]byte, 8)), c.Stream(0, nil), c.StreamError(io.EOF),
+			}
 		},
 		"an event": func(c *wiretest.Call) []wiretest.Packet {
 			return []wiretest.Packet{event(c), c.Answer(make([]byte, 8)), event(c)}
@@ -207,6 +234,7 @@ func TestPacketsThatNobodyWaitsFor(t *testing.T) {
 			return []wiretest.Packet{p, q, c.Answer(make([]byte, 8)), p, q}
 		},
 	}
+
 	for name, packets := range superfluous {
 		bubble(t, name, nil, func(t *testing.T, r *rig) {
 			r.server.SetFault(on("ConnectGetVersion", func(c *wiretest.Call) {
@@ -216,6 +244,7 @@ func TestPacketsThatNobodyWaitsFor(t *testing.T) {
 				}
 				c.Conn.Send(b)
 			}))
+
 			for range 50 {
 				var wg sync.WaitGroup
 				for range 8 {
@@ -229,6 +258,7 @@ func TestPacketsThatNobodyWaitsFor(t *testing.T) {
 				}
 				wg.Wait()
 			}
+
 			r.works("afterwards")
 			r.connections("after all", 1, 1)
 		})

@@ -22,6 +22,7 @@ func TestWritesThatFail(t *testing.T) {
 			h = &half{Conn: c}
 			return h, err
 		})
+
 		r.works("before")
 		h.mu.Lock()
 		h.broken = true
@@ -51,6 +52,7 @@ func TestRestart(t *testing.T) {
 			if err := version(t.Context(), r.Host); err == nil || err.Error() != "no such file" {
 				t.Error(err)
 			}
+
 			r.reach(func(context.Context) (net.Conn, error) { return r.server.Dial() })
 			r.server.SetFault(nil)
 			r.works("the next call")
@@ -61,10 +63,16 @@ func TestRestart(t *testing.T) {
 
 func TestClose(t *testing.T) {
 	for name, before := range map[string]func(t *testing.T, r *rig){
-		"unused":       func(*testing.T, *rig) {},
-		"connected":    func(_ *testing.T, r *rig) { r.works("before") },
-		"during calls": func(_ *testing.T, r *rig) { r.works("before"); r.server.SetFault(on("DomainLookupByName", unanswered)) },
-		"silent":       func(_ *testing.T, r *rig) { r.works("before"); r.server.SetFault(on("DomainLookupByName", silent)) },
+		"unused":    func(*testing.T, *rig) {},
+		"connected": func(_ *testing.T, r *rig) { r.works("before") },
+		"during calls": func(_ *testing.T, r *rig) {
+			r.works("before")
+			r.server.SetFault(on("DomainLookupByName", unanswered))
+		},
+		"silent": func(_ *testing.T, r *rig) {
+			r.works("before")
+			r.server.SetFault(on("DomainLookupByName", silent))
+		},
 		"during dial": func(_ *testing.T, r *rig) {
 			r.reach(func(ctx context.Context) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() })
 		},
@@ -85,6 +93,7 @@ func TestClose(t *testing.T) {
 					all = append(all, r.going(t.Context()))
 				}
 			}
+
 			synctest.Wait()
 			if d := took(func() {
 				var wg sync.WaitGroup
@@ -96,6 +105,7 @@ func TestClose(t *testing.T) {
 						}
 					})
 				}
+
 				wg.Wait()
 				r.Close()
 				for _, c := range all {
@@ -106,12 +116,14 @@ func TestClose(t *testing.T) {
 			}); d != 0 {
 				t.Errorf("it took %v", d)
 			}
+
 			if err := version(t.Context(), r.Host); !session.Lost(err) {
 				t.Errorf("a call afterwards: %v", err)
 			}
 			if l, err := r.Open(t.Context()); err == nil {
 				t.Errorf("a connection afterwards: %v", l)
 			}
+
 			synctest.Wait()
 			if n := r.open.Load(); n != 0 {
 				t.Errorf("%d connections are open", n)
@@ -132,6 +144,7 @@ func TestAConnectionOfOnesOwn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		b, err := r.Open(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -139,6 +152,7 @@ func TestAConnectionOfOnesOwn(t *testing.T) {
 		if err := errors.Join(on1(t.Context(), a), on1(t.Context(), b)); err != nil {
 			t.Error(err)
 		}
+
 		r.connections("three", 3, 3)
 		if err := errors.Join(a.Close(), a.Close()); err != nil {
 			t.Error(err)
@@ -146,10 +160,12 @@ func TestAConnectionOfOnesOwn(t *testing.T) {
 		if err := on1(t.Context(), a); !session.Lost(err) {
 			t.Error(err)
 		}
+
 		r.works("shared")
 		if err := on1(t.Context(), b); err != nil {
 			t.Error(err)
 		}
+
 		r.connections("one closed", 3, 2)
 		// Closing the Host also closes a dedicated connection.
 		r.Close()

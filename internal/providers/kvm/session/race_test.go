@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// Under random connection faults and cancellations in real time, every response goes to the right call and no goroutine leaks.
+// Under random connection faults and cancellations in real time, every response goes to the right
+// call and no goroutine leaks.
 func TestAnythingAtOnce(t *testing.T) {
 	r := newRig(t, func(o *session.Options) { o.Patience = 50 * time.Millisecond })
 	r.daemon.AddVolume("v", 1)
@@ -37,6 +38,7 @@ func TestAnythingAtOnce(t *testing.T) {
 		}
 		return true
 	})
+
 	before := runtime.NumGoroutine()
 	var answered, lost, late int
 	var mu sync.Mutex
@@ -53,6 +55,7 @@ func TestAnythingAtOnce(t *testing.T) {
 				cancel()
 				mu.Lock()
 				e, ok := errors.AsType[libvirt.Error](err)
+
 				switch {
 				case ok && strings.Contains(e.Message, "'"+name+"'"):
 					answered++
@@ -68,11 +71,13 @@ func TestAnythingAtOnce(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	t.Logf("%d answered, %d lost, %d late, %d connections", answered, lost, late, r.server.Served())
 	if answered < 100 || lost < 10 || r.server.Served() < 3 {
 		t.Error("too little has happened")
 	}
+
 	r.Close()
 	r.server.Close()
 	eventually.True(t, "the goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
@@ -94,6 +99,7 @@ func TestCloseAnytime(t *testing.T) {
 					}
 				}
 			})
+
 			wg.Go(func() {
 				if l, err := r.Open(t.Context()); err == nil {
 					_ = on1(t.Context(), l)
@@ -101,6 +107,7 @@ func TestCloseAnytime(t *testing.T) {
 				}
 			})
 		}
+
 		for range rand.IntN(2000) {
 			runtime.Gosched()
 		}

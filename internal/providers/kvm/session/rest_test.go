@@ -40,25 +40,31 @@ func TestRest(t *testing.T) {
 					t.Errorf("%s: %v", when, err)
 				}
 			}
+
 			if n := r.dials.Load(); n != dials {
 				t.Errorf("%s: dialed %d times", when, n)
 			}
 		}
+
 		fails("refused", 1)
 		clk.Step(30*time.Second - 1)
 		fails("at rest", 1)
 		clk.Step(1)
 		fails("refused again", 2)
+
 		// The fault is fixed, but calls succeed only after the cooldown.
 		r.reach(func(context.Context) (net.Conn, error) { return r.server.Dial() })
 		fails("mended", 2)
 		clk.Step(30 * time.Second)
 		r.works("after the rest")
-		// The earlier failure no longer applies, so the host is dialed again when the connection is lost.
+
+		// The earlier failure no longer applies, so the host is dialed again when the connection is
+		// lost.
 		r.reach(refuse)
 		r.server.Cut()
 		synctest.Wait()
 		fails("after a loss", 4)
+
 		// After an error whose cooldown is zero, every call dials again.
 		clk.Step(30 * time.Second)
 		r.reach(func(context.Context) (net.Conn, error) { return nil, errors.New("no way") })
@@ -66,6 +72,7 @@ func TestRest(t *testing.T) {
 		for range 5 {
 			_ = version(t.Context(), r.Host)
 		}
+
 		if n := r.dials.Load() - before; n != 5 {
 			t.Errorf("dialed %d times", n)
 		}
@@ -77,7 +84,8 @@ func TestUUID(t *testing.T) {
 	bubble(t, "", func(o *session.Options) { o.UUID = uuid }, func(t *testing.T, r *rig) {
 		says := func(text string) {
 			r.server.SetFault(on("ConnectGetCapabilities", func(c *wiretest.Call) {
-				c.Conn.Send(c.Answer(wiretest.String("<capabilities><host><uuid>" + text + "</uuid></host></capabilities>")).Bytes())
+				c.Conn.Send(c.Answer(wiretest.String("<capabilities><host><uuid>" +
+					text + "</uuid></host></capabilities>")).Bytes())
 			}))
 		}
 		for i := range 3 {
@@ -92,13 +100,18 @@ func TestUUID(t *testing.T) {
 			}
 			r.connections("another host", 2*i+2, 0)
 		}
+
 		if n := r.times("ConnectGetVersion"); n != 0 {
 			t.Errorf("another host was called %d times", n)
 		}
-		r.server.SetFault(on("ConnectGetCapabilities", func(c *wiretest.Call) { c.Conn.Send(c.Answer(wiretest.String("<caps")).Bytes()) }))
+
+		r.server.SetFault(on("ConnectGetCapabilities", func(c *wiretest.Call) {
+			c.Conn.Send(c.Answer(wiretest.String("<caps")).Bytes())
+		}))
 		if err := version(t.Context(), r.Host); err == nil || !strings.Contains(err.Error(), "UUID") {
 			t.Error(err)
 		}
+
 		r.connections("no XML", 7, 0)
 		says(strings.ToUpper(uuid))
 		r.works("the right one")

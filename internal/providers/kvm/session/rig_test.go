@@ -31,8 +31,8 @@ type rig struct {
 	dial func(ctx context.Context) (net.Conn, error) // opens connections; see reach
 }
 
-// bubble runs a test in a synctest bubble, where fake time advances only when all goroutines are blocked. A leaked goroutine fails
-// the test.
+// bubble runs a test in a synctest bubble, where fake time advances only when all goroutines are
+// blocked. A leaked goroutine fails the test.
 func bubble(t *testing.T, name string, change func(*session.Options), test func(t *testing.T, r *rig)) {
 	t.Helper()
 	run := func(t *testing.T) {
@@ -52,6 +52,7 @@ func newRig(t *testing.T, change func(*session.Options)) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r := &rig{t: t, daemon: d, server: wiretest.New(t, api)}
 	r.dial = func(context.Context) (net.Conn, error) { return r.server.Dial() }
 	opts := session.Options{Name: "hv", Clock: clock.RealClock{}, Dial: r.dialer}
@@ -94,9 +95,12 @@ func (c *counted) Close() error {
 	return c.Conn.Close()
 }
 
-// lookup looks up a domain by name. The test daemon has no domains, so it responds with a "not found" error that quotes the name.
+// lookup looks up a domain by name. The test daemon has no domains, so it responds with a "not
+// found" error that quotes the name.
 func lookup(ctx context.Context, h *session.Host, name string) (libvirt.Domain, error) {
-	return session.Call(ctx, h, "DomainLookupByName", func(api session.API) (libvirt.Domain, error) { return api.DomainLookupByName(name) })
+	return session.Call(ctx, h, "DomainLookupByName", func(api session.API) (libvirt.Domain, error) {
+		return api.DomainLookupByName(name)
+	})
 }
 
 func version(ctx context.Context, h *session.Host) error {
@@ -107,7 +111,8 @@ func version(ctx context.Context, h *session.Host) error {
 // works checks that a call gets a response, and that the response belongs to that call.
 func (r *rig) works(when string) {
 	r.t.Helper()
-	if _, err := lookup(r.t.Context(), r.Host, when); !session.Absent(err) || !strings.Contains(err.Error(), "'"+when+"'") {
+	if _, err := lookup(r.t.Context(), r.Host, when); !session.Absent(err) ||
+		!strings.Contains(err.Error(), "'"+when+"'") {
 		r.t.Errorf("%s: %v", when, err)
 	}
 }
@@ -127,7 +132,8 @@ func (r *rig) connections(when string, served, open int) {
 	r.t.Helper()
 	synctest.Wait()
 	if s, o, c := r.server.Served(), r.server.Open(), int(r.open.Load()); s != served || o != open || c != open {
-		r.t.Errorf("%s: %d connections of which %d are open there and %d here, want %d and %d", when, s, o, c, served, open)
+		r.t.Errorf("%s: %d connections of which %d are open there and %d here, want %d and %d",
+			when, s, o, c, served, open)
 	}
 }
 

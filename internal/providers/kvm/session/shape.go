@@ -8,8 +8,8 @@ import (
 	"github.com/digitalocean/go-libvirt"
 )
 
-// maxElements limits the length of an array in a response. It is libvirt's own largest limit among the calls that this provider makes
-// (REMOTE_NETWORK_DHCP_LEASES_MAX in its remote_protocol.x).
+// maxElements limits the length of an array in a response. It is libvirt's own largest limit among
+// the calls that this provider makes (REMOTE_NETWORK_DHCP_LEASES_MAX in its remote_protocol.x).
 const maxElements = 65536
 
 // refusal is the layout of an error response, as far as the client library decodes it.
@@ -18,8 +18,8 @@ type refusal struct {
 	Message                string
 }
 
-// answers maps libvirt procedure numbers to the types of their responses. The client library does not decode the responses of the
-// other procedures in use.
+// answers maps libvirt procedure numbers to the types of their responses. The client library does
+// not decode the responses of the other procedures in use.
 var answers = map[uint32]reflect.Type{
 	4:   reflect.TypeFor[libvirt.ConnectGetVersionRet](),
 	7:   reflect.TypeFor[libvirt.ConnectGetCapabilitiesRet](),
@@ -50,8 +50,9 @@ var answers = map[uint32]reflect.Type{
 
 var errShape = errors.New("a response is shorter than its declared length; this is not libvirt")
 
-// fits checks that the XDR payload b really contains as much data as its length fields claim for type t. The client library allocates
-// memory from those fields before it reads any data (digitalocean/go-libvirt, decodeArray and DecodeFixedOpaque in its xdr2).
+// fits checks that the XDR payload b really contains as much data as its length fields claim for
+// type t. The client library allocates memory from those fields before it reads any data
+// (digitalocean/go-libvirt, decodeArray and DecodeFixedOpaque in its xdr2).
 func fits(t reflect.Type, b []byte) error {
 	_, err := skip(t, b)
 	return err

@@ -39,15 +39,15 @@ func call(r *rig, name string) error {
 	return err
 }
 
-// A response can claim that an array has two billion elements, or a string two billion bytes. The client library would allocate that
-// memory before reading any data, so the claim must be rejected first.
+// A response can claim that an array has two billion elements, or a string two billion bytes. The client
+// library would allocate that memory before reading any data, so the claim must be rejected first.
 func TestClaims(t *testing.T) {
 	for _, name := range calls() {
 		for _, status := range []uint32{socket.StatusOK, socket.StatusError} {
 			bubble(t, fmt.Sprintf("%s, status %d", name, status), nil, func(t *testing.T, r *rig) {
 				for _, claim := range []uint32{1<<31 - 1, 1 << 24, 1 << 31, 1<<32 - 1} {
-					// Try the huge length at each position in the payload. The words before it are all 1, which is valid as a count,
-					// a string length or a number.
+					// Try the huge length at each position in the payload. The words before it are
+					// all 1, which is valid as a count, a string length or a number.
 					for words := range 14 {
 						var payload []byte
 						for _, w := range append(slices.Repeat([]uint32{1}, words), claim, 1, 0, 0) {
@@ -58,6 +58,7 @@ func TestClaims(t *testing.T) {
 							p.Status = status
 							c.Conn.Send(p.Bytes())
 						}))
+
 						var before, after runtime.MemStats
 						runtime.ReadMemStats(&before)
 						_ = call(r, name) // ignore the result, because the payload may happen to be a valid response

@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// finish ends the trace span of one call and logs the call. A "not found" response does not count as a failure.
+// finish ends the trace span of one call and logs the call. A "not found" response does not count
+// as a failure.
 func finish(ctx context.Context, span trace.Span, host, name string, err error) {
 	defer span.End()
 	log := logf.FromContext(ctx).WithName("kvm").WithValues("host", host, "call", name)
@@ -22,6 +23,7 @@ func finish(ctx context.Context, span trace.Span, host, name string, err error) 
 		log.V(2).Info("libvirt call", "absent", err != nil)
 		return
 	}
+
 	text := message.Clean(err.Error())
 	log.V(1).Info("libvirt call failed", "error", text)
 	span.SetStatus(codes.Error, tracing.Hide(ctx, text))
@@ -30,8 +32,10 @@ func finish(ctx context.Context, span trace.Span, host, name string, err error) 
 	}
 }
 
-// Absent reports whether err is the daemon's response that the requested domain, domain metadata or volume does not exist.
+// Absent reports whether err is the daemon's response that the requested domain, domain metadata or
+// volume does not exist.
 func Absent(err error) bool {
 	e, ok := errors.AsType[libvirt.Error](err)
-	return ok && (e.Code == uint32(libvirt.ErrNoDomain) || e.Code == uint32(libvirt.ErrNoStorageVol) || e.Code == uint32(libvirt.ErrNoDomainMetadata))
+	return ok && (e.Code == uint32(libvirt.ErrNoDomain) ||
+		e.Code == uint32(libvirt.ErrNoStorageVol) || e.Code == uint32(libvirt.ErrNoDomainMetadata))
 }

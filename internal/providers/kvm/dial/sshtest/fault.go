@@ -9,7 +9,8 @@ const (
 	Never Point = iota
 	// Accept is right after the TCP connection is accepted, before the server sends anything.
 	Accept
-	// KeyExchange is after the key exchange, before the server responds to the first authentication request.
+	// KeyExchange is after the key exchange, before the server responds to the first authentication
+	// request.
 	KeyExchange
 	// Auth is after the user has been authenticated.
 	Auth
@@ -32,13 +33,15 @@ const (
 	Cut
 	// Prohibit rejects the channel as administratively prohibited. It applies only to the stage Channel.
 	Prohibit
-	// Fail rejects the channel as OpenSSH does when it cannot connect to the socket. It applies only to the stage Channel.
+	// Fail rejects the channel as OpenSSH does when it cannot connect to the socket. It applies
+	// only to the stage Channel.
 	Fail
 	// Babble sends text that is not SSH and closes the connection. It applies only to the stage Accept.
 	Babble
 )
 
-// Fault describes a failure that the server injects into every connection that it accepts while the fault is set.
+// Fault describes a failure that the server injects into every connection that it accepts while the
+// fault is set.
 type Fault struct {
 	At    Point
 	Do    Action
@@ -50,6 +53,7 @@ func (f Fault) strike(at Point, w *wire) {
 	if f.At != at {
 		return
 	}
+
 	switch f.Do {
 	case Silence:
 		w.silence()
@@ -62,7 +66,8 @@ func (f Fault) strike(at Point, w *wire) {
 	}
 }
 
-// limit returns how many bytes to forward in the given direction before the fault is injected, or -1 for no limit.
+// limit returns how many bytes to forward in the given direction before the fault is injected, or
+// -1 for no limit.
 func (f Fault) limit(at Point) int64 {
 	if f.At != at {
 		return -1

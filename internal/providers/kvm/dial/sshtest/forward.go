@@ -8,7 +8,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// channelType is how a client asks for a unix socket on the server's side; see OpenSSH's PROTOCOL, section 2.4.
+// channelType is how a client asks for a unix socket on the server's side; see OpenSSH's PROTOCOL,
+// section 2.4.
 const channelType = "direct-streamlocal@openssh.com"
 
 // forward connects a channel to a socket, and returns when either end is done.
@@ -17,6 +18,7 @@ func (s *Server) forward(w *wire, asked ssh.NewChannel, opts Options, fault Faul
 		_ = asked.Reject(ssh.UnknownChannelType, asked.ChannelType())
 		return
 	}
+
 	var request struct {
 		Path     string
 		Reserved string
@@ -26,6 +28,7 @@ func (s *Server) forward(w *wire, asked ssh.NewChannel, opts Options, fault Faul
 		_ = asked.Reject(ssh.ConnectionFailed, err.Error())
 		return
 	}
+
 	s.mu.Lock()
 	s.asked = append(s.asked, request.Path)
 	s.mu.Unlock()
@@ -34,10 +37,12 @@ func (s *Server) forward(w *wire, asked ssh.NewChannel, opts Options, fault Faul
 		_ = asked.Reject(ssh.Prohibited, "client at "+w.RemoteAddr().String()+": open failed")
 		return
 	}
+
 	path := opts.Socket
 	if path == "" {
 		path = request.Path
 	}
+
 	// Connecting to a local unix socket is immediate, so no timeout is needed.
 	socket, err := net.DialUnix("unix", nil, &net.UnixAddr{Net: "unix", Name: path})
 	if err != nil || fault.At == Channel && fault.Do == Fail {
@@ -47,6 +52,7 @@ func (s *Server) forward(w *wire, asked ssh.NewChannel, opts Options, fault Faul
 		_ = asked.Reject(ssh.ConnectionFailed, "client at "+w.RemoteAddr().String()+": open failed")
 		return
 	}
+
 	channel, requests, err := asked.Accept()
 	if err != nil {
 		_ = socket.Close()
@@ -64,12 +70,14 @@ func both(w *wire, channel ssh.Channel, requests <-chan *ssh.Request, socket net
 			_ = channel.Close()
 		})
 	}
+
 	var work sync.WaitGroup
 	work.Go(func() { ssh.DiscardRequests(requests) })
 	work.Go(func() {
 		defer end()
 		pump(w, socket, channel, fault, ToSocket)
 	})
+
 	work.Go(func() {
 		defer end()
 		pump(w, channel, socket, fault, ToClient)
@@ -84,6 +92,7 @@ func pump(w *wire, to io.Writer, from io.Reader, fault Fault, at Point) {
 		_, _ = io.Copy(to, from)
 		return
 	}
+
 	if _, err := io.CopyN(to, from, limit); err == nil {
 		fault.strike(at, w)
 		<-w.done // block, as if the remaining data were still in transit

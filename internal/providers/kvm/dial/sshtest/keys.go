@@ -33,24 +33,27 @@ func NewKey(t testing.TB, kind Kind) ssh.Signer {
 	return signer
 }
 
-// NewKeyFile generates a private key and returns it both as the content of an OpenSSH key file and as a signer. An empty passphrase
-// leaves the file unencrypted.
+// NewKeyFile generates a private key and returns it both as the content of an OpenSSH key file and
+// as a signer. An empty passphrase leaves the file unencrypted.
 func NewKeyFile(t testing.TB, kind Kind, passphrase string) ([]byte, ssh.Signer) {
 	t.Helper()
 	key, err := generate(kind)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	signer, err := ssh.NewSignerFromKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var block *pem.Block
 	if passphrase == "" {
 		block, err = ssh.MarshalPrivateKey(key, "")
 	} else {
 		block, err = ssh.MarshalPrivateKeyWithPassphrase(key, "", []byte(passphrase))
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,9 +72,16 @@ func generate(kind Kind) (crypto.Signer, error) {
 	return key, err
 }
 
-// Certify returns a certificate for key and the principals, signed by ca. If change is not nil, it can modify the certificate before
-// it is signed.
-func Certify(t testing.TB, ca ssh.Signer, key ssh.PublicKey, kind uint32, change func(*ssh.Certificate), principals ...string) *ssh.Certificate {
+// Certify returns a certificate for key and the principals, signed by ca. If change is not nil, it
+// can modify the certificate before it is signed.
+func Certify(
+	t testing.TB,
+	ca ssh.Signer,
+	key ssh.PublicKey,
+	kind uint32,
+	change func(*ssh.Certificate),
+	principals ...string,
+) *ssh.Certificate {
 	t.Helper()
 	cert := &ssh.Certificate{Key: key, CertType: kind, ValidPrincipals: principals, ValidBefore: ssh.CertTimeInfinity}
 	if change != nil {

@@ -19,11 +19,14 @@ type Options struct {
 	User string
 	// Authorized are the keys that the user may log in with.
 	Authorized []ssh.PublicKey
-	// UserCA is an optional certificate authority. The server accepts user certificates that it has signed.
+	// UserCA is an optional certificate authority. The server accepts user certificates that it has
+	// signed.
 	UserCA ssh.PublicKey
-	// UserAlgorithms are the signature algorithms that users may authenticate with. The default is the SSH library's list.
+	// UserAlgorithms are the signature algorithms that users may authenticate with. The default is
+	// the SSH library's list.
 	UserAlgorithms []string
-	// Socket, if set, is the unix socket to which all channels are forwarded, whichever path the client requests.
+	// Socket, if set, is the unix socket to which all channels are forwarded, whichever path the
+	// client requests.
 	Socket string
 	// Banner is shown before authentication.
 	Banner string
@@ -60,6 +63,7 @@ func Start(t testing.TB, opts Options) *Server {
 	if opts.User == "" {
 		opts.User = DefaultUser
 	}
+
 	s := &Server{listener: listener, opts: opts, wires: map[*wire]bool{}}
 	s.work.Go(s.accept)
 	t.Cleanup(s.Close)
@@ -141,6 +145,7 @@ func (s *Server) accept() {
 		if err != nil {
 			return
 		}
+
 		w := newWire(c)
 		s.mu.Lock()
 		closed, opts, fault := s.closed, s.opts, s.fault
@@ -149,6 +154,7 @@ func (s *Server) accept() {
 		if closed {
 			_ = w.Close()
 		}
+
 		s.work.Go(func() {
 			s.serve(w, opts, fault)
 			_ = w.Close()
@@ -167,6 +173,7 @@ func (s *Server) serve(w *wire, opts Options, fault Fault) {
 		return
 	}
 	defer func() { _ = conn.Close() }()
+
 	fault.strike(Auth, w)
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -182,12 +189,15 @@ func (s *Server) config(w *wire, opts Options, fault Fault) *ssh.ServerConfig {
 	certs := ssh.CertChecker{
 		IsUserAuthority: func(key ssh.PublicKey) bool { return opts.UserCA != nil && same(key, opts.UserCA) },
 		UserKeyFallback: func(c ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
-			if c.User() == opts.User && slices.ContainsFunc(opts.Authorized, func(k ssh.PublicKey) bool { return same(k, key) }) {
+			if c.User() == opts.User && slices.ContainsFunc(opts.Authorized, func(k ssh.PublicKey) bool {
+				return same(k, key)
+			}) {
 				return nil, nil
 			}
 			return nil, errNotAdmitted
 		},
 	}
+
 	config := &ssh.ServerConfig{
 		PublicKeyCallback:       certs.Authenticate,
 		PublicKeyAuthAlgorithms: opts.UserAlgorithms,
@@ -201,6 +211,7 @@ func (s *Server) config(w *wire, opts Options, fault Fault) *ssh.ServerConfig {
 			}
 		},
 	}
+
 	if opts.Banner != "" {
 		config.BannerCallback = func(ssh.ConnMetadata) string { return opts.Banner }
 	}

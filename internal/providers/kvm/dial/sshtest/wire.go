@@ -21,7 +21,8 @@ func (w *wire) silence() { w.muteOnce.Do(func() { close(w.mute) }) }
 // Read blocks until Close once the connection has been silenced.
 func (w *wire) Read(b []byte) (int, error) {
 	if !w.silent() {
-		// If the connection is silenced while this read is blocked, the data that the read returns is dropped.
+		// If the connection is silenced while this read is blocked, the data that the read returns
+		// is dropped.
 		if n, err := w.Conn.Read(b); !w.silent() {
 			return n, err
 		}

@@ -33,8 +33,8 @@ func (c *Conn) Cut() {
 	})
 }
 
-// Silence makes the server discard all incoming data and send nothing more, and blocks until the connection ends. Call it from a
-// fault function (see Server.SetFault), which must then return true.
+// Silence makes the server discard all incoming data and send nothing more, and blocks until the
+// connection ends. Call it from a fault function (see Server.SetFault), which must then return true.
 func (c *Conn) Silence() {
 	c.mu.Lock()
 	c.mute = true
@@ -50,7 +50,8 @@ func (c *Conn) Stop() {
 	<-c.done
 }
 
-// Send writes raw bytes to the client, which need not be valid packets. It writes nothing after Silence or Stop.
+// Send writes raw bytes to the client, which need not be valid packets. It writes nothing after
+// Silence or Stop.
 func (c *Conn) Send(raw []byte) {
 	c.sending.Lock()
 	defer c.sending.Unlock()
@@ -62,15 +63,18 @@ func (c *Conn) Send(raw []byte) {
 	}
 }
 
-// serve handles the connection's packets. It returns when the connection has ended and all its calls have finished.
+// serve handles the connection's packets. It returns when the connection has ended and all its
+// calls have finished.
 func (c *Conn) serve() {
 	defer c.work.Wait()
 	defer c.hangUp()
+
 	for {
 		p, err := readPacket(c)
 		if err != nil {
 			return
 		}
+
 		switch p.Type {
 		case socket.Call:
 			c.called(&Call{Packet: p, Name: procedures[p.Procedure], Conn: c})
@@ -100,7 +104,8 @@ func (c *Conn) called(call *Call) {
 	c.work.Go(func() { c.Send(c.server.do(call).Bytes()) })
 }
 
-// upload handles StorageVolUpload. It sends the reply as soon as the backing daemon starts to read the stream.
+// upload handles StorageVolUpload. It sends the reply as soon as the backing daemon starts to read
+// the stream.
 func (c *Conn) upload(call *Call) {
 	r, w := io.Pipe()
 	c.mu.Lock()
@@ -112,12 +117,14 @@ func (c *Conn) upload(call *Call) {
 			began.Do(func() { c.Send(call.Answer(nil).Bytes()) })
 			return r.Read(b)
 		})
+
 		method := reflect.ValueOf(c.server.api.StorageVolUpload)
 		in, err := call.arguments(method.Type(), method.Type().NumIn())
 		if err == nil {
 			in = slices.Insert(in, 1, reflect.ValueOf(io.Reader(from)))
 			err, _ = method.Call(in)[0].Interface().(error)
 		}
+
 		_ = r.CloseWithError(io.ErrClosedPipe) // discard any stream data that still arrives
 		untouched := false
 		began.Do(func() { untouched = true })
@@ -135,7 +142,8 @@ func (c *Conn) upload(call *Call) {
 	})
 }
 
-// streamed passes one stream packet to its upload. Like the real daemon, the server reads nothing more until the data is consumed.
+// streamed passes one stream packet to its upload. Like the real daemon, the server reads nothing
+// more until the data is consumed.
 func (c *Conn) streamed(p Packet) {
 	c.mu.Lock()
 	w := c.uploads[p.Serial]
@@ -143,6 +151,7 @@ func (c *Conn) streamed(p Packet) {
 	if w == nil {
 		return
 	}
+
 	switch p.Status {
 	case socket.StatusContinue:
 		_, _ = w.Write(p.Payload)

@@ -40,11 +40,13 @@ func readPacket(r io.Reader) (p Packet, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return p, err
 	}
+
 	n := func(i int) uint32 { return binary.BigEndian.Uint32(b[4*i:]) }
 	p = Packet{Program: n(1), Version: n(2), Procedure: n(3), Type: n(4), Serial: cut[int32](n(5)), Status: n(6)}
 	if n(0) < head || n(0) > maxPacket || p.Program != program || p.Version != version {
 		return p, errors.New("this is not libvirt's protocol")
 	}
+
 	p.Payload = make([]byte, n(0)-head)
 	_, err = io.ReadFull(r, p.Payload)
 	return p, err

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// pipe returns both ends of an in-memory connection that buffers data, as a socket does. Unlike a socket, it does not keep the fake
-// clock of a synctest bubble from advancing while a goroutine is blocked on it.
+// pipe returns both ends of an in-memory connection that buffers data, as a socket does. Unlike a
+// socket, it does not keep the fake clock of a synctest bubble from advancing while a goroutine is
+// blocked on it.
 func pipe() (net.Conn, net.Conn) {
 	a, b := newQueue(), newQueue()
 	return &end{in: a, out: b}, &end{in: b, out: a}
@@ -50,6 +51,7 @@ func (e *end) Read(b []byte) (n int, err error) {
 	q := e.in
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for len(q.data) == 0 && !q.closed && !q.gone {
 		q.changed.Wait()
 	}
@@ -59,6 +61,7 @@ func (e *end) Read(b []byte) (n int, err error) {
 	case len(q.data) == 0:
 		return 0, io.EOF
 	}
+
 	n = copy(b, q.data)
 	q.data = q.data[n:]
 	q.changed.Broadcast()
@@ -71,6 +74,7 @@ func (e *end) Write(b []byte) (n int, err error) {
 	q := e.out
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for {
 		switch {
 		case q.closed:
@@ -80,6 +84,7 @@ func (e *end) Write(b []byte) (n int, err error) {
 		case n == len(b):
 			return n, nil
 		}
+
 		some := min(len(b)-n, room-len(q.data))
 		q.data = append(q.data, b[n:n+some]...)
 		n += some

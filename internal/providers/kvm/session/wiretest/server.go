@@ -14,15 +14,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// procedures maps the supported libvirt procedure numbers to names. A procedure's arguments and results are those of the session.API
-// method with the same name, in the same order.
+// procedures maps the supported libvirt procedure numbers to names. A procedure's arguments and
+// results are those of the session.API method with the same name, in the same order.
 var procedures = map[uint32]string{
 	1: connectOpen, 4: "ConnectGetVersion", 7: "ConnectGetCapabilities", 16: "DomainGetInfo", 23: "DomainLookupByName",
-	24: "DomainLookupByUUID", 46: "NetworkLookupByName", 66: authList, 84: "StoragePoolLookupByName", 87: "StoragePoolGetInfo",
+	24: "DomainLookupByUUID", 46: "NetworkLookupByName", 66: authList,
+	84: "StoragePoolLookupByName", 87: "StoragePoolGetInfo",
 	88: "StoragePoolGetXMLDesc", 93: "StorageVolCreateXML", 94: "StorageVolDelete", 95: "StorageVolLookupByName",
-	98: "StorageVolGetInfo", 99: "StorageVolGetXMLDesc", 157: "ConnectGetLibVersion", 196: "DomainCreateWithFlags", 208: upload,
-	212: "DomainGetState", 228: "NodeGetMemoryStats", 231: "DomainUndefineFlags", 234: "DomainDestroyFlags", 265: "DomainGetMetadata",
-	273: "ConnectListAllDomains", 282: "StoragePoolListAllVolumes", 341: "NetworkGetDhcpLeases", 350: "DomainDefineXMLFlags",
+	98: "StorageVolGetInfo", 99: "StorageVolGetXMLDesc",
+	157: "ConnectGetLibVersion", 196: "DomainCreateWithFlags", 208: upload,
+	212: "DomainGetState", 228: "NodeGetMemoryStats", 231: "DomainUndefineFlags",
+	234: "DomainDestroyFlags", 265: "DomainGetMetadata",
+	273: "ConnectListAllDomains", 282: "StoragePoolListAllVolumes",
+	341: "NetworkGetDhcpLeases", 350: "DomainDefineXMLFlags",
 	353: "DomainInterfaceAddresses", 420: "DomainAgentSetResponseTimeout",
 }
 
@@ -32,8 +36,8 @@ const (
 	upload      = "StorageVolUpload"
 )
 
-// Server serves libvirt's remote protocol on any number of connections and passes the calls to a session.API. Each call runs on its
-// own goroutine. Server is safe for concurrent use.
+// Server serves libvirt's remote protocol on any number of connections and passes the calls to a
+// session.API. Each call runs on its own goroutine. Server is safe for concurrent use.
 type Server struct {
 	api  session.API
 	work sync.WaitGroup
@@ -61,8 +65,9 @@ type Call struct {
 	Conn *Conn
 }
 
-// SetFault installs f, which sees every call in order of arrival before the call is executed. If f returns true, it has handled the
-// call and the server skips it. The server reads nothing more from the connection while f runs. A nil f removes the fault.
+// SetFault installs f, which sees every call in order of arrival before the call is executed. If f
+// returns true, it has handled the call and the server skips it. The server reads nothing more from
+// the connection while f runs. A nil f removes the fault.
 func (s *Server) SetFault(f func(*Call) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,21 +81,25 @@ func (s *Server) Dial() (net.Conn, error) {
 	return here, nil
 }
 
-// Listen serves a unix socket at path, replacing any existing file. stop closes the listener but leaves its connections open.
+// Listen serves a unix socket at path, replacing any existing file. stop closes the listener but
+// leaves its connections open.
 func (s *Server) Listen(t testing.TB, path string) (stop func()) {
 	t.Helper()
 	if path == "" || !filepath.IsAbs(path) {
 		t.Fatalf("%q is no absolute path", path)
 	}
+
 	_ = os.Remove(path)
 	var listen net.ListenConfig
 	l, err := listen.Listen(t.Context(), "unix", path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var once sync.Once
 	stop = func() { once.Do(func() { _ = l.Close() }) }
 	t.Cleanup(stop)
+
 	s.work.Go(func() {
 		for {
 			c, err := l.Accept()
@@ -109,10 +118,12 @@ func (s *Server) Serve(c net.Conn) {
 	conn := &Conn{Conn: c, server: s, done: make(chan struct{}), uploads: map[int32]*io.PipeWriter{}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closed {
 		_ = c.Close()
 		return
 	}
+
 	s.served++
 	s.conns[conn] = true
 	s.work.Go(func() {
@@ -132,7 +143,8 @@ func (s *Server) Cut() {
 	}
 }
 
-// Close closes all connections, rejects new connections, and waits until all the server's goroutines have exited.
+// Close closes all connections, rejects new connections, and waits until all the server's
+// goroutines have exited.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -179,16 +191,19 @@ func (s *Server) do(c *Call) Packet {
 	case "":
 		return c.Refuse(errors.New("unknown procedure"))
 	}
+
 	method := reflect.ValueOf(s.api).MethodByName(c.Name)
 	in, err := c.arguments(method.Type(), method.Type().NumIn())
 	if err != nil {
 		return c.Refuse(err)
 	}
+
 	out := method.Call(in)
 	last := len(out) - 1
 	if err, _ := out[last].Interface().(error); err != nil {
 		return c.Refuse(err)
 	}
+
 	var b []byte
 	for _, v := range out[:last] {
 		b = encode(b, v)

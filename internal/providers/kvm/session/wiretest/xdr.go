@@ -12,8 +12,8 @@ var errShort = errors.New("the packet is too short")
 // cut converts between integer types without a range check. The values in tests always fit.
 func cut[T, F int | int32 | int64 | uint8 | uint32 | uint64](v F) T { return T(v) }
 
-// encode appends v in XDR (RFC 4506) as the client library encodes it: integers of fewer than 32 bits take 32 bits, and byte arrays
-// are opaque data.
+// encode appends v in XDR (RFC 4506) as the client library encodes it: integers of fewer than 32
+// bits take 32 bits, and byte arrays are opaque data.
 func encode(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.String:
@@ -61,9 +61,11 @@ func decode(b []byte, v reflect.Value) ([]byte, error) {
 		need = 0
 	default:
 	}
+
 	if len(b) < need {
 		return nil, errShort
 	}
+
 	var err error
 	switch v.Kind() {
 	case reflect.String:
