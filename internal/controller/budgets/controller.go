@@ -1,4 +1,5 @@
-// Package budgets gives the operator's budget.Book the current Budgets, and writes what the Book has counted to their status.
+// Package budgets gives the operator's budget.Book the current Budgets, and writes what the Book
+// has counted to their status.
 package budgets
 
 import (
@@ -32,7 +33,8 @@ type Controller struct {
 	Manager manager.Manager
 	// Namespace is empty for all namespaces.
 	Namespace string
-	// Book gets its first Budgets when the cache has synced, or when the cluster does not allow them to be watched.
+	// Book gets its first Budgets when the cache has synced, or when the cluster does not allow
+	// them to be watched.
 	Book *budget.Book
 	// Keeper loads and saves the Book.
 	Keeper *keeper.Keeper
@@ -54,7 +56,8 @@ func (*Controller) NeedLeaderElection() bool { return false }
 // Start blocks until ctx ends.
 func (c *Controller) Start(ctx context.Context) error {
 	kind := optional.Kind{
-		Object: &v1alpha1.Budget{}, List: &v1alpha1.BudgetList{}, Namespace: c.Namespace, Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
+		Object: &v1alpha1.Budget{}, List: &v1alpha1.BudgetList{}, Namespace: c.Namespace,
+		Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
 		Warning:     "WARNING: Budgets are ignored until their CRD is installed and the operator may list and watch them",
 		Unavailable: c.unavailable, Informers: c.Informers,
 	}
@@ -62,14 +65,16 @@ func (c *Controller) Start(ctx context.Context) error {
 	return nil
 }
 
-// unavailable keeps the known Budgets if only the permission is lost, because they still exist and should still limit the spending.
+// unavailable keeps the known Budgets if only the permission is lost, because they still exist and
+// should still limit the spending.
 func (c *Controller) unavailable(err error) {
 	if c.Book.Budgets() == nil || !apierrors.IsForbidden(err) {
 		budgetstatus.Publish(c.Book, nil)
 	}
 }
 
-// run has separate loops, so that slow writes of the status do not delay a Budget on its way to the gateways.
+// run has separate loops, so that slow writes of the status do not delay a Budget on its way to the
+// gateways.
 func (c *Controller) run(ctx context.Context, objects client.Reader, informer cache.Informer) error {
 	forBook, forStatus := make(chan struct{}, 1), make(chan struct{}, 1)
 	notify := func(any) {
@@ -80,10 +85,15 @@ func (c *Controller) run(ctx context.Context, objects client.Reader, informer ca
 			}
 		}
 	}
-	_, err := informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: notify, UpdateFunc: func(_, o any) { notify(o) }, DeleteFunc: notify})
+	_, err := informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+		AddFunc:    notify,
+		UpdateFunc: func(_, o any) { notify(o) },
+		DeleteFunc: notify,
+	})
 	if err != nil {
 		return err
 	}
+
 	loops, ctx := errgroup.WithContext(ctx)
 	loops.Go(func() error { return c.keepBook(ctx, objects, forBook) })
 	loops.Go(func() error { return c.keepStatus(ctx, objects, forStatus) })
@@ -96,11 +106,13 @@ func (c *Controller) keepBook(ctx context.Context, objects client.Reader, change
 		if err != nil {
 			return err
 		}
+
 		var specs []*budget.Spec
 		for i := range all {
 			specs = append(specs, budgetstatus.SpecOf(&all[i]))
 		}
 		budgetstatus.Publish(c.Book, specs)
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

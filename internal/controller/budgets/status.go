@@ -23,7 +23,8 @@ import (
 const (
 	// pollInterval is how often the Book is read while there are Budgets.
 	pollInterval = time.Second
-	// Amounts alone are written after amountInterval, or after timePerBudget for each Budget if that is longer.
+	// Amounts alone are written after amountInterval, or after timePerBudget for each Budget if
+	// that is longer.
 	amountInterval, timePerBudget = 5 * time.Second, 200 * time.Millisecond
 	// retryDelay follows a pass that could not write every status.
 	retryDelay = 10 * time.Second
@@ -42,6 +43,7 @@ func (c *Controller) keepStatus(ctx context.Context, objects client.Reader, chan
 			return ctx.Err()
 		}
 	}
+
 	for {
 		if err := c.follow(ctx, objects, changed); err != nil {
 			return err
@@ -58,6 +60,7 @@ func (c *Controller) keepStatus(ctx context.Context, objects client.Reader, chan
 func (c *Controller) follow(ctx context.Context, objects client.Reader, changed <-chan struct{}) error {
 	proxies := c.Fleet.Watch()
 	defer c.Fleet.Stop(proxies)
+
 	var known map[revision]budgetstatus.Coverage
 	var amountsWritten time.Time
 	for {
@@ -68,22 +71,27 @@ func (c *Controller) follow(ctx context.Context, objects client.Reader, changed 
 		if len(proxies.Take()) > 0 {
 			known = nil
 		}
+
 		known = c.coverages(all, known)
 		amountsDue := c.Clock.Since(amountsWritten) >= max(amountInterval, time.Duration(len(all))*timePerBudget)
 		wrote, err := c.writeStatuses(ctx, all, known, amountsDue)
 		if wrote && amountsDue {
 			amountsWritten = c.Clock.Now()
 		}
+
 		wait := pollInterval
 		if err != nil && ctx.Err() == nil {
 			wait = retryDelay
 			c.Manager.GetLogger().WithName(loggerName).Error(err, "could not write the status of a Budget")
 		}
-		// Helm gives up as soon as it sees Stalled, so the release that adds the missing price must not wait for the next poll.
+
+		// Helm gives up as soon as it sees Stalled, so the release that adds the missing price must
+		// not wait for the next poll.
 		var cure <-chan struct{}
 		if err == nil && slices.ContainsFunc(all, isStalled) {
 			cure = proxies.Ready()
 		}
+
 		select {
 		case <-changed:
 		case <-cure:
@@ -107,7 +115,9 @@ type revision struct {
 func revisionOf(b *v1alpha1.Budget) revision { return revision{b.UID, b.Generation} }
 
 // coverages searches the fleet only for the Budgets that are not in known.
-func (c *Controller) coverages(all []v1alpha1.Budget, known map[revision]budgetstatus.Coverage) map[revision]budgetstatus.Coverage {
+func (c *Controller) coverages(
+	all []v1alpha1.Budget, known map[revision]budgetstatus.Coverage,
+) map[revision]budgetstatus.Coverage {
 	next := make(map[revision]budgetstatus.Coverage, len(all))
 	for i := range all {
 		covered, found := known[revisionOf(&all[i])]
@@ -120,15 +130,24 @@ func (c *Controller) coverages(all []v1alpha1.Budget, known map[revision]budgets
 }
 
 // writeStatuses goes on after a failed write, and returns the first error.
-func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, covered map[revision]budgetstatus.Coverage, amountsDue bool) (wrote bool, _ error) {
+func (c *Controller) writeStatuses(
+	ctx context.Context, all []v1alpha1.Budget, covered map[revision]budgetstatus.Coverage, amountsDue bool,
+) (wrote bool, _ error) {
 	var writes errgroup.Group
 	writes.SetLimit(writers)
 	for i := range all {
 		b := &all[i]
-		f := budgetstatus.Facts{Spec: budgetstatus.SpecOf(b), Coverage: covered[revisionOf(b)], Storage: c.Keeper.State(), AmountsDue: amountsDue, Now: c.Clock.Now()}
+		f := budgetstatus.Facts{
+			Spec:       budgetstatus.SpecOf(b),
+			Coverage:   covered[revisionOf(b)],
+			Storage:    c.Keeper.State(),
+			AmountsDue: amountsDue,
+			Now:        c.Clock.Now(),
+		}
 		if account, loaded := c.Book.Status(f.Spec, f.Now); loaded {
 			f.Account = &account
 		}
+
 		if p := budgetstatus.Decide(b, f); p != nil && c.Leading() && c.Overlap.WaitIfContested(overlapObject(b)) == 0 {
 			wrote = true
 			writes.Go(func() error { return c.apply(ctx, b, p) })
@@ -145,6 +164,7 @@ func overlapObject(b *v1alpha1.Budget) overlap.Object {
 func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetstatus.Plan) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
+
 	patch, err := json.Marshal([]map[string]any{
 		{"op": "replace", "path": "/metadata/resourceVersion", "value": b.ResourceVersion},
 		{"op": "add", "path": "/status", "value": p.Status},
@@ -152,6 +172,7 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 	if err != nil {
 		return err
 	}
+
 	saved := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name}}
 	err = c.Manager.GetClient().Status().Patch(ctx, saved, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlapObject(saved), err)
@@ -161,6 +182,7 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 	if err != nil {
 		return fmt.Errorf("%s/%s: %w", b.Namespace, b.Name, err)
 	}
+
 	saved.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindBudget))
 	for _, w := range p.Warnings {
 		c.Events.Eventf(saved, nil, corev1.EventTypeWarning, w.Reason, "Reconcile", "%s", w.Note)

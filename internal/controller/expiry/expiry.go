@@ -1,5 +1,5 @@
-// Package expiry deletes the Proxies that have outlived their lifetime label. epx doctor --create sets that label, so that its VM is
-// deleted even if epx is killed.
+// Package expiry deletes the Proxies that have outlived their lifetime label. epx doctor --create
+// sets that label, so that its VM is deleted even if epx is killed.
 package expiry
 
 import (
@@ -28,6 +28,7 @@ type Sweeper struct {
 func (s *Sweeper) Start(ctx context.Context) error {
 	ticker := s.Clock.NewTicker(interval)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -41,16 +42,19 @@ func (s *Sweeper) Start(ctx context.Context) error {
 func (s *Sweeper) sweep(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, interval)
 	defer cancel()
+
 	var list v1alpha1.ProxyList
 	if err := s.Client.List(ctx, &list, client.HasLabels{v1alpha1.LabelLifetime}); err != nil {
 		s.Log.Error(err, "could not list the Proxies that have a lifetime")
 		return
 	}
+
 	for _, p := range list.Items {
 		// A pool would replace its member, and so rent one VM after another.
 		if !v1alpha1.Expired(&p, s.Clock.Now()) || p.DeletionTimestamp != nil || metav1.GetControllerOf(&p) != nil {
 			continue
 		}
+
 		// The preconditions spare a Proxy whose label has been removed since the cache saw it.
 		err := s.Client.Delete(ctx, &p, client.Preconditions{UID: &p.UID, ResourceVersion: &p.ResourceVersion})
 		if log := s.Log.WithValues("proxy", client.ObjectKeyFromObject(&p)); err == nil {

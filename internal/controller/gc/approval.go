@@ -19,9 +19,10 @@ import (
 //
 // +kubebuilder:rbac:groups=crawl.example.com,resources=providerhealths,verbs=get
 
-// AnnotationApprove is the annotation on a provider's ProviderHealth that approves deleting a set of orphans that the circuit breaker
-// has blocked. Its value must be exactly the 16-digit hex digest that the breaker published. It is read from the API server whenever
-// the breaker would block. A leftover annotation is harmless, because the instances that it identifies cannot exist again.
+// AnnotationApprove is the annotation on a provider's ProviderHealth that approves deleting a set of
+// orphans that the circuit breaker has blocked. Its value must be exactly the 16-digit hex digest that
+// the breaker published. It is read from the API server whenever the breaker would block. A leftover
+// annotation is harmless, because the instances that it identifies cannot exist again.
 const AnnotationApprove = v1alpha1.Group + "/gc-approve"
 
 // maxQuoted is how many bytes of an invalid annotation value are logged.
@@ -29,11 +30,12 @@ const maxQuoted = 64
 
 var digestForm = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// health reads the metadata of a provider's ProviderHealth. It returns nil if the object does not exist or cannot be read, in which
-// case no annotation approves anything. It blocks for at most CallTimeout.
+// health reads the metadata of a provider's ProviderHealth. It returns nil if the object does not exist
+// or cannot be read, in which case no annotation approves anything. It blocks for at most CallTimeout.
 func (c *Collector) health(ctx context.Context, name string, m *memory) *metav1.PartialObjectMetadata {
 	limited, cancel := context.WithTimeout(ctx, c.o.CallTimeout)
 	defer cancel()
+
 	h := &metav1.PartialObjectMetadata{}
 	h.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProviderHealth"))
 	err := c.o.Live.Get(limited, types.NamespacedName{Name: name}, h)
@@ -43,16 +45,19 @@ func (c *Collector) health(ctx context.Context, name string, m *memory) *metav1.
 	case apierrors.IsNotFound(err), meta.IsNoMatchError(err):
 		m.tell(ctx, "")
 	default:
-		m.tell(ctx, "could not read the ProviderHealth, so its gc-approve annotation is ignored", "provider", name, "error", err.Error())
+		m.tell(ctx, "could not read the ProviderHealth, so its gc-approve annotation is ignored",
+			"provider", name, "error", err.Error())
 	}
 	return nil
 }
 
-// approves reports whether the approval annotation on h equals the digest sum. h may be nil. Any other annotation value is logged once.
+// approves reports whether the approval annotation on h equals the digest sum. h may be nil. Any
+// other annotation value is logged once.
 func (c *Collector) approves(ctx context.Context, h *metav1.PartialObjectMetadata, sum string, m *memory) bool {
 	if h == nil {
 		return false
 	}
+
 	value, set := h.Annotations[AnnotationApprove]
 	switch {
 	case !set:
@@ -78,7 +83,8 @@ func quoted(value string) string {
 	return strconv.Quote(value)
 }
 
-// tell logs a problem with an approval, unless it is the same as in the previous call. An empty text means that there is no problem.
+// tell logs a problem with an approval, unless it is the same as in the previous call. An empty
+// text means that there is no problem.
 func (m *memory) tell(ctx context.Context, text string, about ...any) {
 	now := fmt.Sprintf("%s %q", text, about)
 	if m.said == now {

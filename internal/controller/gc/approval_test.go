@@ -25,8 +25,8 @@ func isHealth(obj client.Object) bool {
 	return obj.GetObjectKind().GroupVersionKind() == v1alpha1.GroupVersion().WithKind("ProviderHealth")
 }
 
-// health creates the ProviderHealth of the provider "cloud". All tests share one API server, so the object is named after the rig's
-// namespace, and reads of "cloud" are redirected to it.
+// health creates the ProviderHealth of the provider "cloud". All tests share one API server, so the
+// object is named after the rig's namespace, and reads of "cloud" are redirected to it.
 func (x *rig) health() *v1alpha1.ProviderHealth {
 	x.t.Helper()
 	h := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.ns}}
@@ -113,15 +113,18 @@ func TestAnInvalidOrOutdatedApprovalIsLoggedOnce(t *testing.T) {
 				t.Fatalf("%.40q: %+v", tc.value, r)
 			}
 		}
+
 		if n := len(x.logs.matching(tc.says)) - before; n != 1 {
 			t.Errorf("%.40q is complained of %d times, want once", tc.value, n)
 		}
 	}
+
 	for _, line := range x.logs.matching("is not a digest") {
 		if len(line) > 1024 || !strings.Contains(line, `"provider"=`) {
 			t.Errorf("%d bytes: %.200s", len(line), line)
 		}
 	}
+
 	// The warning is logged again when the invalid value returns.
 	x.approve("yes")
 	x.sweep()
@@ -147,12 +150,14 @@ func TestAnApprovalThatCannotBeReadApprovesNothing(t *testing.T) {
 				}
 				return x.live.Reader.Get(ctx, key, obj)
 			}
+
 			ids := x.crowd(3)
 			for range 3 {
 				if r := x.twice(); len(r.Held) != 3 {
 					t.Errorf("report: %+v", r)
 				}
 			}
+
 			x.there(ids...)
 			if n := len(x.logs.matching("annotation is ignored")); n != tc.said {
 				t.Errorf("it is said %d times, want %d", n, tc.said)
@@ -169,9 +174,11 @@ func TestTheBreakerEventRefersToTheProviderHealthAndNamesTheApproval(t *testing.
 	if len(x.events.about) != 1 {
 		t.Fatalf("events: %q", x.events.lines)
 	}
+
 	ref, err := reference.GetReference(runtime.NewScheme(), x.events.about[0])
 	must(t, err)
-	if ref.Kind != "ProviderHealth" || ref.Name != cloud || ref.UID != h.UID || ref.ResourceVersion != "" || ref.Namespace != "" {
+	if ref.Kind != "ProviderHealth" || ref.Name != cloud || ref.UID != h.UID ||
+		ref.ResourceVersion != "" || ref.Namespace != "" {
 		t.Errorf("the Event is about %+v", ref)
 	}
 	if line := x.events.lines[0]; !strings.Contains(line, "crawl.example.com/gc-approve="+sum) || len(line) > 1024 {
@@ -189,6 +196,7 @@ func TestApprovalsAreReadOnlyWhenTheBreakerHolds(t *testing.T) {
 		}
 		return x.live.Reader.Get(ctx, key, obj)
 	}
+
 	x.crowd(2)
 	x.twice()
 	x.there()

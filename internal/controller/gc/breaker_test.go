@@ -52,12 +52,14 @@ func TestAFleetOfFiveThatLostAllItsProxiesIsHeldUntilApproved(t *testing.T) {
 			t.Fatalf("report: %+v", r)
 		}
 	}
+
 	x.there(ids...)
 	sum := x.sweep().Digest
 	x.restart(func(o *gc.Options) { o.Approve = "0123456789abcdef" })
 	if r := x.twice(); len(r.Held) != 5 || r.Digest != sum {
 		t.Fatalf("with another set approved: %+v", r)
 	}
+
 	x.restart(func(o *gc.Options) { o.Approve = sum })
 	if r := x.twice(); len(r.Deleted) != 5 || len(r.Held) != 0 {
 		t.Errorf("after the approval: %+v", r)
@@ -80,6 +82,7 @@ func TestTheBreakerHoldsOrphansThatExceedATenthOfTheInstances(t *testing.T) {
 	if r := x.twice(); len(r.Deleted) != 12 {
 		t.Errorf("a tenth: %+v", r)
 	}
+
 	x.crowd(13) // 13 of 121 is more than a tenth
 	if r := x.twice(); len(r.Held) != 13 {
 		t.Errorf("more than a tenth: %+v", r)
@@ -97,7 +100,9 @@ func TestForeignAndLeavingInstancesDoNotWidenTheBreaker(t *testing.T) {
 	fake.ListFunc = func(ctx ctxT) (provider.Listing, error) {
 		l, err := x.provider(mine()).ListByTag(ctx)
 		for i := range 30 {
-			inst := provider.Instance{ID: fmt.Sprintf("zones/zone-a/instances/more-%d", i), Identity: fmt.Sprintf("more-%d", i)}
+			inst := provider.Instance{
+				ID: fmt.Sprintf("zones/zone-a/instances/more-%d", i), Identity: fmt.Sprintf("more-%d", i),
+			}
 			if i%2 == 0 {
 				inst.Marks, inst.State = x.dead(fmt.Sprintf("leaving-%d", i)), provider.StateDeleting
 				inst.ID = idIn("zone-000", inst.Marks.UID)
@@ -106,6 +111,7 @@ func TestForeignAndLeavingInstancesDoNotWidenTheBreaker(t *testing.T) {
 		}
 		return l, err
 	}
+
 	if r := x.twice(); len(r.Held) != 11 || r.Verdicts[gc.Foreign] != 15 || r.Verdicts[gc.Leaving] != 15 {
 		t.Errorf("report: %+v", r)
 	}
@@ -133,7 +139,8 @@ func TestTheBreakerIsPublished(t *testing.T) {
 	}
 	ref, err := reference.GetReference(runtime.NewScheme(), x.events.about[0])
 	must(t, err)
-	if ref.Kind != "ProviderHealth" || ref.Name != cloud || ref.APIVersion != "crawl.example.com/v1alpha1" || ref.ResourceVersion != "" {
+	if ref.Kind != "ProviderHealth" || ref.Name != cloud ||
+		ref.APIVersion != "crawl.example.com/v1alpha1" || ref.ResourceVersion != "" {
 		t.Errorf("the Event is about %+v", ref)
 	}
 
@@ -171,7 +178,8 @@ func TestAnotherSetNeedsAnotherApproval(t *testing.T) {
 	}
 	x.there(append(ids, late)...)
 
-	// Replace an approved instance with a new machine that has the same ID. The approval must not cover the new machine.
+	// Replace an approved instance with a new machine that has the same ID. The approval must not
+	// cover the new machine.
 	approved := r.Digest
 	x.approve(approved)
 	x.backend.Vanish(late)
@@ -184,8 +192,8 @@ func TestAnotherSetNeedsAnotherApproval(t *testing.T) {
 	x.there()
 }
 
-// If the backend fails halfway through deleting an approved set, the rest must not need another approval. A new orphan still needs its
-// own approval.
+// If the backend fails halfway through deleting an approved set, the rest must not need another
+// approval. A new orphan still needs its own approval.
 func TestAReleasedSetStaysReleasedWhileItShrinks(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	fake := x.fake()
@@ -193,11 +201,13 @@ func TestAReleasedSetStaysReleasedWhileItShrinks(t *testing.T) {
 	x.crowd(14)
 	approved := x.twice().Digest
 	x.approve(approved)
+
 	down := slices.Repeat([]error{errors.New("the backend is down")}, 13)
 	fake.Next("delete", down...)
 	if r := x.sweep(); len(r.Deleted) != 1 || len(r.Failed) != 13 {
 		t.Fatalf("the released set: %+v", r)
 	}
+
 	late := x.place("zone-a", x.dead("late"))
 	x.grow()
 	fake.Next("delete", down...)
@@ -207,6 +217,7 @@ func TestAReleasedSetStaysReleasedWhileItShrinks(t *testing.T) {
 	if r := x.sweep(); len(r.Held) != 14 || r.Digest == approved {
 		t.Errorf("the rest and something new: %+v", r)
 	}
+
 	x.backend.Vanish(late)
 	if r := x.sweep(); len(r.Deleted) != 13 {
 		t.Errorf("the rest alone again: %+v", r)
@@ -214,7 +225,8 @@ func TestAReleasedSetStaysReleasedWhileItShrinks(t *testing.T) {
 	x.there()
 }
 
-// The circuit breaker must still block the deletion of a whole fleet if one more orphan exists that is too young to delete.
+// The circuit breaker must still block the deletion of a whole fleet if one more orphan exists that
+// is too young to delete.
 func TestOrphansThatAreNotDueDoNotWidenTheBreaker(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	ids := x.crowd(3)
@@ -223,6 +235,7 @@ func TestOrphansThatAreNotDueDoNotWidenTheBreaker(t *testing.T) {
 	if r := x.sweep(); len(r.Held) != 3 || r.Verdicts[gc.Young] != 1 {
 		t.Errorf("with a young one: %+v", r)
 	}
+
 	ids = append(ids, x.place("zone-a", x.dead("fresh")))
 	x.grow()
 	if r := x.sweep(); len(r.Held) != 4 || r.Verdicts[gc.Fresh] != 1 {
@@ -239,6 +252,7 @@ func TestOneProvidersBreakerHoldsNoOther(t *testing.T) {
 	x.crowd(3)
 	x.grow()
 	x.sweepAll()
+
 	r := x.sweepAll()
 	if len(r.Of(cloud).Held) != 3 || len(r.Of("other").Deleted) != 1 {
 		t.Errorf("report: %+v", r)

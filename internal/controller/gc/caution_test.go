@@ -46,7 +46,8 @@ func TestScopesReportedUnreadAreLeftAloneAndTheRestIsProcessed(t *testing.T) {
 	x.there(kept...)
 }
 
-// An interrupted list call may return some instances of a scope (such as a zone) that it also reports as unreadable.
+// An interrupted list call may return some instances of a scope (such as a zone) that it also
+// reports as unreadable.
 func TestWhatIsListedOfAnUnreadScopeIsLeftAlone(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	id := x.orphan("lost")
@@ -58,6 +59,7 @@ func TestWhatIsListedOfAnUnreadScopeIsLeftAlone(t *testing.T) {
 		l.Unread = []string{"zone-a"}
 		return l, err
 	}
+
 	if r := x.sweep(); r.Verdicts[gc.Unread] != 1 {
 		t.Errorf("verdicts %v", r.Verdicts)
 	}
@@ -73,6 +75,7 @@ func TestAListErrorSkipsThatProviderOnly(t *testing.T) {
 	x.grow()
 	x.sweep()
 	other.Next("list", provider.Wrap(provider.ErrDenied, "list", "other", "", errors.New("the key is refused")))
+
 	r := x.sweepAll()
 	if err := r.Of("other").Err; !errors.Is(err, provider.ErrDenied) || len(r.Of("other").Verdicts) != 0 {
 		t.Errorf("the broken provider: %+v", r.Of("other"))
@@ -86,6 +89,7 @@ func TestAListErrorSkipsThatProviderOnly(t *testing.T) {
 	if r := x.sweepAll().Of("other"); r.Verdicts[gc.Fresh] != 1 || len(r.Deleted) != 0 {
 		t.Errorf("after the gap: %+v, want it to count anew", r)
 	}
+
 	if r := x.sweepAll().Of("other"); len(r.Deleted) != 1 {
 		t.Errorf("the sweep after: %+v", r)
 	}
@@ -99,6 +103,7 @@ func TestAYoungInstanceIsLeft(t *testing.T) {
 	if r := x.sweep(); r.Verdicts[gc.Young] != 1 {
 		t.Errorf("verdicts %v", r.Verdicts)
 	}
+
 	x.there(id)
 	x.clock.Step(time.Second)
 	if r := x.sweep(); len(r.Deleted) != 1 {
@@ -118,6 +123,7 @@ func TestAnInstanceOfUnknownAgeIsYoung(t *testing.T) {
 		}
 		return l, err
 	}
+
 	x.twice()
 	created = x.clock.Now().Add(1000 * time.Hour)
 	if r := x.twice(); r.Verdicts[gc.Young] != 1 {
@@ -136,17 +142,20 @@ func TestAnOrphanIsSeenInTwoConsecutiveSweeps(t *testing.T) {
 	if r := x.sweep(); r.Verdicts[gc.Fresh] != 1 {
 		t.Errorf("the first sweep that sees it dead: %v", r.Verdicts)
 	}
+
 	x.there(id)
 	x.restart()
 	if r := x.sweep(); r.Verdicts[gc.Fresh] != 1 {
 		t.Errorf("after a restart: %v", r.Verdicts)
 	}
+
 	x.there(id)
 	x.sweep()
 	x.there()
 }
 
-// A new machine with the same name and ownership labels must itself be seen in two sweeps before it is deleted.
+// A new machine with the same name and ownership labels must itself be seen in two sweeps before it
+// is deleted.
 func TestANewInstanceWithTheSameIDMustBeSeenTwiceAgain(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	m := x.dead("lost")
@@ -184,6 +193,7 @@ func TestADryRunDeletesNothingAndSaysWhatItWould(t *testing.T) {
 	if !slices.Equal(idsOf(r.Spared), []string{id}) || len(r.Deleted) != 0 {
 		t.Errorf("report: %+v", r)
 	}
+
 	x.there(id)
 	if len(x.logs.matching("WARNING: ", "would be deleted", id, r.Spared[0].UID)) != 1 {
 		t.Errorf("log:\n%s", x.logs)
@@ -198,11 +208,13 @@ func TestARestrictedOperatorCollectsNothing(t *testing.T) {
 	x.restart(func(o *gc.Options) { o.Namespace = x.ns })
 	id := x.orphan("lost")
 	x.grow()
+
 	for range 3 {
 		if r := x.sweepAll(); r.Skipped != gc.SkipRestricted {
 			t.Errorf("report: %+v", r)
 		}
 	}
+
 	x.there(id)
 	if n := x.backend.Calls(providertest.OpList); n != 0 {
 		t.Errorf("the backend was listed %d times", n)
@@ -219,6 +231,7 @@ func TestARestrictedOperatorWithPermissionKeepsToItsNamespace(t *testing.T) {
 		}
 		return x.client.List(ctx, list, opts...)
 	}
+
 	x.orphan("lost")
 	alive := x.create(x.proxy("alive"), "")
 	theirs := x.dead("theirs")
@@ -234,7 +247,8 @@ func TestADeletionIsLoggedAsAWarning(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.orphan("lost")
 	o := x.twice().Deleted[0]
-	lines := x.logs.matching("WARNING: deleting an orphan", `"provider"="cloud"`, fmt.Sprintf(`"providerID"=%q`, o.ID), fmt.Sprintf(`"UID"=%q`, o.UID))
+	lines := x.logs.matching("WARNING: deleting an orphan", `"provider"="cloud"`,
+		fmt.Sprintf(`"providerID"=%q`, o.ID), fmt.Sprintf(`"UID"=%q`, o.UID))
 	if len(lines) != 1 || !strings.Contains(lines[0], `"level"=0`) {
 		t.Errorf("log:\n%s", x.logs)
 	}

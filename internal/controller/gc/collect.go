@@ -14,13 +14,16 @@ import (
 )
 
 // collect classifies the instances that one provider has listed, and deletes the orphans.
-func (c *Collector) collect(ctx context.Context, h registry.Handle, l listing, live set[string], now time.Time) ProviderReport {
+func (c *Collector) collect(
+	ctx context.Context, h registry.Handle, l listing, live set[string], now time.Time,
+) ProviderReport {
 	r := ProviderReport{Name: h.Name, Err: l.err}
 	m := c.memory[h.Name]
 	log := ctrl.LoggerFrom(ctx)
 	if provider.Postponed(l.err) {
 		return r // A postponed list call only lengthens the interval, so the previous sweep's result stays valid.
 	}
+
 	if l.err != nil {
 		m.dead = nil // an orphan must be seen in two consecutive sweeps, so start over
 		log.Info("listing instances failed; the provider is left out of this sweep",
@@ -28,11 +31,15 @@ func (c *Collector) collect(ctx context.Context, h registry.Handle, l listing, l
 		c.o.Metrics.CollectionFailed(h.Name, OpList)
 		return r
 	}
+
 	if len(l.Unread) > 0 {
-		log.Info("some scopes could not be read; garbage collection skips their instances", "provider", h.Name, "unread", l.Unread)
+		log.Info("some scopes could not be read; garbage collection skips their instances",
+			"provider", h.Name, "unread", l.Unread)
 	}
+
 	doomed, instances, dead := sift(l.Instances, evidence{
-		owner: c.o.Owner, namespace: c.o.Namespace, unread: l.Unread, live: live, before: m.dead, now: now, minAge: c.o.MinAge,
+		owner: c.o.Owner, namespace: c.o.Namespace, unread: l.Unread, live: live,
+		before: m.dead, now: now, minAge: c.o.MinAge,
 	}, &r)
 	m.saw(dead)
 	c.o.Metrics.Orphans(h.Name, len(dead))
@@ -43,10 +50,13 @@ func (c *Collector) collect(ctx context.Context, h registry.Handle, l listing, l
 	return r
 }
 
-// sift classifies every instance. It returns the orphans sorted by ID, the fleet size that the circuit breaker compares them with, and
-// all instances whose Proxy is gone. The fleet size excludes instances that are foreign, in another namespace, in an unreadable scope
-// or already being deleted, because counting them would raise the breaker's threshold.
-func sift(listed []provider.Instance, e evidence, r *ProviderReport) (doomed []Orphan, instances int, dead set[sighting]) {
+// sift classifies every instance. It returns the orphans sorted by ID, the fleet size that the
+// circuit breaker compares them with, and all instances whose Proxy is gone. The fleet size
+// excludes instances that are foreign, in another namespace, in an unreadable scope or already
+// being deleted, because counting them would raise the breaker's threshold.
+func sift(
+	listed []provider.Instance, e evidence, r *ProviderReport,
+) (doomed []Orphan, instances int, dead set[sighting]) {
 	r.Verdicts, dead = map[Verdict]int{}, set[sighting]{}
 	for _, inst := range listed {
 		v := judge(inst, e)
@@ -56,6 +66,7 @@ func sift(listed []provider.Instance, e evidence, r *ProviderReport) (doomed []O
 		default:
 			instances++
 		}
+
 		if v.dead() {
 			dead.add(sightingOf(inst))
 		}
@@ -63,14 +74,16 @@ func sift(listed []provider.Instance, e evidence, r *ProviderReport) (doomed []O
 			doomed = append(doomed, orphanOf(inst))
 		}
 	}
+
 	slices.SortFunc(doomed, func(a, b Orphan) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Identity, b.Identity))
 	})
 	return doomed, instances, dead
 }
 
-// removeAll deletes the orphans one at a time. If a backend (such as a host) does not respond or denies access, its remaining orphans
-// are skipped in this sweep, so that one dead host cannot use up the time for all others.
+// removeAll deletes the orphans one at a time. If a backend (such as a host) does not respond or
+// denies access, its remaining orphans are skipped in this sweep, so that one dead host cannot use
+// up the time for all others.
 func (c *Collector) removeAll(ctx context.Context, h registry.Handle, doomed []Orphan, r *ProviderReport) {
 	targets, _ := instrument.As[provider.Targeter](h.Provider)
 	broken := set[string]{}
@@ -79,18 +92,21 @@ func (c *Collector) removeAll(ctx context.Context, h registry.Handle, doomed []O
 		if targets != nil {
 			target = targets.Target(o.ref())
 		}
+
 		if ctx.Err() != nil || broken.has(target) {
 			r.Failed = append(r.Failed, o)
 			continue
 		}
+
 		if !c.remove(ctx, h, o, r) && target != "" {
 			broken.add(target)
 		}
 	}
 }
 
-// remove checks once more that the orphan's Proxy is gone, and then deletes the orphan. It returns false if the backend failed with a
-// transient error or denied access, so that further calls to it are pointless.
+// remove checks once more that the orphan's Proxy is gone, and then deletes the orphan. It returns
+// false if the backend failed with a transient error or denied access, so that further calls to it
+// are pointless.
 func (c *Collector) remove(ctx context.Context, h registry.Handle, o Orphan, r *ProviderReport) bool {
 	log := ctrl.LoggerFrom(ctx).WithValues(o.logged(h.Name)...)
 	gone, err := c.gone(ctx, o)
@@ -109,17 +125,21 @@ func (c *Collector) remove(ctx context.Context, h registry.Handle, o Orphan, r *
 		r.Spared = append(r.Spared, o)
 		return true
 	}
+
 	// Log before the call, so that there is a record even if the process dies during the deletion.
 	log.Info("WARNING: deleting an orphan: an instance of this installation whose Proxy is gone")
 	ctx, cancel := context.WithTimeout(ctx, c.o.CallTimeout)
 	defer cancel()
+
 	if err := h.Provider.Delete(ctx, o.ref()); err != nil {
-		log.Info("deleting the orphan failed; the next sweep tries again", "class", provider.ClassName(err), "error", err.Error())
+		log.Info("deleting the orphan failed; the next sweep tries again", "class",
+			provider.ClassName(err), "error", err.Error())
 		c.o.Metrics.CollectionFailed(h.Name, OpDelete)
 		r.Failed = append(r.Failed, o)
 		class := provider.Class(err)
 		return class != provider.ErrTransient && class != provider.ErrDenied
 	}
+
 	c.o.Metrics.OrphanDeleted(h.Name)
 	r.Deleted = append(r.Deleted, o)
 	return true

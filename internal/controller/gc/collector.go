@@ -36,8 +36,8 @@ func (c *Collector) NeedLeaderElection() bool { return true }
 // String names the collector in logs.
 func (c *Collector) String() string { return fmt.Sprintf("orphan collector every %s", c.o.Interval) }
 
-// Start runs a sweep one interval after it is called, and again one interval after the end of each sweep. It blocks until ctx ends and
-// any running sweep has returned. It always returns nil.
+// Start runs a sweep one interval after it is called, and again one interval after the end of each
+// sweep. It blocks until ctx ends and any running sweep has returned. It always returns nil.
 func (c *Collector) Start(ctx context.Context) error {
 	log := ctrl.LoggerFrom(ctx).WithName("gc")
 	ctx = ctrl.LoggerInto(ctx, log)
@@ -47,8 +47,10 @@ func (c *Collector) Start(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
 	}
+
 	timer := c.o.Clock.NewTimer(c.o.Interval)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -65,8 +67,9 @@ func (c *Collector) Start(ctx context.Context) error {
 // restricted reports whether the collector must not collect at all.
 func (c *Collector) restricted() bool { return c.o.Namespace != "" && !c.o.AllowNamespaced }
 
-// Sweep lists the instances of every provider once and deletes the orphans. It blocks for at most Options.Interval, and leaves any
-// remaining work to the next sweep. Concurrent calls run one after the other.
+// Sweep lists the instances of every provider once and deletes the orphans. It blocks for at most
+// Options.Interval, and leaves any remaining work to the next sweep. Concurrent calls run one after
+// the other.
 func (c *Collector) Sweep(ctx context.Context) Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,7 +84,8 @@ func (c *Collector) Sweep(ctx context.Context) Report {
 	handles := c.o.Providers.All()
 	c.keep(handles)
 
-	// List the instances before the Proxies. In the other order, the instance of a Proxy created in between would look like an orphan.
+	// List the instances before the Proxies. In the other order, the instance of a Proxy created in
+	// between would look like an orphan.
 	listings := c.list(ctx, handles)
 	live, err := c.liveUIDs(ctx)
 	if err != nil {
@@ -98,7 +102,8 @@ func (c *Collector) Sweep(ctx context.Context) Report {
 	return report
 }
 
-// skip ends a sweep in which the Proxies could not be listed. If the caller's ctx has ended, this does not count as a failure.
+// skip ends a sweep in which the Proxies could not be listed. If the caller's ctx has ended, this
+// does not count as a failure.
 func (c *Collector) skip(ctx context.Context, err error) Report {
 	for _, m := range c.memory {
 		m.dead = nil // an orphan must be seen in two consecutive sweeps, so start over
@@ -106,7 +111,9 @@ func (c *Collector) skip(ctx context.Context, err error) Report {
 	if ctx.Err() != nil {
 		return Report{Skipped: SkipStopped}
 	}
-	ctrl.LoggerFrom(ctx).Info("garbage collection was skipped because the Proxies could not be listed", "error", err.Error())
+
+	ctrl.LoggerFrom(ctx).Info("garbage collection was skipped because the Proxies could not be listed",
+		"error", err.Error())
 	c.o.Metrics.CollectionFailed("", OpProxies)
 	return Report{Skipped: SkipProxies}
 }
@@ -120,6 +127,7 @@ func (c *Collector) keep(handles []registry.Handle) {
 			c.memory[h.Name] = &memory{}
 		}
 	}
+
 	for name := range c.memory {
 		if !configured.has(name) {
 			delete(c.memory, name)
@@ -134,8 +142,8 @@ type listing struct {
 	err error
 }
 
-// list lists the instances of all providers concurrently, with staggered starts, so that a slow provider delays the others only
-// briefly.
+// list lists the instances of all providers concurrently, with staggered starts, so that a slow
+// provider delays the others only briefly.
 func (c *Collector) list(ctx context.Context, handles []registry.Handle) []listing {
 	answers := make([]listing, len(handles))
 	line := stagger.New()

@@ -35,22 +35,25 @@ func TestTheProxyIsReadAgainBeforeTheDelete(t *testing.T) {
 			return nil
 		}
 	}
+
 	cases := map[string]struct {
 		get     func(x *rig, key client.ObjectKey, obj client.Object, old string) error
 		deleted bool
 	}{
-		"absent":                {answer(notFound("lost")), true},
-		"name has another UID":  {uid(func(string) string { return "another" }), true},
-		"the Proxy exists":      {uid(func(old string) string { return old }), false},
-		"without a UID":         {uid(func(string) string { return "" }), false},
-		"other name not found":  {answer(notFound("found")), false},
-		"resource not served":   {answer(apierrors.NewGenericServerResponse(http.StatusNotFound, "get", proxies, "lost", "404 page not found", 0, true)), false},
+		"absent":               {answer(notFound("lost")), true},
+		"name has another UID": {uid(func(string) string { return "another" }), true},
+		"the Proxy exists":     {uid(func(old string) string { return old }), false},
+		"without a UID":        {uid(func(string) string { return "" }), false},
+		"other name not found": {answer(notFound("found")), false},
+		"resource not served": {answer(apierrors.NewGenericServerResponse(http.StatusNotFound,
+			"get", proxies, "lost", "404 page not found", 0, true)), false},
 		"forbidden":             {answer(apierrors.NewForbidden(proxies, "lost", errors.New("no"))), false},
 		"unavailable":           {answer(apierrors.NewServiceUnavailable("later")), false},
 		"connection broken":     {answer(errors.New("EOF")), false},
 		"deadline":              {answer(context.DeadlineExceeded), false},
 		"internal server error": {answer(apierrors.NewInternalError(errors.New("etcd"))), false},
 	}
+
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			x := newRig(t, providertest.BackendOptions{})
@@ -63,6 +66,7 @@ func TestTheProxyIsReadAgainBeforeTheDelete(t *testing.T) {
 				}
 				return tc.get(x, key, obj, old)
 			}
+
 			r := x.twice()
 			if read != 1 {
 				t.Errorf("read %d times, want once", read)
@@ -71,6 +75,7 @@ func TestTheProxyIsReadAgainBeforeTheDelete(t *testing.T) {
 				x.there()
 				return
 			}
+
 			x.there(id)
 			if len(r.Failed)+len(r.Revived) != 1 || len(r.Deleted) != 0 {
 				t.Errorf("report: %+v", r)
@@ -82,7 +87,8 @@ func TestTheProxyIsReadAgainBeforeTheDelete(t *testing.T) {
 	}
 }
 
-// The list of Proxies is stale and omits an existing Proxy. The final check before the deletion must save the instance.
+// The list of Proxies is stale and omits an existing Proxy. The final check before the deletion
+// must save the instance.
 func TestAProxyMissingFromAStaleListKeepsItsInstance(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	id := x.create(x.proxy("alive"), "")
@@ -113,13 +119,15 @@ func TestAProxyRecreatedDuringASweepKeepsItsNewInstance(t *testing.T) {
 		}
 		return x.client.Get(ctx, key, obj)
 	}
+
 	if r := x.sweep(); len(r.Deleted) != 1 {
 		t.Errorf("report: %+v", r)
 	}
 	x.there(id)
 }
 
-// After the list call, the orphan is replaced by another machine with the same ID and ownership labels. That machine must survive.
+// After the list call, the orphan is replaced by another machine with the same ID and ownership
+// labels. That machine must survive.
 func TestOnlyTheListedIdentityIsDeleted(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	m := x.dead("lost")
@@ -131,6 +139,7 @@ func TestOnlyTheListedIdentityIsDeleted(t *testing.T) {
 		x.place("zone-a", m)
 		return x.client.Get(ctx, key, obj)
 	}
+
 	if r := x.sweep(); len(r.Deleted) != 1 {
 		t.Errorf("report: %+v", r)
 	}
@@ -145,6 +154,7 @@ func TestDeleteNamesWhatWasListed(t *testing.T) {
 	id := x.place("zone-b", m)
 	identity := x.backend.Instances()[0].Identity
 	x.twice()
+
 	want := provider.Ref{ID: id, UID: m.UID, Attempt: 4, Identity: identity}
 	if calls := fake.Calls("delete"); len(calls) != 1 || calls[0].Ref != want {
 		t.Errorf("calls %+v, want one of %+v", calls, want)
@@ -160,9 +170,11 @@ func TestADeletionInFlightIsNotSubmittedAgain(t *testing.T) {
 			t.Errorf("verdicts %v", r.Verdicts)
 		}
 	}
+
 	if n := x.backend.Calls(providertest.OpDelete); n != 1 {
 		t.Errorf("deleted %d times", n)
 	}
+
 	x.there(id)
 	x.clock.Step(time.Hour)
 	x.there()
@@ -172,9 +184,12 @@ func TestAFailedDeletionIsTriedAgain(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	fake := x.fake()
 	id := x.orphan("lost")
-	for _, class := range []error{provider.ErrTransient, provider.ErrPermanent, provider.ErrDenied, provider.ErrConflict} {
+	for _, class := range []error{
+		provider.ErrTransient, provider.ErrPermanent, provider.ErrDenied, provider.ErrConflict,
+	} {
 		fake.Next("delete", provider.Wrap(class, "delete", cloud, id, nil))
 	}
+
 	x.grow()
 	x.sweep()
 	for range 4 {
@@ -183,6 +198,7 @@ func TestAFailedDeletionIsTriedAgain(t *testing.T) {
 		}
 		x.there(id)
 	}
+
 	if got := x.metrics.take(); len(got) != 4 || got[0] != `failed "cloud" delete` {
 		t.Errorf("metrics: %q", got)
 	}
@@ -202,6 +218,7 @@ func TestAFailingBackendGetsOneDeleteCallPerSweep(t *testing.T) {
 		x.place("zone-a", x.dead(name))
 	}
 	x.place("zone-b", x.dead("b1"))
+
 	keep := x.create(x.proxy("alive"), "zone-b")
 	x.backend.OnCall(func(op string, ref provider.Ref) providertest.Fault {
 		if op == providertest.OpDelete && targeted.Target(targeted{}, ref) == "zones/zone-a" {
@@ -209,12 +226,14 @@ func TestAFailingBackendGetsOneDeleteCallPerSweep(t *testing.T) {
 		}
 		return providertest.Fault{}
 	})
+
 	if r := x.twice(); len(r.Failed) != 3 || len(r.Deleted) != 1 {
 		t.Errorf("report: %+v", r)
 	}
 	if n := x.backend.Calls(providertest.OpDelete); n != 2 {
 		t.Errorf("%d deletions were sent, want one for each zone", n)
 	}
+
 	x.backend.OnCall(nil)
 	x.sweep()
 	x.there(keep)

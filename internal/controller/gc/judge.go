@@ -15,21 +15,23 @@ type Verdict string
 
 // The verdicts, in the order in which they are checked. An instance gets the first verdict that applies.
 const (
-	// Foreign means that the instance's ownership labels belong to another installation or are invalid, or that the instance's name is
-	// not derived from the Proxy UID in those labels.
+	// Foreign means that the instance's ownership labels belong to another installation or are
+	// invalid, or that the instance's name is not derived from the Proxy UID in those labels.
 	Foreign Verdict = "foreign"
 	// Elsewhere means that the instance's Proxy is in a namespace that this operator does not manage.
 	Elsewhere Verdict = "elsewhere"
-	// Unread means that the instance is in a scope, such as a zone or host, that the provider could not read completely.
+	// Unread means that the instance is in a scope, such as a zone or host, that the provider could
+	// not read completely.
 	Unread Verdict = "unread"
 	// Live means that the instance's Proxy exists.
 	Live Verdict = "live"
-	// Unidentified means that the Proxy is gone, but the backend reports no unique identity to use as a precondition for the deletion.
+	// Unidentified means that the Proxy is gone, but the backend reports no unique identity to use
+	// as a precondition for the deletion.
 	Unidentified Verdict = "unidentified"
 	// Leaving means that the instance is already being deleted.
 	Leaving Verdict = "leaving"
-	// Unclear means that the instance is in a state that the operator does not recognize, for example under repair. The instance is not
-	// deleted until it returns to a known state.
+	// Unclear means that the instance is in a state that the operator does not recognize, for
+	// example under repair. The instance is not deleted until it returns to a known state.
 	Unclear Verdict = "unclear"
 	// Young means that the instance's age is unknown or at most MinAge.
 	Young Verdict = "young"
@@ -44,7 +46,8 @@ func (v Verdict) dead() bool {
 	return v == Leaving || v == Unclear || v == Young || v == Fresh || v == Orphaned
 }
 
-// sighting identifies a listed instance across sweeps by its ID (which can be reused), its unique backend identity and its Proxy's UID.
+// sighting identifies a listed instance across sweeps by its ID (which can be reused), its unique
+// backend identity and its Proxy's UID.
 type sighting struct{ id, identity, uid string }
 
 func sightingOf(inst provider.Instance) sighting {
@@ -66,13 +69,15 @@ type evidence struct {
 	unread []string
 	// live holds the UIDs of all Proxies, which were listed after the instances.
 	live set[string]
-	// before holds the instances that had no Proxy in the previous sweep. It is empty if that sweep failed or was skipped.
+	// before holds the instances that had no Proxy in the previous sweep. It is empty if that sweep
+	// failed or was skipped.
 	before set[sighting]
 	now    time.Time
 	minAge time.Duration
 }
 
-// judge classifies one instance. It has no side effects, and it is the only place that makes this decision.
+// judge classifies one instance. It has no side effects, and it is the only place that makes this
+// decision.
 func judge(inst provider.Instance, e evidence) Verdict {
 	switch {
 	case !owned(inst.Marks, e.owner):
@@ -99,8 +104,8 @@ func judge(inst provider.Instance, e evidence) Verdict {
 	return Orphaned
 }
 
-// owned reports whether the ownership labels m are complete, are well formed, and name this installation and cluster. A spec hash in
-// the format of a newer operator version is accepted.
+// owned reports whether the ownership labels m are complete, are well formed, and name this
+// installation and cluster. A spec hash in the format of a newer operator version is accepted.
 func owned(m provider.Marks, owner provider.Owner) bool {
 	return owner.Owns(m) &&
 		uuid.Validate(m.UID) == nil &&
@@ -109,7 +114,8 @@ func owned(m provider.Marks, owner provider.Owner) bool {
 		len(validation.IsDNS1123Subdomain(m.Name)) == 0
 }
 
-// within reports whether id lies in one of the scopes. A scope is a sequence of adjacent path elements of an ID, such as "zones/b".
+// within reports whether id lies in one of the scopes. A scope is a sequence of adjacent path
+// elements of an ID, such as "zones/b".
 func within(id string, scopes []string) bool {
 	for _, s := range scopes {
 		if strings.Contains("/"+id+"/", "/"+strings.Trim(s, "/")+"/") {
@@ -119,8 +125,9 @@ func within(id string, scopes []string) bool {
 	return false
 }
 
-// older reports whether more than age has passed since created. An unknown creation time counts as not older. So does a time in the
-// future, which means that it was misread or that one of the two clocks is wrong.
+// older reports whether more than age has passed since created. An unknown creation time counts as
+// not older. So does a time in the future, which means that it was misread or that one of the two
+// clocks is wrong.
 func older(created, now time.Time, age time.Duration) bool {
 	return !created.IsZero() && now.Sub(created) > age
 }

@@ -22,6 +22,7 @@ func TestTheInstanceOfADeadUIDIsDeleted(t *testing.T) {
 	if r := x.twice(); len(r.Deleted) != 1 || r.Verdicts[gc.Orphaned] != 1 {
 		t.Errorf("report: %+v", r)
 	}
+
 	x.there()
 	if n := len(x.metrics.swept); n != 2 || !x.metrics.swept[1].Equal(x.clock.Now()) {
 		t.Errorf("sweeps ended at %v, want two, the last one now", x.metrics.swept)
@@ -38,6 +39,7 @@ func TestALiveUIDIsNeverACandidate(t *testing.T) {
 	stray := x.dead("alive")
 	stray.UID, stray.Attempt = string(p.UID), 7
 	other := x.place("zone-b", stray)
+
 	for range 3 {
 		if r := x.twice(); r.Verdicts[gc.Live] != 2 || len(r.Deleted) != 0 {
 			t.Errorf("report: %+v", r)
@@ -66,7 +68,8 @@ func TestAProxyBeingDeletedIsLive(t *testing.T) {
 	x.there()
 }
 
-// A Proxy and its instance are created during the sweep. If the Proxies were listed first, the instance would look like an orphan.
+// A Proxy and its instance are created during the sweep. If the Proxies were listed first, the
+// instance would look like an orphan.
 func TestTheCloudIsListedBeforeTheProxies(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	var born *v1alpha1.Proxy
@@ -77,6 +80,7 @@ func TestTheCloudIsListedBeforeTheProxies(t *testing.T) {
 		}
 		return providertest.Fault{}
 	})
+
 	if r := x.sweep(); r.Verdicts[gc.Live] != 1 || len(r.Verdicts) != 1 {
 		t.Errorf("verdicts %v, want one live", r.Verdicts)
 	}
@@ -88,6 +92,7 @@ func TestEveryPageOfTheProxiesIsRead(t *testing.T) {
 	for i := range 5 {
 		ids = append(ids, x.create(x.proxy(fmt.Sprintf("page-%d", i)), ""))
 	}
+
 	pages := x.smallPages(func(int) error { return nil })
 	if r := x.twice(); r.Verdicts[gc.Live] != 5 {
 		t.Errorf("verdicts %v, want five live", r.Verdicts)
@@ -118,21 +123,25 @@ func TestAnUnreadableProxyListSkipsTheSweep(t *testing.T) {
 			}
 		},
 	}
+
 	for name, spoil := range cases {
 		t.Run(name, func(t *testing.T) {
 			x := newRig(t, providertest.BackendOptions{})
 			for i := range 3 {
 				x.proxy(fmt.Sprintf("other-%d", i))
 			}
+
 			id := x.orphan("lost")
 			x.grow()
 			x.sweep()
 			spoil(x)
+
 			for range 3 {
 				if r := x.sweepAll(); r.Skipped != gc.SkipProxies || len(r.Providers) != 0 {
 					t.Errorf("report: %+v", r)
 				}
 			}
+
 			x.there(id)
 			if n := len(x.metrics.swept); n != 1 {
 				t.Errorf("%d sweeps count, want the one that was not skipped", n)
@@ -140,6 +149,7 @@ func TestAnUnreadableProxyListSkipsTheSweep(t *testing.T) {
 			if got := x.metrics.take(); len(got) != 3 || got[0] != `failed "" proxies` {
 				t.Errorf("metrics: %q", got)
 			}
+
 			x.live.list = nil
 			if r := x.sweep(); r.Verdicts[gc.Fresh] != 1 {
 				t.Errorf("after the gap: %v, want it to count anew", r.Verdicts)
@@ -150,8 +160,9 @@ func TestAnUnreadableProxyListSkipsTheSweep(t *testing.T) {
 	}
 }
 
-// smallPages makes the API server return two Proxies per page. fail is called with each page number, starting at 1, and may return an
-// error for that page. The result points to the number of pages requested.
+// smallPages makes the API server return two Proxies per page. fail is called with each page
+// number, starting at 1, and may return an error for that page. The result points to the number of
+// pages requested.
 func (x *rig) smallPages(fail func(page int) error) *int {
 	total, page := new(int), 0
 	x.live.list = func(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
@@ -163,12 +174,15 @@ func (x *rig) smallPages(fail func(page int) error) *int {
 		if o.Limit < 2 {
 			return errors.New("the list has no limit")
 		}
+
 		*total++
 		page++
 		if err := fail(page); err != nil {
 			return err
 		}
-		// List only this rig's namespace, so that the Proxies of parallel tests do not change the number of pages.
+
+		// List only this rig's namespace, so that the Proxies of parallel tests do not change the
+		// number of pages.
 		return x.live.Reader.List(ctx, list, append(opts, client.Limit(2), client.InNamespace(x.ns))...)
 	}
 	return total

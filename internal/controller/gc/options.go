@@ -40,11 +40,11 @@ type Recorder interface {
 	OrphanDeleted(provider string)
 	// CollectionFailed counts a failed operation; provider is empty for OpProxies.
 	CollectionFailed(provider, op string)
-	// BreakerHeld records how many orphans the circuit breaker keeps from being deleted, and the digest that identifies that set. The
-	// values 0 and "" mean that the breaker no longer blocks any deletion.
+	// BreakerHeld records how many orphans the circuit breaker keeps from being deleted, and the digest
+	// that identifies that set. The values 0 and "" mean that the breaker no longer blocks any deletion.
 	BreakerHeld(provider string, orphans int, digest string)
-	// Orphans records how many of the provider's instances had no Proxy in the last sweep, including instances that may not be deleted
-	// yet.
+	// Orphans records how many of the provider's instances had no Proxy in the last sweep,
+	// including instances that may not be deleted yet.
 	Orphans(provider string, found int)
 	// ProviderGone is called when a provider has been removed from the configuration.
 	ProviderGone(provider string)
@@ -60,14 +60,15 @@ type Events interface {
 // Options configure a Collector. Providers, Live, Clock and Owner are required.
 type Options struct {
 	Providers Providers
-	// Live reads Proxies and approval annotations. It must read from the API server and never from a cache, because a Proxy that is
-	// missing from a stale cache would get its instance deleted.
+	// Live reads Proxies and approval annotations. It must read from the API server and never from
+	// a cache, because a Proxy that is missing from a stale cache would get its instance deleted.
 	Live  client.Reader
 	Clock clock.WithTicker
 	// Owner is the installation whose instances are collected.
 	Owner provider.Owner
 
-	// Interval is the time from the end of one sweep to the start of the next, and also the timeout of a sweep. The default is 10m.
+	// Interval is the time from the end of one sweep to the start of the next, and also the timeout
+	// of a sweep. The default is 10m.
 	Interval time.Duration
 	// MinAge is how old an instance must be before it may be deleted. The default is 10m.
 	MinAge time.Duration
@@ -76,12 +77,13 @@ type Options struct {
 
 	// DryRun makes the collector log what it would delete, without deleting anything.
 	DryRun bool
-	// Namespace is the namespace to which the operator is restricted, or empty for all namespaces. A restricted operator collects
-	// orphans only if AllowNamespaced is set, and then only instances whose ownership labels name that namespace.
+	// Namespace is the namespace to which the operator is restricted, or empty for all namespaces.
+	// A restricted operator collects orphans only if AllowNamespaced is set, and then only
+	// instances whose ownership labels name that namespace.
 	Namespace       string
 	AllowNamespaced bool
-	// Approve, if set, is the digest of a set of orphans that the circuit breaker has blocked, and allows deleting that set.
-	// AnnotationApprove does the same without a restart.
+	// Approve, if set, is the digest of a set of orphans that the circuit breaker has blocked, and
+	// allows deleting that set. AnnotationApprove does the same without a restart.
 	Approve string
 
 	// Paused reports whether the operator must change no instance now. It can be nil.
@@ -107,6 +109,7 @@ func (o *Options) complete() error {
 	if err := o.Owner.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("Owner: %w", err))
 	}
+
 	duration := func(name string, value *time.Duration, byDefault time.Duration) {
 		if *value < 0 {
 			errs = append(errs, fmt.Errorf("%s is %s, must not be negative", name, *value))
@@ -121,9 +124,12 @@ func (o *Options) complete() error {
 	if o.Namespace != "" && len(validation.IsDNS1123Label(o.Namespace)) > 0 {
 		errs = append(errs, fmt.Errorf("Namespace %q is not the name of a namespace", o.Namespace))
 	}
+
 	if o.Approve != "" && !digestForm.MatchString(o.Approve) {
-		errs = append(errs, fmt.Errorf("Approve %q is not a digest: use the 16 hex digits from the OrphanBreakerOpen Event", o.Approve))
+		errs = append(errs,
+			fmt.Errorf("Approve %q is not a digest: use the 16 hex digits from the OrphanBreakerOpen Event", o.Approve))
 	}
+
 	if o.Metrics == nil {
 		o.Metrics = unrecorded{}
 	}

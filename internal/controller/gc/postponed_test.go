@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// rationed is a provider that postpones every second list call of the collector, as if to save API quota.
+// rationed is a provider that postpones every second list call of the collector, as if to save API
+// quota.
 type rationed struct {
 	provider.Provider
 	lists int
@@ -17,7 +18,8 @@ type rationed struct {
 
 func (r *rationed) ListByTag(ctx context.Context) (provider.Listing, error) {
 	if r.lists++; r.lists%2 == 0 && provider.RoutineOf(ctx) == provider.RoutineSweep {
-		return provider.Listing{}, provider.Wrap(provider.ErrTransient, "list", "cloud", "", nil).WithReason(provider.ReasonBusy).WithRetryAfter(time.Minute)
+		return provider.Listing{}, provider.Wrap(provider.ErrTransient, "list", "cloud",
+			"", nil).WithReason(provider.ReasonBusy).WithRetryAfter(time.Minute)
 	}
 	return r.Provider.ListByTag(ctx)
 }
@@ -31,6 +33,7 @@ func TestAPostponedListOnlyDelaysTheCollection(t *testing.T) {
 	if r := x.sweepAll().Providers[0]; !provider.Postponed(r.Err) {
 		t.Fatalf("the second sweep was not postponed: %+v", r)
 	}
+
 	x.there(id)
 	x.sweep()
 	x.there()

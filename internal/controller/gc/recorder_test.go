@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// The orphan metric includes instances that are too young to delete, so that a dashboard shows a leak before the collector acts.
+// The orphan metric includes instances that are too young to delete, so that a dashboard shows a
+// leak before the collector acts.
 func TestOrphansAreCountedBeforeTheyAreDue(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.create(x.proxy("alive"), "")
@@ -19,6 +20,7 @@ func TestOrphansAreCountedBeforeTheyAreDue(t *testing.T) {
 	if n := x.metrics.orphans[cloud]; n != 1 {
 		t.Errorf("%d orphans while one is too young", n)
 	}
+
 	x.grow()
 	x.twice()
 	x.sweep()
@@ -27,7 +29,8 @@ func TestOrphansAreCountedBeforeTheyAreDue(t *testing.T) {
 	}
 }
 
-// The Recorder must learn that a provider was removed, so that it can delete the provider's metric series.
+// The Recorder must learn that a provider was removed, so that it can delete the provider's metric
+// series.
 func TestARemovedProviderIsReportedToTheRecorderOnce(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.sweep()

@@ -9,7 +9,8 @@ type Skip string
 
 // The reasons to skip a sweep; empty for none.
 const (
-	// SkipRestricted means that the operator is restricted to a namespace and Options.AllowNamespaced is not set.
+	// SkipRestricted means that the operator is restricted to a namespace and
+	// Options.AllowNamespaced is not set.
 	SkipRestricted Skip = "restricted"
 	// SkipProxies: the Proxies could not be read completely.
 	SkipProxies Skip = "proxies"
@@ -41,16 +42,20 @@ type ProviderReport struct {
 	Err error
 	// Verdicts counts the listed instances by verdict.
 	Verdicts map[Verdict]int
-	// Deleted holds the orphans whose deletion the backend accepted. It is empty in a dry run, which fills Spared instead.
+	// Deleted holds the orphans whose deletion the backend accepted. It is empty in a dry run,
+	// which fills Spared instead.
 	Deleted []Orphan
 	// Spared holds the orphans that would have been deleted if this were not a dry run.
 	Spared []Orphan
-	// Failed holds the orphans whose Proxy could not be reread or whose deletion failed. It also holds the orphans that were skipped
-	// because their backend had already failed or the sweep ran out of time.
+	// Failed holds the orphans whose Proxy could not be reread or whose deletion failed. It also
+	// holds the orphans that were skipped because their backend had already failed or the sweep ran
+	// out of time.
 	Failed []Orphan
-	// Revived holds the suspected orphans whose Proxy turned out to exist in the final check before the deletion.
+	// Revived holds the suspected orphans whose Proxy turned out to exist in the final check before
+	// the deletion.
 	Revived []Orphan
-	// Held holds the orphans whose deletion the circuit breaker blocked. Digest identifies that set for approval.
+	// Held holds the orphans whose deletion the circuit breaker blocked. Digest identifies that set
+	// for approval.
 	Held   []Orphan
 	Digest string
 }
@@ -75,7 +80,8 @@ func orphanOf(inst provider.Instance) Orphan {
 
 func (o Orphan) sighting() sighting { return sighting{id: o.ID, identity: o.Identity, uid: o.UID} }
 
-// ref returns a reference to exactly the listed instance. RequestedAt stays zero, because the Proxy status that recorded it is gone.
+// ref returns a reference to exactly the listed instance. RequestedAt stays zero, because the Proxy
+// status that recorded it is gone.
 func (o Orphan) ref() provider.Ref {
 	return provider.Ref{ID: o.ID, UID: o.UID, Attempt: o.Attempt, Identity: o.Identity}
 }

@@ -67,12 +67,14 @@ func newRig(t *testing.T, opts providertest.BackendOptions, change ...func(*gc.O
 	must(t, v1alpha1.AddToScheme(scheme))
 	c, err := client.New(controlplane.Config(t), client.Options{Scheme: scheme})
 	must(t, err)
+
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "gc-"}}
 	must(t, c.Create(t.Context(), ns))
 	clk := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
 	x := &rig{
 		t: t, ns: ns.Name, client: c, live: &reader{Reader: c}, clock: clk,
-		backend: providertest.NewBackend(providertest.KindGCP, clk, opts), metrics: &recorder{orphans: map[string]int{}}, events: &events{}, logs: &logs{},
+		backend: providertest.NewBackend(providertest.KindGCP, clk, opts),
+		metrics: &recorder{orphans: map[string]int{}}, events: &events{}, logs: &logs{},
 	}
 	x.entry(cloud, x.provider(mine()))
 	x.restart(change...)
@@ -88,6 +90,7 @@ func (x *rig) restart(change ...func(*gc.Options)) {
 	for _, f := range change {
 		f(&o)
 	}
+
 	c, err := gc.New(o)
 	must(x.t, err)
 	x.c = c
@@ -114,6 +117,7 @@ func (x *rig) proxy(name string, change ...func(*v1alpha1.Proxy)) *v1alpha1.Prox
 	for _, f := range change {
 		f(p)
 	}
+
 	must(x.t, x.client.Create(x.t.Context(), p))
 	return p
 }
@@ -131,6 +135,7 @@ func (x *rig) createAs(owner provider.Owner, p *v1alpha1.Proxy, zone string) str
 		Name: provider.NameFromUID(uid), UID: uid, Namespace: p.Namespace, ProxyName: p.Name,
 		Placement: provider.Placement{Zone: zone}, Port: 3128, Spec: spec,
 	}
+
 	pr := x.provider(owner)
 	id, err := pr.Plan(x.t.Context(), req)
 	must(x.t, err)
@@ -155,7 +160,8 @@ func (x *rig) orphan(name string) string {
 	return id
 }
 
-// place adds an instance with the ownership labels m directly to the backend, named after m.UID, and returns its ID.
+// place adds an instance with the ownership labels m directly to the backend, named after m.UID,
+// and returns its ID.
 func (x *rig) place(zone string, m provider.Marks) string {
 	id := idIn(zone, m.UID)
 	x.backend.Place(id, m.ToMap(), 3128)
@@ -181,7 +187,8 @@ func zones(n int) (names []string) {
 // dead returns the ownership labels of a Proxy that never existed in this API server.
 func (x *rig) dead(name string) provider.Marks {
 	return provider.Marks{
-		UID: uidOf(name), Namespace: x.ns, Name: name, Installation: mine().Installation, Cluster: mine().Cluster, Spec: spec, Attempt: 1,
+		UID: uidOf(name), Namespace: x.ns, Name: name, Installation: mine().Installation,
+		Cluster: mine().Cluster, Spec: spec, Attempt: 1,
 	}
 }
 
@@ -204,7 +211,8 @@ func (x *rig) sweep() gc.ProviderReport {
 	return r.Of(cloud)
 }
 
-// twice advances the clock past MinAge and runs the two sweeps that it takes to delete an orphan. It returns the second report.
+// twice advances the clock past MinAge and runs the two sweeps that it takes to delete an orphan.
+// It returns the second report.
 func (x *rig) twice() gc.ProviderReport {
 	x.t.Helper()
 	x.grow()
@@ -220,6 +228,7 @@ func (x *rig) there(ids ...string) {
 	for _, l := range x.backend.Instances() {
 		left = append(left, l.ID)
 	}
+
 	ids = slices.Sorted(slices.Values(ids)) // sort a copy, because ids may share memory with the caller's slice
 	if !slices.Equal(left, ids) {
 		x.t.Fatalf("left are\n %v, want\n %v\nlog:\n%s", left, ids, x.logs)

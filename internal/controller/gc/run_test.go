@@ -21,8 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// The tests in this file cover timing and run in a synctest bubble with fake time. A real API server cannot run in a bubble, so a fake
-// reader with one Proxy replaces it.
+// The tests in this file cover timing and run in a synctest bubble with fake time. A real API
+// server cannot run in a bubble, so a fake reader with one Proxy replaces it.
 
 var (
 	_ manager.Runnable               = (*gc.Collector)(nil)
@@ -39,14 +39,17 @@ var aliveUID = uidOf("alive")
 func oneProxy() *reader {
 	return &reader{
 		list: func(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
-			list.(*metav1.PartialObjectMetadataList).Items = []metav1.PartialObjectMetadata{{ObjectMeta: metav1.ObjectMeta{UID: types.UID(aliveUID)}}}
+			list.(*metav1.PartialObjectMetadataList).Items = []metav1.PartialObjectMetadata{
+				{ObjectMeta: metav1.ObjectMeta{UID: types.UID(aliveUID)}},
+			}
 			return nil
 		},
 		get: func(_ context.Context, key client.ObjectKey, _ client.Object) error { return notFound(key.Name) },
 	}
 }
 
-// bubble returns a collector for the fake providers. Call it inside a synctest bubble, which fakes the real clock.
+// bubble returns a collector for the fake providers. Call it inside a synctest bubble, which fakes
+// the real clock.
 func bubble(t *testing.T, o gc.Options, fakes map[string]*providertest.Fake) *gc.Collector {
 	t.Helper()
 	var hs handles
@@ -57,6 +60,7 @@ func bubble(t *testing.T, o gc.Options, fakes map[string]*providertest.Fake) *gc
 	if o.Live == nil {
 		o.Live = oneProxy()
 	}
+
 	c, err := gc.New(o)
 	must(t, err)
 	return c
@@ -79,6 +83,7 @@ func TestTheFirstSweepComesAFullIntervalAfterTheStart(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- c.Start(ctx) }()
+
 		for _, step := range []struct {
 			wait  time.Duration
 			lists int
@@ -99,7 +104,8 @@ func TestTheFirstSweepComesAFullIntervalAfterTheStart(t *testing.T) {
 func TestAPausedCollectorSkipsItsSweeps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, resumes := fake(cloud), time.Now().Add(2*gc.DefaultInterval)
-		c := bubble(t, gc.Options{Paused: func() bool { return time.Now().Before(resumes) }}, map[string]*providertest.Fake{cloud: f})
+		c := bubble(t, gc.Options{Paused: func() bool { return time.Now().Before(resumes) }},
+			map[string]*providertest.Fake{cloud: f})
 		go c.Start(t.Context())
 
 		for _, want := range []int{0, 1} {
@@ -125,6 +131,7 @@ func TestARestrictedCollectorSaysSoAndWaits(t *testing.T) {
 		c := bubble(t, gc.Options{Namespace: "crawlers"}, map[string]*providertest.Fake{cloud: f})
 		ctx, cancel := context.WithTimeout(ctrl.LoggerInto(t.Context(), l.logger()), 10*gc.DefaultInterval)
 		defer cancel()
+
 		must(t, c.Start(ctx))
 		if n := len(f.Calls("list")); n != 0 {
 			t.Errorf("%d lists", n)
@@ -146,7 +153,9 @@ func TestASlowProviderHoldsUpNoOther(t *testing.T) {
 			}
 			return provider.Listing{}, nil
 		}
-		c := bubble(t, gc.Options{CallTimeout: time.Minute}, map[string]*providertest.Fake{"slow": slow, "quick": quick})
+
+		c := bubble(t, gc.Options{CallTimeout: time.Minute},
+			map[string]*providertest.Fake{"slow": slow, "quick": quick})
 		r := c.Sweep(t.Context())
 		if d := time.Since(asked); d != time.Minute {
 			t.Errorf("the sweep took %s", d)
@@ -157,13 +166,15 @@ func TestASlowProviderHoldsUpNoOther(t *testing.T) {
 	})
 }
 
-// List calls are staggered, because holding the responses of all providers at once would raise the operator's peak memory.
+// List calls are staggered, because holding the responses of all providers at once would raise the
+// operator's peak memory.
 func TestListsBeginOneAfterTheOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := fake("a"), fake("b")
 		a.ListFunc, b.ListFunc = hang, hang
 		began := time.Now()
-		bubble(t, gc.Options{CallTimeout: time.Minute}, map[string]*providertest.Fake{"a": a, "b": b}).Sweep(t.Context())
+		bubble(t, gc.Options{CallTimeout: time.Minute},
+			map[string]*providertest.Fake{"a": a, "b": b}).Sweep(t.Context())
 		if d := time.Since(began); d != time.Minute+stagger.Lead {
 			t.Errorf("the sweep took %s", d)
 		}
@@ -176,13 +187,16 @@ func orphans(f *providertest.Fake, n int) {
 		for i := range n + 1 {
 			name := strings.Repeat("o", i+1)
 			inst := provider.Instance{
-				Identity: name, State: provider.StateRunning, CreatedAt: time.Now().Add(-time.Hour), Marks: provider.Marks{
-					UID: uidOf(name), Namespace: "crawlers", Name: name, Installation: "mine", Cluster: "here", Spec: spec, Attempt: 1,
+				Identity: name, State: provider.StateRunning,
+				CreatedAt: time.Now().Add(-time.Hour), Marks: provider.Marks{
+					UID: uidOf(name), Namespace: "crawlers", Name: name,
+					Installation: "mine", Cluster: "here", Spec: spec, Attempt: 1,
 				},
 			}
 			if i == n {
 				inst.Marks.UID = aliveUID
 			}
+
 			inst.ID = idIn("zone-a", inst.Marks.UID)
 			l.Instances = append(l.Instances, inst)
 		}
@@ -212,6 +226,7 @@ func TestEveryCallIsBounded(t *testing.T) {
 		if r := took("deleting", time.Minute); len(r.Of(cloud).Failed) != 1 {
 			t.Errorf("report: %+v", r)
 		}
+
 		live.list = func(ctx ctxT, _ client.ObjectList, _ ...client.ListOption) error { <-ctx.Done(); return ctx.Err() }
 		if r := took("listing the Proxies", time.Minute); r.Skipped != gc.SkipProxies {
 			t.Errorf("report: %+v", r)
@@ -224,17 +239,21 @@ func TestASweepIsBoundedByTheInterval(t *testing.T) {
 		f := fake(cloud)
 		orphans(f, 9)
 		f.DeleteFunc = func(ctx ctxT, _ provider.Ref) error { <-ctx.Done(); return ctx.Err() }
-		c := bubble(t, gc.Options{Interval: 5*time.Minute + 30*time.Second, CallTimeout: time.Minute}, map[string]*providertest.Fake{cloud: f})
+		c := bubble(t, gc.Options{Interval: 5*time.Minute + 30*time.Second, CallTimeout: time.Minute},
+			map[string]*providertest.Fake{cloud: f})
 		c.Sweep(t.Context())
+
 		start := time.Now()
 		r := c.Sweep(t.Context())
-		if d := time.Since(start); d != 5*time.Minute+30*time.Second || len(r.Of(cloud).Failed) != 9 || len(f.Calls("delete")) != 6 {
+		if d := time.Since(start); d != 5*time.Minute+30*time.Second ||
+			len(r.Of(cloud).Failed) != 9 || len(f.Calls("delete")) != 6 {
 			t.Errorf("%s, %d calls, report: %+v", d, len(f.Calls("delete")), r)
 		}
 	})
 }
 
-// Listing the Proxies may exceed the sweep's timeout even if every page arrives within CallTimeout. That must be recorded as a failure.
+// Listing the Proxies may exceed the sweep's timeout even if every page arrives within CallTimeout.
+// That must be recorded as a failure.
 func TestAListOfProxiesThatOutlastsTheIntervalIsAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, m, live := fake(cloud), &recorder{orphans: map[string]int{}}, oneProxy()
@@ -247,7 +266,10 @@ func TestAListOfProxiesThatOutlastsTheIntervalIsAFailure(t *testing.T) {
 			list.SetContinue("more")
 			return nil
 		}
-		c := bubble(t, gc.Options{Interval: 9*time.Minute + 30*time.Second, CallTimeout: 2 * time.Minute, Live: live, Metrics: m}, map[string]*providertest.Fake{cloud: f})
+
+		c := bubble(t,
+			gc.Options{Interval: 9*time.Minute + 30*time.Second, CallTimeout: 2 * time.Minute, Live: live, Metrics: m},
+			map[string]*providertest.Fake{cloud: f})
 		if r := c.Sweep(t.Context()); r.Skipped != gc.SkipProxies {
 			t.Errorf("report: %+v", r)
 		}
@@ -263,12 +285,14 @@ func TestTheEndOfTheContextEndsASweepAtOnce(t *testing.T) {
 		f.ListFunc = hang
 		live := oneProxy()
 		live.list = func(ctx ctxT, _ client.ObjectList, _ ...client.ListOption) error { return ctx.Err() }
-		c := bubble(t, gc.Options{Live: live, CallTimeout: time.Hour, Interval: 2 * time.Hour, Metrics: m}, map[string]*providertest.Fake{cloud: f})
+		c := bubble(t, gc.Options{Live: live, CallTimeout: time.Hour, Interval: 2 * time.Hour, Metrics: m},
+			map[string]*providertest.Fake{cloud: f})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- c.Start(ctx) }()
 		<-time.After(2*time.Hour + time.Minute)
 		cancel()
+
 		end := time.Now()
 		must(t, <-done)
 		if d := time.Since(end); d != 0 {
@@ -303,6 +327,7 @@ func TestOptionsAreChecked(t *testing.T) {
 	if _, err := gc.New(good()); err != nil {
 		t.Errorf("good options: %v", err)
 	}
+
 	for want, spoil := range map[string]func(*gc.Options){
 		"Providers":   func(o *gc.Options) { o.Providers = nil },
 		"Live":        func(o *gc.Options) { o.Live = nil },

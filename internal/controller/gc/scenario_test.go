@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// wide is a provider that lists the instances of all owners. The collector must not rely on providers to filter out foreign instances.
+// wide is a provider that lists the instances of all owners. The collector must not rely on
+// providers to filter out foreign instances.
 type wide struct {
 	provider.Provider
 	lists []provider.Provider
@@ -31,8 +32,9 @@ func (w wide) ListByTag(ctx ctxT) (all provider.Listing, err error) {
 	return all, err
 }
 
-// Two other operators share the backend. One belongs to another installation in this cluster, and the other runs in another cluster but
-// has this installation's ID by mistake. None of their Proxies exist in this API server.
+// Two other operators share the backend. One belongs to another installation in this cluster, and
+// the other runs in another cluster but has this installation's ID by mistake. None of their
+// Proxies exist in this API server.
 func TestForeignInstancesSurviveEverything(t *testing.T) {
 	t.Parallel()
 	owners := map[string]provider.Owner{
@@ -50,6 +52,7 @@ func TestForeignInstancesSurviveEverything(t *testing.T) {
 				}
 				x.entry(cloud, w)
 			}
+
 			var foreign []string
 			for name, o := range owners {
 				p := x.proxy(name)
@@ -59,6 +62,7 @@ func TestForeignInstancesSurviveEverything(t *testing.T) {
 					foreign = append(foreign, id)
 				}
 			}
+
 			x.twice()
 			x.twice()
 			x.there(foreign...)
@@ -71,11 +75,16 @@ func TestAHumansInstanceUnderOurNameSurvives(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{Zones: free})
 	p := x.proxy("lost")
 	x.lose(p)
-	whole := provider.Marks{UID: string(p.UID), Namespace: x.ns, Name: "lost", Installation: "mine", Cluster: "here", Spec: spec, Attempt: 1}.ToMap()
+	whole := provider.Marks{
+		UID: string(p.UID), Namespace: x.ns, Name: "lost", Installation: "mine",
+		Cluster: "here", Spec: spec, Attempt: 1,
+	}.ToMap()
+
 	ids := []string{idIn(free[7], string(p.UID))}
 	x.backend.Place(ids[0], map[string]string{"made-by": "hand"}, 22)
 	for i, missing := range []string{
-		provider.LabelManaged, provider.LabelUID, provider.LabelNamespace, provider.LabelName, provider.LabelInstallation,
+		provider.LabelManaged, provider.LabelUID, provider.LabelNamespace,
+		provider.LabelName, provider.LabelInstallation,
 		provider.LabelCluster, provider.LabelAttempt,
 	} {
 		labels := maps.Clone(whole)
@@ -84,25 +93,29 @@ func TestAHumansInstanceUnderOurNameSurvives(t *testing.T) {
 		x.backend.Place(id, labels, 22)
 		ids = append(ids, id)
 	}
+
 	x.twice()
 	x.twice()
 	x.there(ids...)
 }
 
-// Users can put any ownership labels on an instance, but only labels that this operator could have written make it an orphan. Every
-// instance in this test has the correct name for its UID.
+// Users can put any ownership labels on an instance, but only labels that this operator could have
+// written make it an orphan. Every instance in this test has the correct name for its UID.
 func TestInstancesWithMalformedOwnershipLabelsAreNotCollected(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	var ids []string
 	for name, odd := range map[string]func(*provider.Marks){
-		"uid": func(m *provider.Marks) { m.UID = "to be filled in" }, "half-a-uid": func(m *provider.Marks) { m.UID = m.UID[:18] },
-		"no-spec": func(m *provider.Marks) { m.Spec = "" }, "spec": func(m *provider.Marks) { m.Spec = "whatever" },
-		"namespace": func(m *provider.Marks) { m.Namespace = "no namespace" }, "name": func(m *provider.Marks) { m.Name = "no/name" },
+		"uid":        func(m *provider.Marks) { m.UID = "to be filled in" },
+		"half-a-uid": func(m *provider.Marks) { m.UID = m.UID[:18] },
+		"no-spec":    func(m *provider.Marks) { m.Spec = "" }, "spec": func(m *provider.Marks) { m.Spec = "whatever" },
+		"namespace": func(m *provider.Marks) { m.Namespace = "no namespace" },
+		"name":      func(m *provider.Marks) { m.Name = "no/name" },
 	} {
 		m := x.dead(name)
 		odd(&m)
 		ids = append(ids, x.place("zone-a", m))
 	}
+
 	newer := x.dead("newer")
 	newer.Spec = "v99-whatever-a-newer-operator-writes"
 	x.place("zone-a", newer)
@@ -112,13 +125,14 @@ func TestInstancesWithMalformedOwnershipLabelsAreNotCollected(t *testing.T) {
 	x.there(ids...)
 }
 
-// A machine that was cloned by hand has all ownership labels of the original. It must survive whether the original is in use, is an
-// orphan or has been deleted.
+// A machine that was cloned by hand has all ownership labels of the original. It must survive
+// whether the original is in use, is an orphan or has been deleted.
 func TestAClonedMachineSurvives(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	alive, lost := x.proxy("alive"), x.proxy("lost")
 	kept := x.create(alive, "")
 	x.create(lost, "")
+
 	var clones []string
 	for _, l := range x.backend.Instances() {
 		for _, id := range []string{l.ID + "-1", "zones/zone-b/instances/copy-of-" + l.Marks.Name} {
@@ -126,10 +140,12 @@ func TestAClonedMachineSurvives(t *testing.T) {
 			clones = append(clones, id)
 		}
 	}
+
 	x.lose(lost)
 	if r := x.twice(); r.Verdicts[gc.Foreign] != len(clones) || r.Verdicts[gc.Live] != 1 || len(r.Deleted) != 1 {
 		t.Errorf("report: %+v", r)
 	}
+
 	x.lose(alive)
 	if r := x.twice(); !slices.Equal(idsOf(r.Deleted), []string{kept}) {
 		t.Errorf("report: %+v", r)
@@ -138,13 +154,17 @@ func TestAClonedMachineSurvives(t *testing.T) {
 	x.there(clones...)
 }
 
-// The collector ignores Proxy statuses. A status copied from another Proxy neither protects that Proxy's instance nor gets it deleted.
+// The collector ignores Proxy statuses. A status copied from another Proxy neither protects that
+// Proxy's instance nor gets it deleted.
 func TestACopiedStatusChangesNothing(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	record := func(p *v1alpha1.Proxy, id string) {
-		p.Status.ProviderID, p.Status.Instance = id, &v1alpha1.InstanceRecord{Attempt: 1, RequestedAt: metav1.NewMicroTime(x.clock.Now())}
+		p.Status.ProviderID, p.Status.Instance = id, &v1alpha1.InstanceRecord{
+			Attempt: 1, RequestedAt: metav1.NewMicroTime(x.clock.Now()),
+		}
 		must(t, x.client.Status().Update(t.Context(), p))
 	}
+
 	alive, lost := x.proxy("alive"), x.proxy("lost")
 	kept, orphan := x.create(alive, ""), x.create(lost, "")
 	record(alive, kept)
@@ -172,12 +192,16 @@ func TestAnInstanceIsCollectedAfterTheFinalizerIsRemovedByHand(t *testing.T) {
 	x.there()
 }
 
-// An External Proxy has no instance, but an instance that is labeled with its UID is still not an orphan.
+// An External Proxy has no instance, but an instance that is labeled with its UID is still not an
+// orphan.
 func TestEveryKindOfProxyIsLive(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	p := x.proxy("external", func(p *v1alpha1.Proxy) {
-		p.Spec = v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "192.0.2.1", Port: 3128}}
+		p.Spec = v1alpha1.ProxySpec{
+			Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "192.0.2.1", Port: 3128},
+		}
 	})
+
 	m := x.dead("external")
 	m.UID = string(p.UID)
 	id := x.place("zone-a", m)
@@ -185,7 +209,8 @@ func TestEveryKindOfProxyIsLive(t *testing.T) {
 	x.there(id)
 }
 
-// The remains of a failed creation or deletion, such as a leftover disk or a stopped VM, are collected like any other orphan.
+// The remains of a failed creation or deletion, such as a leftover disk or a stopped VM, are
+// collected like any other orphan.
 func TestWhatIsLeftOfAnInstanceIsCollected(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.backend.LoseMain(x.orphan("disk"))
@@ -209,7 +234,8 @@ func TestAnOrphanInAnUnknownStateIsHeld(t *testing.T) {
 	x.there(alive)
 }
 
-// Two providers that share a backend list the same instances. Neither may delete an instance whose Proxy exists.
+// Two providers that share a backend list the same instances. Neither may delete an instance whose
+// Proxy exists.
 func TestTwoProvidersOnOneBackendDeleteOnlyTheOrphan(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.entries = append(x.entries, registry.Handle{Name: "twin", Provider: x.provider(mine())})
@@ -217,6 +243,7 @@ func TestTwoProvidersOnOneBackendDeleteOnlyTheOrphan(t *testing.T) {
 	x.orphan("lost")
 	x.grow()
 	x.sweepAll()
+
 	r := x.sweepAll()
 	if n := len(r.Of(cloud).Failed) + len(r.Of("twin").Failed); n != 0 {
 		t.Errorf("report: %+v", r)
@@ -229,17 +256,26 @@ func TestAListErrorOfAnyClassStopsDeletionsOnlyAtThatProvider(t *testing.T) {
 	good := providertest.NewFake("good", mine(), provider.Window{Clock: x.clock})
 	good.Backend().Place(idIn("zone-a", uidOf("o")), x.dead("o").ToMap(), 3128)
 	x.entries = []registry.Handle{{Name: "good", Provider: good}}
+
 	for i, class := range []error{
-		provider.ErrTransient, provider.ErrPermanent, provider.ErrDenied, provider.ErrQuotaExceeded, provider.ErrConflict, provider.ErrNotFound, errors.New("bare"),
+		provider.ErrTransient, provider.ErrPermanent, provider.ErrDenied, provider.ErrQuotaExceeded,
+		provider.ErrConflict, provider.ErrNotFound, errors.New("bare"),
 	} {
 		f := providertest.NewFake(fmt.Sprintf("bad-%d", i), mine(), provider.Window{Clock: x.clock})
 		f.ListFunc = func(ctxT) (provider.Listing, error) {
 			// Instances that are returned together with an error must be ignored.
-			return provider.Listing{Instances: []provider.Instance{{ID: idIn("zone-a", uidOf("x")), Identity: "y", Marks: x.dead("x"), CreatedAt: x.clock.Now().Add(-1e15)}}}, class
+			return provider.Listing{Instances: []provider.Instance{
+				{
+					ID: idIn("zone-a", uidOf("x")), Identity: "y",
+					Marks: x.dead("x"), CreatedAt: x.clock.Now().Add(-1e15),
+				},
+			}}, class
 		}
+
 		f.DeleteFunc = func(_ ctxT, ref provider.Ref) error { t.Errorf("deleted %+v", ref); return nil }
 		x.entry(fmt.Sprintf("bad-%d", i), f)
 	}
+
 	x.grow()
 	x.sweepAll()
 	r := x.sweepAll()
@@ -248,6 +284,7 @@ func TestAListErrorOfAnyClassStopsDeletionsOnlyAtThatProvider(t *testing.T) {
 			t.Errorf("report: %+v", p)
 		}
 	}
+
 	if n := len(r.Of("good").Deleted); n != 1 {
 		t.Errorf("%d deleted at the good one", n)
 	}

@@ -18,8 +18,8 @@ func (x *rig) exchange(entries ...registry.Handle) {
 	x.entries = entries
 }
 
-// After a Nudge, new and reconfigured providers are watched and listed without waiting for the interval. Removed providers are no
-// longer watched, and unchanged providers are left alone.
+// After a Nudge, new and reconfigured providers are watched and listed without waiting for the
+// interval. Removed providers are no longer watched, and unchanged providers are left alone.
 func TestANudgeAppliesProviderChangesWithoutWaitingForTheInterval(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		x.entry("second", providertest.BackendOptions{})
@@ -32,6 +32,7 @@ func TestANudgeAppliesProviderChangesWithoutWaitingForTheInterval(t *testing.T) 
 		for range 3 { // the three nudges are coalesced into one
 			x.observer.Nudge()
 		}
+
 		synctest.Wait()
 		x.wantWatches("the old client", w, 1, 1)
 		x.wantWatches("the new one", next, 1, 0)
@@ -40,6 +41,7 @@ func TestANudgeAppliesProviderChangesWithoutWaitingForTheInterval(t *testing.T) 
 				x.t.Errorf("%s was listed %d times, want %d", name, got, want)
 			}
 		}
+
 		x.exchange(second)
 		x.observer.Nudge()
 		synctest.Wait()
@@ -62,7 +64,8 @@ func TestANudgeBeforeTheStartIsKept(t *testing.T) {
 	})
 }
 
-// After a provider is reconfigured, a pending list call of its old client must neither delay nor overwrite the new client's list.
+// After a provider is reconfigured, a pending list call of its old client must neither delay nor
+// overwrite the new client's list.
 func TestAListOfAnOldClientDoesNotCount(t *testing.T) {
 	observing(t, time.Hour, func(_ *testing.T, x *rig) {
 		p := x.create("a", "")
@@ -76,11 +79,13 @@ func TestAListOfAnOldClientDoesNotCount(t *testing.T) {
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok {
 			x.t.Error("the list of the new client waits for that of the old one")
 		}
+
 		close(old.release) // the old client now returns an empty list
 		synctest.Wait()
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok {
 			x.t.Error("the old client's list has replaced the new one's")
 		}
+
 		x.wantWoken("by the old client's list")
 		x.exchange()
 		x.observer.Nudge()

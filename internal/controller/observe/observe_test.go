@@ -22,7 +22,8 @@ import (
 
 // everyOp holds all operations of the fake backend except the list operation.
 var everyOp = []string{
-	providertest.OpCreateRead, providertest.OpCreate, providertest.OpGetOperation, providertest.OpGet, providertest.OpDeleteRead, providertest.OpDelete,
+	providertest.OpCreateRead, providertest.OpCreate, providertest.OpGetOperation,
+	providertest.OpGet, providertest.OpDeleteRead, providertest.OpDelete,
 }
 
 func otherCalls(b *providertest.Backend) (n int) {
@@ -43,11 +44,14 @@ func TestOneListForEachProviderAndInterval(t *testing.T) {
 			for range rounds {
 				x.pass(interval)
 			}
+
 			for _, name := range []string{"cloud", "second"} {
 				if got := x.lists(name); got != 1+rounds {
-					t.Errorf("%d instances: %s was listed %d times at the start and in %d intervals", n, name, got, rounds)
+					t.Errorf("%d instances: %s was listed %d times at the start and in %d intervals",
+						n, name, got, rounds)
 				}
 			}
+
 			if got := otherCalls(x.backends["cloud"]) - others; got != 0 {
 				t.Errorf("%d instances: the observer made %d other calls", n, got)
 			}
@@ -76,8 +80,11 @@ func TestAFailedListWakesNobodyAndKeepsTheLastAnswer(t *testing.T) {
 		observing(t, callTimeout, func(t *testing.T, x *rig) {
 			p := x.create("a", "")
 			x.start()
-			x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Err: class} })
+			x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+				return providertest.Fault{Err: class}
+			})
 			x.backends["cloud"].Vanish(p.ProviderID)
+
 			seen := func() bool { _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); return ok }
 			for range 2 {
 				x.pass(interval)
@@ -85,10 +92,12 @@ func TestAFailedListWakesNobodyAndKeepsTheLastAnswer(t *testing.T) {
 					t.Errorf("%v: the last answer is forgotten within two intervals", class)
 				}
 			}
+
 			x.pass(time.Nanosecond)
 			if seen() || x.observer.Strays("cloud", p.UID, "another") != nil {
 				t.Errorf("%v: an answer older than two intervals still counts", class)
 			}
+
 			x.wantWoken("lists fail")
 			x.backends["cloud"].OnCall(nil)
 			x.pass(interval)
@@ -97,12 +106,15 @@ func TestAFailedListWakesNobodyAndKeepsTheLastAnswer(t *testing.T) {
 	}
 }
 
-// The age of a cached list is counted from when the call began, because a slow call may return data that is that old.
+// The age of a cached list is counted from when the call began, because a slow call may return data
+// that is that old.
 func TestTheAgeOfAListCountsFromTheStartOfTheCall(t *testing.T) {
 	observing(t, 10*interval, func(t *testing.T, x *rig) {
 		p := x.create("a", "")
 		release := make(chan struct{})
-		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: release} })
+		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+			return providertest.Fault{Hold: release}
+		})
 		x.start()
 		x.pass(2*interval + interval/2)
 		x.backends["cloud"].OnCall(nil)
@@ -111,6 +123,7 @@ func TestTheAgeOfAListCountsFromTheStartOfTheCall(t *testing.T) {
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); ok {
 			t.Error("an answer to a question of more than two intervals ago counts")
 		}
+
 		x.pass(interval)
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok {
 			t.Error("the next answer does not count")
@@ -118,13 +131,17 @@ func TestTheAgeOfAListCountsFromTheStartOfTheCall(t *testing.T) {
 	})
 }
 
-// List calls are staggered, because holding the responses of all providers at once would raise the operator's peak memory.
+// List calls are staggered, because holding the responses of all providers at once would raise the
+// operator's peak memory.
 func TestListsBeginOneAfterTheOther(t *testing.T) {
 	observing(t, callTimeout, func(t *testing.T, x *rig) {
 		x.entry("other", providertest.BackendOptions{})
 		for _, b := range x.backends {
-			b.OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: make(chan struct{})} })
+			b.OnCall(func(string, provider.Ref) providertest.Fault {
+				return providertest.Fault{Hold: make(chan struct{})}
+			})
 		}
+
 		x.start()
 		for want := 1; want <= 2; want++ {
 			if got := x.lists("cloud") + x.lists("other"); got != want {
@@ -139,15 +156,20 @@ func TestAHangingProviderDelaysNoOther(t *testing.T) {
 	observing(t, 10*interval, func(t *testing.T, x *rig) {
 		x.entry("silent", providertest.BackendOptions{})
 		release := make(chan struct{})
-		x.backends["silent"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: release} })
+		x.backends["silent"].OnCall(func(string, provider.Ref) providertest.Fault {
+			return providertest.Fault{Hold: release}
+		})
 		p := x.create("a", "")
 		x.start()
 		for range 4 {
 			x.pass(interval)
 		}
+
 		if cloud, silent := x.lists("cloud"), x.lists("silent"); cloud != 5 || silent != 1 {
-			t.Errorf("in 4 intervals the healthy one was listed %d times, want 5, the silent one %d times, want 1", cloud, silent)
+			t.Errorf("in 4 intervals the healthy one was listed %d times, want 5, the silent one %d times, want 1",
+				cloud, silent)
 		}
+
 		x.backends["cloud"].Stop(p.ProviderID, "")
 		x.pass(interval)
 		x.wantWoken("while another hangs", "a")
@@ -156,6 +178,7 @@ func TestAHangingProviderDelaysNoOther(t *testing.T) {
 		if got := x.lists("silent"); got != 1 {
 			t.Errorf("the next list began with the return of the last, not with its interval: %d", got)
 		}
+
 		x.pass(interval)
 		if got := x.lists("silent"); got != 2 {
 			t.Errorf("listed %d times after it returned, want 2", got)
@@ -165,7 +188,9 @@ func TestAHangingProviderDelaysNoOther(t *testing.T) {
 
 func TestAListIsBounded(t *testing.T) {
 	observing(t, callTimeout, func(t *testing.T, x *rig) {
-		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: make(chan struct{})} })
+		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+			return providertest.Fault{Hold: make(chan struct{})}
+		})
 		x.start()
 		x.pass(2 * interval)
 		if got := x.lists("cloud"); got != 3 {
@@ -175,20 +200,25 @@ func TestAListIsBounded(t *testing.T) {
 	})
 }
 
-// TestStartEndsPromptly stops the observer while list calls to several providers hang. synctest fails the test if a goroutine leaks.
+// TestStartEndsPromptly stops the observer while list calls to several providers hang. synctest
+// fails the test if a goroutine leaks.
 func TestStartEndsPromptly(t *testing.T) {
 	observing(t, time.Hour, func(_ *testing.T, x *rig) {
 		for _, name := range []string{"p1", "p2", "p3"} {
 			x.entry(name, providertest.BackendOptions{})
-			x.backends[name].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: make(chan struct{})} })
+			x.backends[name].OnCall(func(string, provider.Ref) providertest.Fault {
+				return providertest.Fault{Hold: make(chan struct{})}
+			})
 		}
+
 		x.start()
 		x.pass(3 * interval)
 		x.stop()
 	})
 }
 
-// Start must wait for its list calls, so that the caller can safely close the providers once Start has returned.
+// Start must wait for its list calls, so that the caller can safely close the providers once Start
+// has returned.
 func TestStartReturnsAfterItsLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var returned atomic.Bool
@@ -199,10 +229,13 @@ func TestStartReturnsAfterItsLists(t *testing.T) {
 			returned.Store(true)
 			return provider.Listing{}, ctx.Err()
 		}
+
 		o := observe.New(observe.Options{
-			Providers: &rig{entries: []registry.Handle{{Name: "slow", Provider: fake}}}, Store: fleet.NewStore(), Clock: clock.RealClock{},
+			Providers: &rig{entries: []registry.Handle{{Name: "slow", Provider: fake}}},
+			Store:     fleet.NewStore(), Clock: clock.RealClock{},
 			Interval: interval, CallTimeout: time.Hour, Wake: func(types.NamespacedName) {},
 		})
+
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		if err := o.Start(ctx); err != nil || !returned.Load() {
@@ -222,13 +255,17 @@ func TestSeenReturnsTheRecordedInstanceAndStraysReturnsTheOthers(t *testing.T) {
 			}
 			return out
 		}
-		if _, ok := x.observer.Seen("cloud", a.UID, a.ProviderID); ok || x.observer.Strays("cloud", a.UID, a.ProviderID) != nil {
+
+		if _, ok := x.observer.Seen("cloud", a.UID, a.ProviderID); ok ||
+			x.observer.Strays("cloud", a.UID, a.ProviderID) != nil {
 			t.Error("something was seen before the first list")
 		}
+
 		x.start()
 		x.wantWoken("there is a stray", "a")
 		inst, ok := x.observer.Seen("cloud", a.UID, a.ProviderID)
-		if !ok || inst.ID != a.ProviderID || inst.IP != a.Endpoint.Host || inst.Marks.Attempt != 1 || inst.State != provider.StateRunning || inst.Identity == "" {
+		if !ok || inst.ID != a.ProviderID || inst.IP != a.Endpoint.Host || inst.Marks.Attempt != 1 ||
+			inst.State != provider.StateRunning || inst.Identity == "" {
 			t.Errorf("seen %v: %+v", ok, inst)
 		}
 		if got := ids(x.observer.Strays("cloud", a.UID, a.ProviderID)); !slices.Equal(got, []string{stray.ProviderID}) {
@@ -237,6 +274,7 @@ func TestSeenReturnsTheRecordedInstanceAndStraysReturnsTheOthers(t *testing.T) {
 		if got := ids(x.observer.Strays("cloud", a.UID, "nothing")); len(got) != 2 {
 			t.Errorf("%v are other than an ID that nobody has", got)
 		}
+
 		for what, ask := range map[string][3]string{
 			"another UID": {"cloud", "uid-b", a.ProviderID}, "another ID": {"cloud", a.UID, "zones/zone-a/instances/x"},
 			"another provider": {"second", a.UID, a.ProviderID}, "nothing": {"", "", ""},
@@ -245,6 +283,7 @@ func TestSeenReturnsTheRecordedInstanceAndStraysReturnsTheOthers(t *testing.T) {
 				t.Errorf("%s was seen", what)
 			}
 		}
+
 		x.backends["cloud"].Vanish(stray.ProviderID)
 		x.pass(interval)
 		if got := x.observer.Strays("cloud", a.UID, a.ProviderID); got != nil {
@@ -254,7 +293,8 @@ func TestSeenReturnsTheRecordedInstanceAndStraysReturnsTheOthers(t *testing.T) {
 	})
 }
 
-// A list result is compared with the Proxies as they are when the call returns, not as they were when it began.
+// A list result is compared with the Proxies as they are when the call returns, not as they were
+// when it began.
 func TestAWakeReadsTheFleetOfThatMoment(t *testing.T) {
 	observing(t, callTimeout, func(_ *testing.T, x *rig) {
 		p := x.create("a", "")
@@ -264,6 +304,7 @@ func TestAWakeReadsTheFleetOfThatMoment(t *testing.T) {
 			x.store.Apply(&next)
 			return providertest.Fault{}
 		})
+
 		x.backends["cloud"].Vanish(p.ProviderID)
 		x.start()
 		x.wantWoken("given up in the meantime")

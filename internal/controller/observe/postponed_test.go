@@ -30,13 +30,15 @@ func TestAPostponedListIsNoFailureAndKeepsTheLastOneInUse(t *testing.T) {
 		p := x.create("a", "")
 		x.start()
 		x.expectLists("at the start", "cloud 1 0s")
-		postponed := provider.Wrap(provider.ErrTransient, "list", "cloud", "", nil).WithReason(provider.ReasonBusy).WithRetryAfter(time.Hour)
+		postponed := provider.Wrap(provider.ErrTransient, "list", "cloud", "",
+			nil).WithReason(provider.ReasonBusy).WithRetryAfter(time.Hour)
 		r.err.Store(postponed)
 		x.pass(5 * interval)
 		x.expectLists("while lists are postponed")
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok {
 			t.Error("the last list is no longer used")
 		}
+
 		r.err.Store(provider.Wrap(provider.ErrTransient, "list", "cloud", "", errors.New("down")))
 		x.pass(interval)
 		r.err.Store(postponed)

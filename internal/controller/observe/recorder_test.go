@@ -54,7 +54,9 @@ func TestListsAreCounted(t *testing.T) {
 		x.backends["cloud"].OnCall(nil)
 		x.pass(interval)
 		x.expectLists("mended", "cloud 0 0s")
-		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: make(chan struct{})} })
+		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+			return providertest.Fault{Hold: make(chan struct{})}
+		})
 		x.pass(interval)
 		x.expectLists("under way")
 		x.pass(callTimeout)
@@ -65,7 +67,8 @@ func TestListsAreCounted(t *testing.T) {
 	})
 }
 
-// A list call that returns after its provider was removed must not be recorded, because that would recreate the deleted metric series.
+// A list call that returns after its provider was removed must not be recorded, because that would
+// recreate the deleted metric series.
 func TestALateListOfARemovedProviderIsNotRecorded(t *testing.T) {
 	for name, fault := range map[string]error{"list": nil, "failure": errors.New("no")} {
 		t.Run(name, func(t *testing.T) {
@@ -73,7 +76,9 @@ func TestALateListOfARemovedProviderIsNotRecorded(t *testing.T) {
 				x.start()
 				x.expectLists("at the start", "cloud 0 0s")
 				release := make(chan struct{})
-				x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: release, Err: fault} })
+				x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+					return providertest.Fault{Hold: release, Err: fault}
+				})
 				x.pass(interval)
 				x.exchange()
 				x.observer.Nudge()

@@ -36,8 +36,8 @@ const (
 
 var owner = provider.Owner{Installation: "mine", Cluster: "here"}
 
-// rig is a test fixture that runs an observer in a synctest bubble. The fake time advances only in pass, and a goroutine that is still
-// running at the end fails the test.
+// rig is a test fixture that runs an observer in a synctest bubble. The fake time advances only in
+// pass, and a goroutine that is still running at the end fails the test.
 type rig struct {
 	t        *testing.T
 	store    *fleet.Store
@@ -68,12 +68,17 @@ func (x *rig) wake(key types.NamespacedName) {
 func observing(t *testing.T, timeout time.Duration, test func(t *testing.T, x *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		x := &rig{t: t, store: fleet.NewStore(), backends: map[string]*providertest.Backend{}, woken: map[types.NamespacedName]int{}, cancel: func() {}}
+		x := &rig{
+			t: t, store: fleet.NewStore(), backends: map[string]*providertest.Backend{},
+			woken: map[types.NamespacedName]int{}, cancel: func() {},
+		}
 		x.entry("cloud", providertest.BackendOptions{})
 		x.observer = observe.New(observe.Options{
-			Providers: x, Store: x.store, Clock: clock.RealClock{}, Interval: interval, CallTimeout: timeout, Wake: x.wake,
+			Providers: x, Store: x.store, Clock: clock.RealClock{},
+			Interval: interval, CallTimeout: timeout, Wake: x.wake,
 			Metrics: x,
 		})
+
 		test(t, x)
 		x.stop()
 	})
@@ -85,7 +90,9 @@ func (x *rig) entry(name string, opts providertest.BackendOptions) {
 	x.backends[name] = b
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.entries = append(x.entries, registry.Handle{Name: name, Provider: b.Provider(name, owner, provider.Window{CallTimeout: callTimeout})})
+	x.entries = append(x.entries, registry.Handle{
+		Name: name, Provider: b.Provider(name, owner, provider.Window{CallTimeout: callTimeout}),
+	})
 }
 
 // start runs the observer and waits until its first list calls have returned or are blocked.
@@ -123,6 +130,7 @@ func (x *rig) pass(d time.Duration) {
 func (x *rig) wakes() []string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	out := []string{}
 	for key := range maps.Keys(x.woken) {
 		out = append(out, key.Name)
@@ -141,7 +149,8 @@ func (x *rig) wantWoken(when string, want ...string) {
 
 func (x *rig) lists(name string) int { return x.backends[name].Calls(providertest.OpList) }
 
-// create creates an instance in the zone, and stores a provisioned Proxy whose status records that instance.
+// create creates an instance in the zone, and stores a provisioned Proxy whose status records that
+// instance.
 func (x *rig) create(name, zone string, change ...func(*fleet.Proxy)) *fleet.Proxy {
 	x.t.Helper()
 	p := x.make("cloud", name, zone, 1)
@@ -159,10 +168,12 @@ func (x *rig) make(entry, name, zone string, attempt int64) *fleet.Proxy {
 	uid := "uid-" + name
 	p := x.backends[entry].Provider(entry, owner, provider.Window{CallTimeout: callTimeout})
 	req := provider.CreateRequest{
-		Name: provider.NameFromUID(uid), UID: uid, Namespace: "ns", ProxyName: name, Placement: provider.Placement{Zone: zone}, Port: 3128, Spec: "v1-0",
+		Name: provider.NameFromUID(uid), UID: uid, Namespace: "ns", ProxyName: name,
+		Placement: provider.Placement{Zone: zone}, Port: 3128, Spec: "v1-0",
 	}
 	id, err := p.Plan(x.t.Context(), req)
 	x.must(err)
+
 	ref := provider.Ref{ID: id, UID: uid, Attempt: attempt, RequestedAt: time.Now()}
 	x.must(p.Create(x.t.Context(), req, ref))
 	inst, err := p.Get(x.t.Context(), ref)

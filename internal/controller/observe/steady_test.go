@@ -25,7 +25,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// api is a minimal fake API server for the reconciler. It handles far more objects than a real API server could in a unit test.
+// api is a minimal fake API server for the reconciler. It handles far more objects than a real API
+// server could in a unit test.
 type api struct {
 	client.Client
 	mu      sync.Mutex
@@ -45,15 +46,18 @@ func (a *api) Get(_ context.Context, key client.ObjectKey, into client.Object, _
 	return nil
 }
 
-// store applies obj like a merge patch with a resourceVersion check. write copies the patched part into the stored object.
+// store applies obj like a merge patch with a resourceVersion check. write copies the patched part
+// into the stored object.
 func (a *api) store(obj client.Object, write func(stored, next *v1alpha1.Proxy)) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	next := obj.(*v1alpha1.Proxy)
 	stored := a.held[client.ObjectKeyFromObject(obj)]
 	if stored.ResourceVersion != next.ResourceVersion {
 		return apierrors.NewConflict(schema.GroupResource{}, obj.GetName(), errors.New("written in between"))
 	}
+
 	a.writes++
 	a.version++
 	write(stored, next.DeepCopy())
@@ -97,9 +101,11 @@ func newOperating(x *rig) *operating {
 	x.must(err)
 	o.r = &proxy.Reconciler{
 		Client: a, Live: a, CloudInit: a, Auth: a, Providers: o, Health: o, Observations: x.observer, Fleet: x.store,
-		Leases: o, Events: o, Clock: clock.RealClock{}, CallTimeout: callTimeout, MaxReplacing: share, Random: jitter.For(x.t),
+		Leases: o, Events: o, Clock: clock.RealClock{}, CallTimeout: callTimeout,
+		MaxReplacing: share, Random: jitter.For(x.t),
 		Intervals: proxy.Intervals{
-			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: interval, QuotaRetry: 5 * time.Minute,
+			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second,
+			DriftPoll: interval, QuotaRetry: 5 * time.Minute,
 			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
 		},
 	}
@@ -117,7 +123,10 @@ func (o *operating) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	if p == nil || !p.Probeable() {
 		return fleet.Verdict{}, p != nil
 	}
-	return fleet.Verdict{Subject: p.Subject(), Health: fleet.Healthy, Reason: v1alpha1.ReasonProbeSucceeded, Latency: time.Millisecond}, true
+	return fleet.Verdict{
+		Subject: p.Subject(), Health: fleet.Healthy,
+		Reason: v1alpha1.ReasonProbeSucceeded, Latency: time.Millisecond,
+	}, true
 }
 
 func (o *operating) Replaceable(types.NamespacedName, fleet.Subject) (replaceable, unsure bool) {
@@ -139,12 +148,14 @@ func (o *operating) reconcile(key types.NamespacedName) {
 	if res.RequeueAfter > 0 {
 		o.due[key] = time.Now().Add(res.RequeueAfter)
 	}
+
 	p := &v1alpha1.Proxy{}
 	o.must(o.api.Get(o.t.Context(), key, p))
 	o.store.Apply(fleet.FromObject(p, nil))
 }
 
-// work advances the time by d in steps of one second, and after each step reconciles the Proxies that are due or were woken.
+// work advances the time by d in steps of one second, and after each step reconciles the Proxies
+// that are due or were woken.
 func (o *operating) work(d time.Duration) {
 	o.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -155,6 +166,7 @@ func (o *operating) work(d time.Duration) {
 		}
 		clear(o.woken)
 		o.mu.Unlock()
+
 		for key, at := range o.due {
 			if !at.After(time.Now()) {
 				o.reconcile(key)
@@ -163,9 +175,10 @@ func (o *operating) work(d time.Duration) {
 	}
 }
 
-// TestSteadyStateCallsDoNotGrowWithTheFleet runs the observer and the reconciler until a fleet is ready, and then counts provider calls
-// over further intervals. Only the list calls may occur, regardless of the fleet's size. That must hold even if every Proxy gets extra
-// reconciles, as it does after health reports, Secret changes and resyncs.
+// TestSteadyStateCallsDoNotGrowWithTheFleet runs the observer and the reconciler until a fleet is
+// ready, and then counts provider calls over further intervals. Only the list calls may occur,
+// regardless of the fleet's size. That must hold even if every Proxy gets extra reconciles, as it
+// does after health reports, Secret changes and resyncs.
 func TestSteadyStateCallsDoNotGrowWithTheFleet(t *testing.T) {
 	tier.Full(t, "it simulates a large fleet")
 	const rounds, forced = 10, 3
@@ -215,7 +228,8 @@ func TestSteadyStateCallsDoNotGrowWithTheFleet(t *testing.T) {
 			gone := x.store.Get(types.NamespacedName{Namespace: "ns", Name: "p0"})
 			b.Vanish(gone.ProviderID)
 			o.work(2 * interval)
-			if got := x.store.Get(gone.Key); len(b.Instances()) != n || got.Attempt != gone.Attempt+1 || !got.Provisioned {
+			if got := x.store.Get(gone.Key); len(b.Instances()) != n ||
+				got.Attempt != gone.Attempt+1 || !got.Provisioned {
 				t.Errorf("%d Proxies: an instance that vanished was not made anew: %+v", n, got)
 			}
 			if got := otherCalls(b) - others; got == 0 || got > 20 {

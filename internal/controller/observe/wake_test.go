@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// The test creates three Proxies, changes only b or its instance, and checks which Proxies are reconciled.
+// The test creates three Proxies, changes only b or its instance, and checks which Proxies are
+// reconciled.
 func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 	notProvisioned := func(p *fleet.Proxy) { p.Provisioned = false }
 	both := func(f ...func(*fleet.Proxy)) func(*fleet.Proxy) {
@@ -24,6 +25,7 @@ func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 			}
 		}
 	}
+
 	vanish := func(x *rig, p *fleet.Proxy) { x.backends["cloud"].Vanish(p.ProviderID) }
 	stop := func(x *rig, p *fleet.Proxy) { x.backends["cloud"].Stop(p.ProviderID, "maintenance") }
 	for _, tc := range []struct {
@@ -34,15 +36,27 @@ func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 	}{
 		{name: "nothing", reason: "steady state", happens: func(*rig, *fleet.Proxy) {}, quiet: true},
 		{name: "stopped", reason: "it is to be replaced", happens: stop},
-		{name: "terminated", reason: "it is to be replaced", happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].Terminate(p.ProviderID) }},
-		{name: "unknown state", reason: "it is to be held and reported", happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].Confuse(p.ProviderID) }},
+		{
+			name: "terminated", reason: "it is to be replaced",
+			happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].Terminate(p.ProviderID) },
+		},
+		{
+			name: "unknown state", reason: "it is to be held and reported",
+			happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].Confuse(p.ProviderID) },
+		},
 		{name: "moved", reason: "another address, another subject", happens: func(x *rig, p *fleet.Proxy) {
 			stop(x, p)
 			x.backends["cloud"].Start(p.ProviderID)
 		}},
-		{name: "only its disk is left", reason: "its disk still exists", happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].LoseMain(p.ProviderID) }},
+		{
+			name: "only its disk is left", reason: "its disk still exists",
+			happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].LoseMain(p.ProviderID) },
+		},
 		{name: "missing", reason: "to be confirmed by Get", happens: vanish},
-		{name: "stray", reason: "an instance under another ID", happens: func(x *rig, _ *fleet.Proxy) { x.make("cloud", "b", "zone-b", 2) }},
+		{
+			name: "stray", reason: "an instance under another ID",
+			happens: func(x *rig, _ *fleet.Proxy) { x.make("cloud", "b", "zone-b", 2) },
+		},
 		{name: "stray instead", reason: "the recorded one is missing", happens: func(x *rig, p *fleet.Proxy) {
 			vanish(x, p)
 			x.make("cloud", "b", "zone-b", 2)
@@ -56,7 +70,9 @@ func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 			x.backends["cloud"].Place(p.ProviderID, nil, 3128)
 		}},
 		{name: "additional foreign instances", reason: "not ours", quiet: true, happens: func(x *rig, p *fleet.Proxy) {
-			marks := provider.Marks{UID: p.UID, Namespace: "ns", Name: "b", Installation: "other", Cluster: "here", Attempt: 1}
+			marks := provider.Marks{
+				UID: p.UID, Namespace: "ns", Name: "b", Installation: "other", Cluster: "here", Attempt: 1,
+			}
 			x.backends["cloud"].Place("zones/zone-b/instances/foreign", marks.ToMap(), 3128)
 			x.backends["cloud"].Place("zones/zone-b/instances/bare", nil, 3128)
 		}},
@@ -64,17 +80,29 @@ func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 			snapshot: func(p *fleet.Proxy) { p.ExitAddress = "192.0.2.1" }, happens: func(*rig, *fleet.Proxy) {}},
 		{name: "another port in the status", reason: "the status must be corrected",
 			snapshot: func(p *fleet.Proxy) { p.Endpoint.Port++ }, happens: func(*rig, *fleet.Proxy) {}},
-		{name: "missing while not provisioned", reason: "the reconciler asks at its own pace", snapshot: notProvisioned, happens: vanish, quiet: true},
-		{name: "stopped while not provisioned", reason: "the reconciler asks at its own pace", snapshot: notProvisioned, happens: stop, quiet: true},
-		{name: "running while not provisioned", reason: "it came up, perhaps after it was given up", snapshot: notProvisioned, happens: func(*rig, *fleet.Proxy) {}},
+		{
+			name: "missing while not provisioned", reason: "the reconciler asks at its own pace",
+			snapshot: notProvisioned, happens: vanish, quiet: true,
+		},
+		{
+			name: "stopped while not provisioned", reason: "the reconciler asks at its own pace",
+			snapshot: notProvisioned, happens: stop, quiet: true,
+		},
+		{
+			name: "running while not provisioned", reason: "it came up, perhaps after it was given up",
+			snapshot: notProvisioned, happens: func(*rig, *fleet.Proxy) {},
+		},
 		{name: "running while draining", reason: "it is to be replaced", quiet: true,
-			snapshot: both(notProvisioned, func(p *fleet.Proxy) { p.Draining = true }), happens: func(*rig, *fleet.Proxy) {}},
+			snapshot: both(notProvisioned, func(p *fleet.Proxy) { p.Draining = true }),
+			happens:  func(*rig, *fleet.Proxy) {}},
 		{name: "running while deleting", reason: "the reconciler polls", quiet: true,
-			snapshot: both(notProvisioned, func(p *fleet.Proxy) { p.Deleting = true }), happens: func(*rig, *fleet.Proxy) {}},
-		{name: "stray while not provisioned", reason: "a stray is one at any time", snapshot: notProvisioned, happens: func(x *rig, p *fleet.Proxy) {
-			stop(x, p)
-			x.make("cloud", "b", "zone-b", 2)
-		}},
+			snapshot: both(notProvisioned, func(p *fleet.Proxy) { p.Deleting = true }),
+			happens:  func(*rig, *fleet.Proxy) {}},
+		{name: "stray while not provisioned", reason: "a stray is one at any time",
+			snapshot: notProvisioned, happens: func(x *rig, p *fleet.Proxy) {
+				stop(x, p)
+				x.make("cloud", "b", "zone-b", 2)
+			}},
 		{name: "no attempt", reason: "there is nothing to compare with", quiet: true,
 			snapshot: func(p *fleet.Proxy) { p.Attempt, p.ProviderID = 0, "" }, happens: vanish},
 	} {
@@ -85,11 +113,14 @@ func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 				if tc.snapshot != nil {
 					change = append(change, tc.snapshot)
 				}
+
 				p := x.create("b", "", change...)
 				x.create("c", "zone-b")
 				x.store.Apply(&fleet.Proxy{
-					Key: types.NamespacedName{Namespace: "ns", Name: "external"}, UID: "e", Mode: v1alpha1.ModeExternal, Provisioned: true,
+					Key: types.NamespacedName{Namespace: "ns", Name: "external"},
+					UID: "e", Mode: v1alpha1.ModeExternal, Provisioned: true,
 				})
+
 				id := *p
 				if id.ProviderID == "" {
 					id.ProviderID = "zones/zone-a/instances/" + provider.NameFromUID(p.UID)
@@ -99,6 +130,7 @@ func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 				if tc.quiet {
 					want = nil
 				}
+
 				x.start()
 				x.wantWoken(tc.reason+", at the start", want...)
 				x.pass(interval)
@@ -120,6 +152,7 @@ func TestAChangeIsNoticedWithinAnInterval(t *testing.T) {
 		x.pass(interval / 2)
 		x.wantWoken("after the list", "b")
 		x.backends["cloud"].Start(p.ProviderID)
+
 		inst, err := x.All()[0].Provider.Get(x.t.Context(), provider.Ref{ID: p.ProviderID, UID: p.UID, Attempt: 1})
 		x.must(err)
 		next := *x.store.Get(p.Key)
@@ -130,7 +163,8 @@ func TestAChangeIsNoticedWithinAnInterval(t *testing.T) {
 	})
 }
 
-// listing makes the provider's list calls return the result of change in place of the instance of Proxy b.
+// listing makes the provider's list calls return the result of change in place of the instance of
+// Proxy b.
 func (x *rig) listing(change func(provider.Instance) []provider.Instance) {
 	actual := x.entries[0].Provider
 	fake := x.backends["cloud"].Fake("cloud", owner, provider.Window{})
@@ -144,14 +178,15 @@ func (x *rig) listing(change func(provider.Instance) []provider.Instance) {
 				out = append(out, i)
 			}
 		}
+
 		l.Instances = out
 		return l, err
 	}
 	x.entries = []registry.Handle{{Name: "cloud", Provider: fake}}
 }
 
-// The test changes one field of the listed instance at a time. For example, a cloud may stop an instance but keep its
-// address.
+// The test changes one field of the listed instance at a time. For example, a cloud may stop an
+// instance but keep its address.
 func TestAListedChangeOfStateAttemptOrAddressWakesTheProxy(t *testing.T) {
 	type instance = provider.Instance
 	one := func(change func(*instance)) func(instance) []instance {
@@ -160,6 +195,7 @@ func TestAListedChangeOfStateAttemptOrAddressWakesTheProxy(t *testing.T) {
 			return []instance{i}
 		}
 	}
+
 	for _, tc := range []struct {
 		name  string
 		shown func(instance) []instance
@@ -172,7 +208,10 @@ func TestAListedChangeOfStateAttemptOrAddressWakesTheProxy(t *testing.T) {
 		{"another address", one(func(i *instance) { i.IP = "192.0.2.1" }), true},
 		{"another port", one(func(i *instance) { i.Port++ }), true},
 		{"another exit address", one(func(i *instance) { i.ExitAddress = "192.0.2.1" }), true},
-		{"twice: two instances, or one that is not gone yet", func(i instance) []instance { return []instance{i, i} }, true},
+		{
+			"twice: two instances, or one that is not gone yet",
+			func(i instance) []instance { return []instance{i, i} }, true,
+		},
 		{"not listed", func(instance) []instance { return nil }, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -191,7 +230,8 @@ func TestAListedChangeOfStateAttemptOrAddressWakesTheProxy(t *testing.T) {
 	}
 }
 
-// An instance in a scope (such as a zone) that the provider could not read does not count as missing. In a readable scope it does.
+// An instance in a scope (such as a zone) that the provider could not read does not count as
+// missing. In a readable scope it does.
 func TestUnreadScopesWakeNobodyAsMissing(t *testing.T) {
 	observing(t, callTimeout, func(_ *testing.T, x *rig) {
 		b := x.backends["cloud"]
@@ -208,6 +248,7 @@ func TestUnreadScopesWakeNobodyAsMissing(t *testing.T) {
 		if _, ok := x.observer.Seen("cloud", a2.UID, a2.ProviderID); ok {
 			x.t.Error("what was not read counts as seen")
 		}
+
 		b.SetUnread("zone-b", true)
 		x.pass(interval)
 		x.wantWoken("everything is unread")
@@ -224,7 +265,8 @@ func TestScopesArePathElements(t *testing.T) {
 		scope string
 		woken bool
 	}{
-		{"zone-a", false}, {"zones/zone-a", false}, {"zones/zone-a/", false}, {"zone", true}, {"zone-aa", true}, {"one-a", true}, {"projects/zone-a", true},
+		{"zone-a", false}, {"zones/zone-a", false}, {"zones/zone-a/", false},
+		{"zone", true}, {"zone-aa", true}, {"one-a", true}, {"projects/zone-a", true},
 	} {
 		t.Run(strings.ReplaceAll(tc.scope, "/", "_"), func(t *testing.T) {
 			observing(t, callTimeout, func(_ *testing.T, x *rig) {

@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// A watch event alone makes a Proxy's address unavailable, before any list call has returned or any reconcile has run.
+// A watch event alone makes a Proxy's address unavailable, before any list call has returned or any
+// reconcile has run.
 func TestAWatchEventAloneWithdrawsTheAddressOfALostInstance(t *testing.T) {
 	type instance = provider.Instance
 	draining := func(p *fleet.Proxy) { p.Provisioned, p.Draining = false, true }
@@ -29,14 +30,20 @@ func TestAWatchEventAloneWithdrawsTheAddressOfALostInstance(t *testing.T) {
 		{name: "as recorded", told: func(*instance) {}},
 		{name: "another message", told: func(i *instance) { i.Message = "being moved" }},
 		{name: "stopped", told: in(provider.StateStopped), withdrawn: true, woken: true},
-		{name: "stopped under its address", reason: "some clouds keep it", told: func(i *instance) { i.State = provider.StateStopped }, withdrawn: true, woken: true},
+		{
+			name: "stopped under its address", reason: "some clouds keep it",
+			told: func(i *instance) { i.State = provider.StateStopped }, withdrawn: true, woken: true,
+		},
 		{name: "terminated", told: in(provider.StateTerminated), withdrawn: true, woken: true},
 		{name: "being deleted", told: in(provider.StateDeleting), withdrawn: true, woken: true},
 		{name: "failed", told: in(provider.StateFailed), withdrawn: true, woken: true},
 		{name: "starting again", told: in(provider.StateProvisioning), withdrawn: true, woken: true},
 		{name: "at another address", told: movedTo("192.0.2.1"), withdrawn: true, woken: true},
 		{name: "at another port", told: func(i *instance) { i.Port++ }, withdrawn: true, woken: true},
-		{name: "behind another exit", reason: "it serves where it did", told: func(i *instance) { i.ExitAddress = "192.0.2.1" }, woken: true},
+		{
+			name: "behind another exit", reason: "it serves where it did",
+			told: func(i *instance) { i.ExitAddress = "192.0.2.1" }, woken: true,
+		},
 		{name: "removed", told: func(*instance) {}, gone: true, withdrawn: true, woken: true},
 		{name: "removed, last seen stopped", told: in(provider.StateStopped), gone: true, withdrawn: true, woken: true},
 		{name: "removed, last seen unknown", told: in(provider.StateUnknown), gone: true, withdrawn: true, woken: true},
@@ -44,11 +51,17 @@ func TestAWatchEventAloneWithdrawsTheAddressOfALostInstance(t *testing.T) {
 		{name: "removed while draining", reason: "it keeps its address and is probed until it is drained",
 			snapshot: draining, told: func(*instance) {}, gone: true, withdrawn: true, woken: true},
 		{name: "stopped while draining", snapshot: draining, told: in(provider.StateStopped), withdrawn: true},
-		{name: "provisioning", reason: "the reconciler polls", snapshot: addressless, told: in(provider.StateProvisioning)},
+		{
+			name: "provisioning", reason: "the reconciler polls",
+			snapshot: addressless, told: in(provider.StateProvisioning),
+		},
 		{name: "up", reason: "what was waited for", snapshot: addressless, told: func(*instance) {}, woken: true},
 		{name: "removed with no attempt in the status", reason: "there is nothing to compare with",
 			snapshot: func(p *fleet.Proxy) { p.Attempt, p.ProviderID = 0, "" }, told: func(*instance) {}, gone: true},
-		{name: "removed while provisioning", snapshot: addressless, told: in(provider.StateProvisioning), gone: true, woken: true},
+		{
+			name: "removed while provisioning", snapshot: addressless,
+			told: in(provider.StateProvisioning), gone: true, woken: true,
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			watching(t, false, func(_ *testing.T, x *rig, w *watched) {
@@ -59,6 +72,7 @@ func TestAWatchEventAloneWithdrawsTheAddressOfALostInstance(t *testing.T) {
 					tc.snapshot(&next)
 					x.store.Apply(&next)
 				}
+
 				x.create("b", "")
 				x.start()
 				if w.tell(inst); tc.snapshot == nil {
@@ -70,6 +84,7 @@ func TestAWatchEventAloneWithdrawsTheAddressOfALostInstance(t *testing.T) {
 				} else {
 					w.tell(inst, tc.told)
 				}
+
 				var want []string
 				if tc.woken {
 					want = []string{"a"}
@@ -86,7 +101,8 @@ func TestAWatchEventAloneWithdrawsTheAddressOfALostInstance(t *testing.T) {
 	}
 }
 
-// A watch event that matches the Proxy's status makes the address available again. An event with StateUnknown changes nothing.
+// A watch event that matches the Proxy's status makes the address available again. An event with
+// StateUnknown changes nothing.
 func TestAWatchEventThatMatchesTheStatusRestoresTheAddress(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -109,6 +125,7 @@ func TestAWatchEventThatMatchesTheStatusRestoresTheAddress(t *testing.T) {
 			w.tell(inst, step.told)
 			x.wantGone(step.name, p, step.gone)
 		}
+
 		w.tellGone(inst)
 		x.wantGone("removed", p, true)
 		w.tell(inst)
@@ -121,7 +138,8 @@ func TestAWatchEventThatMatchesTheStatusRestoresTheAddress(t *testing.T) {
 	})
 }
 
-// A watch event about another instance must not make the Proxy unavailable, even if that instance has the Proxy's address.
+// A watch event about another instance must not make the Proxy unavailable, even if that instance
+// has the Proxy's address.
 func TestAWatchEventAboutAnotherInstanceWithdrawsNoAddress(t *testing.T) {
 	type instance = provider.Instance
 	for _, tc := range []struct {
@@ -130,9 +148,18 @@ func TestAWatchEventAboutAnotherInstanceWithdrawsNoAddress(t *testing.T) {
 		woken        bool // whether the instance's deletion triggers a reconcile
 		seen         bool // whether events trigger a reconcile while the instance still exists
 	}{
-		{name: "an earlier attempt", reason: "its end is what a creation waits for", told: func(i *instance) { i.Marks.Attempt = 1 }, woken: true},
-		{name: "a later attempt", reason: "the record may be old", told: func(i *instance) { i.Marks.Attempt = 3 }, woken: true, seen: true},
-		{name: "a stray", reason: "its end is what a deletion waits for", told: func(i *instance) { i.ID = "zones/zone-b/instances/x" }, woken: true},
+		{
+			name: "an earlier attempt", reason: "its end is what a creation waits for",
+			told: func(i *instance) { i.Marks.Attempt = 1 }, woken: true,
+		},
+		{
+			name: "a later attempt", reason: "the record may be old",
+			told: func(i *instance) { i.Marks.Attempt = 3 }, woken: true, seen: true,
+		},
+		{
+			name: "a stray", reason: "its end is what a deletion waits for",
+			told: func(i *instance) { i.ID = "zones/zone-b/instances/x" }, woken: true,
+		},
 		{name: "another UID", told: func(i *instance) { i.Marks.UID = "another" }},
 		{name: "another name", told: func(i *instance) { i.Marks.Name = "nobody" }},
 		{name: "another namespace", told: func(i *instance) { i.Marks.Namespace = "elsewhere" }},
@@ -144,16 +171,19 @@ func TestAWatchEventAboutAnotherInstanceWithdrawsNoAddress(t *testing.T) {
 				x.store.Apply(p)
 				inst := x.instance(p)
 				x.start()
+
 				for _, state := range []provider.State{provider.StateRunning, provider.StateStopped} {
 					w.tell(inst, tc.told, in(state))
 					if woken := len(x.wakes()) > 0; woken != tc.seen {
 						t.Errorf("%s: %s wakes: %v", tc.reason, state, woken)
 					}
 				}
+
 				w.tellGone(inst, tc.told)
 				if woken := len(x.wakes()) > 0; woken != tc.woken {
 					t.Errorf("%s: its end wakes: %v, want %v", tc.reason, woken, tc.woken)
 				}
+
 				x.wantGone(tc.name, p, false)
 				w.tellGone(inst)
 				w.tell(inst, tc.told)
@@ -163,8 +193,8 @@ func TestAWatchEventAboutAnotherInstanceWithdrawsNoAddress(t *testing.T) {
 	}
 }
 
-// Events from another provider are ignored. Two cloud projects may each have an instance with the same ownership labels, but the
-// Proxy's status records only one of them.
+// Events from another provider are ignored. Two cloud projects may each have an instance with the
+// same ownership labels, but the Proxy's status records only one of them.
 func TestAWatchEventFromAnotherProviderIsIgnored(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -179,7 +209,8 @@ func TestAWatchEventFromAnotherProviderIsIgnored(t *testing.T) {
 	})
 }
 
-// The observer must find a provider's Watch method through the tracing, metrics and guard decorators that wrap providers in production.
+// The observer must find a provider's Watch method through the tracing, metrics and guard
+// decorators that wrap providers in production.
 func TestDecoratorsHideNoWatch(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		x.entries = []registry.Handle{{Name: "cloud", Provider: instrument.WithTracing(instrument.WithMetrics(

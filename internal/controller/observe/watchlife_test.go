@@ -33,6 +33,7 @@ func TestAProviderHasOneWatchWhileItIsConfigured(t *testing.T) {
 		if cloud, second := x.lists("cloud"), x.lists("second"); cloud != 11 || second != 11 {
 			x.t.Errorf("listed %d and %d times in ten intervals", cloud, second)
 		}
+
 		x.mu.Lock()
 		x.entries = x.entries[1:]
 		x.mu.Unlock()
@@ -61,7 +62,8 @@ func TestAProviderAddedAfterTheStartIsWatched(t *testing.T) {
 	})
 }
 
-// A reconfigured provider gets a new watch, because its old client will soon be closed and may point at a different backend.
+// A reconfigured provider gets a new watch, because its old client will soon be closed and may
+// point at a different backend.
 func TestAReconfiguredProviderGetsANewWatch(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -72,6 +74,7 @@ func TestAReconfiguredProviderGetsANewWatch(t *testing.T) {
 			<-linger // simulates a client that is slow to react to cancellation
 			tell(provider.Change{Instance: inst, Gone: true})
 		}
+
 		next := &watched{Provider: w.Provider, changes: make(chan provider.Change)}
 		x.mu.Lock()
 		x.entries = []registry.Handle{{Name: "cloud", Provider: next}}
@@ -94,7 +97,8 @@ func TestAReconfiguredProviderGetsANewWatch(t *testing.T) {
 	})
 }
 
-// Start must wait for its watches, so that the caller can safely close the providers once Start has returned.
+// Start must wait for its watches, so that the caller can safely close the providers once Start has
+// returned.
 func TestStartReturnsAfterItsWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake := providertest.NewFake("slow", owner, provider.Window{Clock: clock.RealClock{}})
@@ -107,15 +111,18 @@ func TestStartReturnsAfterItsWatches(t *testing.T) {
 			Providers: x, Store: fleet.NewStore(), Clock: clock.RealClock{},
 			Interval: interval, CallTimeout: time.Hour, Wake: func(types.NamespacedName) {},
 		})
+
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, func() {
 			x.mu.Lock()
 			defer x.mu.Unlock()
 			x.entries = []registry.Handle{{Name: "slow", Provider: w}}
 		})
+
 		time.AfterFunc(2*interval, cancel)
 		if err := o.Start(ctx); err != nil || w.ended.Load() != 1 || rebuilt.ended.Load() != 1 {
-			t.Errorf("returned %v, the watch had ended %d times, the one before it %d times", err, w.ended.Load(), rebuilt.ended.Load())
+			t.Errorf("returned %v, the watch had ended %d times, the one before it %d times",
+				err, w.ended.Load(), rebuilt.ended.Load())
 		}
 	})
 }

@@ -16,11 +16,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// The test reconfigures a provider while its old watch is in the middle of reporting a deleted instance.
-// That stale event must not overwrite the new watch's event. The test does not use synctest, whose time stops while a goroutine waits
-// for a mutex.
+// The test reconfigures a provider while its old watch is in the middle of reporting a deleted
+// instance. That stale event must not overwrite the new watch's event. The test does not use
+// synctest, whose time stops while a goroutine waits for a mutex.
 func TestAnEventOfAReplacedWatchDoesNotOverwriteANewerEvent(t *testing.T) {
-	x := &rig{t: t, store: fleet.NewStore(), backends: map[string]*providertest.Backend{}, woken: map[types.NamespacedName]int{}}
+	x := &rig{
+		t: t, store: fleet.NewStore(), backends: map[string]*providertest.Backend{},
+		woken: map[types.NamespacedName]int{},
+	}
 	x.entry("cloud", providertest.BackendOptions{})
 	old := x.watched("cloud")
 	next := &watched{Provider: old.Provider, changes: make(chan provider.Change)}

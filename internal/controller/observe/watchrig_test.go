@@ -25,6 +25,7 @@ type watched struct {
 func (w *watched) Watch(ctx context.Context, tell func(provider.Change)) {
 	w.begun.Add(1)
 	defer w.ended.Add(1)
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -42,6 +43,7 @@ func (w *watched) Watch(ctx context.Context, tell func(provider.Change)) {
 func (x *rig) watched(entry string) *watched {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for i := range x.entries {
 		if x.entries[i].Name == entry {
 			w := &watched{Provider: x.entries[i].Provider, changes: make(chan provider.Change)}
@@ -53,8 +55,8 @@ func (x *rig) watched(entry string) *watched {
 	return nil
 }
 
-// watching runs test on a rig whose provider "cloud" supports watches. Unless listed is true, list calls hang, so that only watch
-// events can have an effect.
+// watching runs test on a rig whose provider "cloud" supports watches. Unless listed is true, list
+// calls hang, so that only watch events can have an effect.
 func watching(t *testing.T, listed bool, test func(t *testing.T, x *rig, w *watched)) {
 	t.Helper()
 	observing(t, callTimeout, func(t *testing.T, x *rig) {
@@ -67,6 +69,7 @@ func watching(t *testing.T, listed bool, test func(t *testing.T, x *rig, w *watc
 				return f
 			})
 		}
+
 		test(t, x, w)
 		x.stop()
 		if b, e := w.begun.Load(), w.ended.Load(); b != e {
@@ -96,7 +99,9 @@ func (w *watched) tellGone(inst provider.Instance, change ...func(*provider.Inst
 func (x *rig) instance(p *fleet.Proxy) provider.Instance {
 	x.t.Helper()
 	of := x.backends[p.Provider].Provider(p.Provider, owner, provider.Window{CallTimeout: callTimeout})
-	inst, err := of.Get(x.t.Context(), provider.Ref{ID: p.ProviderID, UID: p.UID, Attempt: p.Attempt, RequestedAt: time.Now()})
+	inst, err := of.Get(x.t.Context(), provider.Ref{
+		ID: p.ProviderID, UID: p.UID, Attempt: p.Attempt, RequestedAt: time.Now(),
+	})
 	x.must(err)
 	return *inst
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// seen returns the state of p's instance according to Observer.Seen, or "" if the observer does not know the instance.
+// seen returns the state of p's instance according to Observer.Seen, or "" if the observer does not
+// know the instance.
 func (x *rig) seen(p *fleet.Proxy) provider.State {
 	inst, ok := x.observer.Seen(p.Provider, p.UID, p.ProviderID)
 	if ok && inst.ID != p.ProviderID || !ok && inst.State != "" {
@@ -27,8 +28,8 @@ func (x *rig) wantSeen(when string, p *fleet.Proxy, want provider.State) {
 	}
 }
 
-// A watch event overrides an older list, so that the reconcile that it triggers does not read stale data. A deleted instance is no
-// longer returned, so the reconciler has to fetch it with Get.
+// A watch event overrides an older list, so that the reconcile that it triggers does not read stale
+// data. A deleted instance is no longer returned, so the reconciler has to fetch it with Get.
 func TestAWatchEventOverridesAnOlderList(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -45,6 +46,7 @@ func TestAWatchEventOverridesAnOlderList(t *testing.T) {
 		if got, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok || got.Identity != "another of the name" {
 			x.t.Errorf("told anew: seen %v: %+v", ok, got)
 		}
+
 		w.tell(inst, func(i *provider.Instance) { i.Marks.UID = "another" })
 		x.wantSeen("somebody else's is told in its place", p, "")
 		x.pass(interval)
@@ -52,14 +54,17 @@ func TestAWatchEventOverridesAnOlderList(t *testing.T) {
 	})
 }
 
-// A list call that began after a watch event overrides the event. A call that began before the event does not, however late it returns.
+// A list call that began after a watch event overrides the event. A call that began before the
+// event does not, however late it returns.
 func TestAListOverridesOnlyWatchEventsFromBeforeItsStart(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
 		inst := x.instance(p)
 		x.start()
 		held := make(chan struct{})
-		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: held} })
+		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+			return providertest.Fault{Hold: held}
+		})
 		x.pass(interval - time.Second)
 		w.tell(inst, in(provider.StateStopped))
 		x.pass(time.Second) // the next list call begins and blocks
@@ -82,11 +87,14 @@ func TestNothingIsSeenWithoutAList(t *testing.T) {
 		w.tell(inst)
 		x.wantSeen("told only", p, "")
 	})
+
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
 		inst := x.instance(p)
 		x.start()
-		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Err: provider.ErrTransient} })
+		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+			return providertest.Fault{Err: provider.ErrTransient}
+		})
 		x.pass(2*interval + time.Second)
 		w.tell(inst, in(provider.StateStopped))
 		x.wantSeen("told while lists fail for long", p, "")
@@ -102,10 +110,13 @@ func TestADeletionEventRemovesAStray(t *testing.T) {
 		if got := x.observer.Strays("cloud", a.UID, a.ProviderID); len(got) != 1 {
 			t.Fatalf("strays %v", got)
 		}
+
 		w.tell(inst, in(provider.StateDeleting))
-		if got := x.observer.Strays("cloud", a.UID, a.ProviderID); len(got) != 1 || got[0].State != provider.StateDeleting {
+		if got := x.observer.Strays("cloud", a.UID, a.ProviderID); len(got) != 1 ||
+			got[0].State != provider.StateDeleting {
 			t.Errorf("strays %v, one was told as being deleted", got)
 		}
+
 		w.tellGone(inst)
 		if got := x.observer.Strays("cloud", a.UID, a.ProviderID); got != nil {
 			t.Errorf("strays %v, it was told gone", got)
@@ -114,7 +125,8 @@ func TestADeletionEventRemovesAStray(t *testing.T) {
 	})
 }
 
-// Cached watch events are dropped at the next successful list call, or once they are older than any list that is still valid.
+// Cached watch events are dropped at the next successful list call, or once they are older than any
+// list that is still valid.
 func TestCachedWatchEventsAreDroppedAtTheNextListOrWhenTheyExpire(t *testing.T) {
 	const n = 50
 	told := func(x *rig, when string, want int) {
@@ -123,6 +135,7 @@ func TestCachedWatchEventsAreDroppedAtTheNextListOrWhenTheyExpire(t *testing.T) 
 			x.t.Errorf("%s: %d changes are kept, want %d", when, got, want)
 		}
 	}
+
 	of := func(i int) func(*provider.Instance) {
 		return func(inst *provider.Instance) { inst.ID = fmt.Sprintf("zones/zone-a/instances/%d", i) }
 	}
@@ -136,19 +149,23 @@ func TestCachedWatchEventsAreDroppedAtTheNextListOrWhenTheyExpire(t *testing.T) 
 			w.tell(inst, in(provider.StateStopped))
 			told(x, "told as another", 1)
 		}
+
 		w.tell(inst)
 		told(x, "told as listed after all", 0)
 		for i := range n {
 			w.tell(inst, of(i))
 			w.tellGone(inst, of(i))
 		}
+
 		told(x, "instances that came and went", n)
 		x.pass(interval)
 		told(x, "after the next list", 0)
 		for i := range n {
 			w.tellGone(inst, of(i))
 		}
-		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Err: provider.ErrDenied} })
+		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault {
+			return providertest.Fault{Err: provider.ErrDenied}
+		})
 		x.pass(2 * interval)
 		told(x, "while the list may still count", n)
 		x.pass(interval)
@@ -162,7 +179,8 @@ func TestCachedWatchEventsAreDroppedAtTheNextListOrWhenTheyExpire(t *testing.T) 
 	})
 }
 
-// A watch event must be cached if it differs from the listed instance in any field that a reconcile reads.
+// A watch event must be cached if it differs from the listed instance in any field that a reconcile
+// reads.
 func TestAWatchEventIsCachedIfItDiffersFromTheListedInstance(t *testing.T) {
 	type instance = provider.Instance
 	for what, change := range map[string]func(*instance){

@@ -1,5 +1,5 @@
-// Package optional watches a kind that the operator can do without. Such a kind has a cache of its own, so that the operator also starts
-// in a cluster that lacks its CRD or the permissions for it.
+// Package optional watches a kind that the operator can do without. Such a kind has a cache of its
+// own, so that the operator also starts in a cluster that lacks its CRD or the permissions for it.
 package optional
 
 import (
@@ -24,7 +24,8 @@ import (
 const (
 	// retry is how often the operator checks whether it can watch the kind now.
 	retry = 10 * time.Second
-	// retryAfterFault follows any other error. It is short, because the operator serves no leases until it knows the Budgets and Sites.
+	// retryAfterFault follows any other error. It is short, because the operator serves no leases
+	// until it knows the Budgets and Sites.
 	retryAfterFault = time.Second
 	// checkTimeout bounds the requests that find out whether the kind is available.
 	checkTimeout = 10 * time.Second
@@ -37,7 +38,8 @@ type Kind struct {
 	List   client.ObjectList
 	// Namespace is empty for all namespaces.
 	Namespace string
-	// Transform replaces the default, which strips the managed fields. If it changes the type, only the informer can be used.
+	// Transform replaces the default, which strips the managed fields. If it changes the type, only
+	// the informer can be used.
 	Transform toolscache.TransformFunc
 	Informers Informers
 	// Warning is logged once each time that the kind becomes unavailable.
@@ -55,7 +57,8 @@ type Informers interface {
 	SetDenied(object runtime.Object, err error)
 }
 
-// Use works with a cache that has synced. It blocks until ctx ends, which also happens when the kind becomes unavailable.
+// Use works with a cache that has synced. It blocks until ctx ends, which also happens when the
+// kind becomes unavailable.
 type Use func(ctx context.Context, objects client.Reader, informer cache.Informer) error
 
 // Watch calls use whenever the cluster allows the kind to be watched. It blocks until ctx ends.
@@ -70,6 +73,7 @@ func (k Kind) Watch(ctx context.Context, mgr manager.Manager, use Use) {
 		if k.Clock.Since(started) >= retry {
 			told = false
 		}
+
 		wait := retryAfterFault
 		if errors.As(err, new(unavailableError)) {
 			wait = retry
@@ -81,6 +85,7 @@ func (k Kind) Watch(ctx context.Context, mgr manager.Manager, use Use) {
 				k.Unavailable(err)
 			}
 		}
+
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -105,7 +110,11 @@ func looksUnavailable(err error) bool {
 // An API server that is starting denies everything until it has read the roles. So a refusal counts
 // only if it is repeated after a list of Proxies has worked.
 func (k Kind) check(ctx context.Context, mgr manager.Manager) error {
-	api, err := client.NewWithWatch(mgr.GetConfig(), client.Options{HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper()})
+	api, err := client.NewWithWatch(mgr.GetConfig(), client.Options{
+		HTTPClient: mgr.GetHTTPClient(),
+		Scheme:     mgr.GetScheme(),
+		Mapper:     mgr.GetRESTMapper(),
+	})
 	if err != nil {
 		return err
 	}
@@ -115,7 +124,8 @@ func (k Kind) check(ctx context.Context, mgr manager.Manager) error {
 	if !looksUnavailable(k.listAndWatch(ctx, api)) {
 		return nil
 	}
-	if proxiesWork := api.List(ctx, &v1alpha1.ProxyList{}, client.InNamespace(k.Namespace), client.Limit(1)) == nil; !proxiesWork {
+	if proxiesWork := api.List(ctx, &v1alpha1.ProxyList{},
+		client.InNamespace(k.Namespace), client.Limit(1)) == nil; !proxiesWork {
 		return nil
 	}
 
@@ -150,11 +160,14 @@ func (k Kind) watchOnce(ctx context.Context, mgr manager.Manager, use Use) error
 	if err := k.check(ctx, mgr); err != nil {
 		return err
 	}
+
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+
 	opts := cache.Options{
-		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(), DefaultTransform: cache.TransformStripManagedFields(),
-		NewInformer: k.Informers.NewInformer,
+		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
+		DefaultTransform: cache.TransformStripManagedFields(),
+		NewInformer:      k.Informers.NewInformer,
 		DefaultWatchErrorHandler: func(ctx context.Context, reflector *toolscache.Reflector, err error) {
 			if !looksUnavailable(err) {
 				toolscache.DefaultWatchErrorHandler(ctx, reflector, err)
@@ -163,16 +176,19 @@ func (k Kind) watchOnce(ctx context.Context, mgr manager.Manager, use Use) error
 			}
 		},
 	}
+
 	if k.Transform != nil {
 		opts.DefaultTransform = k.Transform
 	}
 	if k.Namespace != "" {
 		opts.DefaultNamespaces = map[string]cache.Config{k.Namespace: {}}
 	}
+
 	objects, err := cache.New(mgr.GetConfig(), opts)
 	if err != nil {
 		return err
 	}
+
 	go func() { stop(objects.Start(ctx)) }()
 	informer, err := objects.GetInformer(ctx, k.Object)
 	if err == nil && objects.WaitForCacheSync(ctx) {

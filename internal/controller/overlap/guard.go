@@ -30,7 +30,13 @@ type Object struct {
 // ObjectOf returns the Object for o, whose status is given separately.
 func ObjectOf(kind string, o metav1.Object, status any) Object {
 	name := types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}
-	return Object{Kind: kind, NamespacedName: name, Version: o.GetResourceVersion(), Generation: o.GetGeneration(), Status: status}
+	return Object{
+		Kind:           kind,
+		NamespacedName: name,
+		Version:        o.GetResourceVersion(),
+		Generation:     o.GetGeneration(),
+		Status:         status,
+	}
 }
 
 // Signs are what the status of an object shows about its owner.
@@ -174,5 +180,6 @@ func (g *Guard) warn(o Object, now time.Time) {
 	}
 	g.warned[o.Namespace] = now
 	g.log.Info("WARNING: another installation may be watching this namespace too, so the objects whose status it writes are left to it; "+
-		"watched namespaces must not overlap, so restrict one installation with --namespace", "namespace", o.Namespace, "kind", o.Kind, "name", o.Name)
+		"watched namespaces must not overlap, so restrict one installation with --namespace", "namespace",
+		o.Namespace, "kind", o.Kind, "name", o.Name)
 }

@@ -25,7 +25,9 @@ type cluster struct {
 
 func newCluster() *cluster {
 	c := &cluster{clock: clocktesting.NewFakeClock(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))}
-	c.object = overlap.Object{Kind: "Proxy", NamespacedName: types.NamespacedName{Namespace: "team", Name: "a"}, Generation: 1}
+	c.object = overlap.Object{
+		Kind: "Proxy", NamespacedName: types.NamespacedName{Namespace: "team", Name: "a"}, Generation: 1,
+	}
 	c.write("owner")
 	return c
 }
@@ -63,7 +65,9 @@ func (c *cluster) owner() *installation {
 func (c *cluster) stranger(name string, managed bool) *installation {
 	g := c.guard(false)
 	return &installation{name: name, guard: g, wait: func() time.Duration {
-		return g.WaitForOwner(c.object, overlap.Signs{Provider: "cloud", Managed: managed, SpecObserved: c.observed == c.object.Generation})
+		return g.WaitForOwner(c.object, overlap.Signs{
+			Provider: "cloud", Managed: managed, SpecObserved: c.observed == c.object.Generation,
+		})
 	}}
 }
 
@@ -92,8 +96,10 @@ func TestAStrangerWritesOnceAndThenLeavesAnObjectToItsOwner(t *testing.T) {
 		c.run(time.Hour, stranger, owner)
 		c.editSpec()
 	}
+
 	if stranger.writes != 1 || c.object.Status != "owner" {
-		t.Errorf("the stranger has written %d times, and the status is that of the %s", stranger.writes, c.object.Status)
+		t.Errorf("the stranger has written %d times, and the status is that of the %s",
+			stranger.writes, c.object.Status)
 	}
 }
 

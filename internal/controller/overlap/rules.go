@@ -22,7 +22,8 @@ const (
 	overwriteWindow     = time.Minute
 )
 
-// hold is a time in which a contested object is left to another installation. The zero value never began.
+// hold is a time in which a contested object is left to another installation. The zero value never
+// began.
 type hold struct {
 	until  time.Time
 	length time.Duration

@@ -26,10 +26,12 @@ func (d *decision) compareCheck(m *member) {
 		m.staleCheck = !sameCheck(&m.Spec, admitted)
 		return
 	}
+
 	m.needsDryRun = true
 	if d.dryRuns == nil {
 		d.dryRuns = map[string]*v1alpha1.Proxy{}
 	}
+
 	if d.dryRuns[m.placement.name] == nil {
 		p := m.placement.newMember(d.Pool, "")
 		p.GenerateName = namePrefix(d.Pool)

@@ -64,7 +64,9 @@ func TestAdmission_ChangedFieldsCauseNoWrites(t *testing.T) {
 	w.edit(`template: {spec: {attributes: {city: berlin}, healthCheck: {url: "http://good/"}}}`)
 	w.settle()
 	want(t, "members created to try the check", len(w.created), 1)
-	want(t, "members with both changes", w.count(func(p *v1alpha1.Proxy) bool { return hasGoodCheck(p) && p.Spec.Attributes["city"] == "berlin" }), 3)
+	want(t, "members with both changes",
+		w.count(func(p *v1alpha1.Proxy) bool { return hasGoodCheck(p) && p.Spec.Attributes["city"] == "berlin" }),
+		3)
 	w.wantNoWrites(t)
 }
 
@@ -75,10 +77,13 @@ func TestAdmission_AnUpgradeReplacesAMemberOnlyForAChangedTemplate(t *testing.T)
 		created int
 		follows func(*v1alpha1.Proxy) bool
 	}{
-		"no change":    {`{}`, 0, isReady},
-		"an attribute": {`template: {spec: {attributes: {city: berlin}}}`, 0, func(p *v1alpha1.Proxy) bool { return p.Spec.Attributes["city"] == "berlin" }},
-		"the check":    {`template: {spec: {healthCheck: {url: "http://good/"}}}`, 1, hasGoodCheck},
-		"the image":    {`template: {spec: {placement: {image: new}}}`, 3, hasImage("new")},
+		"no change": {`{}`, 0, isReady},
+		"an attribute": {
+			`template: {spec: {attributes: {city: berlin}}}`, 0,
+			func(p *v1alpha1.Proxy) bool { return p.Spec.Attributes["city"] == "berlin" },
+		},
+		"the check": {`template: {spec: {healthCheck: {url: "http://good/"}}}`, 1, hasGoodCheck},
+		"the image": {`template: {spec: {placement: {image: new}}}`, 3, hasImage("new")},
 	} {
 		for admission, start := range map[string]func(*testing.T) *world{
 			"with admission":    startedWithAdmission,
@@ -128,6 +133,7 @@ func TestAdmission_ARejectedDryRunIsReportedAndReplacesNoMember(t *testing.T) {
 		}
 		return nil
 	}
+
 	w.run(time.Minute)
 	w.wantReason(v1alpha1.ConditionUpToDate, v1alpha1.PoolReasonMemberRejected, "the webhook is down")
 	w.fault = nil
@@ -141,6 +147,7 @@ func TestUpdate_APoolRestoresItsOwnMetadata(t *testing.T) {
 	name := w.names(isReady)[0]
 	original := w.proxies[name]
 	w.changePool(func(p *v1alpha1.ProxyPool) { p.Finalizers = nil })
+
 	for _, remove := range []func(*v1alpha1.Proxy){
 		func(p *v1alpha1.Proxy) { delete(p.Labels, v1alpha1.LabelPool) },
 		func(p *v1alpha1.Proxy) { delete(p.Labels, v1alpha1.LabelPoolPlacement) },

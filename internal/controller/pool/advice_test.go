@@ -25,10 +25,12 @@ func TestABrokenSecretIsReportedWhileAllMembersServe(t *testing.T) {
 			c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
 			c.Reason, c.Message = step.reason, step.message
 		})
+
 		w.step(0)
 		c := w.condition(v1alpha1.ConditionRotationBlocked)
 		blocked := step.want != v1alpha1.PoolReasonNotBlocked
-		if c.Reason != step.want || (c.Status == "True") != blocked || strings.Contains(c.Message, step.message) != blocked {
+		if c.Reason != step.want || (c.Status == "True") != blocked ||
+			strings.Contains(c.Message, step.message) != blocked {
 			t.Errorf("a member says %q, and the pool %+v", step.message, c)
 		}
 		want(t, "Ready", w.condition(v1alpha1.ConditionReady).Reason, v1alpha1.ReasonReady)
@@ -41,6 +43,7 @@ func TestAPoolAtAQuotaSaysWhatToDo(t *testing.T) {
 	w := newWorld(t, `replicas: 3`)
 	w.quota[""] = 2
 	w.run(2 * time.Minute)
+
 	got := w.condition(v1alpha1.ConditionReady).Message
 	for _, advice := range []string{"raise the cloud's quota", "epx scale pool", "--machine-type"} {
 		if !strings.Contains(got, advice) {
@@ -56,7 +59,8 @@ func TestAPoolWithoutAFreeAddressGetsNoAdviceAboutClouds(t *testing.T) {
 	w.detail = ": " + provider.NoFreeAddress
 	w.run(2 * time.Minute)
 	got := w.condition(v1alpha1.ConditionReady).Message
-	if !strings.Contains(got, "give the host more addresses") || strings.Contains(got, "cloud") || strings.Contains(got, "machineType") {
+	if !strings.Contains(got, "give the host more addresses") ||
+		strings.Contains(got, "cloud") || strings.Contains(got, "machineType") {
 		t.Errorf("the message is %q", got)
 	}
 }

@@ -62,26 +62,35 @@ func TestAutoscaling_ARequestThatMovesUpWakesACheaperPool(t *testing.T) {
 	}{
 		"beside a dearer vendor":           {vendorTier: 2, want: 1},
 		"beside a vendor of the same tier": {vendorTier: 1},
-		"blocked by the site":              {vendorTier: 2, blocked: []lease.Block{{Group: fleet.GroupWithID("crawl", "pool/de"), Host: "shop.example"}}},
+		"blocked by the site": {
+			vendorTier: 2,
+			blocked:    []lease.Block{{Group: fleet.GroupWithID("crawl", "pool/de"), Host: "shop.example"}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := started(t, `{autoscaling: {maxReplicas: 5}, template: {spec: {tier: 1}}}`)
 			vendor := &fleet.Proxy{
-				Key: types.NamespacedName{Namespace: "crawl", Name: "vendor"}, UID: "vendor", Mode: v1alpha1.ModeExternal, Tier: c.vendorTier,
-				Endpoint: fleet.Endpoint{Scheme: "http", Host: "vendor.test", Port: 8080}, Provisioned: true, Phase: v1alpha1.PhaseReady,
+				Key: types.NamespacedName{Namespace: "crawl", Name: "vendor"},
+				UID: "vendor", Mode: v1alpha1.ModeExternal, Tier: c.vendorTier,
+				Endpoint:    fleet.Endpoint{Scheme: "http", Host: "vendor.test", Port: 8080},
+				Provisioned: true, Phase: v1alpha1.PhaseReady,
 			}
 			w.store.Apply(vendor)
 			w.store.SetVerdict(vendor.Key, fleet.Verdict{Subject: vendor.Subject(), Health: fleet.Healthy})
+
 			var last lease.Lease
 			for range 8 {
 				w.clock.Step(time.Second)
 				_, err := w.ledger.ReportGateway(t.Context(), lease.GatewayReport{Gateway: "g", Blocked: c.blocked})
 				want(t, "error", err, nil)
-				last, err = w.ledger.Acquire(t.Context(), lease.Request{Query: lease.Query{Target: "shop.example"}, TTL: time.Hour})
+				last, err = w.ledger.Acquire(t.Context(), lease.Request{
+					Query: lease.Query{Target: "shop.example"}, TTL: time.Hour,
+				})
 				want(t, "error", err, nil)
 				w.step(10 * time.Second) // less than the time after which a gateway's blocks lapse
 			}
+
 			want(t, "members created", len(w.created), c.want)
 			want(t, "the last lease is on the pool", last.Proxy.Key != vendor.Key, c.want > 0)
 		})
@@ -98,6 +107,7 @@ func TestAutoscaling_ShortRequestsKeepThePoolAwake(t *testing.T) {
 		}
 		w.run(time.Minute)
 	}
+
 	want(t, "first Event", w.events[0], "Scaled: changed the desired number of members from 0 to 2 at a load of 1")
 	want(t, "members created, and Ready", []int{len(w.created), w.count(isReady)}, []int{2, 2})
 }
@@ -112,6 +122,7 @@ func TestAutoscaling_MembersInCooldownAreNoCapacityWithinTheBudget(t *testing.T)
 		w.wait(t, lease.Query{Target: "shop.example"})
 		w.run(time.Minute)
 	}
+
 	want(t, "members created", len(w.created), 3)
 	w.wantReason(v1alpha1.ConditionRotationBlocked, v1alpha1.PoolReasonBudgetExhausted, "maxPerHour")
 }
@@ -123,6 +134,7 @@ func TestAutoscaling_ANewLeaderWatchesForAWholeDelay(t *testing.T) {
 		_, err := w.ledger.Acquire(t.Context(), lease.Request{TTL: time.Minute})
 		want(t, "error", err, nil)
 	}
+
 	w.run(8 * time.Minute)
 	w.restart()
 	w.run(9 * time.Minute)

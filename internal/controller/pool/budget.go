@@ -21,13 +21,16 @@ func (d *decision) spend() bool {
 			spent += int64(r.Count)
 		}
 	}
+
 	if spent >= int64(limit) {
 		d.blockRotation(v1alpha1.PoolReasonBudgetExhausted,
 			fmt.Sprintf("the pool has replaced %d members within an hour, the limit of rotation.maxPerHour; further replacements wait", limit))
 		return false
 	}
-	// Expired entries are removed only here, so that a settled pool makes no write. All replacements of one minute share an entry and
-	// expire with the last of them, which bounds the status and errs on the safe side.
+
+	// Expired entries are removed only here, so that a settled pool makes no write. All
+	// replacements of one minute share an entry and expire with the last of them, which bounds the
+	// status and errs on the safe side.
 	recent = slices.DeleteFunc(recent, expired)
 	if n := len(recent); n > 0 && !recent[n-1].LastTime.Time.Before(d.Now.Truncate(time.Minute)) {
 		if recent[n-1].Count++; recent[n-1].LastTime.Time.Before(d.Now) {
@@ -36,6 +39,7 @@ func (d *decision) spend() bool {
 	} else {
 		recent = append(recent, v1alpha1.Replacements{Count: 1, LastTime: metav1.NewMicroTime(d.Now)})
 	}
+
 	d.status.Rotation.Recent = recent
 	return true
 }

@@ -21,13 +21,15 @@ const indexPool = "pool"
 // indexFormerPool is the cache's index of Proxies by formerPool.
 const indexFormerPool = "formerPool"
 
-// pageSize bounds the memory that one response of the API server takes. All pages of a list are from the same moment.
+// pageSize bounds the memory that one response of the API server takes. All pages of a list are
+// from the same moment.
 const pageSize = 500
 
-// cluster is what the Reconciler needs of Kubernetes. What it returns must not be changed. Every write fails with a conflict if the
-// object has changed since it was read.
+// cluster is what the Reconciler needs of Kubernetes. What it returns must not be changed. Every
+// write fails with a conflict if the object has changed since it was read.
 type cluster interface {
-	// pool returns nil if there is none. With live it reads at the API server, and otherwise from a cache.
+	// pool returns nil if there is none. With live it reads at the API server, and otherwise from a
+	// cache.
 	pool(ctx context.Context, key types.NamespacedName, live bool) (*v1alpha1.ProxyPool, error)
 	// members returns the Proxies that are controlled by a pool of that name, whatever its UID.
 	members(ctx context.Context, key types.NamespacedName, live bool) ([]*v1alpha1.Proxy, error)
@@ -65,21 +67,29 @@ func (k *kubernetes) pool(ctx context.Context, key types.NamespacedName, live bo
 
 func (k *kubernetes) members(ctx context.Context, key types.NamespacedName, live bool) ([]*v1alpha1.Proxy, error) {
 	var list v1alpha1.ProxyList
-	if err := k.client.List(ctx, &list, client.InNamespace(key.Namespace), client.MatchingFields{indexPool: key.Name}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := k.client.List(ctx, &list, client.InNamespace(key.Namespace),
+		client.MatchingFields{indexPool: key.Name}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
+
 	if live {
-		// The API server can select only by label. If somebody has removed a member's label, the whole namespace is listed.
+		// The API server can select only by label. If somebody has removed a member's label, the
+		// whole namespace is listed.
 		selector := client.MatchingLabels{v1alpha1.LabelPool: key.Name}
-		if slices.ContainsFunc(list.Items, func(p v1alpha1.Proxy) bool { return p.Labels[v1alpha1.LabelPool] != key.Name }) {
+		if slices.ContainsFunc(list.Items, func(p v1alpha1.Proxy) bool {
+			return p.Labels[v1alpha1.LabelPool] != key.Name
+		}) {
 			selector = nil
 		}
+
 		list.Items = make([]v1alpha1.Proxy, 0, len(list.Items))
 		for next, more := "", true; more; more = next != "" {
 			var page v1alpha1.ProxyList
-			if err := k.live.List(ctx, &page, client.InNamespace(key.Namespace), selector, client.Limit(pageSize), client.Continue(next)); err != nil {
+			if err := k.live.List(ctx, &page, client.InNamespace(key.Namespace),
+				selector, client.Limit(pageSize), client.Continue(next)); err != nil {
 				return nil, err
 			}
+
 			for _, p := range page.Items {
 				p.ManagedFields = nil // half of the object
 				list.Items = append(list.Items, p)
@@ -87,6 +97,7 @@ func (k *kubernetes) members(ctx context.Context, key types.NamespacedName, live
 			next = page.Continue
 		}
 	}
+
 	members := make([]*v1alpha1.Proxy, 0, len(list.Items))
 	for i := range list.Items {
 		if ref := list.Items[i].PoolRef(); ref != nil && ref.Name == key.Name {
@@ -98,9 +109,11 @@ func (k *kubernetes) members(ctx context.Context, key types.NamespacedName, live
 
 func (k *kubernetes) unowned(ctx context.Context, key types.NamespacedName) ([]*v1alpha1.Proxy, error) {
 	var list v1alpha1.ProxyList
-	if err := k.client.List(ctx, &list, client.InNamespace(key.Namespace), client.MatchingFields{indexFormerPool: key.Name}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := k.client.List(ctx, &list, client.InNamespace(key.Namespace),
+		client.MatchingFields{indexFormerPool: key.Name}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
+
 	proxies := make([]*v1alpha1.Proxy, len(list.Items))
 	for i := range list.Items {
 		proxies[i] = &list.Items[i]
@@ -108,7 +121,9 @@ func (k *kubernetes) unowned(ctx context.Context, key types.NamespacedName) ([]*
 	return proxies, nil
 }
 
-func (k *kubernetes) setStatus(ctx context.Context, pool *v1alpha1.ProxyPool, status v1alpha1.ProxyPoolStatus) (*v1alpha1.ProxyPool, error) {
+func (k *kubernetes) setStatus(
+	ctx context.Context, pool *v1alpha1.ProxyPool, status v1alpha1.ProxyPoolStatus,
+) (*v1alpha1.ProxyPool, error) {
 	next := pool.DeepCopy()
 	next.Status = *status.DeepCopy()
 	return next, k.client.Status().Update(ctx, next)

@@ -30,14 +30,16 @@ func TestMembers_ALiveReadReturnsEveryPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := types.NamespacedName{Namespace: "default", Name: "large"}
-	owner := metav1.NewControllerRef(&metav1.ObjectMeta{Name: key.Name, UID: "uid"}, v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
+	owner := metav1.NewControllerRef(&metav1.ObjectMeta{Name: key.Name, UID: "uid"},
+		v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
 	want := sets.New[string]()
 	var creations errgroup.Group
 	creations.SetLimit(10)
 	for i := range pageSize + 1 {
 		p := &v1alpha1.Proxy{
 			ObjectMeta: metav1.ObjectMeta{
-				Namespace: key.Namespace, Name: fmt.Sprint("large-", i), Labels: map[string]string{v1alpha1.LabelPool: key.Name},
+				Namespace: key.Namespace, Name: fmt.Sprint("large-", i),
+				Labels:          map[string]string{v1alpha1.LabelPool: key.Name},
 				OwnerReferences: []metav1.OwnerReference{*owner},
 			},
 			Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: "cloud"},
@@ -49,7 +51,8 @@ func TestMembers_ALiveReadReturnsEveryPage(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	behind := fake.NewClientBuilder().WithScheme(scheme).WithIndex(&v1alpha1.Proxy{}, indexPool, func(client.Object) []string { return nil }).Build()
+	behind := fake.NewClientBuilder().WithScheme(scheme).WithIndex(&v1alpha1.Proxy{},
+		indexPool, func(client.Object) []string { return nil }).Build()
 	members, err := (&kubernetes{client: behind, live: live}).members(t.Context(), key, true)
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
-// maxActions bounds the writes of one plan, so that a large pool does not hold a worker for long or act on old information.
+// maxActions bounds the writes of one plan, so that a large pool does not hold a worker for long or
+// act on old information.
 const maxActions = 100
 
 // Settings are the operator's flags that pools depend on.
@@ -91,20 +92,26 @@ type decision struct {
 	placements []*placement
 	// members are those that are not being deleted, the oldest first.
 	members []*member
-	// instances counts by provider the members that have or may get an instance, including those that are being deleted.
+	// instances counts by provider the members that have or may get an instance, including those
+	// that are being deleted.
 	instances map[string]int
 
 	desired, surge, unavailable int
 	// pausing says that ban rotation has just been paused, so the causes of the members are out of date.
 	pausing bool
-	// rotationBlock is why a member that should be rotated is not, and creationBlock why a needed member is not created.
+	// rotationBlock is why a member that should be rotated is not, and creationBlock why a needed
+	// member is not created.
 	rotationBlock, creationBlock explanation
 }
 
 // decide returns what to do about a pool. It is a pure function.
 func decide(in input) plan {
 	in.Now = in.Now.Truncate(time.Microsecond) // the precision of stored times
-	d := &decision{input: in, rotation: ptr.Deref(in.Pool.Spec.Rotation, v1alpha1.Rotation{}), instances: map[string]int{}}
+	d := &decision{
+		input:     in,
+		rotation:  ptr.Deref(in.Pool.Spec.Rotation, v1alpha1.Rotation{}),
+		instances: map[string]int{},
+	}
 	d.status = *in.Pool.Status.DeepCopy()
 	d.readPlacements()
 	d.readMembers()
@@ -122,6 +129,7 @@ func decide(in input) plan {
 			d.deletions = append(d.deletions, deletion{d.members[0].Proxy, causePoolDeleted})
 		}
 	}
+
 	d.summarize()
 	d.reportUnowned()
 	d.progress().Set(&d.status.Conditions, in.Pool.Generation, in.Now)
@@ -143,6 +151,7 @@ func (d *decision) readMembers() {
 			}
 			continue
 		}
+
 		if !m.refused() {
 			d.instances[p.Spec.Provider]++
 		}
@@ -151,8 +160,10 @@ func (d *decision) readMembers() {
 		m.ownership = ownershipOf(p, d.Installation)
 		d.members = append(d.members, m)
 	}
+
 	slices.SortFunc(d.members, func(a, b *member) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
+			cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
 	})
 }
 
@@ -163,7 +174,8 @@ func (d *decision) placementNamed(name string) *placement {
 	return nil
 }
 
-// create adds members until every one that stays or must go has a place or a replacement, within the surge.
+// create adds members until every one that stays or must go has a place or a replacement, within
+// the surge.
 func (d *decision) create() {
 	keep := filter(d.members, kept)
 	for _, m := range keep {
@@ -172,10 +184,13 @@ func (d *decision) create() {
 			m.placement.share++
 		}
 	}
+
 	missing := d.desired - len(keep)
 	// Filling a gap and replacing an outdated member are free.
 	free := missing - count(d.members, budgeted)
-	// A banned member is of no use to the requests that wait for its site, so its replacement does not wait for room.
+
+	// A banned member is of no use to the requests that wait for its site, so its replacement does
+	// not wait for room.
 	uncounted := count(d.members, func(m *member) bool { return d.mayExceedSurge(m) && m.use.Awaited })
 	room := d.desired + d.surge + uncounted - len(d.members)
 	for n := 0; n < min(missing, room) && !d.full(); n++ {
@@ -187,6 +202,7 @@ func (d *decision) create() {
 		if n >= free && (d.pausing || !d.spend()) {
 			return
 		}
+
 		name := namePrefix(d.Pool) + strconv.FormatInt(d.status.LastOrdinal+int64(n)+1, 10)
 		d.creations = append(d.creations, creation{p.newMember(d.Pool, name), n >= free})
 		p.share++

@@ -53,17 +53,20 @@ func (d *decision) setCause(m *member, c cause) {
 	case m.foreign():
 		d.rotationBlock = cmp.Or(d.rotationBlock, d.otherInstallation())
 	default:
-		d.blockRotation(v1alpha1.PoolReasonOwnerUnconfirmed, fmt.Sprintf("member %s is kept until the operator has looked up its instance; "+
-			"if this lasts, check that its provider works and that the CRDs have been upgraded", m.Name))
+		d.blockRotation(v1alpha1.PoolReasonOwnerUnconfirmed,
+			fmt.Sprintf("member %s is kept until the operator has looked up its instance; "+
+				"if this lasts, check that its provider works and that the CRDs have been upgraded", m.Name))
 	}
 }
 
-// otherInstallation explains that the instances of some members belong to another installation, if any do.
+// otherInstallation explains that the instances of some members belong to another installation, if
+// any do.
 func (d *decision) otherInstallation() explanation {
 	foreign := filter(d.members, (*member).foreign)
 	if len(foreign) == 0 {
 		return explanation{}
 	}
+
 	// A message can advise only one ID, so it names the members that share the oldest member's.
 	owner := ownerOf(foreign[0].Status.Instance)
 	var names []string
@@ -72,6 +75,7 @@ func (d *decision) otherInstallation() explanation {
 			names = append(names, m.Name)
 		}
 	}
+
 	return explanation{v1alpha1.PoolReasonOtherInstallation, fmt.Sprintf(
 		"the pool neither replaces nor deletes these members, because their instances belong to installation %q and not to %q: %s; "+
 			"if both watch this namespace, restrict one with --namespace; "+

@@ -71,19 +71,23 @@ func newMember(p *v1alpha1.Proxy, use lease.Use) *member {
 	}
 	return &member{
 		Proxy: p, use: use,
-		provisioned: condition(v1alpha1.ConditionProvisioned), healthy: condition(v1alpha1.ConditionHealthy), readiness: condition(v1alpha1.ConditionReady),
+		provisioned: condition(v1alpha1.ConditionProvisioned),
+		healthy:     condition(v1alpha1.ConditionHealthy), readiness: condition(v1alpha1.ConditionReady),
 	}
 }
 
 func (m *member) ready() bool { return m.readiness.Status == metav1.ConditionTrue }
 
-// held reports whether the health verdict is suspended because the failure seems to lie outside the proxies.
+// held reports whether the health verdict is suspended because the failure seems to lie outside the
+// proxies.
 func (m *member) held() bool { return m.readiness.Reason == v1alpha1.ReasonSharedCauseSuspected }
 
-// paused reports whether the member cannot become Ready because a spent Budget has stopped its probes. A replacement could not either.
+// paused reports whether the member cannot become Ready because a spent Budget has stopped its
+// probes. A replacement could not either.
 func (m *member) paused() bool { return m.readiness.Reason == v1alpha1.ReasonProbesPaused }
 
-// serving reports whether crawlers get the member. That includes one that was healthy when its verdict was suspended.
+// serving reports whether crawlers get the member. That includes one that was healthy when its
+// verdict was suspended.
 func (m *member) serving() bool { return m.ready() || m.held() && m.Status.LatencyMillis != nil }
 
 func (m *member) everReady() bool { return m.ready() || m.Status.FirstReadyTime != nil }
@@ -93,8 +97,8 @@ func (m *member) readyAfter(t time.Time) bool {
 	return m.ready() && m.Status.FirstReadyTime != nil && m.Status.FirstReadyTime.After(t)
 }
 
-// startingSince returns when the provisioning timeout of a member that is not Ready has begun. A wait for a Secret before
-// its first instance does not count, but failed creations do.
+// startingSince returns when the provisioning timeout of a member that is not Ready has begun. A
+// wait for a Secret before its first instance does not count, but failed creations do.
 func (m *member) startingSince() time.Time {
 	since, instance := m.readiness.LastTransitionTime.Time, m.Status.Instance
 	if instance != nil && instance.Attempt == 1 && m.Status.Latch == nil && instance.RequestedAt.After(since) {
@@ -117,26 +121,30 @@ func (m *member) refused() bool {
 	}
 
 	switch m.provisioned.Reason {
-	case v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonPermanentError, v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonProviderNotConfigured,
+	case v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonPermanentError,
+		v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonProviderNotConfigured,
 		v1alpha1.ReasonOpenProxyRefused, v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonConflict:
 		return m.provisioned.Status != metav1.ConditionTrue && !m.everReady()
 	}
 	return false
 }
 
-// creationFailed reports whether the member waits to retry a failed creation, for example because its port is taken.
+// creationFailed reports whether the member waits to retry a failed creation, for example because
+// its port is taken.
 func (m *member) creationFailed() bool {
 	return m.provisioned.Status == metav1.ConditionFalse && m.Status.Latch != nil && m.Status.Latch.NextRetryTime != nil
 }
 
-// needsSecret reports whether the member waits for a Secret to be created or corrected. A replacement would wait too.
+// needsSecret reports whether the member waits for a Secret to be created or corrected. A
+// replacement would wait too.
 func (m *member) needsSecret() bool { return aboutSecret(m.provisioned.Reason) }
 
 func aboutSecret(reason string) bool {
 	return reason == v1alpha1.ReasonCloudInitError || reason == v1alpha1.ReasonAuthError
 }
 
-// failing reports whether the member is not Ready because of a fault, and not merely because it is starting.
+// failing reports whether the member is not Ready because of a fault, and not merely because it is
+// starting.
 func (m *member) failing() bool {
 	return !m.ready() && (m.refused() || m.needsSecret() || m.failsProbes() || m.held() || m.paused())
 }

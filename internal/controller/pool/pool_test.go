@@ -47,7 +47,8 @@ func TestPlacements_FollowTheWeightsAndBackOff(t *testing.T) {
 		w.events = nil
 		w.edit(fmt.Sprint("replicas: ", 9+i))
 		w.run(15 * time.Minute)
-		if !slices.Contains(w.events, "PlacementSkipped: placement a is skipped for "+skip+": QuotaExceeded: simulated") {
+		if !slices.Contains(w.events,
+			"PlacementSkipped: placement a is skipped for "+skip+": QuotaExceeded: simulated") {
 			t.Fatalf("no Event says that a is skipped for %s: %q", skip, w.events)
 		}
 	}
@@ -60,7 +61,8 @@ func TestPlacements_FollowTheWeightsAndBackOff(t *testing.T) {
 
 func TestPlacements_WeightZeroIsAFallback(t *testing.T) {
 	t.Parallel()
-	w := started(t, `{replicas: 3, placements: [{name: spare, weight: 0, placement: {zone: b}}, {name: main, placement: {zone: a}}]}`)
+	w := started(t,
+		`{replicas: 3, placements: [{name: spare, weight: 0, placement: {zone: b}}, {name: main, placement: {zone: a}}]}`)
 	want(t, "members in the main placement", w.count(inZone("a")), 3)
 	w.edit(`placements: [{name: spare, weight: 0, placement: {zone: b}}, {name: main, provider: missing}]`)
 	w.settle()
@@ -85,6 +87,7 @@ func TestCreate_ARejectedMemberIsReportedAndSpendsNoBudget(t *testing.T) {
 		}
 		return nil
 	}
+
 	w.report(w.names(isReady)[0], lease.ResultBanned)
 	for range 3 {
 		_ = w.reconcile()
@@ -101,7 +104,9 @@ func TestCreate_ARejectedMemberIsReportedAndSpendsNoBudget(t *testing.T) {
 func TestCreate_PassesOverTheNameOfAnotherProxy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, `replicas: 2`)
-	other := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Name: namePrefix(w.pool) + "1", UID: "other", Labels: map[string]string{v1alpha1.LabelPool: "de"}}}
+	other := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{
+		Name: namePrefix(w.pool) + "1", UID: "other", Labels: map[string]string{v1alpha1.LabelPool: "de"},
+	}}
 	w.put(other)
 	w.run(2 * time.Minute)
 	want(t, "Ready members", w.count(isReady), 2)
@@ -117,7 +122,8 @@ func TestDelete_OrphansAreKept(t *testing.T) {
 	w.run(time.Minute)
 	want(t, "finalizers", w.pool.Finalizers, []string{metav1.FinalizerOrphanDependents})
 
-	// The garbage collector does its part, and the operator's cache sees the pool go before it sees the members change.
+	// The garbage collector does its part, and the operator's cache sees the pool go before it sees
+	// the members change.
 	w.cachedProxies = w.snapshot()
 	for name := range w.proxies {
 		w.change(name, func(p *v1alpha1.Proxy) { p.OwnerReferences = nil })

@@ -10,11 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
-// progress says whether the pool has reached its spec. RotationBlocked plays no part, because rotation is not a deployment.
+// progress says whether the pool has reached its spec. RotationBlocked plays no part, because
+// rotation is not a deployment.
 func (d *decision) progress() progress.State {
 	if !d.Pool.DeletionTimestamp.IsZero() {
 		return progress.Done()
 	}
+
 	for _, kind := range []string{v1alpha1.ConditionReady, v1alpha1.ConditionUpToDate} {
 		c := meta.FindStatusCondition(d.status.Conditions, kind)
 		if c.Status == metav1.ConditionTrue {
@@ -45,8 +47,9 @@ func (d *decision) mayRecover() bool {
 	return slices.ContainsFunc(d.members, d.mayBecomeReady)
 }
 
-// mayBecomeReady reports whether time alone can make m Ready. A VM fails its probes while it boots, another controller may be about to
-// create a Secret, and a backend can be down for a moment, so these faults have until the provisioning timeout.
+// mayBecomeReady reports whether time alone can make m Ready. A VM fails its probes while it boots,
+// another controller may be about to create a Secret, and a backend can be down for a moment, so
+// these faults have until the provisioning timeout.
 func (d *decision) mayBecomeReady(m *member) bool {
 	switch {
 	case m.ready(), !m.current():

@@ -57,6 +57,7 @@ func TestBackup_AnUpgradeLabelsMembersInPlace(t *testing.T) {
 			p.Annotations = map[string]string{v1alpha1.AnnotationPoolKeys: "{}"}
 		})
 	}
+
 	w.run(time.Minute)
 	want(t, "labelled members", w.names(func(p *v1alpha1.Proxy) bool { return p.Labels[labelNoBackup] == "true" }), old)
 	want(t, "creations", len(w.created), 0)
@@ -70,6 +71,7 @@ func TestBackup_AnOrphanKeepsOnlyTheUsersLabel(t *testing.T) {
 			w.edit(`template: {metadata: {labels: {` + labelNoBackup + `: "` + stated + `"}}}`)
 			w.settle()
 		}
+
 		name := w.names(isReady)[0]
 		w.change(name, func(p *v1alpha1.Proxy) { p.OwnerReferences = nil })
 		w.run(time.Minute)

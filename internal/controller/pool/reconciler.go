@@ -22,9 +22,11 @@ import (
 )
 
 const (
-	// A pool is reconciled this often without an event, because ages, timeouts and load change by themselves. That reads only memory.
+	// A pool is reconciled this often without an event, because ages, timeouts and load change by
+	// themselves. That reads only memory.
 	resync, autoscalingResync = 15 * time.Second, 2 * time.Second
-	// retryDelay follows a failed write of a member. The queue's backoff does not apply, because the status write before it is an event.
+	// retryDelay follows a failed write of a member. The queue's backoff does not apply, because
+	// the status write before it is an event.
 	retryDelay = 10 * time.Second
 	// reconcileTimeout keeps an API server that hangs from holding a worker.
 	reconcileTimeout = time.Minute
@@ -44,7 +46,8 @@ type Recorder interface {
 	PoolGone(key types.NamespacedName)
 }
 
-// Reconciler reconciles ProxyPools. All exported fields except WithinTerm, HasProvider and Overlap are required.
+// Reconciler reconciles ProxyPools. All exported fields except WithinTerm, HasProvider and Overlap
+// are required.
 type Reconciler struct {
 	Settings
 	Ledger  Ledger
@@ -55,7 +58,8 @@ type Reconciler struct {
 	Leading func() bool
 	// WithinTerm returns a child of ctx that ends when this process may no longer act.
 	WithinTerm func(ctx context.Context) (context.Context, context.CancelFunc)
-	// HasProvider reports whether this installation can use a provider in a namespace. It must not block.
+	// HasProvider reports whether this installation can use a provider in a namespace. It must not
+	// block.
 	HasProvider func(namespace, provider string) bool
 	// Overlap says when to leave a pool to another installation. It needs HasProvider.
 	Overlap *overlap.Guard
@@ -71,7 +75,8 @@ type memory struct {
 	uid     types.UID
 	history history
 	members int
-	// rejected is the API server's reason for refusing the last write of a member. No member is written before retryAt.
+	// rejected is the API server's reason for refusing the last write of a member. No member is
+	// written before retryAt.
 	rejected string
 	retryAt  time.Time
 	// rejectedGeneration is the pool's generation at that write.
@@ -93,13 +98,16 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if !r.Leading() {
 		return ctrl.Result{RequeueAfter: time.Second}, nil
 	}
+
 	if r.WithinTerm != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = r.WithinTerm(ctx)
 		defer cancel()
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()
+
 	again, err := run.reconcile(ctx)
 	if err == nil {
 		err = run.includeInBackups(ctx)
@@ -146,6 +154,7 @@ func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
 		r.forget(r.key)
 		return min(wait, resync), nil
 	}
+
 	if r.settled() {
 		if p := r.decide(); p.actions() == 0 {
 			return r.next(), r.apply(ctx, p)
@@ -154,15 +163,18 @@ func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
 		r.forget(r.key)
 		return 0, nil
 	}
+
 	if err := r.read(ctx, true); err != nil {
 		return 0, err
 	}
+
 	// Kubernetes would collect these too, but not every API server runs with a garbage collector.
 	for _, p := range r.strays {
 		if err := r.cluster.delete(ctx, p); err != nil {
 			return 0, err
 		}
 	}
+
 	r.strays = nil
 	if r.pool == nil {
 		r.forget(r.key)
@@ -177,16 +189,19 @@ func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
 	return r.next(), r.apply(ctx, r.decide())
 }
 
-// read reads the pool before its members. The garbage collector removes the members' references before it lets an orphaning pool go, so
-// in this order a live read never takes an orphan for a member of a deleted pool.
+// read reads the pool before its members. The garbage collector removes the members' references
+// before it lets an orphaning pool go, so in this order a live read never takes an orphan for a
+// member of a deleted pool.
 func (r *run) read(ctx context.Context, live bool) (err error) {
 	if r.pool, err = r.cluster.pool(ctx, r.key, live); err != nil {
 		return err
 	}
+
 	all, err := r.cluster.members(ctx, r.key, live)
 	if err != nil {
 		return err
 	}
+
 	r.members, r.strays = nil, nil
 	for _, p := range all {
 		if r.pool != nil && p.PoolRef().UID == r.pool.UID {
@@ -195,6 +210,7 @@ func (r *run) read(ctx context.Context, live bool) (err error) {
 			r.strays = append(r.strays, p)
 		}
 	}
+
 	if live && len(r.strays) > 0 && r.pool == nil {
 		// A pool that was created after the first read can already have members from another leader.
 		if pool, err := r.cluster.pool(ctx, r.key, true); err != nil || pool != nil {
@@ -232,7 +248,15 @@ func (r *run) next() time.Duration {
 }
 
 func (r *run) decide() plan {
-	in := input{Settings: r.Settings, Pool: r.pool, Members: r.members, Unowned: r.unowned, HasProvider: r.hasProvider, Now: r.Clock.Now()}
+	in := input{
+		Settings:    r.Settings,
+		Pool:        r.pool,
+		Members:     r.members,
+		Unowned:     r.unowned,
+		HasProvider: r.hasProvider,
+		Now:         r.Clock.Now(),
+	}
+
 	names := make([]string, len(r.members))
 	for i, p := range r.members {
 		names[i] = p.Name
@@ -246,6 +270,7 @@ func (r *run) decide() plan {
 		in.Admitted = m.admittedFor(r.pool)
 		in.Hold = in.Now.Before(m.retryAt)
 	})
+
 	r.held = in.Hold
 	return decide(in)
 }
@@ -257,7 +282,13 @@ func (r *run) offer(status *v1alpha1.ProxyPoolStatus) {
 		r.Ledger.RemovePool(r.key)
 		return
 	}
-	p := lease.Pool{Key: r.key, Placements: map[string]map[string]string{}, Empty: status.ReadyReplicas == 0, Full: status.DesiredReplicas >= a.MaxReplicas}
+
+	p := lease.Pool{
+		Key:        r.key,
+		Placements: map[string]map[string]string{},
+		Empty:      status.ReadyReplicas == 0,
+		Full:       status.DesiredReplicas >= a.MaxReplicas,
+	}
 	p.Tier = policy.Tier(r.pool.Spec.Template.Spec.Tier) //nolint:gosec // admission allows 0 to 9
 	p.Encrypted = r.pool.Spec.Template.Spec.TLS != nil
 	for _, t := range templatesOf(r.pool) {
@@ -269,6 +300,7 @@ func (r *run) offer(status *v1alpha1.ProxyPoolStatus) {
 func (r *run) remember(use func(*memory)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	m := r.memory[r.key]
 	if m.uid != r.pool.UID {
 		m = memory{uid: r.pool.UID}
@@ -290,6 +322,7 @@ func (r *run) apply(ctx context.Context, p plan) error {
 		r.announceStatus(ctx, &before, p)
 		r.offer(&p.status)
 	}
+
 	r.Metrics.PoolObserved(r.key, &p.status, p.load)
 	r.remember(func(m *memory) { m.history, m.members = p.history, len(r.members) })
 	err := r.act(ctx, p)

@@ -19,8 +19,10 @@ func TestTemplate_HashAndNamesNeverChange(t *testing.T) {
 	want(t, "hash", w.proxies[name].Labels[v1alpha1.LabelPoolTemplateHash], "f2c38479780213b6")
 
 	w = started(t, `{replicas: 1, template: {spec: {tier: 1, price: {perHour: "0.006"}, healthCheck: {url: "http://good/", interval: 5s}}}}`)
-	want(t, "hash of the health check", w.proxies[name].Annotations[v1alpha1.AnnotationPoolCheckHash], "17654462927faf3e")
-	want(t, "hash of the other fields", w.proxies[name].Annotations[v1alpha1.AnnotationPoolFieldsHash], "7c3dc15890b2cd01")
+	want(t, "hash of the health check",
+		w.proxies[name].Annotations[v1alpha1.AnnotationPoolCheckHash], "17654462927faf3e")
+	want(t, "hash of the other fields",
+		w.proxies[name].Annotations[v1alpha1.AnnotationPoolFieldsHash], "7c3dc15890b2cd01")
 }
 
 func TestRollout_EncryptionReplacesTheMembers(t *testing.T) {
@@ -35,7 +37,9 @@ func TestRollout_EncryptionReplacesTheMembers(t *testing.T) {
 func TestRollout_ABadTemplateKeepsEveryReadyMember(t *testing.T) {
 	t.Parallel()
 	for edit, reason := range map[string]string{
-		`placement: {image: bad}`: v1alpha1.ReasonDialFailed, `healthCheck: {url: "http://bad/"}`: v1alpha1.ReasonDialFailed, `provider: missing`: v1alpha1.ReasonProviderNotConfigured,
+		`placement: {image: bad}`:           v1alpha1.ReasonDialFailed,
+		`healthCheck: {url: "http://bad/"}`: v1alpha1.ReasonDialFailed,
+		`provider: missing`:                 v1alpha1.ReasonProviderNotConfigured,
 	} {
 		for _, strategy := range []string{`{}`, `{maxSurge: 2, maxUnavailable: 50%}`} {
 			t.Run(edit+strategy, func(t *testing.T) {
@@ -62,16 +66,20 @@ func TestRollout_ABadTemplateKeepsEveryReadyMember(t *testing.T) {
 
 func TestRollout_ChangesInPlaceNeedNoNewMember(t *testing.T) {
 	t.Parallel()
-	w := started(t, `{replicas: 3, template: {metadata: {labels: {team: shop}, annotations: {a: b}}, spec: {attributes: {country: de}}}}`)
+	w := started(t,
+		`{replicas: 3, template: {metadata: {labels: {team: shop}, annotations: {a: b}}, spec: {attributes: {country: de}}}}`)
 	name := w.names(isReady)[0]
 	w.change(name, func(p *v1alpha1.Proxy) { p.Labels["own"], p.Spec.Cordoned = "kept", true })
 	w.edit(`template: {metadata: {labels: null, annotations: null}, spec: {attributes: null}}`)
 	w.edit(`{placements: [{name: renamed}], template: {spec: {port: 3128, maxConcurrentLeases: 2, attributes: {tier: gold}}}}`)
 	w.settle()
+
 	p := w.proxies[name]
 	want(t, "members created", len(w.created), 0)
 	want(t, "attributes", p.Spec.AttributeMap(), map[string]string{"pool": "de", "tier": "gold"})
-	want(t, "cap, cordon, labels and annotation", fmt.Sprint(p.Spec.LeaseCap(), p.Spec.Cordoned, []string{p.Labels["own"], p.Labels["team"], p.Labels[v1alpha1.LabelPoolPlacement], p.Annotations["a"]}),
+	want(t, "cap, cordon, labels and annotation", fmt.Sprint(p.Spec.LeaseCap(), p.Spec.Cordoned, []string{
+		p.Labels["own"], p.Labels["team"], p.Labels[v1alpha1.LabelPoolPlacement], p.Annotations["a"],
+	}),
 		"2 true [kept  renamed ]")
 }
 
@@ -83,13 +91,17 @@ func TestRollout_TierAndPriceChangeInPlace(t *testing.T) {
 		{`port: null`, fmt.Sprint(1, &v1alpha1.Price{PerHour: "0.006"})},
 		{`tier: 2`, fmt.Sprint(2, &v1alpha1.Price{PerHour: "0.006"})},
 		{`price: {perGB: "4.5"}`, fmt.Sprint(2, &v1alpha1.Price{PerGB: "4.5", PerHour: "0.006"})},
-		{`price: {perRequest: "0.01"}`, fmt.Sprint(2, &v1alpha1.Price{PerGB: "4.5", PerHour: "0.006", PerRequest: "0.01"})},
+		{
+			`price: {perRequest: "0.01"}`,
+			fmt.Sprint(2, &v1alpha1.Price{PerGB: "4.5", PerHour: "0.006", PerRequest: "0.01"}),
+		},
 		{`tier: 0, price: null`, "0 <nil>"},
 	} {
 		w.edit(`template: {spec: {` + step.edit + `}}`)
 		w.settle()
 		want(t, "members that follow "+step.edit, w.count(func(p *v1alpha1.Proxy) bool {
-			return fmt.Sprint(p.Spec.Tier, p.Spec.Price) == step.want && p.Labels[v1alpha1.LabelPoolTemplateHash] == hash
+			return fmt.Sprint(p.Spec.Tier, p.Spec.Price) == step.want &&
+				p.Labels[v1alpha1.LabelPoolTemplateHash] == hash
 		}), 3)
 	}
 	want(t, "members created", len(w.created), 0)
@@ -101,7 +113,8 @@ func TestRollout_AHealthCheckIsTriedOnOneNewMember(t *testing.T) {
 	w.edit(`template: {spec: {healthCheck: {url: "http://good/"}}}`)
 	w.settle()
 	want(t, "members created", len(w.created), 1)
-	want(t, "members with the new check", w.count(func(p *v1alpha1.Proxy) bool { return p.Spec.Probe().URL == "http://good/" }), 8)
+	want(t, "members with the new check",
+		w.count(func(p *v1alpha1.Proxy) bool { return p.Spec.Probe().URL == "http://good/" }), 8)
 }
 
 func TestRollout_CorrectingAHealthCheckRepairsTheMembersInPlace(t *testing.T) {

@@ -17,7 +17,8 @@ func TestRotation_BehindAQuotaNamesTheRemedies(t *testing.T) {
 	w.quota[""] = 3
 	w.report(w.names(isReady)[0], lease.ResultBanned)
 	w.run(time.Minute)
-	w.wantReason(v1alpha1.ConditionRotationBlocked, v1alpha1.PoolReasonNoRoomToSurge, "raise the provider's maxInstances or the cloud's quota")
+	w.wantReason(v1alpha1.ConditionRotationBlocked, v1alpha1.PoolReasonNoRoomToSurge,
+		"raise the provider's maxInstances or the cloud's quota")
 }
 
 func TestRotation_CountsBansOncePerLeaseWithinTheWindow(t *testing.T) {
@@ -39,7 +40,8 @@ func TestRotation_CountsBansOncePerLeaseWithinTheWindow(t *testing.T) {
 	w.run(2 * time.Minute)
 	want(t, "deletions", w.deleted, map[string]int{"banned": 1})
 	want(t, "fewest Ready members", w.lowestReady, 1)
-	want(t, "last Event", w.events[len(w.events)-1], "MemberDeleted: deleting member "+name+" (exit 10.0.0.1) because it reached rotation.afterBans")
+	want(t, "last Event", w.events[len(w.events)-1],
+		"MemberDeleted: deleting member "+name+" (exit 10.0.0.1) because it reached rotation.afterBans")
 }
 
 func TestRotation_NeedsAKnownExit(t *testing.T) {

@@ -29,12 +29,14 @@ func TestThousand_ADayOfMaxAgeStaysWithinTheBudget(t *testing.T) {
 	}
 	want(t, "most creations in an hour", w.busiestHour(), 400)
 	want(t, "fewest Ready members", w.lowestReady, 1000)
+
 	// All members expire together at first, and 400 an hour then take two and a half hours.
 	for _, p := range w.proxies {
 		if age := w.clock.Since(p.CreationTimestamp.Time); isLive(p) && age > 6*time.Hour+150*time.Minute {
 			t.Fatalf("%s is %s old", p.Name, age)
 		}
 	}
+
 	if n := len(w.created); n < 3000 || n > 4500 {
 		t.Errorf("%d members were created in a day, want 3 to 4.5 generations", n)
 	}
@@ -43,7 +45,8 @@ func TestThousand_ADayOfMaxAgeStaysWithinTheBudget(t *testing.T) {
 func TestThousand_AStockOutFillsThePoolFromTheOtherPlacement(t *testing.T) {
 	tier.Full(t, "it reconciles 1,000 members")
 	t.Parallel()
-	w := newWorld(t, `{replicas: 1000, placements: [{name: a, weight: 3, placement: {zone: a}}, {name: b, placement: {zone: b}}]}`)
+	w := newWorld(t,
+		`{replicas: 1000, placements: [{name: a, weight: 3, placement: {zone: a}}, {name: b, placement: {zone: b}}]}`)
 	w.quota["a"] = 100
 	w.run(2 * time.Minute)
 	want(t, "Ready members in a", w.count(inZone("a")), 100)
@@ -71,6 +74,7 @@ func TestThousand_SawtoothLoadDoesNotFlap(t *testing.T) {
 		}
 		w.step(time.Minute)
 	}
+
 	want(t, "members created", len(w.created), 999)
 	want(t, "members deleted", len(w.deleted), 0)
 	w.run(11 * time.Minute)
@@ -84,6 +88,7 @@ func TestThousand_ASettledPoolMakesNoRequest(t *testing.T) {
 	w.report(w.names(isReady)[0], lease.ResultBanned)
 	w.run(2 * time.Minute)
 	w.writes, w.liveReads = 0, 0
+
 	for i := range 90 {
 		if w.step(time.Minute); i == 30 {
 			w.restart()

@@ -34,6 +34,7 @@ func TestSurge_BannedMembersDoNotCountWhileRequestsWait(t *testing.T) {
 		w.waitInGateway("shop.example")
 		w.clock.Step(lease.GatewaySilence + time.Second)
 	}
+
 	for name, c := range map[string]struct {
 		spec    string
 		wait    func(*testing.T, *world)

@@ -19,7 +19,8 @@ import (
 // defaultPlacement is the name of the one placement of a pool that lists none.
 const defaultPlacement = "default"
 
-// template is a pool's template with one placement laid over it. It shares memory with the pool and must not be changed.
+// template is a pool's template with one placement laid over it. It shares memory with the pool and
+// must not be changed.
 type template struct {
 	name   string
 	weight int
@@ -37,6 +38,7 @@ func templatesOf(pool *v1alpha1.ProxyPool) []*template {
 	if len(placements) == 0 {
 		placements = []v1alpha1.PoolPlacement{{Name: defaultPlacement}}
 	}
+
 	out := make([]*template, len(placements))
 	for i, p := range placements {
 		out[i] = newTemplate(pool, p)
@@ -51,23 +53,31 @@ func newTemplate(pool *v1alpha1.ProxyPool, p v1alpha1.PoolPlacement) *template {
 		labels: plain(pool.Spec.Template.Metadata.Labels), annotations: plain(pool.Spec.Template.Metadata.Annotations),
 		// replaceUnhealthyAfter is left out, because the pool applies it within its hourly budget.
 		spec: v1alpha1.ProxySpec{
-			Mode: v1alpha1.ModeManaged, Provider: cmp.Or(p.Provider, from.Provider), Placement: overlay(from.Placement, p.Placement),
-			CloudInit: from.CloudInit, Port: from.Port, Auth: from.Auth, MaxConcurrentLeases: from.MaxConcurrentLeases, HealthCheck: from.HealthCheck,
+			Mode: v1alpha1.ModeManaged, Provider: cmp.Or(p.Provider, from.Provider),
+			Placement: overlay(from.Placement, p.Placement),
+			CloudInit: from.CloudInit, Port: from.Port, Auth: from.Auth,
+			MaxConcurrentLeases: from.MaxConcurrentLeases, HealthCheck: from.HealthCheck,
 			TLS: from.TLS, Tier: from.Tier, Price: from.Price, Attributes: map[string]v1alpha1.AttributeValue{},
 		},
 	}
+
 	maps.Copy(t.spec.Attributes, from.Attributes)
 	maps.Copy(t.spec.Attributes, p.Attributes)
 	if _, stated := t.labels[labelNoBackup]; !stated {
 		t.labels[labelNoBackup] = v1alpha1.LabelValueTrue
 		t.annotations[annotationNoBackup] = pool.Name
 	}
-	t.annotations[v1alpha1.AnnotationPoolKeys] = templateKeys{sorted(t.labels), sorted(t.annotations), sorted(t.spec.Attributes)}.String()
+
+	t.annotations[v1alpha1.AnnotationPoolKeys] = templateKeys{
+		sorted(t.labels), sorted(t.annotations), sorted(t.spec.Attributes),
+	}.String()
 	t.hash = instanceHash(&t.spec, t.annotations[v1alpha1.AnnotationReplace])
 	t.spec.Attributes[v1alpha1.AttributePool] = v1alpha1.AttributeValue(pool.Name)
 	t.labels[v1alpha1.LabelPool], t.labels[v1alpha1.LabelPoolPlacement], t.labels[v1alpha1.LabelPoolTemplateHash] = pool.Name, t.name, t.hash
 	t.checkHash = hashOf(t.spec.HealthCheck)
-	t.fieldsHash = hashOf([]any{t.labels, t.annotations, t.spec.Attributes, t.spec.LeaseCap(), t.spec.Tier, t.spec.Price})
+	t.fieldsHash = hashOf([]any{
+		t.labels, t.annotations, t.spec.Attributes, t.spec.LeaseCap(), t.spec.Tier, t.spec.Price,
+	})
 	return t
 }
 
@@ -81,9 +91,11 @@ func overlay(base, over *v1alpha1.Placement) *v1alpha1.Placement {
 	}
 }
 
-// instanceHash is stored on members. If it changed for an existing spec, an upgrade would replace every pool.
+// instanceHash is stored on members. If it changed for an existing spec, an upgrade would replace
+// every pool.
 func instanceHash(s *v1alpha1.ProxySpec, replace string) string {
-	place, init, auth := ptr.Deref(s.Placement, v1alpha1.Placement{}), ptr.Deref(s.CloudInit, v1alpha1.CloudInit{}), ptr.Deref(s.Auth, v1alpha1.Auth{})
+	place, init, auth := ptr.Deref(s.Placement,
+		v1alpha1.Placement{}), ptr.Deref(s.CloudInit, v1alpha1.CloudInit{}), ptr.Deref(s.Auth, v1alpha1.Auth{})
 	secret := ptr.Deref(init.SecretRef, v1alpha1.SecretKeyRef{})
 	h := sha256.New()
 	for _, field := range []string{
@@ -92,14 +104,15 @@ func instanceHash(s *v1alpha1.ProxySpec, replace string) string {
 	} {
 		fmt.Fprintf(h, "%d:%s", len(field), field)
 	}
+
 	if s.TLS != nil {
 		fmt.Fprintf(h, "tls:%s", s.TLS.SecretRef.Name)
 	}
 	return fmt.Sprintf("%.8x", h.Sum(nil))
 }
 
-// namePrefix is followed by the ordinal. It depends on the UID, so that a pool does not collide with the members of a deleted
-// or orphaning pool of the same name.
+// namePrefix is followed by the ordinal. It depends on the UID, so that a pool does not collide
+// with the members of a deleted or orphaning pool of the same name.
 func namePrefix(pool *v1alpha1.ProxyPool) string {
 	return fmt.Sprintf("%s-%.2x-", pool.Name, sha256.Sum256([]byte(pool.UID)))
 }

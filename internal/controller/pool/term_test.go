@@ -22,7 +22,8 @@ func TestTheEndOfATermCancelsARunningReconcile(t *testing.T) {
 		return nil
 	}
 	if err := w.reconcile(); !errors.Is(err, context.Canceled) || len(w.created) != 1 {
-		t.Errorf("after a term that ended with the first creation, %d members were created, and the error is %v", len(w.created), err)
+		t.Errorf("after a term that ended with the first creation, %d members were created, and the error is %v",
+			len(w.created), err)
 	}
 
 	w.fault = nil

@@ -21,12 +21,14 @@ func (d *decision) update() {
 		if m.placement == nil || d.full() {
 			continue
 		}
+
 		// A member that fails its health check has nothing to lose by trying the new one.
 		newCheck := m.staleCheck && (passed || m.failsProbes())
 		unrecordedCheck := !m.staleCheck && !m.placement.wroteCheck(m.Proxy)
 		if !newCheck && !unrecordedCheck && m.placement.wroteFields(m.Proxy) {
 			continue
 		}
+
 		next := m.placement.withFields(m.Proxy)
 		if newCheck {
 			next.Spec.HealthCheck = m.placement.spec.HealthCheck.DeepCopy()
@@ -59,9 +61,11 @@ func (t *template) wroteCheck(p *v1alpha1.Proxy) bool {
 func (t *template) wroteFields(p *v1alpha1.Proxy) bool {
 	if hash, recorded := p.Annotations[v1alpha1.AnnotationPoolFieldsHash]; recorded {
 		// The pool lists and counts its members by these two labels, so it restores them in any case.
-		return hash == t.fieldsHash && p.Labels[v1alpha1.LabelPool] == t.labels[v1alpha1.LabelPool] && p.Labels[v1alpha1.LabelPoolPlacement] == t.name
+		return hash == t.fieldsHash && p.Labels[v1alpha1.LabelPool] == t.labels[v1alpha1.LabelPool] &&
+			p.Labels[v1alpha1.LabelPoolPlacement] == t.name
 	}
-	return contains(p.Labels, t.labels) && contains(p.Annotations, t.annotations) && contains(p.Spec.Attributes, t.spec.Attributes) &&
+	return contains(p.Labels, t.labels) && contains(p.Annotations, t.annotations) &&
+		contains(p.Spec.Attributes, t.spec.Attributes) &&
 		p.Spec.LeaseCap() == t.spec.LeaseCap() && p.Spec.Tier == t.spec.Tier && ptr.Equal(p.Spec.Price, t.spec.Price)
 }
 
@@ -71,14 +75,17 @@ func sameCheck(a, b *v1alpha1.ProxySpec) bool {
 	return reflect.DeepEqual(a.HealthCheck, b.HealthCheck) || equality.Semantic.DeepEqual(a.Probe(), b.Probe())
 }
 
-// withFields returns a copy of p with the template's labels, annotations, attributes, cap, tier and price.
-// Keys that did not come from the template are kept.
+// withFields returns a copy of p with the template's labels, annotations, attributes, cap, tier and
+// price. Keys that did not come from the template are kept.
 func (t *template) withFields(p *v1alpha1.Proxy) *v1alpha1.Proxy {
 	var old templateKeys
-	_ = json.Unmarshal([]byte(p.Annotations[v1alpha1.AnnotationPoolKeys]), &old) // without a readable list, no key is removed
+	// without a readable list, no key is removed
+	_ = json.Unmarshal([]byte(p.Annotations[v1alpha1.AnnotationPoolKeys]), &old)
 	next, spec := p.DeepCopy(), t.spec.DeepCopy()
-	next.Labels, next.Annotations = merged(next.Labels, old.Labels, t.labels), merged(next.Annotations, old.Annotations, t.annotations)
-	next.Spec.Attributes, next.Spec.MaxConcurrentLeases = merged(next.Spec.Attributes, old.Attributes, spec.Attributes), spec.MaxConcurrentLeases
+	next.Labels, next.Annotations = merged(next.Labels, old.Labels,
+		t.labels), merged(next.Annotations, old.Annotations, t.annotations)
+	next.Spec.Attributes, next.Spec.MaxConcurrentLeases = merged(next.Spec.Attributes,
+		old.Attributes, spec.Attributes), spec.MaxConcurrentLeases
 	next.Spec.Tier = spec.Tier
 	next.Spec.Price = spec.Price
 	next.Annotations[v1alpha1.AnnotationPoolFieldsHash] = t.fieldsHash

@@ -25,19 +25,22 @@ import (
 
 const (
 	workers = 4
-	// A reconcile is delayed to collect further events, and longer for a larger pool. Each member causes events and each reconcile
-	// reads all members, so with a fixed delay the work would grow with the square of the pool's size.
+	// A reconcile is delayed to collect further events, and longer for a larger pool. Each member
+	// causes events and each reconcile reads all members, so with a fixed delay the work would grow
+	// with the square of the pool's size.
 	gather, gatherPerMember, maxGather = 50 * time.Millisecond, 4 * time.Millisecond, 2 * time.Second
 )
 
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// Waker lets other parts of the operator ask for the reconcile of a pool. The zero value is ready to use.
+// Waker lets other parts of the operator ask for the reconcile of a pool. The zero value is ready
+// to use.
 type Waker struct {
 	wake atomic.Pointer[func(types.NamespacedName)]
 }
 
-// Wake asks for a reconcile of the pool under key. It does not block, and does nothing before the controller has started.
+// Wake asks for a reconcile of the pool under key. It does not block, and does nothing before the
+// controller has started.
 func (w *Waker) Wake(key types.NamespacedName) {
 	if wake := w.wake.Load(); wake != nil {
 		(*wake)(key)
@@ -50,7 +53,8 @@ func (r *Reconciler) enqueuer(q queue) func(types.NamespacedName) {
 		r.mu.Lock()
 		members := r.memory[key].members
 		r.mu.Unlock()
-		q.AddAfter(reconcile.Request{NamespacedName: key}, min(gather+time.Duration(members)*gatherPerMember, maxGather))
+		q.AddAfter(reconcile.Request{NamespacedName: key},
+			min(gather+time.Duration(members)*gatherPerMember, maxGather))
 	}
 }
 
@@ -64,10 +68,13 @@ type Watch struct {
 	Informers optional.Informers
 }
 
-// SetupWithManager registers the controller. ProxyPools have a cache of their own, so that the operator also starts in a cluster that
-// lacks their CRD or the permissions for them.
+// SetupWithManager registers the controller. ProxyPools have a cache of their own, so that the
+// operator also starts in a cluster that lacks their CRD or the permissions for them.
 func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w Watch) error {
-	for index, nameOf := range map[string]func(*v1alpha1.Proxy) string{indexPool: controllingPool, indexFormerPool: formerPool} {
+	for index, nameOf := range map[string]func(*v1alpha1.Proxy) string{
+		indexPool:       controllingPool,
+		indexFormerPool: formerPool,
+	} {
 		err := mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Proxy{}, index, func(o client.Object) []string {
 			if p, ok := o.(*v1alpha1.Proxy); ok && nameOf(p) != "" {
 				return []string{nameOf(p)}
@@ -78,6 +85,7 @@ func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w W
 			return err
 		}
 	}
+
 	wake := func(objects ...client.Object) {
 		for _, o := range objects {
 			if key, ok := poolOf(o); ok {
@@ -99,7 +107,8 @@ func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w W
 		}).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: workers,
-			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, 30*time.Second),
+			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond,
+				30*time.Second),
 		}).
 		Complete(r)
 }
@@ -134,8 +143,10 @@ func (r *Reconciler) keepWatching(ctx context.Context, mgr ctrl.Manager, w Watch
 	case <-ctx.Done():
 		return
 	}
+
 	kind := optional.Kind{
-		Object: &v1alpha1.ProxyPool{}, List: &v1alpha1.ProxyPoolList{}, Namespace: w.Namespace, Log: mgr.GetLogger().WithName("pool"), Clock: r.Clock,
+		Object: &v1alpha1.ProxyPool{}, List: &v1alpha1.ProxyPoolList{},
+		Namespace: w.Namespace, Log: mgr.GetLogger().WithName("pool"), Clock: r.Clock,
 		Warning:   "WARNING: ProxyPools are ignored until their CRD is installed and the operator may list and watch them",
 		Informers: w.Informers,
 	}
@@ -153,14 +164,20 @@ func wakeAll(ctx context.Context, proxies client.Reader, pools cache.Informer, w
 			w.Wake(key)
 		}
 	}
-	if _, err := pools.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: wake, UpdateFunc: func(_, o any) { wake(o) }, DeleteFunc: wake}); err != nil {
+	if _, err := pools.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+		AddFunc:    wake,
+		UpdateFunc: func(_, o any) { wake(o) },
+		DeleteFunc: wake,
+	}); err != nil {
 		return fmt.Errorf("watching ProxyPools: %w", err)
 	}
+
 	// A pool that has gone while nobody was watching may have left members.
 	var list v1alpha1.ProxyList
 	if err := proxies.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
+
 	for i := range list.Items {
 		wake(&list.Items[i])
 	}

@@ -45,8 +45,8 @@ type objects struct {
 	proxies map[string]*v1alpha1.Proxy
 }
 
-// world runs the real Reconciler and ledger in simulated time. It stands in for the API server, and with cloud for the Proxy controller.
-// It checks the pool's bounds at every write.
+// world runs the real Reconciler and ledger in simulated time. It stands in for the API server, and
+// with cloud for the Proxy controller. It checks the pool's bounds at every write.
 type world struct {
 	t     tb
 	clock *clocktesting.FakeClock
@@ -60,14 +60,16 @@ type world struct {
 
 	// cachedPool and cachedProxies are what a stale cache shows, or nil.
 	cachedPool, cachedProxies *objects
-	// fault is asked before each write. It can perform the write itself, and its error replaces the write.
+	// fault is asked before each write. It can perform the write itself, and its error replaces the
+	// write.
 	fault func(verb string, write func() error) error
 
 	// admit changes each member that the operator creates or updates, as mutating admission does.
 	admit func(*v1alpha1.Proxy)
 
 	writes, liveReads int
-	// created has the time of each creation, and lowestReady the lowest number of Ready members since it was last reset.
+	// created has the time of each creation, and lowestReady the lowest number of Ready members
+	// since it was last reset.
 	created     []time.Time
 	lowestReady int
 	events      []string
@@ -75,9 +77,14 @@ type world struct {
 }
 
 func newWorld(t tb, spec string) *world {
-	w := &world{t: t, clock: clocktesting.NewFakeClock(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)), store: fleet.NewStore(), deleted: map[string]int{}}
+	w := &world{
+		t: t, clock: clocktesting.NewFakeClock(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)),
+		store: fleet.NewStore(), deleted: map[string]int{},
+	}
 	w.proxies, w.cloud = map[string]*v1alpha1.Proxy{}, newCloud()
-	w.pool = &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: poolKey.Namespace, Name: poolKey.Name, UID: "pool-uid"}}
+	w.pool = &v1alpha1.ProxyPool{
+		ObjectMeta: metav1.ObjectMeta{Namespace: poolKey.Namespace, Name: poolKey.Name, UID: "pool-uid"},
+	}
 	w.pool.Spec.Template.Spec.Provider = "cloud"
 	w.admit = func(*v1alpha1.Proxy) {}
 	w.edit(spec)
@@ -91,11 +98,18 @@ func (w *world) restart() {
 	for _, p := range w.proxies {
 		w.publish(p)
 	}
+
 	var err error
-	if w.ledger, err = lease.New(lease.Options{Fleet: w.store, Clock: w.clock, CooldownWindow: settings.CooldownWindow}); err != nil {
+	if w.ledger, err = lease.New(lease.Options{
+		Fleet: w.store, Clock: w.clock, CooldownWindow: settings.CooldownWindow,
+	}); err != nil {
 		w.t.Fatalf("%v", err)
 	}
-	w.r = &Reconciler{Settings: settings, Ledger: w.ledger, Events: w, Metrics: w, Clock: w.clock, Leading: func() bool { return true }, cluster: (*api)(w)}
+
+	w.r = &Reconciler{
+		Settings: settings, Ledger: w.ledger, Events: w, Metrics: w, Clock: w.clock,
+		Leading: func() bool { return true }, cluster: (*api)(w),
+	}
 	w.r.Installation = w.installation
 }
 
@@ -113,7 +127,8 @@ func (w *world) changePool(change func(*v1alpha1.ProxyPool)) {
 	next := w.pool.DeepCopy()
 	change(next)
 	w.version++
-	if next.ResourceVersion, w.pool = strconv.Itoa(w.version), next; next.DeletionTimestamp != nil && len(next.Finalizers) == 0 {
+	if next.ResourceVersion, w.pool = strconv.Itoa(w.version), next; next.DeletionTimestamp != nil &&
+		len(next.Finalizers) == 0 {
 		w.pool = nil
 	}
 }
@@ -172,13 +187,15 @@ func (w *world) run(d time.Duration) {
 	}
 }
 
-// settle runs until the pool is Ready and up to date with nothing left to delete, and starts new records.
+// settle runs until the pool is Ready and up to date with nothing left to delete, and starts new
+// records.
 func (w *world) settle() {
 	w.t.Helper()
 	for end := w.clock.Now().Add(6 * time.Hour); ; {
 		w.step(resync)
 		st := w.pool.Status
-		if len(w.proxies) == int(st.DesiredReplicas) && meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionReady) &&
+		if len(w.proxies) == int(st.DesiredReplicas) &&
+			meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionReady) &&
 			meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionUpToDate) {
 			return
 		}
@@ -221,7 +238,8 @@ func (w *world) names(match func(*v1alpha1.Proxy) bool) []string {
 }
 
 func (w *world) report(name string, result lease.Result) {
-	if err := w.ledger.ReportProxy(context.Background(), fleet.FromObject(w.proxies[name], nil).LeaseKey(), lease.Report{Result: result, Target: "shop.example"}); err != nil {
+	if err := w.ledger.ReportProxy(context.Background(), fleet.FromObject(w.proxies[name], nil).LeaseKey(),
+		lease.Report{Result: result, Target: "shop.example"}); err != nil {
 		w.t.Fatalf("%v", err)
 	}
 }
@@ -251,12 +269,16 @@ func (w *world) PoolGone(types.NamespacedName)                                  
 
 // bounds returns the most members and the fewest Ready members that the spec allows.
 func (w *world) bounds() (most, fewestReady int) {
-	desired, strategy := int(ptr.Deref(w.pool.Spec.Replicas, w.pool.Status.DesiredReplicas)), ptr.Deref(w.pool.Spec.Strategy, v1alpha1.Strategy{})
-	surge, _ := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(strategy.MaxSurge, intstr.FromString("25%")), desired, true)
-	down, _ := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(strategy.MaxUnavailable, intstr.FromInt32(0)), desired, false)
+	desired, strategy := int(ptr.Deref(w.pool.Spec.Replicas,
+		w.pool.Status.DesiredReplicas)), ptr.Deref(w.pool.Spec.Strategy, v1alpha1.Strategy{})
+	surge, _ := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(strategy.MaxSurge,
+		intstr.FromString("25%")), desired, true)
+	down, _ := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(strategy.MaxUnavailable,
+		intstr.FromInt32(0)), desired, false)
 	if a := w.pool.Spec.Autoscaling; a != nil && (desired < int(a.MinReplicas) || desired > int(a.MaxReplicas)) {
 		w.t.Fatalf("%d members are desired under %+v", desired, a)
 	}
+
 	if strategy.MaxSurge == nil {
 		surge += w.awaited()
 	}
@@ -291,6 +313,7 @@ func (a *api) members(_ context.Context, _ types.NamespacedName, live bool) (mem
 	} else if a.cachedProxies != nil {
 		proxies = a.cachedProxies.proxies
 	}
+
 	for _, p := range proxies {
 		if p.PoolRef() != nil {
 			members = append(members, p)
@@ -329,7 +352,9 @@ func (a *api) changePool(pool *v1alpha1.ProxyPool, change func(*v1alpha1.ProxyPo
 	})
 }
 
-func (a *api) setStatus(_ context.Context, pool *v1alpha1.ProxyPool, status v1alpha1.ProxyPoolStatus) (*v1alpha1.ProxyPool, error) {
+func (a *api) setStatus(
+	_ context.Context, pool *v1alpha1.ProxyPool, status v1alpha1.ProxyPoolStatus,
+) (*v1alpha1.ProxyPool, error) {
 	err := a.changePool(pool, func(p *v1alpha1.ProxyPool) { p.Status = *status.DeepCopy() })
 	return a.objects.pool, err
 }
@@ -346,13 +371,16 @@ func (a *api) create(ctx context.Context, p *v1alpha1.Proxy) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	w := (*world)(a)
 	most, _ := w.bounds()
 	return a.write("create", func() error {
 		if w.proxies[p.Name] != nil {
 			return apierrors.NewAlreadyExists(schema.GroupResource{}, p.Name)
 		}
-		p.UID, p.CreationTimestamp = types.UID(fmt.Sprint("uid-", w.version)), metav1.NewTime(w.clock.Now()).Rfc3339Copy()
+
+		p.UID, p.CreationTimestamp = types.UID(fmt.Sprint("uid-",
+			w.version)), metav1.NewTime(w.clock.Now()).Rfc3339Copy()
 		w.admit(p)
 		w.put(p.DeepCopy())
 		w.created = append(w.created, w.clock.Now())
@@ -391,10 +419,12 @@ func (a *api) delete(_ context.Context, p *v1alpha1.Proxy) error {
 		if now.PoolRef() == nil {
 			w.t.Fatalf("deleting %s, which is no member", p.Name)
 		}
+
 		w.deleteProxy(p.Name)
 		if w.pool != nil && w.pool.DeletionTimestamp == nil && w.pool.UID == now.PoolRef().UID && isReady(now) {
 			if _, fewest := w.bounds(); w.count(isReady) < fewest {
-				w.t.Fatalf("deleting %s leaves %d Ready members, and at least %d are required", p.Name, w.count(isReady), fewest)
+				w.t.Fatalf("deleting %s leaves %d Ready members, and at least %d are required",
+					p.Name, w.count(isReady), fewest)
 			}
 		}
 		return nil

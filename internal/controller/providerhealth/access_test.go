@@ -33,6 +33,7 @@ func TestAMissingListPermissionIsLoggedOnceAndChecksContinue(t *testing.T) {
 		c := newClient(x.t, cfg)
 		o.Live, o.Client = c, c
 	})
+
 	b := newBackend(up("a"))
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
@@ -46,6 +47,7 @@ func TestAMissingListPermissionIsLoggedOnceAndChecksContinue(t *testing.T) {
 	if n := x.logs.count("a: Unauthorized: no"); n != 1 {
 		t.Errorf("the log tells of the transition %d times:\n%s", n, x.logs)
 	}
+
 	if got := x.series.all(); len(got) != 1 || got[x.name("cloud")+"/a"] || x.get("cloud") != nil {
 		t.Errorf("series: %v", got)
 	}
@@ -78,6 +80,7 @@ func TestEachCheckHasASpan(t *testing.T) {
 	tp := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(rec))
 	ctx, root := tp.Tracer("test").Start(t.Context(), "root")
 	defer root.End()
+
 	x := newRig(t)
 	b := &backend{}
 	b.does(func(ctx context.Context) []provider.TargetStatus {
@@ -85,12 +88,14 @@ func TestEachCheckHasASpan(t *testing.T) {
 		span.End()
 		return []provider.TargetStatus{up("a"), down("b", "Timeout", "secret-text")}
 	})
+
 	x.entry("cloud", "1", b)
 	x.start(ctx)
 	x.shows("cloud", "False Timeout 1/2")
 	x.round()
 	x.settled()
 	x.stop()
+
 	checks, whole := map[string]sdktrace.ReadOnlySpan{}, 0
 	for _, s := range rec.Ended() {
 		if s.Name() == "providerhealth.check" {
@@ -99,19 +104,24 @@ func TestEachCheckHasASpan(t *testing.T) {
 				attribute.String("provider.name", x.name("cloud")), attribute.String("provider.type", "fake"),
 				attribute.Int("provider.targets", 2), attribute.Int("provider.targets.ready", 1),
 			}
+
 			if len(s.Attributes()) == 2 {
 				continue // the shutdown interrupted this check, so its span has no results
 			}
+
 			whole++
 			got := attribute.NewSet(s.Attributes()...)
-			if expect := attribute.NewSet(want...); !got.Equals(&expect) || strings.Contains(s.Status().Description, "secret") {
+			if expect := attribute.NewSet(want...); !got.Equals(&expect) ||
+				strings.Contains(s.Status().Description, "secret") {
 				t.Errorf("span %v, %+v", s.Attributes(), s.Status())
 			}
 		}
 	}
+
 	if whole < 2 {
 		t.Errorf("%d spans in two rounds", whole)
 	}
+
 	children := 0
 	for _, s := range rec.Ended() {
 		if s.Name() != "fake.list" {
@@ -122,6 +132,7 @@ func TestEachCheckHasASpan(t *testing.T) {
 			t.Error("a call of the provider is not inside of its check's span")
 		}
 	}
+
 	if children != len(checks) {
 		t.Errorf("%d calls in %d checks", children, len(checks))
 	}
@@ -133,7 +144,9 @@ func kubeconfig(t *testing.T) string {
 	c := clientcmdapi.NewConfig()
 	config := controlplane.Config(t)
 	c.Clusters["c"] = &clientcmdapi.Cluster{Server: config.Host, CertificateAuthorityData: config.CAData}
-	c.AuthInfos["u"] = &clientcmdapi.AuthInfo{ClientCertificateData: config.CertData, ClientKeyData: config.KeyData, Token: config.BearerToken}
+	c.AuthInfos["u"] = &clientcmdapi.AuthInfo{
+		ClientCertificateData: config.CertData, ClientKeyData: config.KeyData, Token: config.BearerToken,
+	}
 	c.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
 	c.CurrentContext = "x"
 	path := filepath.Join(t.TempDir(), "kubeconfig")
@@ -147,19 +160,24 @@ func TestKubectlShowsTheColumnsAndWaitsForReady(t *testing.T) {
 	if err != nil {
 		t.Skip("there is no kubectl")
 	}
+
 	path := kubeconfig(t)
 	kubectl := func(args ...string) (string, error) {
-		out, err := exec.CommandContext(t.Context(), bin, append([]string{"--kubeconfig", path}, args...)...).CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), bin,
+			append([]string{"--kubeconfig", path}, args...)...).CombinedOutput()
 		return string(out), err
 	}
+
 	x := newRig(t)
 	b := newBackend(up("a"), down("b", provider.CheckUnauthorized, "the key was refused"))
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
 	x.shows("cloud", "False Unauthorized 1/2")
-	if out, err := kubectl("wait", "--for=condition=Ready", "--timeout=100ms", "providerhealth/"+x.name("cloud")); err == nil {
+	if out, err := kubectl("wait", "--for=condition=Ready", "--timeout=100ms",
+		"providerhealth/"+x.name("cloud")); err == nil {
 		t.Errorf("it is Ready: %s", out)
 	}
+
 	waited := make(chan error, 1)
 	go func() {
 		out, err := kubectl("wait", "--for=condition=Ready", "--timeout=30s", "eph/"+x.name("cloud"))
@@ -168,6 +186,7 @@ func TestKubectlShowsTheColumnsAndWaitsForReady(t *testing.T) {
 		}
 		waited <- err
 	}()
+
 	out, err := kubectl("get", "eph", x.name("cloud"), "-o", "wide")
 	must(t, err)
 	for _, want := range []string{
@@ -178,10 +197,12 @@ func TestKubectlShowsTheColumnsAndWaitsForReady(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
+
 	out, err = kubectl("get", "egress", "--no-headers")
 	if err != nil || !strings.Contains(out, "providerhealth.crawl.example.com/"+x.name("cloud")) {
 		t.Errorf("kubectl get egress: %v\n%s", err, out)
 	}
+
 	b.answers(up("a"), up("b"))
 	x.round()
 	select {
@@ -200,11 +221,14 @@ func TestTheConditionArrivesOnAWatch(t *testing.T) {
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
 	x.shows("cloud", "False Timeout 0/1")
+
 	c, err := client.NewWithWatch(controlplane.Config(t), client.Options{Scheme: x.client.Scheme()})
 	must(t, err)
-	w, err := c.Watch(t.Context(), &v1alpha1.ProviderHealthList{}, controlplane.FromCache(), client.MatchingFields{"metadata.name": x.name("cloud")})
+	w, err := c.Watch(t.Context(), &v1alpha1.ProviderHealthList{}, controlplane.FromCache(),
+		client.MatchingFields{"metadata.name": x.name("cloud")})
 	must(t, err)
 	defer w.Stop()
+
 	b.answers(up("a"))
 	x.round()
 	end := time.After(within)

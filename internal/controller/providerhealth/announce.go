@@ -31,8 +31,9 @@ const (
 	normal  = corev1.EventTypeNormal
 	warning = corev1.EventTypeWarning
 
-	// maxSingles limits the Events about individual backends in one round, across all providers. maxSinglesOf limits them for one
-	// provider, separately for failures and recoveries. Beyond either limit, the provider gets one summary Event instead.
+	// maxSingles limits the Events about individual backends in one round, across all providers.
+	// maxSinglesOf limits them for one provider, separately for failures and recoveries. Beyond
+	// either limit, the provider gets one summary Event instead.
 	maxSingles, maxSinglesOf = 20, 5
 	// maxNote is one byte less than the API server's size limit for an Event's note.
 	maxNote = 1023
@@ -50,23 +51,28 @@ func tell(targets []v1alpha1.ProviderTarget, conditions []metav1.Condition) *tol
 	for _, target := range targets {
 		t.targets[target.Target] = target.Reason
 	}
+
 	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionReady); c != nil {
 		t.ready = *c
 	}
-	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigurationAccepted); c != nil && c.Status != metav1.ConditionTrue {
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigurationAccepted); c != nil &&
+		c.Status != metav1.ConditionTrue {
 		t.problem = c.Reason + ": " + c.Message
 	}
 	return t
 }
 
-// announce logs what has changed since the provider's state was last reported. If about is not nil, it also publishes Events on that
-// object.
-func (m *Monitor) announce(ctx context.Context, e *entry, status v1alpha1.ProviderHealthStatus, about *v1alpha1.ProviderHealth) {
+// announce logs what has changed since the provider's state was last reported. If about is not nil,
+// it also publishes Events on that object.
+func (m *Monitor) announce(
+	ctx context.Context, e *entry, status v1alpha1.ProviderHealthStatus, about *v1alpha1.ProviderHealth,
+) {
 	before, now := e.told, tell(e.targets, status.Conditions)
 	e.told = now
 	if before == nil {
 		before = &told{}
 	}
+
 	say := func(kind, reason, note string) {
 		ctrl.LoggerFrom(ctx).Info(note, "provider", e.handle.Name, "reason", reason)
 		if about != nil {
@@ -74,6 +80,7 @@ func (m *Monitor) announce(ctx context.Context, e *entry, status v1alpha1.Provid
 		}
 	}
 	m.announceTargets(e, before, now, say)
+
 	switch now.problem {
 	case before.problem:
 	case "":
@@ -83,7 +90,8 @@ func (m *Monitor) announce(ctx context.Context, e *entry, status v1alpha1.Provid
 	}
 }
 
-// announceTargets reports the backends whose state has changed: individually if there are few, and otherwise in one summary.
+// announceTargets reports the backends whose state has changed: individually if there are few, and
+// otherwise in one summary.
 func (m *Monitor) announceTargets(e *entry, before, now *told, say func(kind, reason, note string)) {
 	var down, up []v1alpha1.ProviderTarget
 	for _, t := range e.targets {
@@ -96,6 +104,7 @@ func (m *Monitor) announceTargets(e *entry, before, now *told, say func(kind, re
 			up = append(up, t)
 		}
 	}
+
 	switch {
 	case len(down) == 0:
 	case m.single(len(down)):
@@ -105,6 +114,7 @@ func (m *Monitor) announceTargets(e *entry, before, now *told, say func(kind, re
 	default:
 		say(warning, EventTargetsNotReady, troubles(down, len(e.targets)))
 	}
+
 	switch {
 	case now.ready.Status == metav1.ConditionTrue && before.ready.Status != metav1.ConditionTrue:
 		say(normal, EventReady, now.ready.Message)
@@ -118,14 +128,17 @@ func (m *Monitor) announceTargets(e *entry, before, now *told, say func(kind, re
 		for _, t := range up {
 			names = append(names, t.Target)
 		}
-		say(normal, EventTargetsReady, fmt.Sprintf("%d of %d backends are ready again: %s", len(up), len(e.targets), named(names)))
+		say(normal, EventTargetsReady,
+			fmt.Sprintf("%d of %d backends are ready again: %s", len(up), len(e.targets), named(names)))
 	}
+
 	if len(e.targets) == 0 && now.ready.Status == metav1.ConditionFalse && now.ready.Reason != before.ready.Reason {
 		say(warning, EventNotReady, now.ready.Reason+": "+now.ready.Message)
 	}
 }
 
-// single reports whether n backends may each get their own Event. If so, it deducts n from the round's allowance.
+// single reports whether n backends may each get their own Event. If so, it deducts n from the
+// round's allowance.
 func (m *Monitor) single(n int) bool {
 	if n > maxSinglesOf || n > m.singles {
 		return false
@@ -134,18 +147,22 @@ func (m *Monitor) single(n int) bool {
 	return true
 }
 
-// reasonWord matches a condition reason, such as the "InUse" that may begin the text of a configuration problem.
+// reasonWord matches a condition reason, such as the "InUse" that may begin the text of a
+// configuration problem.
 var reasonWord = regexp.MustCompile(`^[A-Z][A-Za-z]{0,63}$`)
 
 // event publishes an Event on the given ProviderHealth.
 func (m *Monitor) event(about metav1.Object, kind, reason, note string) {
-	// Omit the resourceVersion from the reference. With it, the recorder treats every Event as new and never aggregates.
+	// Omit the resourceVersion from the reference. With it, the recorder treats every Event as new
+	// and never aggregates.
 	ref := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: about.GetName(), UID: about.GetUID()}}
 	ref.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProviderHealth"))
-	// The recorder merges Events that differ only in their note, and keeps the first note. Put the cause of a rejected configuration
-	// into the action, so that a different cause produces a separate Event.
+
+	// The recorder merges Events that differ only in their note, and keeps the first note. Put the cause
+	// of a rejected configuration into the action, so that a different cause produces a separate Event.
 	action := "Check"
-	if word, _, ok := strings.Cut(note, ":"); ok && reason == EventConfigurationRefused && reasonWord.MatchString(word) {
+	if word, _, ok := strings.Cut(note, ":"); ok &&
+		reason == EventConfigurationRefused && reasonWord.MatchString(word) {
 		action = "Refuse" + word
 	}
 	m.o.Events.Eventf(ref, nil, kind, reason, action, "%s", cut(note, maxNote))

@@ -64,7 +64,9 @@ func (b *backend) counts() (running, peak int) {
 }
 
 func up(target string) provider.TargetStatus {
-	return provider.TargetStatus{Target: target, Ready: true, Reason: provider.CheckReachable, Latency: 12 * time.Millisecond}
+	return provider.TargetStatus{
+		Target: target, Ready: true, Reason: provider.CheckReachable, Latency: 12 * time.Millisecond,
+	}
 }
 
 func down(target, reason, message string) provider.TargetStatus {
@@ -87,7 +89,8 @@ type writer struct {
 	calls  []string
 }
 
-// tap registers f to be called before each write. If f returns an error, the write fails with that error.
+// tap registers f to be called before each write. If f returns an error, the write fails with that
+// error.
 func (w *writer) tap(f func(verb string, obj client.Object) error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

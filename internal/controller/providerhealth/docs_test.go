@@ -17,7 +17,8 @@ const (
 	page = root + "/docs/providers/health.md"
 )
 
-// constants returns the string constants that wanted accepts, by name, from the files that match pattern.
+// constants returns the string constants that wanted accepts, by name, from the files that match
+// pattern.
 func constants(t *testing.T, pattern string, wanted func(name, typ string) bool) map[string]string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, pattern))
@@ -27,6 +28,7 @@ func constants(t *testing.T, pattern string, wanted func(name, typ string) bool)
 		if strings.HasSuffix(path, "_test.go") {
 			continue
 		}
+
 		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		must(t, err)
 		for _, d := range f.Decls {
@@ -34,6 +36,7 @@ func constants(t *testing.T, pattern string, wanted func(name, typ string) bool)
 			if !ok || g.Tok != token.CONST {
 				continue
 			}
+
 			for _, s := range g.Specs {
 				v := s.(*ast.ValueSpec)
 				typ, _ := v.Type.(*ast.Ident)
@@ -60,7 +63,8 @@ func typename(t *ast.Ident) string {
 	return t.Name
 }
 
-// Every condition and Event reason must be documented, because users who see a reason will look up how to fix it.
+// Every condition and Event reason must be documented, because users who see a reason will look up
+// how to fix it.
 func TestEveryReasonIsOnThePage(t *testing.T) {
 	t.Parallel()
 	data, err := os.ReadFile(page)
@@ -69,6 +73,7 @@ func TestEveryReasonIsOnThePage(t *testing.T) {
 	prefix := func(p string) func(string, string) bool {
 		return func(name, _ string) bool { return strings.HasPrefix(name, p) }
 	}
+
 	for _, source := range []struct {
 		pattern string
 		wanted  func(name, typ string) bool
@@ -86,8 +91,10 @@ func TestEveryReasonIsOnThePage(t *testing.T) {
 	} {
 		found := constants(t, source.pattern, source.wanted)
 		if len(found) < source.least {
-			t.Errorf("%s has %d reasons, want at least %d: the test has to follow the code", source.pattern, len(found), source.least)
+			t.Errorf("%s has %d reasons, want at least %d: the test has to follow the code",
+				source.pattern, len(found), source.least)
 		}
+
 		for name, reason := range found {
 			if !strings.Contains(text, "`"+reason+"`") {
 				t.Errorf("%s (%s in %s) is not on %s", reason, name, source.pattern, page)
@@ -96,16 +103,21 @@ func TestEveryReasonIsOnThePage(t *testing.T) {
 	}
 }
 
-// Every provider type must appear in the health documentation, because a new type brings its own failure reasons.
+// Every provider type must appear in the health documentation, because a new type brings its own
+// failure reasons.
 func TestEveryProviderTypeIsOnThePage(t *testing.T) {
 	t.Parallel()
 	data, err := os.ReadFile(page)
 	must(t, err)
 	must(t, filepath.WalkDir(root+"/internal/providers", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "providertest") {
+		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") ||
+			strings.HasSuffix(path, "_test.go") || strings.Contains(path, "providertest") {
 			return err
 		}
-		for _, typ := range constants(t, strings.TrimPrefix(path, root+"/"), func(name, _ string) bool { return name == "Type" }) {
+
+		for _, typ := range constants(t, strings.TrimPrefix(path, root+"/"), func(name, _ string) bool {
+			return name == "Type"
+		}) {
 			if !strings.Contains(string(data), "`"+typ+"`") {
 				t.Errorf("%s is not on the page", typ)
 			}

@@ -24,9 +24,11 @@ type entry struct {
 	checked time.Time
 	// targets holds the status of all of the provider's backends, sorted by name.
 	targets []v1alpha1.ProviderTarget
-	// stored is the ProviderHealth as it was last read or written. It is nil if this installation has no such object.
+	// stored is the ProviderHealth as it was last read or written. It is nil if this installation
+	// has no such object.
 	stored *v1alpha1.ProviderHealth
-	// foreign is true if the ProviderHealth with the provider's name does not belong to this installation.
+	// foreign is true if the ProviderHealth with the provider's name does not belong to this
+	// installation.
 	foreign bool
 	// told is the state that Events and the log last reported. It is nil until that state is known.
 	told *told
@@ -41,7 +43,8 @@ func (e *entry) failed(reason, text string, took time.Duration) []provider.Targe
 	return out
 }
 
-// take replaces the entry's state with the result of a check. A backend whose readiness is unchanged keeps its LastTransitionTime.
+// take replaces the entry's state with the result of a check. A backend whose readiness is
+// unchanged keeps its LastTransitionTime.
 func (e *entry) take(a answer, statuses []provider.TargetStatus, now time.Time) {
 	before := make(map[string]v1alpha1.ProviderTarget, len(e.targets))
 	for _, t := range e.targets {
@@ -50,9 +53,11 @@ func (e *entry) take(a answer, statuses []provider.TargetStatus, now time.Time) 
 	e.handle, e.checked = a.handle, now
 	e.ended = answer{begun: a.begun, late: a.late, panicked: a.panicked, unsupported: a.unsupported}
 	e.targets = make([]v1alpha1.ProviderTarget, 0, len(statuses))
+
 	for _, s := range statuses {
 		t := v1alpha1.ProviderTarget{
-			Target: s.Target, Ready: s.Ready, Reason: s.Reason, Message: s.Message, LatencyMillis: s.Latency.Milliseconds(),
+			Target: s.Target, Ready: s.Ready, Reason: s.Reason, Message: s.Message,
+			LatencyMillis:      s.Latency.Milliseconds(),
 			LastTransitionTime: metav1.NewTime(now),
 		}
 		if len(s.Details) > 0 {
@@ -61,6 +66,7 @@ func (e *entry) take(a answer, statuses []provider.TargetStatus, now time.Time) 
 				t.Details[k] = v1alpha1.ProviderDetail(v)
 			}
 		}
+
 		if was, ok := before[t.Target]; ok && was.Ready == t.Ready {
 			t.LastTransitionTime = was.LastTransitionTime
 		}
@@ -68,8 +74,8 @@ func (e *entry) take(a answer, statuses []provider.TargetStatus, now time.Time) 
 	}
 }
 
-// remember initializes the entry from the ProviderHealth that an earlier operator process wrote, so that a restart keeps transition
-// times and does not repeat Events.
+// remember initializes the entry from the ProviderHealth that an earlier operator process wrote, so
+// that a restart keeps transition times and does not repeat Events.
 func (e *entry) remember() {
 	if e.checked.IsZero() {
 		e.targets = e.stored.Status.Targets

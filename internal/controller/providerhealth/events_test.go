@@ -44,12 +44,14 @@ func TestTransitionsAreEvents(t *testing.T) {
 		}
 		return out
 	}
+
 	silent := func(name string) provider.TargetStatus { return down(name, provider.CheckTimeout, "no answer") }
 	denied := func(name string) provider.TargetStatus { return down(name, provider.CheckForbidden, "") }
 	b := newBackend(many(up, 50)...)
 	x.entry("kvm", "1", b)
 	x.start(t.Context())
 	x.shows("kvm", "True TargetsReady 50/50")
+
 	for _, step := range []struct {
 		reason   string
 		statuses []provider.TargetStatus
@@ -58,7 +60,8 @@ func TestTransitionsAreEvents(t *testing.T) {
 		{"at first", many(up, 50), []string{"Normal Ready all 50 backends are ready"}},
 		{"nothing", many(up, 50), nil},
 		{"two fail", many(silent, 2), []string{
-			"Warning TargetNotReady host-000: Timeout: no answer", "Warning TargetNotReady host-001: Timeout: no answer",
+			"Warning TargetNotReady host-000: Timeout: no answer",
+			"Warning TargetNotReady host-001: Timeout: no answer",
 		}},
 		{"they still do", many(silent, 2), nil},
 		{"for another reason", many(denied, 2), []string{
@@ -80,9 +83,11 @@ func TestTransitionsAreEvents(t *testing.T) {
 			t.Errorf("%s: events %q, want %q", step.reason, got, step.want)
 		}
 	}
+
 	ref, err := reference.GetReference(runtime.NewScheme(), x.events.about[0])
 	must(t, err)
-	if ref.Kind != "ProviderHealth" || ref.Name != x.name("kvm") || ref.UID != x.get("kvm").UID || ref.ResourceVersion != "" {
+	if ref.Kind != "ProviderHealth" || ref.Name != x.name("kvm") ||
+		ref.UID != x.get("kvm").UID || ref.ResourceVersion != "" {
 		t.Errorf("the Event is about %+v", ref)
 	}
 	if n := x.logs.count("host-001 is ready again"); n != 1 {
@@ -100,15 +105,19 @@ func TestEventsOfARoundAreBounded(t *testing.T) {
 		backends = append(backends, b)
 		x.entry(fmt.Sprintf("e%02d", i), "1", b)
 	}
+
 	x.start(t.Context())
 	for i := range 20 {
 		x.shows(fmt.Sprintf("e%02d", i), "True TargetsReady 4/4")
 	}
 	x.settled()
 	x.events.take()
+
 	for _, b := range backends {
-		b.answers(down("a", "Timeout", ""), down("b", "Timeout", ""), down("c", "Timeout", ""), down("d", "Timeout", ""))
+		b.answers(down("a", "Timeout", ""), down("b", "Timeout", ""),
+			down("c", "Timeout", ""), down("d", "Timeout", ""))
 	}
+
 	x.round()
 	got := x.events.take()
 	singles := 0
@@ -117,6 +126,7 @@ func TestEventsOfARoundAreBounded(t *testing.T) {
 			singles++
 		}
 	}
+
 	if singles != 20 || len(got) != 20+15 {
 		t.Errorf("%d events, %d of them about single targets: %q", len(got), singles, got)
 	}

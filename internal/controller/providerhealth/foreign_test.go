@@ -25,7 +25,9 @@ func TestObjectsOfOthersAreLeftAlone(t *testing.T) {
 			t.Parallel()
 			x := newRig(t)
 			theirs := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.name("cloud"), Labels: labels}}
-			unrelated := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.name("unrelated"), Labels: labels}}
+			unrelated := &v1alpha1.ProviderHealth{
+				ObjectMeta: metav1.ObjectMeta{Name: x.name("unrelated"), Labels: labels},
+			}
 			must(t, x.client.Create(t.Context(), theirs))
 			must(t, x.client.Create(t.Context(), unrelated))
 			b := newBackend(up("a"))
@@ -42,7 +44,8 @@ func TestObjectsOfOthersAreLeftAlone(t *testing.T) {
 				t.Errorf("it was touched: %+v", got)
 			}
 			lines := x.events.take()
-			if len(lines) != 1 || !strings.HasPrefix(lines[0], "Warning NameConflict ") || !strings.Contains(lines[0], x.id) {
+			if len(lines) != 1 || !strings.HasPrefix(lines[0], "Warning NameConflict ") ||
+				!strings.Contains(lines[0], x.id) {
 				t.Errorf("events: %q", lines)
 			}
 			if n := x.logs.count("WARNING: ", x.name("cloud"), x.id); n != 1 {
@@ -69,6 +72,7 @@ func TestASecondInstallationDoesNotTouchAProviderHealthOfTheSameName(t *testing.
 	rv := x.shows("cloud", "True TargetsReady 1/1").ResourceVersion
 	y := newRig(t)
 	y.entry("own", "1", newBackend(up("a")))
+
 	h, _ := x.set.Lookup(x.name("cloud"))
 	h.Provider = newBackend(down("a", provider.CheckTimeout, ""))
 	y.set.put(h)
@@ -82,7 +86,8 @@ func TestASecondInstallationDoesNotTouchAProviderHealthOfTheSameName(t *testing.
 	}
 }
 
-// Another installation takes over the ProviderHealth after the monitor has listed it and before the monitor deletes it.
+// Another installation takes over the ProviderHealth after the monitor has listed it and before the
+// monitor deletes it.
 func TestAProviderHealthTakenOverByAnotherInstallationIsNotDeleted(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -98,6 +103,7 @@ func TestAProviderHealthTakenOverByAnotherInstallationIsNotDeleted(t *testing.T)
 		}
 		return nil
 	})
+
 	x.set.remove(x.name("cloud"))
 	x.m.Refresh()
 	x.until("it is to be deleted", func() bool { return tries.Load() > 0 })
@@ -108,7 +114,8 @@ func TestAProviderHealthTakenOverByAnotherInstallationIsNotDeleted(t *testing.T)
 	}
 }
 
-// The provider registry is emptied when the operator stops. The monitor must not treat that as the removal of all providers.
+// The provider registry is emptied when the operator stops. The monitor must not treat that as the
+// removal of all providers.
 func TestAnEmptiedRegistryAtTheEndDeletesNothing(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -133,6 +140,7 @@ func TestAConflictIsTriedAgainInTheSameRound(t *testing.T) {
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
 	x.shows("cloud", "True TargetsReady 1/1")
+
 	var tries atomic.Int32
 	x.writer.tap(func(verb string, _ client.Object) error {
 		if verb == "status" && tries.Add(1) == 1 {
@@ -142,10 +150,12 @@ func TestAConflictIsTriedAgainInTheSameRound(t *testing.T) {
 		}
 		return nil
 	})
+
 	b.answers(down("a", provider.CheckForbidden, "no"))
 	x.round()
 	obj := x.get("cloud")
-	if obj.Status.Targets[0].Reason != provider.CheckForbidden || obj.Annotations["somebody"] == "" || tries.Load() != 2 {
+	if obj.Status.Targets[0].Reason != provider.CheckForbidden ||
+		obj.Annotations["somebody"] == "" || tries.Load() != 2 {
 		t.Errorf("after %d tries: %+v", tries.Load(), obj)
 	}
 	if n := x.logs.count("cannot be written"); n > 0 {
@@ -156,7 +166,8 @@ func TestAConflictIsTriedAgainInTheSameRound(t *testing.T) {
 	}
 }
 
-// Another client creates or deletes the ProviderHealth after the monitor has listed it and before the monitor writes it.
+// Another client creates or deletes the ProviderHealth after the monitor has listed it and before
+// the monitor writes it.
 func TestAConcurrentCreationIsLeftAloneAndAConcurrentDeletionIsRepaired(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -164,12 +175,17 @@ func TestAConcurrentCreationIsLeftAloneAndAConcurrentDeletionIsRepaired(t *testi
 	x.writer.tap(func(verb string, obj client.Object) error {
 		switch {
 		case verb == "create" && strings.HasSuffix(obj.GetName(), "-theirs") && done.CompareAndSwap(0, 1):
-			return x.client.Create(context.Background(), &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: obj.GetName()}})
+			return x.client.Create(context.Background(), &v1alpha1.ProviderHealth{
+				ObjectMeta: metav1.ObjectMeta{Name: obj.GetName()},
+			})
 		case verb == "status" && strings.HasSuffix(obj.GetName(), "-gone") && done.CompareAndSwap(1, 2):
-			return x.client.Delete(context.Background(), &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: obj.GetName()}})
+			return x.client.Delete(context.Background(), &v1alpha1.ProviderHealth{
+				ObjectMeta: metav1.ObjectMeta{Name: obj.GetName()},
+			})
 		}
 		return nil
 	})
+
 	x.entry("theirs", "1", newBackend(up("a")))
 	x.start(t.Context())
 	x.until("the conflict is seen", func() bool {
@@ -178,6 +194,7 @@ func TestAConcurrentCreationIsLeftAloneAndAConcurrentDeletionIsRepaired(t *testi
 	if obj := x.get("theirs"); len(obj.Status.Conditions) > 0 {
 		t.Errorf("it was touched: %+v", obj)
 	}
+
 	x.entry("gone", "1", newBackend(up("a")))
 	x.round()
 	x.shows("gone", "True TargetsReady 1/1")

@@ -17,11 +17,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// One provider has 50 backends, of which 20 hang. Its Checker respects the deadline and reports them, as the kvm provider's Checker
-// does.
+// One provider has 50 backends, of which 20 hang. Its Checker respects the deadline and reports
+// them, as the kvm provider's Checker does.
 func TestHangingBackendsTimeOutWhileTheOthersAreReady(t *testing.T) {
 	t.Parallel()
-	// From this timeout on, a Checker has two seconds to return after its deadline, as it has by default.
+	// From this timeout on, a Checker has two seconds to return after its deadline, as it has by
+	// default.
 	const timeout = 10 * time.Second
 	x := newRig(t, func(_ *rig, o *providerhealth.Options) { o.Timeout = timeout })
 	b := &backend{}
@@ -29,6 +30,7 @@ func TestHangingBackendsTimeOutWhileTheOthersAreReady(t *testing.T) {
 		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > timeout {
 			t.Errorf("the check has the deadline %s, and a round may take %s", deadline, timeout)
 		}
+
 		<-ctx.Done() // the 20 hanging backends use up the whole deadline
 		for i, name := range hosts(50) {
 			if i < 20 {
@@ -39,6 +41,7 @@ func TestHangingBackendsTimeOutWhileTheOthersAreReady(t *testing.T) {
 		}
 		return out
 	})
+
 	x.entry("kvm", "1", b)
 	x.start(t.Context())
 	obj := x.shows("kvm", "False Timeout 30/50")
@@ -46,6 +49,7 @@ func TestHangingBackendsTimeOutWhileTheOthersAreReady(t *testing.T) {
 	if c := condition(t, obj, v1alpha1.ConditionReady); c.Message != want {
 		t.Errorf("message: %q", c.Message)
 	}
+
 	for i, target := range obj.Status.Targets {
 		if target.Ready != (i >= 20) || !target.Ready && target.Reason != provider.CheckTimeout {
 			t.Errorf("target: %+v", target)
@@ -83,7 +87,9 @@ func TestHangingProvidersTimeOutWithoutLeakingGoroutines(t *testing.T) { // not 
 	for range 10 {
 		x.round()
 	}
-	x.until("there are no more goroutines than ten rounds before", func() bool { return runtime.NumGoroutine() <= goroutines+5 })
+	x.until("there are no more goroutines than ten rounds before", func() bool {
+		return runtime.NumGoroutine() <= goroutines+5
+	})
 	for i, b := range backends[:20] {
 		if running, peak := b.counts(); running != 1 || peak != 1 {
 			t.Errorf("checks of entry %d under way: %d, at most %d", i, running, peak)
@@ -92,7 +98,8 @@ func TestHangingProvidersTimeOutWithoutLeakingGoroutines(t *testing.T) { // not 
 	x.shows("e00", "False Timeout 0/1")
 	x.shows("e49", "True TargetsReady 1/1")
 
-	// Once the hanging Checkers return, their providers are checked again. The late results are discarded.
+	// Once the hanging Checkers return, their providers are checked again. The late results are
+	// discarded.
 	for _, b := range backends[:20] {
 		b.answers(up("a"))
 	}
@@ -142,25 +149,29 @@ func TestRevisionsThatHangDoNotPileUp(t *testing.T) {
 	b := &backend{}
 	release := make(chan struct{})
 	defer close(release)
+
 	b.does(func(context.Context) []provider.TargetStatus { <-release; return nil })
 	x.start(t.Context())
 	for i := range 10 {
 		x.entry("kvm", fmt.Sprint(i), b)
 		x.barrier()
 	}
+
 	x.barrier()
 	if _, peak := b.counts(); peak > 3 || peak < 2 {
 		t.Errorf("%d checks ran at a time", peak)
 	}
 }
 
-// A configuration that is reverted to an earlier revision is checked again, even if the earlier check of that revision still hangs.
+// A configuration that is reverted to an earlier revision is checked again, even if the earlier
+// check of that revision still hangs.
 func TestARevisionThatComesBackIsChecked(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	hangs := &backend{}
 	asked, release := make(chan struct{}), make(chan struct{})
 	defer close(release)
+
 	hangs.does(func(context.Context) []provider.TargetStatus { close(asked); <-release; return nil })
 	x.entry("cloud", "1", hangs)
 	x.start(t.Context())
@@ -183,13 +194,17 @@ func TestAnAnswerAboutAnotherRevisionIsDropped(t *testing.T) {
 		<-release
 		return []provider.TargetStatus{down("old", provider.CheckUnauthorized, "old key")}
 	})
+
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
 	<-asked
 	x.entry("cloud", "2", newBackend(up("new")))
 	close(release)
-	x.until("the answer is dropped", func() bool { return x.logs.count("discarding a check result", x.name("cloud")) == 1 })
+	x.until("the answer is dropped", func() bool {
+		return x.logs.count("discarding a check result", x.name("cloud")) == 1
+	})
 	x.settled()
+
 	obj := x.shows("cloud", "True TargetsReady 1/1")
 	if obj.Status.Revision != "2" || obj.Status.Targets[0].Target != "new" {
 		t.Errorf("status: %+v", obj.Status)
@@ -212,12 +227,15 @@ func TestAnAnswerAboutARemovedEntryIsDropped(t *testing.T) {
 		<-release
 		return []provider.TargetStatus{up("a")}
 	})
+
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
 	<-asked
 	x.set.remove(x.name("cloud"))
 	close(release)
-	x.until("the answer is dropped", func() bool { return x.logs.count("discarding a check result", x.name("cloud")) == 1 })
+	x.until("the answer is dropped", func() bool {
+		return x.logs.count("discarding a check result", x.name("cloud")) == 1
+	})
 	x.settled()
 	if x.get("cloud") != nil || len(x.series.all()) > 0 || len(x.seen.counts()) > 0 {
 		t.Errorf("series: %v", x.series.all())
@@ -240,10 +258,13 @@ func TestAPanicInACheckAffectsOnlyItsProvider(t *testing.T) {
 		var none []provider.TargetStatus
 		return none[1:2]
 	})
+
 	x.round()
-	if x.logs.count("hunter2") > 0 || x.logs.count("panicked", x.name("bad"), "stack") < 2 || x.logs.count("slice bounds out of range") < 1 {
+	if x.logs.count("hunter2") > 0 || x.logs.count("panicked", x.name("bad"), "stack") < 2 ||
+		x.logs.count("slice bounds out of range") < 1 {
 		t.Errorf("log:\n%s", x.logs)
 	}
+
 	b.answers(up("a"))
 	x.round()
 	x.shows("bad", "True TargetsReady 1/1")
@@ -259,6 +280,7 @@ func TestNothingIsLeftRunning(t *testing.T) { // not parallel, because it checks
 		})
 		x.entry(fmt.Sprintf("e%d", i), "1", b)
 	}
+
 	running := goleak.IgnoreCurrent()
 	x.start(t.Context())
 	x.until("they are asked", func() bool { return x.set.rounds() > 0 })
@@ -266,12 +288,15 @@ func TestNothingIsLeftRunning(t *testing.T) { // not parallel, because it checks
 	if got := x.seen.counts(); len(got) > 0 {
 		t.Errorf("answers that the end brought about were taken: %v", got)
 	}
-	goleak.VerifyNone(t, running, goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"), goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"),
-		goleak.IgnoreAnyFunction("golang.org/x/net/http2.(*clientConnReadLoop).run"), goleak.IgnoreAnyFunction("internal/poll.runtime_pollWait"))
+
+	goleak.VerifyNone(t, running, goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"),
+		goleak.IgnoreAnyFunction("golang.org/x/net/http2.(*clientConnReadLoop).run"),
+		goleak.IgnoreAnyFunction("internal/poll.runtime_pollWait"))
 }
 
-// A backend's circuit breaker orders results by when their check began. So the timeouts of a hanging check must go to the callback that
-// OnCheck returned when that check began.
+// A backend's circuit breaker orders results by when their check began. So the timeouts of a
+// hanging check must go to the callback that OnCheck returned when that check began.
 func TestResultsGoToTheCallbackFromTheStartOfTheirCheck(t *testing.T) {
 	t.Parallel()
 	var log atomicString
@@ -284,6 +309,7 @@ func TestResultsGoToTheCallbackFromTheStartOfTheirCheck(t *testing.T) {
 			return func(s []provider.TargetStatus) { log.store(log.load() + " " + mine + s[0].Reason) }
 		}
 	})
+
 	b := newBackend(up("a"))
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
@@ -299,7 +325,8 @@ func TestResultsGoToTheCallbackFromTheStartOfTheirCheck(t *testing.T) {
 	x.until("it has returned", func() bool { running, _ := b.counts(); return running == 0 })
 	x.until("the next check", func() bool {
 		x.m.Refresh()
-		_, after, began := strings.Cut(log.load(), " begin3") // a fourth check may begin before the third check's result is delivered
+		// a fourth check may begin before the third check's result is delivered
+		_, after, began := strings.Cut(log.load(), " begin3")
 		return began && strings.Contains(after, " 3Reachable")
 	})
 }

@@ -36,7 +36,8 @@ func New(o Options) (*Monitor, error) {
 		return nil, fmt.Errorf("provider health: %w", err)
 	}
 	return &Monitor{
-		o: o, flights: flights{running: map[string]map[built]*flight{}}, answers: make(chan answer), refresh: make(chan struct{}, 1),
+		o: o, flights: flights{running: map[string]map[built]*flight{}},
+		answers: make(chan answer), refresh: make(chan struct{}, 1),
 		entries: map[string]*entry{},
 	}, nil
 }
@@ -47,8 +48,9 @@ func (m *Monitor) NeedLeaderElection() bool { return true }
 // String names the monitor in logs.
 func (m *Monitor) String() string { return fmt.Sprintf("provider health every %s", m.o.Interval) }
 
-// Refresh requests an immediate round of checks after a configuration change. It does not block, and calls that arrive before the round
-// begins are coalesced. A provider whose current configuration is already being checked is not checked twice.
+// Refresh requests an immediate round of checks after a configuration change. It does not block,
+// and calls that arrive before the round begins are coalesced. A provider whose current
+// configuration is already being checked is not checked twice.
 func (m *Monitor) Refresh() {
 	select {
 	case m.refresh <- struct{}{}:
@@ -56,13 +58,15 @@ func (m *Monitor) Refresh() {
 	}
 }
 
-// Start runs a round of checks immediately, at every interval and after each Refresh. Calls must not overlap. It blocks until ctx ends and
-// the checks have returned, but waits at most 2 s for a Checker that ignores its context. It always returns nil.
+// Start runs a round of checks immediately, at every interval and after each Refresh. Calls must
+// not overlap. It blocks until ctx ends and the checks have returned, but waits at most 2 s for a
+// Checker that ignores its context. It always returns nil.
 func (m *Monitor) Start(ctx context.Context) error {
 	ctx = ctrl.LoggerInto(ctx, ctrl.LoggerFrom(ctx).WithName("providerhealth"))
 	tick := m.o.Clock.NewTicker(m.o.Interval)
 	defer tick.Stop()
 	defer m.leave()
+
 	for m.begin(ctx); ; {
 		select {
 		case <-ctx.Done():
@@ -88,14 +92,15 @@ func (m *Monitor) leave() {
 	}
 }
 
-// begin starts a round. It launches the checks, and while they run it lists the ProviderHealth objects and updates or deletes stale
-// objects.
+// begin starts a round. It launches the checks, and while they run it lists the ProviderHealth
+// objects and updates or deletes stale objects.
 func (m *Monitor) begin(ctx context.Context) {
 	m.singles = maxSingles
 	handles := m.o.Providers.All()
 	if ctx.Err() != nil {
 		return // shutdown empties the registry, which must not be mistaken for the removal of all providers
 	}
+
 	var settled []answer
 	for _, h := range handles {
 		c, ok := instrument.As[provider.Checker](h.Provider)
@@ -103,6 +108,7 @@ func (m *Monitor) begin(ctx context.Context) {
 			settled = append(settled, answer{handle: h, unsupported: true})
 			continue
 		}
+
 		switch b, started, late := m.flights.start(h, func() func([]provider.TargetStatus) { return m.o.OnCheck(h) }); {
 		case started:
 			m.all.Go(func() { m.check(ctx, h, b, c) })
@@ -110,11 +116,13 @@ func (m *Monitor) begin(ctx context.Context) {
 			settled = append(settled, answer{handle: h, begun: b, late: true})
 		}
 	}
+
 	m.look(ctx)
 	m.forget(ctx, handles)
 	for _, a := range settled {
 		m.settle(ctx, a)
 	}
+
 	for _, h := range handles { // sorted, so that Events come in the same order each time
 		if e := m.entries[h.Name]; e != nil && m.outdated(e) {
 			m.publish(ctx, e)
@@ -122,24 +130,30 @@ func (m *Monitor) begin(ctx context.Context) {
 	}
 }
 
-// settle handles the result of a check: it updates the metrics, calls the callbacks and publishes the status.
+// settle handles the result of a check: it updates the metrics, calls the callbacks and publishes
+// the status.
 func (m *Monitor) settle(ctx context.Context, a answer) {
 	if ctx.Err() != nil {
 		return // the shutdown may be why the check failed
 	}
+
 	h := a.handle
 	if now, ok := m.o.Providers.Lookup(h.Name); !ok || now.Revision != h.Revision {
-		ctrl.LoggerFrom(ctx).V(1).Info("discarding a check result because the provider's configuration changed", "provider", h.Name)
+		ctrl.LoggerFrom(ctx).V(1).Info("discarding a check result because the provider's configuration changed",
+			"provider", h.Name)
 		return
 	}
+
 	e := m.entries[h.Name]
 	if e == nil {
 		e = &entry{}
 		m.entries[h.Name] = e
 	}
+
 	if !a.unsupported && a.begun.number < e.ended.begun.number {
 		return // the result of a later check has already been recorded
 	}
+
 	m.recall(ctx, e, h.Name)
 	statuses := a.statuses
 	switch {
@@ -148,6 +162,7 @@ func (m *Monitor) settle(ctx context.Context, a answer) {
 	case a.panicked:
 		statuses = e.failed(reasonPanicked, panicText, 0)
 	}
+
 	m.count(e, h.Name, statuses)
 	e.take(a, statuses, m.now())
 	if len(statuses) > 0 {
@@ -159,13 +174,15 @@ func (m *Monitor) settle(ctx context.Context, a answer) {
 	m.publish(ctx, e)
 }
 
-// count records the status of each backend in the metrics, and removes the metrics of backends that are no longer reported.
+// count records the status of each backend in the metrics, and removes the metrics of backends that
+// are no longer reported.
 func (m *Monitor) count(e *entry, name string, statuses []provider.TargetStatus) {
 	now, there := m.o.Clock.Now(), map[string]bool{}
 	for _, s := range statuses {
 		there[s.Target] = true
 		m.o.Metrics.TargetChecked(name, s.Target, s.Ready, s.Latency, now)
 	}
+
 	for _, t := range e.targets {
 		if !there[t.Target] {
 			m.o.Metrics.TargetGone(name, t.Target)
@@ -179,6 +196,7 @@ func (m *Monitor) forget(ctx context.Context, handles []registry.Handle) {
 	for _, h := range handles {
 		configured[h.Name] = true
 	}
+
 	for name := range m.entries {
 		if !configured[name] {
 			m.o.Metrics.ProviderGone(name)

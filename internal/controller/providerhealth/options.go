@@ -37,7 +37,8 @@ type Writer interface {
 
 // Recorder records the results of checks as metrics. Its methods must not block.
 type Recorder interface {
-	// TargetChecked records whether one backend of a provider is up, how long it took to respond, and when it was checked.
+	// TargetChecked records whether one backend of a provider is up, how long it took to respond,
+	// and when it was checked.
 	TargetChecked(provider, target string, up bool, took time.Duration, at time.Time)
 	// TargetGone is called when a provider no longer has the given backend.
 	TargetGone(provider, target string)
@@ -62,22 +63,26 @@ type Options struct {
 
 	// Interval is the time between two rounds of checks. The minimum is 1s and the default is 1m.
 	Interval time.Duration
-	// ReportInterval is how often a ProviderHealth is rewritten while nothing changes. The minimum is 1s and the default is 10m.
+	// ReportInterval is how often a ProviderHealth is rewritten while nothing changes. The minimum
+	// is 1s and the default is 10m.
 	ReportInterval time.Duration
-	// Timeout limits each check. The minimum is 100ms and the default is 30s. It is measured in real time, not by Clock.
+	// Timeout limits each check. The minimum is 100ms and the default is 30s. It is measured in
+	// real time, not by Clock.
 	Timeout time.Duration
 
-	// OnChecked, if set, is called after each check with the sanitized results, sorted by backend. If a Checker has not returned in
-	// time, all known backends have the reason CheckTimeout. It is not called for providers without a Checker. It is called from one
-	// goroutine before anything is written, and must not block.
+	// OnChecked, if set, is called after each check with the sanitized results, sorted by backend.
+	// If a Checker has not returned in time, all known backends have the reason CheckTimeout. It is
+	// not called for providers without a Checker. It is called from one goroutine before anything
+	// is written, and must not block.
 	OnChecked func(h registry.Handle, statuses []provider.TargetStatus)
-	// OnCheck, if set, is called when a check begins. The function that it returns is called with the results, at the same time as
-	// OnChecked. While a Checker hangs, the same function is called again in every round, because the timeout still belongs to the
-	// check that began earlier. Neither function may block.
+	// OnCheck, if set, is called when a check begins. The function that it returns is called with
+	// the results, at the same time as OnChecked. While a Checker hangs, the same function is
+	// called again in every round, because the timeout still belongs to the check that began
+	// earlier. Neither function may block.
 	OnCheck func(h registry.Handle) (done func([]provider.TargetStatus))
-	// ConfigProblem, if set, returns why the current configuration file is not active for a provider, or "" if it is active. The text
-	// must be deterministic and at most 512 bytes. A prefix such as "InUse: " becomes the condition's reason, which otherwise is
-	// InvalidConfiguration. It must not block.
+	// ConfigProblem, if set, returns why the current configuration file is not active for a provider, or
+	// "" if it is active. The text must be deterministic and at most 512 bytes. A prefix such as "InUse:
+	// " becomes the condition's reason, which otherwise is InvalidConfiguration. It must not block.
 	ConfigProblem func(entry string) (problem string)
 	// Secrets, if set, are redacted from all texts that checks and ConfigProblem return.
 	Secrets *message.Secrets
@@ -93,11 +98,17 @@ func (o *Options) complete() error {
 	for _, m := range []struct {
 		name    string
 		missing bool
-	}{{"Providers", o.Providers == nil}, {"Live", o.Live == nil}, {"Client", o.Client == nil}, {"Clock", o.Clock == nil}} {
+	}{
+		{"Providers", o.Providers == nil},
+		{"Live", o.Live == nil},
+		{"Client", o.Client == nil},
+		{"Clock", o.Clock == nil},
+	} {
 		if m.missing {
 			errs = append(errs, fmt.Errorf("%s is required", m.name))
 		}
 	}
+
 	if err := o.Owner.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("Owner: %w", err))
 	}
@@ -117,6 +128,7 @@ func (o *Options) complete() error {
 			errs = append(errs, fmt.Errorf("%s is %s, must be at least %s", d.name, *d.value, d.least))
 		}
 	}
+
 	if o.OnChecked == nil {
 		o.OnChecked = func(registry.Handle, []provider.TargetStatus) {}
 	}

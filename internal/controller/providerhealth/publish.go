@@ -15,27 +15,32 @@ import (
 // maxTries is how often a write is tried when it conflicts with other writers of the same object.
 const maxTries = 5
 
-// problem returns why the configuration file is not active for the named provider, with secrets redacted, or "" if it is active.
+// problem returns why the configuration file is not active for the named provider, with secrets
+// redacted, or "" if it is active.
 func (m *Monitor) problem(name string) string {
 	return message.Clean(m.o.Secrets.Hide(m.o.ConfigProblem(name)))
 }
 
-// outdated reports whether a provider's ProviderHealth must be written even without a new check result. That is the case if the object
-// is missing or was replaced, or if its ConfigurationAccepted condition is out of date.
+// outdated reports whether a provider's ProviderHealth must be written even without a new check
+// result. That is the case if the object is missing or was replaced, or if its
+// ConfigurationAccepted condition is out of date.
 func (m *Monitor) outdated(e *entry) bool {
 	if e.checked.IsZero() || m.objects.failure != nil || e.foreign {
 		return false
 	}
+
 	known, there := m.objects.known[e.handle.Name]
 	if !there || e.stored == nil || known.UID != e.stored.UID {
 		return true
 	}
+
 	want := accepted(m.problem(e.handle.Name))
 	shown := meta.FindStatusCondition(e.stored.Status.Conditions, want.Type)
 	return shown == nil || shown.Status != want.Status || shown.Reason != want.Reason || shown.Message != want.Message
 }
 
-// publish writes the provider's status to its ProviderHealth if necessary, and then reports the changes in Events and the log.
+// publish writes the provider's status to its ProviderHealth if necessary, and then reports the
+// changes in Events and the log.
 func (m *Monitor) publish(ctx context.Context, e *entry) {
 	m.recall(ctx, e, e.handle.Name)
 	problem := m.problem(e.handle.Name)
@@ -46,6 +51,7 @@ func (m *Monitor) publish(ctx context.Context, e *entry) {
 	case m.objects.failure != nil:
 		return // the changes are written and reported once the API server is reachable again
 	}
+
 	for range maxTries {
 		done, err := m.write(ctx, e, problem)
 		switch {
@@ -63,13 +69,17 @@ func (m *Monitor) publish(ctx context.Context, e *entry) {
 			return
 		}
 	}
-	ctrl.LoggerFrom(ctx).Info("updating a ProviderHealth failed after repeated conflicts; retrying after the next check", "provider", e.handle.Name)
+
+	ctrl.LoggerFrom(ctx).Info("updating a ProviderHealth failed after repeated conflicts; retrying after the next check",
+		"provider", e.handle.Name)
 }
 
-// write makes one attempt to create or update the ProviderHealth. done is true if the object is now up to date.
+// write makes one attempt to create or update the ProviderHealth. done is true if the object is now
+// up to date.
 func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done bool, err error) {
 	calls, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
+
 	if e.stored == nil {
 		obj := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{
 			Name: e.handle.Name, Labels: map[string]string{v1alpha1.LabelInstallation: m.o.Owner.Installation},
@@ -80,6 +90,7 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 		e.stored = obj
 		m.objects.known[obj.Name] = obj.ObjectMeta
 	}
+
 	status := e.status(problem, m.tooLate(), m.now())
 	if due(e.stored.Status, status, m.o.ReportInterval) {
 		obj := e.stored.DeepCopy() // keeps the resourceVersion, so that a concurrent change causes a conflict
@@ -91,6 +102,7 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 		m.objects.known[obj.Name] = obj.ObjectMeta
 		m.written(ctx)
 	}
+
 	m.announce(ctx, e, status, e.stored)
 	return true, nil
 }

@@ -35,8 +35,8 @@ const (
 	timeout = 2 * time.Second
 )
 
-// rig is a test fixture with a monitor and a real API server. The fake clock or Refresh starts a round of checks. Only the check
-// timeout uses real time.
+// rig is a test fixture with a monitor and a real API server. The fake clock or Refresh starts a
+// round of checks. Only the check timeout uses real time.
 type rig struct {
 	t      *testing.T
 	id     string // the installation ID, and the prefix of the rig's provider names
@@ -55,8 +55,10 @@ type rig struct {
 func newRig(t *testing.T, change ...func(*rig, *providerhealth.Options)) *rig {
 	t.Helper()
 	x := &rig{
-		t: t, id: "t-" + rand.String(8), client: newClient(t, controlplane.Config(t)), clock: clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)),
-		set: &set{entries: map[string]registry.Handle{}}, events: &events{}, logs: &logs{}, series: &series{up: map[string]bool{}},
+		t: t, id: "t-" + rand.String(8), client: newClient(t, controlplane.Config(t)),
+		clock: clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)),
+		set:   &set{entries: map[string]registry.Handle{}}, events: &events{},
+		logs: &logs{}, series: &series{up: map[string]bool{}},
 		seen: &seen{statuses: map[string][]provider.TargetStatus{}, times: map[string]int{}}, stop: func() {},
 	}
 	x.writer = &writer{Client: x.client}
@@ -74,18 +76,21 @@ func newClient(t *testing.T, cfg *rest.Config) client.Client {
 	return c
 }
 
-// restart stops the monitor and replaces it with a new monitor, which has no state and is not started yet.
+// restart stops the monitor and replaces it with a new monitor, which has no state and is not
+// started yet.
 func (x *rig) restart(change ...func(*rig, *providerhealth.Options)) {
 	x.t.Helper()
 	x.stop()
 	x.stop = func() {}
 	o := providerhealth.Options{
-		Providers: x.set, Live: x.client, Client: x.writer, Clock: x.clock, Owner: provider.Owner{Installation: x.id, Cluster: "here"},
+		Providers: x.set, Live: x.client, Client: x.writer, Clock: x.clock,
+		Owner:   provider.Owner{Installation: x.id, Cluster: "here"},
 		Timeout: timeout, OnChecked: x.seen.take, Metrics: x.series, Events: x.events,
 	}
 	for _, f := range change {
 		f(x, &o)
 	}
+
 	m, err := providerhealth.New(o)
 	must(x.t, err)
 	x.m = m
@@ -116,8 +121,8 @@ func (x *rig) entry(name, revision string, p provider.Provider) {
 	x.set.put(registry.Handle{Name: x.name(name), Type: "fake", Revision: revision, Provider: p})
 }
 
-// round advances the clock to start a round, and waits until every provider with a Checker has been checked and the results are
-// written.
+// round advances the clock to start a round, and waits until every provider with a Checker has been
+// checked and the results are written.
 func (x *rig) round() {
 	x.t.Helper()
 	before, rounds := x.seen.counts(), x.set.rounds()
@@ -129,8 +134,8 @@ func (x *rig) round() {
 	x.barrier()
 }
 
-// barrier waits until the monitor has handled all results that it has received. It does so by waiting for a new round, which the
-// monitor's single goroutine starts only afterwards.
+// barrier waits until the monitor has handled all results that it has received. It does so by
+// waiting for a new round, which the monitor's single goroutine starts only afterwards.
 func (x *rig) barrier() {
 	x.t.Helper()
 	rounds := x.set.rounds()
@@ -174,7 +179,8 @@ func (x *rig) get(entry string) *v1alpha1.ProviderHealth {
 	return obj
 }
 
-// shows waits until the provider's ProviderHealth matches want, which has the form "<Ready status> <Ready reason> <summary>".
+// shows waits until the provider's ProviderHealth matches want, which has the form "<Ready status>
+// <Ready reason> <summary>".
 func (x *rig) shows(entry, want string) *v1alpha1.ProviderHealth {
 	x.t.Helper()
 	got := "nothing"
@@ -183,6 +189,7 @@ func (x *rig) shows(entry, want string) *v1alpha1.ProviderHealth {
 		if obj = x.get(entry); obj == nil {
 			return false
 		}
+
 		c := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionReady)
 		if c == nil {
 			return false
@@ -234,6 +241,7 @@ func (s *set) remove(name string) {
 func (s *set) All() (all []registry.Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.onAll != nil {
 		s.onAll()
 	}

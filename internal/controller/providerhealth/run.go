@@ -21,8 +21,9 @@ import (
 // spanCheck is the name of the tracing span for one check of one provider.
 const spanCheck = "providerhealth.check"
 
-// maxRevisions limits how many configuration revisions of one provider may have a running Checker at the same time. It is above 1 so
-// that a corrected configuration is checked while the old Checker still hangs. The limit keeps repeated edits from piling up Checkers.
+// maxRevisions limits how many configuration revisions of one provider may have a running Checker
+// at the same time. It is above 1 so that a corrected configuration is checked while the old
+// Checker still hangs. The limit keeps repeated edits from piling up Checkers.
 const maxRevisions = 3
 
 // begun identifies a check that has been started.
@@ -38,8 +39,8 @@ type answer struct {
 	handle   registry.Handle
 	begun    begun
 	statuses []provider.TargetStatus // already sanitized by cleaned
-	// late means that the Checker has not returned in time, panicked that it panicked, and unsupported that the provider has no
-	// Checker.
+	// late means that the Checker has not returned in time, panicked that it panicked, and
+	// unsupported that the provider has no Checker.
 	late, panicked, unsupported bool
 }
 
@@ -50,8 +51,8 @@ type flights struct {
 	started uint64
 }
 
-// built identifies a provider client together with its configuration revision. Reverting to an earlier revision creates a new client,
-// and therefore a different key.
+// built identifies a provider client together with its configuration revision. Reverting to an
+// earlier revision creates a new client, and therefore a different key.
 type built struct {
 	revision string
 	provider provider.Provider
@@ -65,22 +66,27 @@ type flight struct {
 	late  bool
 }
 
-// start registers a new check and calls begin, unless this revision of the provider is already being checked or maxRevisions checks are
-// running. If no check is started, late reports whether the provider should be treated as timed out.
+// start registers a new check and calls begin, unless this revision of the provider is already
+// being checked or maxRevisions checks are running. If no check is started, late reports whether
+// the provider should be treated as timed out.
 func (f *flights) start(h registry.Handle, begin func() func([]provider.TargetStatus)) (b begun, started, late bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	ofEntry := f.running[h.Name]
 	if fl, ok := ofEntry[builtOf(h)]; ok {
 		return fl.begun, false, fl.late
 	}
 	if len(ofEntry) >= maxRevisions {
-		return begun{number: f.started}, false, true // too many older checks are still running, so this revision gets none
+		// too many older checks are still running, so this revision gets none
+		return begun{number: f.started}, false, true
 	}
+
 	if ofEntry == nil {
 		ofEntry = map[built]*flight{}
 		f.running[h.Name] = ofEntry
 	}
+
 	f.started++
 	fl := &flight{begun: begun{number: f.started, done: begin()}}
 	ofEntry[builtOf(h)] = fl
@@ -102,15 +108,19 @@ func (f *flights) end(h registry.Handle) {
 	}
 }
 
-// check runs one Checker and delivers its result, or a timeout result after Options.Timeout. It blocks until the Checker has returned,
-// even after the timeout.
+// check runs one Checker and delivers its result, or a timeout result after Options.Timeout. It
+// blocks until the Checker has returned, even after the timeout.
 func (m *Monitor) check(ctx context.Context, h registry.Handle, b begun, c provider.Checker) {
-	// The Checker gets a slightly earlier deadline, so that it has time to report which of its backends did not respond.
+	// The Checker gets a slightly earlier deadline, so that it has time to report which of its
+	// backends did not respond.
 	grace := min(m.o.Timeout/5, 2*time.Second)
 	checking, cancel := context.WithTimeout(ctx, m.o.Timeout-grace)
 	defer cancel()
-	checking, span := tracing.Start(checking, spanCheck, attribute.String("provider.name", h.Name), attribute.String("provider.type", h.Type))
+
+	checking, span := tracing.Start(checking, spanCheck,
+		attribute.String("provider.name", h.Name), attribute.String("provider.type", h.Type))
 	defer span.End() // a no-op if finish has already ended the span
+
 	answers := make(chan answer, 1)
 	go func() { answers <- m.ask(checking, h, c) }()
 	a, returned := within(checking, answers)
@@ -119,12 +129,14 @@ func (m *Monitor) check(ctx context.Context, h registry.Handle, b begun, c provi
 		defer cancelReporting()
 		a, returned = within(reporting, answers)
 	}
+
 	if returned {
 		m.flights.end(h)
 	} else {
 		a = answer{handle: h, late: true}
 		m.flights.giveUp(h)
 	}
+
 	a.begun = b
 	if ctx.Err() == nil { // a check that the shutdown interrupted says nothing about the backend
 		finish(span, a)
@@ -143,6 +155,7 @@ func within(ctx context.Context, answers <-chan answer) (a answer, ok bool) {
 		return a, true
 	case <-ctx.Done():
 	}
+
 	select { // prefer the result if it arrived just as ctx ended
 	case a = <-answers:
 		return a, true
@@ -163,15 +176,16 @@ func (m *Monitor) deliver(ctx context.Context, a answer) {
 func (m *Monitor) ask(ctx context.Context, h registry.Handle, c provider.Checker) (a answer) {
 	defer func() {
 		if v := recover(); v != nil {
-			ctrl.LoggerFrom(ctx).Error(fmt.Errorf("%s", described(v)), "a provider's check panicked", "provider", h.Name, "type", h.Type, "stack", string(debug.Stack()))
+			ctrl.LoggerFrom(ctx).Error(fmt.Errorf("%s", described(v)), "a provider's check panicked",
+				"provider", h.Name, "type", h.Type, "stack", string(debug.Stack()))
 			a = answer{handle: h, panicked: true}
 		}
 	}()
 	return answer{handle: h, statuses: cleaned(c.Check(ctx), m.o.Secrets)}
 }
 
-// described describes a panic value for the log. For anything but a runtime error it returns only the type, because the value may
-// contain a secret.
+// described describes a panic value for the log. For anything but a runtime error it returns only
+// the type, because the value may contain a secret.
 func described(v any) string {
 	if err, ok := v.(runtime.Error); ok {
 		return err.Error()
@@ -187,14 +201,17 @@ func finish(span trace.Span, a answer) {
 			ready++
 		}
 	}
-	span.SetAttributes(attribute.Int("provider.targets", len(a.statuses)), attribute.Int("provider.targets.ready", ready))
+
+	span.SetAttributes(attribute.Int("provider.targets", len(a.statuses)),
+		attribute.Int("provider.targets.ready", ready))
 	switch {
 	case a.late:
 		span.SetStatus(codes.Error, "the check did not return")
 	case a.panicked:
 		span.SetStatus(codes.Error, "the check panicked")
 	case ready < len(a.statuses):
-		span.SetStatus(codes.Error, fmt.Sprintf("%d of %d backends are not ready", len(a.statuses)-ready, len(a.statuses)))
+		span.SetStatus(codes.Error,
+			fmt.Sprintf("%d of %d backends are not ready", len(a.statuses)-ready, len(a.statuses)))
 	}
 	span.End()
 }

@@ -17,33 +17,38 @@ import (
 )
 
 const (
-	// maxDetails limits the total size in bytes of all backends' details in one object, so that the object stays far below etcd's size
-	// limit.
+	// maxDetails limits the total size in bytes of all backends' details in one object, so that the
+	// object stays far below etcd's size limit.
 	maxDetails = 512 << 10
 	// maxCondition bounds the message of a condition, in bytes.
 	maxCondition = 1 << 10
 )
 
-// status builds the desired status of the provider's ProviderHealth. problem says why the configuration file is not active for the
-// provider, or is empty. tooLate is the message for a check that has timed out.
+// status builds the desired status of the provider's ProviderHealth. problem says why the
+// configuration file is not active for the provider, or is empty. tooLate is the message for a
+// check that has timed out.
 func (e *entry) status(problem string, tooLate string, now time.Time) v1alpha1.ProviderHealthStatus {
 	s := v1alpha1.ProviderHealthStatus{
-		Type: cut(e.handle.Type, 63), Revision: cut(e.handle.Revision, 64), TargetsTotal: count(len(e.targets)), Targets: shown(e.targets),
+		Type: cut(e.handle.Type, 63), Revision: cut(e.handle.Revision, 64),
+		TargetsTotal: count(len(e.targets)), Targets: shown(e.targets),
 		MaxInstances: e.handle.MaxInstances,
 	}
 	if !e.ended.unsupported {
 		at := metav1.NewTime(e.checked)
 		s.CheckedTime = &at
 	}
+
 	down := notReady(e.targets)
 	s.TargetsReady = s.TargetsTotal - count(len(down))
 	s.TargetsOmitted = s.TargetsTotal - count(len(s.Targets))
 	s.Summary = fmt.Sprintf("%d/%d", s.TargetsReady, s.TargetsTotal)
 	if len(down) > 0 {
-		s.WorstTarget = slices.MinFunc(down, func(a, b v1alpha1.ProviderTarget) int { // ties go to the first backend by name
+		s.WorstTarget = slices.MinFunc(down, func(a, b v1alpha1.ProviderTarget) int {
+			// ties go to the first backend by name
 			return a.LastTransitionTime.Compare(b.LastTransitionTime.Time)
 		}).Target
 	}
+
 	if e.stored != nil {
 		s.Conditions = slices.Clone(e.stored.Status.Conditions)
 	}
@@ -56,8 +61,8 @@ func (e *entry) status(problem string, tooLate string, now time.Time) v1alpha1.P
 
 func count(n int) int32 { return int32(min(n, math.MaxInt32)) } //nolint:gosec // min prevents an overflow
 
-// shown returns at most MaxProviderTargets backends, and drops the details that exceed maxDetails. Backends that are not ready have
-// priority under both limits.
+// shown returns at most MaxProviderTargets backends, and drops the details that exceed maxDetails.
+// Backends that are not ready have priority under both limits.
 func shown(all []v1alpha1.ProviderTarget) []v1alpha1.ProviderTarget {
 	byClaim := slices.Clone(all)
 	slices.SortStableFunc(byClaim, func(a, b v1alpha1.ProviderTarget) int {
@@ -69,6 +74,7 @@ func shown(all []v1alpha1.ProviderTarget) []v1alpha1.ProviderTarget {
 		}
 		return 1
 	})
+
 	byClaim = byClaim[:min(len(byClaim), v1alpha1.MaxProviderTargets)]
 	room := maxDetails
 	for i := range byClaim {
@@ -80,6 +86,7 @@ func shown(all []v1alpha1.ProviderTarget) []v1alpha1.ProviderTarget {
 			byClaim[i].Details = nil
 		}
 	}
+
 	slices.SortFunc(byClaim, func(a, b v1alpha1.ProviderTarget) int { return strings.Compare(a.Target, b.Target) })
 	return byClaim
 }
@@ -107,15 +114,18 @@ func (e *entry) ready(down []v1alpha1.ProviderTarget, tooLate string) metav1.Con
 	case len(e.targets) == 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, v1alpha1.ReasonNoTargets, "the health check reported no backends; this is a bug in the operator"
 	case len(down) == 0:
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, v1alpha1.ReasonTargetsReady, allReady(len(e.targets))+firstWarning(e.targets)
+		c.Status, c.Reason, c.Message = metav1.ConditionTrue, v1alpha1.ReasonTargetsReady, allReady(len(e.targets))+
+			firstWarning(e.targets)
 	default:
 		c.Reason, c.Message = commonReason(down), troubles(down, len(e.targets))
 	}
+
 	c.Message = cut(c.Message, maxCondition)
 	return c
 }
 
-// commonReason returns the reason that all backends in down share, or ReasonTargetsNotReady if their reasons differ.
+// commonReason returns the reason that all backends in down share, or ReasonTargetsNotReady if
+// their reasons differ.
 func commonReason(down []v1alpha1.ProviderTarget) string {
 	for _, t := range down {
 		if t.Reason != down[0].Reason {
@@ -136,6 +146,7 @@ func accepted(problem string) metav1.Condition {
 	if problem == "" {
 		return c
 	}
+
 	c.Status, c.Reason, c.Message = metav1.ConditionFalse, v1alpha1.ReasonInvalidConfiguration, problem
 	if m := prefixed.FindStringSubmatch(problem); m != nil {
 		c.Reason, c.Message = m[1], strings.TrimPrefix(problem, m[0])
@@ -143,8 +154,8 @@ func accepted(problem string) metav1.Condition {
 	return c
 }
 
-// due reports whether the status must be written: either wanted differs from shown in more than the check time, latencies and details,
-// or the check time in shown is out of date by at least every.
+// due reports whether the status must be written: either wanted differs from shown in more than the
+// check time, latencies and details, or the check time in shown is out of date by at least every.
 func due(shown, wanted v1alpha1.ProviderHealthStatus, every time.Duration) bool {
 	if !equality.Semantic.DeepEqual(lasting(shown), lasting(wanted)) {
 		return true
@@ -156,7 +167,8 @@ func due(shown, wanted v1alpha1.ProviderHealthStatus, every time.Duration) bool 
 	return shown.CheckedTime == nil || wanted.CheckedTime.Sub(shown.CheckedTime.Time).Abs() >= every
 }
 
-// lasting returns s without the fields that change with every check: the check time, latencies and details.
+// lasting returns s without the fields that change with every check: the check time, latencies and
+// details.
 func lasting(s v1alpha1.ProviderHealthStatus) v1alpha1.ProviderHealthStatus {
 	s.CheckedTime = nil
 	s.Targets = slices.Clone(s.Targets)

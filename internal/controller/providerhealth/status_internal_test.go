@@ -14,10 +14,12 @@ func TestDetailsOfAllTargetsAreBounded(t *testing.T) {
 	for i := range 16 {
 		details[fmt.Sprintf("key-%02d", i)] = v1alpha1.ProviderDetail(strings.Repeat("x", 250))
 	}
+
 	var all []v1alpha1.ProviderTarget
 	for i := range 300 {
 		all = append(all, v1alpha1.ProviderTarget{Target: fmt.Sprintf("h%03d", i), Ready: i < 280, Details: details})
 	}
+
 	size := 0
 	for _, target := range shown(all) {
 		if !target.Ready && target.Details == nil {
@@ -27,6 +29,7 @@ func TestDetailsOfAllTargetsAreBounded(t *testing.T) {
 			size += len(k) + len(v)
 		}
 	}
+
 	if size == 0 || size > maxDetails {
 		t.Errorf("%d bytes of details", size)
 	}

@@ -41,21 +41,27 @@ func TestTheSteadyStateWritesNothingBetweenReports(t *testing.T) {
 	for range 9 { // nine one-minute rounds, just short of the ReportInterval
 		x.round()
 	}
+
 	if got := x.get("kvm"); got.ResourceVersion != first.ResourceVersion || len(x.writer.take()) > 0 {
 		t.Fatalf("it was written: %+v", got.Status)
 	}
+
 	x.round()
 	report := x.get("kvm")
-	if report.ResourceVersion == first.ResourceVersion || report.Status.Targets[0].LatencyMillis <= first.Status.Targets[0].LatencyMillis {
+	if report.ResourceVersion == first.ResourceVersion ||
+		report.Status.Targets[0].LatencyMillis <= first.Status.Targets[0].LatencyMillis {
 		t.Errorf("after the report interval: %+v", report.Status)
 	}
 	if now := metav1.NewTime(x.clock.Now()); !report.Status.CheckedTime.Equal(&now) {
 		t.Errorf("checked at %s, now is %s", report.Status.CheckedTime, now)
 	}
+
 	before, after := condition(t, first, "Ready"), condition(t, report, "Ready")
-	if !before.LastTransitionTime.Equal(&after.LastTransitionTime) || !report.Status.Targets[1].LastTransitionTime.Equal(&first.Status.Targets[1].LastTransitionTime) {
+	if !before.LastTransitionTime.Equal(&after.LastTransitionTime) ||
+		!report.Status.Targets[1].LastTransitionTime.Equal(&first.Status.Targets[1].LastTransitionTime) {
 		t.Error("a report is no transition")
 	}
+
 	for range 9 {
 		x.round()
 	}
@@ -73,6 +79,7 @@ func TestAChangeIsWrittenInItsRound(t *testing.T) {
 	b := newBackend(up("a"), up("b"))
 	x.entry("kvm", "1", b)
 	x.start(t.Context())
+
 	first := x.shows("kvm", "True TargetsReady 2/2")
 	for _, step := range []struct {
 		reason string
@@ -109,6 +116,7 @@ func TestANewLeaderKeepsTransitionTimesAndRepeatsNoEvent(t *testing.T) {
 	if got := x.events.take(); len(got) != 1 {
 		t.Errorf("events: %q", got)
 	}
+
 	x.clock.Step(5 * time.Minute)
 	x.restart()
 	before := x.seen.counts()[x.name("kvm")]
@@ -118,6 +126,7 @@ func TestANewLeaderKeepsTransitionTimesAndRepeatsNoEvent(t *testing.T) {
 	if got := x.get("kvm"); got.ResourceVersion != first.ResourceVersion {
 		t.Errorf("it was written: %+v", got.Status)
 	}
+
 	x.clock.Step(5 * time.Minute)
 	x.until("it is reported", func() bool { return x.get("kvm").ResourceVersion != first.ResourceVersion })
 	got := x.get("kvm")
@@ -126,6 +135,7 @@ func TestANewLeaderKeepsTransitionTimesAndRepeatsNoEvent(t *testing.T) {
 			t.Errorf("since %s, before %s", is, was)
 		}
 	}
+
 	if got := x.events.take(); len(got) > 0 {
 		t.Errorf("events: %q", got)
 	}
@@ -168,12 +178,14 @@ func TestChangesDuringAnAPIServerOutageAreWrittenAfterIt(t *testing.T) {
 	if n := x.logs.count("cannot be written", "no route to host"); n != 1 {
 		t.Errorf("said %d times:\n%s", n, x.logs)
 	}
+
 	if got := x.events.take(); len(got) > 0 {
 		t.Errorf("events about what is not written: %q", got)
 	}
 	if got := x.seen.last(x.name("cloud")); len(got) != 1 || got[0].Ready || x.series.all()[x.name("cloud")+"/a"] {
 		t.Errorf("gates and metrics wait for the API server: %+v", got)
 	}
+
 	x.writer.tap(nil)
 	x.round()
 	x.shows("cloud", "False Unauthorized 0/1")
@@ -190,6 +202,7 @@ func TestOptions(t *testing.T) {
 	if _, err := providerhealth.New(providerhealth.Options{}); err == nil {
 		t.Error("nothing is required")
 	}
+
 	for reason, change := range map[string]func(*providerhealth.Options){
 		"a negative interval": func(o *providerhealth.Options) { o.Interval = -1 },
 		"a short report":      func(o *providerhealth.Options) { o.ReportInterval = time.Millisecond },
@@ -201,10 +214,14 @@ func TestOptions(t *testing.T) {
 		"no providers":        func(o *providerhealth.Options) { o.Providers = nil },
 	} {
 		x := newRig(t)
-		o := providerhealth.Options{Providers: x.set, Live: x.client, Client: x.writer, Clock: x.clock, Owner: provider.Owner{Installation: "a", Cluster: "b"}}
+		o := providerhealth.Options{
+			Providers: x.set, Live: x.client, Client: x.writer, Clock: x.clock,
+			Owner: provider.Owner{Installation: "a", Cluster: "b"},
+		}
 		if _, err := providerhealth.New(o); err != nil {
 			t.Fatal(err)
 		}
+
 		change(&o)
 		if _, err := providerhealth.New(o); err == nil {
 			t.Errorf("%s is taken", reason)

@@ -19,7 +19,8 @@ func allReady(n int) string {
 	return fmt.Sprintf("all %d backends are ready", n)
 }
 
-// firstWarning returns the first warning of any backend as a suffix for allReady, or "" if there is no warning.
+// firstWarning returns the first warning of any backend as a suffix for allReady, or "" if there is
+// no warning.
 func firstWarning(targets []v1alpha1.ProviderTarget) string {
 	for _, t := range targets {
 		if strings.HasPrefix(t.Message, provider.WarningPrefix) {
@@ -37,7 +38,8 @@ func trouble(t v1alpha1.ProviderTarget) string {
 	return t.Target + ": " + t.Reason + ": " + t.Message
 }
 
-// troubles summarizes the backends that are not ready, grouped by reason. of is the total number of backends.
+// troubles summarizes the backends that are not ready, grouped by reason. of is the total number of
+// backends.
 func troubles(down []v1alpha1.ProviderTarget, of int) string {
 	switch {
 	case of == 1:
@@ -45,6 +47,7 @@ func troubles(down []v1alpha1.ProviderTarget, of int) string {
 	case len(down) == 1:
 		return fmt.Sprintf("1 of %d backends is not ready: %s", of, trouble(down[0]))
 	}
+
 	byReason, reasons := map[string][]string{}, []string{}
 	for _, t := range down {
 		if byReason[t.Reason] == nil {
@@ -52,6 +55,7 @@ func troubles(down []v1alpha1.ProviderTarget, of int) string {
 		}
 		byReason[t.Reason] = append(byReason[t.Reason], t.Target)
 	}
+
 	slices.Sort(reasons)
 	parts := make([]string, 0, len(reasons))
 	for _, r := range reasons {

@@ -12,7 +12,8 @@ import (
 
 const causeSeparator = "; likely cause: "
 
-// likelyCause returns the most likely cause of a probe failure with a troubleshooting hint, or "" if the symptom suggests no cause.
+// likelyCause returns the most likely cause of a probe failure with a troubleshooting hint, or ""
+// if the symptom suggests no cause.
 func likelyCause(symptom fleet.Symptom, providerType catalog.Type) string {
 	causes := providerType.Causes
 	installs := providerType.Instance == catalog.VM // Cloud-init installs the proxy after the boot.
@@ -44,8 +45,9 @@ func likelyCause(symptom fleet.Symptom, providerType catalog.Type) string {
 	return ""
 }
 
-// withLikelyCause returns the message of the health verdict v, followed by the likely cause of the failure. A verdict that was restored
-// from the status after a restart has no symptom, and its message already includes the cause.
+// withLikelyCause returns the message of the health verdict v, followed by the likely cause of the
+// failure. A verdict that was restored from the status after a restart has no symptom, and its
+// message already includes the cause.
 func (ps *pass) withLikelyCause(v fleet.Verdict) string {
 	cause := likelyCause(v.Symptom, catalog.Lookup(ps.handle.Type))
 	if cause == "" || v.Health != fleet.Unhealthy || v.Held {
@@ -54,8 +56,9 @@ func (ps *pass) withLikelyCause(v fleet.Verdict) string {
 	return v.Message + causeSeparator + cause
 }
 
-// hideSecrets redacts secrets from message. A trailing hint from likelyCause is left intact: the hint names files and variables that also
-// occur in the cloud-init data, so it would be mistaken for a quotation of that data.
+// hideSecrets redacts secrets from message. A trailing hint from likelyCause is left intact: the
+// hint names files and variables that also occur in the cloud-init data, so it would be mistaken
+// for a quotation of that data.
 func (ps *pass) hideSecrets(message string) string {
 	seen, cause, found := strings.Cut(message, causeSeparator)
 	for symptom := fleet.SymptomNoAnswer; found && symptom <= fleet.SymptomForbidden; symptom++ {
@@ -66,8 +69,8 @@ func (ps *pass) hideSecrets(message string) string {
 	return ps.secrets.Hide(message)
 }
 
-// keepProbeFailure copies the last probe failure to status.previousProbeFailure when the instance has lost its address. It must run
-// before the Healthy condition is reset.
+// keepProbeFailure copies the last probe failure to status.previousProbeFailure when the instance
+// has lost its address. It must run before the Healthy condition is reset.
 func (ps *pass) keepProbeFailure(healthy *metav1.Condition) {
 	failed := healthy != nil && healthy.Status == metav1.ConditionFalse && healthy.Reason != v1alpha1.ReasonProbesPaused
 	if failed && ps.p.Managed() && ps.p.Status.IP == "" {
@@ -75,8 +78,8 @@ func (ps *pass) keepProbeFailure(healthy *metav1.Condition) {
 	}
 }
 
-// withPreviousFailure appends the previous instance's probe failure to message, so that the user can still see the failure while the
-// Proxy waits for its next instance.
+// withPreviousFailure appends the previous instance's probe failure to message, so that the user
+// can still see the failure while the Proxy waits for its next instance.
 func (ps *pass) withPreviousFailure(message string) string {
 	if failure := ps.p.Status.PreviousProbeFailure; failure != "" && ps.p.DeletionTimestamp.IsZero() {
 		return message + "; the previous instance failed its probes: " + failure

@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// fail makes the fake health engine report the instance of p as Unhealthy, with the given symptom and message.
+// fail makes the fake health engine report the instance of p as Unhealthy, with the given symptom
+// and message.
 func (v *verdicts) fail(p *v1alpha1.Proxy, symptom fleet.Symptom, message string) {
 	v.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	v.mu.Lock()
@@ -49,19 +50,26 @@ func TestTheLikelyCauseFitsTheProviderAndIsWrittenOnce(t *testing.T) {
 	} {
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 		x.configure(registry.Handle{Revision: "1", Type: c.providerType})
-		// The template contains the same log path as the troubleshooting hint. The hint must not be redacted as a quotation of the
-		// template.
+
+		// The template contains the same log path as the troubleshooting hint. The hint must not be
+		// redacted as a quotation of the template.
 		key := x.managed("a", func(p *v1alpha1.Proxy) {
-			p.Spec.CloudInit = &v1alpha1.CloudInit{Inline: "#cloud-config\noutput: {all: '>> /var/log/cloud-init-output.log'}\n"}
+			p.Spec.CloudInit = &v1alpha1.CloudInit{
+				Inline: "#cloud-config\noutput: {all: '>> /var/log/cloud-init-output.log'}\n",
+			}
 		})
 		x.health.fail(x.untilRunning(key), c.symptom, "no luck")
 		x.pass(key)
+
 		p := x.get(key)
-		if got := readyMessage(p); !strings.HasPrefix(got, "no luck; likely cause: ") || !strings.Contains(got, c.says) {
+		if got := readyMessage(p); !strings.HasPrefix(got, "no luck; likely cause: ") ||
+			!strings.Contains(got, c.says) {
 			t.Errorf("%s: the message is %q, want a cause with %q", c.providerType, got, c.says)
 		}
+
 		x.watch(key, 2*time.Minute, nil)
-		// After a restart, the health engine restores its verdict from the status, so the message already includes the likely cause.
+		// After a restart, the health engine restores its verdict from the status, so the message
+		// already includes the likely cause.
 		x.restart()
 		x.health.fail(p, fleet.SymptomNone, readyMessage(p))
 		x.watch(key, 2*time.Minute, nil)
@@ -79,6 +87,7 @@ func TestTheLikelyCauseOutlastsTheInstance(t *testing.T) {
 	x.health.fail(x.untilRunning(key), fleet.SymptomNoAnswer, "no luck")
 	x.pass(key)
 	x.step(time.Minute)
+
 	p := x.until(key, "the next instance runs", func(p *v1alpha1.Proxy) bool {
 		if got := readyMessage(p); strings.Count(got, "sourceRanges") != 1 {
 			t.Fatalf("attempt %d: the message is %q", p.Status.Instance.Attempt, got)

@@ -34,7 +34,8 @@ const (
 	controllers = eventually.Within(3 * time.Minute)
 )
 
-// cluster is a rig with the real kubernetes provider, which has permissions only in the namespaces a and b.
+// cluster is a rig with the real kubernetes provider, which has permissions only in the namespaces
+// a and b.
 type cluster struct {
 	*rig
 	a, b    string
@@ -114,6 +115,7 @@ func (x *cluster) serving(namespace string) (types.NamespacedName, *corev1.Pod) 
 	if reason(p) != v1alpha1.ReasonProvisioning {
 		x.t.Fatalf("a new Proxy has the condition %+v", provisioned(p))
 	}
+
 	pod := &corev1.Pod{}
 	pod.Namespace, pod.Name, _ = strings.Cut(p.Status.ProviderID, "/")
 	must(x.t, x.client.Get(x.t.Context(), client.ObjectKeyFromObject(pod), pod))
@@ -159,7 +161,9 @@ func TestCluster_ADeniedNamespaceStopsNoOther(t *testing.T) {
 //nolint:paralleltest // the controllers act on the whole cluster
 func TestCluster_ADeletedNamespaceGoesWithoutItsBinding(t *testing.T) {
 	controlplane.ControllerManager(t)
-	for name, config := range map[string]string{"one of two": "namespaces: [$A, $B]", "the only one": "namespaces: [$A]"} {
+	for name, config := range map[string]string{
+		"one of two": "namespaces: [$A, $B]", "the only one": "namespaces: [$A]",
+	} {
 		t.Run(name, func(t *testing.T) {
 			x := newCluster(t, config)
 			key, pod := x.serving(x.a)
@@ -167,11 +171,15 @@ func TestCluster_ADeletedNamespaceGoesWithoutItsBinding(t *testing.T) {
 			neverCreated := x.managed("new", func(p *v1alpha1.Proxy) { p.Namespace = x.a })
 			x.pass(neverCreated)
 			must(t, x.client.Delete(t.Context(), namespaceNamed(x.a)))
+
 			for _, key := range []types.NamespacedName{key, neverCreated} {
 				x.awaitDeletionTimestamp(key)
 				x.until(key, "gone", gone)
 			}
-			controllers.True(t, "the namespace and the Pod to go", func() bool { return !x.exists(namespaceNamed(x.a)) && !x.exists(pod) })
+
+			controllers.True(t, "the namespace and the Pod to go", func() bool {
+				return !x.exists(namespaceNamed(x.a)) && !x.exists(pod)
+			})
 		})
 	}
 }
@@ -196,11 +204,13 @@ func TestCluster_TheFinalizerStaysIfThePodCouldSurvive(t *testing.T) {
 			} else {
 				must(t, x.client.Delete(t.Context(), namespaceNamed(x.a)))
 			}
+
 			x.awaitDeletionTimestamp(key)
 			for range 5 {
 				x.pass(key)
 				x.step(time.Hour)
 			}
+
 			if x.get(key) == nil {
 				t.Error("the finalizer was removed")
 			}
@@ -219,15 +229,22 @@ func TestCluster_ForegroundDeletionDrains(t *testing.T) {
 				x.upgrade(pod)
 			}
 			x.leases.hold(1)
-			// The garbage collector may handle the Proxy before it has seen the Pod, so repeat the deletion until it has handled both.
+
+			// The garbage collector may handle the Proxy before it has seen the Pod, so repeat the
+			// deletion until it has handled both.
 			controllers.True(t, "the garbage collector to handle the Pod", func() bool {
-				must(t, x.client.Delete(t.Context(), x.get(key), client.PropagationPolicy(metav1.DeletePropagationForeground)))
+				must(t, x.client.Delete(t.Context(), x.get(key),
+					client.PropagationPolicy(metav1.DeletePropagationForeground)))
 				return !x.exists(pod) || metav1.GetControllerOf(pod) == nil
 			})
+
 			if !x.exists(pod) || pod.DeletionTimestamp != nil {
 				t.Fatal("the Pod was deleted while it had a lease")
 			}
-			controllers.True(t, "only the operator's finalizer to remain", func() bool { return len(x.get(key).Finalizers) == 1 })
+
+			controllers.True(t, "only the operator's finalizer to remain", func() bool {
+				return len(x.get(key).Finalizers) == 1
+			})
 			x.until(key, "draining", func(p *v1alpha1.Proxy) bool { return reason(p) == v1alpha1.ReasonDraining })
 			x.leases.hold(0)
 			x.until(key, "gone", gone)
@@ -238,12 +255,14 @@ func TestCluster_ForegroundDeletionDrains(t *testing.T) {
 	}
 }
 
-// upgrade leaves the Proxy as the Pod's only owner, as earlier releases did, and runs the provider's watch until it has added another.
+// upgrade leaves the Proxy as the Pod's only owner, as earlier releases did, and runs the
+// provider's watch until it has added another.
 func (x *cluster) upgrade(pod *corev1.Pod) {
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.GetControllerOf(pod)}
 	must(x.t, x.client.Update(x.t.Context(), pod))
 	var watching sync.WaitGroup
 	defer watching.Wait()
+
 	ctx, cancel := context.WithCancel(x.t.Context())
 	defer cancel()
 	watcher, _ := instrument.As[provider.Watcher](x.guarded)

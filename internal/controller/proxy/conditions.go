@@ -20,8 +20,8 @@ func (ps *pass) setProvisioned(status metav1.ConditionStatus, reason, message st
 	ps.setCondition(v1alpha1.ConditionProvisioned, status, reason, message)
 }
 
-// keepProvisioned reports an error in the Provisioned condition without changing the condition's last known status. If the condition is
-// True, its reason is kept too.
+// keepProvisioned reports an error in the Provisioned condition without changing the condition's
+// last known status. If the condition is True, its reason is kept too.
 func (ps *pass) keepProvisioned(reason, message string) {
 	last := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if last == nil {
@@ -32,6 +32,7 @@ func (ps *pass) keepProvisioned(reason, message string) {
 		ps.setProvisioned(last.Status, last.Reason, message)
 		return
 	}
+
 	if reason == v1alpha1.ReasonProvisioning {
 		reason = last.Reason // the previous reason is more informative than the generic reason of a transient error
 	}
@@ -42,15 +43,18 @@ func (ps *pass) setCondition(kind string, status metav1.ConditionStatus, reason,
 	meta.SetStatusCondition(&ps.p.Status.Conditions, metav1.Condition{
 		Type: kind, Status: status, Reason: reason, Message: truncateMessage(ps.hideSecrets(message), maxMessage),
 		ObservedGeneration: ps.p.Generation,
-		// Without an explicit time, SetStatusCondition would use the wall clock instead of the injected clock.
+		// Without an explicit time, SetStatusCondition would use the wall clock instead of the
+		// injected clock.
 		LastTransitionTime: metav1.NewTime(ps.r.Clock.Now()),
 	})
 }
 
-// summarize derives Ready, Reconciling, Stalled and status.phase from the Provisioned and Healthy conditions.
+// summarize derives Ready, Reconciling, Stalled and status.phase from the Provisioned and Healthy
+// conditions.
 func (ps *pass) summarize() {
 	conds := ps.p.Status.Conditions
-	prov, health := meta.FindStatusCondition(conds, v1alpha1.ConditionProvisioned), meta.FindStatusCondition(conds, v1alpha1.ConditionHealthy)
+	prov, health := meta.FindStatusCondition(conds,
+		v1alpha1.ConditionProvisioned), meta.FindStatusCondition(conds, v1alpha1.ConditionHealthy)
 	switch {
 	case prov == nil || prov.Status != metav1.ConditionTrue:
 		ps.setNotReady(prov, v1alpha1.ReasonUnobserved)
@@ -62,6 +66,7 @@ func (ps *pass) summarize() {
 			st.FirstReadyTime = ptr.To(ps.now())
 		}
 	}
+
 	ps.p.Status.Phase = phase(ps.p)
 	ps.p.Status.ObservedGeneration = ps.p.Generation
 	awaitsProbe := ps.awaitsProbe()
@@ -86,19 +91,23 @@ func phase(p *v1alpha1.Proxy) v1alpha1.Phase {
 	if !p.DeletionTimestamp.IsZero() {
 		return v1alpha1.PhaseDeleting
 	}
+
 	prov := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if prov == nil || prov.Status != metav1.ConditionTrue {
 		if prov != nil {
 			switch prov.Reason {
-			case v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict, v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonOpenProxyRefused:
+			case v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict,
+				v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonOpenProxyRefused:
 				return v1alpha1.PhaseFailed
 			}
 		}
+
 		if p.Status.Instance == nil {
 			return v1alpha1.PhasePending
 		}
 		return v1alpha1.PhaseProvisioning
 	}
+
 	health := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy)
 	switch {
 	case health == nil || health.Status == metav1.ConditionUnknown:
@@ -109,7 +118,8 @@ func phase(p *v1alpha1.Proxy) v1alpha1.Phase {
 	return v1alpha1.PhaseUnhealthy
 }
 
-// truncateMessage returns s as valid UTF-8 without control characters, shortened at a rune boundary to at most limit bytes.
+// truncateMessage returns s as valid UTF-8 without control characters, shortened at a rune boundary
+// to at most limit bytes.
 func truncateMessage(s string, limit int) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
 	s = strings.Map(func(r rune) rune {
@@ -121,6 +131,7 @@ func truncateMessage(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}
+
 	const ellipsis = "…"
 	end := limit - len(ellipsis)
 	for !utf8.RuneStart(s[end]) {

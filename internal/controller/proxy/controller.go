@@ -26,34 +26,40 @@ type Providers interface {
 	Lookup(name string) (registry.Handle, bool)
 }
 
-// Health gives access to the results of the health engine, which probes the proxies. Its methods must not block. Verdict returns the
-// latest result for a Proxy, or false if there is no result yet.
+// Health gives access to the results of the health engine, which probes the proxies. Its methods must
+// not block. Verdict returns the latest result for a Proxy, or false if there is no result yet.
 type Health interface {
 	Verdict(key types.NamespacedName) (v fleet.Verdict, ok bool)
-	// Replaceable reports whether the Proxy may be replaced for being Unhealthy. That requires that this process has seen probes of
-	// exactly this instance, address and credentials (subject) fail, and that most other proxies are not failing too. unsure is true if
-	// the Proxy is Unhealthy, but the failure is not yet known to be its own fault.
+	// Replaceable reports whether the Proxy may be replaced for being Unhealthy. That requires that
+	// this process has seen probes of exactly this instance, address and credentials (subject)
+	// fail, and that most other proxies are not failing too. unsure is true if the Proxy is
+	// Unhealthy, but the failure is not yet known to be its own fault.
 	Replaceable(key types.NamespacedName, subject fleet.Subject) (replaceable, unsure bool)
 }
 
-// Observations gives access to the cached result of periodically listing each provider's instances. Its methods must not block.
+// Observations gives access to the cached result of periodically listing each provider's instances.
+// Its methods must not block.
 type Observations interface {
-	// Seen returns the listed instance with the given ID that belongs to the Proxy with the given UID. ok is false if there is no recent
-	// list, or if the list does not contain the instance.
+	// Seen returns the listed instance with the given ID that belongs to the Proxy with the given
+	// UID. ok is false if there is no recent list, or if the list does not contain the instance.
 	Seen(providerName, uid, id string) (inst provider.Instance, ok bool)
-	// Strays returns the listed instances that belong to the Proxy with the given UID, but have an ID other than id.
+	// Strays returns the listed instances that belong to the Proxy with the given UID, but have an
+	// ID other than id.
 	Strays(providerName, uid, id string) []provider.Instance
 }
 
-// Fleet is the in-memory view of all Proxies, from which the reconciler learns how many are being replaced. Its methods must not block.
+// Fleet is the in-memory view of all Proxies, from which the reconciler learns how many are being
+// replaced. Its methods must not block.
 type Fleet interface {
 	Count(fleet.Scope) fleet.Count
 	Get(types.NamespacedName) *fleet.Proxy
 }
 
-// Leases is the part of the lease ledger that the reconciler needs to drain an instance. Its methods must not block.
+// Leases is the part of the lease ledger that the reconciler needs to drain an instance. Its
+// methods must not block.
 type Leases interface {
-	// Withdraw stops new leases on the instance identified by key, and returns the number of leases that are still active.
+	// Withdraw stops new leases on the instance identified by key, and returns the number of leases
+	// that are still active.
 	Withdraw(key fleet.LeaseKey) (live int)
 	// Readmit undoes Withdraw, so that the instance can be leased again.
 	Readmit(key fleet.LeaseKey)
@@ -61,12 +67,12 @@ type Leases interface {
 
 // Intervals holds the reconciler's poll intervals and timeouts.
 type Intervals struct {
-	// ProvisioningPoll and DeletionPoll are the maximum intervals between polls of an instance that is being created or deleted. Polling
-	// starts at one second and backs off to these values.
+	// ProvisioningPoll and DeletionPoll are the maximum intervals between polls of an instance that
+	// is being created or deleted. Polling starts at one second and backs off to these values.
 	ProvisioningPoll time.Duration
 	DeletionPoll     time.Duration
-	// DriftPoll is the interval at which each provider's instances are listed. After deleting a duplicate instance, the reconciler waits
-	// this long for the duplicate to disappear from the list.
+	// DriftPoll is the interval at which each provider's instances are listed. After deleting a
+	// duplicate instance, the reconciler waits this long for the duplicate to disappear from the list.
 	DriftPoll time.Duration
 	// QuotaRetry is the delay before a call that failed with ErrQuotaExceeded is retried.
 	QuotaRetry time.Duration
@@ -79,15 +85,17 @@ type Intervals struct {
 // Reconciler reconciles Proxies. Metrics, Overlap and the functions are optional, and all other
 // fields are required.
 type Reconciler struct {
-	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a Proxy's spec.endpoint.siteCA.
+	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a
+	// Proxy's spec.endpoint.siteCA.
 	AllowTenantTrust bool
 	// Installation is the ID of this installation.
 	Installation string
-	// Client reads from the informer cache and performs all writes. Live reads directly from the API server.
+	// Client reads from the informer cache and performs all writes. Live reads directly from the
+	// API server.
 	Client client.Client
 	Live   client.Reader
-	// CloudInit and Auth read Secrets from separate caches, which hold only the Secrets with the cloud-init label and the proxy-auth
-	// label respectively.
+	// CloudInit and Auth read Secrets from separate caches, which hold only the Secrets with the
+	// cloud-init label and the proxy-auth label respectively.
 	CloudInit client.Reader
 	Auth      client.Reader
 
@@ -101,10 +109,12 @@ type Reconciler struct {
 	Events       events.EventRecorder
 	Metrics      Recorder
 	Clock        clock.PassiveClock
-	// CallTimeout is the timeout of one backend call. It also limits how long after status.instance.requestedAt a Create may be sent.
+	// CallTimeout is the timeout of one backend call. It also limits how long after
+	// status.instance.requestedAt a Create may be sent.
 	CallTimeout time.Duration
 	Intervals   Intervals
-	// MaxReplacing limits how many instances of one provider are replaced at a time in each namespace. See slots.go.
+	// MaxReplacing limits how many instances of one provider are replaced at a time in each
+	// namespace. See slots.go.
 	MaxReplacing Share
 	// Leading reports whether this process is certain to still be the leader. It must not block.
 	Leading func() bool
@@ -125,7 +135,8 @@ type Reconciler struct {
 	rollouts, recoveries budget
 	waiting              waitingList
 	lists                sharedLists
-	// triggers is set by SetupWithManager. It is nil if the reconciler runs without a manager, and then no watch events arrive either.
+	// triggers is set by SetupWithManager. It is nil if the reconciler runs without a manager, and
+	// then no watch events arrive either.
 	triggers *Triggers
 }
 
@@ -139,6 +150,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		}
 		r.wakeQueued()
 	}()
+
 	p := &v1alpha1.Proxy{}
 	if err := r.Client.Get(ctx, req.NamespacedName, p); err != nil {
 		if apierrors.IsNotFound(err) {
@@ -147,41 +159,48 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if r.termIsOver() {
-		// A leader keeps running after its term. It does not know the leases that a new leader has granted, so it would
-		// consider an instance drained too early. The check comes after the read, so that it also catches a process that was paused
-		// before the read.
+		// A leader keeps running after its term. It does not know the leases that a new leader has
+		// granted, so it would consider an instance drained too early. The check comes after the
+		// read, so that it also catches a process that was paused before the read.
 		return requeueAfter(time.Second), nil
 	}
 	if r.FleetIsStale != nil && r.FleetIsStale() {
 		return requeueAfter(time.Second), nil
 	}
+
 	if r.WithinTerm != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = r.WithinTerm(ctx)
 		defer cancel()
 	}
+
 	ctx, end := instrument.WithPass(ctx)
 	defer end()
+
 	ps := r.newPass(p)
 	res, err := ps.run(ctx)
 	own = ps.ignorableVersions(res, err)
 	if ps.p.Status.Instance == nil {
-		// No instance was recorded in the status, so the Proxy gives up its reservation under the provider's maxInstances limit.
+		// No instance was recorded in the status, so the Proxy gives up its reservation under the
+		// provider's maxInstances limit.
 		r.memory.unreserve(ps.key)
 	}
+
 	ps.releaseClaims()
 	ps.updateWaitingList()
 	if !ps.p.Managed() {
 		r.memory.forgetIfIdle(ps.key)
 	}
+
 	log := ctrl.LoggerFrom(ctx).V(1)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) || errors.Is(err, errTermOver) {
-		// The Proxy was changed or deleted during the reconcile, or the term has ended. The decisions were based on stale data, so drop
-		// them and retry.
+		// The Proxy was changed or deleted during the reconcile, or the term has ended. The
+		// decisions were based on stale data, so drop them and retry.
 		ps.metrics().Pass(ps.observedLabel(), PassDropped)
 		log.Info("pass dropped", "seen", ps.observed, "because", err.Error())
 		return ps.requeueJittered(time.Second), nil
 	}
+
 	ps.metrics().Pass(ps.observedLabel(), passResult(err))
 	log.Info("pass", "seen", ps.observed, "phase", ps.p.Status.Phase, "again", res.RequeueAfter.String())
 	return res, err
@@ -215,6 +234,7 @@ func (ps *pass) run(ctx context.Context) (ctrl.Result, error) {
 	case ps.p.Managed():
 		return inSpan(ctx, spanManaged, ps.managed)
 	}
+
 	if wait := ps.r.Overlap.WaitIfContested(overlapObject(ps.base)); wait > 0 {
 		return requeueAfter(wait), nil
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// createNext starts the next attempt to create an instance. The caller must have confirmed that no previous attempt left an instance.
+// createNext starts the next attempt to create an instance. The caller must have confirmed that no
+// previous attempt left an instance.
 func (ps *pass) createNext(ctx context.Context) outcome {
 	attempt := int64(1)
 	if rec := ps.p.Status.Instance; rec != nil {
@@ -31,6 +32,7 @@ func (ps *pass) createNext(ctx context.Context) outcome {
 		ps.clearRemovalFailure()
 		return report(func() ctrl.Result { return requeueAfter(until) })
 	}
+
 	ps.noteVanished()
 	if left := ps.earlyDeathWait(); left > 0 {
 		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, earlyDeathMessage)
@@ -39,13 +41,15 @@ func (ps *pass) createNext(ctx context.Context) outcome {
 	return ps.create(ctx, attempt, "")
 }
 
-// repeatCreate sends the recorded attempt's Create call again if this process has no result for it, for example after a restart. The call
-// is repeated only once.
+// repeatCreate sends the recorded attempt's Create call again if this process has no result for it,
+// for example after a restart. The call is repeated only once.
 func (ps *pass) repeatCreate(ctx context.Context) outcome {
 	if s, ok := instrument.As[provider.SingleSender](ps.handle.Provider); ok && s.SendsOnce() {
-		// The first Create may have been accepted, and this backend would not recognize a second Create as a duplicate.
+		// The first Create may have been accepted, and this backend would not recognize a second
+		// Create as a duplicate.
 		return ps.wait()
 	}
+
 	rec := ps.p.Status.Instance
 	if ps.blocked != nil || ps.r.memory.createReturned(ps.key, rec.Attempt, rec.RequestedAt.Time) {
 		return ps.wait()
@@ -53,8 +57,9 @@ func (ps *pass) repeatCreate(ctx context.Context) outcome {
 	return ps.create(ctx, rec.Attempt, ps.p.Status.ProviderID)
 }
 
-// create asks the provider to plan the instance's ID, writes {ID, attempt, requestedAt} to the status, and only then calls Create.
-// recordedID is set when a Create is repeated. In that case create continues only if the planned ID is still recordedID.
+// create asks the provider to plan the instance's ID, writes {ID, attempt, requestedAt} to the
+// status, and only then calls Create. recordedID is set when a Create is repeated. In that case
+// create continues only if the planned ID is still recordedID.
 func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) outcome {
 	if full := ps.checkMaxInstances(ctx); full != nil {
 		return ps.failCreation(full)
@@ -62,6 +67,7 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 	if err := ps.ensureFinalizer(ctx); err != nil {
 		return abort(err)
 	}
+
 	req := ps.request()
 	id, err := ps.plan(ctx)
 	if busy(err) {
@@ -77,22 +83,31 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 	if recordedID != "" && id != recordedID {
 		return ps.wait()
 	}
+
 	if err := ps.reserve(ctx, id, attempt); busy(err) {
-		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance no longer exists; creation of a new one is queued")
+		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing,
+			"the instance no longer exists; creation of a new one is queued")
 		return ps.requeueBusy()
 	} else if err != nil {
 		return ps.unavailable(err)
 	}
+
 	st := &ps.p.Status
 	st.ProviderID = id
 	earlier := st.Instance
-	st.Instance = &v1alpha1.InstanceRecord{Attempt: attempt, RequestedAt: ps.now(), Certificate: ps.want.input.Certificate}
+	st.Instance = &v1alpha1.InstanceRecord{
+		Attempt:     attempt,
+		RequestedAt: ps.now(),
+		Certificate: ps.want.input.Certificate,
+	}
+
 	if recordedID == "" {
 		ps.recordInstallation(nil)
 	} else {
 		// The first request may have come from another installation, and its instance may still appear.
 		st.Instance.ObservedBy, st.Instance.OtherInstallation = earlier.ObservedBy, earlier.OtherInstallation
 	}
+
 	if st.Latch != nil {
 		st.Latch.NextRetryTime = nil
 	}
@@ -100,7 +115,9 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 		st.Replaced = ps.replaceValue()
 		st.DrainingSince = nil
 	}
-	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("requested a new instance from the provider (attempt %d)", attempt))
+
+	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning,
+		fmt.Sprintf("requested a new instance from the provider (attempt %d)", attempt))
 	return confirmThen(func(ctx context.Context) outcome { return ps.send(ctx, req, recordedID != "") })
 }
 
@@ -110,6 +127,7 @@ func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated b
 	left := ps.r.CallTimeout - ps.r.Clock.Since(ref.RequestedAt)
 	cctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
+
 	err := ps.handle.Provider.Create(cctx, req, ref)
 	ps.r.memory.setCreateReturned(ps.key, ref.Attempt, ref.RequestedAt)
 	if provider.OtherInstallation(err) != "" {
@@ -118,7 +136,9 @@ func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated b
 	if err != nil {
 		return ps.failCreation(err)
 	}
-	// A repeated Create may have found an existing instance with older credentials, so only a first Create counts as delivering them.
+
+	// A repeated Create may have found an existing instance with older credentials, so only a first
+	// Create counts as delivering them.
 	if ps.creds != nil && !repeated {
 		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, ps.creds.Revision)
 	}
@@ -126,8 +146,8 @@ func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated b
 	return finish(ps.pollAfterCall(ps.r.Intervals.ProvisioningPoll))
 }
 
-// retryLater handles a creation that failed asynchronously and left no resources. It records the failure, and starts the next attempt
-// after the backoff.
+// retryLater handles a creation that failed asynchronously and left no resources. It records the
+// failure, and starts the next attempt after the backoff.
 func (ps *pass) retryLater(ctx context.Context) outcome {
 	if ps.noFailureRecorded() {
 		ps.failedAsync = true
@@ -136,7 +156,8 @@ func (ps *pass) retryLater(ctx context.Context) outcome {
 	return ps.createNext(ctx)
 }
 
-// failCreation records a failed creation in the status, and requeues the Proxy after the backoff for the error's class.
+// failCreation records a failed creation in the status, and requeues the Proxy after the backoff
+// for the error's class.
 func (ps *pass) failCreation(err error) outcome {
 	wait := ps.recordFailure(err)
 	ps.clearAddress()
@@ -149,27 +170,34 @@ func (ps *pass) plan(ctx context.Context) (string, error) {
 	return ps.handle.Provider.Plan(ctx, ps.request())
 }
 
-// checkMaxInstances reserves a slot under the provider's maxInstances limit, or returns a quota error if all slots are taken. A Proxy
-// that already has an attempt in its status keeps its slot.
+// checkMaxInstances reserves a slot under the provider's maxInstances limit, or returns a quota
+// error if all slots are taken. A Proxy that already has an attempt in its status keeps its slot.
 func (ps *pass) checkMaxInstances(ctx context.Context) error {
 	limit := int(ps.handle.MaxInstances)
 	if limit == 0 || ps.p.Status.Instance != nil {
 		return nil
 	}
+
 	var list v1alpha1.ProxyList
-	if err := ps.r.Client.List(ctx, &list, client.MatchingFields{IndexProvider: ps.handle.Name}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := ps.r.Client.List(ctx, &list, client.MatchingFields{IndexProvider: ps.handle.Name},
+		client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
+
 	var recorded []types.NamespacedName
 	for i := range list.Items {
 		if list.Items[i].Status.Instance != nil {
 			recorded = append(recorded, client.ObjectKeyFromObject(&list.Items[i]))
 		}
 	}
+
 	if ps.r.memory.reserve(ps.key, ps.handle.Name, limit, recorded) {
 		return nil
 	}
-	return quotaError(ps.handle.Name, fmt.Errorf("the provider has reached its limit of %d instances; raise maxInstances or delete another Proxy", limit))
+
+	return quotaError(ps.handle.Name,
+		fmt.Errorf("the provider has reached its limit of %d instances; raise maxInstances or delete another Proxy",
+			limit))
 }
 
 // now returns the current time, truncated to the microseconds that the API server stores.

@@ -22,6 +22,7 @@ func TestAFailingGetDoesNotEndTheDrainOfADeletedProxy(t *testing.T) {
 	if p := x.get(key); reason(p) != v1alpha1.ReasonDraining || p.Status.IP != address {
 		t.Fatalf("with an active lease, the address is %q and the condition %+v", p.Status.IP, provisioned(p))
 	}
+
 	x.run(key, 5*time.Minute)
 	if p := x.get(key); reason(p) != v1alpha1.ReasonDeleting || p.Status.IP != "" {
 		t.Fatalf("after the drain timeout, the address is %q and the condition %+v", p.Status.IP, provisioned(p))
@@ -41,6 +42,7 @@ func TestAnUnknownStateDoesNotEndTheDrainOfADeletedProxy(t *testing.T) {
 	if !x.backend.Confuse(running.ProviderID) {
 		t.Fatal("the instance does not exist")
 	}
+
 	x.delete(key)
 	x.pass(key)
 	if p := x.get(key); reason(p) != v1alpha1.ReasonDraining || p.Status.IP != running.IP {

@@ -23,16 +23,25 @@ func TestDeletionReleasesOnlyWhenNothingIsLeft(t *testing.T) {
 		for name, when := range map[string]func(x *rig, key types.NamespacedName){
 			"before the first reconcile": func(*rig, types.NamespacedName) {},
 			"during creation":            func(x *rig, key types.NamespacedName) { x.pass(key) },
-			"while it boots":             func(x *rig, key types.NamespacedName) { x.pass(key); x.step(12 * time.Second); x.pass(key) },
-			"when it runs":               func(x *rig, key types.NamespacedName) { x.untilRunning(key) },
-			"when it stopped by itself":  func(x *rig, key types.NamespacedName) { x.backend.Stop(x.untilRunning(key).Status.ProviderID, "") },
-			"after a restart":            func(x *rig, key types.NamespacedName) { x.untilRunning(key); x.restart() },
+			"while it boots": func(x *rig, key types.NamespacedName) {
+				x.pass(key)
+				x.step(12 * time.Second)
+				x.pass(key)
+			},
+			"when it runs": func(x *rig, key types.NamespacedName) { x.untilRunning(key) },
+			"when it stopped by itself": func(x *rig, key types.NamespacedName) {
+				x.backend.Stop(x.untilRunning(key).Status.ProviderID, "")
+			},
+			"after a restart": func(x *rig, key types.NamespacedName) { x.untilRunning(key); x.restart() },
 		} {
 			t.Run(name, func(t *testing.T) {
-				x := newRig(t, kind, providertest.BackendOptions{CreateDelay: 10 * time.Second, BootDelay: 5 * time.Second, DeleteDelay: 7 * time.Second})
+				x := newRig(t, kind, providertest.BackendOptions{
+					CreateDelay: 10 * time.Second, BootDelay: 5 * time.Second, DeleteDelay: 7 * time.Second,
+				})
 				key := x.managed("a")
 				when(x, key)
 				x.delete(key)
+
 				for range 200 {
 					if x.get(key) == nil {
 						break
@@ -43,9 +52,11 @@ func TestDeletionReleasesOnlyWhenNothingIsLeft(t *testing.T) {
 					}
 					x.step(time.Second)
 				}
+
 				if x.get(key) != nil {
 					t.Fatalf("not released: %+v", provisioned(x.get(key)))
 				}
+
 				x.step(10 * time.Minute) // give a delayed creation time to appear
 				if n := x.instances(); n != 0 {
 					t.Fatalf("%d instances left: %+v", n, x.backend.Instances())
@@ -58,7 +69,8 @@ func TestDeletionReleasesOnlyWhenNothingIsLeft(t *testing.T) {
 func TestADeletionThatMeetsErrorsStaysVisibleAndGoesOn(t *testing.T) {
 	t.Parallel()
 	for name, class := range map[string]error{
-		"transient": provider.ErrTransient, "permanent": provider.ErrPermanent, "denied": provider.ErrDenied, "quota": provider.ErrQuotaExceeded,
+		"transient": provider.ErrTransient, "permanent": provider.ErrPermanent,
+		"denied": provider.ErrDenied, "quota": provider.ErrQuotaExceeded,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -71,6 +83,7 @@ func TestADeletionThatMeetsErrorsStaysVisibleAndGoesOn(t *testing.T) {
 				}
 				return providertest.Fault{}
 			})
+
 			x.delete(key)
 			for range 20 {
 				res := x.pass(key)
@@ -79,13 +92,16 @@ func TestADeletionThatMeetsErrorsStaysVisibleAndGoesOn(t *testing.T) {
 				}
 				x.step(res.RequeueAfter)
 			}
+
 			p := x.get(key)
 			if p == nil {
 				t.Fatal("released although the instance could not be deleted")
 			}
-			if c := provisioned(p); c.Reason != v1alpha1.ReasonDeleting || p.Status.Phase != v1alpha1.PhaseDeleting || c.Message == "" {
+			if c := provisioned(p); c.Reason != v1alpha1.ReasonDeleting ||
+				p.Status.Phase != v1alpha1.PhaseDeleting || c.Message == "" {
 				t.Fatalf("phase %s condition %+v", p.Status.Phase, c)
 			}
+
 			x.backend.OnCall(nil)
 			x.until(key, "gone", gone)
 			if x.instances() != 0 {
@@ -95,11 +111,13 @@ func TestADeletionThatMeetsErrorsStaysVisibleAndGoesOn(t *testing.T) {
 	}
 }
 
-// A failed Get does not prove that the instance is gone, so the finalizer must stay, whatever the class of the error.
+// A failed Get does not prove that the instance is gone, so the finalizer must stay, whatever the
+// class of the error.
 func TestADeletionIsNotReleasedByAnError(t *testing.T) {
 	t.Parallel()
 	for name, class := range map[string]error{
-		"transient": provider.ErrTransient, "permanent": provider.ErrPermanent, "denied": provider.ErrDenied, "quota": provider.ErrQuotaExceeded,
+		"transient": provider.ErrTransient, "permanent": provider.ErrPermanent,
+		"denied": provider.ErrDenied, "quota": provider.ErrQuotaExceeded,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -115,10 +133,12 @@ func TestADeletionIsNotReleasedByAnError(t *testing.T) {
 				}
 				return providertest.Fault{}
 			})
+
 			x.delete(key)
 			for range 20 {
 				x.step(x.pass(key).RequeueAfter)
 			}
+
 			if p := x.get(key); p == nil || x.instances() != 1 || p.Status.Phase != v1alpha1.PhaseDeleting {
 				t.Fatalf("object %v, %d instances", p, x.instances())
 			}
@@ -131,7 +151,8 @@ func TestReleaseWaitsForAnotherInstanceOfTheSameUID(t *testing.T) {
 	key := x.managed("a")
 	p := x.untilRunning(key)
 	marks := provider.Marks{
-		UID: string(p.UID), Namespace: p.Namespace, Name: p.Name, Installation: "mine", Cluster: "here", Spec: "v1-0000000000000000", Attempt: 7,
+		UID: string(p.UID), Namespace: p.Namespace, Name: p.Name, Installation: "mine",
+		Cluster: "here", Spec: "v1-0000000000000000", Attempt: 7,
 	}
 	x.backend.Place("zones/zone-b/instances/"+provider.NameFromUID(string(p.UID)), marks.ToMap(), 3128)
 	x.delete(key)
@@ -141,7 +162,8 @@ func TestReleaseWaitsForAnotherInstanceOfTheSameUID(t *testing.T) {
 	}
 }
 
-// A clone that a user made of the instance neither blocks the deletion of the Proxy nor is deleted with it.
+// A clone that a user made of the instance neither blocks the deletion of the Proxy nor is deleted
+// with it.
 func TestReleaseDoesNotWaitForAClone(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
@@ -152,7 +174,8 @@ func TestReleaseDoesNotWaitForAClone(t *testing.T) {
 		x.clone(p, id)
 		x.delete(key)
 		x.until(key, "gone", gone)
-		if left := x.backend.Instances(); len(left) != 1 || left[0].ID != id || len(left[0].Parts) != 2 || left[0].Deleting {
+		if left := x.backend.Instances(); len(left) != 1 || left[0].ID != id ||
+			len(left[0].Parts) != 2 || left[0].Deleting {
 			t.Fatalf("left %+v, want the clone alone", left)
 		}
 	})
@@ -185,17 +208,21 @@ func TestAnOlderAttemptWithTheRecordedIDIsDeletedAndANewerIsAdopted(t *testing.T
 			mark := "v9-0000000000000000" // a spec hash from a newer operator version counts as up to date
 			x.backend.Vanish(p.Status.ProviderID)
 			marks := provider.Marks{
-				UID: string(p.UID), Namespace: p.Namespace, Name: p.Name, Installation: "mine", Cluster: "here", Spec: mark, Attempt: c.found,
+				UID: string(p.UID), Namespace: p.Namespace, Name: p.Name,
+				Installation: "mine", Cluster: "here", Spec: mark, Attempt: c.found,
 			}
+
 			if c.removed {
 				p.Status.Instance.Attempt = 2
 				must(t, x.client.Status().Update(t.Context(), p))
 			}
+
 			identity := x.backend.Place(p.Status.ProviderID, marks.ToMap(), 3128)
 			for range 200 {
 				x.pass(key)
 				x.step(time.Second)
 			}
+
 			left := x.backend.Instances()
 			if len(left) != 1 || (left[0].Identity == identity) == c.removed {
 				t.Fatalf("left %+v, placed %s", left, identity)

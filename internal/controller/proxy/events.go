@@ -12,11 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
-// maxNote is the maximum length of an Event's note in bytes. It is one byte below the API server's limit.
+// maxNote is the maximum length of an Event's note in bytes. It is one byte below the API server's
+// limit.
 const maxNote = 1023
 
-// emitEvents emits Events and log lines after a successful status write. It reports notable changes of the Provisioned reason, and
-// transitions of the Ready condition. Each change yields one Event, so a Proxy that starts without trouble gets two.
+// emitEvents emits Events and log lines after a successful status write. It reports notable changes
+// of the Provisioned reason, and transitions of the Ready condition. Each change yields one Event,
+// so a Proxy that starts without trouble gets two.
 func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 	old := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionProvisioned)
 	now := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionProvisioned)
@@ -28,7 +30,8 @@ func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 		emitted = true
 	case now != nil && (old == nil || old.Reason != now.Reason):
 		switch now.Reason {
-		case v1alpha1.ReasonProvisioning, v1alpha1.ReasonDeleting, v1alpha1.ReasonExternalEndpoint, v1alpha1.ReasonUnobserved:
+		case v1alpha1.ReasonProvisioning, v1alpha1.ReasonDeleting,
+			v1alpha1.ReasonExternalEndpoint, v1alpha1.ReasonUnobserved:
 			ctrl.LoggerFrom(ctx).V(1).Info("provisioned changed", "reason", now.Reason, "message", now.Message)
 		case v1alpha1.ReasonCreated, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing, v1alpha1.ReasonOutdated:
 			ps.event(ctx, corev1.EventTypeNormal, now.Reason, "Reconcile", now.Message+ps.waitingFor())
@@ -38,6 +41,7 @@ func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 			emitted = true
 		}
 	}
+
 	ps.emitProbeFailures(ctx, before, after)
 	ready := progress.Readiness(after)
 	was := progress.Readiness(before)
@@ -51,13 +55,15 @@ func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 	case ready.Reason == v1alpha1.ReasonSharedCauseSuspected:
 		ps.event(ctx, corev1.EventTypeWarning, ready.Reason, "Probe", ready.Message)
 	case meta.IsStatusConditionFalse(after.Status.Conditions, v1alpha1.ConditionHealthy):
-		// Emit the Event even if the Proxy was already not Ready, because the first failure reason may not be the lasting reason.
+		// Emit the Event even if the Proxy was already not Ready, because the first failure reason
+		// may not be the lasting reason.
 		ps.event(ctx, corev1.EventTypeWarning, "NotReady", "Probe", ready.Reason+": "+ready.Message)
 	}
 }
 
-// emitProbeFailures emits a warning when a proxy's probes fail and it stays available only because real traffic succeeds. The Ready
-// condition does not change in that case, so no other Event would show the problem.
+// emitProbeFailures emits a warning when a proxy's probes fail and it stays available only because
+// real traffic succeeds. The Ready condition does not change in that case, so no other Event would
+// show the problem.
 func (ps *pass) emitProbeFailures(ctx context.Context, before, after *v1alpha1.Proxy) {
 	old := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionHealthy)
 	now := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionHealthy)
@@ -71,6 +77,7 @@ func (ps *pass) emitInstanceGone(ctx context.Context, before *v1alpha1.Proxy, no
 	if ps.goneNote == "" || now == nil {
 		return false
 	}
+
 	note := ps.goneNote
 	if now.Reason == v1alpha1.ReasonReplacing {
 		note += "; " + now.Message
@@ -83,7 +90,8 @@ func (ps *pass) emitInstanceGone(ctx context.Context, before *v1alpha1.Proxy, no
 }
 
 func (ps *pass) event(ctx context.Context, kind, reason, action, note string) {
-	// The reference omits the resourceVersion. Otherwise the recorder would treat every Event as new and never aggregate repeats.
+	// The reference omits the resourceVersion. Otherwise the recorder would treat every Event as
+	// new and never aggregate repeats.
 	about := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: ps.p.Namespace, Name: ps.p.Name, UID: ps.p.UID}}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	ctrl.LoggerFrom(ctx).Info(note, "reason", reason)

@@ -19,23 +19,25 @@ import (
 // In status.latch.revision, replaceSeparator precedes the hash of a pending replace annotation.
 const replaceSeparator = "/"
 
-// unconfirmedMessage is shown when the user has changed something after a failed creation, but the retry must wait until the failed
-// attempt is confirmed to have left no instance.
+// unconfirmedMessage is shown when the user has changed something after a failed creation, but the
+// retry must wait until the failed attempt is confirmed to have left no instance.
 const unconfirmedMessage = "waiting to confirm that the previous attempt left no instance behind; creation will then be retried automatically"
 
-// failure is a classified provider error: the reason and message for the condition, and the backoff for the retry.
+// failure is a classified provider error: the reason and message for the condition, and the backoff
+// for the retry.
 type failure struct {
 	reason, message string
 	backoff
-	// backendDelay is true if the backend itself specified the retry delay, for example with Retry-After.
+	// backendDelay is true if the backend itself specified the retry delay, for example with
+	// Retry-After.
 	backendDelay bool
-	// breakerOpen is true if the backend's circuit breaker is open. The breaker then blocks calls until it closes, so the reconciler does
-	// not need to enforce the delay.
+	// breakerOpen is true if the backend's circuit breaker is open. The breaker then blocks calls
+	// until it closes, so the reconciler does not need to enforce the delay.
 	breakerOpen bool
 }
 
-// failureOf maps the class of a provider error to a condition reason and a backoff, and counts the failure in the metrics. It is the only
-// place with this mapping.
+// failureOf maps the class of a provider error to a condition reason and a backoff, and counts the
+// failure in the metrics. It is the only place with this mapping.
 func (ps *pass) failureOf(err error) failure {
 	f := failure{message: provider.Cause(err)}
 	switch provider.Class(err) {
@@ -50,25 +52,29 @@ func (ps *pass) failureOf(err error) failure {
 	default:
 		f.reason, f.first, f.limit = v1alpha1.ReasonProvisioning, time.Second, 5*time.Minute
 	}
+
 	switch r := provider.Reason(err); r {
 	case provider.ReasonScopeMismatch, provider.ReasonOpenProxyRefused:
 		f.reason = r
 	case provider.ReasonUnreachable:
 		f.reason = v1alpha1.ReasonProviderUnavailable
 	}
+
 	if after := provider.RetryAfter(err); after > 0 {
-		// Add a ninth, so that the jitter of up to -10% never makes the delay shorter than the backend requested.
+		// Add a ninth, so that the jitter of up to -10% never makes the delay shorter than the
+		// backend requested.
 		after = min(after, time.Hour)
 		f.first = after + after/9 + time.Millisecond
 		f.limit, f.breakerOpen = f.first, instrument.IsShut(err)
 		f.backendDelay = !f.breakerOpen
 	}
+
 	ps.metrics().Failure(ps.handle.Name, f.reason)
 	return f
 }
 
-// recordFailure stages a failed creation in the Provisioned condition and in status.latch, which delays the next attempt. It returns that
-// delay.
+// recordFailure stages a failed creation in the Provisioned condition and in status.latch, which
+// delays the next attempt. It returns that delay.
 func (ps *pass) recordFailure(err error) (wait time.Duration) {
 	f := ps.failureOf(err)
 	recorded := ptr.Deref(ps.p.Status.Latch, v1alpha1.Latch{})
@@ -85,15 +91,16 @@ func (ps *pass) recordFailure(err error) (wait time.Duration) {
 	return wait
 }
 
-// noFailureRecorded reports whether the status has no failure for the current attempt yet. It checks status.latch.nextRetryTime, which is
-// cleared when an attempt starts.
+// noFailureRecorded reports whether the status has no failure for the current attempt yet. It
+// checks status.latch.nextRetryTime, which is cleared when an attempt starts.
 func (ps *pass) noFailureRecorded() bool {
 	l := ps.p.Status.Latch
 	return l == nil || l.NextRetryTime == nil
 }
 
-// creationBackoffLeft reports whether a failed creation still delays the next attempt, and for how long. A change to the spec, to a
-// Secret that it references, or to the provider's configuration ends the backoff immediately.
+// creationBackoffLeft reports whether a failed creation still delays the next attempt, and for how
+// long. A change to the spec, to a Secret that it references, or to the provider's configuration
+// ends the backoff immediately.
 func (ps *pass) creationBackoffLeft() (left time.Duration, waiting bool) {
 	l := ps.p.Status.Latch
 	if l == nil || l.NextRetryTime == nil {
@@ -106,9 +113,10 @@ func (ps *pass) creationBackoffLeft() (left time.Duration, waiting bool) {
 	return left, left > 0
 }
 
-// breakerControlsRetry reports whether the backend's circuit breaker, rather than the backoff in the status, decides when a failed
-// creation is retried. An open breaker rejects the next attempt anyway, and once it closes there is no reason to wait. A creation that
-// failed after the backend had accepted it does not open the breaker, so its backoff still applies.
+// breakerControlsRetry reports whether the backend's circuit breaker, rather than the backoff in
+// the status, decides when a failed creation is retried. An open breaker rejects the next attempt
+// anyway, and once it closes there is no reason to wait. A creation that failed after the backend
+// had accepted it does not open the breaker, so its backoff still applies.
 func (ps *pass) breakerControlsRetry(l *v1alpha1.Latch) (yes bool) {
 	if l.Reason != v1alpha1.ReasonProviderUnavailable || !instrument.HasGate(ps.handle.Provider) {
 		return false
@@ -117,41 +125,46 @@ func (ps *pass) breakerControlsRetry(l *v1alpha1.Latch) (yes bool) {
 	return yes
 }
 
-// unavailable ends a reconcile that could not request an instance because the backend is unavailable. No creation was attempted, so no
-// failure is recorded in status.latch.
+// unavailable ends a reconcile that could not request an instance because the backend is
+// unavailable. No creation was attempted, so no failure is recorded in status.latch.
 func (ps *pass) unavailable(err error) outcome {
 	f := ps.failureOf(err)
 	ps.setProvisioned(metav1.ConditionFalse, f.reason, f.message)
 	return report(func() ctrl.Result { return ps.retryWithBackoff(f) })
 }
 
-// inputsChanged reports whether the spec, a referenced Secret or the provider's configuration has changed since the failure in
-// status.latch, or whether the user has set a new value of the replace annotation.
+// inputsChanged reports whether the spec, a referenced Secret or the provider's configuration has
+// changed since the failure in status.latch, or whether the user has set a new value of the replace
+// annotation.
 func (ps *pass) inputsChanged() bool {
 	l := ps.p.Status.Latch
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	revision := l.Revision
 	if !ps.replaceRequested() {
-		revision, _, _ = strings.Cut(revision, replaceSeparator) // removing the replace annotation does not count as a change
+		// removing the replace annotation does not count as a change
+		revision, _, _ = strings.Cut(revision, replaceSeparator)
 	}
-	return c == nil || c.ObservedGeneration != ps.p.Generation || l.SpecMark != ps.want.specHash || revision != ps.inputsRevision()
+	return c == nil || c.ObservedGeneration != ps.p.Generation ||
+		l.SpecMark != ps.want.specHash || revision != ps.inputsRevision()
 }
 
-// endCreationBackoff ends the backoff of a failed creation after its inputs have changed. The next attempt then waits only for
-// confirmation that the failed attempt left no instance.
+// endCreationBackoff ends the backoff of a failed creation after its inputs have changed. The next
+// attempt then waits only for confirmation that the failed attempt left no instance.
 func (ps *pass) endCreationBackoff() {
 	l := ps.p.Status.Latch
 	l.SpecMark, l.Revision, l.NextRetryTime = ps.want.specHash, ps.inputsRevision(), ptr.To(ps.now())
 	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, unconfirmedMessage)
 }
 
-// inputsRevision identifies the inputs of a creation that the spec hash does not cover: the provider's configuration, credentials that
-// can be rotated in place, and a replace annotation that no attempt has handled yet.
+// inputsRevision identifies the inputs of a creation that the spec hash does not cover: the
+// provider's configuration, credentials that can be rotated in place, and a replace annotation that
+// no attempt has handled yet.
 func (ps *pass) inputsRevision() string {
 	revision := ps.handle.Revision
 	if ps.creds != nil {
 		revision += "." + ps.creds.Revision
 	}
+
 	if ps.replaceRequested() {
 		sum := sha256.Sum256([]byte(ps.replaceValue()))
 		revision += replaceSeparator + hex.EncodeToString(sum[:8])

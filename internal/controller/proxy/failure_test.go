@@ -29,8 +29,8 @@ func (x *rig) rejectCreations() {
 	})
 }
 
-// A user who corrects a rejected spec sees immediately that the change was noticed, even though the retry must wait until the failed
-// attempt is confirmed to have left no instance.
+// A user who corrects a rejected spec sees immediately that the change was noticed, even though the
+// retry must wait until the failed attempt is confirmed to have left no instance.
 func TestAFailureIsNoLongerShownAfterAChange(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]func(x *rig, key types.NamespacedName){
@@ -48,23 +48,30 @@ func TestAFailureIsNoLongerShownAfterAChange(t *testing.T) {
 				if p := x.get(key); p.Status.Phase != v1alpha1.PhaseFailed || p.Status.Latch == nil {
 					t.Fatalf("%+v", p.Status)
 				}
+
 				creates := x.backend.Calls(providertest.OpCreate)
 				writes := x.countWrites()
 				answer(x, key)
 				x.run(key, time.Second)
 				p := x.get(key)
-				if c := provisioned(p); c.Reason != v1alpha1.ReasonProvisioning || c.Message != unconfirmed || c.ObservedGeneration != p.Generation || *writes != 1 {
+				if c := provisioned(p); c.Reason != v1alpha1.ReasonProvisioning ||
+					c.Message != unconfirmed || c.ObservedGeneration != p.Generation || *writes != 1 {
 					t.Fatalf("a second after the answer, with %d writes: %+v", *writes, c)
 				}
+
 				x.run(key, window-10*time.Second)
 				if n := x.backend.Calls(providertest.OpCreate); n != creates || *writes != 1 {
 					t.Fatalf("%d creations, %d writes before the attempt is proven absent", n-creates, *writes)
 				}
-				// The second attempt is rejected too. The status must show that failure, and the backoff must apply again.
+
+				// The second attempt is rejected too. The status must show that failure, and the
+				// backoff must apply again.
 				x.run(key, 30*time.Second)
-				if p := x.get(key); p.Status.Instance.Attempt != 2 || reason(p) != v1alpha1.ReasonPermanentError || p.Status.Latch.Attempts != 2 {
+				if p := x.get(key); p.Status.Instance.Attempt != 2 ||
+					reason(p) != v1alpha1.ReasonPermanentError || p.Status.Latch.Attempts != 2 {
 					t.Fatalf("%+v", p.Status)
 				}
+
 				x.run(key, 15*time.Minute)
 				if n := x.backend.Calls(providertest.OpCreate); n != creates+1 {
 					t.Fatalf("%d creations for one answer", n-creates)
@@ -74,7 +81,8 @@ func TestAFailureIsNoLongerShownAfterAChange(t *testing.T) {
 	}
 }
 
-// If the user changes nothing, the status keeps showing the creation failure, and is not written again as time passes.
+// If the user changes nothing, the status keeps showing the creation failure, and is not written
+// again as time passes.
 func TestAFailureIsShownUntilSomethingChanges(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindName, providertest.BackendOptions{})
@@ -83,12 +91,14 @@ func TestAFailureIsShownUntilSomethingChanges(t *testing.T) {
 	x.run(key, 5*time.Second)
 	writes := x.countWrites()
 	x.run(key, window+time.Minute)
-	if c := provisioned(x.get(key)); c.Reason != v1alpha1.ReasonPermanentError || !strings.Contains(c.Message, "no such machine type") || *writes > 0 {
+	if c := provisioned(x.get(key)); c.Reason != v1alpha1.ReasonPermanentError ||
+		!strings.Contains(c.Message, "no such machine type") || *writes > 0 {
 		t.Errorf("%d writes, %+v", *writes, c)
 	}
 }
 
-// Each new value of the replace annotation causes exactly one immediate retry of a failed creation, whether Plan or Create failed.
+// Each new value of the replace annotation causes exactly one immediate retry of a failed creation,
+// whether Plan or Create failed.
 func TestTheReplaceAnnotationEndsTheCreationBackoffOncePerValue(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -100,7 +110,9 @@ func TestTheReplaceAnnotationEndsTheCreationBackoffOncePerValue(t *testing.T) {
 			return x.managed("a", requestReplace("0"))
 		}, func(x *rig, _ *v1alpha1.Proxy) int { return x.backend.Calls(providertest.OpCreate) }},
 		"refused by Plan": {func(x *rig) types.NamespacedName {
-			return x.managed("a", requestReplace("0"), func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-typo"} })
+			return x.managed("a", requestReplace("0"), func(p *v1alpha1.Proxy) {
+				p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-typo"}
+			})
 		}, func(_ *rig, p *v1alpha1.Proxy) int { return int(p.Status.Latch.Attempts) }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -157,10 +169,13 @@ func TestAnInstanceThatOthersRemovedIsReported(t *testing.T) {
 						}
 						return p.Status.Instance.Attempt == next
 					})
-					if !strings.Contains(strings.Join(x.events.all(), "\n"), "Warning InstanceGone Reconcile instance "+id+" (attempt ") {
+
+					if !strings.Contains(strings.Join(x.events.all(), "\n"),
+						"Warning InstanceGone Reconcile instance "+id+" (attempt ") {
 						t.Fatalf("%q", x.events.all())
 					}
 				}
+
 				x.untilRunning(key)
 				if n := x.countEvents("InstanceGone"); n != c.times {
 					t.Errorf("%d Events for %d instances: %q", n, c.times, x.events.all())
@@ -187,6 +202,7 @@ func TestWhatTheOperatorRemovesIsNotReportedAsGone(t *testing.T) {
 				}
 				return f
 			})
+
 			x.edit(clientKey(p), setPort(8080))
 			x.pass(clientKey(p))
 			x.edit(clientKey(p), func(p *v1alpha1.Proxy) { p.Spec.Port = nil })
@@ -207,6 +223,7 @@ func TestWhatTheOperatorRemovesIsNotReportedAsGone(t *testing.T) {
 			}
 		})
 	}
+
 	t.Run("never ran", func(t *testing.T) {
 		t.Parallel()
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -217,6 +234,7 @@ func TestWhatTheOperatorRemovesIsNotReportedAsGone(t *testing.T) {
 			}
 			return f
 		})
+
 		x.until(key, "attempt 2", atAttempt(2))
 		if n := x.countEvents("InstanceGone"); n > 0 {
 			t.Errorf("%q", x.events.all())

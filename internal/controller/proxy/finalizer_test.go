@@ -27,7 +27,9 @@ func TestEveryReconcileRestoresTheFinalizer(t *testing.T) {
 		},
 		"without its Secret": func(x *rig, key types.NamespacedName) {
 			x.untilRunning(key)
-			x.edit(key, func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "absent"}} })
+			x.edit(key, func(p *v1alpha1.Proxy) {
+				p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "absent"}}
+			})
 		},
 		"while the instance drains": func(x *rig, key types.NamespacedName) {
 			x.untilRunning(key)

@@ -11,8 +11,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// stageHealth sets the Healthy condition from the health engine's verdict, provided that the verdict is about the current instance,
-// address and credentials. It runs even after a provider error, so that a backend outage does not hide that its proxies work.
+// stageHealth sets the Healthy condition from the health engine's verdict, provided that the
+// verdict is about the current instance, address and credentials. It runs even after a provider
+// error, so that a backend outage does not hide that its proxies work.
 func (ps *pass) stageHealth() {
 	now := fleet.FromObject(ps.p, ps.creds)
 	subject := now.Subject()
@@ -21,12 +22,16 @@ func (ps *pass) stageHealth() {
 		ps.stageVerdict(v)
 		return
 	}
+
 	last := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionHealthy)
 	before := fleet.FromObject(ps.base, ps.creds)
-	// For an External Proxy, both subjects are built from the same spec and are always equal. Only the status shows which endpoint the
-	// previous verdict was about.
+
+	// For an External Proxy, both subjects are built from the same spec and are always equal. Only
+	// the status shows which endpoint the previous verdict was about.
 	subjectChanged := before.Subject() != subject || before.Reported.Subject.Endpoint != subject.Endpoint
-	unprobed := ok && v.Subject == (fleet.Subject{}) // the health engine knows the Proxy, but has no probe result for it
+
+	// the health engine knows the Proxy, but has no probe result for it
+	unprobed := ok && v.Subject == (fleet.Subject{})
 	if last == nil || now.Endpoint.Host == "" || subjectChanged || unprobed {
 		message := "waiting for the first health check result"
 		if now.Endpoint.Host == "" {
@@ -35,7 +40,8 @@ func (ps *pass) stageHealth() {
 		ps.keepProbeFailure(last)
 		ps.stageVerdict(fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: message})
 	}
-	// Otherwise the health engine has no verdict yet, as after a restart. The existing Healthy condition stays until it has.
+	// Otherwise the health engine has no verdict yet, as after a restart. The existing Healthy
+	// condition stays until it has.
 }
 
 func (ps *pass) stageVerdict(v fleet.Verdict) {
@@ -48,11 +54,13 @@ func (ps *pass) stageVerdict(v fleet.Verdict) {
 	case fleet.HealthUnknown:
 		// The status stays Unknown.
 	}
+
 	if v.Held {
-		// Most proxies are failing at once, so the health engine has frozen this verdict. The proxy keeps its previous availability, but
-		// its real health is unknown.
+		// Most proxies are failing at once, so the health engine has frozen this verdict. The proxy
+		// keeps its previous availability, but its real health is unknown.
 		status = metav1.ConditionUnknown
 	}
+
 	reason := v.Reason
 	if reason == "" {
 		reason = v1alpha1.ReasonNotProbed
@@ -64,18 +72,21 @@ func (ps *pass) stageVerdict(v fleet.Verdict) {
 		st.CredentialRevision = cmp.Or(v.StandIn, v.Subject.CredentialRevision)
 		st.PreviousProbeFailure = ""
 	}
+
 	if v.Health == fleet.Healthy {
 		if st.ReplacingSince != nil && st.DrainingSince == nil {
 			st.ReplacingSince = nil // the new instance is healthy, so another Proxy may start its replacement
 		}
 		st.LatencyMillis = ptr.To(v.Latency.Milliseconds())
 	}
+
 	if fleet.ProviderExit(st) == "" {
 		st.ExitAddress, st.ExitObserved = "", false
 		if ps.p.Spec.Probe().ObserveExit {
 			st.ExitAddress, st.ExitObserved = v.Exit, v.Exit != "" || v.ExitVaries
 		}
 	}
+
 	st.ObservedCountry = ""
 	if ps.p.Spec.Probe().ObserveExit {
 		st.ObservedCountry = v.Country

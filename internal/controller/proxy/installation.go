@@ -14,10 +14,11 @@ func (ps *pass) recordInstallation(err error) {
 	if ps.p.PoolRef() == nil {
 		return
 	}
+
 	rec, other := ps.p.Status.Instance, provider.OtherInstallation(err)
 	if rec.OtherInstallation != "" && other == "" {
-		// The pool replaces a member that has not been Ready for too long. The time under the wrong ID must
-		// not count, so Ready is set again with a new transition time.
+		// The pool replaces a member that has not been Ready for too long. The time under the wrong
+		// ID must not count, so Ready is set again with a new transition time.
 		meta.RemoveStatusCondition(&ps.p.Status.Conditions, v1alpha1.ConditionReady)
 	}
 	rec.ObservedBy = ps.r.Installation

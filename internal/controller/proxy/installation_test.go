@@ -17,7 +17,9 @@ import (
 
 func inPool(p *v1alpha1.Proxy) {
 	pool := &metav1.ObjectMeta{Name: "de", UID: "pool-uid"}
-	p.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(pool, v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))}
+	p.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(pool, v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool)),
+	}
 }
 
 // reinstall restarts the reconciler with another installation ID.
@@ -32,7 +34,8 @@ func (x *rig) expectInstallations(key types.NamespacedName, observedBy, other st
 	x.t.Helper()
 	x.pass(key)
 	if rec := x.get(key).Status.Instance; rec.ObservedBy != observedBy || rec.OtherInstallation != other {
-		x.t.Fatalf("observedBy is %q and otherInstallation %q, want %q and %q", rec.ObservedBy, rec.OtherInstallation, observedBy, other)
+		x.t.Fatalf("observedBy is %q and otherInstallation %q, want %q and %q",
+			rec.ObservedBy, rec.OtherInstallation, observedBy, other)
 	}
 }
 

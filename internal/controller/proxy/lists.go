@@ -10,11 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// sharedLists batches the provider list calls that deleted Proxies need before their finalizers are removed.
+// sharedLists batches the provider list calls that deleted Proxies need before their finalizers are
+// removed.
 //
-// A Proxy signs up once its instance is confirmed to be gone, and only accepts a list that starts after that. The first list starts
-// immediately. While deletions keep coming, the pause between lists doubles up to a limit, and each list serves all Proxies that have
-// signed up. A reconcile never blocks on a list call that another reconcile is making.
+// A Proxy signs up once its instance is confirmed to be gone, and only accepts a list that starts
+// after that. The first list starts immediately. While deletions keep coming, the pause between
+// lists doubles up to a limit, and each list serves all Proxies that have signed up. A reconcile
+// never blocks on a list call that another reconcile is making.
 type sharedLists struct {
 	mu        sync.Mutex
 	schedules map[string]listSchedule // keyed by provider name
@@ -22,13 +24,14 @@ type sharedLists struct {
 }
 
 type listSchedule struct {
-	// next is the earliest time at which the next list call may start. inRow counts the list calls made in close succession.
+	// next is the earliest time at which the next list call may start. inRow counts the list calls
+	// made in close succession.
 	next  time.Time
 	inRow int
 }
 
-// listRequest identifies the provider configuration, Proxy and attempt for which a list is needed. If any of them changes, the Proxy must
-// wait for a newer list.
+// listRequest identifies the provider configuration, Proxy and attempt for which a list is needed.
+// If any of them changes, the Proxy must wait for a newer list.
 type listRequest struct {
 	provider, revision string
 	uid                string
@@ -42,8 +45,8 @@ type ticket struct {
 	err       error
 }
 
-// instances returns the provider's instances that are labeled with the request's Proxy UID, or how long to wait before asking again. It
-// calls list if the next list call is due.
+// instances returns the provider's instances that are labeled with the request's Proxy UID, or how
+// long to wait before asking again. It calls list if the next list call is due.
 func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now time.Time, pause backoff,
 	list func() (provider.Listing, error),
 ) (found []provider.Instance, wait time.Duration, err error) {
@@ -51,21 +54,27 @@ func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now t
 	if wait > 0 {
 		return nil, wait, nil
 	}
+
 	if waiting != nil {
 		listing, err := list()
 		s.serve(waiting, listing, err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.tickets, key)
 	return mine.instances, 0, mine.err
 }
 
-// signUp registers the Proxy for the next list call and returns its ticket, which will hold the result. If the ticket has no result yet,
-// signUp also returns either the tickets for which the caller must now make the list call, or how long to wait.
-func (s *sharedLists) signUp(key types.NamespacedName, req listRequest, now time.Time, pause backoff) (mine *ticket, waiting []*ticket, wait time.Duration) {
+// signUp registers the Proxy for the next list call and returns its ticket, which will hold the
+// result. If the ticket has no result yet, signUp also returns either the tickets for which the
+// caller must now make the list call, or how long to wait.
+func (s *sharedLists) signUp(
+	key types.NamespacedName, req listRequest, now time.Time, pause backoff,
+) (mine *ticket, waiting []*ticket, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.tickets == nil {
 		s.schedules, s.tickets = map[string]listSchedule{}, map[types.NamespacedName]*ticket{}
 	}
@@ -73,9 +82,11 @@ func (s *sharedLists) signUp(key types.NamespacedName, req listRequest, now time
 		mine = &ticket{listRequest: req}
 		s.tickets[key] = mine
 	}
+
 	if mine.served {
 		return mine, nil, 0
 	}
+
 	schedule := s.schedules[req.provider]
 	if wait := schedule.next.Sub(now); wait > 0 {
 		return mine, nil, wait
@@ -83,6 +94,7 @@ func (s *sharedLists) signUp(key types.NamespacedName, req listRequest, now time
 	if now.Sub(schedule.next) > pause.wait(schedule.inRow) {
 		schedule.inRow = 0
 	}
+
 	s.schedules[req.provider] = listSchedule{now.Add(pause.wait(schedule.inRow)), schedule.inRow + 1}
 	for _, t := range s.tickets {
 		if !t.served && t.provider == req.provider && t.revision == req.revision {
@@ -97,11 +109,13 @@ func (s *sharedLists) serve(waiting []*ticket, listing provider.Listing, err err
 	for _, t := range waiting {
 		byUID[t.uid] = nil
 	}
+
 	for _, inst := range listing.Instances {
 		if found, wanted := byUID[inst.Marks.UID]; wanted {
 			byUID[inst.Marks.UID] = append(found, inst)
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range waiting {
@@ -115,11 +129,17 @@ func (s *sharedLists) forget(key types.NamespacedName) {
 	delete(s.tickets, key)
 }
 
-// remaining returns the instances of this Proxy that a fresh list from the provider shows, or how long to wait for the next list.
+// remaining returns the instances of this Proxy that a fresh list from the provider shows, or how
+// long to wait for the next list.
 func (ps *pass) remaining(ctx context.Context) (found []provider.Instance, wait time.Duration, err error) {
 	ref, _ := ps.ref()
-	req := listRequest{ps.handle.Name, ps.handle.Revision, string(ps.p.UID), attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()}}
-	return ps.r.lists.instances(ps.key, req, ps.r.Clock.Now(), backoff{time.Second, ps.r.Intervals.DeletionPoll}, func() (provider.Listing, error) {
+	req := listRequest{
+		ps.handle.Name, ps.handle.Revision, string(ps.p.UID),
+		attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()},
+	}
+	return ps.r.lists.instances(ps.key, req, ps.r.Clock.Now(), backoff{
+		time.Second, ps.r.Intervals.DeletionPoll,
+	}, func() (provider.Listing, error) {
 		ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 		defer cancel()
 		return ps.handle.Provider.ListByTag(ctx)

@@ -18,7 +18,8 @@ import (
 // managed reconciles a Managed Proxy that is not being deleted.
 func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 	if ps.p.Status.Instance == nil && !ps.staleReadIsSafe() {
-		// A status without an instance leads to a creation, so confirm it with the API server instead of trusting the cache.
+		// A status without an instance leads to a creation, so confirm it with the API server
+		// instead of trusting the cache.
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
@@ -26,13 +27,15 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 			return ctrl.Result{}, conflict(ps.key.Name, "the cache is behind")
 		}
 	}
+
 	if ps.p.Status.Instance != nil {
-		// An update that replaces the whole object, as kubectl replace does, drops the finalizer but keeps
-		// the status. This comes first, because any later step can end the reconcile.
+		// An update that replaces the whole object, as kubectl replace does, drops the finalizer
+		// but keeps the status. This comes first, because any later step can end the reconcile.
 		if err := ps.ensureFinalizer(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
 	}
+
 	if err := ps.resolve(ctx); err != nil {
 		return ctrl.Result{}, err
 	}
@@ -40,8 +43,9 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 	return ps.commit(ctx, ps.observeAndAct(ctx))
 }
 
-// observeAndAct observes the instance and chooses the next step. It skips the observation if the provider is not configured, or if the
-// Proxy is still just waiting for a replacement slot or for leases to end.
+// observeAndAct observes the instance and chooses the next step. It skips the observation if the
+// provider is not configured, or if the Proxy is still just waiting for a replacement slot or for
+// leases to end.
 func (ps *pass) observeAndAct(ctx context.Context) outcome {
 	if wait := ps.waitForOwner(); wait > 0 {
 		return finish(requeueAfter(wait))
@@ -56,6 +60,7 @@ func (ps *pass) observeAndAct(ctx context.Context) outcome {
 	if o, ok := ps.stillDraining(); ok {
 		return o
 	}
+
 	ps.observe(ctx)
 	if wait := ps.waitForOwner(); wait > 0 {
 		return finish(requeueAfter(wait))
@@ -63,9 +68,10 @@ func (ps *pass) observeAndAct(ctx context.Context) outcome {
 	return ps.act(ctx)
 }
 
-// staleReadIsSafe reports whether a stale cached Proxy without an instance can do no harm. That is the case if the Proxy has no
-// finalizer, because adding the finalizer precedes any creation and fails on a stale object, and if the Proxy has no reservation under
-// maxInstances that the reconcile would wrongly give up.
+// staleReadIsSafe reports whether a stale cached Proxy without an instance can do no harm. That is
+// the case if the Proxy has no finalizer, because adding the finalizer precedes any creation and
+// fails on a stale object, and if the Proxy has no reservation under maxInstances that the
+// reconcile would wrongly give up.
 func (ps *pass) staleReadIsSafe() (yes bool) {
 	ps.r.memory.with(ps.key, func(e *proxyMemory) { yes = e.reservedProvider == "" })
 	return yes && !controllerutil.ContainsFinalizer(ps.p, v1alpha1.FinalizerInstance)
@@ -76,6 +82,7 @@ func (ps *pass) act(ctx context.Context) outcome {
 	if busy(ps.err) {
 		return ps.requeueBusy()
 	}
+
 	switch decide(ps.observed, false) {
 	case stepPublish:
 		if ps.removingAsUnhealthy() {
@@ -112,12 +119,14 @@ func (ps *pass) act(ctx context.Context) outcome {
 	case stepAdopt:
 		return ps.adopt(ctx)
 	case stepReportOnly, stepRemoveFinalizer:
-		// The table never removes the finalizer of a Proxy that is not being deleted. Changing nothing is the safe fallback.
+		// The table never removes the finalizer of a Proxy that is not being deleted. Changing
+		// nothing is the safe fallback.
 	}
 	return ps.reportOnly()
 }
 
-// unmanaged reports in the status that the Proxy's provider is not configured, and leaves the instance alone.
+// unmanaged reports in the status that the Proxy's provider is not configured, and leaves the
+// instance alone.
 func (ps *pass) unmanaged() outcome {
 	ps.keepProvisioned(ps.blocked.reason, "the instance is unmanaged: "+ps.blocked.message)
 	if ps.p.Status.Instance == nil {
@@ -126,20 +135,23 @@ func (ps *pass) unmanaged() outcome {
 	return report(ps.steady)
 }
 
-// publishRunning writes the address of a running instance to the status. It then delivers changed credentials and deletes duplicates.
+// publishRunning writes the address of a running instance to the status. It then delivers changed
+// credentials and deletes duplicates.
 func (ps *pass) publishRunning() outcome {
 	ps.publishAddress()
 	ps.cancelReplacement()
 	if ps.blocked != nil {
 		ps.setProvisioned(metav1.ConditionTrue, v1alpha1.ReasonUpdateBlocked, ps.blocked.reason+": "+ps.blocked.message)
 	} else if !ps.handoverFailed() {
-		// Use a fixed message. The provider's own message could change on every poll, and other fields describe a running instance.
+		// Use a fixed message. The provider's own message could change on every poll, and other
+		// fields describe a running instance.
 		message := runningMessage
 		if ps.sharedCauseSuspected {
 			message += sharedCauseMessage
 		}
 		ps.setProvisioned(metav1.ConditionTrue, v1alpha1.ReasonCreated, message)
 	}
+
 	return reportThen(func(ctx context.Context) outcome {
 		if left, limited := ps.unhealthyTimeLeft(ps.p); limited && left > 0 {
 			ps.requeueNoLaterThan(left)
@@ -157,22 +169,26 @@ func (ps *pass) publishAddress() {
 	st.Latch = nil
 	st.Instance.Ran = true
 	if ps.want.known && provider.SameSpec(ps.inst.Marks.Spec, ps.want.input) {
-		// Refresh the certificate, because a status that was restored from a backup can hold the certificate of an earlier instance.
+		// Refresh the certificate, because a status that was restored from a backup can hold the
+		// certificate of an earlier instance.
 		st.Instance.Certificate = ps.want.input.Certificate
 	}
+
 	st.Scheme = ""
 	if st.Instance.Certificate != "" {
 		st.Scheme = proxyspec.HTTPS
 	}
 }
 
-// overdue reports whether an instance that exists at the backend has exceeded the provisioning timeout. The time counts from the creation
-// request or, if the instance has run before, from when it was last known to be running.
+// overdue reports whether an instance that exists at the backend has exceeded the provisioning
+// timeout. The time counts from the creation request or, if the instance has run before, from when
+// it was last known to be running.
 func (ps *pass) overdue() bool {
 	ref, ok := ps.ref()
 	if !ok || ps.observed != observedProvisioning || ps.inst.Identity == "" {
 		return false
 	}
+
 	since := ref.RequestedAt
 	if ps.p.Status.Instance.Ran {
 		c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
@@ -184,8 +200,9 @@ func (ps *pass) overdue() bool {
 	return ps.r.Clock.Since(since) > ps.r.Intervals.Provisioning
 }
 
-// giveUp replaces an instance that failed or did not start in time. An instance that never ran is deleted immediately. An instance that
-// has run is subject to the same concurrency limit as stopped instances, because a backend may reboot or evict all instances at once.
+// giveUp replaces an instance that failed or did not start in time. An instance that never ran is
+// deleted immediately. An instance that has run is subject to the same concurrency limit as stopped
+// instances, because a backend may reboot or evict all instances at once.
 func (ps *pass) giveUp(why string) outcome {
 	if ps.p.Status.Instance.Ran {
 		return ps.replaceDead(why)
@@ -193,19 +210,23 @@ func (ps *pass) giveUp(why string) outcome {
 	return ps.discard(why)
 }
 
-// wait reports the progress of an instance that is being created or deleted, and schedules the next poll.
+// wait reports the progress of an instance that is being created or deleted, and schedules the next
+// poll.
 func (ps *pass) wait() outcome {
 	ps.clearAddress()
 	reason := v1alpha1.ReasonProvisioning
 	if ps.observed == observedDeleting || ps.p.Status.DrainingSince != nil {
 		reason = v1alpha1.ReasonReplacing
 	}
+
 	switch {
-	case ps.noFailureRecorded() || ps.observed != observedNotVisible && (ps.observed != observedDeleting || ps.p.Status.Instance.Ran):
+	case ps.noFailureRecorded() ||
+		ps.observed != observedNotVisible && (ps.observed != observedDeleting || ps.p.Status.Instance.Ran):
 		ps.setProvisioned(metav1.ConditionFalse, reason, ps.withProviderMessage(ps.observed.progressMessage()))
 	case ps.observed == observedNotVisible && ps.blocked == nil && ps.inputsChanged():
 		ps.endCreationBackoff()
-	// Keep the recorded creation failure. It is more useful than saying that the instance is not visible or is being cleaned up.
+	// Keep the recorded creation failure. It is more useful than saying that the instance is not
+	// visible or is being cleaned up.
 	default:
 		ps.clearRemovalFailure()
 	}
@@ -218,25 +239,31 @@ func (ps *pass) nextPoll() ctrl.Result {
 	if ps.observed == observedDeleting {
 		limit = ps.r.Intervals.DeletionPoll
 	}
+
 	next := ps.poll(limit)
-	if left, waiting := ps.creationBackoffLeft(); waiting && ps.observed == observedNotVisible && left > next.RequeueAfter {
-		// The creation failed and no instance has appeared. Polling before the retry is due would only add load to a backend that may
-		// have asked for a pause. If an instance does appear, the periodic list of instances will show it.
+	if left, waiting := ps.creationBackoffLeft(); waiting &&
+		ps.observed == observedNotVisible && left > next.RequeueAfter {
+		// The creation failed and no instance has appeared. Polling before the retry is due would
+		// only add load to a backend that may have asked for a pause. If an instance does appear,
+		// the periodic list of instances will show it.
 		next = requeueAfter(left)
 	}
 	return next
 }
 
-// reportOnly leaves the instance alone, and explains the unknown state or the error in the Provisioned condition.
+// reportOnly leaves the instance alone, and explains the unknown state or the error in the
+// Provisioned condition.
 func (ps *pass) reportOnly() outcome {
 	switch ps.observed {
 	case observedUnknown:
-		ps.keepProvisioned(v1alpha1.ReasonProvisioning, ps.withProviderMessage("the instance is in a state that the operator does not recognize, so the operator is not changing it"))
+		ps.keepProvisioned(v1alpha1.ReasonProvisioning,
+			ps.withProviderMessage("the instance is in a state that the operator does not recognize, so the operator is not changing it"))
 		return report(func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) })
 	default:
 		f := ps.failureOf(ps.err)
 		if ps.observed == observedConflict || ps.observed == observedConflictUnconfirmed {
-			// A foreign instance now has this ID and may have the old address too, so the address must not be leased any more.
+			// A foreign instance now has this ID and may have the old address too, so the address
+			// must not be leased any more.
 			ps.clearAddress()
 			ps.setProvisioned(metav1.ConditionFalse, f.reason, f.message)
 		} else {
@@ -250,13 +277,16 @@ func (ps *pass) reportOnly() outcome {
 func (ps *pass) discard(why string) outcome {
 	ps.clearAddress()
 	if ps.blocked != nil {
-		// A new instance cannot be created right now. Deleting the old instance would only destroy evidence of why it failed.
+		// A new instance cannot be created right now. Deleting the old instance would only destroy
+		// evidence of why it failed.
 		ps.setProvisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 		return report(ps.steady)
 	}
+
 	switch {
 	case ps.observed != observedFailedWithResources:
-		ps.stageRemoving(v1alpha1.ReasonReplacing, ps.withProviderMessage("the instance "+why)+"; it is being deleted and recreated")
+		ps.stageRemoving(v1alpha1.ReasonReplacing,
+			ps.withProviderMessage("the instance "+why)+"; it is being deleted and recreated")
 	case ps.noFailureRecorded():
 		ps.failedAsync = true
 		ps.recordFailure(ps.inst.Err)
@@ -264,20 +294,26 @@ func (ps *pass) discard(why string) outcome {
 	return ps.remove()
 }
 
-// adopt updates the status to match an instance from a newer attempt than the status records, as after a restore from backup. It rereads
-// the Proxy first, because a stale cache would look the same.
+// adopt updates the status to match an instance from a newer attempt than the status records, as after a
+// restore from backup. It rereads the Proxy first, because a stale cache would look the same.
 func (ps *pass) adopt(ctx context.Context) outcome {
 	found := ps.inst.Marks.Attempt
 	if err := ps.refresh(ctx); err != nil {
 		return abort(err)
 	}
+
 	rec := ps.p.Status.Instance
 	if !ps.p.DeletionTimestamp.IsZero() || rec == nil || rec.Attempt >= found || ps.p.Status.ProviderID != ps.inst.ID {
 		return abort(conflict(ps.key.Name, "the cache is behind"))
 	}
+
 	rec.Attempt, rec.RequestedAt, rec.Ran = found, ps.now(), false
-	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("found an instance that is newer than the status, for example after a restore from backup; adopting it as attempt %d", found))
-	return outcome{write: writeConfirmed, requeue: func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) }}
+	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning,
+		fmt.Sprintf("found an instance that is newer than the status, for example after a restore from backup; adopting it as attempt %d", found))
+	return outcome{
+		write:   writeConfirmed,
+		requeue: func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) },
+	}
 }
 
 // clearAddress removes the instance's address from the status, so that clients are no longer sent to it.

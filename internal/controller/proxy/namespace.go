@@ -16,9 +16,10 @@ import (
 
 // +kubebuilder:rbac:groups=crawl.example.com,resources=proxies,verbs=create
 
-// leftToKubernetes reports whether err denies access to an instance that Kubernetes is certain to delete with the Proxy's namespace.
-// The operator's RoleBinding goes with that namespace and cannot be created again, so waiting for access would block the namespace
-// forever. A terminating namespace also admits no new objects, so a late Create cannot take effect.
+// leftToKubernetes reports whether err denies access to an instance that Kubernetes is certain to
+// delete with the Proxy's namespace. The operator's RoleBinding goes with that namespace and cannot
+// be created again, so waiting for access would block the namespace forever. A terminating
+// namespace also admits no new objects, so a late Create cannot take effect.
 func (ps *pass) leftToKubernetes(ctx context.Context, err error) bool {
 	if !errors.Is(provider.Class(err), provider.ErrDenied) {
 		return false
@@ -30,8 +31,9 @@ func (ps *pass) leftToKubernetes(ctx context.Context, err error) bool {
 	return ps.namespaceTerminating(ctx)
 }
 
-// namespaceTerminating reports whether the API server confirms that the Proxy's namespace is being deleted. The operator has no
-// cluster-wide permission to read namespaces, so it sends a dry run of a creation, which such a namespace rejects with a typed cause.
+// namespaceTerminating reports whether the API server confirms that the Proxy's namespace is being
+// deleted. The operator has no cluster-wide permission to read namespaces, so it sends a dry run of
+// a creation, which such a namespace rejects with a typed cause.
 func (ps *pass) namespaceTerminating(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()

@@ -12,47 +12,54 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// observe determines the state of the instance whose ID is in the status. It skips the Get call if the last periodic list showed the
-// instance running exactly as the status describes it.
+// observe determines the state of the instance whose ID is in the status. It skips the Get call if
+// the last periodic list showed the instance running exactly as the status describes it.
 func (ps *pass) observe(ctx context.Context) {
 	ref, ok := ps.ref()
 	if !ok {
 		ps.observed = observedNoAttempt
 		return
 	}
+
 	if inst, ok := ps.r.Observations.Seen(ps.p.Spec.Provider, ref.UID, ref.ID); ok && ps.matchesStatus(ref, &inst) {
 		ps.observed, ps.inst, ps.fromList = observedRunning, &inst, true
 	} else {
 		ps.get(ctx, ref)
 	}
+
 	if ps.observed != observedError && ps.observed != observedNotVisible {
 		ps.recordInstallation(ps.err)
 	}
 	ps.detectDrift()
 }
 
-// get fetches the instance from the provider and stores the result in ps. While a retry delay that the backend requested is running, get
-// makes no call and reports the backend as busy.
+// get fetches the instance from the provider and stores the result in ps. While a retry delay that
+// the backend requested is running, get makes no call and reports the backend as busy.
 func (ps *pass) get(ctx context.Context, ref provider.Ref) {
 	if left := ps.r.memory.cooldownLeft(ps.key, ps.r.Clock.Now()); left > 0 {
 		ps.inst, ps.observed, ps.fromList = nil, observedError, false
-		ps.err = provider.Wrap(provider.ErrTransient, "get", ps.handle.Name, ref.ID, nil).WithReason(provider.ReasonBusy).WithRetryAfter(left)
+		ps.err = provider.Wrap(provider.ErrTransient, "get", ps.handle.Name, ref.ID,
+			nil).WithReason(provider.ReasonBusy).WithRetryAfter(left)
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 	defer cancel()
+
 	ps.inst, ps.err = ps.handle.Provider.Get(ctx, ref)
 	ps.observed, ps.fromList = classify(ref, ps.inst, ps.err), false
 	ps.notePostponement()
 	if ps.err == nil && ps.inst.Identity != "" && ps.inst.Marks.Attempt == ref.Attempt {
-		// Seeing the instance confirms that its Create call succeeded. If the instance disappears later, the call must not be repeated:
-		// the next instance needs a new attempt number, because leases and health verdicts are tied to that number.
+		// Seeing the instance confirms that its Create call succeeded. If the instance disappears
+		// later, the call must not be repeated: the next instance needs a new attempt number,
+		// because leases and health verdicts are tied to that number.
 		ps.r.memory.setCreateReturned(ps.key, ref.Attempt, ref.RequestedAt)
 	}
 }
 
-// detectDrift marks a running instance as drifted if it was created from a different spec, or if the user has requested a replacement. It
-// does nothing while the desired state is unknown, for example because a Secret is missing.
+// detectDrift marks a running instance as drifted if it was created from a different spec, or if
+// the user has requested a replacement. It does nothing while the desired state is unknown, for
+// example because a Secret is missing.
 func (ps *pass) detectDrift() {
 	if ps.observed != observedRunning || !ps.want.known {
 		return
@@ -62,7 +69,8 @@ func (ps *pass) detectDrift() {
 	}
 }
 
-// replaceRequested reports whether the replace annotation has a new value, for which no instance has been created yet.
+// replaceRequested reports whether the replace annotation has a new value, for which no instance
+// has been created yet.
 func (ps *pass) replaceRequested() bool {
 	v := ps.replaceValue()
 	return v != "" && v != ps.p.Status.Replaced
@@ -73,16 +81,20 @@ func (ps *pass) replaceValue() string {
 	if short := truncateMessage(v, maxMessage); short == v {
 		return v
 	}
-	// Hash a value that cannot be stored as it is. Truncation would make two values with the same prefix look equal.
+	// Hash a value that cannot be stored as it is. Truncation would make two values with the same
+	// prefix look equal.
 	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(v)))
 }
 
-// matchesStatus reports whether the listed instance inst is running exactly as the status describes it. Only then may the list, which can
-// be stale, replace a Get call. An instance is never changed on the basis of the list alone.
+// matchesStatus reports whether the listed instance inst is running exactly as the status describes
+// it. Only then may the list, which can be stale, replace a Get call. An instance is never changed
+// on the basis of the list alone.
 func (ps *pass) matchesStatus(ref provider.Ref, inst *provider.Instance) bool {
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
-	settled := c != nil && (c.Reason == v1alpha1.ReasonCreated || c.Reason == v1alpha1.ReasonUpdateBlocked || c.Reason == v1alpha1.ReasonOutdated)
+	settled := c != nil && (c.Reason == v1alpha1.ReasonCreated ||
+		c.Reason == v1alpha1.ReasonUpdateBlocked || c.Reason == v1alpha1.ReasonOutdated)
 	return settled && ps.p.DeletionTimestamp.IsZero() &&
 		inst.ID == ref.ID && inst.Marks.Attempt == ref.Attempt && inst.State == provider.StateRunning &&
-		inst.IP == ps.p.Status.IP && inst.Port == ps.p.Status.Port && inst.ExitAddress == fleet.ProviderExit(&ps.p.Status)
+		inst.IP == ps.p.Status.IP && inst.Port == ps.p.Status.Port &&
+		inst.ExitAddress == fleet.ProviderExit(&ps.p.Status)
 }

@@ -6,13 +6,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// toleratesOutage reports whether p is Unhealthy, but must hold up no deployment. stored is p before this reconcile.
+// toleratesOutage reports whether p is Unhealthy, but must hold up no deployment. stored is p
+// before this reconcile.
 //
-// kstatus waits for every object whose Ready condition is not True, so such a Proxy must have no Ready condition. That needs the user's
-// annotation, because other programs may wait for Ready to be False.
+// kstatus waits for every object whose Ready condition is not True, so such a Proxy must have no Ready
+// condition. That needs the user's annotation, because other programs may wait for Ready to be False.
 func toleratesOutage(stored, p *v1alpha1.Proxy, awaitsProbe bool) bool {
 	switch {
-	case p.Annotations[v1alpha1.AnnotationTolerateOutage] != v1alpha1.LabelValueTrue, p.Status.Phase != v1alpha1.PhaseUnhealthy:
+	case p.Annotations[v1alpha1.AnnotationTolerateOutage] != v1alpha1.LabelValueTrue,
+		p.Status.Phase != v1alpha1.PhaseUnhealthy:
 		return false
 	case p.PoolRef() != nil:
 		// No deployment waits for a member, and its pool reads the condition.
@@ -20,6 +22,7 @@ func toleratesOutage(stored, p *v1alpha1.Proxy, awaitsProbe bool) bool {
 	case p.Spec.Cordoned:
 		return true
 	}
+
 	// A new endpoint or health check puts the Proxy in progress, where it stays until it has worked.
 	return wasDone(stored) && !awaitsProbe
 }

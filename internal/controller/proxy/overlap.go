@@ -24,8 +24,9 @@ func (ps *pass) waitForOwner() time.Duration {
 
 	provisioned := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionProvisioned)
 	return ps.r.Overlap.WaitForOwner(overlapObject(ps.base), overlap.Signs{
-		Provider:     ps.p.Spec.Provider,
-		Managed:      status.Instance != nil || provisioned != nil && provisioned.Reason != v1alpha1.ReasonProviderNotConfigured,
+		Provider: ps.p.Spec.Provider,
+		Managed: status.Instance != nil ||
+			provisioned != nil && provisioned.Reason != v1alpha1.ReasonProviderNotConfigured,
 		SpecObserved: status.ObservedGeneration == ps.base.Generation,
 	})
 }

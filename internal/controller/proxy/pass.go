@@ -21,7 +21,8 @@ import (
 type pass struct {
 	r   *Reconciler
 	key types.NamespacedName
-	// base is the Proxy as last read or written. p is the working copy, and status patches are the difference between base and p.
+	// base is the Proxy as last read or written. p is the working copy, and status patches are the
+	// difference between base and p.
 	base, p *v1alpha1.Proxy
 	// writtenVersions are the resourceVersions that this reconcile's writes produced, oldest first.
 	writtenVersions []string
@@ -30,38 +31,45 @@ type pass struct {
 	configured bool
 	creds      *provider.Credentials
 	want       desired
-	// secrets holds the credentials and cloud-init data that must be redacted from conditions, Events and logs.
+	// secrets holds the credentials and cloud-init data that must be redacted from conditions,
+	// Events and logs.
 	secrets *message.Secrets
-	// blocked, if set, explains why the instance must not be created, replaced or updated. Observation and health probes continue.
+	// blocked, if set, explains why the instance must not be created, replaced or updated.
+	// Observation and health probes continue.
 	blocked *blocked
 
 	observed observedState
 	inst     *provider.Instance
 	err      error
-	// fromList is true if inst comes from the cached periodic list of instances rather than from a Get call.
+	// fromList is true if inst comes from the cached periodic list of instances rather than from a
+	// Get call.
 	fromList bool
 
-	// sharedCauseSuspected is true if the instance has been Unhealthy for too long, but the cause may lie outside the instance.
+	// sharedCauseSuspected is true if the instance has been Unhealthy for too long, but the cause
+	// may lie outside the instance.
 	sharedCauseSuspected bool
 	// longPostponed is true if the provider's API rate limit delays polling for at least longWait.
 	longPostponed bool
 
-	// queuedFor is the replacement budget in which this Proxy is waiting for a slot, or nil. holders names the Proxies that hold the
-	// slots.
+	// queuedFor is the replacement budget in which this Proxy is waiting for a slot, or nil.
+	// holders names the Proxies that hold the slots.
 	queuedFor *budget
 	holders   []string
 
-	// goneNote is the text of a pending Event about an instance that disappeared without the operator deleting it, or "".
+	// goneNote is the text of a pending Event about an instance that disappeared without the
+	// operator deleting it, or "".
 	goneNote string
 
-	// failedAsync is true if the creation failure being handled happened after the backend had accepted the Create call.
+	// failedAsync is true if the creation failure being handled happened after the backend had
+	// accepted the Create call.
 	failedAsync bool
 
 	// requeueBy is an upper bound on the requeue delay, set by requeueNoLaterThan. Zero means no bound.
 	requeueBy time.Duration
 }
 
-// blocked holds the reason and message for the Provisioned condition when a configuration error prevents changes to the instance.
+// blocked holds the reason and message for the Provisioned condition when a configuration error
+// prevents changes to the instance.
 type blocked struct{ reason, message string }
 
 func (r *Reconciler) newPass(p *v1alpha1.Proxy) *pass {
@@ -71,7 +79,8 @@ func (r *Reconciler) newPass(p *v1alpha1.Proxy) *pass {
 	return ps
 }
 
-// reset makes p the working copy of the reconcile, and a deep copy of p the base for patches. The caller must not use p afterwards.
+// reset makes p the working copy of the reconcile, and a deep copy of p the base for patches. The
+// caller must not use p afterwards.
 func (ps *pass) reset(p *v1alpha1.Proxy) {
 	p.ManagedFields = nil // managedFields are about half of the object to copy, and no patch needs them
 	ps.base, ps.p = p.DeepCopy(), p
@@ -87,7 +96,8 @@ func (ps *pass) refresh(ctx context.Context) error {
 	return nil
 }
 
-// readLive reads the Proxy from the API server, bypassing the cache. The timeout keeps a hanging server from blocking a worker.
+// readLive reads the Proxy from the API server, bypassing the cache. The timeout keeps a hanging
+// server from blocking a worker.
 func (ps *pass) readLive(ctx context.Context) (*v1alpha1.Proxy, error) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
@@ -95,7 +105,8 @@ func (ps *pass) readLive(ctx context.Context) (*v1alpha1.Proxy, error) {
 	return p, ps.r.Live.Get(ctx, ps.key, p)
 }
 
-// ref returns the provider's reference to the instance in the Proxy's status. ok is false if the status has no instance.
+// ref returns the provider's reference to the instance in the Proxy's status. ok is false if the
+// status has no instance.
 func (ps *pass) ref() (ref provider.Ref, ok bool) {
 	rec := ps.p.Status.Instance
 	if rec == nil {
@@ -114,8 +125,8 @@ func (ps *pass) requeueJittered(d time.Duration) ctrl.Result {
 	return requeueAfter(ps.r.jitter(d))
 }
 
-// retry requeues the Proxy with the backoff for a failure that n consecutive failures preceded. If the backend requested the delay,
-// nothing shortens it, not even an edit of the Proxy.
+// retry requeues the Proxy with the backoff for a failure that n consecutive failures preceded. If
+// the backend requested the delay, nothing shortens it, not even an edit of the Proxy.
 func (ps *pass) retry(f failure, n int) ctrl.Result {
 	if f.backendDelay {
 		d := ps.r.jitter(f.wait(n))
@@ -127,8 +138,9 @@ func (ps *pass) retry(f failure, n int) ctrl.Result {
 	return res
 }
 
-// retryWithBackoff counts a failure and requeues the Proxy with a growing delay. If the backend's circuit breaker is open, it uses the
-// breaker's delay instead. Retrying too early is harmless then, because the breaker keeps the call from reaching the backend.
+// retryWithBackoff counts a failure and requeues the Proxy with a growing delay. If the backend's
+// circuit breaker is open, it uses the breaker's delay instead. Retrying too early is harmless
+// then, because the breaker keeps the call from reaching the backend.
 func (ps *pass) retryWithBackoff(f failure) ctrl.Result {
 	if f.breakerOpen {
 		return ps.requeueJittered(f.wait(0))
@@ -139,8 +151,9 @@ func (ps *pass) retryWithBackoff(f failure) ctrl.Result {
 // countFailure counts an error, and returns the number of consecutive errors before it.
 func (ps *pass) countFailure() int { return ps.r.memory.countFailure(ps.key, ps.r.Clock.Now()) }
 
-// requeueAfter requeues the Proxy after exactly d. It sets the priority explicitly, because a requeue without a priority keeps the item's
-// previous priority, and a Proxy that once had low priority would keep it.
+// requeueAfter requeues the Proxy after exactly d. It sets the priority explicitly, because a
+// requeue without a priority keeps the item's previous priority, and a Proxy that once had low
+// priority would keep it.
 func requeueAfter(d time.Duration) ctrl.Result {
 	return ctrl.Result{RequeueAfter: d, Priority: ptr.To(0)}
 }
@@ -153,8 +166,9 @@ func (ps *pass) requeueWithin(d time.Duration) ctrl.Result {
 	return requeueAfter(d)
 }
 
-// steady returns the result for a Proxy that needs no polling. The periodic list of instances, watches and health probes enqueue the
-// Proxy when something changes. A requeue that ps.requeueBy demands gets low priority.
+// steady returns the result for a Proxy that needs no polling. The periodic list of instances,
+// watches and health probes enqueue the Proxy when something changes. A requeue that ps.requeueBy
+// demands gets low priority.
 func (ps *pass) steady() ctrl.Result {
 	if ps.requeueBy > 0 {
 		return ctrl.Result{RequeueAfter: ps.requeueBy, Priority: ptr.To(handler.LowPriority)}
@@ -162,17 +176,20 @@ func (ps *pass) steady() ctrl.Result {
 	return ctrl.Result{}
 }
 
-// poll schedules the next check of the instance. The delay starts at one second, and doubles up to limit while the state is unchanged.
+// poll schedules the next check of the instance. The delay starts at one second, and doubles up to
+// limit while the state is unchanged.
 func (ps *pass) poll(limit time.Duration) ctrl.Result {
 	n := ps.r.memory.countPoll(ps.key, ps.observed)
 	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
 }
 
-// recoveryPoll is the delay before the first poll after a Create or Delete call that is part of replacing a dead instance.
+// recoveryPoll is the delay before the first poll after a Create or Delete call that is part of
+// replacing a dead instance.
 const recoveryPoll = 100 * time.Millisecond
 
-// pollAfterCall schedules the first poll after a Create or Delete call. A Proxy that is replacing a dead instance polls almost
-// immediately, because other dead Proxies may be waiting for its slot in the replacement budget.
+// pollAfterCall schedules the first poll after a Create or Delete call. A Proxy that is replacing a
+// dead instance polls almost immediately, because other dead Proxies may be waiting for its slot in
+// the replacement budget.
 func (ps *pass) pollAfterCall(limit time.Duration) ctrl.Result {
 	n := ps.r.memory.countPoll(ps.key, ps.observed)
 	if n == 0 && ps.p.Status.RecoveringSince != nil {
@@ -181,7 +198,8 @@ func (ps *pass) pollAfterCall(limit time.Duration) ctrl.Result {
 	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
 }
 
-// jitter randomly changes d by up to 10% in either direction, so that Proxies that were created together are not polled together.
+// jitter randomly changes d by up to 10% in either direction, so that Proxies that were created
+// together are not polled together.
 func (r *Reconciler) jitter(d time.Duration) time.Duration {
 	random := r.Random
 	if random == nil {

@@ -13,7 +13,8 @@ import (
 
 const budgetMessage = "waiting for the request budget"
 
-// postponingProvider simulates an API rate limit: while wait is not zero, Get reports a busy backend and asks for that delay.
+// postponingProvider simulates an API rate limit: while wait is not zero, Get reports a busy
+// backend and asks for that delay.
 type postponingProvider struct {
 	provider.Provider
 	wait time.Duration
@@ -21,7 +22,8 @@ type postponingProvider struct {
 
 func (r *postponingProvider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	if r.wait > 0 {
-		return nil, provider.Wrap(provider.ErrTransient, "get", "cloud", ref.ID, errors.New(budgetMessage)).WithReason(provider.ReasonBusy).WithRetryAfter(r.wait)
+		return nil, provider.Wrap(provider.ErrTransient, "get", "cloud", ref.ID,
+			errors.New(budgetMessage)).WithReason(provider.ReasonBusy).WithRetryAfter(r.wait)
 	}
 	return r.Provider.Get(ctx, ref)
 }
@@ -41,10 +43,12 @@ func TestALongWaitForTheRequestBudgetIsWrittenOnce(t *testing.T) {
 			versions := map[string]bool{x.get(key).ResourceVersion: true}
 			x.watch(key, 3*time.Minute, func(p *v1alpha1.Proxy) { versions[p.ResourceVersion] = true })
 			if got := readyMessage(x.get(key)); got != budgetMessage || len(versions) > 2 {
-				t.Errorf("%s, with polls postponed by %s: the message is %q after %d writes", what, wait, got, len(versions)-1)
+				t.Errorf("%s, with polls postponed by %s: the message is %q after %d writes",
+					what, wait, got, len(versions)-1)
 			}
 			r.wait = 0
 		}
+
 		x.until(key, "requested", func(p *v1alpha1.Proxy) bool { return p.Status.Instance != nil })
 		expectOneWrite("starting")
 		x.untilRunning(key)

@@ -8,8 +8,9 @@ import (
 	"sync"
 )
 
-// readCache is the transport of a rig's client. It repeats the API server's response to a read of Proxies until the client writes
-// anything. The tests reconcile once for each simulated second, so most of their requests read a Proxy that cannot have changed.
+// readCache is the transport of a rig's client. It repeats the API server's response to a read of
+// Proxies until the client writes anything. The tests reconcile once for each simulated second, so
+// most of their requests read a Proxy that cannot have changed.
 type readCache struct {
 	next http.RoundTripper
 
@@ -37,13 +38,16 @@ func (c *readCache) RoundTrip(r *http.Request) (*http.Response, error) {
 		defer c.forget()
 		return c.next.RoundTrip(r)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	// A list of all namespaces includes the Proxies of other tests.
 	ownProxies := strings.Contains(r.URL.Path, "/namespaces/") && strings.Contains(r.URL.Path, "/proxies")
 	if c.bodies == nil || !ownProxies || r.Context().Err() != nil {
 		return c.next.RoundTrip(r)
 	}
+
 	body, found := c.bodies[r.URL.String()]
 	if !found {
 		response, err := c.next.RoundTrip(r)
@@ -56,8 +60,11 @@ func (c *readCache) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		c.bodies[r.URL.String()] = body
 	}
+
 	header := http.Header{"Content-Type": {"application/json"}}
-	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(bytes.NewReader(body)), Request: r}, nil
+	return &http.Response{
+		StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(bytes.NewReader(body)), Request: r,
+	}, nil
 }
 
 func (c *readCache) forget() {

@@ -6,12 +6,14 @@ import (
 
 // Recorder receives the reconciler's metrics. Its methods must not block.
 type Recorder interface {
-	// Pass is called after every reconcile. seen is one of ObservedStates, and result is PassOK, PassDropped or PassError.
+	// Pass is called after every reconcile. seen is one of ObservedStates, and result is PassOK,
+	// PassDropped or PassError.
 	Pass(seen, result string)
-	// Failure is called for every failed backend call of a reconcile. reason is the reason that the Provisioned condition shows when such
-	// a failure prevents provisioning.
+	// Failure is called for every failed backend call of a reconcile. reason is the reason that the
+	// Provisioned condition shows when such a failure prevents provisioning.
 	Failure(providerName, reason string)
-	// Replacement is called when an instance is taken out of service to be replaced. cause is one of the Cause constants.
+	// Replacement is called when an instance is taken out of service to be replaced. cause is one
+	// of the Cause constants.
 	Replacement(providerName, cause string)
 	// InstanceLost is called when an instance has disappeared without the operator deleting it.
 	InstanceLost(providerName string)
@@ -20,7 +22,8 @@ type Recorder interface {
 // The results of a reconcile, as passed to Recorder.Pass.
 const (
 	PassOK = "ok"
-	// PassDropped means that the reconcile was abandoned because the Proxy was changed or deleted concurrently.
+	// PassDropped means that the reconcile was abandoned because the Proxy was changed or deleted
+	// concurrently.
 	PassDropped = "dropped"
 	// PassError means that a read from or a write to the API server failed.
 	PassError = "error"
@@ -34,8 +37,8 @@ const (
 	CauseStopped    = "stopped"
 )
 
-// These metric label values are for reconciles that observe no instance: labelExternal for an External Proxy, and labelNothing for a
-// reconcile that skipped the observation or ended before it.
+// These metric label values are for reconciles that observe no instance: labelExternal for an
+// External Proxy, and labelNothing for a reconcile that skipped the observation or ended before it.
 const (
 	labelExternal = "external"
 	labelNothing  = "nothing"
@@ -97,7 +100,8 @@ func (ps *pass) observedLabel() string {
 	return ps.observed.label()
 }
 
-// replacementCause returns the Cause constant that describes why the observed instance is being replaced.
+// replacementCause returns the Cause constant that describes why the observed instance is being
+// replaced.
 func (ps *pass) replacementCause() string {
 	switch {
 	case ps.replaceRequested():
@@ -110,7 +114,8 @@ func (ps *pass) replacementCause() string {
 	return CauseStopped
 }
 
-// countReplacement counts a replacement in the metrics if the status write from before to after started one.
+// countReplacement counts a replacement in the metrics if the status write from before to after
+// started one.
 func (ps *pass) countReplacement(before, after *v1alpha1.Proxy) {
 	if before.Status.DrainingSince == nil && after.Status.DrainingSince != nil {
 		ps.metrics().Replacement(ps.handle.Name, ps.replacementCause())

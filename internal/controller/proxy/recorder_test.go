@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// counts is a fake metrics Recorder. It counts reconciles, and stores every other call as a line of text.
+// counts is a fake metrics Recorder. It counts reconciles, and stores every other call as a line of
+// text.
 type counts struct {
 	mu     sync.Mutex
 	passes map[string]int
@@ -62,7 +63,8 @@ func (x *rig) recordMetrics() *counts {
 	return c
 }
 
-// Each replacement is counted once in the metrics, under its cause, and only after the status write that starts it.
+// Each replacement is counted once in the metrics, under its cause, and only after the status write
+// that starts it.
 func TestEachReplacementIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -72,24 +74,28 @@ func TestEachReplacementIsCountedOnce(t *testing.T) {
 		t.Helper()
 		p := x.until(key, fmt.Sprintf("attempt %d runs", attempt), func(p *v1alpha1.Proxy) bool {
 			// The fourth attempt replaces a dead instance, which does not set status.replacingSince.
-			return atAttempt(attempt)(p) && reason(p) == v1alpha1.ReasonCreated && p.Status.ReplacingSince != nil == (attempt != 1 && attempt != 4)
+			return atAttempt(attempt)(p) && reason(p) == v1alpha1.ReasonCreated &&
+				p.Status.ReplacingSince != nil == (attempt != 1 && attempt != 4)
 		})
 		x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 		x.step(time.Hour) // age the instance, so that its replacement is not delayed as an early failure
 		return x.until(key, "Ready", ready)
 	}
+
 	want := func(when string, want ...string) {
 		t.Helper()
 		if got := c.take(); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", when, got, want)
 		}
 	}
+
 	again(1)
 	want("made")
 	x.edit(key, setPort(8080))
 	again(2)
 	want("the spec was changed", "replacement "+x.providerName+" spec")
 	x.edit(key, requestReplace("1"))
+
 	p := again(3)
 	want("asked for", "replacement "+x.providerName+" annotation")
 	x.backend.Stop(p.Status.ProviderID, "")
@@ -97,6 +103,7 @@ func TestEachReplacementIsCountedOnce(t *testing.T) {
 	want("stopped", "replacement "+x.providerName+" stopped")
 	x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	x.watch(key, 10*time.Minute, nil)
+
 	p = again(5)
 	want("unhealthy", "replacement "+x.providerName+" unhealthy")
 	x.backend.Vanish(p.Status.ProviderID)
@@ -131,7 +138,8 @@ func TestFailuresAreCountedByTheirReason(t *testing.T) {
 	}
 }
 
-// A request that the API server rejects counts as an error in the metrics, except for a write conflict, which counts as dropped.
+// A request that the API server rejects counts as an error in the metrics, except for a write
+// conflict, which counts as dropped.
 func TestReconcilesAreCountedByTheirOutcome(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -139,6 +147,7 @@ func TestReconcilesAreCountedByTheirOutcome(t *testing.T) {
 	key := x.managed("a")
 	x.untilRunning(key)
 	x.edit(key, setPort(8080))
+
 	old := &stale{Client: x.client, old: x.get(key)}
 	x.edit(key, setPort(8081))
 	x.r.Client = old
@@ -146,6 +155,7 @@ func TestReconcilesAreCountedByTheirOutcome(t *testing.T) {
 	if c.had("drifted dropped") != 1 {
 		t.Errorf("a pass over what is old: %v", c.passes)
 	}
+
 	external := &v1alpha1.Proxy{}
 	external.Namespace, external.Name = x.ns, "external"
 	external.Spec.Mode = v1alpha1.ModeExternal
@@ -167,6 +177,7 @@ func TestObservedStatesAreLabels(t *testing.T) {
 		}
 		seen[s] = true
 	}
+
 	if len(seen) != 18 {
 		t.Errorf("%d sights: one of the table has no label", len(seen))
 	}

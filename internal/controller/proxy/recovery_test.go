@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// stateOverride is a provider that reports every running instance as being in state, unless state is empty.
+// stateOverride is a provider that reports every running instance as being in state, unless state
+// is empty.
 type stateOverride struct {
 	provider.Provider
 	state provider.State
@@ -44,6 +45,7 @@ func TestInstancesThatFailTogetherAreReplacedWithinTheBudget(t *testing.T) {
 			p := &stateOverride{Provider: h.Provider}
 			h.Provider = p
 			x.providers[x.providerName] = h
+
 			keys := fleetOf(x, 10)
 			x.step(time.Hour)
 			p.state = state
@@ -52,24 +54,28 @@ func TestInstancesThatFailTogetherAreReplacedWithinTheBudget(t *testing.T) {
 			for _, key := range keys {
 				x.pass(key)
 			}
+
 			if state == provider.StateProvisioning {
 				if n := deletes(); n != before {
 					t.Errorf("%d deletions as soon as the instances boot again: they have 15 minutes", n-before)
 				}
 				x.step(16 * time.Minute)
 			}
+
 			for range 5 {
 				for _, key := range keys {
 					x.pass(key)
 				}
 				x.step(time.Second)
 			}
+
 			if n, limit := len(x.Count(fleet.Scope{}).Recovering), 1; n > limit {
 				t.Errorf("%d are being replaced, at most %d may", n, limit)
 			}
 			if n := x.instances(); n < 9 {
 				t.Errorf("%d instances are left of 10", n)
 			}
+
 			p.state = ""
 			for _, key := range keys {
 				x.markHealthy(x.untilRunning(key))
@@ -88,12 +94,15 @@ func TestAnEditToASpecThatCannotBePlannedStopsADrain(t *testing.T) {
 	x.edit(key, toPort(8080))
 	x.until(key, "draining", func(p *v1alpha1.Proxy) bool { return reason(p) == v1alpha1.ReasonDraining })
 	x.edit(key, func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-typo"} })
+
 	for range 200 {
 		x.pass(key)
 		x.step(time.Second)
 	}
+
 	p := x.get(key)
-	if c := provisioned(p); c.Status != metav1.ConditionTrue || c.Reason != v1alpha1.ReasonUpdateBlocked || x.instances() != 1 {
+	if c := provisioned(p); c.Status != metav1.ConditionTrue ||
+		c.Reason != v1alpha1.ReasonUpdateBlocked || x.instances() != 1 {
 		t.Errorf("%+v with %d instances", c, x.instances())
 	}
 	if p.Status.ReplacingSince != nil || p.Status.DrainingSince != nil || len(x.leases.readmitted) == 0 {
@@ -108,7 +117,10 @@ func TestRepeatedFailuresBackOff(t *testing.T) {
 		prepare func(x *rig, p *v1alpha1.Proxy)
 	}{
 		"removing a stray": {providertest.OpDelete, func(x *rig, p *v1alpha1.Proxy) {
-			m := provider.Marks{UID: string(p.UID), Namespace: x.ns, Name: p.Name, Installation: "mine", Cluster: "here", Spec: "v1-0", Attempt: 7}
+			m := provider.Marks{
+				UID: string(p.UID), Namespace: x.ns, Name: p.Name,
+				Installation: "mine", Cluster: "here", Spec: "v1-0", Attempt: 7,
+			}
 			id := "zones/zone-b/instances/" + provider.NameFromUID(string(p.UID))
 			x.strays = map[string][]provider.Instance{string(p.UID): {
 				{ID: id, Identity: x.backend.Place(id, m.ToMap(), 3128), Marks: m, State: provider.StateRunning},
@@ -130,6 +142,7 @@ func TestRepeatedFailuresBackOff(t *testing.T) {
 				}
 				return f
 			})
+
 			for end := x.clock.Now().Add(time.Hour); x.clock.Now().Before(end); {
 				x.step(max(x.pass(key).RequeueAfter, 50*time.Millisecond))
 			}
@@ -147,6 +160,7 @@ func TestABlockedProxyReturnsItsMaxInstancesSlot(t *testing.T) {
 	h.MaxInstances = 1
 	x.providers[x.providerName] = h
 	x.guarded()
+
 	s := x.secret("ci", v1alpha1.LabelCloudInit, corev1.SecretTypeOpaque, map[string]string{"user-data": "x"})
 	a := x.managed("a", func(p *v1alpha1.Proxy) {
 		p.Spec.CloudInit = &v1alpha1.CloudInit{SecretRef: &v1alpha1.SecretKeyRef{Name: "ci"}}
@@ -172,14 +186,17 @@ func TestADeletionIsReportedAlthoughTheBackendAskedToWait(t *testing.T) {
 		}
 		return f
 	})
+
 	x.pass(key)
 	asked = false
 	x.delete(key)
 	x.pass(key)
 	p := x.get(key)
-	if p.Status.Phase != v1alpha1.PhaseDeleting || provisioned(p).Status != metav1.ConditionFalse || len(x.leases.withdrawn) == 0 {
+	if p.Status.Phase != v1alpha1.PhaseDeleting ||
+		provisioned(p).Status != metav1.ConditionFalse || len(x.leases.withdrawn) == 0 {
 		t.Errorf("still on offer: %+v, leases withdrawn %d", p.Status, len(x.leases.withdrawn))
 	}
+
 	calls := x.backend.Calls(providertest.OpGet)
 	x.pass(key)
 	if n := x.backend.Calls(providertest.OpGet); n != calls {
@@ -198,6 +215,7 @@ func TestADeletedProxyReturnsItsSlot(t *testing.T) {
 	x.until(keys[0], "holds the place", func(p *v1alpha1.Proxy) bool { return p.Status.ReplacingSince != nil })
 	x.edit(keys[1], toPort(8080))
 	x.pass(keys[1])
+
 	down := x.get(keys[0]).Status.ProviderID
 	x.backend.OnCall(func(_ string, ref provider.Ref) (f providertest.Fault) {
 		if ref.ID == down {
@@ -205,6 +223,7 @@ func TestADeletedProxyReturnsItsSlot(t *testing.T) {
 		}
 		return f
 	})
+
 	x.delete(keys[0])
 	x.pass(keys[0])
 	x.leases.hold(0)
@@ -218,6 +237,7 @@ func TestEditsDoNotMakeABackoffLonger(t *testing.T) {
 	p := x.untilRunning(key)
 	x.backend.Vanish(p.Status.ProviderID)
 	x.backend.Place(p.Status.ProviderID, map[string]string{"owner": "somebody"}, 3128)
+
 	for i := range 12 {
 		x.edit(key, func(p *v1alpha1.Proxy) {
 			metav1.SetMetaDataAnnotation(&p.ObjectMeta, "example.com/edit", time.Duration(i).String())
@@ -229,7 +249,8 @@ func TestEditsDoNotMakeABackoffLonger(t *testing.T) {
 	}
 }
 
-// A retry delay that the backend requested for a deleted Proxy does not apply to a new Proxy with the same name.
+// A retry delay that the backend requested for a deleted Proxy does not apply to a new Proxy with
+// the same name.
 func TestASuccessorDoesNotInheritAWait(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -239,12 +260,14 @@ func TestASuccessorDoesNotInheritAWait(t *testing.T) {
 		f.Err, f.RetryAfter = errors.New("slow down"), time.Hour
 		return f
 	})
+
 	x.pass(key)
 	x.backend.OnCall(nil)
 	x.edit(key, func(p *v1alpha1.Proxy) { p.Finalizers = nil })
 	must(t, client.IgnoreNotFound(x.client.Delete(t.Context(), x.get(key))))
 	again := x.managed("a")
 	x.step(window)
+
 	for range 60 {
 		if p := x.get(again); p.Status.IP != "" {
 			return

@@ -13,15 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// redactSecrets arranges for the Proxy's credentials and cloud-init data to be redacted from conditions (see setCondition) and from
-// everything logged through the returned context. This is needed because backends quote rejected input in their errors. The caller must
-// have resolved the Proxy's Secrets.
+// redactSecrets arranges for the Proxy's credentials and cloud-init data to be redacted from conditions
+// (see setCondition) and from everything logged through the returned context. This is needed because
+// backends quote rejected input in their errors. The caller must have resolved the Proxy's Secrets.
 func (ps *pass) redactSecrets(ctx context.Context) context.Context {
 	return ps.redactSecretsOf(ctx, ps)
 }
 
-// resolveAndRedactSecrets is redactSecrets for a deletion, which does not otherwise read the Proxy's Secrets. It resolves them on a copy
-// of ps and ignores errors: the value of a Secret that cannot be read is unknown, and so cannot be redacted.
+// resolveAndRedactSecrets is redactSecrets for a deletion, which does not otherwise read the
+// Proxy's Secrets. It resolves them on a copy of ps and ignores errors: the value of a Secret that
+// cannot be read is unknown, and so cannot be redacted.
 func (ps *pass) resolveAndRedactSecrets(ctx context.Context) context.Context {
 	scratch := *ps
 	_ = scratch.resolveDesired(ctx)
@@ -33,18 +34,21 @@ func (ps *pass) redactSecretsOf(ctx context.Context, known *pass) context.Contex
 	if known.creds != nil {
 		words = []string{known.creds.Password}
 	}
+
 	documents := []string{known.want.cloudInit}
 	if known.want.tls != nil {
 		words = append(words, known.want.tls.Key, encodePair(known.want.tls)[varTLSKey])
 		// A backend can also quote a line from the middle of the key.
 		documents = append(documents, known.want.tls.Key)
 	}
+
 	if len(words) == 0 && known.want.cloudInit == "" {
 		return ctx
 	}
+
 	ps.secrets = message.NewSecrets(words, documents)
-	// The error that opens a backend's circuit breaker also appears in the conditions of other Proxies, so the breaker must redact it
-	// too.
+	// The error that opens a backend's circuit breaker also appears in the conditions of other
+	// Proxies, so the breaker must redact it too.
 	ctx = instrument.WithSecrets(ctx, ps.secrets)
 	return tracing.Beneath(ctx, func(sink logr.LogSink) logr.LogSink {
 		if deeper, ok := sink.(logr.CallDepthLogSink); ok {
@@ -87,8 +91,8 @@ func (s *redactingSink) WithCallDepth(depth int) logr.LogSink {
 	return s
 }
 
-// redactValues returns a copy of keysAndValues with secrets redacted from the values. The keys are left unchanged, because they come from
-// this program and are documented.
+// redactValues returns a copy of keysAndValues with secrets redacted from the values. The keys are
+// left unchanged, because they come from this program and are documented.
 func (s *redactingSink) redactValues(keysAndValues []any) []any {
 	out := slices.Clone(keysAndValues)
 	for i := 1; i < len(out); i += 2 {
@@ -97,7 +101,8 @@ func (s *redactingSink) redactValues(keysAndValues []any) []any {
 	return out
 }
 
-// redactValue returns value with secrets redacted. It descends into the slices and maps that decoding JSON produces.
+// redactValue returns value with secrets redacted. It descends into the slices and maps that
+// decoding JSON produces.
 func (s *redactingSink) redactValue(value any) any {
 	switch v := value.(type) {
 	case string:

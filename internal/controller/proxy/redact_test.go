@@ -17,13 +17,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// Backends quote rejected input in their errors, and that input can be cloud-init data or a password. Neither may reach a condition, an
-// Event or the log, whichever call fails.
+// Backends quote rejected input in their errors, and that input can be cloud-init data or a
+// password. Neither may reach a condition, an Event or the log, whichever call fails.
 func TestSecretsQuotedInBackendErrorsAreRedacted(t *testing.T) {
 	t.Parallel()
 	const password, key = "sentinel-password-7c1f", "sentinel-of-cloud-init-91"
 	data := "#cloud-config\nwrite_files:\n- content: '" + key + " ${PROXY_PASSWORD}'\n"
-	quote := fmt.Sprintf("400 the value '#cloud-config\nwrite_files:\n- content: '%s %s'\n' of field 'items[0].value' is invalid; %s", key, password, password)
+	quote := fmt.Sprintf("400 the value '#cloud-config\nwrite_files:\n- content: '%s %s'\n' of field 'items[0].value' is invalid; %s",
+		key, password, password)
 	for name, fault := range map[string]func(op string) providertest.Fault{
 		"a refused creation": func(op string) (f providertest.Fault) {
 			if op == providertest.OpCreate {
@@ -47,17 +48,22 @@ func TestSecretsQuotedInBackendErrorsAreRedacted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-			x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{"username": "u", "password": password})
+			x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{
+				"username": "u", "password": password,
+			})
 			proxy := x.managed("a")
 			x.edit(proxy, func(p *v1alpha1.Proxy) {
 				p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}}
 				p.Spec.CloudInit = &v1alpha1.CloudInit{Inline: data}
 			})
+
 			h := x.providers[x.providerName]
 			h.Provider = loggingProvider{h.Provider}
 			x.providers[x.providerName] = h
 			var log strings.Builder
-			ctx := ctrl.LoggerInto(t.Context(), funcr.New(func(prefix, args string) { log.WriteString(prefix + " " + args + "\n") }, funcr.Options{Verbosity: 5}))
+			ctx := ctrl.LoggerInto(t.Context(), funcr.New(func(prefix, args string) {
+				log.WriteString(prefix + " " + args + "\n")
+			}, funcr.Options{Verbosity: 5}))
 			quoted, said := 0, []string(nil)
 			x.backend.OnCall(func(op string, _ provider.Ref) providertest.Fault {
 				f := fault(op)
@@ -66,6 +72,7 @@ func TestSecretsQuotedInBackendErrorsAreRedacted(t *testing.T) {
 				}
 				return f
 			})
+
 			for n := range 12 {
 				if n == 6 {
 					x.delete(proxy)
@@ -78,12 +85,14 @@ func TestSecretsQuotedInBackendErrorsAreRedacted(t *testing.T) {
 				}
 				x.step(20 * time.Second)
 			}
+
 			if n := strings.Count(log.String(), "telling: "); n < quoted {
 				t.Errorf("%d lines of the provider's own for %d errors", n, quoted)
 			}
 			if quoted == 0 {
 				t.Fatal("the backend was never asked")
 			}
+
 			said = append(append(said, x.events.all()...), log.String())
 			for _, text := range said {
 				for _, secret := range []string{password, key, "write_files"} {
@@ -92,6 +101,7 @@ func TestSecretsQuotedInBackendErrorsAreRedacted(t *testing.T) {
 					}
 				}
 			}
+
 			if !strings.Contains(strings.Join(said, "\n"), "400 the value") {
 				t.Errorf("nothing of the reason is left in %q", said)
 			}
@@ -104,7 +114,8 @@ type loggingProvider struct{ provider.Provider }
 
 func (p loggingProvider) log(ctx context.Context, err error) error {
 	if err != nil {
-		ctrl.LoggerFrom(ctx).WithName("cloud").WithValues("op", "any", "why", err.Error()).V(1).Info("telling: "+provider.Cause(err), "error", err)
+		ctrl.LoggerFrom(ctx).WithName("cloud").WithValues("op", "any", "why", err.Error()).V(1).Info("telling: "+
+			provider.Cause(err), "error", err)
 	}
 	return err
 }
@@ -134,7 +145,10 @@ func TestALineOfTheTLSKeyIsHidden(t *testing.T) {
 		}
 		return f
 	})
-	p := x.until(x.managed("a", encryptedWith("tls")), "the creation fails", func(p *v1alpha1.Proxy) bool { return p.Status.Latch != nil })
+
+	p := x.until(x.managed("a", encryptedWith("tls")), "the creation fails", func(p *v1alpha1.Proxy) bool {
+		return p.Status.Latch != nil
+	})
 	if got := provisioned(p).Message; !strings.Contains(got, "cannot parse") || strings.Contains(got, line) {
 		t.Errorf("the message is %q", got)
 	}

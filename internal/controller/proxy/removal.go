@@ -15,17 +15,20 @@ import (
 )
 
 const (
-	// deletionRetryLimit is the maximum backoff between retries of a failing deletion. The retries never stop, because giving up would
-	// leak the instance.
+	// deletionRetryLimit is the maximum backoff between retries of a failing deletion. The retries
+	// never stop, because giving up would leak the instance.
 	deletionRetryLimit = 10 * time.Minute
 
-	// removalFailed is the prefix of the error in a condition message when the instance cannot be deleted.
+	// removalFailed is the prefix of the error in a condition message when the instance cannot be
+	// deleted.
 	removalFailed = "removing the instance failed: "
-	// maxCreationFailure is how many bytes of a failed creation's message are kept when a deletion error is appended to it.
+	// maxCreationFailure is how many bytes of a failed creation's message are kept when a deletion
+	// error is appended to it.
 	maxCreationFailure = maxMessage / 2
 )
 
-// isRemovalFailing reports whether the Provisioned condition c says that deleting the instance has failed.
+// isRemovalFailing reports whether the Provisioned condition c says that deleting the instance has
+// failed.
 func isRemovalFailing(c *metav1.Condition) bool {
 	return c != nil && c.Status == metav1.ConditionFalse && strings.Contains(c.Message, removalFailed)
 }
@@ -36,15 +39,17 @@ func (ps *pass) withRemoval(f func(*removal)) {
 	ps.r.memory.withRemoval(ps.key, attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()}, f)
 }
 
-// stageRemoving sets the Provisioned condition for an instance that is being deleted. While the backend keeps rejecting the deletion, the
-// condition shows that error instead of message. Alternating between the two would trigger a reconcile with each write.
+// stageRemoving sets the Provisioned condition for an instance that is being deleted. While the
+// backend keeps rejecting the deletion, the condition shows that error instead of message.
+// Alternating between the two would trigger a reconcile with each write.
 func (ps *pass) stageRemoving(reason, message string) {
 	var last removal
 	ps.withRemoval(func(r *removal) { last = *r })
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	switch {
 	case !last.accepted && isRemovalFailing(c) && c.Reason == reason:
-		ps.setProvisioned(metav1.ConditionFalse, reason, c.Message) // keep the stored error, which may predate a restart
+		// keep the stored error, which may predate a restart
+		ps.setProvisioned(metav1.ConditionFalse, reason, c.Message)
 	case last.lastError != "":
 		ps.stageRemovalFailure(reason, last.lastError)
 	default:
@@ -52,20 +57,23 @@ func (ps *pass) stageRemoving(reason, message string) {
 	}
 }
 
-// stageRemovalFailure reports in the Provisioned condition why the instance cannot be deleted. If the condition describes a failed
-// creation, the deletion error is appended and the reason is kept, because the creation failure still applies after the deletion.
+// stageRemovalFailure reports in the Provisioned condition why the instance cannot be deleted. If
+// the condition describes a failed creation, the deletion error is appended and the reason is kept,
+// because the creation failure still applies after the deletion.
 func (ps *pass) stageRemovalFailure(reason, why string) {
 	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if !ps.noFailureRecorded() && ps.p.DeletionTimestamp.IsZero() && c != nil && c.Status == metav1.ConditionFalse {
 		before, _, _ := strings.Cut(c.Message, "; "+removalFailed)
-		// Edit the message in place to keep observedGeneration, which inputsChanged uses as the generation whose creation failed.
+		// Edit the message in place to keep observedGeneration, which inputsChanged uses as the
+		// generation whose creation failed.
 		c.Message = truncateMessage(truncateMessage(before, maxCreationFailure)+"; "+removalFailed+why, maxMessage)
 		return
 	}
 	ps.setProvisioned(metav1.ConditionFalse, reason, removalFailed+why)
 }
 
-// clearRemovalFailure removes the deletion error that stageRemovalFailure appended to the message of a failed creation.
+// clearRemovalFailure removes the deletion error that stageRemovalFailure appended to the message
+// of a failed creation.
 func (ps *pass) clearRemovalFailure() {
 	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if c != nil {
@@ -73,8 +81,9 @@ func (ps *pass) clearRemovalFailure() {
 	}
 }
 
-// removalBackoffLeft returns how long the next Delete call must wait after a failed Delete. A change to the spec or to the replace
-// annotation ends the backoff. Other triggers, in particular the reconciler's own status writes, do not.
+// removalBackoffLeft returns how long the next Delete call must wait after a failed Delete. A
+// change to the spec or to the replace annotation ends the backoff. Other triggers, in particular
+// the reconciler's own status writes, do not.
 func (ps *pass) removalBackoffLeft() (left time.Duration) {
 	ps.withRemoval(func(r *removal) {
 		if r.lastError != "" && r.userIntent == ps.userIntent() {
@@ -84,15 +93,17 @@ func (ps *pass) removalBackoffLeft() (left time.Duration) {
 	return left
 }
 
-// userIntent returns a string that changes when the user edits the spec or the replace annotation, or deletes the Proxy. After such a
-// change, a failed deletion is worth retrying immediately.
+// userIntent returns a string that changes when the user edits the spec or the replace annotation,
+// or deletes the Proxy. After such a change, a failed deletion is worth retrying immediately.
 func (ps *pass) userIntent() string { return fmt.Sprint(ps.p.Generation, "/", ps.replaceValue()) }
 
-// remove writes the status and then deletes the observed instance, unless the backoff after a failed Delete is still running.
+// remove writes the status and then deletes the observed instance, unless the backoff after a
+// failed Delete is still running.
 func (ps *pass) remove() outcome {
 	if left := ps.removalBackoffLeft(); left > 0 {
 		return report(func() ctrl.Result { return ps.requeueWithin(left) })
 	}
+
 	return confirmThen(func(ctx context.Context) outcome {
 		ps.withRemoval(func(r *removal) { r.sent = true })
 		if err := ps.delete(ctx, *ps.inst); err != nil {
@@ -108,22 +119,31 @@ func (ps *pass) noteDeleteAccepted() {
 	ps.withRemoval(func(r *removal) { r.failures, r.lastError, r.accepted = 0, "", true })
 }
 
-// delete asks the provider to delete inst. It passes the instance's unique backend identity, so that a newer instance with the same ID
-// cannot be deleted by mistake.
+// delete asks the provider to delete inst. It passes the instance's unique backend identity, so
+// that a newer instance with the same ID cannot be deleted by mistake.
 func (ps *pass) delete(ctx context.Context, inst provider.Instance) error {
 	ref, _ := ps.ref()
-	target := provider.Ref{ID: inst.ID, UID: string(ps.p.UID), Attempt: inst.Marks.Attempt, Identity: inst.Identity, RequestedAt: ref.RequestedAt}
+	target := provider.Ref{
+		ID:          inst.ID,
+		UID:         string(ps.p.UID),
+		Attempt:     inst.Marks.Attempt,
+		Identity:    inst.Identity,
+		RequestedAt: ref.RequestedAt,
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 	defer cancel()
 	return ps.handle.Provider.Delete(ctx, target)
 }
 
-// deleteFailed reports a failed Delete call in the status, and schedules a retry with exponential backoff.
+// deleteFailed reports a failed Delete call in the status, and schedules a retry with exponential
+// backoff.
 func (ps *pass) deleteFailed(reason string, err error) outcome {
 	if busy(err) {
 		ps.err = err
 		return ps.requeueBusy()
 	}
+
 	f := ps.removalFailure(err)
 	now := ps.r.Clock.Now()
 	n := 0
@@ -132,19 +152,23 @@ func (ps *pass) deleteFailed(reason string, err error) outcome {
 	if f.backendDelay {
 		wait = ps.retry(f, n).RequeueAfter
 	}
+
 	ps.withRemoval(func(r *removal) {
 		r.accepted, r.until, r.userIntent, r.lastError = false, now.Add(wait), ps.userIntent(), f.message
-		// After the first failure, leave the delay to the circuit breaker, so that the deletion resumes as soon as the breaker closes.
-		// Later failures keep their own backoff. Otherwise one undeletable instance would keep reopening the breaker for all Proxies.
+		// After the first failure, leave the delay to the circuit breaker, so that the deletion
+		// resumes as soon as the breaker closes. Later failures keep their own backoff. Otherwise
+		// one undeletable instance would keep reopening the breaker for all Proxies.
 		if f.breakerOpen && n == 0 {
 			r.until = now
 		}
 	})
+
 	ps.stageRemovalFailure(reason, f.message)
 	return report(func() ctrl.Result { return ps.requeueWithin(wait) })
 }
 
-// lookupFailed reports that a deletion is blocked because the provider's Get or list call failed, and retries with exponential backoff.
+// lookupFailed reports that a deletion is blocked because the provider's Get or list call failed,
+// and retries with exponential backoff.
 func (ps *pass) lookupFailed(err error) outcome {
 	if busy(err) {
 		ps.err = err
@@ -155,8 +179,9 @@ func (ps *pass) lookupFailed(err error) outcome {
 	return report(func() ctrl.Result { return ps.retryWithBackoff(f) })
 }
 
-// removalFailure classifies an error that blocks a deletion. Because something is waiting for the deletion, every error class gets the
-// same short backoff, unless the backend or its circuit breaker sets the delay.
+// removalFailure classifies an error that blocks a deletion. Because something is waiting for the
+// deletion, every error class gets the same short backoff, unless the backend or its circuit
+// breaker sets the delay.
 func (ps *pass) removalFailure(err error) failure {
 	f := ps.failureOf(err)
 	if !f.backendDelay && !f.breakerOpen {

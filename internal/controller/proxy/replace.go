@@ -13,18 +13,20 @@ import (
 )
 
 const (
-	// slotPoll is how often a Proxy that is queued for replacement checks for a free slot if nothing else triggers a reconcile.
+	// slotPoll is how often a Proxy that is queued for replacement checks for a free slot if
+	// nothing else triggers a reconcile.
 	slotPoll = 15 * time.Second
-	// waitingMessage is constant while a Proxy is queued. With a changing message, rotating a Secret that a thousand Proxies share would
-	// cause a thousand status writes a minute.
+	// waitingMessage is constant while a Proxy is queued. With a changing message, rotating a
+	// Secret that a thousand Proxies share would cause a thousand status writes a minute.
 	waitingMessage     = "replacement is queued because this provider has reached its --max-replacing limit in the namespace; a slot is freed when another replacement becomes healthy"
 	waitingDeadMessage = "replacement is queued because this provider is already recreating --max-replacing dead instances in the namespace"
 	// noReplacementMessage is followed by the provider's error.
 	noReplacementMessage = "the current instance keeps serving because a replacement cannot be created: "
 )
 
-// replace replaces a running instance that has drifted from the spec or has been Unhealthy for too long. The old instance keeps serving
-// until the provider has validated the new instance's plan and the limit on concurrent replacements allows it.
+// replace replaces a running instance that has drifted from the spec or has been Unhealthy for too
+// long. The old instance keeps serving until the provider has validated the new instance's plan and
+// the limit on concurrent replacements allows it.
 func (ps *pass) replace(ctx context.Context) outcome {
 	ps.publishAddress()
 	if ps.blocked != nil {
@@ -36,50 +38,62 @@ func (ps *pass) replace(ctx context.Context) outcome {
 		return ps.keepServing(staleSecretsMessage, ps.nextSlotPoll)
 	}
 	if ps.observed == observedDrifted && ps.p.Status.DrainingSince == nil && ps.p.PoolRef() != nil {
-		// Leave the replacement to the Proxy's pool. The pool waits for a new Proxy to be Ready before it deletes this Proxy, which an
-		// in-place replacement cannot do.
-		return ps.serveAs(v1alpha1.ReasonOutdated, "the instance keeps serving until its pool replaces it, because "+ps.replacementReason(), ps.steady)
+		// Leave the replacement to the Proxy's pool. The pool waits for a new Proxy to be Ready
+		// before it deletes this Proxy, which an in-place replacement cannot do.
+		return ps.serveAs(v1alpha1.ReasonOutdated,
+			"the instance keeps serving until its pool replaces it, because "+ps.replacementReason(), ps.steady)
 	}
-	// Validate the plan during the drain too, because the spec may have changed again to something that cannot be created.
+
+	// Validate the plan during the drain too, because the spec may have changed again to something
+	// that cannot be created.
 	_, err := ps.plan(ctx)
 	if busy(err) {
 		ps.err = err
 		return ps.requeueBusy()
 	}
+
 	if err != nil {
 		ps.cancelReplacement()
 		f := ps.failureOf(err)
 		return ps.keepServing(noReplacementMessage+f.message, func() ctrl.Result { return ps.retryWithBackoff(f) })
 	}
+
 	ps.r.memory.resetFailures(ps.key)
 	if ps.addressClearedForReplacement() {
 		return ps.drainAndRemove(ctx)
 	}
+
 	if ps.p.Status.DrainingSince == nil {
 		wasReplacement := ps.p.Status.ReplacingSince != nil
 		if !ps.takeRolloutSlot() {
 			return ps.keepServing(waitingMessage, ps.nextSlotPoll)
 		}
+
 		if ps.fromList {
-			// The instance came from the cached list, which can be stale. Confirm its state with a Get before draining it.
+			// The instance came from the cached list, which can be stale. Confirm its state with a
+			// Get before draining it.
 			ref, _ := ps.ref()
 			ps.get(ctx, ref)
-			if ps.detectDrift(); ps.observed != observedDrifted && (ps.observed != observedRunning || !ps.unhealthyTooLong()) {
+			if ps.detectDrift(); ps.observed != observedDrifted &&
+				(ps.observed != observedRunning || !ps.unhealthyTooLong()) {
 				ps.returnRolloutSlot()
 				return ps.act(ctx)
 			}
 		}
+
 		ps.p.Status.DrainingSince = ptr.To(ps.now())
 		if ps.observed == observedRunning {
 			ps.noteUnhealthyReplacement(wasReplacement)
 		}
 	}
+
 	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, ps.drainingMessage())
 	return confirmThen(ps.drainAndRemove)
 }
 
-// drainAndRemove stops new leases on the instance, and deletes the instance once its leases have ended or the drain has timed out.
-// status.drainingSince must already be written, so that the drain survives a restart.
+// drainAndRemove stops new leases on the instance, and deletes the instance once its leases have
+// ended or the drain has timed out. status.drainingSince must already be written, so that the drain
+// survives a restart.
 func (ps *pass) drainAndRemove(context.Context) outcome {
 	since := ps.p.Status.DrainingSince.Time
 	if left := ps.drainLeft(since); left > 0 {
@@ -89,6 +103,7 @@ func (ps *pass) drainAndRemove(context.Context) outcome {
 		}
 		return ps.awaitLeases(since, left)
 	}
+
 	ps.clearAddress()
 	ps.stageRemoving(v1alpha1.ReasonReplacing, "the instance is being deleted and recreated")
 	if ps.observed == observedRunning {
@@ -97,14 +112,16 @@ func (ps *pass) drainAndRemove(context.Context) outcome {
 	return ps.remove()
 }
 
-// addressClearedForReplacement reports whether the instance is being replaced and the stored status no longer has its address. The
-// address is not published again during a slow deletion, because that would cost two status writes for each poll.
+// addressClearedForReplacement reports whether the instance is being replaced and the stored status
+// no longer has its address. The address is not published again during a slow deletion, because
+// that would cost two status writes for each poll.
 func (ps *pass) addressClearedForReplacement() bool {
 	return ps.p.Status.DrainingSince != nil && ps.base.Status.IP == ""
 }
 
 func (ps *pass) drainingMessage() string {
-	return "the instance will be replaced because " + ps.replacementReason() + "; waiting up to --drain-timeout for active leases to end"
+	return "the instance will be replaced because " + ps.replacementReason() +
+		"; waiting up to --drain-timeout for active leases to end"
 }
 
 // replacementReason explains, for a condition message, why the instance is being replaced.
@@ -118,9 +135,10 @@ func (ps *pass) replacementReason() string {
 	return "the spec changed"
 }
 
-// keepServing keeps an instance in service although it should be replaced, and reports why in the Provisioned condition. Changed
-// credentials are still delivered, because a leaked password must not stay valid for as long as a rollout is stuck. Only ps.blocked
-// prevents that, as it prevents every update.
+// keepServing keeps an instance in service although it should be replaced, and reports why in the
+// Provisioned condition. Changed credentials are still delivered, because a leaked password must
+// not stay valid for as long as a rollout is stuck. Only ps.blocked prevents that, as it prevents
+// every update.
 func (ps *pass) keepServing(why string, next func() ctrl.Result) outcome {
 	return ps.serveAs(v1alpha1.ReasonUpdateBlocked, why, next)
 }
@@ -134,8 +152,8 @@ func (ps *pass) serveAs(reason, why string, next func() ctrl.Result) outcome {
 		if f.backendDelay {
 			return ps.retry(f, 0)
 		}
-		// Retry the credentials at a fixed interval. A backoff would also delay the replacement, which would deliver them too. The delay
-		// from next can be hours if Plan is failing, so cap it.
+		// Retry the credentials at a fixed interval. A backoff would also delay the replacement, which
+		// would deliver them too. The delay from next can be hours if Plan is failing, so cap it.
 		ps.requeueNoLaterThan(slotPoll)
 		return next()
 	}
@@ -147,7 +165,8 @@ func (ps *pass) serveAs(reason, why string, next func() ctrl.Result) outcome {
 // nextSlotPoll requeues a Proxy that is queued for replacement, to check again for a free slot.
 func (ps *pass) nextSlotPoll() ctrl.Result { return ps.requeueJittered(slotPoll) }
 
-// cancelReplacement stops a drain and allows leases on the instance again, for example because the spec change was reverted.
+// cancelReplacement stops a drain and allows leases on the instance again, for example because the
+// spec change was reverted.
 func (ps *pass) cancelReplacement() {
 	if ps.p.Status.DrainingSince == nil {
 		return
@@ -158,32 +177,38 @@ func (ps *pass) cancelReplacement() {
 	ps.r.Leases.Readmit(ps.leaseKey())
 }
 
-// replaceDead replaces an instance that is no longer running. dead describes its state for the condition message. Although the instance
-// serves no traffic, its replacement counts against a concurrency limit, so that a backend that stops all instances does not get them all
-// deleted at once.
+// replaceDead replaces an instance that is no longer running. dead describes its state for the condition
+// message. Although the instance serves no traffic, its replacement counts against a concurrency limit,
+// so that a backend that stops all instances does not get them all deleted at once.
 func (ps *pass) replaceDead(dead string) outcome {
 	ps.clearAddress()
 	if ps.blocked != nil {
 		ps.setProvisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 		return report(ps.steady)
 	}
+
 	if ps.p.Status.DrainingSince == nil {
 		if !ps.deathNoted() {
 			ps.noteDeath(ps.inst.CreatedAt)
 		}
-		// Wait out the backoff before deleting the instance. That way the Proxy holds no replacement slot while it waits, and the user
-		// can still inspect the instance.
+
+		// Wait out the backoff before deleting the instance. That way the Proxy holds no
+		// replacement slot while it waits, and the user can still inspect the instance.
 		if left := ps.earlyDeathWait(); left > 0 {
 			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, earlyDeathMessage)
 			return report(func() ctrl.Result { return ps.requeueJittered(left) })
 		}
+
 		if !ps.takeRecoverySlot() {
 			ps.r.memory.setQueuedForRecovery(ps.key, ps.inst.Marks.Attempt)
-			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance "+dead+"; "+waitingDeadMessage)
+			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing,
+				"the instance "+dead+"; "+waitingDeadMessage)
 			return report(ps.nextSlotPoll)
 		}
 		ps.p.Status.DrainingSince = ptr.To(ps.now())
 	}
-	ps.stageRemoving(v1alpha1.ReasonReplacing, ps.withProviderMessage("the instance "+dead+"; it is being deleted and recreated"))
+
+	ps.stageRemoving(v1alpha1.ReasonReplacing,
+		ps.withProviderMessage("the instance "+dead+"; it is being deleted and recreated"))
 	return ps.remove()
 }

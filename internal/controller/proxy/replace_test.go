@@ -35,6 +35,7 @@ func TestADriftedInstanceIsDrainedAndReplaced(t *testing.T) {
 		x.leases.hold(1)
 		x.edit(key, setPort(8080))
 		x.pass(key)
+
 		p := x.get(key)
 		if reason(p) != v1alpha1.ReasonDraining || p.Status.DrainingSince == nil || p.Status.IP != before.Status.IP {
 			t.Fatalf("%+v", p.Status)
@@ -42,13 +43,16 @@ func TestADriftedInstanceIsDrainedAndReplaced(t *testing.T) {
 		if len(x.leases.withdrawn) == 0 {
 			t.Fatal("grants were not refused")
 		}
+
 		for range 60 { // an active lease delays the deletion for this whole minute
 			x.pass(key)
 			x.step(time.Second)
 		}
+
 		if x.backend.Calls(providertest.OpDelete) != 0 {
 			t.Fatal("deleted although a lease is held and the drain time-out has not passed")
 		}
+
 		x.leases.hold(0)
 		p = x.until(key, "attempt 2", func(p *v1alpha1.Proxy) bool {
 			if n := x.instances(); n > 1 {
@@ -59,6 +63,7 @@ func TestADriftedInstanceIsDrainedAndReplaced(t *testing.T) {
 		if p.Status.Port != 8080 || p.Status.DrainingSince != nil || p.Status.ReplacingSince == nil {
 			t.Fatalf("%+v", p.Status)
 		}
+
 		x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 		x.pass(key)
 		if p := x.get(key); p.Status.ReplacingSince != nil || p.Status.Phase != v1alpha1.PhaseReady {
@@ -78,20 +83,24 @@ func TestTierAndPriceChangeWithoutANewInstance(t *testing.T) {
 		p.Spec.Tier = 3
 		p.Spec.Price = &v1alpha1.Price{PerGB: "4.5", PerHour: "0.006"}
 	})
+
 	for range 3 {
 		x.pass(key)
 		p := x.get(key)
-		if p.Status.Phase != v1alpha1.PhaseReady || p.Status.ObservedGeneration != p.Generation || !reflect.DeepEqual(p.Status.Instance, before.Status.Instance) {
+		if p.Status.Phase != v1alpha1.PhaseReady || p.Status.ObservedGeneration != p.Generation ||
+			!reflect.DeepEqual(p.Status.Instance, before.Status.Instance) {
 			t.Fatalf("%+v", p.Status)
 		}
 		x.step(time.Minute)
 	}
+
 	if n := x.backend.Calls(providertest.OpDelete); n != 0 {
 		t.Errorf("%d deletions", n)
 	}
 }
 
-// A former leader does not know the leases that the new leader has granted, so it must not consider an instance drained and delete it.
+// A former leader does not know the leases that the new leader has granted, so it must not consider
+// an instance drained and delete it.
 func TestAFormerLeaderDoesNotTreatAnInstanceAsDrained(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -99,9 +108,11 @@ func TestAFormerLeaderDoesNotTreatAnInstanceAsDrained(t *testing.T) {
 	x.edit(keys[0], setPort(8080))
 	x.delete(keys[1])
 	x.r.Leading = func() bool { return false }
+
 	for _, key := range keys {
 		if res := x.pass(key); res.RequeueAfter <= 0 || x.backend.Calls(providertest.OpDelete) > 0 {
-			t.Errorf("%s: %d deletions, the next pass in %s", key.Name, x.backend.Calls(providertest.OpDelete), res.RequeueAfter)
+			t.Errorf("%s: %d deletions, the next pass in %s",
+				key.Name, x.backend.Calls(providertest.OpDelete), res.RequeueAfter)
 		}
 	}
 	x.r.Leading = func() bool { return true } // the process was only late in renewing its leadership
@@ -139,12 +150,15 @@ func TestAnInstanceKeepsServingIfItsReplacementCannotBePlanned(t *testing.T) {
 			before := x.untilRunning(key)
 			x.health.report(before, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 			x.edit(key, edit)
+
 			for range 20 {
 				x.pass(key)
 				x.step(time.Minute)
 			}
+
 			p := x.get(key)
-			if reason(p) != v1alpha1.ReasonUpdateBlocked || p.Status.Phase != v1alpha1.PhaseReady || p.Status.IP != before.Status.IP || x.backend.Calls(providertest.OpDelete) != 0 {
+			if reason(p) != v1alpha1.ReasonUpdateBlocked || p.Status.Phase != v1alpha1.PhaseReady ||
+				p.Status.IP != before.Status.IP || x.backend.Calls(providertest.OpDelete) != 0 {
 				t.Fatalf("%+v", p.Status)
 			}
 		})
@@ -165,6 +179,7 @@ func TestTheReplaceAnnotationAsksOncePerValue(t *testing.T) {
 			t.Fatalf("%s: attempt %d, %d instances", why, p.Status.Instance.Attempt, x.instances())
 		}
 	}
+
 	settled(1, "the first attempt answers what stood there before")
 	x.edit(key, requestReplace("1"))
 	x.until(key, "attempt 2", atAttempt(2))
@@ -190,8 +205,10 @@ func TestASpecChangedBackCancelsTheReplacement(t *testing.T) {
 	x.pass(key)
 	x.edit(key, func(p *v1alpha1.Proxy) { p.Spec.Port = nil })
 	x.pass(key)
+
 	p := x.get(key)
-	if p.Status.DrainingSince != nil || p.Status.ReplacingSince != nil || p.Status.Instance.Attempt != 1 || p.Status.IP != before.Status.IP {
+	if p.Status.DrainingSince != nil || p.Status.ReplacingSince != nil ||
+		p.Status.Instance.Attempt != 1 || p.Status.IP != before.Status.IP {
 		t.Fatalf("%+v", p.Status)
 	}
 	if len(x.leases.readmitted) != 1 || x.leases.readmitted[0] != x.leases.withdrawn[0] {
@@ -231,7 +248,8 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		wrong func(x *rig, keys []types.NamespacedName)
-		// dead is true if the instances stop serving immediately, so the test cannot check how many Proxies stay Ready.
+		// dead is true if the instances stop serving immediately, so the test cannot check how many
+		// Proxies stay Ready.
 		dead bool
 	}{
 		"a change rolled out to all": {wrong: func(x *rig, keys []types.NamespacedName) {
@@ -252,11 +270,13 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 			x.restart()
 			keys := fleetOf(x, 10)
 			c.wrong(x, keys)
+
 			began := x.clock.Now()
 			for done := 0; done < len(keys); {
 				if x.clock.Since(began) > 10*time.Minute {
 					t.Fatalf("only %d of %d are replaced", done, len(keys))
 				}
+
 				done = 0
 				for _, key := range keys {
 					x.pass(key)
@@ -266,6 +286,7 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 						done++
 					}
 				}
+
 				if got := len(x.Count(fleet.Scope{}).Replacing); got > 2 {
 					t.Fatalf("%d are being replaced at one time, 2 are allowed", got)
 				}
@@ -274,6 +295,7 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 				}
 				x.step(5 * time.Second)
 			}
+
 			for _, key := range keys {
 				if p := x.get(key); p.Status.Instance.Attempt != 2 || p.Status.Phase != v1alpha1.PhaseReady {
 					t.Fatalf("%s: attempt %d, phase %s", key.Name, p.Status.Instance.Attempt, p.Status.Phase)
@@ -297,6 +319,7 @@ func TestAReplacementThatDoesNotGetHealthyStopsTheRollout(t *testing.T) {
 			for _, key := range keys {
 				x.edit(key, setPort(8080))
 			}
+
 			for i := range 60 {
 				if i == 30 {
 					x.restart() // the replacement slot must survive a restart
@@ -306,15 +329,18 @@ func TestAReplacementThatDoesNotGetHealthyStopsTheRollout(t *testing.T) {
 				}
 				x.step(10 * time.Second)
 			}
+
 			if got := x.serving(); got != 4 {
 				t.Fatalf("%d of 5 serve after a roll-out that breaks what it touches, want 4", got)
 			}
+
 			waiting := 0
 			for _, p := range x.all() {
 				if reason(&p) == v1alpha1.ReasonUpdateBlocked && strings.Contains(provisioned(&p).Message, "queued") {
 					waiting++
 				}
 			}
+
 			if waiting != 4 {
 				t.Fatalf("%d say that they wait for their turn, want 4", waiting)
 			}
@@ -341,11 +367,13 @@ func TestInstancesThatDieYoungComeBackWithBackoff(t *testing.T) {
 				p = x.until(key, "the next attempt", atAttempt(p.Status.Instance.Attempt+1))
 				waits = append(waits, x.clock.Since(began))
 			}
+
 			for i, want := range []time.Duration{0, 30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute} {
 				if waits[i] < want || waits[i] > want+20*time.Second {
 					t.Fatalf("waits %v, the one at %d should be about %s", waits, i, want)
 				}
 			}
+
 			x.step(time.Hour) // a long-lived instance resets the count of early failures
 			die(x.backend, p.Status.ProviderID)
 			began := x.clock.Now()
@@ -364,7 +392,9 @@ func TestAnInstanceThatDoesNotStartInTimeIsReplaced(t *testing.T) {
 	began := x.clock.Now()
 	x.pass(key)
 	x.step(14 * time.Minute)
-	x.until(key, "the next attempt", func(p *v1alpha1.Proxy) bool { return p.Status.Instance != nil && p.Status.Instance.Attempt == 2 })
+	x.until(key, "the next attempt", func(p *v1alpha1.Proxy) bool {
+		return p.Status.Instance != nil && p.Status.Instance.Attempt == 2
+	})
 	if took := x.clock.Since(began); took < 15*time.Minute || took > 17*time.Minute {
 		t.Fatalf("given up after %s", took)
 	}
@@ -375,14 +405,18 @@ func TestADeletionWaitsForLeasesButNotForEver(t *testing.T) {
 	key := x.managed("a")
 	x.untilRunning(key)
 	x.leases.hold(1)
-	// The API server sets deletionTimestamp from the real clock, so move the fake clock to the real time.
+
+	// The API server sets deletionTimestamp from the real clock, so move the fake clock to the real
+	// time.
 	x.clock.SetTime(time.Now())
 	x.delete(key)
 	x.pass(key)
 	p := x.get(key)
-	if reason(p) != v1alpha1.ReasonDraining || provisioned(p).Status != metav1.ConditionFalse || x.backend.Calls(providertest.OpDelete) != 0 {
+	if reason(p) != v1alpha1.ReasonDraining || provisioned(p).Status != metav1.ConditionFalse ||
+		x.backend.Calls(providertest.OpDelete) != 0 {
 		t.Fatalf("%+v", provisioned(p))
 	}
+
 	began := x.clock.Now()
 	x.until(key, "gone", gone)
 	if took := x.clock.Since(began); took < 115*time.Second || took > 3*time.Minute {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// A provider's Proxies are requeued over at least requeueSpread, unless there are so few that they would be more than requeueGap
-	// apart.
+	// A provider's Proxies are requeued over at least requeueSpread, unless there are so few that
+	// they would be more than requeueGap apart.
 	requeueSpread, requeueGap = 12 * time.Second, time.Second
 	// requeueRate is the maximum number of one provider's Proxies that are scheduled per second.
 	requeueRate = 90
@@ -30,13 +30,15 @@ type RequeuerOptions struct {
 	Clock clock.WithTicker
 	// Wake enqueues a reconcile of a Proxy. It must not block.
 	Wake func(types.NamespacedName)
-	// Random returns numbers in [0,1) that randomize the order and timing of the requeues. It defaults to rand.Float64.
+	// Random returns numbers in [0,1) that randomize the order and timing of the requeues. It
+	// defaults to rand.Float64.
 	Random func() float64
 }
 
-// Requeuer enqueues all Managed Proxies of a provider after the provider's circuit breaker has closed, or after the provider was added or
-// reconfigured. Proxies that are being deleted or are not provisioned come first. To avoid a burst of backend calls, a dozen or more
-// Proxies are spread over at least 10 seconds, and at most 100 are enqueued per second across all providers.
+// Requeuer enqueues all Managed Proxies of a provider after the provider's circuit breaker has
+// closed, or after the provider was added or reconfigured. Proxies that are being deleted or are
+// not provisioned come first. To avoid a burst of backend calls, a dozen or more Proxies are spread
+// over at least 10 seconds, and at most 100 are enqueued per second across all providers.
 type Requeuer struct {
 	o RequeuerOptions
 
@@ -56,8 +58,9 @@ func NewRequeuer(o RequeuerOptions) *Requeuer {
 // NeedLeaderElection returns true, because only the leader reconciles Proxies.
 func (r *Requeuer) NeedLeaderElection() bool { return true }
 
-// Requeue schedules a reconcile of every Managed Proxy of the provider. It does not block. A Proxy that is still scheduled from an
-// earlier call keeps its time, and a Proxy that was already enqueued is scheduled again.
+// Requeue schedules a reconcile of every Managed Proxy of the provider. It does not block. A Proxy
+// that is still scheduled from an earlier call keeps its time, and a Proxy that was already
+// enqueued is scheduled again.
 func (r *Requeuer) Requeue(providerName string) {
 	r.mu.Lock()
 	r.requested[providerName] = struct{}{}
@@ -80,6 +83,7 @@ func (r *Requeuer) Start(ctx context.Context) error {
 		}
 	}
 	defer stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -91,6 +95,7 @@ func (r *Requeuer) Start(ctx context.Context) error {
 		case <-due:
 			r.wake(dueAt)
 		}
+
 		switch {
 		case len(dueAt) == 0:
 			stop()
@@ -112,13 +117,15 @@ func (r *Requeuer) take() (names []string) {
 	return names
 }
 
-// schedule assigns a requeue time to every Managed Proxy of the named provider that is not already in dueAt.
+// schedule assigns a requeue time to every Managed Proxy of the named provider that is not already
+// in dueAt.
 func (r *Requeuer) schedule(dueAt map[types.NamespacedName]time.Time, name string) {
 	type candidate struct {
 		key   types.NamespacedName
 		waits bool
 		order float64
 	}
+
 	var all []candidate
 	for _, p := range r.o.Store.OfProvider(name) {
 		if _, has := dueAt[p.Key]; p.Mode != v1alpha1.ModeManaged || has {
@@ -126,6 +133,7 @@ func (r *Requeuer) schedule(dueAt map[types.NamespacedName]time.Time, name strin
 		}
 		all = append(all, candidate{p.Key, p.Deleting || !p.Provisioned, r.o.Random()})
 	}
+
 	slices.SortFunc(all, func(a, b candidate) int {
 		if a.waits != b.waits {
 			if a.waits {
@@ -135,9 +143,11 @@ func (r *Requeuer) schedule(dueAt map[types.NamespacedName]time.Time, name strin
 		}
 		return cmp.Compare(a.order, b.order)
 	})
+
 	if len(all) == 0 {
 		return
 	}
+
 	gap := max(min(requeueSpread/time.Duration(len(all)), requeueGap), time.Second/requeueRate)
 	now := r.o.Clock.Now()
 	for i, c := range all {
@@ -154,6 +164,7 @@ func (r *Requeuer) wake(dueAt map[types.NamespacedName]time.Time) {
 			due = append(due, key)
 		}
 	}
+
 	slices.SortFunc(due, func(a, b types.NamespacedName) int { return dueAt[a].Compare(dueAt[b]) })
 	const perTick = int(requeueTick * 100 / time.Second)
 	for _, key := range due[:min(len(due), perTick)] {

@@ -43,19 +43,28 @@ func key(i int) types.NamespacedName {
 	return types.NamespacedName{Namespace: "crawl", Name: fmt.Sprintf("p-%05d", i)}
 }
 
-// withRequeuer runs f in a synctest bubble with a started Requeuer. The provider "cloud" has n Proxies, of which every fourth is
-// provisioned. Two more Proxies do not belong to that provider and must not be enqueued.
+// withRequeuer runs f in a synctest bubble with a started Requeuer. The provider "cloud" has n
+// Proxies, of which every fourth is provisioned. Two more Proxies do not belong to that provider
+// and must not be enqueued.
 func withRequeuer(t *testing.T, n int, f func(t *testing.T, r *proxy.Requeuer, w *wakes)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 		store, w := fleet.NewStore(), &wakes{}
 		for i := range n {
-			store.Apply(&fleet.Proxy{Key: key(i), UID: key(i).Name, Mode: v1alpha1.ModeManaged, Provider: "cloud", Provisioned: i%4 == 0})
+			store.Apply(&fleet.Proxy{
+				Key: key(i), UID: key(i).Name, Mode: v1alpha1.ModeManaged,
+				Provider: "cloud", Provisioned: i%4 == 0,
+			})
 		}
-		store.Apply(&fleet.Proxy{Key: types.NamespacedName{Name: "other"}, UID: "o", Mode: v1alpha1.ModeManaged, Provider: "other"})
+
+		store.Apply(&fleet.Proxy{
+			Key: types.NamespacedName{Name: "other"}, UID: "o", Mode: v1alpha1.ModeManaged, Provider: "other",
+		})
 		store.Apply(&fleet.Proxy{Key: types.NamespacedName{Name: "external"}, UID: "e", Mode: v1alpha1.ModeExternal})
-		r := proxy.NewRequeuer(proxy.RequeuerOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
+		r := proxy.NewRequeuer(proxy.RequeuerOptions{
+			Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t),
+		})
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -63,6 +72,7 @@ func withRequeuer(t *testing.T, n int, f func(t *testing.T, r *proxy.Requeuer, w
 				t.Error(err)
 			}
 		})
+
 		f(t, r, w)
 		cancel()
 		wg.Wait()
@@ -78,11 +88,13 @@ func expectOnce(t *testing.T, what string, n int, keys []types.NamespacedName) {
 	for _, k := range keys {
 		seen[k]++
 	}
+
 	for i := range n {
 		if seen[key(i)] != 1 {
 			t.Errorf("%s: %s was woken %d times", what, key(i).Name, seen[key(i)])
 		}
 	}
+
 	if len(seen) != n {
 		t.Errorf("%s: %d Proxies were woken, want %d", what, len(seen), n)
 	}
@@ -96,9 +108,11 @@ func TestRequeuer_SpreadsTheRequeues(t *testing.T) {
 				sleep(5 * time.Minute)
 				keys, at := w.take()
 				expectOnce(t, "release", n, keys)
-				if took := at[len(at)-1].Sub(at[0]); took < 10*time.Second || took > max(13*time.Second, time.Duration(n)*time.Second/80) {
+				if took := at[len(at)-1].Sub(at[0]); took < 10*time.Second ||
+					took > max(13*time.Second, time.Duration(n)*time.Second/80) {
 					t.Errorf("spread over %s", took)
 				}
+
 				first := 0
 				for i := range at {
 					for at[i].Sub(at[first]) >= time.Second {
@@ -108,6 +122,7 @@ func TestRequeuer_SpreadsTheRequeues(t *testing.T) {
 						t.Fatalf("%d woken in one second", i-first+1)
 					}
 				}
+
 				// Proxies that are not yet provisioned must be enqueued first.
 				served := 0
 				for i, k := range keys {
@@ -133,7 +148,8 @@ func TestRequeuer_RequeuesASmallFleetSoon(t *testing.T) {
 	})
 }
 
-// On a second Requeue call, Proxies that were already enqueued are enqueued again, and the others keep their scheduled time.
+// On a second Requeue call, Proxies that were already enqueued are enqueued again, and the others
+// keep their scheduled time.
 func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 	const n = 1000
 	withRequeuer(t, n, func(t *testing.T, r *proxy.Requeuer, w *wakes) {
@@ -143,6 +159,7 @@ func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 		if len(early) < n/4 || len(early) > n*3/4 {
 			t.Fatalf("%d woken in the first six seconds", len(early))
 		}
+
 		for range 50 {
 			r.Requeue("cloud")
 		}
@@ -152,6 +169,7 @@ func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 		if took := at[len(at)-1].Sub(at[0]); took < 10*time.Second {
 			t.Errorf("all of them within %s", took)
 		}
+
 		first := 0
 		for i := range at {
 			for at[i].Sub(at[first]) >= time.Second {
@@ -161,6 +179,7 @@ func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 				t.Fatalf("%d woken in one second", i-first+1)
 			}
 		}
+
 		r.Requeue("nobody's")
 		sleep(time.Minute)
 		if more, _ := w.take(); len(more) > 0 {
@@ -173,16 +192,20 @@ func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 func TestRequeuer_KeepsRequestsUntilItStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, w := fleet.NewStore(), &wakes{}
-		r := proxy.NewRequeuer(proxy.RequeuerOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
+		r := proxy.NewRequeuer(proxy.RequeuerOptions{
+			Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t),
+		})
 		if !r.NeedLeaderElection() {
 			t.Error("standbys would release")
 		}
+
 		for range 1000 {
 			r.Requeue("cloud")
 		}
 		for i := range 20 {
 			store.Apply(&fleet.Proxy{Key: key(i), UID: key(i).Name, Mode: v1alpha1.ModeManaged, Provider: "cloud"})
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() { _ = r.Start(ctx) })

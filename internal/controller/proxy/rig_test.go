@@ -37,12 +37,13 @@ const (
 	callTimeout = 30 * time.Second
 	visibility  = 20 * time.Second
 	skew        = 5 * time.Second
-	// window is how long after a Create request the instance may still appear. Until then, its absence does not prove that it does not
-	// exist.
+	// window is how long after a Create request the instance may still appear. Until then, its
+	// absence does not prove that it does not exist.
 	window = callTimeout + visibility + skew
 )
 
-// rig is the test fixture: a reconciler with a real API server, an in-memory backend, and a fake clock that only step advances.
+// rig is the test fixture: a reconciler with a real API server, an in-memory backend, and a fake
+// clock that only step advances.
 type rig struct {
 	t            *testing.T
 	ns           string
@@ -81,8 +82,10 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	clk := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
 	opts.Visibility = visibility
 	x := &rig{
-		t: t, ns: ns.Name, providerName: "cloud-" + ns.Name, client: c, clock: clk, backend: providertest.NewBackend(kind, clk, opts),
-		health: &verdicts{}, events: &recorder{}, seen: map[string]provider.Instance{}, leases: &leases{}, share: "10%",
+		t: t, ns: ns.Name, providerName: "cloud-" + ns.Name, client: c, clock: clk,
+		backend: providertest.NewBackend(kind, clk, opts),
+		health:  &verdicts{}, events: &recorder{},
+		seen: map[string]provider.Instance{}, leases: &leases{}, share: "10%",
 		random: jitter.For(t), reads: reads, installation: "mine",
 	}
 	x.configure(registry.Handle{Revision: "1"})
@@ -90,7 +93,8 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	return x
 }
 
-// configure sets the configuration of the test's provider to h, filling in the rig's own provider name and fake backend.
+// configure sets the configuration of the test's provider to h, filling in the rig's own provider
+// name and fake backend.
 func (x *rig) configure(h registry.Handle) {
 	h.Name = x.providerName
 	h.Provider = x.backend.Provider(x.providerName, provider.Owner{Installation: x.installation, Cluster: "here"},
@@ -103,10 +107,13 @@ func (x *rig) restart() {
 	share, err := proxy.ParseShare(x.share)
 	must(x.t, err)
 	x.r = &proxy.Reconciler{
-		Client: x.client, Live: x.client, CloudInit: labelled{x.client, v1alpha1.LabelCloudInit}, Auth: labelled{x.client, v1alpha1.LabelProxyAuth},
-		Providers: x, Health: x.health, Observations: x, Fleet: x, Leases: x.leases, Events: x.events, Clock: x.clock, CallTimeout: callTimeout,
+		Client: x.client, Live: x.client, CloudInit: labelled{x.client, v1alpha1.LabelCloudInit},
+		Auth:      labelled{x.client, v1alpha1.LabelProxyAuth},
+		Providers: x, Health: x.health, Observations: x, Fleet: x, Leases: x.leases,
+		Events: x.events, Clock: x.clock, CallTimeout: callTimeout,
 		Intervals: proxy.Intervals{
-			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
+			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second,
+			DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
 			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
 		},
 		MaxReplacing: share, Random: x.random, Installation: x.installation,
@@ -119,7 +126,8 @@ func (x *rig) Seen(_, uid, _ string) (provider.Instance, bool) { i, ok := x.seen
 
 func (x *rig) Strays(_, uid, _ string) []provider.Instance { return x.strays[uid] }
 
-// Get and Count implement proxy.Fleet. Get knows no Proxies, and Count reads the test's Proxies directly from the API server.
+// Get and Count implement proxy.Fleet. Get knows no Proxies, and Count reads the test's Proxies
+// directly from the API server.
 func (x *rig) Get(types.NamespacedName) *fleet.Proxy { return nil }
 
 func (x *rig) Count(fleet.Scope) (c fleet.Count) {
@@ -170,7 +178,8 @@ func (l *leases) hold(n int) {
 	l.live = n
 }
 
-// managed creates a Managed Proxy and returns its key. The mutate functions can change the Proxy before it is created.
+// managed creates a Managed Proxy and returns its key. The mutate functions can change the Proxy
+// before it is created.
 func (x *rig) managed(name string, mutate ...func(*v1alpha1.Proxy)) types.NamespacedName {
 	x.t.Helper()
 	p := &v1alpha1.Proxy{
@@ -180,6 +189,7 @@ func (x *rig) managed(name string, mutate ...func(*v1alpha1.Proxy)) types.Namesp
 	for _, m := range mutate {
 		m(p)
 	}
+
 	must(x.t, x.client.Create(x.t.Context(), p))
 	return client.ObjectKeyFromObject(p)
 }
@@ -195,7 +205,8 @@ func (x *rig) pass(key types.NamespacedName) ctrl.Result {
 // step advances the fake clock by d.
 func (x *rig) step(d time.Duration) { x.clock.Step(d) }
 
-// until reconciles the Proxy once per simulated second until done returns true, and fails the test after 900 reconciles.
+// until reconciles the Proxy once per simulated second until done returns true, and fails the test
+// after 900 reconciles.
 func (x *rig) until(key types.NamespacedName, what string, done func(*v1alpha1.Proxy) bool) *v1alpha1.Proxy {
 	x.t.Helper()
 	for range 900 {
@@ -205,13 +216,16 @@ func (x *rig) until(key types.NamespacedName, what string, done func(*v1alpha1.P
 		}
 		x.step(time.Second)
 	}
+
 	x.t.Fatalf("not within 900 passes: %s; status now: %+v", what, x.get(key).Status)
 	return nil
 }
 
 func (x *rig) untilRunning(key types.NamespacedName) *v1alpha1.Proxy {
 	x.t.Helper()
-	return x.until(key, "provisioned", func(p *v1alpha1.Proxy) bool { return p != nil && reason(p) == v1alpha1.ReasonCreated })
+	return x.until(key, "provisioned", func(p *v1alpha1.Proxy) bool {
+		return p != nil && reason(p) == v1alpha1.ReasonCreated
+	})
 }
 
 // get reads the Proxy from the API server, and returns nil if it does not exist.
@@ -268,9 +282,11 @@ type labelled struct {
 
 func (l labelled) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
 	var list corev1.SecretList
-	if err := l.List(ctx, &list, client.InNamespace(key.Namespace), client.MatchingLabels{l.label: v1alpha1.LabelValueTrue}); err != nil {
+	if err := l.List(ctx, &list, client.InNamespace(key.Namespace),
+		client.MatchingLabels{l.label: v1alpha1.LabelValueTrue}); err != nil {
 		return err
 	}
+
 	for i := range list.Items {
 		if list.Items[i].Name == key.Name {
 			return l.Client.Get(ctx, key, obj, opts...)
@@ -298,11 +314,13 @@ func (v *verdicts) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 func (v *verdicts) report(p *v1alpha1.Proxy, h fleet.Health, reason string, latency time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	if v.m == nil {
 		v.m = map[types.NamespacedName]fleet.Verdict{}
 	}
 	v.m[client.ObjectKeyFromObject(p)] = fleet.Verdict{
-		Subject: fleet.FromObject(p, nil).Subject(), Health: h, Reason: reason, Latency: latency, At: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC),
+		Subject: fleet.FromObject(p, nil).Subject(), Health: h, Reason: reason,
+		Latency: latency, At: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC),
 	}
 }
 
@@ -316,7 +334,8 @@ func (v *verdicts) Replaceable(key types.NamespacedName, subject fleet.Subject) 
 	return !v.suspect, v.suspect
 }
 
-// suspects sets whether the fake health engine suspects that all Unhealthy proxies fail for a shared, external reason.
+// suspects sets whether the fake health engine suspects that all Unhealthy proxies fail for a
+// shared, external reason.
 func (v *verdicts) suspects(it bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// withCredentials creates a rig and a Proxy with spec.auth. rotates says whether the provider can update a running instance's
-// credentials.
+// withCredentials creates a rig and a Proxy with spec.auth. rotates says whether the provider can
+// update a running instance's credentials.
 func withCredentials(t *testing.T, rotates bool) (x *rig, key types.NamespacedName) {
 	t.Helper()
 	x = newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -28,8 +28,13 @@ func withCredentials(t *testing.T, rotates bool) (x *rig, key types.NamespacedNa
 		h.Provider = providertest.Updating{Stateful: stateful}
 		x.providers[x.providerName] = h
 	}
-	x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{"username": "u", "password": "first"})
-	return x, x.managed("a", func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}} })
+
+	x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{
+		"username": "u", "password": "first",
+	})
+	return x, x.managed("a", func(p *v1alpha1.Proxy) {
+		p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}}
+	})
 }
 
 func (x *rig) changePassword() { x.setPassword("second") }
@@ -52,8 +57,8 @@ func (x *rig) failUpdates(f providertest.Fault) {
 	})
 }
 
-// waitsBehindAnother lets another Proxy take the only replacement slot and then applies edit to the Proxy key, so that its replacement is
-// queued.
+// waitsBehindAnother lets another Proxy take the only replacement slot and then applies edit to the
+// Proxy key, so that its replacement is queued.
 func (x *rig) waitsBehindAnother(key types.NamespacedName, edit func(*v1alpha1.Proxy)) (providerID string) {
 	x.t.Helper()
 	x.share = "1"
@@ -76,21 +81,25 @@ func TestChangedCredentialsReachTheRunningInstance(t *testing.T) {
 	for range 5 {
 		x.pass(key)
 	}
+
 	if n := x.backend.Calls(providertest.OpUpdate); before == "" || n != 0 {
 		t.Fatalf("revision %q at the creation, %d updates without a change", before, n)
 	}
+
 	x.changePassword()
 	x.pass(key)
 	after := x.backend.CredentialRevision(p.Status.ProviderID)
 	if after == before || x.get(key).Status.Instance.Attempt != 1 || reason(x.get(key)) != v1alpha1.ReasonCreated {
 		t.Fatalf("revision %q after %q, %+v", after, before, x.get(key).Status)
 	}
+
 	for range 5 {
 		x.pass(key)
 	}
 	if n := x.backend.Calls(providertest.OpUpdate); n != 1 {
 		t.Fatalf("%d updates for one change", n)
 	}
+
 	x.restart()
 	x.pass(key)
 	x.pass(key)
@@ -109,10 +118,12 @@ func TestCredentialsThatCannotBeHandedOverAreTriedAgain(t *testing.T) {
 	if res := x.pass(key); res.RequeueAfter <= 0 || res.RequeueAfter > time.Minute {
 		t.Fatalf("the next try is in %s", res.RequeueAfter)
 	}
+
 	x.backend.OnCall(nil)
 	for res := x.pass(key); res.RequeueAfter > 0; res = x.pass(key) {
 		x.step(res.RequeueAfter)
 	}
+
 	if message := provisioned(x.get(key)).Message; strings.Contains(message, "failed") {
 		t.Errorf("no more pass is asked for, and the status says %q", message)
 	}
@@ -129,15 +140,20 @@ func TestChangedCredentialsReachAnInstanceWhoseReplacementIsQueued(t *testing.T)
 	x.changePassword()
 	x.failUpdates(providertest.Fault{Err: provider.ErrPermanent})
 	x.pass(key)
+
 	told := x.get(key)
 	x.step(2 * time.Minute)
-	if res := x.pass(key); res.RequeueAfter > time.Minute || x.get(key).ResourceVersion != told.ResourceVersion || !strings.Contains(provisioned(told).Message, "failed") {
-		t.Errorf("while they are refused: the next pass in %s, %+v after %+v", res.RequeueAfter, provisioned(x.get(key)), provisioned(told))
+	if res := x.pass(key); res.RequeueAfter > time.Minute || x.get(key).ResourceVersion != told.ResourceVersion ||
+		!strings.Contains(provisioned(told).Message, "failed") {
+		t.Errorf("while they are refused: the next pass in %s, %+v after %+v",
+			res.RequeueAfter, provisioned(x.get(key)), provisioned(told))
 	}
+
 	x.backend.OnCall(nil)
 	x.step(x.pass(key).RequeueAfter)
 	x.pass(key)
-	if c := provisioned(x.get(key)); x.backend.CredentialRevision(id) == before || !strings.Contains(c.Message, "replacement is queued") {
+	if c := provisioned(x.get(key)); x.backend.CredentialRevision(id) == before ||
+		!strings.Contains(c.Message, "replacement is queued") {
 		t.Errorf("revision %q after %q, %+v", x.backend.CredentialRevision(id), before, c)
 	}
 }
@@ -153,6 +169,7 @@ func TestAChangeOfCredentialsIsTakenBackAlsoWhenItsAnswerWasLost(t *testing.T) {
 	if x.backend.CredentialRevision(id) == first {
 		t.Fatal("the call had no effect")
 	}
+
 	x.backend.OnCall(nil)
 	x.setPassword("first")
 	x.pass(key)
@@ -169,6 +186,7 @@ func TestCredentialsDoNotWaitForAPlanThatFails(t *testing.T) {
 	if res := x.pass(key); res.RequeueAfter < 5*time.Minute {
 		t.Fatalf("planned again in %s: %+v", res.RequeueAfter, provisioned(x.get(key)))
 	}
+
 	x.changePassword()
 	x.failUpdates(providertest.Fault{Err: provider.ErrTransient})
 	for range 3 {
@@ -184,24 +202,34 @@ func TestAQueuedInstanceCreatedWithoutCredentialsGetsOnlyOneUpdateCall(t *testin
 	t.Parallel()
 	x, _ := withCredentials(t, true)
 	key := x.managed("open")
-	x.failUpdates(providertest.Fault{Err: provider.Wrap(provider.ErrPermanent, "", "", "", nil).WithReason(provider.ReasonCreatedWithoutCredentials)})
-	x.waitsBehindAnother(key, func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}} })
+	x.failUpdates(providertest.Fault{
+		Err: provider.Wrap(provider.ErrPermanent, "", "", "", nil).WithReason(provider.ReasonCreatedWithoutCredentials),
+	})
+	x.waitsBehindAnother(key, func(p *v1alpha1.Proxy) {
+		p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}}
+	})
 	for range 10 {
 		x.step(x.pass(key).RequeueAfter)
 	}
-	if c, n := provisioned(x.get(key)), x.backend.Calls(providertest.OpUpdate); n != 1 || !strings.HasPrefix(c.Message, "replacement is queued") {
+
+	if c, n := provisioned(x.get(key)), x.backend.Calls(providertest.OpUpdate); n != 1 ||
+		!strings.HasPrefix(c.Message, "replacement is queued") {
 		t.Errorf("%d hand-overs, %+v", n, c)
 	}
 }
 
-// The status must name the credentials that were actually probed. A new leader knows only the Secret's current credentials, and must not
-// apply a verdict about the old credentials to them.
+// The status must name the credentials that were actually probed. A new leader knows only the
+// Secret's current credentials, and must not apply a verdict about the old credentials to them.
 func TestTheStatusNamesTheCredentialsThatWereProbed(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, true)
 	p := x.untilRunning(key)
-	v := fleet.Verdict{Subject: fleet.FromObject(p, nil).Subject(), Health: fleet.Healthy, Reason: v1alpha1.ReasonProbeSucceeded}
+	v := fleet.Verdict{
+		Subject: fleet.FromObject(p, nil).Subject(), Health: fleet.Healthy,
+		Reason: v1alpha1.ReasonProbeSucceeded,
+	}
 	v.Subject.CredentialRevision = x.backend.CredentialRevision(p.Status.ProviderID)
+
 	for standIn, want := range map[string]string{"former": "former", "": v.Subject.CredentialRevision} {
 		v.StandIn = standIn
 		x.health.mu.Lock()
@@ -239,8 +267,8 @@ func TestAnotherPasswordInCloudInitTakesANewInstance(t *testing.T) {
 	}
 }
 
-// Anyone who can read a Proxy sees the spec hash and the credential revision in its status. The hash must not depend on the password
-// itself, or a reader could use it to test password guesses.
+// Anyone who can read a Proxy sees the spec hash and the credential revision in its status. The
+// hash must not depend on the password itself, or a reader could use it to test password guesses.
 func TestTheStatusConfirmsNoGuessOfAPassword(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, false)
@@ -259,7 +287,8 @@ func TestTheStatusConfirmsNoGuessOfAPassword(t *testing.T) {
 	}
 }
 
-// Changing credentials that the provider rejected ends the creation backoff, even though the credentials are not part of the spec hash.
+// Changing credentials that the provider rejected ends the creation backoff, even though the
+// credentials are not part of the spec hash.
 func TestNewCredentialsEndTheCreationBackoff(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, true)
@@ -271,16 +300,21 @@ func TestNewCredentialsEndTheCreationBackoff(t *testing.T) {
 		}
 		return f
 	})
+
 	x.until(key, "it is refused", func(p *v1alpha1.Proxy) bool { return reason(p) == v1alpha1.ReasonPermanentError })
 	for range 3 {
 		x.pass(key)
 	}
+
 	if n := x.backend.Calls(providertest.OpCreate); n != 1 {
 		t.Fatalf("%d creations while it is latched", n)
 	}
+
 	x.changePassword()
 	changed := x.clock.Now()
-	// Confirming that the first attempt left no instance takes about a minute. The backoff would have lasted ten minutes.
+
+	// Confirming that the first attempt left no instance takes about a minute. The backoff would
+	// have lasted ten minutes.
 	p := x.untilRunning(key)
 	if took := x.clock.Since(changed); p.Status.Instance.Attempt != 2 || took > 5*time.Minute {
 		t.Errorf("attempt %d runs after %s", p.Status.Instance.Attempt, took)

@@ -29,7 +29,8 @@ const (
 	IndexAuthSecret      = "spec.auth.secretRef.name"
 )
 
-// errorBackoff and errorBackoffLimit are the first and the maximum retry delay after a reconcile failed to read or write the API server.
+// errorBackoff and errorBackoffLimit are the first and the maximum retry delay after a reconcile
+// failed to read or write the API server.
 const errorBackoff, errorBackoffLimit = 10 * time.Millisecond, 30 * time.Second
 
 // getter has the signature of client.Reader's Get method.
@@ -50,7 +51,8 @@ func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
 			}
 			return nil
 		},
-		// One index covers the Secrets of both spec.auth and spec.tls, because they have the same label and therefore the same cache.
+		// One index covers the Secrets of both spec.auth and spec.tls, because they have the same
+		// label and therefore the same cache.
 		IndexAuthSecret: func(p *v1alpha1.Proxy) (names []string) {
 			if p.Spec.Auth != nil {
 				names = append(names, p.Spec.Auth.SecretRef.Name)
@@ -61,6 +63,7 @@ func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
 			return names
 		},
 	}
+
 	for name, field := range fields {
 		err := indexer.IndexField(ctx, &v1alpha1.Proxy{}, name, func(o client.Object) []string {
 			return field(o.(*v1alpha1.Proxy)) //nolint:forcetypeassert // the index is registered for Proxies only
@@ -74,27 +77,31 @@ func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
 
 // Wakers holds the event sources that trigger reconciles, in addition to the watch on Proxies.
 type Wakers struct {
-	// CloudInit and Auth cache the Secrets with the cloud-init label and the proxy-auth label respectively.
+	// CloudInit and Auth cache the Secrets with the cloud-init label and the proxy-auth label
+	// respectively.
 	CloudInit cache.Cache
 	Auth      cache.Cache
 	// Triggers enqueues Proxies whose instance state or health has changed.
 	Triggers *Triggers
-	// Fleet is watched so that a Proxy that is queued for replacement is reconciled as soon as another replacement frees its slot.
+	// Fleet is watched so that a Proxy that is queued for replacement is reconciled as soon as
+	// another replacement frees its slot.
 	Fleet *fleet.Store
-	// Synced is closed once Fleet contains every Proxy. No reconcile runs before that, because replacements that are already in progress
-	// would not be counted against the limit.
+	// Synced is closed once Fleet contains every Proxy. No reconcile runs before that, because
+	// replacements that are already in progress would not be counted against the limit.
 	Synced <-chan struct{}
 }
 
-// These are the controller's RBAC permissions. Secrets are watched by label, but RBAC cannot select by label, so an attacker who takes
-// over the operator's service account can read every Secret in the namespaces where the role is bound.
+// These are the controller's RBAC permissions. Secrets are watched by label, but RBAC cannot select
+// by label, so an attacker who takes over the operator's service account can read every Secret in
+// the namespaces where the role is bound.
 //
 // +kubebuilder:rbac:groups=crawl.example.com,resources=proxies,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=crawl.example.com,resources=proxies/status,verbs=patch
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=list;watch
 // +kubebuilder:rbac:groups=events.k8s.io,resources=events,verbs=create;patch
 
-// SetupWithManager registers the controller with mgr. workers is the maximum number of concurrent reconciles.
+// SetupWithManager registers the controller with mgr. workers is the maximum number of concurrent
+// reconciles.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) error {
 	r.triggers = w.Triggers
 	skipOwnWrites := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
@@ -110,14 +117,16 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) e
 		WatchesRawSource(fleetSync(w.Synced)).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: workers,
-			// The default backoff grows to about 15 minutes, which would delay status updates for that long after an API server outage.
-			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](errorBackoff, errorBackoffLimit),
+			// The default backoff grows to about 15 minutes, which would delay status updates for
+			// that long after an API server outage.
+			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](errorBackoff,
+				errorBackoffLimit),
 		}).
 		Complete(traced{r})
 }
 
-// fleetSync delays the controller's workers until the channel is closed. It is a source that emits no events, and relies on the
-// controller waiting for all of its sources to sync.
+// fleetSync delays the controller's workers until the channel is closed. It is a source that emits
+// no events, and relies on the controller waiting for all of its sources to sync.
 type fleetSync <-chan struct{}
 
 func (fleetSync) Start(context.Context, workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
@@ -137,14 +146,17 @@ func (s fleetSync) WaitForSync(ctx context.Context) error {
 
 func (fleetSync) String() string { return "the fleet" }
 
-// proxiesOf returns an event handler that enqueues the Proxies that reference a changed Secret, which it finds through the given index.
+// proxiesOf returns an event handler that enqueues the Proxies that reference a changed Secret,
+// which it finds through the given index.
 func (r *Reconciler) proxiesOf(index string) handler.TypedEventHandler[*corev1.Secret, reconcile.Request] {
 	return handler.TypedEnqueueRequestsFromMapFunc(func(ctx context.Context, s *corev1.Secret) []reconcile.Request {
 		var list v1alpha1.ProxyList
-		if err := r.Client.List(ctx, &list, client.InNamespace(s.Namespace), client.MatchingFields{index: s.Name}, client.UnsafeDisableDeepCopy); err != nil {
+		if err := r.Client.List(ctx, &list, client.InNamespace(s.Namespace),
+			client.MatchingFields{index: s.Name}, client.UnsafeDisableDeepCopy); err != nil {
 			ctrl.LoggerFrom(ctx).Error(err, "listing the Proxies of a Secret", "secret", s.Name)
 			return nil
 		}
+
 		out := make([]reconcile.Request, len(list.Items))
 		for i := range list.Items {
 			out[i].NamespacedName = client.ObjectKeyFromObject(&list.Items[i])

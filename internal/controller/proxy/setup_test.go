@@ -28,7 +28,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// manage runs the test's reconciler under a real controller-runtime manager, with informer caches, a work queue and the real clock.
+// manage runs the test's reconciler under a real controller-runtime manager, with informer caches,
+// a work queue and the real clock.
 func manage(t *testing.T, x *rig) *proxy.Triggers {
 	t.Helper()
 	x.reads.disable()
@@ -38,21 +39,28 @@ func manage(t *testing.T, x *rig) *proxy.Triggers {
 		Controller: ctrlconfig.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	must(t, err)
+
 	secrets := func(label string) cache.Cache {
 		c, err := cache.New(controlplane.Config(t), cache.Options{
 			Scheme: x.client.Scheme(), DefaultNamespaces: map[string]cache.Config{x.ns: {}},
-			ByObject: map[client.Object]cache.ByObject{&corev1.Secret{}: {Label: labels.SelectorFromSet(labels.Set{label: "true"})}},
+			ByObject: map[client.Object]cache.ByObject{
+				&corev1.Secret{}: {Label: labels.SelectorFromSet(labels.Set{label: "true"})},
+			},
 		})
 		must(t, err)
 		must(t, mgr.Add(c))
 		return c
 	}
+
 	cloudInit, auth, triggers := secrets(v1alpha1.LabelCloudInit), secrets(v1alpha1.LabelProxyAuth), proxy.NewTriggers()
 	must(t, proxy.AddIndices(t.Context(), mgr.GetFieldIndexer()))
 	x.r.Client, x.r.Live, x.r.CloudInit, x.r.Auth, x.r.Clock = mgr.GetClient(), mgr.GetAPIReader(), cloudInit, auth, clock.RealClock{}
 	synced := make(chan struct{})
 	close(synced)
-	must(t, x.r.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: triggers, Fleet: fleet.NewStore(), Synced: synced}, 4))
+	must(t, x.r.SetupWithManager(mgr,
+		proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: triggers, Fleet: fleet.NewStore(), Synced: synced},
+		4))
+
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
@@ -114,12 +122,16 @@ func TestSecretsAreWatchedAndNeverShown(t *testing.T) {
 	}
 	x.eventually(key, "AuthError while the credentials are missing", is(v1alpha1.ReasonAuthError))
 
-	creds := x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{"username": "u:" + sentinel, "password": sentinel})
+	creds := x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{
+		"username": "u:" + sentinel, "password": sentinel,
+	})
 	x.eventually(key, "AuthError naming the key", func(p *v1alpha1.Proxy) bool {
 		return is(v1alpha1.ReasonAuthError)(p) && strings.Contains(provisioned(p).Message, `"username"`)
 	})
 	must(t, x.client.Delete(t.Context(), creds))
-	x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{"username": "crawler", "password": sentinel + "\n"})
+	x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{
+		"username": "crawler", "password": sentinel + "\n",
+	})
 	x.eventually(key, "AuthError about a trailing newline", func(p *v1alpha1.Proxy) bool {
 		return is(v1alpha1.ReasonAuthError)(p) && strings.Contains(provisioned(p).Message, `"password"`)
 	})
@@ -129,14 +141,17 @@ func TestSecretsAreWatchedAndNeverShown(t *testing.T) {
 	must(t, x.client.Update(t.Context(), &s))
 	x.eventually(key, "CloudInitError once the credentials are good", is(v1alpha1.ReasonCloudInitError))
 
-	unlabelled := x.secret("userdata", "", corev1.SecretTypeOpaque, map[string]string{"user-data": "#cloud-config " + sentinel})
+	unlabelled := x.secret("userdata", "", corev1.SecretTypeOpaque, map[string]string{
+		"user-data": "#cloud-config " + sentinel,
+	})
 	x.expectStable(key, is(v1alpha1.ReasonCloudInitError))
 	unlabelled.Labels = map[string]string{v1alpha1.LabelCloudInit: "true"}
 	must(t, x.client.Update(t.Context(), unlabelled))
 	p := x.eventually(key, "created once the label is there", is(v1alpha1.ReasonCreated))
 
 	for what, text := range map[string]string{
-		"object": fmt.Sprintf("%+v", p), "events": strings.Join(x.events.all(), "\n"), "instances": fmt.Sprintf("%+v", x.backend.Instances()),
+		"object": fmt.Sprintf("%+v", p), "events": strings.Join(x.events.all(), "\n"),
+		"instances": fmt.Sprintf("%+v", x.backend.Instances()),
 	} {
 		if strings.Contains(text, sentinel) {
 			t.Errorf("the %s show a secret", what)
@@ -174,8 +189,8 @@ func TestTheManagerReconcilesOnATriggerAndLeavesNoInstanceAfterDeletion(t *testi
 	}
 }
 
-// changingProvider is a provider that claims to push changes. It puts each instance into an unknown state right after a Get has reported
-// it as running.
+// changingProvider is a provider that claims to push changes. It puts each instance into an unknown
+// state right after a Get has reported it as running.
 type changingProvider struct {
 	provider.Provider
 	backend *providertest.Backend
@@ -191,8 +206,8 @@ func (f changingProvider) Get(ctx context.Context, ref provider.Ref) (*provider.
 	return in, err
 }
 
-// A change that the provider pushes before the status shows the instance as running triggers no reconcile, and is not pushed again. The
-// reconciler must find the change by itself.
+// A change that the provider pushes before the status shows the instance as running triggers no
+// reconcile, and is not pushed again. The reconciler must find the change by itself.
 //
 //nolint:paralleltest // one manager at a time keeps the log readable
 func TestAChangeBetweenGetAndWriteIsSeen(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// stuckRollout changes the Proxy's spec and reconciles until the new instance runs. That instance never becomes healthy, so the Proxy
-// keeps its slot in the limit on concurrent replacements.
+// stuckRollout changes the Proxy's spec and reconciles until the new instance runs. That instance
+// never becomes healthy, so the Proxy keeps its slot in the limit on concurrent replacements.
 func (x *rig) stuckRollout(key types.NamespacedName) *v1alpha1.Proxy {
 	x.t.Helper()
 	x.edit(key, toPort(8080))
@@ -32,8 +32,8 @@ func (x *rig) kill(keys ...types.NamespacedName) {
 	}
 }
 
-// recovers reconciles all keys until the Proxies in want run their second instance. It checks that at most one dead instance is being
-// replaced at a time.
+// recovers reconciles all keys until the Proxies in want run their second instance. It checks that
+// at most one dead instance is being replaced at a time.
 func (x *rig) recovers(keys []types.NamespacedName, want ...types.NamespacedName) {
 	x.t.Helper()
 	for range 100 {
@@ -43,6 +43,7 @@ func (x *rig) recovers(keys []types.NamespacedName, want ...types.NamespacedName
 				x.t.Fatalf("%q recover at once, and the budget is one", held)
 			}
 		}
+
 		if !slices.ContainsFunc(want, func(key types.NamespacedName) bool {
 			p := x.get(key)
 			return p.Status.Instance.Attempt != 2 || reason(p) != v1alpha1.ReasonCreated
@@ -76,6 +77,7 @@ func TestBudget_AStuckRecoveryBlocksNoOther(t *testing.T) {
 			})
 		}
 	}
+
 	for name, block := range map[string]func(*rig, types.NamespacedName){
 		"its quota is exhausted":   failing(providertest.OpCreate, provider.ErrQuotaExceeded),
 		"its image is bad":         failing(providertest.OpCreate, provider.ErrPermanent),
@@ -103,9 +105,11 @@ func TestBudget_ADeletionThatNeverEndsReturnsItsSlot(t *testing.T) {
 	x.kill(keys...)
 	x.pass(keys[0])
 	x.restart() // the replacement slot is stored in the status, so it survives the restart
-	if x.pass(keys[1]); x.get(keys[1]).Status.RecoveringSince != nil || x.countEvents("waiting for the Proxy "+keys[0].Name) != 1 {
+	if x.pass(keys[1]); x.get(keys[1]).Status.RecoveringSince != nil ||
+		x.countEvents("waiting for the Proxy "+keys[0].Name) != 1 {
 		t.Fatalf("the second Proxy is not queued behind the first; Events: %q", x.events.all())
 	}
+
 	x.step(16 * time.Minute)
 	x.pass(keys[0])
 	if x.pass(keys[1]); x.get(keys[1]).Status.RecoveringSince == nil {
@@ -125,7 +129,9 @@ func TestBudget_AStoppedRolloutKeepsItsSlot(t *testing.T) {
 		"another replacement is called off while it drains": func(x *rig, p *v1alpha1.Proxy) {
 			x.leases.hold(1)
 			x.edit(clientKey(p), toPort(8081))
-			x.until(clientKey(p), "draining", func(p *v1alpha1.Proxy) bool { return reason(p) == v1alpha1.ReasonDraining })
+			x.until(clientKey(p), "draining", func(p *v1alpha1.Proxy) bool {
+				return reason(p) == v1alpha1.ReasonDraining
+			})
 			x.edit(clientKey(p), toPort(8080))
 			x.untilRunning(clientKey(p))
 		},
@@ -137,7 +143,8 @@ func TestBudget_AStoppedRolloutKeepsItsSlot(t *testing.T) {
 			disturb(x, x.stuckRollout(keys[0]))
 			x.edit(keys[1], toPort(8080))
 			x.pass(keys[1])
-			if c := provisioned(x.get(keys[1])); !strings.Contains(c.Message, "queued") || x.countEvents("waiting for the Proxy "+keys[0].Name) != 1 {
+			if c := provisioned(x.get(keys[1])); !strings.Contains(c.Message, "queued") ||
+				x.countEvents("waiting for the Proxy "+keys[0].Name) != 1 {
 				t.Errorf("the rollout went on: %+v; Events: %q", c, x.events.all())
 			}
 		})
@@ -157,16 +164,23 @@ func TestDrain_DoesNotPollTheBackend(t *testing.T) {
 			x.leases.hold(1)
 			begin(x, key)
 			x.pass(key)
+
 			live, handle := x.r.Live, x.providers[x.providerName]
-			// From here on, an uncached read from the API server or any call to the provider would panic.
-			x.r.Live, x.providers[x.providerName] = nil, registry.Handle{Name: handle.Name, Revision: handle.Revision, Provider: struct{ provider.Provider }{}}
+			// From here on, an uncached read from the API server or any call to the provider would
+			// panic.
+			x.r.Live, x.providers[x.providerName] = nil, registry.Handle{
+				Name: handle.Name, Revision: handle.Revision, Provider: struct{ provider.Provider }{},
+			}
+
 			for range 60 {
 				x.step(time.Second)
 				x.pass(key)
 			}
+
 			if c := provisioned(x.get(key)); c.Reason != v1alpha1.ReasonDraining {
 				t.Errorf("after a minute: %+v", c)
 			}
+
 			x.r.Live, x.providers[x.providerName] = live, handle
 			x.leases.hold(0)
 			if x.pass(key); x.backend.Calls(providertest.OpDelete) != 1 {

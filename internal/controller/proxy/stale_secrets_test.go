@@ -22,7 +22,8 @@ func TestStaleSecretsNeitherReplaceAnInstanceNorChangeItsCredentials(t *testing.
 		for range 5 {
 			res := x.pass(key)
 			if p := x.get(key); changes() > 0 || p.Status.DrainingSince != nil || res.RequeueAfter <= 0 {
-				t.Fatalf("rotates=%t: there were %d changes, the next try is in %s, and the status is %+v", rotates, changes(), res.RequeueAfter, p.Status)
+				t.Fatalf("rotates=%t: there were %d changes, the next try is in %s, and the status is %+v",
+					rotates, changes(), res.RequeueAfter, p.Status)
 			}
 			x.step(res.RequeueAfter)
 		}
@@ -38,9 +39,12 @@ func TestWithStaleSecretsAnInstanceIsCreatedUnlessItsSecretIsUnknown(t *testing.
 	x.r.SecretsAreStale = func() bool { return true }
 	x.untilRunning(key)
 
-	unknown := x.managed("b", func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "new"}} })
+	unknown := x.managed("b", func(p *v1alpha1.Proxy) {
+		p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "new"}}
+	})
 	res := x.pass(unknown)
-	if said := provisioned(x.get(unknown)).Message; !strings.Contains(said, "cannot read Secrets") || res.RequeueAfter <= 0 {
+	if said := provisioned(x.get(unknown)).Message; !strings.Contains(said, "cannot read Secrets") ||
+		res.RequeueAfter <= 0 {
 		t.Errorf("the Proxy says %q, and the next try is in %s", said, res.RequeueAfter)
 	}
 }
@@ -54,6 +58,7 @@ func TestAStaleFleetStartsNoReconcile(t *testing.T) {
 
 	x.r.FleetIsStale = func() bool { return true }
 	if res := x.pass(key); res.RequeueAfter <= 0 || x.backend.Calls(providertest.OpDelete) > 0 {
-		t.Errorf("there were %d deletions, and the next try is in %s", x.backend.Calls(providertest.OpDelete), res.RequeueAfter)
+		t.Errorf("there were %d deletions, and the next try is in %s",
+			x.backend.Calls(providertest.OpDelete), res.RequeueAfter)
 	}
 }

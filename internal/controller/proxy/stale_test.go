@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// stale simulates an informer cache that has stopped updating: it returns the copy old for every Get of a Proxy.
+// stale simulates an informer cache that has stopped updating: it returns the copy old for every
+// Get of a Proxy.
 type stale struct {
 	client.Client
 	old *v1alpha1.Proxy
@@ -28,15 +29,20 @@ func (s *stale) Get(ctx context.Context, key client.ObjectKey, obj client.Object
 	return nil
 }
 
-// The test saves a copy of the Proxy at each stage of its lifecycle and lets the Proxy move on. It then reconciles with a second process
-// whose cache returns only that old copy.
+// The test saves a copy of the Proxy at each stage of its lifecycle and lets the Proxy move on. It
+// then reconciles with a second process whose cache returns only that old copy.
 func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
 		for name, frozen := range map[string]func(x *rig, p *v1alpha1.Proxy) *v1alpha1.Proxy{
-			"before the first pass":   func(_ *rig, p *v1alpha1.Proxy) *v1alpha1.Proxy { return p },
-			"after the first attempt": func(x *rig, p *v1alpha1.Proxy) *v1alpha1.Proxy { x.pass(clientKey(p)); return x.get(clientKey(p)) },
-			"when attempt 1 ran":      func(x *rig, p *v1alpha1.Proxy) *v1alpha1.Proxy { return x.untilRunning(clientKey(p)) },
+			"before the first pass": func(_ *rig, p *v1alpha1.Proxy) *v1alpha1.Proxy { return p },
+			"after the first attempt": func(x *rig, p *v1alpha1.Proxy) *v1alpha1.Proxy {
+				x.pass(clientKey(p))
+				return x.get(clientKey(p))
+			},
+			"when attempt 1 ran": func(x *rig, p *v1alpha1.Proxy) *v1alpha1.Proxy {
+				return x.untilRunning(clientKey(p))
+			},
 		} {
 			t.Run(name, func(t *testing.T) {
 				x := newRig(t, kind, providertest.BackendOptions{})
@@ -44,7 +50,9 @@ func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 				old := frozen(x, x.get(key))
 				p := x.untilRunning(key)
 				x.backend.Vanish(p.Status.ProviderID)
-				x.until(key, "attempt 2", func(p *v1alpha1.Proxy) bool { return p.Status.Instance.Attempt == 2 && p.Status.IP != "" })
+				x.until(key, "attempt 2", func(p *v1alpha1.Proxy) bool {
+					return p.Status.Instance.Attempt == 2 && p.Status.IP != ""
+				})
 				want := x.backend.Instances()
 				creates, deletes := x.backend.Calls(providertest.OpCreate), x.backend.Calls(providertest.OpDelete)
 
@@ -58,7 +66,8 @@ func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 				if got := x.backend.Instances(); len(got) != 1 || got[0].Identity != want[0].Identity {
 					t.Fatalf("instances %+v, want %+v", got, want)
 				}
-				if c, d := x.backend.Calls(providertest.OpCreate), x.backend.Calls(providertest.OpDelete); c != creates || d != deletes {
+				if c, d := x.backend.Calls(providertest.OpCreate), x.backend.Calls(providertest.OpDelete); c != creates ||
+					d != deletes {
 					t.Fatalf("%d creations and %d deletions were sent on a stale read", c-creates, d-deletes)
 				}
 			})
@@ -66,7 +75,8 @@ func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 	})
 }
 
-// The test edits the Proxy while a reconcile is calling the backend. That reconcile then has a stale copy, and must not delete anything.
+// The test edits the Proxy while a reconcile is calling the backend. That reconcile then has a
+// stale copy, and must not delete anything.
 func TestAReconcileDeletesNothingIfTheProxyIsEditedDuringIt(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
@@ -80,6 +90,7 @@ func TestAReconcileDeletesNothingIfTheProxyIsEditedDuringIt(t *testing.T) {
 		}
 		return providertest.Fault{}
 	})
+
 	x.pass(key)
 	if once {
 		t.Fatal("the pass did not look at the backend")
@@ -90,7 +101,8 @@ func TestAReconcileDeletesNothingIfTheProxyIsEditedDuringIt(t *testing.T) {
 	x.untilRunning(key)
 }
 
-// The test crashes the operator at each backend call in a Proxy's lifecycle, either before the call or after it with the response lost.
+// The test crashes the operator at each backend call in a Proxy's lifecycle, either before the call
+// or after it with the response lost.
 func TestACrashAtEachCallConverges(t *testing.T) {
 	t.Parallel()
 	type crash struct{}
@@ -109,6 +121,7 @@ func TestACrashAtEachCallConverges(t *testing.T) {
 					}
 					panic(crash{})
 				})
+
 				pass := func() {
 					defer func() {
 						if r := recover(); r != nil {
@@ -116,6 +129,7 @@ func TestACrashAtEachCallConverges(t *testing.T) {
 								panic(r)
 							}
 						}
+
 						if n > at && !crashed {
 							crashed = true
 							x.restart()
@@ -123,12 +137,14 @@ func TestACrashAtEachCallConverges(t *testing.T) {
 					}()
 					x.pass(key)
 				}
+
 				for i := range 60 {
 					if i == 4 {
 						if p := x.get(key); p != nil && p.Status.ProviderID != "" {
 							x.backend.Stop(p.Status.ProviderID, "")
 						}
 					}
+
 					if i == 30 {
 						if got := x.instances(); got != 1 {
 							t.Fatalf("crash at call %d (applied %t): %d instances for a living Proxy", at, applied, got)
@@ -138,8 +154,10 @@ func TestACrashAtEachCallConverges(t *testing.T) {
 					pass()
 					x.step(5 * time.Second)
 				}
+
 				if x.get(key) != nil || x.instances() != 0 {
-					t.Fatalf("crash at call %d (applied %t): object gone %t, %d instances left", at, applied, x.get(key) == nil, x.instances())
+					t.Fatalf("crash at call %d (applied %t): object gone %t, %d instances left",
+						at, applied, x.get(key) == nil, x.instances())
 				}
 			}
 		}

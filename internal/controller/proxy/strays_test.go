@@ -16,8 +16,10 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 		prepare func(x *rig, p *v1alpha1.Proxy)
 		left    int
 	}{
-		"the recorded one runs":                   {func(*rig, *v1alpha1.Proxy) {}, 1},
-		"the recorded one cannot be read":         {func(x *rig, _ *v1alpha1.Proxy) { x.backend.SetUnread("zone-a", true) }, 2},
+		"the recorded one runs": {func(*rig, *v1alpha1.Proxy) {}, 1},
+		"the recorded one cannot be read": {
+			func(x *rig, _ *v1alpha1.Proxy) { x.backend.SetUnread("zone-a", true) }, 2,
+		},
 		"the stray stands under the recorded ID":  {func(x *rig, p *v1alpha1.Proxy) { x.strays = nil }, 2},
 		"the object changed since the pass began": {func(x *rig, p *v1alpha1.Proxy) { x.editBehindCache(p) }, 2},
 	} {
@@ -27,7 +29,8 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 			key := x.managed("a")
 			p := x.untilRunning(key)
 			marks := provider.Marks{
-				UID: string(p.UID), Namespace: p.Namespace, Name: p.Name, Installation: "mine", Cluster: "here", Spec: "v1-0", Attempt: 5,
+				UID: string(p.UID), Namespace: p.Namespace, Name: p.Name,
+				Installation: "mine", Cluster: "here", Spec: "v1-0", Attempt: 5,
 			}
 			x.backend.Place("zones/zone-b/instances/"+provider.NameFromUID(string(p.UID)), marks.ToMap(), 3128)
 			x.refreshList(p)
@@ -36,6 +39,7 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 			if n := x.instances(); n != c.left {
 				t.Fatalf("%d instances, want %d: %+v", n, c.left, x.backend.Instances())
 			}
+
 			if got := x.get(key).Status; got.Instance.Attempt != 1 || got.IP != p.Status.IP {
 				t.Fatalf("the recorded one was touched: %+v", got)
 			}
@@ -43,7 +47,8 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 	}
 }
 
-// A user has cloned the machine, including its ownership labels. The clone has a different name, so the operator must not delete it.
+// A user has cloned the machine, including its ownership labels. The clone has a different name, so
+// the operator must not delete it.
 func TestACloneIsNoStray(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
@@ -52,11 +57,13 @@ func TestACloneIsNoStray(t *testing.T) {
 	x.clone(p, clones...)
 	before := x.backend.Instances()
 	x.refreshList(p)
+
 	gets := x.backend.Calls(providertest.OpGet)
 	x.pass(key)
 	if left := x.backend.Instances(); !reflect.DeepEqual(left, before) || x.backend.Calls(providertest.OpGet) != gets {
 		t.Fatalf("%d calls to look at the instance, left are %+v", x.backend.Calls(providertest.OpGet)-gets, left)
 	}
+
 	x.delete(key)
 	x.until(key, "gone", gone)
 	before = slices.DeleteFunc(before, func(l providertest.Leftover) bool { return l.ID == p.Status.ProviderID })
@@ -74,12 +81,14 @@ func (x *rig) clone(p *v1alpha1.Proxy, ids ...string) {
 	}
 }
 
-// refreshList simulates the periodic list of instances. The instance in p's status is reported as seen, and all others as duplicates.
+// refreshList simulates the periodic list of instances. The instance in p's status is reported as
+// seen, and all others as duplicates.
 func (x *rig) refreshList(p *v1alpha1.Proxy) {
 	x.t.Helper()
 	listing, err := x.providers[x.providerName].Provider.ListByTag(x.t.Context())
 	must(x.t, err)
 	x.strays = map[string][]provider.Instance{}
+
 	for _, inst := range listing.Instances {
 		if inst.ID == p.Status.ProviderID {
 			x.seen[inst.Marks.UID] = inst
@@ -89,7 +98,8 @@ func (x *rig) refreshList(p *v1alpha1.Proxy) {
 	}
 }
 
-// editBehindCache freezes the reconciler's cache at p and then edits the Proxy, so that the cached copy is stale.
+// editBehindCache freezes the reconciler's cache at p and then edits the Proxy, so that the cached
+// copy is stale.
 func (x *rig) editBehindCache(p *v1alpha1.Proxy) {
 	x.r.Client = &stale{Client: x.client, old: p.DeepCopy()}
 	x.edit(clientKey(p), func(p *v1alpha1.Proxy) { p.Spec.Cordoned = true })

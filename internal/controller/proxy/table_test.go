@@ -10,9 +10,12 @@ func TestEveryObservedStateHasARow(t *testing.T) {
 		}
 		hasRow[r.observed] = true
 	}
+
 	for _, s := range []observedState{
-		observedNoAttempt, observedNotFound, observedNotVisible, observedProvisioning, observedRunning, observedDrifted, observedStopped, observedDeleting,
-		observedFailedWithResources, observedFailedNoResources, observedUnknown, observedOlderAttempt, observedNewerAttempt, observedConflict, observedConflictUnconfirmed, observedError,
+		observedNoAttempt, observedNotFound, observedNotVisible, observedProvisioning,
+		observedRunning, observedDrifted, observedStopped, observedDeleting,
+		observedFailedWithResources, observedFailedNoResources, observedUnknown, observedOlderAttempt,
+		observedNewerAttempt, observedConflict, observedConflictUnconfirmed, observedError,
 	} {
 		if !hasRow[s] {
 			t.Errorf("%s has no row", s)

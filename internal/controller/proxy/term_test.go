@@ -34,7 +34,8 @@ func TestAReconcileThatOutlastsItsTermChangesNothing(t *testing.T) {
 		})
 		p := x.until(key, "the end of the term", func(*v1alpha1.Proxy) bool { return lastVersion != "" })
 		if n := x.backend.Calls(providertest.OpDelete); n > 0 || p.ResourceVersion != lastVersion {
-			t.Errorf("after a term that ended during %s, there were %d deletions, and the Proxy went from version %s to %s", during, n, lastVersion, p.ResourceVersion)
+			t.Errorf("after a term that ended during %s, there were %d deletions, and the Proxy went from version %s to %s",
+				during, n, lastVersion, p.ResourceVersion)
 		}
 
 		x.r.Leading = nil

@@ -36,7 +36,9 @@ func TestTLS_AnInstanceIsPinnedToTheCertificateThatItWasGiven(t *testing.T) {
 	key := x.managed("a", encryptedWith("tls"))
 	expect := func(when string, attempt int64, scheme, certificate string) {
 		t.Helper()
-		st := x.until(key, when, func(p *v1alpha1.Proxy) bool { return p.Status.IP != "" && p.Status.Instance.Attempt == attempt }).Status
+		st := x.until(key, when, func(p *v1alpha1.Proxy) bool {
+			return p.Status.IP != "" && p.Status.Instance.Attempt == attempt
+		}).Status
 		if st.Scheme != scheme || st.Instance.Certificate != certificate {
 			t.Fatalf("%s: the scheme is %q and the certificate %q", when, st.Scheme, st.Instance.Certificate)
 		}
@@ -75,10 +77,22 @@ func TestTLS_NoInstanceIsCreatedWithAnUnusableSecretOrTemplate(t *testing.T) {
 		message  string
 	}{
 		"unlabelled": {secret: func(s *corev1.Secret) { s.Labels = nil }, message: "lacks the label"},
-		"opaque":     {secret: func(s *corev1.Secret) { s.Type = corev1.SecretTypeOpaque }, message: `spec.tls: Secret "opaque" has type`},
-		"mismatched": {secret: func(s *corev1.Secret) { s.Data["tls.key"] = x.newCertificate("").Data["tls.key"] }, message: "its unencrypted key"},
-		"huge":       {secret: func(s *corev1.Secret) { s.Data["tls.crt"] = make([]byte, 20000) }, message: `"tls.crt" is 20000 bytes long`},
-		"unused":     {secret: func(*corev1.Secret) {}, template: "${PROXY_TLS_CERT} $${PROXY_TLS_KEY}", message: "does not use both"},
+		"opaque": {
+			secret:  func(s *corev1.Secret) { s.Type = corev1.SecretTypeOpaque },
+			message: `spec.tls: Secret "opaque" has type`,
+		},
+		"mismatched": {
+			secret:  func(s *corev1.Secret) { s.Data["tls.key"] = x.newCertificate("").Data["tls.key"] },
+			message: "its unencrypted key",
+		},
+		"huge": {
+			secret:  func(s *corev1.Secret) { s.Data["tls.crt"] = make([]byte, 20000) },
+			message: `"tls.crt" is 20000 bytes long`,
+		},
+		"unused": {
+			secret:   func(*corev1.Secret) {},
+			template: "${PROXY_TLS_CERT} $${PROXY_TLS_KEY}", message: "does not use both",
+		},
 	} {
 		s := x.newCertificate(name)
 		c.secret(s)

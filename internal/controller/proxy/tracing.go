@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// Names of the tracing spans. Each reconcile starts a new trace, because the events that trigger reconciles carry no trace context.
+// Names of the tracing spans. Each reconcile starts a new trace, because the events that trigger
+// reconciles carry no trace context.
 const (
 	spanPass    = "Reconcile Proxy"
 	spanManaged = "reconcile.managed"
@@ -35,8 +36,9 @@ func (t traced) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, e
 	return res, err
 }
 
-// inSpan runs do in a child span, and marks the span as failed if do returns an error. Such an error comes from the API server or is a
-// write conflict. Backend errors are recorded in the spans of the provider calls.
+// inSpan runs do in a child span, and marks the span as failed if do returns an error. Such an
+// error comes from the API server or is a write conflict. Backend errors are recorded in the spans
+// of the provider calls.
 func inSpan[T any](ctx context.Context, name string, do func(context.Context) (T, error)) (T, error) {
 	ctx, span := tracing.Start(ctx, name)
 	defer span.End()

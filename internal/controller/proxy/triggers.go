@@ -11,8 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// Triggers lets other components of the operator enqueue reconciles of Proxies. It adds keys directly to the controller's work queue,
-// which deduplicates them, never drops one, and never blocks the caller.
+// Triggers lets other components of the operator enqueue reconciles of Proxies. It adds keys directly to
+// the controller's work queue, which deduplicates them, never drops one, and never blocks the caller.
 type Triggers struct {
 	mu    sync.Mutex
 	queue workqueue.TypedRateLimitingInterface[reconcile.Request]
@@ -33,8 +33,8 @@ func (t *Triggers) Wake(key types.NamespacedName) {
 	t.queue.Add(reconcile.Request{NamespacedName: key})
 }
 
-// WakeLast is like Wake, but enqueues the Proxy with low priority. All Proxies can have routine status updates due at once, and those
-// updates must not delay a change of health.
+// WakeLast is like Wake, but enqueues the Proxy with low priority. All Proxies can have routine
+// status updates due at once, and those updates must not delay a change of health.
 func (t *Triggers) WakeLast(key types.NamespacedName) {
 	t.mu.Lock()
 	queue, ok := t.queue.(priorityqueue.PriorityQueue[reconcile.Request])
@@ -46,7 +46,8 @@ func (t *Triggers) WakeLast(key types.NamespacedName) {
 	queue.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, reconcile.Request{NamespacedName: key})
 }
 
-// Start implements source.Source. It stores the controller's work queue and adds the buffered keys to it.
+// Start implements source.Source. It stores the controller's work queue and adds the buffered keys
+// to it.
 func (t *Triggers) Start(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -13,14 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// slotQueue identifies one queue of Proxies that wait for a replacement slot. There is a queue for each budget, provider and namespace.
+// slotQueue identifies one queue of Proxies that wait for a replacement slot. There is a queue for
+// each budget, provider and namespace.
 type slotQueue struct {
 	budget *budget
 	scope  fleet.Scope
 }
 
-// waitingList tracks the Proxies that wait for a replacement slot, in order of arrival, so that a freed slot immediately triggers a
-// reconcile of the first Proxy. The list grants no slots: that Proxy must still take one from the budget, and waiting Proxies also poll.
+// waitingList tracks the Proxies that wait for a replacement slot, in order of arrival, so that a
+// freed slot immediately triggers a reconcile of the first Proxy. The list grants no slots: that
+// Proxy must still take one from the budget, and waiting Proxies also poll.
 type waitingList struct {
 	mu      sync.Mutex
 	queues  map[slotQueue][]waiter
@@ -29,8 +31,8 @@ type waitingList struct {
 
 type waiter struct {
 	key types.NamespacedName
-	// woken is true from when the Proxy is enqueued for a free slot until that reconcile ends. Meanwhile no other Proxy is enqueued for
-	// the same slot.
+	// woken is true from when the Proxy is enqueued for a free slot until that reconcile ends.
+	// Meanwhile no other Proxy is enqueued for the same slot.
 	woken bool
 }
 
@@ -38,11 +40,13 @@ type waiter struct {
 func (w *waitingList) join(key types.NamespacedName, l slotQueue) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.queueOf[key] == l {
 		waiters := w.queues[l]
 		waiters[slices.IndexFunc(waiters, func(x waiter) bool { return x.key == key })].woken = false
 		return
 	}
+
 	w.leaveLocked(key)
 	if w.queues == nil {
 		w.queues = map[slotQueue][]waiter{}
@@ -63,6 +67,7 @@ func (w *waitingList) leaveLocked(key types.NamespacedName) {
 	if !queued {
 		return
 	}
+
 	delete(w.queueOf, key)
 	w.queues[l] = slices.DeleteFunc(w.queues[l], func(x waiter) bool { return x.key == key })
 	if len(w.queues[l]) == 0 {
@@ -70,10 +75,12 @@ func (w *waitingList) leaveLocked(key types.NamespacedName) {
 	}
 }
 
-// due returns the Proxies to reconcile now: from the front of each queue, as many as there are free slots for that queue.
+// due returns the Proxies to reconcile now: from the front of each queue, as many as there are free
+// slots for that queue.
 func (w *waitingList) due(free func(slotQueue) int) (keys []types.NamespacedName) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for l, waiters := range w.queues {
 		for i := range min(free(l), len(waiters)) {
 			if !waiters[i].woken {
@@ -85,14 +92,15 @@ func (w *waitingList) due(free func(slotQueue) int) (keys []types.NamespacedName
 	return keys
 }
 
-// updateWaitingList records, at the end of a reconcile, whether the Proxy is waiting for a replacement slot.
+// updateWaitingList records, at the end of a reconcile, whether the Proxy is waiting for a
+// replacement slot.
 func (ps *pass) updateWaitingList() {
 	switch {
 	case ps.queuedFor != nil:
 		ps.r.waiting.join(ps.key, slotQueue{ps.queuedFor, ps.scope()})
 	case busy(ps.err):
-		// The Proxy keeps its position and is requeued anyway. Waking the next Proxy instead would send the whole queue to a backend that
-		// is already busy.
+		// The Proxy keeps its position and is requeued anyway. Waking the next Proxy instead would
+		// send the whole queue to a backend that is already busy.
 	default:
 		ps.r.waiting.leave(ps.key)
 	}
@@ -117,8 +125,9 @@ func (r *Reconciler) freeSlots(l slotQueue) int {
 	return l.budget.free(l.scope, r.MaxReplacing.Of(count.Recorded), shown, r.Clock.Now())
 }
 
-// freedSlots returns a source that calls wakeQueued after each change to the fleet cache. A replacement slot counts as free only once
-// that cache shows the status write, which can be after the reconcile that freed the slot has ended.
+// freedSlots returns a source that calls wakeQueued after each change to the fleet cache. A
+// replacement slot counts as free only once that cache shows the status write, which can be after
+// the reconcile that freed the slot has ended.
 func (r *Reconciler) freedSlots(store *fleet.Store) source.Source {
 	return source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 		changes := store.Watch()

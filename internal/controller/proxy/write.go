@@ -16,17 +16,19 @@ import (
 )
 
 const (
-	// apiTimeout is the timeout of one call to the API server. Writes ignore the cancellation of the reconcile's context, so that a
-	// backend's result is still saved during a shutdown or a loss of leadership.
+	// apiTimeout is the timeout of one call to the API server. Writes ignore the cancellation of
+	// the reconcile's context, so that a backend's result is still saved during a shutdown or a
+	// loss of leadership.
 	apiTimeout = 10 * time.Second
-	// messageInterval is the minimum interval between status writes that change only condition messages. Without it, a backend whose
-	// progress message changes on every poll would cause a write per poll. For a running instance, the first such change is written
-	// immediately.
+	// messageInterval is the minimum interval between status writes that change only condition
+	// messages. Without it, a backend whose progress message changes on every poll would cause a
+	// write per poll. For a running instance, the first such change is written immediately.
 	messageInterval = time.Minute
 )
 
-// write patches the status if it has changed, but rate-limits changes that affect only condition messages. The patch uses optimistic
-// locking, and a conflict is returned as an error that ends the reconcile. Events are emitted only after a successful write.
+// write patches the status if it has changed, but rate-limits changes that affect only condition
+// messages. The patch uses optimistic locking, and a conflict is returned as an error that ends the
+// reconcile. Events are emitted only after a successful write.
 func (ps *pass) write(ctx context.Context) error {
 	ps.summarize()
 	if equality.Semantic.DeepEqual(ps.base.Status, ps.p.Status) {
@@ -35,11 +37,13 @@ func (ps *pass) write(ctx context.Context) error {
 	if !ps.onlyMessagesDiffer() {
 		return ps.patchStatus(ctx)
 	}
+
 	if wait := messageInterval - ps.r.Clock.Since(ps.messageIntervalStart()); wait > 0 {
 		ps.p.Status = *ps.base.Status.DeepCopy()
 		ps.requeueNoLaterThan(wait)
 		return nil
 	}
+
 	ps.r.memory.with(ps.key, func(e *proxyMemory) {
 		e.messageWritten = ps.r.Clock.Now()
 		if changed, failing := ps.removalFailureChanged(); changed && failing {
@@ -49,16 +53,17 @@ func (ps *pass) write(ctx context.Context) error {
 	return ps.patchStatus(ctx)
 }
 
-// removalFailureChanged reports whether the pending status update adds or removes a deletion error (changed), and whether the new status
-// has such an error (failing).
+// removalFailureChanged reports whether the pending status update adds or removes a deletion error
+// (changed), and whether the new status has such an error (failing).
 func (ps *pass) removalFailureChanged() (changed, failing bool) {
 	before := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	now := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	return isRemovalFailing(before) != isRemovalFailing(now), isRemovalFailing(now)
 }
 
-// messageIntervalStart returns the time from which messageInterval is measured for a status update that changes only messages. The zero
-// time means that the update is written immediately. The start depends on the kind of message:
+// messageIntervalStart returns the time from which messageInterval is measured for a status update
+// that changes only messages. The zero time means that the update is written immediately. The start
+// depends on the kind of message:
 //
 //   - For a running instance, it is the last message-only write.
 //   - For a new deletion error, it is the last message-only write that reported a new deletion error.
@@ -72,12 +77,14 @@ func (ps *pass) messageIntervalStart() (t time.Time) {
 	case c.Status == metav1.ConditionTrue:
 		return ps.r.memory.lastWrite(ps.key, true)
 	}
+
 	if changed, failing := ps.removalFailureChanged(); changed {
 		if failing {
 			ps.r.memory.with(ps.key, func(e *proxyMemory) { t = e.removalFailureWritten })
 		}
 		return t
 	}
+
 	switch c.Reason {
 	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting, v1alpha1.ReasonDraining:
 		return ps.r.memory.lastWrite(ps.key, false)
@@ -85,13 +92,15 @@ func (ps *pass) messageIntervalStart() (t time.Time) {
 	return time.Time{}
 }
 
-// writeAndConfirm writes the status before a call that changes the instance, and returns a conflict if the Proxy is stale. If there is
-// nothing to write, it checks this by reading the Proxy from the API server and comparing resourceVersions.
+// writeAndConfirm writes the status before a call that changes the instance, and returns a conflict
+// if the Proxy is stale. If there is nothing to write, it checks this by reading the Proxy from the
+// API server and comparing resourceVersions.
 func (ps *pass) writeAndConfirm(ctx context.Context) error {
 	ps.summarize()
 	if !equality.Semantic.DeepEqual(ps.base.Status, ps.p.Status) {
 		return ps.patchStatus(ctx)
 	}
+
 	live, err := ps.readLive(ctx)
 	if err != nil {
 		return err
@@ -106,13 +115,16 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	if ps.r.termIsOver() {
 		return errTermOver
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 	defer cancel()
+
 	before := ps.base
 	patch, err := lockedPatch(statusOf(before), statusOf(ps.p))
 	if err != nil {
 		return err
 	}
+
 	_, err = inSpan(ctx, spanStatus, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, ps.r.Client.Status().Patch(ctx, ps.p, patch)
 	})
@@ -120,6 +132,7 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("writing the status: %w", err)
 	}
+
 	ps.r.memory.with(ps.key, func(e *proxyMemory) { e.written = ps.r.Clock.Now() })
 	ps.afterWrite(ps.p)
 	ps.countReplacement(before, ps.p)
@@ -127,7 +140,8 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	return nil
 }
 
-// afterWrite continues the reconcile with p, the Proxy that the API server returned from a write, and notes its resourceVersion.
+// afterWrite continues the reconcile with p, the Proxy that the API server returned from a write,
+// and notes its resourceVersion.
 func (ps *pass) afterWrite(p *v1alpha1.Proxy) {
 	if p.ResourceVersion != ps.base.ResourceVersion { // a write that changes nothing causes no watch event
 		ps.writtenVersions = append(ps.writtenVersions, p.ResourceVersion)
@@ -135,33 +149,39 @@ func (ps *pass) afterWrite(p *v1alpha1.Proxy) {
 	ps.reset(p)
 }
 
-// statusOf returns a Proxy with only the status and resourceVersion of p. This makes computing a status patch cheaper, because that
-// copies, encodes and decodes both objects in full.
+// statusOf returns a Proxy with only the status and resourceVersion of p. This makes computing a
+// status patch cheaper, because that copies, encodes and decodes both objects in full.
 func statusOf(p *v1alpha1.Proxy) *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{ResourceVersion: p.ResourceVersion}, Status: p.Status}
 }
 
-// lockedPatch returns a merge patch from before to after that fails if the object's resourceVersion has changed.
+// lockedPatch returns a merge patch from before to after that fails if the object's resourceVersion
+// has changed.
 func lockedPatch(before, after *v1alpha1.Proxy) (client.Patch, error) {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 	data, err := patch.Data(after)
 	return client.RawPatch(patch.Type(), data), err
 }
 
-// patchMeta applies change, which adds or removes the finalizer, and patches the Proxy with optimistic locking.
+// patchMeta applies change, which adds or removes the finalizer, and patches the Proxy with
+// optimistic locking.
 func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) error {
 	if ps.r.termIsOver() {
 		return errTermOver
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 	defer cancel()
-	// Patch a separate copy, so that the patch contains only metadata and the response does not overwrite the pending status changes.
+
+	// Patch a separate copy, so that the patch contains only metadata and the response does not
+	// overwrite the pending status changes.
 	target := ps.base.DeepCopy()
 	change(target)
 	patch := client.MergeFromWithOptions(ps.base, client.MergeFromWithOptimisticLock{})
 	if err := ps.r.Client.Patch(ctx, target, patch); err != nil {
 		return fmt.Errorf("writing the finalizer: %w", err)
 	}
+
 	staged := ps.p.Status
 	ps.afterWrite(target)
 	ps.p.Status = staged
@@ -179,5 +199,6 @@ func (ps *pass) onlyMessagesDiffer() bool {
 }
 
 func conflict(name, why string) error {
-	return apierrors.NewConflict(schema.GroupResource{Group: v1alpha1.Group, Resource: "proxies"}, name, fmt.Errorf("%s", why))
+	return apierrors.NewConflict(schema.GroupResource{Group: v1alpha1.Group, Resource: "proxies"},
+		name, fmt.Errorf("%s", why))
 }

@@ -27,13 +27,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
-// The test counts the writes to one Proxy at the API server. It allows at most four writes until the Proxy is Ready, no writes
-// in the following minute, and at most two Events. This must hold although the provider's message changes on every poll and the probe
-// latency jitters.
+// The test counts the writes to one Proxy at the API server. It allows at most four writes until
+// the Proxy is Ready, no writes in the following minute, and at most two Events. This must hold
+// although the provider's message changes on every poll and the probe latency jitters.
 //
 //nolint:paralleltest // the API server's metrics would include the writes of parallel tests
 func TestAProxyTakesAtMostFourWritesUntilReadyAndNoneAfterwards(t *testing.T) {
-	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{CreateDelay: 2 * time.Second, BootDelay: 4 * time.Second})
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{
+		CreateDelay: 2 * time.Second, BootDelay: 4 * time.Second,
+	})
 	h := x.providers[x.providerName]
 	looks := &atomic.Int64{}
 	h.Provider = varyingMessages{h.Provider, looks}
@@ -55,16 +57,20 @@ func TestAProxyTakesAtMostFourWritesUntilReadyAndNoneAfterwards(t *testing.T) {
 	defer cancel()
 
 	key := x.managed("a", func(p *v1alpha1.Proxy) {
-		p.Spec.HealthCheck = &v1alpha1.HealthCheck{URL: "http://probe.example/", Interval: v1alpha1.NewDuration(time.Second)}
+		p.Spec.HealthCheck = &v1alpha1.HealthCheck{
+			URL: "http://probe.example/", Interval: v1alpha1.NewDuration(time.Second),
+		}
 	})
 	before := writes(t)
-	// second advances the clock by about a second, or to the next health probe, and reconciles the Proxy if it was enqueued.
+	// second advances the clock by about a second, or to the next health probe, and reconciles the
+	// Proxy if it was enqueued.
 	second := func() {
 		if p := store.Get(key); p != nil && p.Probeable() {
 			probes.next(t, x)
 		} else {
 			x.step(time.Second)
 		}
+
 		for len(woken) > 0 {
 			x.pass(<-woken)
 			store.Apply(fleet.FromObject(x.get(key), nil))
@@ -106,7 +112,8 @@ func TestAProxyTakesAtMostFourWritesUntilReadyAndNoneAfterwards(t *testing.T) {
 	if got := x.events.all(); len(got) > 2 {
 		t.Errorf("%d Events, at most 2 are allowed: %q", len(got), got)
 	}
-	t.Logf("writes until Ready: %v, in the minute after: 0, events: %d, looks: %d", untilReady, len(x.events.all()), looks.Load())
+	t.Logf("writes until Ready: %v, in the minute after: 0, events: %d, looks: %d",
+		untilReady, len(x.events.all()), looks.Load())
 }
 
 // varyingMessages is a provider whose instance message is different on every Get.
@@ -123,14 +130,18 @@ func (w varyingMessages) Get(ctx context.Context, ref provider.Ref) (*provider.I
 	return inst, err
 }
 
-// jittery is a fake prober whose latency varies between 40 and 60 ms. It also acts as the metrics recorder that counts the probes.
+// jittery is a fake prober whose latency varies between 40 and 60 ms. It also acts as the metrics
+// recorder that counts the probes.
 type jittery struct {
 	n      atomic.Int64
 	random func() float64
 }
 
 func (j *jittery) Probe(context.Context, health.Target) health.Result {
-	return health.Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Latency: time.Duration(40+21*j.random()) * time.Millisecond}
+	return health.Result{
+		OK: true, Reason: v1alpha1.ReasonProbeSucceeded,
+		Latency: time.Duration(40+21*j.random()) * time.Millisecond,
+	}
 }
 
 func (j *jittery) ObserveProbe(string, string, time.Duration, bool, string) { j.n.Add(1) }
@@ -152,7 +163,8 @@ func (j *jittery) next(t *testing.T, x *rig) {
 	})
 }
 
-// writes returns the number of write requests for Proxies that the API server has served, according to its metrics.
+// writes returns the number of write requests for Proxies that the API server has served, according
+// to its metrics.
 func writes(t *testing.T) (sum float64) {
 	t.Helper()
 	clients, err := kubernetes.NewForConfig(controlplane.Config(t))
@@ -162,12 +174,14 @@ func writes(t *testing.T) (sum float64) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(data))
 	must(t, err)
+
 	for _, m := range families["apiserver_request_total"].GetMetric() {
 		labels := map[string]string{}
 		for _, l := range m.GetLabel() {
 			labels[l.GetName()] = l.GetValue()
 		}
-		if labels["group"] == v1alpha1.Group && labels["resource"] == "proxies" && !strings.Contains("GET LIST WATCH", labels["verb"]) {
+		if labels["group"] == v1alpha1.Group && labels["resource"] == "proxies" &&
+			!strings.Contains("GET LIST WATCH", labels["verb"]) {
 			sum += m.GetCounter().GetValue()
 		}
 	}

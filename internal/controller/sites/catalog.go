@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
 )
 
-// record is all that the operator keeps of a Site. The informer stores it in place of the object, which is several times as large. It is
-// immutable.
+// record is all that the operator keeps of a Site. The informer stores it in place of the object,
+// which is several times as large. It is immutable.
 type record struct {
 	// spec is shared with the index, and with later records of the Site until it changes.
 	spec            *site.Spec
@@ -38,7 +38,8 @@ func (r *record) GetObjectMeta() metav1.Object {
 	return &metav1.ObjectMeta{Namespace: r.spec.Namespace, Name: r.spec.Name, ResourceVersion: r.resourceVersion}
 }
 
-// catalog has the current records and their index. It is safe for concurrent use, and the zero value is empty.
+// catalog has the current records and their index. It is safe for concurrent use, and the zero
+// value is empty.
 type catalog struct {
 	// allowTenantTrust is set before the first use.
 	allowTenantTrust bool
@@ -55,16 +56,26 @@ func (c *catalog) compact(object any) (any, error) {
 	if !isSite {
 		return object, nil
 	}
-	r := &record{spec: siteobject.Spec(s), resourceVersion: s.ResourceVersion, generation: s.Generation, status: s.Status}
+
+	r := &record{
+		spec:            siteobject.Spec(s),
+		resourceVersion: s.ResourceVersion,
+		generation:      s.Generation,
+		status:          s.Status,
+	}
 	r.spec.UnverifiedHosts, r.omissions = sitestatus.UnverifiedHosts(s, c.allowTenantTrust)
 	r.spec.Namespace = unique.Make(s.Namespace).Value()
 	r.status.Conditions = slices.Clone(s.Status.Conditions) // the decoder has left room for more
+
 	for i := range r.status.Conditions {
 		condition := &r.status.Conditions[i]
-		for _, text := range []*string{&condition.Type, (*string)(&condition.Status), &condition.Reason, &condition.Message} {
+		for _, text := range []*string{
+			&condition.Type, (*string)(&condition.Status), &condition.Reason, &condition.Message,
+		} {
 			*text = unique.Make(*text).Value()
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old := c.records[r.key()]; old != nil && reflect.DeepEqual(old.spec, r.spec) {
@@ -81,18 +92,24 @@ func (c *catalog) handler(changed func()) toolscache.ResourceEventHandler {
 			changed()
 		}
 	}
+
 	remove := func(object any) {
 		if name, err := toolscache.DeletionHandlingObjectToName(object); err == nil {
 			c.remove(name.AsNamespacedName())
 			changed()
 		}
 	}
-	return toolscache.ResourceEventHandlerFuncs{AddFunc: put, UpdateFunc: func(_, object any) { put(object) }, DeleteFunc: remove}
+	return toolscache.ResourceEventHandlerFuncs{
+		AddFunc:    put,
+		UpdateFunc: func(_, object any) { put(object) },
+		DeleteFunc: remove,
+	}
 }
 
 func (c *catalog) put(r *record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if old := c.records[r.key()]; old == nil || old.spec != r.spec {
 		c.index = nil
 	}
@@ -121,6 +138,7 @@ func (c *catalog) reset() {
 func (c *catalog) current() ([]*record, *site.Index) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	records := slices.AppendSeq(make([]*record, 0, len(c.records)), maps.Values(c.records))
 	if c.index == nil {
 		specs := make([]*site.Spec, len(records))

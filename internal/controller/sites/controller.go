@@ -1,7 +1,7 @@
 // Package sites keeps the operator's index of Sites current, and writes their status.
 //
-// One Site can shadow any other of its namespace, so every change leads to one pass over all of them. Changes that arrive during a pass
-// share the next one.
+// One Site can shadow any other of its namespace, so every change leads to one pass over all of
+// them. Changes that arrive during a pass share the next one.
 package sites
 
 import (
@@ -42,8 +42,8 @@ const (
 	writeTimeout = 30 * time.Second
 	// writers is how many statuses are written at the same time.
 	writers = 8
-	// pausePerSite spaces the passes. Each costs the operator and every gateway time for all Sites, so without a pause, applying thousands
-	// would keep them busy.
+	// pausePerSite spaces the passes. Each costs the operator and every gateway time for all Sites,
+	// so without a pause, applying thousands would keep them busy.
 	pausePerSite = 200 * time.Microsecond
 )
 
@@ -52,8 +52,8 @@ type Controller struct {
 	Manager manager.Manager
 	// Namespace is empty for all namespaces.
 	Namespace string
-	// Holder gets its first index when the cache has synced, or when the cluster does not allow Sites to be watched. It keeps the last
-	// one while they cannot be.
+	// Holder gets its first index when the cache has synced, or when the cluster does not allow
+	// Sites to be watched. It keeps the last one while they cannot be.
 	Holder *site.Holder
 	Pace   *pace.Scheduler
 	// Paced is notified when Pace is in use. Without that, the controller has no timer.
@@ -80,7 +80,8 @@ func (*Controller) NeedLeaderElection() bool { return false }
 func (c *Controller) Start(ctx context.Context) error {
 	c.catalog.allowTenantTrust = c.AllowTenantTrust
 	kind := optional.Kind{
-		Object: &v1alpha1.Site{}, List: &v1alpha1.SiteList{}, Namespace: c.Namespace, Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
+		Object: &v1alpha1.Site{}, List: &v1alpha1.SiteList{}, Namespace: c.Namespace,
+		Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
 		Transform:   c.catalog.compact,
 		Warning:     "WARNING: Sites are ignored until their CRD is installed and the operator may list and watch them",
 		Unavailable: c.unavailable, Informers: c.Informers,
@@ -96,7 +97,8 @@ func (c *Controller) unavailable(error) {
 	}
 }
 
-// run has separate loops, so that slow writes of the status do not delay the rules on their way to the gateways.
+// run has separate loops, so that slow writes of the status do not delay the rules on their way to
+// the gateways.
 func (c *Controller) run(ctx context.Context, _ client.Reader, informer cache.Informer) error {
 	forIndex, forStatus := NewSignal(), NewSignal()
 	c.catalog.reset()
@@ -107,6 +109,7 @@ func (c *Controller) run(ctx context.Context, _ client.Reader, informer cache.In
 	if !toolscache.WaitForCacheSync(ctx.Done(), handler.HasSynced) {
 		return ctx.Err()
 	}
+
 	samples := &sampler{pace: c.Pace, sites: c.Holder, clock: c.Clock}
 	loops, ctx := errgroup.WithContext(ctx)
 	loops.Go(func() error { return c.keepIndex(ctx, forIndex, forStatus) })
@@ -132,17 +135,20 @@ func (s Signal) Notify() {
 // keepIndex notifies indexed after each pass.
 func (c *Controller) keepIndex(ctx context.Context, changed, indexed Signal) error {
 	for {
-		// Every new index is sent to every gateway, so a change of status or metadata must not cause one.
+		// Every new index is sent to every gateway, so a change of status or metadata must not
+		// cause one.
 		records, index := c.catalog.current()
 		if index != c.Holder.Index() {
 			c.Holder.Set(index)
 		}
 		indexed.Notify()
+
 		select {
 		case <-c.Clock.After(time.Duration(len(records)) * pausePerSite):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -157,6 +163,7 @@ func (c *Controller) keepStatus(ctx context.Context, samples *sampler, changed <
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	for {
 		var retry <-chan time.Time
 		reconciling, err := c.writeStatuses(ctx, samples.latest())
@@ -166,6 +173,7 @@ func (c *Controller) keepStatus(ctx context.Context, samples *sampler, changed <
 		if err != nil && ctx.Err() == nil && !errors.Is(err, errNotLeading) {
 			c.Manager.GetLogger().WithName(loggerName).Error(err, "could not write the status of a Site")
 		}
+
 		select {
 		case <-changed:
 		case <-c.SupportChanged:
@@ -178,23 +186,37 @@ func (c *Controller) keepStatus(ctx context.Context, samples *sampler, changed <
 
 var errNotLeading = errors.New("this replica may not write now")
 
-// writeStatuses goes on after a failed write, and returns the first error. reconciling says that time alone can change a status.
+// writeStatuses goes on after a failed write, and returns the first error. reconciling says that
+// time alone can change a status.
 func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconciling bool, _ error) {
 	var writes errgroup.Group
 	writes.SetLimit(writers)
 	records, index := c.catalog.current()
 	for _, r := range records {
-		s := sitestatus.Site{Spec: r.spec, Generation: r.generation, Conditions: r.status.Conditions, Omissions: r.omissions}
+		s := sitestatus.Site{
+			Spec:       r.spec,
+			Generation: r.generation,
+			Conditions: r.status.Conditions,
+			Omissions:  r.omissions,
+		}
 		status := sitestatus.Decide(s, index, paced, c.Support.Ignored(r.spec), c.Clock.Now())
 		reconciling = reconciling || meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReconciling)
 		if equality.Semantic.DeepEqual(status, r.status) {
 			continue
 		}
-		seen := overlap.Object{Kind: v1alpha1.KindSite, NamespacedName: r.key(), Version: r.resourceVersion, Generation: r.generation, Status: &r.status}
+
+		seen := overlap.Object{
+			Kind:           v1alpha1.KindSite,
+			NamespacedName: r.key(),
+			Version:        r.resourceVersion,
+			Generation:     r.generation,
+			Status:         &r.status,
+		}
 		if c.Overlap.WaitIfContested(seen) > 0 {
 			reconciling = true
 			continue
 		}
+
 		writes.Go(func() error {
 			if !c.Leading() {
 				return errNotLeading
@@ -212,6 +234,7 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconcil
 func (c *Controller) writeStatus(ctx context.Context, r *record, status v1alpha1.SiteStatus) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
+
 	patch, err := json.Marshal([]map[string]any{
 		{"op": "replace", "path": "/metadata/resourceVersion", "value": r.resourceVersion},
 		{"op": "add", "path": "/status", "value": status},
@@ -219,6 +242,7 @@ func (c *Controller) writeStatus(ctx context.Context, r *record, status v1alpha1
 	if err != nil {
 		return err
 	}
+
 	s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: r.spec.Namespace, Name: r.spec.Name}}
 	err = c.Manager.GetClient().Status().Patch(ctx, s, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlap.ObjectOf(v1alpha1.KindSite, s, &s.Status), err)

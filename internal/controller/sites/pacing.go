@@ -15,16 +15,19 @@ import (
 )
 
 const (
-	// firstSample is the time from the first paced request to the first sample, in which a queue forms and a rate is learned.
+	// firstSample is the time from the first paced request to the first sample, in which a queue
+	// forms and a rate is learned.
 	firstSample = 3 * time.Second
-	// The next sample follows after sampleInterval, or after timePerWrite for each status that the last one has changed if that is longer.
+	// The next sample follows after sampleInterval, or after timePerWrite for each status that the
+	// last one has changed if that is longer.
 	sampleInterval, timePerWrite = 30 * time.Second, 200 * time.Millisecond
 )
 
 // pacings are what the status of the paced Sites should show. They do not change once they are shared.
 type pacings map[types.NamespacedName]usage.Pacing
 
-// follow returns current with the old values where they are still about right, and the number of Sites that have changed.
+// follow returns current with the old values where they are still about right, and the number of
+// Sites that have changed.
 func (ps pacings) follow(current pacings) (next pacings, changes int) {
 	next = pacings{}
 	for name, p := range current {
@@ -38,6 +41,7 @@ func (ps pacings) follow(current pacings) (next pacings, changes int) {
 			changes++
 		}
 	}
+
 	for name := range ps {
 		if _, paced := next[name]; !paced {
 			changes++
@@ -46,7 +50,8 @@ func (ps pacings) follow(current pacings) (next pacings, changes int) {
 	return next, changes
 }
 
-// similar allows a tenth for the rate, and a factor of two for the queue. An empty queue is similar to no other.
+// similar allows a tenth for the rate, and a factor of two for the queue. An empty queue is similar
+// to no other.
 func similar(a, b usage.Pacing) bool {
 	within := func(factor, x, y float64) bool { return math.Max(x, y) <= factor*math.Min(x, y) }
 	return within(1.1, a.Learned, b.Learned) && within(2, float64(a.Waiting), float64(b.Waiting)) &&

@@ -33,17 +33,22 @@ func TestSampler_ReportsOnlyLargeChangesAndHasNoTimerWhileIdle(t *testing.T) {
 		paced, changed := NewSignal(), NewSignal()
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
+
 		go s.run(ctx, paced, changed)
-		// crawl has about so many requests wait at each of two hosts for ten minutes, and returns how often the status changes.
+		// crawl has about so many requests wait at each of two hosts for ten minutes, and returns
+		// how often the status changes.
 		crawl := func(waiting int) (changes int) {
 			for second := range 600 {
 				for _, host := range []string{"a.example", "b.example"} {
 					if waiting > 0 {
 						lines := []gatewayapi.Line{{Principal: "p", Waiting: waiting + second%7}}
-						s.pace.Grant(pace.Caller{}, &gatewayapi.SiteDemand{Namespace: "ns", Site: host, Host: host, Lines: lines}, timers.Now())
+						s.pace.Grant(pace.Caller{},
+							&gatewayapi.SiteDemand{Namespace: "ns", Site: host, Host: host, Lines: lines},
+							timers.Now())
 						paced.Notify()
 					}
 				}
+
 				<-time.After(time.Second)
 				synctest.Wait()
 				select {
@@ -54,18 +59,24 @@ func TestSampler_ReportsOnlyLargeChangesAndHasNoTimerWhileIdle(t *testing.T) {
 			}
 			return changes
 		}
+
 		for _, waiting := range []int{20, 100} {
 			changes := crawl(waiting)
-			if got := s.latest()[types.NamespacedName{Namespace: "ns", Name: "rest"}].Waiting; changes != 1 || got < 2*waiting || got > 2*(waiting+6) {
-				t.Errorf("with %d waiting at each host, the status changed %d times and shows %d", waiting, changes, got)
+			if got := s.latest()[types.NamespacedName{Namespace: "ns", Name: "rest"}].Waiting; changes != 1 ||
+				got < 2*waiting || got > 2*(waiting+6) {
+				t.Errorf("with %d waiting at each host, the status changed %d times and shows %d",
+					waiting, changes, got)
 			}
 		}
+
 		if changes := crawl(0); changes > 2 || len(s.latest()) > 0 {
 			t.Errorf("after the crawl, the status changed %d times and shows %v", changes, s.latest())
 		}
+
 		before := len(timers.started)
 		if changes := crawl(0); changes > 0 || len(timers.started) > before {
-			t.Errorf("while idle, the status changed %d times and %d timers were started", changes, len(timers.started)-before)
+			t.Errorf("while idle, the status changed %d times and %d timers were started",
+				changes, len(timers.started)-before)
 		}
 	})
 }
