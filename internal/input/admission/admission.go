@@ -1,5 +1,6 @@
-// Package admission checks and completes objects as a Kubernetes API server does when they are created. It runs the server's own
-// library on the project's CustomResourceDefinitions, so a file and a cluster have one definition of a valid object.
+// Package admission checks and completes objects as a Kubernetes API server does when they are
+// created. It runs the server's own library on the project's CustomResourceDefinitions, so a file
+// and a cluster have one definition of a valid object.
 package admission
 
 import (
@@ -27,8 +28,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/config"
 )
 
-// Validator compiles the schema of a kind when it gets the first object of that kind. The zero value is ready. It is not safe for
-// concurrent use.
+// Validator compiles the schema of a kind when it gets the first object of that kind. The zero
+// value is ready. It is not safe for concurrent use.
 type Validator struct{ kinds map[string]*compiled }
 
 type compiled struct {
@@ -37,17 +38,21 @@ type compiled struct {
 	rules      *cel.Validator
 }
 
-// Admit adds the defaults to o, which must have a namespace, and returns what is wrong with it. Unknown fields are wrong.
+// Admit adds the defaults to o, which must have a namespace, and returns what is wrong with it.
+// Unknown fields are wrong.
 func (v *Validator) Admit(ctx context.Context, o *unstructured.Unstructured) field.ErrorList {
 	kind, err := v.compiled(o.GetKind())
 	if err != nil {
 		return field.ErrorList{field.InternalError(field.NewPath("kind"), err)}
 	}
+
 	delete(o.Object, "status")
 	errs := CheckMetadata(o)
-	for _, path := range pruning.PruneWithOptions(o.Object, kind.structural, true, schema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}) {
+	for _, path := range pruning.PruneWithOptions(o.Object, kind.structural, true,
+		schema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}) {
 		errs = append(errs, Unknown(path))
 	}
+
 	defaulting.PruneNonNullableNullsWithoutDefaults(o.Object, kind.structural)
 	defaulting.Default(o.Object, kind.structural)
 	errs = append(errs, validation.ValidateCustomResource(nil, o.Object, kind.values)...)
@@ -62,10 +67,13 @@ func (v *Validator) Admit(ctx context.Context, o *unstructured.Unstructured) fie
 // CheckMetadata returns what is wrong with the metadata of an object of any kind.
 func CheckMetadata(o *unstructured.Unstructured) (errs field.ErrorList) {
 	root := field.NewPath("metadata")
-	metadata, _, unknown, err := objectmeta.GetObjectMetaWithOptions(o.Object, objectmeta.ObjectMetaOptions{ReturnUnknownFieldPaths: true})
+	metadata, _, unknown, err := objectmeta.GetObjectMetaWithOptions(o.Object,
+		objectmeta.ObjectMetaOptions{ReturnUnknownFieldPaths: true})
 	if err != nil || metadata == nil {
-		return field.ErrorList{field.Invalid(root, field.OmitValueType{}, "names, labels and annotations must be strings, so quote numbers, true and false")}
+		return field.ErrorList{field.Invalid(root, field.OmitValueType{},
+			"names, labels and annotations must be strings, so quote numbers, true and false")}
 	}
+
 	for _, path := range unknown {
 		errs = append(errs, Unknown(path))
 	}
@@ -96,10 +104,12 @@ func (v *Validator) compiled(kind string) (*compiled, error) {
 	if c := v.kinds[kind]; c != nil {
 		return c, nil
 	}
+
 	props, err := schemaOf(kind)
 	if err != nil {
 		return nil, err
 	}
+
 	delete(props.Properties, "status")
 	c := &compiled{}
 	if c.structural, err = schema.NewStructural(props); err != nil {
@@ -108,6 +118,7 @@ func (v *Validator) compiled(kind string) (*compiled, error) {
 	if c.values, _, err = validation.NewSchemaValidator(props); err != nil {
 		return nil, err
 	}
+
 	c.rules = cel.NewValidator(c.structural, true, celconfig.PerCallLimit)
 	if v.kinds == nil {
 		v.kinds = map[string]*compiled{}
@@ -121,6 +132,7 @@ func schemaOf(kind string) (*apiextensions.JSONSchemaProps, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, file := range files {
 		var crd apiextensionsv1.CustomResourceDefinition
 		data, err := config.CRDs.ReadFile(file)
@@ -132,7 +144,8 @@ func schemaOf(kind string) (*apiextensions.JSONSchemaProps, error) {
 		}
 		if crd.Spec.Names.Kind == kind {
 			props := &apiextensions.JSONSchemaProps{}
-			return props, apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(crd.Spec.Versions[0].Schema.OpenAPIV3Schema, props, nil)
+			return props, apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(crd.Spec.Versions[0].Schema.OpenAPIV3Schema,
+				props, nil)
 		}
 	}
 	return nil, fmt.Errorf("there is no CustomResourceDefinition for %s", kind)

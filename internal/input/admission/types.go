@@ -16,10 +16,16 @@ type properties = map[string]apiextensions.JSONSchemaProps
 
 // The schemas of what no CustomResourceDefinition describes.
 var (
-	textSchema     = apiextensions.JSONSchemaProps{Type: "string"}
-	textMapSchema  = apiextensions.JSONSchemaProps{Type: "object", AdditionalProperties: &apiextensions.JSONSchemaPropsOrBool{Schema: &textSchema}}
-	metadataSchema = apiextensions.JSONSchemaProps{Type: "object", Properties: properties{"namespace": textSchema, "labels": textMapSchema, "annotations": textMapSchema}}
-	secretSchema   = apiextensions.JSONSchemaProps{Type: "object", Properties: properties{
+	textSchema    = apiextensions.JSONSchemaProps{Type: "string"}
+	textMapSchema = apiextensions.JSONSchemaProps{
+		Type:                 "object",
+		AdditionalProperties: &apiextensions.JSONSchemaPropsOrBool{Schema: &textSchema},
+	}
+	metadataSchema = apiextensions.JSONSchemaProps{
+		Type:       "object",
+		Properties: properties{"namespace": textSchema, "labels": textMapSchema, "annotations": textMapSchema},
+	}
+	secretSchema = apiextensions.JSONSchemaProps{Type: "object", Properties: properties{
 		"type": textSchema, "data": textMapSchema, "stringData": textMapSchema, "immutable": {Type: "boolean"},
 	}}
 )
@@ -27,8 +33,8 @@ var (
 // typeSchemas has the schemas by kind, because a file can have thousands of objects.
 var typeSchemas sync.Map
 
-// WrongType returns the path of the first field of o whose value has the wrong type, and what it must be. Both are empty if there is
-// none. Neither quotes a value. It is safe for concurrent use.
+// WrongType returns the path of the first field of o whose value has the wrong type, and what it
+// must be. Both are empty if there is none. Neither quotes a value. It is safe for concurrent use.
 func WrongType(o *unstructured.Unstructured) (path, problem string) {
 	if path, problem = wrongType("metadata", o.Object["metadata"], &metadataSchema); problem != "" {
 		return path, problem
@@ -42,6 +48,7 @@ func typeSchema(kind string) *apiextensions.JSONSchemaProps {
 	if kind == "Secret" {
 		return &secretSchema
 	}
+
 	cached, found := typeSchemas.Load(kind)
 	if !found {
 		cached, _ = schemaOf(kind) // A Namespace has no definition.
@@ -59,12 +66,14 @@ func wrongType(path string, value any, schema *apiextensions.JSONSchemaProps) (_
 	if problem := typeProblem(value, schema); problem != "" {
 		return path, problem
 	}
+
 	items, _ := value.([]any)
 	for i := 0; i < len(items) && schema.Items != nil; i++ {
 		if path, problem := wrongType(fmt.Sprintf("%s[%d]", path, i), items[i], schema.Items.Schema); problem != "" {
 			return path, problem
 		}
 	}
+
 	fields, _ := value.(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if path, problem := wrongType(path+"."+name, fields[name], fieldSchema(schema, name)); problem != "" {

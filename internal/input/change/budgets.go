@@ -38,13 +38,16 @@ func budgetWarnings(ctx context.Context, c Lister, edits []Edit) (warnings []str
 			byNamespace[namespace] = append(byNamespace[namespace], e)
 		}
 	}
+
 	for _, namespace := range slices.Sorted(maps.Keys(byNamespace)) {
 		edits := byNamespace[namespace]
 		stored, err := load(ctx, c, namespace, edits)
 		if err != nil {
-			warnings = append(warnings, "cannot tell whether a budget covers less, because the pools and proxies cannot be listed")
+			warnings = append(warnings,
+				"cannot tell whether a budget covers less, because the pools and proxies cannot be listed")
 			continue
 		}
+
 		before := stored.with(edits, func(e Edit) client.Object { return e.Before })
 		after := stored.with(edits, func(e Edit) client.Object { return e.After })
 		for _, name := range slices.Sorted(maps.Keys(after)) {
@@ -60,7 +63,9 @@ func budgetWarnings(ctx context.Context, c Lister, edits []Edit) (warnings []str
 func load(ctx context.Context, c Lister, namespace string, edits []Edit) (state, error) {
 	s := state{}
 	var budgets v1alpha1.BudgetList
-	_ = c.List(ctx, &budgets, client.InNamespace(namespace)) // The cluster may lack the kind, or the user the permission.
+
+	// The cluster may lack the kind, or the user the permission.
+	_ = c.List(ctx, &budgets, client.InNamespace(namespace))
 	editsBudget := slices.ContainsFunc(edits, func(e Edit) bool {
 		_, ok := e.After.(*v1alpha1.Budget)
 		return ok
@@ -68,12 +73,15 @@ func load(ctx context.Context, c Lister, namespace string, edits []Edit) (state,
 	if len(budgets.Items) == 0 && !editsBudget {
 		return s, nil
 	}
+
 	var pools v1alpha1.ProxyPoolList
 	var proxies v1alpha1.ProxyList
-	err := errors.Join(c.List(ctx, &pools, client.InNamespace(namespace)), c.List(ctx, &proxies, client.InNamespace(namespace)))
+	err := errors.Join(c.List(ctx, &pools, client.InNamespace(namespace)),
+		c.List(ctx, &proxies, client.InNamespace(namespace)))
 	for _, b := range budgets.Items {
 		s[Name(&b)] = &b
 	}
+
 	for _, p := range pools.Items {
 		s[Name(&p)] = &p
 	}
@@ -92,16 +100,19 @@ func losses(name string, before, after state) (warnings []string) {
 	now, _ := after[name].(*v1alpha1.Budget)
 	was, is := before.coveredBy(old), after.coveredBy(now)
 	var unselected, unpriced []string
+
 	for _, subject := range slices.Sorted(maps.Keys(was)) {
 		if after[subject] != nil && is[subject].share < was[subject].share {
 			unselected = append(unselected, subject)
 		}
 	}
+
 	for _, subject := range slices.Sorted(maps.Keys(is)) {
 		if is[subject].unpriced && !was[subject].unpriced {
 			unpriced = append(unpriced, subject)
 		}
 	}
+
 	if unselected != nil {
 		warn("no longer covers %s", some(unselected))
 	}
@@ -111,10 +122,14 @@ func losses(name string, before, after state) (warnings []string) {
 	if len(is) == 0 && (len(was) > 0 || old == nil || !maps.Equal(old.Spec.Selector, now.Spec.Selector)) {
 		warn("covers no proxy")
 	}
+
 	if old == nil || len(now.Spec.Principals) == 0 {
 		return warnings
 	}
-	dropped := slices.DeleteFunc(slices.Clone(old.Spec.Principals), func(p string) bool { return slices.Contains(now.Spec.Principals, p) })
+
+	dropped := slices.DeleteFunc(slices.Clone(old.Spec.Principals), func(p string) bool {
+		return slices.Contains(now.Spec.Principals, p)
+	})
 	if len(old.Spec.Principals) == 0 {
 		warn("now covers only the traffic of %s", some(now.Spec.Principals))
 	} else if len(dropped) > 0 {
@@ -131,11 +146,13 @@ type coverage struct {
 	unpriced bool
 }
 
-// coveredBy returns what b covers, which is nothing if b is nil. A pool stands for its members, which follow a change only later.
+// coveredBy returns what b covers, which is nothing if b is nil. A pool stands for its members,
+// which follow a change only later.
 func (s state) coveredBy(b *v1alpha1.Budget) map[string]coverage {
 	if b == nil {
 		return nil
 	}
+
 	covered := map[string]coverage{}
 	for name, o := range s {
 		var c coverage
@@ -150,6 +167,7 @@ func (s state) coveredBy(b *v1alpha1.Budget) map[string]coverage {
 			}
 			price = o.Spec.Price
 		}
+
 		if c.share > 0 {
 			c.unpriced = b.Spec.MaxCost != "" && !metered(price)
 			covered[name] = c
@@ -163,6 +181,7 @@ func selectedShare(b *v1alpha1.Budget, pool *v1alpha1.ProxyPool) float64 {
 	if len(placements) == 0 {
 		placements = []v1alpha1.PoolPlacement{{}}
 	}
+
 	selected := 0
 	for _, p := range placements {
 		attributes := map[string]v1alpha1.AttributeValue{v1alpha1.AttributePool: v1alpha1.AttributeValue(pool.Name)}

@@ -1,4 +1,5 @@
-// Package change tells the user what a command has changed: each setting with its old and new value, and the Budgets that cover less.
+// Package change tells the user what a command has changed: each setting with its old and new
+// value, and the Budgets that cover less.
 package change
 
 import (
@@ -13,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// Edit is one object before and after a command. Before is nil if the command creates it, and After if the command deletes it.
+// Edit is one object before and after a command. Before is nil if the command creates it, and After
+// if the command deletes it.
 type Edit struct{ Before, After client.Object }
 
 // Of returns the Edit of two pointers, either of which can be nil.
@@ -37,7 +39,8 @@ func (e Edit) object() client.Object {
 	return e.Before
 }
 
-// Settings returns the labels, annotations, spec fields and Secret values that differ. A created or deleted object has none.
+// Settings returns the labels, annotations, spec fields and Secret values that differ. A created or
+// deleted object has none.
 func (e Edit) Settings() []Setting {
 	if e.Before == nil || e.After == nil {
 		return nil
@@ -54,6 +57,7 @@ func settingsOf(o client.Object) map[string]any {
 			annotations[key] = value
 		}
 	}
+
 	return map[string]any{
 		"metadata": map[string]any{"labels": o.GetLabels(), "annotations": annotations},
 		"spec":     all["spec"],
@@ -61,7 +65,8 @@ func settingsOf(o client.Object) map[string]any {
 	}
 }
 
-// Annotations in which a command records its flags, so that the next run can tell them from a user's edits.
+// Annotations in which a command records its flags, so that the next run can tell them from a
+// user's edits.
 const (
 	// AnnotationImported has the settings of the last epx import of a Proxy, as JSON.
 	AnnotationImported = v1alpha1.Group + "/imported"
@@ -74,8 +79,9 @@ type Lister interface {
 	List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error
 }
 
-// Report prints the changed settings, and then a warning for each Budget that covers less. It can be called before or after the writes.
-// It blocks while it lists the Budgets and, if there are any, the pools and Proxies of the namespaces.
+// Report prints the changed settings, and then a warning for each Budget that covers less. It can
+// be called before or after the writes. It blocks while it lists the Budgets and, if there are any,
+// the pools and Proxies of the namespaces.
 func Report(ctx context.Context, c Lister, w io.Writer, edits ...Edit) {
 	// An import makes the same change to thousands of Proxies.
 	var lines []string
@@ -89,6 +95,7 @@ func Report(ctx context.Context, c Lister, w io.Writer, edits ...Edit) {
 			subjects[line] = append(subjects[line], Name(e.After))
 		}
 	}
+
 	for _, line := range lines {
 		fmt.Fprintf(w, "%s: %s\n", some(subjects[line]), line)
 	}

@@ -15,6 +15,7 @@ func TestReplacesInstance(t *testing.T) {
 		TLS:       &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: "tls"}},
 		CloudInit: &v1alpha1.CloudInit{SecretRef: &v1alpha1.SecretKeyRef{Name: "template"}},
 	}
+
 	certificate := func(base64 string) string {
 		return "-----BEGIN CERTIFICATE-----\n" + base64 + "\n-----END CERTIFICATE-----\n"
 	}
@@ -35,7 +36,9 @@ func TestReplacesInstance(t *testing.T) {
 		{"kvm", "template", "user-data-v2", "", "b", false},
 	} {
 		secret := func(value string) *corev1.Secret {
-			return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: c.secret}, Data: map[string][]byte{c.key: []byte(value)}}
+			return &corev1.Secret{
+				ObjectMeta: metav1.ObjectMeta{Name: c.secret}, Data: map[string][]byte{c.key: []byte(value)},
+			}
 		}
 		if got := ReplacesInstance(spec, c.providerType, secret(c.before), secret(c.after)); got != c.want {
 			t.Errorf("%+v: got %t", c, got)

@@ -21,12 +21,14 @@ const (
 	maxText = 256
 )
 
-// Setting is a field that has changed. Its values are safe to print: they have neither credentials nor control characters.
+// Setting is a field that has changed. Its values are safe to print: they have neither credentials
+// nor control characters.
 type Setting struct{ Path, Old, New string }
 
 func (s Setting) String() string { return s.Path + ": " + s.Old + " -> " + s.New }
 
-// Settings compares the JSON forms of two values, and returns the differences in the order of their paths.
+// Settings compares the JSON forms of two values, and returns the differences in the order of their
+// paths.
 func Settings(before, after any) []Setting { return compare("", decoded(before), decoded(after)) }
 
 func decoded(value any) (out any) {
@@ -40,21 +42,26 @@ func compare(path string, before, after any) (settings []Setting) {
 	if reflect.DeepEqual(before, after) {
 		return nil
 	}
+
 	oldFields, _ := before.(map[string]any)
 	newFields, _ := after.(map[string]any)
 	if oldFields != nil || newFields != nil {
 		keys := slices.AppendSeq(slices.Collect(maps.Keys(oldFields)), maps.Keys(newFields))
 		slices.Sort(keys)
 		for _, key := range slices.Compact(keys) {
-			settings = append(settings, compare(strings.TrimPrefix(path+"."+key, "."), oldFields[key], newFields[key])...)
+			settings = append(settings,
+				compare(strings.TrimPrefix(path+"."+key, "."), oldFields[key], newFields[key])...)
 		}
 		return settings
 	}
-	// A list of rules is too long for one line, so only the rules that differ are shown, unless it is their order that does.
+
+	// A list of rules is too long for one line, so only the rules that differ are shown, unless it
+	// is their order that does.
 	oldItems, newItems := objectsIn(before), objectsIn(after)
 	for _, item := range without(oldItems, newItems) {
 		settings = append(settings, Setting{path + "[]", show(path, item), Unset})
 	}
+
 	for _, item := range without(newItems, oldItems) {
 		settings = append(settings, Setting{path + "[]", Unset, show(path, item)})
 	}
@@ -104,13 +111,15 @@ func show(path string, value any) string {
 		_ = e.Encode(value) //nolint:errchkjson // it was decoded from JSON
 		text = strings.TrimSpace(encoded.String())
 	}
+
 	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return strconv.Quote(text)
 	}
 	return text
 }
 
-// isSecret is true for the values of a Secret, and for a template that has a credential in place of its placeholder.
+// isSecret is true for the values of a Secret, and for a template that has a credential in place of
+// its placeholder.
 func isSecret(path, text string) bool {
 	if field, ok := strings.CutPrefix(path, "spec.rotating."); ok && (field == "username" || field == "password") {
 		return !strings.Contains(text, "{"+field)

@@ -49,6 +49,7 @@ func (c *cluster) load(ctx context.Context, source string) (state, error) {
 	if err != nil {
 		return s, fmt.Errorf("listing Proxies: %w", err)
 	}
+
 	// Of other Secrets, only the names are read.
 	metadata := metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
 	err = eachPage(ctx, c, metadata, func(page *metav1.PartialObjectMetadataList) {
@@ -66,6 +67,7 @@ func (c *cluster) load(ctx context.Context, source string) (state, error) {
 			}
 		}, client.MatchingLabels{labelSource: source, v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue})
 	}
+
 	if err != nil {
 		return s, fmt.Errorf("listing Secrets: %w", err)
 	}
@@ -79,9 +81,11 @@ func eachPage[T any, L interface {
 }](ctx context.Context, c *cluster, empty T, visit func(L), options ...client.ListOption) error {
 	for token := ""; ; {
 		page := L(new(empty))
-		if err := c.client.List(ctx, page, append(options, client.InNamespace(c.namespace), client.Limit(listPageSize), client.Continue(token))...); err != nil {
+		if err := c.client.List(ctx, page, append(options, client.InNamespace(c.namespace),
+			client.Limit(listPageSize), client.Continue(token))...); err != nil {
 			return err
 		}
+
 		visit(page)
 		if token = page.GetContinue(); token == "" {
 			return nil
@@ -98,7 +102,8 @@ type step struct {
 	write func(ctx context.Context, kube client.Client, i int) error
 }
 
-// steps orders the writes so that no Proxy lacks its Secret, and nothing is deleted before everything else has succeeded.
+// steps orders the writes so that no Proxy lacks its Secret, and nothing is deleted before
+// everything else has succeeded.
 func (p *plan) steps() []step {
 	return []step{
 		{"Creating Secrets", len(p.createSecrets), true, func(ctx context.Context, kube client.Client, i int) error {
@@ -120,7 +125,8 @@ func (p *plan) steps() []step {
 	}
 }
 
-// check sends the writes as dry runs, which finds missing permissions, a missing namespace and rejected values.
+// check sends the writes as dry runs, which finds missing permissions, a missing namespace and
+// rejected values.
 func (c *cluster) check(ctx context.Context, p *plan) error {
 	for _, s := range p.steps() {
 		if s.title = "Checking changes"; s.alike {
@@ -144,7 +150,8 @@ func (c *cluster) apply(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// run starts no write after the first error, and lets those in flight finish so that none lands after the command has ended.
+// run starts no write after the first error, and lets those in flight finish so that none lands
+// after the command has ended.
 func (c *cluster) run(ctx context.Context, kube client.Client, s step) error {
 	kube = client.WithFieldOwner(kube, fieldOwner)
 	// An older CustomResourceDefinition would drop a tier or a price silently.
@@ -152,6 +159,7 @@ func (c *cluster) run(ctx context.Context, kube client.Client, s step) error {
 	progress := newProgress(c.stderr, s.title, s.count)
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(concurrency)
+
 	for i := 0; i < s.count && running.Err() == nil; i++ {
 		group.Go(func() error {
 			if err := s.write(ctx, kube, i); err != nil {
@@ -161,13 +169,15 @@ func (c *cluster) run(ctx context.Context, kube client.Client, s step) error {
 			return nil
 		})
 	}
+
 	if err := group.Wait(); err != nil {
 		return err
 	}
 	return ctx.Err()
 }
 
-// create accepts an existing object if a concurrent import of the same source has created it with the same content.
+// create accepts an existing object if a concurrent import of the same source has created it with
+// the same content.
 func create[T any, O interface {
 	*T
 	client.Object
@@ -182,13 +192,15 @@ func create[T any, O interface {
 			return nil
 		}
 	}
+
 	if err != nil {
 		return fmt.Errorf("creating %s %s: %w", kind, object.GetName(), err)
 	}
 	return nil
 }
 
-// patch sends only the changed fields, so it neither conflicts with status updates nor undoes a concurrent edit.
+// patch sends only the changed fields, so it neither conflicts with status updates nor undoes a
+// concurrent edit.
 func patch(ctx context.Context, kube client.Client, u update) error {
 	before := u.before.DeepCopy()
 	before.UID = "" // puts the UID into the patch, which then fails on another object of that name
@@ -199,7 +211,8 @@ func patch(ctx context.Context, kube client.Client, u update) error {
 }
 
 func remove(ctx context.Context, kube client.Client, kind string, object client.Object) error {
-	if err := kube.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}); client.IgnoreNotFound(err) != nil {
+	if err := kube.Delete(ctx, object,
+		client.Preconditions{UID: new(object.GetUID())}); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("deleting %s %s: %w", kind, object.GetName(), err)
 	}
 	return nil

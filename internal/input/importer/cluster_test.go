@@ -39,7 +39,10 @@ func line(entry string) string { return strings.TrimSpace(entry) }
 
 func TestImport_SameListAgainWritesNothing(t *testing.T) {
 	w := newWorld(t)
-	flags := []string{"--attr=team=shop", "--max-concurrent-leases=5", "--probe-url=https://ip.example/", "--probe-interval=5m", "--observe-exit", "--prune"}
+	flags := []string{
+		"--attr=team=shop", "--max-concurrent-leases=5", "--probe-url=https://ip.example/",
+		"--probe-interval=5m", "--observe-exit", "--prune",
+	}
 	r := w.run(8, all, flags...)
 	if !strings.Contains(r.stdout, "Proxies: 5 created") || strings.Contains(r.stdout+r.stderr, "zzz") {
 		t.Errorf("output: %+v", r)
@@ -50,7 +53,9 @@ func TestImport_SameListAgainWritesNothing(t *testing.T) {
 		Endpoint:            &v1alpha1.Endpoint{Scheme: "http", Host: "192.0.2.1", Port: 1},
 		Attributes:          map[string]v1alpha1.AttributeValue{"source": "acme", "team": "shop"},
 		MaxConcurrentLeases: new(int32(5)),
-		HealthCheck:         &v1alpha1.HealthCheck{URL: "https://ip.example/", Interval: v1alpha1.NewDuration(5 * time.Minute), ObserveExit: true},
+		HealthCheck: &v1alpha1.HealthCheck{
+			URL: "https://ip.example/", Interval: v1alpha1.NewDuration(5 * time.Minute), ObserveExit: true,
+		},
 	}
 	if diff := cmp.Diff(want, w.proxies()[line(open)].Spec); diff != "" {
 		t.Errorf("spec (-want +got):\n%s", diff)
@@ -75,6 +80,7 @@ func TestImport_ProxiesDoNotDependOnPasswords(t *testing.T) {
 		}
 		return out
 	}
+
 	if diff := cmp.Diff(visible(all), visible(strings.ReplaceAll(all, "zzz", "other"))); diff != "" {
 		t.Errorf("passwords or API keys can be guessed from this difference:\n%s", diff)
 	}
@@ -82,17 +88,22 @@ func TestImport_ProxiesDoNotDependOnPasswords(t *testing.T) {
 
 func TestImport_KeepsEditsUntilItsOwnValueChanges(t *testing.T) {
 	w := newWorld(t)
-	flags := []string{"--attr=edited=1", "--attr=dropped=1", "--attr=changed=1", "--max-concurrent-leases=5", "--probe-interval=1m"}
+	flags := []string{
+		"--attr=edited=1", "--attr=dropped=1", "--attr=changed=1",
+		"--max-concurrent-leases=5", "--probe-interval=1m",
+	}
 	w.run(2, a, flags...)
 	w.edit(line(a), func(p *v1alpha1.Proxy) {
 		p.Spec.Cordoned, p.Spec.MaxConcurrentLeases, p.Labels["mine"] = true, new(int32(7)), "yes"
 		p.Spec.Attributes["edited"], p.Spec.Attributes["mine"] = "2", "yes"
 	})
+
 	w.run(0, a, flags...)
 	w.run(1, a, "--attr=edited=1", "--attr=changed=2")
 	p := w.proxies()[line(a)]
 	want := map[string]string{"source": "acme", "edited": "2", "changed": "2", "mine": "yes"}
-	if !p.Spec.Cordoned || p.Spec.LeaseCap() != 7 || p.Labels["mine"] != "yes" || !maps.Equal(p.Spec.AttributeMap(), want) ||
+	if !p.Spec.Cordoned || p.Spec.LeaseCap() != 7 || p.Labels["mine"] != "yes" ||
+		!maps.Equal(p.Spec.AttributeMap(), want) ||
 		p.Spec.Probe().Interval != v1alpha1.DefaultProbeInterval {
 		t.Errorf("labels %v, spec %+v", p.Labels, p.Spec)
 	}
@@ -104,7 +115,8 @@ func TestImport_KeepsTiersAndPricesUntilItGetsOthers(t *testing.T) {
 	want := func(entry string, tier int32, price v1alpha1.Price) {
 		t.Helper()
 		if spec := w.proxies()[line(entry)].Spec; spec.Tier != tier || spec.Price == nil || *spec.Price != price {
-			t.Errorf("%s has tier %d and the price %+v, want %d and %+v", line(entry), spec.Tier, spec.Price, tier, price)
+			t.Errorf("%s has tier %d and the price %+v, want %d and %+v",
+				line(entry), spec.Tier, spec.Price, tier, price)
 		}
 	}
 	w.run(2, a, "--price-per-gb=4", "--price-per-hour=0.01")
@@ -145,7 +157,8 @@ func TestImport_PrunesMoreThanHalfOnlyWithForce(t *testing.T) {
 	w.try(a+b+added, "--prune").wantFailure(t, 1, "3 of the 5")
 	w.wantWrites(0)
 	w.try("# empty", "--prune", "--force").wantFailure(t, 2, "no proxies")
-	if r := w.run(0, a+b+added, "--prune", "--force", "--dry-run"); strings.Count(r.stdout, "\ndelete ") != 3 || strings.Contains(r.stdout, "zzz") {
+	if r := w.run(0, a+b+added, "--prune", "--force", "--dry-run"); strings.Count(r.stdout, "\ndelete ") != 3 ||
+		strings.Contains(r.stdout, "zzz") {
 		t.Errorf("output: %s", r.stdout)
 	}
 	w.run(6, a+b+added, "--prune", "--force")
@@ -156,7 +169,9 @@ func TestImport_LeavesTheObjectsOfOthersAlone(t *testing.T) {
 	w := newWorld(t)
 	must(t, w.execute(a, "-", "--source=other").err)
 	w.run(4, a+key)
-	// A user takes over a Proxy that still uses a Secret of the source, and a Secret whose name the import would choose.
+
+	// A user takes over a Proxy that still uses a Secret of the source, and a Secret whose name the
+	// import would choose.
 	w.edit(line(a), func(p *v1alpha1.Proxy) { p.Labels = nil })
 	for _, s := range w.secrets() {
 		if string(s.Data["username"]) == "zzzkey" {
@@ -164,10 +179,14 @@ func TestImport_LeavesTheObjectsOfOthersAlone(t *testing.T) {
 			must(t, w.admin.Update(t.Context(), &s))
 		}
 	}
+
 	must(t, w.admin.Delete(t.Context(), w.proxies()[line(key)]))
 	must(t, w.admin.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: "acme-list", Labels: map[string]string{labelSource: "acme"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: w.namespace, Name: "acme-list", Labels: map[string]string{labelSource: "acme"},
+		},
 	}))
+
 	w.run(3, a+key, "--prune")
 	w.wantState(a+key, 5)
 	w.run(4, open, "--prune", "--force")
@@ -197,6 +216,7 @@ func TestImport_RunningAgainCompletesAnInterruptedRun(t *testing.T) {
 			}
 			return nil
 		}
+
 		w.try(next, "--prune").wantFailure(t, 1, "run it again")
 		w.proxies() // fails if a Proxy lacks its Secret
 		w.intercept = nil
@@ -214,6 +234,7 @@ func TestImport_ToleratesAConcurrentRunButNotAnotherPassword(t *testing.T) {
 			once.Do(func() { err = other.try(rival).err })
 			return err
 		}
+
 		if r := w.try(a); accepted {
 			must(t, r.err)
 		} else {
@@ -257,9 +278,11 @@ func TestImport_WarnsAboveTheTestedSize(t *testing.T) {
 	for port := range 10_000 {
 		fmt.Fprintf(&list, "a.example:%d\n", port+1)
 	}
+
 	if r := w.run(0, list.String(), "--dry-run"); strings.Contains(r.stderr, "Warning") {
 		t.Errorf("at the limit: %s", r.stderr)
 	}
+
 	must(t, w.execute("b.example:1", "-", "--source=other").err)
 	if r := w.run(0, list.String(), "--dry-run"); !strings.Contains(r.stderr, warning) {
 		t.Errorf("with a Proxy of another source: got %q", r.stderr)
@@ -279,15 +302,18 @@ func TestCronJobSample_RefreshesWithItsOwnPermissions(t *testing.T) {
 		must(t, yaml.Unmarshal([]byte(doc), &object))
 		object.SetNamespace(w.namespace)
 		must(t, w.admin.Create(t.Context(), &object, client.FieldValidation("Strict")))
-		if containers, ok, _ := unstructured.NestedSlice(object.Object, "spec", "jobTemplate", "spec", "template", "spec", "containers"); ok {
+		if containers, ok, _ := unstructured.NestedSlice(object.Object, "spec",
+			"jobTemplate", "spec", "template", "spec", "containers"); ok {
 			command, _, _ = unstructured.NestedStringSlice(containers[0].(map[string]any), "command")
 		}
 	}
+
 	w.config.Impersonate.UserName = "system:serviceaccount:" + w.namespace + ":acme-import"
 	refresh := func(list string) error {
 		t.Setenv("EGRESS_LIST_URL", serve(t, func(rw http.ResponseWriter, _ *http.Request) { fmt.Fprint(rw, list) }))
 		return w.execute("", command[2:]...).err
 	}
+
 	// The authorizer learns of the Role with a delay.
 	eventually.Succeeds(t, "the first refresh", func() error { return refresh(a + key) })
 	must(t, refresh(session+open))

@@ -36,8 +36,8 @@ var (
 	nextLink = regexp.MustCompile(`(?i)<([^>]*)>[^,<]*;\s*rel="?next\b`)
 )
 
-// downloader fetches the pages of one list. Everything in a URL but its host may be a token, and a response may echo it, so errors
-// are built only from the host and from fixed text.
+// downloader fetches the pages of one list. Everything in a URL but its host may be a token, and a
+// response may echo it, so errors are built only from the host and from fixed text.
 type downloader struct {
 	origin *url.URL
 	// authorization is sent to the origin only.
@@ -57,7 +57,9 @@ type page struct {
 	next string
 }
 
-func (o *options) download(ctx context.Context, parser *proxylist.Parser, stderr io.Writer, keep func([]byte)) ([]proxylist.Entry, error) {
+func (o *options) download(
+	ctx context.Context, parser *proxylist.Parser, stderr io.Writer, keep func([]byte),
+) ([]proxylist.Entry, error) {
 	origin, err := url.Parse(o.url)
 	if err == nil && !isHTTP(origin) && mayBeProxy(origin) {
 		return nil, invalidf("the list's URL must start with https:// or http://; %s", proxyAdvice)
@@ -65,10 +67,12 @@ func (o *options) download(ctx context.Context, parser *proxylist.Parser, stderr
 	if err != nil || !isHTTP(origin) {
 		return nil, invalidf("the list's URL is not a valid https:// or http:// URL; special characters in its user name and password must be percent-encoded")
 	}
+
 	d := downloader{origin, o.authorization, o.prune && !o.force, stderr, keep}
 	if strings.ContainsFunc(d.authorization, func(r rune) bool { return r < ' ' }) {
 		return nil, invalidf("%s must be one line", EnvAuthorization)
 	}
+
 	entries, err := d.all(ctx, parser, newProgress(stderr, "Downloading pages", 0))
 	if err != nil && mayBeProxy(origin) {
 		err = fmt.Errorf("%w; %s", err, proxyAdvice)
@@ -90,16 +94,19 @@ func (d *downloader) all(ctx context.Context, parser *proxylist.Parser, progress
 				err = invalidError{err}
 			}
 		}
+
 		if err != nil && len(visited) > 1 {
 			err = fmt.Errorf("page %d: %w", len(visited), err)
 		}
 		if err != nil {
 			return nil, err
 		}
+
 		d.keep(p.body)
 		if next = cmp.Or(next, p.next); next == "" {
 			break
 		}
+
 		switch address, err = p.url.Parse(next); {
 		case err != nil || !sameOrigin(address, d.origin) && !sameOrigin(address, p.url):
 			return nil, invalidf("the list is partial: its next page is not on the same scheme, host and port")
@@ -107,6 +114,7 @@ func (d *downloader) all(ctx context.Context, parser *proxylist.Parser, progress
 			return nil, invalidf("the list is partial: its next pages repeat or do not end within %d pages", maxPages)
 		}
 	}
+
 	entries, err := parser.Entries()
 	if err != nil {
 		return nil, invalidError{err}
@@ -117,10 +125,12 @@ func (d *downloader) all(ctx context.Context, parser *proxylist.Parser, progress
 func (d *downloader) get(ctx context.Context, address *url.URL) (page, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
 	if err != nil {
 		return page{}, withoutURL(err)
 	}
+
 	req.Header.Set("User-Agent", "epx/"+strings.Trim(version.Text(), "()"))
 	d.authorize(req)
 	resp, err := (&http.Client{CheckRedirect: d.redirect}).Do(req)
@@ -128,18 +138,24 @@ func (d *downloader) get(ctx context.Context, address *url.URL) (page, error) {
 		return page{}, withoutURL(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if code := resp.StatusCode; code != http.StatusOK {
 		return page{}, &statusError{code, retryAfter(resp.Header.Get("Retry-After"))}
 	}
+
 	body, err := readBounded(resp.Body, resp.ContentLength)
 	if err != nil {
 		return page{}, withoutURL(err)
 	}
-	// A response without any framing ends when the connection does, so only its last character can show that it was cut off.
+
+	// A response without any framing ends when the connection does, so only its last character can
+	// show that it was cut off.
 	unframed := resp.ProtoMajor == 1 && resp.ContentLength < 0 && len(resp.TransferEncoding) == 0 && !resp.Uncompressed
-	if text := bytes.TrimRight(body, "\x00"); d.mustBeWhole && unframed && len(text) > 0 && !bytes.ContainsAny(text[len(text)-1:], "\r\n]}") {
+	if text := bytes.TrimRight(body, "\x00"); d.mustBeWhole && unframed &&
+		len(text) > 0 && !bytes.ContainsAny(text[len(text)-1:], "\r\n]}") {
 		return page{}, errors.New("the download may be incomplete: it has no length and ends within a line; check it, then add --force")
 	}
+
 	p := page{body: body, url: resp.Request.URL}
 	if m := nextLink.FindStringSubmatch(strings.Join(resp.Header.Values("Link"), ",")); m != nil {
 		p.next = m[1]
@@ -193,6 +209,7 @@ func (d *downloader) redirect(req *http.Request, via []*http.Request) error {
 	if via[len(via)-1].URL.Scheme == "https" && req.URL.Scheme != "https" {
 		return errDowngrade
 	}
+
 	req.Header.Del("Referer") // net/http puts the previous URL there
 	d.authorize(req)
 	return nil
@@ -209,25 +226,30 @@ func mayBeProxy(u *url.URL) bool {
 
 func sameOrigin(a, b *url.URL) bool {
 	standard := map[string]string{"http": "80", "https": "443"}[a.Scheme]
-	return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname()) && cmp.Or(a.Port(), standard) == cmp.Or(b.Port(), standard)
+	return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname()) &&
+		cmp.Or(a.Port(), standard) == cmp.Or(b.Port(), standard)
 }
 
-// withoutURL keeps only causes that are known to be safe: the errors of net/http quote URLs, header fields and malformed responses.
+// withoutURL keeps only causes that are known to be safe: the errors of net/http quote URLs, header
+// fields and malformed responses.
 func withoutURL(err error) error {
 	if cause, ok := errors.AsType[invalidError](err); ok {
 		return cause
 	}
+
 	for _, cause := range []error{context.Canceled, errRedirects, errDowngrade, http.ErrSchemeMismatch} {
 		if errors.Is(err, cause) {
 			return cause
 		}
 	}
+
 	if cause, ok := errors.AsType[*net.OpError](err); ok {
 		return cause
 	}
 	if cause, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return cause
 	}
+
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("no complete response within %s", pageTimeout)

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// ProxiesFlag names the list of epx run and epx serve. Its value fromEnvironment stands for the URL in EnvURL.
+	// ProxiesFlag names the list of epx run and epx serve. Its value fromEnvironment stands for the
+	// URL in EnvURL.
 	ProxiesFlag     = "proxies"
 	fromEnvironment = "env"
 	// ownSource is the source of that list.
@@ -41,16 +42,19 @@ type Flags struct {
 func (f *Flags) Register(set *pflag.FlagSet, staysUp bool) {
 	f.staysUp = staysUp
 	set.StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies: a file, a URL, or env for $"+EnvURL)
-	set.StringArrayVar(&f.proxies, ProxyFlag, nil, "`URL` of one proxy, such as http://user:pass@host:port, or env for $"+EnvProxy)
+	set.StringArrayVar(&f.proxies, ProxyFlag, nil,
+		"`URL` of one proxy, such as http://user:pass@host:port, or env for $"+EnvProxy)
 	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
 	f.o.registerReading(f.reading)
 	if staysUp {
-		f.reading.DurationVar(&f.o.refresh, "refresh", 0, "download the list again at this interval, and sooner if none of its proxies is healthy (default: never)")
+		f.reading.DurationVar(&f.o.refresh, "refresh", 0,
+			"download the list again at this interval, and sooner if none of its proxies is healthy (default: never)")
 	}
 	set.AddFlagSet(f.reading)
 }
 
-// KeepLastList makes Open and each refresh save a good download in store, and Open use that copy if its download fails.
+// KeepLastList makes Open and each refresh save a good download in store, and Open use that copy if
+// its download fails.
 func (f *Flags) KeepLastList(store LastList) { f.o.lastList = store }
 
 // Given reports whether there is a list or a single proxy.
@@ -73,7 +77,8 @@ func (f *Flags) CheckUnused() (err error) {
 	return err
 }
 
-// CheckProxyArgument checks ProxyFlag, and warns on stderr if it has credentials. Call it before saved flags are added, which ps does not show.
+// CheckProxyArgument checks ProxyFlag, and warns on stderr if it has credentials. Call it before
+// saved flags are added, which ps does not show.
 func (f *Flags) CheckProxyArgument(stderr io.Writer) error {
 	if len(f.proxies) == 0 {
 		return nil
@@ -88,20 +93,24 @@ func (f *Flags) CheckProxyArgument(stderr io.Writer) error {
 func (f *Flags) checkOneSource() error {
 	switch {
 	case len(f.locations) > 1:
-		return invalidf("--%s can be given only once; join the lists, or declare further proxies in a file for -f", ProxiesFlag)
+		return invalidf("--%s can be given only once; join the lists, or declare further proxies in a file for -f",
+			ProxiesFlag)
 	case len(f.proxies) > 1:
 		return invalidf("--%s can be given only once; put several proxies into a file for --%s", ProxyFlag, ProxiesFlag)
 	case len(f.locations) > 0 && len(f.proxies) > 0:
-		return invalidf("--%s cannot be combined with --%s; add the proxy to the list, or declare it in a file for -f", ProxyFlag, ProxiesFlag)
+		return invalidf("--%s cannot be combined with --%s; add the proxy to the list, or declare it in a file for -f",
+			ProxyFlag, ProxiesFlag)
 	}
 	return nil
 }
 
-// Open reads the list or the single proxy, which must be Given, and keeps the objects in memory. Its errors are like those of Import.Run.
+// Open reads the list or the single proxy, which must be Given, and keeps the objects in memory.
+// Its errors are like those of Import.Run.
 func (f *Flags) Open(ctx context.Context, stdin io.Reader, stderr io.Writer, namespace string) (*List, error) {
 	if err := f.checkOneSource(); err != nil {
 		return nil, err
 	}
+
 	o, args := &f.o, f.locations
 	o.source = ownSource
 	switch {
@@ -117,14 +126,22 @@ func (f *Flags) Open(ctx context.Context, stdin io.Reader, stderr io.Writer, nam
 			return nil, invalidf("--%s %s needs the list's URL in %s", ProxiesFlag, fromEnvironment, EnvURL)
 		}
 	}
+
 	c, err := o.readFirst(ctx, stdin, stderr, args, false)
 	if err != nil {
 		return nil, err
 	}
-	l := &List{o: o, namespace: namespace, destination: newMemory(), schedule: schedule{every: o.refresh, watchesFiles: f.staysUp && o.isRepeatable(), last: time.Now()}}
+
+	l := &List{
+		o:           o,
+		namespace:   namespace,
+		destination: newMemory(),
+		schedule:    schedule{every: o.refresh, watchesFiles: f.staysUp && o.isRepeatable(), last: time.Now()},
+	}
 	if _, err := l.apply(ctx, c.entries, nil); err != nil {
 		return nil, err
 	}
+
 	l.skipped = skippedNotice(c.skipped)
 	l.outage = c.outage
 	if c.outage != nil {
@@ -135,7 +152,9 @@ func (f *Flags) Open(ctx context.Context, stdin io.Reader, stderr io.Writer, nam
 }
 
 // readFirst checks the flags, and returns the list that args name. Later reads repeat no notices.
-func (o *options) readFirst(ctx context.Context, stdin io.Reader, stderr io.Writer, args []string, parseOnly bool) (content, error) {
+func (o *options) readFirst(
+	ctx context.Context, stdin io.Reader, stderr io.Writer, args []string, parseOnly bool,
+) (content, error) {
 	if err := o.complete(parseOnly); err != nil {
 		return content{}, err
 	}
@@ -145,6 +164,7 @@ func (o *options) readFirst(ctx context.Context, stdin io.Reader, stderr io.Writ
 	if o.refresh > 0 && !o.isRepeatable() {
 		return content{}, invalidf("--refresh needs a URL or an existing file, because the list is read again")
 	}
+
 	o.list.Notify = func(text string) { notify(stderr, text) }
 	c, err := o.read(ctx, stdin, stderr)
 	if err != nil && ctx.Err() == nil {
@@ -157,6 +177,7 @@ func (o *options) readFirst(ctx context.Context, stdin io.Reader, stderr io.Writ
 	if err := o.addAttributes(c.entries); err != nil {
 		return content{}, err
 	}
+
 	notify(stderr, skippedNotice(c.skipped))
 	notify(stderr, countryNotice(c.entries))
 	if !o.settings.Rotating {
@@ -165,7 +186,8 @@ func (o *options) readFirst(ctx context.Context, stdin io.Reader, stderr io.Writ
 	return c, nil
 }
 
-// HideVariables removes the variables of a list from the environment, so that a command does not inherit its secrets.
+// HideVariables removes the variables of a list from the environment, so that a command does not
+// inherit its secrets.
 func HideVariables() error {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(strings.ToUpper(name), "EGRESS_LIST_") {

@@ -53,7 +53,8 @@ func TestDryRun_PrintsSamplesAsExpectedWithoutACluster(t *testing.T) {
 func TestDryRun_HidesPasswordsAndAPIKeys(t *testing.T) {
 	for _, output := range []string{"json", "yaml"} {
 		r := offline(t, output, all, "-", "--dry-run")
-		if r.err != nil || !strings.Contains(r.stdout, "c.example") || strings.Contains(r.stdout, "zzz") || strings.Contains(r.stdout, "password") {
+		if r.err != nil || !strings.Contains(r.stdout, "c.example") ||
+			strings.Contains(r.stdout, "zzz") || strings.Contains(r.stdout, "password") {
 			t.Errorf("%s: %+v", output, r)
 		}
 	}
@@ -61,8 +62,14 @@ func TestDryRun_HidesPasswordsAndAPIKeys(t *testing.T) {
 
 func TestImport_SaysWhatASelectorOrALoginWouldMiss(t *testing.T) {
 	for _, c := range []struct{ list, flag, stdout, stderr string }{
-		{"host,port,country\na.example,1,NL\na.example,2,Germany", "", `"germany"`, "country=de will not match germany"},
-		{"host,port,country\na.example,1,United Kingdom", "", `"united-kingdom"`, "country=gb will not match united-kingdom"},
+		{
+			"host,port,country\na.example,1,NL\na.example,2,Germany", "",
+			`"germany"`, "country=de will not match germany",
+		},
+		{
+			"host,port,country\na.example,1,United Kingdom", "", `"united-kingdom"`,
+			"country=gb will not match united-kingdom",
+		},
 		{"host,port,country\na.example,1,Deutschland", "", `"deutschland"`, "will not match deutschland"},
 		{"host,port,country\na.example,1,Germany", "--attr=country=de", `"de"`, ""},
 		{"host,port,Kunde,Geheimwort\na.example,1,u,zzz", "", `"username": ""`, "these columns were not read: 3, 4"},
@@ -70,7 +77,8 @@ func TestImport_SaysWhatASelectorOrALoginWouldMiss(t *testing.T) {
 		{"host,port,user,pass,note\na.example,1,u,zzz,x", "", `"username": "u"`, ""},
 	} {
 		r := offline(t, "json", c.list, strings.Fields("- --dry-run "+c.flag)...)
-		if r.err != nil || !strings.Contains(r.stdout, c.stdout) || !strings.Contains(r.stderr, c.stderr) || c.stderr == "" && r.stderr != "" {
+		if r.err != nil || !strings.Contains(r.stdout, c.stdout) ||
+			!strings.Contains(r.stderr, c.stderr) || c.stderr == "" && r.stderr != "" {
 			t.Errorf("%q %s: got %+v, want %q and the notice %q", c.list, c.flag, r, c.stdout, c.stderr)
 		}
 	}
@@ -87,7 +95,8 @@ func TestImport_SaysThatItDropsChangeIPLinks(t *testing.T) {
 		"changeip.example:1\n[2001:db8::1]:1":                                 0,
 	} {
 		r := offline(t, "json", list, "-", "--dry-run")
-		if r.err != nil || strings.Count(r.stderr, "change-IP links") != notices || strings.Contains(r.stdout+r.stderr, "zzz") {
+		if r.err != nil || strings.Count(r.stderr, "change-IP links") != notices ||
+			strings.Contains(r.stdout+r.stderr, "zzz") {
 			t.Errorf("%q: got %+v, want %d notices", list, r, notices)
 		}
 	}
@@ -99,7 +108,10 @@ func TestImport_PointsToCreateVendorForOneEndpointWithManyExits(t *testing.T) {
 		count  int
 		notice string
 	}{
-		{"gate.example:7777:customer-zzz-cc-DE-sessid-a%d-sesstime-10:zzz", 3, "3 entries are one endpoint with different session IDs"},
+		{
+			"gate.example:7777:customer-zzz-cc-DE-sessid-a%d-sesstime-10:zzz", 3,
+			"3 entries are one endpoint with different session IDs",
+		},
 		{"gate.example:7777:u:zzz_country-de_session-a%d_lifetime-10m", 3, "session IDs"},
 		{"gate.example:7777:groups-DC,session-job_%d:zzz", 3, "session IDs"},
 		{"gate.example:7777:u__cr.de;sessid.%d:zzz", 3, "session IDs"},
@@ -116,11 +128,13 @@ func TestImport_PointsToCreateVendorForOneEndpointWithManyExits(t *testing.T) {
 		for i := range c.count {
 			fmt.Fprintf(&list, c.line+"\n", i)
 		}
+
 		r := offline(t, "json", list.String(), "-", "--dry-run")
 		if r.err != nil || strings.Count(r.stdout, `"host"`) != c.count {
 			t.Errorf("%s: got %+v, want %d entries", c.line, r, c.count)
 		}
-		if !strings.Contains(r.stderr, c.notice) || (c.notice == "") != (r.stderr == "") || strings.Contains(r.stderr, "zzz") {
+		if !strings.Contains(r.stderr, c.notice) ||
+			(c.notice == "") != (r.stderr == "") || strings.Contains(r.stderr, "zzz") {
 			t.Errorf("%d times %s: got the notice %q, want %q", c.count, c.line, r.stderr, c.notice)
 		}
 	}
@@ -130,18 +144,23 @@ func TestCredentials_ComeFromTheFileOrTheEnvironment(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "credentials")
 	must(t, os.WriteFile(file, []byte("\ufeffu:from:file\r\n"), 0o600))
 	t.Setenv("EGRESS_LIST_CREDENTIALS", "u:from:env")
-	for want, flag := range map[string]string{"from:env": "--credentials-file=", "from:file": "--credentials-file=" + file} {
-		if r := offline(t, "yaml", open, "-", "--dry-run", "--show-secrets", flag); !strings.Contains(r.stdout, "password: "+want+"\n") {
+	for want, flag := range map[string]string{
+		"from:env": "--credentials-file=", "from:file": "--credentials-file=" + file,
+	} {
+		if r := offline(t, "yaml", open, "-", "--dry-run", "--show-secrets",
+			flag); !strings.Contains(r.stdout, "password: "+want+"\n") {
 			t.Errorf("got %+v, want the password %s", r, want)
 		}
 	}
+
 	t.Setenv("EGRESS_LIST_CREDENTIALS", "zzz")
 	offline(t, "json", open, "-", "--dry-run").wantFailure(t, 2, "EGRESS_LIST_CREDENTIALS")
 }
 
 func TestCommand_RejectsWrongFlagsAndInput(t *testing.T) {
 	for _, flag := range []string{
-		"--source=", "--source=Acme", "--source=" + strings.Repeat("a", 41), "--format=xml", "--scheme=socks4", "--force", "--show-secrets",
+		"--source=", "--source=Acme", "--source=" + strings.Repeat("a", 41),
+		"--format=xml", "--scheme=socks4", "--force", "--show-secrets",
 		"--attr=country", "--attr=a=b,c=d", "--attr=source=x", "--max-concurrent-leases=-1", "--probe-interval=0s",
 		"--probe-url=https://u:zzz@ip.example/", "--observe-exit", "--credentials-file=u:zzz",
 		"--columns=host,zzz", "--columns=port,user",
@@ -149,10 +168,12 @@ func TestCommand_RejectsWrongFlagsAndInput(t *testing.T) {
 		name, _, _ := strings.Cut(flag, "=")
 		offline(t, "", all, "-", "--source=acme", flag).wantFailure(t, 2, name)
 	}
+
 	var many []string
 	for i := range 32 {
 		many = append(many, fmt.Sprintf("--attr=k%d=v", i))
 	}
+
 	large := filepath.Join(t.TempDir(), "large")
 	must(t, errors.Join(os.WriteFile(large, nil, 0o600), os.Truncate(large, proxylist.MaxBytes+1)))
 	t.Setenv("EGRESS_LIST_URL", "")
@@ -179,7 +200,8 @@ func TestCommand_StopsWaitingForInputWhenInterrupted(t *testing.T) {
 	defer writer.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := execute(ctx, importer.Env{Output: "json"}, stdin, "-", "--dry-run").err; !errors.Is(err, context.Canceled) {
+	if err := execute(ctx, importer.Env{Output: "json"}, stdin, "-", "--dry-run").err; !errors.Is(err,
+		context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -191,6 +213,7 @@ func TestDownload_FollowsPagesWithItsCredentials(t *testing.T) {
 			if got := r.Header.Get("Authorization"); got != want {
 				t.Errorf("got Authorization %q, want %q", got, want)
 			}
+
 			switch r.URL.Query().Get("page") {
 			case "":
 				fmt.Fprintf(w, `{"count":3,"next":"http://%s/?page=2","results":["a.example:1"]}`, r.Host)
@@ -201,7 +224,9 @@ func TestDownload_FollowsPagesWithItsCredentials(t *testing.T) {
 				fmt.Fprint(w, `["a.example:3"]`)
 			}
 		})
-		if r := offline(t, "json", "", address, "--dry-run"); r.err != nil || strings.Count(r.stdout, "a.example") != 3 {
+
+		if r := offline(t, "json", "", address, "--dry-run"); r.err != nil ||
+			strings.Count(r.stdout, "a.example") != 3 {
 			t.Errorf("got %+v", r)
 		}
 	}
@@ -216,7 +241,8 @@ func TestDownload_RedirectToAnotherOriginCarriesNoToken(t *testing.T) {
 		fmt.Fprint(w, open)
 	}))
 	defer storage.Close()
-	must(t, offline(t, "json", "", serve(t, http.RedirectHandler(storage.URL, http.StatusFound).ServeHTTP), "--dry-run").err)
+	must(t, offline(t, "json", "",
+		serve(t, http.RedirectHandler(storage.URL, http.StatusFound).ServeHTTP), "--dry-run").err)
 }
 
 func TestDownload_SaysWhatToDoWithTheURLOfAProxy(t *testing.T) {
@@ -232,7 +258,9 @@ func TestDownload_SaysWhatToDoWithTheURLOfAProxy(t *testing.T) {
 
 func TestDownload_FailsBeforeTheClusterAndHidesTheURL(t *testing.T) {
 	const ok = "HTTP/1.1 200 OK\r\nConnection: close\r\n"
-	elsewhere := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("a page on another origin was requested") })
+	elsewhere := serve(t, func(http.ResponseWriter, *http.Request) {
+		t.Error("a page on another origin was requested")
+	})
 	for _, c := range []struct {
 		handler http.HandlerFunc
 		code    int
@@ -260,6 +288,7 @@ func TestDownload_FailsBeforeTheClusterAndHidesTheURL(t *testing.T) {
 	} {
 		offline(t, "", "", serve(t, c.handler), "--source=acme", "--prune").wantFailure(t, c.code, c.want)
 	}
+
 	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
 	defer untrusted.Close()
 	offline(t, "", "", untrusted.URL+"/zzz", "--source=acme").wantFailure(t, 1, "certificate")

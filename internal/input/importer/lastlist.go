@@ -14,7 +14,8 @@ import (
 // lastListVersion is that of the format of storedList.
 const lastListVersion = 1
 
-// LastList keeps the last good download of a list, from which epx serve starts while the vendor's API is down.
+// LastList keeps the last good download of a list, from which epx serve starts while the vendor's
+// API is down.
 type LastList interface {
 	// SaveLastList replaces the copy with data, which contains passwords.
 	SaveLastList(data []byte) error
@@ -22,7 +23,8 @@ type LastList interface {
 	LastList() ([]byte, error)
 }
 
-// storedList has the pages as they were sent, so that a later start reads them with its own flags and credentials.
+// storedList has the pages as they were sent, so that a later start reads them with its own flags
+// and credentials.
 type storedList struct {
 	Version int `json:"version"`
 	// Origin is the result of options.origin.
@@ -37,35 +39,48 @@ type outage struct {
 	downloaded time.Time
 }
 
-// origin identifies a list without its token. It covers the Authorization header, because some vendors have one URL for all accounts.
+// origin identifies a list without its token. It covers the Authorization header, because some
+// vendors have one URL for all accounts.
 func (o *options) origin() string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(o.url+"\n"+o.authorization)))
 }
 
-// saveLastList keeps c if it is a download. A failure must not stop a crawl, so it only results in a warning.
+// saveLastList keeps c if it is a download. A failure must not stop a crawl, so it only results in
+// a warning.
 func (o *options) saveLastList(c content) (warning string) {
 	if o.lastList == nil || len(c.pages) == 0 {
 		return ""
 	}
-	data, err := json.Marshal(storedList{Version: lastListVersion, Origin: o.origin(), Downloaded: time.Now().UTC(), Pages: c.pages})
+
+	data, err := json.Marshal(storedList{
+		Version:    lastListVersion,
+		Origin:     o.origin(),
+		Downloaded: time.Now().UTC(),
+		Pages:      c.pages,
+	})
 	if err == nil {
 		err = o.lastList.SaveLastList(data)
 	}
+
 	if err != nil {
 		return fmt.Sprintf("Warning: the list could not be saved for the next start: %v.", err)
 	}
 	return ""
 }
 
-// fallBack returns the last good list in place of one that has failed with cause. Otherwise its error wraps cause.
+// fallBack returns the last good list in place of one that has failed with cause. Otherwise its
+// error wraps cause.
 func (o *options) fallBack(cause error) (content, error) {
 	if o.lastList == nil || o.url == "" {
 		return content{}, cause
 	}
-	// A rejected token does not recover by itself, and the proxies may belong to another customer by now.
+
+	// A rejected token does not recover by itself, and the proxies may belong to another customer
+	// by now.
 	if status, ok := errors.AsType[*statusError](cause); ok && status.deniesAccess() {
 		return content{}, cause
 	}
+
 	c, downloaded, err := o.readLastList()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -77,12 +92,14 @@ func (o *options) fallBack(cause error) (content, error) {
 	return c, nil
 }
 
-// readLastList returns fs.ErrNotExist also for the copy of another list. Errors quote nothing from the copy.
+// readLastList returns fs.ErrNotExist also for the copy of another list. Errors quote nothing from
+// the copy.
 func (o *options) readLastList() (c content, downloaded time.Time, err error) {
 	data, err := o.lastList.LastList()
 	if err != nil {
 		return c, downloaded, err
 	}
+
 	var stored storedList
 	switch err := json.Unmarshal(data, &stored); {
 	case stored.Version > lastListVersion:
@@ -92,12 +109,14 @@ func (o *options) readLastList() (c content, downloaded time.Time, err error) {
 	case stored.Origin != o.origin():
 		return c, downloaded, fs.ErrNotExist
 	}
+
 	parser := proxylist.NewParser(o.list)
 	for _, page := range stored.Pages {
 		if _, err := parser.Page(page); err != nil {
 			return c, downloaded, err
 		}
 	}
+
 	c.entries, err = parser.Entries()
 	c.skipped = parser.Skipped()
 	return c, stored.Downloaded.Local(), err

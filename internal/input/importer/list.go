@@ -19,9 +19,11 @@ import (
 )
 
 const (
-	// missesToDrop is from how many refreshes in a row a Proxy must be missing to be dropped although it works.
+	// missesToDrop is from how many refreshes in a row a Proxy must be missing to be dropped
+	// although it works.
 	missesToDrop = 3
-	// A file is read when it has not changed for settleTime. It is also compared at rereadInterval, for the file systems that report no changes.
+	// A file is read when it has not changed for settleTime. It is also compared at rereadInterval,
+	// for the file systems that report no changes.
 	settleTime, rereadInterval = time.Second, 2 * time.Second
 	// checkInterval is how often a List looks whether a refresh is due.
 	checkInterval = 250 * time.Millisecond
@@ -33,8 +35,9 @@ type destination interface {
 	apply(ctx context.Context, p *plan) error
 }
 
-// List is an import that is repeated. A vendor may renew all entries at once, so a refresh adds the new ones, and keeps a missing one until
-// it fails or has been missing three times. A List is not safe for concurrent use.
+// List is an import that is repeated. A vendor may renew all entries at once, so a refresh adds the
+// new ones, and keeps a missing one until it fails or has been missing three times. A List is not
+// safe for concurrent use.
 type List struct {
 	o           *options
 	namespace   string
@@ -54,28 +57,34 @@ func (l *List) Deliver(set func([]*v1alpha1.Proxy, []*corev1.Secret)) {
 	if !ok {
 		return
 	}
+
 	m.changed = set
 	m.deliver()
-	if l.schedule.every == 0 && !l.schedule.watchesFiles { // Only a refresh needs the objects, which are 3 kB for each proxy.
+	if l.schedule.every == 0 && !l.schedule.watchesFiles {
+		// Only a refresh needs the objects, which are 3 kB for each proxy.
 		*m = *newMemory()
 	}
 }
 
-// refresh reads the list, and applies it. failing names the Proxies that are Unhealthy. If the list is invalid, nothing changes.
+// refresh reads the list, and applies it. failing names the Proxies that are Unhealthy. If the list
+// is invalid, nothing changes.
 func (l *List) refresh(ctx context.Context, failing sets.Set[string], warn func(string)) (*plan, error) {
 	if isRegular(l.o.credentialsFile) {
 		if err := l.o.loadCredentials(); err != nil {
 			return nil, err
 		}
 	}
+
 	c, err := l.o.read(ctx, nil, io.Discard)
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := l.apply(ctx, c.entries, failing)
 	if err != nil {
 		return nil, err
 	}
+
 	skipped := skippedNotice(c.skipped)
 	if skipped != "" && skipped != l.skipped {
 		warn(skipped)
@@ -91,13 +100,17 @@ func (l *List) apply(ctx context.Context, entries []proxylist.Entry, failing set
 	if err := l.o.addAttributes(entries); err != nil {
 		return nil, err
 	}
+
 	current, err := l.destination.load(ctx, l.o.source)
 	if err != nil {
 		return nil, err
 	}
+
 	misses, pruning := map[string]int{}, *l.o
 	pruning.prune = true
-	// Without --refresh, no download follows the one that replaces the last good list, so a spared Proxy would stay for good.
+
+	// Without --refresh, no download follows the one that replaces the last good list, so a spared
+	// Proxy would stay for good.
 	isLast := l.schedule.usesCopy && l.schedule.every == 0
 	pruning.spares = func(name string) bool {
 		spared := !isLast && !failing.Has(name) && l.misses[name]+1 < missesToDrop
@@ -106,6 +119,7 @@ func (l *List) apply(ctx context.Context, entries []proxylist.Entry, failing set
 		}
 		return spared
 	}
+
 	p := newPlan(&pruning, l.namespace, current, entries)
 	if err := l.destination.apply(ctx, p); err != nil {
 		return nil, err
@@ -119,22 +133,26 @@ func isRegular(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// Follow refreshes the list until ctx ends. api shows the health of its proxies. notify gets a sentence about each change. After each
-// refresh, report gets why that has failed, or "".
+// Follow refreshes the list until ctx ends. api shows the health of its proxies. notify gets a
+// sentence about each change. After each refresh, report gets why that has failed, or "".
 func (l *List) Follow(ctx context.Context, api *client.Client, notify, report func(string)) {
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
+
 	saved := make(chan struct{}, 1)
 	if l.schedule.watchesFiles {
 		for _, path := range []string{l.o.file, l.o.credentialsFile} {
 			watchers.Go(func() { watch(ctx, path, saved) })
 		}
 	}
+
 	succeeded := l.schedule.last
 	if l.outage != nil {
 		succeeded = l.outage.downloaded
-		report(fmt.Sprintf("the download has failed, so the last good list, from %s, is in use: %v", succeeded.Format(time.DateTime), l.outage.cause))
+		report(fmt.Sprintf("the download has failed, so the last good list, from %s, is in use: %v",
+			succeeded.Format(time.DateTime), l.outage.cause))
 	}
+
 	for tick := time.Tick(checkInterval); ; {
 		select {
 		case <-ctx.Done():
@@ -143,9 +161,11 @@ func (l *List) Follow(ctx context.Context, api *client.Client, notify, report fu
 			l.schedule.fileSaved = true
 		case <-tick:
 		}
+
 		if !l.schedule.isDue(time.Now(), func() bool { return l.noneWorks(ctx, api) }) {
 			continue
 		}
+
 		p, err := l.refresh(ctx, l.failing(ctx, api), notify)
 		l.schedule.refreshed(time.Now(), err, len(l.misses) > 0 && l.o.file != "")
 		switch {
@@ -158,6 +178,7 @@ func (l *List) Follow(ctx context.Context, api *client.Client, notify, report fu
 		case len(p.edits()) > 0:
 			notify(p.refreshSentence())
 		}
+
 		succeeded = time.Now()
 		report("")
 	}
@@ -175,7 +196,14 @@ func watch(ctx context.Context, path string, saved chan<- struct{}) {
 	if !isRegular(path) { // a pipe can be read only once
 		return
 	}
-	w := filewatch.Watcher{Path: path, Limit: proxylist.MaxBytes, Clock: clock.RealClock{}, Interval: rereadInterval, Settle: settleTime}
+
+	w := filewatch.Watcher{
+		Path:     path,
+		Limit:    proxylist.MaxBytes,
+		Clock:    clock.RealClock{},
+		Interval: rereadInterval,
+		Settle:   settleTime,
+	}
 	w.Changed = func([]byte, error) {
 		select {
 		case saved <- struct{}{}:
@@ -186,7 +214,12 @@ func watch(ctx context.Context, path string, saved chan<- struct{}) {
 }
 
 func (l *List) listOptions(healthy bool, pageSize int) client.ListOptions {
-	return client.ListOptions{Namespace: l.namespace, Selector: map[string]string{attributeSource: l.o.source}, Healthy: &healthy, PageSize: pageSize}
+	return client.ListOptions{
+		Namespace: l.namespace,
+		Selector:  map[string]string{attributeSource: l.o.source},
+		Healthy:   &healthy,
+		PageSize:  pageSize,
+	}
 }
 
 // noneWorks is false if the API cannot tell.

@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// openList returns a list in a file, and a function that returns its proxies as host:password with their names.
+// openList returns a list in a file, and a function that returns its proxies as host:password with
+// their names.
 func openList(t *testing.T, path string, args ...string) (*List, func() map[string]string) {
 	t.Helper()
 	var flags Flags
@@ -24,10 +25,12 @@ func openList(t *testing.T, path string, args ...string) (*List, func() map[stri
 	if err := set.Parse(append(args, "--proxies", path)); err != nil {
 		t.Fatal(err)
 	}
+
 	l, err := flags.Open(t.Context(), nil, t.Output(), "default")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var current map[string]string
 	l.Deliver(func(proxies []*v1alpha1.Proxy, secrets []*corev1.Secret) {
 		current = map[string]string{}
@@ -51,6 +54,7 @@ func TestList_KeepsAMissingProxyUntilItFailsOrIsMissingThreeTimes(t *testing.T) 
 		}
 	}
 	write("a:one b:one c:one")
+
 	l, current := openList(t, path)
 	first := current()
 	for _, step := range []struct{ list, failing, want string }{
@@ -69,6 +73,7 @@ func TestList_KeepsAMissingProxyUntilItFailsOrIsMissingThreeTimes(t *testing.T) 
 			t.Fatalf("after the list %q: %s and the error %v, want %s", step.list, got, err, step.want)
 		}
 	}
+
 	if current()["a.test:two"] != first["a.test:one"] {
 		t.Error("a new password has changed the name of its Proxy, which would end its sessions")
 	}
@@ -80,14 +85,17 @@ func TestRestore_ReadsEveryFlagOfASavedImport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	l, err := Restore(sample, nil, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	l.o.refresh = l.schedule.every
 	if again, err := l.o.encode(l.namespace); err != nil || string(again) != strings.TrimSpace(string(sample)) {
 		t.Errorf("it is saved again as %s, with the error %v", again, err)
 	}
+
 	for _, damaged := range []string{"", "{}", `{"version": 2}`, `{"version": 1, "password": ["hunter2"]}`} {
 		if _, err := Restore([]byte(damaged), nil, time.Now()); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s gives the error %v", damaged, err)

@@ -64,6 +64,7 @@ func execute(ctx context.Context, env importer.Env, stdin io.Reader, args ...str
 	if err := set.Parse(args); err != nil {
 		return result{err: err}
 	}
+
 	env.Stdin = stdin
 	env.Stdout = &stdout
 	env.Stderr = &stderr
@@ -183,11 +184,14 @@ func (w *world) secrets() []corev1.Secret {
 	return list.Items
 }
 
-// proxies returns the Proxies of acme by host:port or host:port:user:pass, with the credentials that the operator would read.
+// proxies returns the Proxies of acme by host:port or host:port:user:pass, with the credentials
+// that the operator would read.
 func (w *world) proxies() map[string]*v1alpha1.Proxy {
 	w.t.Helper()
 	var list v1alpha1.ProxyList
-	must(w.t, w.admin.List(w.t.Context(), &list, client.InNamespace(w.namespace), client.MatchingLabels{labelSource: "acme"}))
+	must(w.t,
+		w.admin.List(w.t.Context(), &list, client.InNamespace(w.namespace), client.MatchingLabels{labelSource: "acme"}))
+
 	out, secrets := map[string]*v1alpha1.Proxy{}, w.secrets()
 	for _, p := range list.Items {
 		line := fmt.Sprintf("%s:%d", p.Spec.Endpoint.Host, p.Spec.Endpoint.Port)
@@ -200,6 +204,7 @@ func (w *world) proxies() map[string]*v1alpha1.Proxy {
 			must(w.t, err)
 			line += ":" + c.Username + ":" + c.Password
 		}
+
 		if out[line] != nil {
 			w.t.Fatalf("two Proxies for %s", line)
 		}

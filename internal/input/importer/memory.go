@@ -43,12 +43,14 @@ func (m *memory) apply(_ context.Context, p *plan) error {
 	for _, proxy := range p.createProxies {
 		m.proxies[proxy.Name] = proxy
 	}
+
 	for _, u := range p.updateProxies {
 		m.proxies[u.after.Name] = u.after
 	}
 	for _, proxy := range p.deleteProxies {
 		delete(m.proxies, proxy.Name)
 	}
+
 	for _, s := range p.deleteSecrets {
 		delete(m.secrets, s.Name)
 	}

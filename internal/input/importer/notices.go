@@ -14,7 +14,8 @@ func notify(stderr io.Writer, notice string) {
 	}
 }
 
-// testedProxies is the size of the largest fleet that has been measured. See docs/guides/external-proxies.md.
+// testedProxies is the size of the largest fleet that has been measured. See
+// docs/guides/external-proxies.md.
 const testedProxies = 10_000
 
 // sizeNotice returns a warning if that number of Proxies is more than has been tested, and "" otherwise.
@@ -26,8 +27,8 @@ func sizeNotice(proxies int) string {
 		"above all that of epx up. Consider importing only a part of the list.", proxies, testedProxies)
 }
 
-// countryNotice returns a notice if an entry's country is not a two-letter code, and "" otherwise. The values are not converted, because
-// existing selectors may use them.
+// countryNotice returns a notice if an entry's country is not a two-letter code, and "" otherwise.
+// The values are not converted, because existing selectors may use them.
 func countryNotice(entries []proxylist.Entry) string {
 	const start = "Countries are imported as the list spells them, so "
 	notice := ""
@@ -39,8 +40,10 @@ func countryNotice(entries []proxylist.Entry) string {
 		if code := proxylist.CountryCode(name); code != "" {
 			return fmt.Sprintf(start+"country=%s will not match %s. Select it with country=%[2]s.", code, name)
 		}
+
 		if notice == "" {
-			notice = fmt.Sprintf(start+"a code such as country=de will not match %s. Select it with country=%[1]s.", name)
+			notice = fmt.Sprintf(start+"a code such as country=de will not match %s. Select it with country=%[1]s.",
+				name)
 		}
 	}
 	return notice

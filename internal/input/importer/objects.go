@@ -16,7 +16,8 @@ import (
 const (
 	labelSource     = v1alpha1.LabelSource
 	attributeSource = "source"
-	// hashLength is the number of hexadecimal digits in a name. Two entries whose hashes collide get different suffixes.
+	// hashLength is the number of hexadecimal digits in a name. Two entries whose hashes collide
+	// get different suffixes.
 	hashLength = 10
 )
 
@@ -36,9 +37,10 @@ type endpoint struct {
 	port         int32
 }
 
-// baseName returns the name for an object with these parts. No password is ever among them: even a slow or salted hash in a name
-// would let anyone who can list Proxies test guesses offline. Objects that differ only in the password get a numeric suffix from
-// names.claim, and later runs recognize them by the content of their Secrets.
+// baseName returns the name for an object with these parts. No password is ever among them: even a
+// slow or salted hash in a name would let anyone who can list Proxies test guesses offline. Objects
+// that differ only in the password get a numeric suffix from names.claim, and later runs recognize
+// them by the content of their Secrets.
 func baseName(source string, parts ...string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", source, parts))
 	return source + "-" + hex.EncodeToString(sum[:])[:hashLength]
@@ -69,7 +71,8 @@ func (n *names) claim(base string) string {
 
 // belongsTo says whether an import of source may change or delete the object.
 func belongsTo(object metav1.Object, source string) bool {
-	return object.GetLabels()[labelSource] == source && metav1.GetControllerOf(object) == nil && object.GetDeletionTimestamp() == nil
+	return object.GetLabels()[labelSource] == source &&
+		metav1.GetControllerOf(object) == nil && object.GetDeletionTimestamp() == nil
 }
 
 func newSecret(namespace, name, source string, c credential) *corev1.Secret {
@@ -80,7 +83,10 @@ func newSecret(namespace, name, source string, c credential) *corev1.Secret {
 			Labels:    map[string]string{labelSource: source, v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
 		},
 		Type: corev1.SecretTypeBasicAuth,
-		Data: map[string][]byte{corev1.BasicAuthUsernameKey: []byte(c.username), corev1.BasicAuthPasswordKey: []byte(c.password)},
+		Data: map[string][]byte{
+			corev1.BasicAuthUsernameKey: []byte(c.username),
+			corev1.BasicAuthPasswordKey: []byte(c.password),
+		},
 	}
 }
 
@@ -95,7 +101,8 @@ func newProxy(namespace, name, source string) *v1alpha1.Proxy {
 	}
 }
 
-// target identifies a Proxy by where it connects and with which Secret. The Secret's name is empty if there is none.
+// target identifies a Proxy by where it connects and with which Secret. The Secret's name is empty
+// if there is none.
 type target struct {
 	endpoint
 	secret string

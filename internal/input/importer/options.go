@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
-// These variables keep a list's URL, the Authorization header of its download, and its user:pass off the command line.
+// These variables keep a list's URL, the Authorization header of its download, and its user:pass
+// off the command line.
 const (
 	EnvURL           = "EGRESS_LIST_URL"
 	EnvAuthorization = "EGRESS_LIST_AUTHORIZATION"
@@ -56,38 +57,53 @@ type options struct {
 }
 
 func (o *options) register(f *pflag.FlagSet) {
-	f.StringVar(&o.source, "source", "", "`NAME` of the list, such as the vendor's; labels its Proxies and Secrets and limits --prune to them")
+	f.StringVar(&o.source, "source", "",
+		"`NAME` of the list, such as the vendor's; labels its Proxies and Secrets and limits --prune to them")
 	f.BoolVar(&o.prune, "prune", false, "delete the source's Proxies that are not in the list, and its unused Secrets")
-	f.BoolVar(&o.force, "force", false, "prune even if that deletes more than half of the source's Proxies, or the download may have been cut off")
-	f.BoolVar(&o.dryRun, "dry-run", false, "show the changes without making them; with -o json or yaml, print the parsed entries without a cluster")
+	f.BoolVar(&o.force, "force", false,
+		"prune even if that deletes more than half of the source's Proxies, or the download may have been cut off")
+	f.BoolVar(&o.dryRun, "dry-run", false,
+		"show the changes without making them; with -o json or yaml, print the parsed entries without a cluster")
 	f.BoolVar(&o.showSecrets, "show-secrets", false, "include passwords in the output of --dry-run -o json or yaml")
-	f.StringArrayVar(&o.attrs, "attr", nil, "attribute `KEY=VALUE` for every Proxy; overrides the list; can be repeated")
-	f.DurationVar(&o.refresh, "refresh", 0, "make epx up repeat this import at this interval, and sooner if none of its proxies is healthy")
+	f.StringArrayVar(&o.attrs, "attr", nil,
+		"attribute `KEY=VALUE` for every Proxy; overrides the list; can be repeated")
+	f.DurationVar(&o.refresh, "refresh", 0,
+		"make epx up repeat this import at this interval, and sooner if none of its proxies is healthy")
 	o.registerReading(f)
 }
 
 // registerParsing adds the flags that every command with a list has.
 func (o *options) registerParsing(f *pflag.FlagSet) {
 	o.given = f.Changed
-	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto), "`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
-	f.StringSliceVar(&o.list.Columns, "columns", nil, "column `NAMES` in place of a header, such as host,port,user,pass,country; - skips one")
-	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
-	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+EnvCredentials)
+	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto),
+		"`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
+	f.StringSliceVar(&o.list.Columns, "columns", nil,
+		"column `NAMES` in place of a header, such as host,port,user,pass,country; - skips one")
+	f.StringVar(&o.list.Scheme, "scheme", "",
+		"`SCHEME` of entries that name none or several: http (default), https or socks5")
+	f.StringVar(&o.credentialsFile, "credentials-file", "",
+		"`FILE` with user:pass for entries without credentials; overrides "+EnvCredentials)
 }
 
 // registerReading adds the flags of the commands that make Proxies of a list.
 func (o *options) registerReading(f *pflag.FlagSet) {
 	o.registerParsing(f)
 	f.BoolVar(&o.list.SkipInvalid, "skip-invalid", false, "leave out the list's invalid entries with a warning")
-	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
-	f.BoolVar(&o.settings.Rotating, "rotating", false, "state that each connection gets a new address; implies no sessions, and probes every 5m by default")
+	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0,
+		"maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
+	f.BoolVar(&o.settings.Rotating, "rotating", false,
+		"state that each connection gets a new address; implies no sessions, and probes every 5m by default")
 	o.settings.Pricing.Register(f)
-	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each entry (default "+v1alpha1.DefaultProbeURL+")")
-	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
-	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address and country from --probe-url, which must return the caller's address")
+	f.StringVar(&o.settings.ProbeURL, "probe-url", "",
+		"`URL` that health checks fetch through each entry (default "+v1alpha1.DefaultProbeURL+")")
+	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0,
+		"time between health checks, from 1s to 24h (default 30s)")
+	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false,
+		"learn each exit address and country from --probe-url, which must return the caller's address")
 }
 
-// complete checks the flags and loads what they refer to. parseOnly says that the run will only print the parsed entries.
+// complete checks the flags and loads what they refer to. parseOnly says that the run will only
+// print the parsed entries.
 func (o *options) complete(parseOnly bool) error {
 	s := &o.settings
 	o.list.Format, o.list.Scheme = proxylist.Format(strings.ToLower(string(o.list.Format))), strings.ToLower(o.list.Scheme)
@@ -95,7 +111,8 @@ func (o *options) complete(parseOnly bool) error {
 	case o.source == "" && !parseOnly:
 		return invalidf("--source is required: name the list, as in --source acme")
 	case o.source != "" && (len(o.source) > maxSourceLength || len(validation.IsDNS1123Label(o.source)) > 0):
-		return invalidf("--source must have at most %d lower-case letters, digits and hyphens, and start and end with a letter or digit", maxSourceLength)
+		return invalidf("--source must have at most %d lower-case letters, digits and hyphens, and start and end with a letter or digit",
+			maxSourceLength)
 	case !slices.Contains(proxylist.Formats(), string(o.list.Format)):
 		return invalidf("--format must be one of %s", strings.Join(proxylist.Formats(), ", "))
 	case o.list.Scheme != "" && !slices.Contains(proxylist.Schemes(), o.list.Scheme):
@@ -117,6 +134,7 @@ func (o *options) complete(parseOnly bool) error {
 	case s.ObserveExit && s.ProbeURL == "":
 		return invalidf("--observe-exit needs a --probe-url that returns the caller's address")
 	}
+
 	if err := proxylist.CheckColumns(o.list.Columns); err != nil {
 		return invalidf("--columns: %w", err)
 	}
@@ -139,7 +157,8 @@ func (o *options) parseAttributes() error {
 		_, repeated := attributes[key]
 		switch {
 		case !found || len(validation.IsQualifiedName(key)) > 0 || len(validation.IsValidLabelValue(value)) > 0:
-			return invalidf("--attr %q must be one KEY=VALUE, each of at most 63 letters, digits, '-', '_' and '.'", attr)
+			return invalidf("--attr %q must be one KEY=VALUE, each of at most 63 letters, digits, '-', '_' and '.'",
+				attr)
 		case key == attributeSource:
 			return invalidf("--attr cannot set %s; use --source", attributeSource)
 		case repeated:
@@ -147,6 +166,7 @@ func (o *options) parseAttributes() error {
 		}
 		attributes[key] = value
 	}
+
 	o.settings.Attributes = attributes
 	return nil
 }
@@ -160,6 +180,7 @@ func (o *options) loadCredentials() error {
 			return invalidf("%s: %w", origin, withoutPath(err))
 		}
 		defer func() { _ = f.Close() }()
+
 		data, err := io.ReadAll(io.LimitReader(f, proxylist.MaxLoginBytes))
 		if err != nil {
 			return invalidf("%s: %w", origin, withoutPath(err))
@@ -168,6 +189,7 @@ func (o *options) loadCredentials() error {
 	} else if text == "" {
 		return nil
 	}
+
 	username, password, err := proxylist.ParseLogin([]byte(text), o.list.Scheme)
 	if err != nil {
 		return invalidf("%s: %w", origin, err)
@@ -186,7 +208,8 @@ func (o *options) addAttributes(entries []proxylist.Entry) error {
 		maps.Copy(e.Attributes, o.settings.Attributes)
 		delete(e.Attributes, attributeSource)
 		if len(e.Attributes) >= maxAttributes {
-			return invalidf("entry %d would have more than %d attributes, including %s", i+1, maxAttributes, attributeSource)
+			return invalidf("entry %d would have more than %d attributes, including %s",
+				i+1, maxAttributes, attributeSource)
 		}
 	}
 	return nil

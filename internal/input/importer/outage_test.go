@@ -87,6 +87,7 @@ func TestDownload_WaitsOutALimitBetweenTwoPages(t *testing.T) {
 					io.WriteString(w, `["b.test:1"]`)
 				}
 			})
+
 			if _, err := openURL(t, nil, "/1"); time.Since(began) != c.waits || (err == nil) != (c.waits >= c.lasts) {
 				t.Errorf("%+v: got %v after %s", c, err, time.Since(began))
 			}
@@ -101,6 +102,7 @@ func TestOpen_FallsBackOnlyToTheSameListAndUnlessAccessIsDenied(t *testing.T) {
 		w.WriteHeader(status)
 		io.WriteString(w, body)
 	})
+
 	store := &listInMemory{}
 	for _, step := range []struct {
 		status                          int
@@ -127,7 +129,10 @@ func TestOpen_FallsBackOnlyToTheSameListAndUnlessAccessIsDenied(t *testing.T) {
 			t.Fatalf("%+v: got %s", step, got)
 		}
 	}
-	for data, want := range map[string]string{`{"version":2,"pages":1}`: "newer epx", `{"version":1,"pages":["zzz`: "damaged"} {
+
+	for data, want := range map[string]string{
+		`{"version":2,"pages":1}`: "newer epx", `{"version":1,"pages":["zzz`: "damaged",
+	} {
 		_, err := openURL(t, &listInMemory{[]byte(data)}, "/zzz")
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "zzz") {
 			t.Errorf("%s: got %v, want %s", data, err, want)
@@ -146,6 +151,7 @@ func TestRefresh_ReplacesTheLastGoodListAndWarnsOnceOfASkippedLine(t *testing.T)
 		return l
 	}
 	start()
+
 	body = ""
 	l := start()
 	body = "b.test:1\nsocks4://c.test:1"
@@ -156,6 +162,7 @@ func TestRefresh_ReplacesTheLastGoodListAndWarnsOnceOfASkippedLine(t *testing.T)
 			t.Fatalf("got %s, the error %v and the warnings %q", hostsOf(l), err, warnings)
 		}
 	}
+
 	body = ""
 	if got := hostsOf(start()); got != "b.test" {
 		t.Errorf("the next start has %s", got)

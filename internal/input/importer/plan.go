@@ -48,6 +48,7 @@ func (p *plan) edits() (edits []change.Edit) {
 	for _, u := range p.updateProxies {
 		edits = append(edits, change.Edit{Before: u.before, After: u.after})
 	}
+
 	for _, proxy := range p.deleteProxies {
 		edits = append(edits, change.Edit{Before: proxy})
 	}
@@ -69,6 +70,7 @@ func newPlan(o *options, namespace string, current state, entries []proxylist.En
 		p.unlisted = len(leftover)
 		return p
 	}
+
 	used := current.usedByOthers.Clone()
 	for _, proxy := range leftover {
 		if o.spares != nil && o.spares(proxy.Name) {
@@ -78,6 +80,7 @@ func newPlan(o *options, namespace string, current state, entries []proxylist.En
 			p.deleteProxies = append(p.deleteProxies, proxy)
 		}
 	}
+
 	for _, w := range list {
 		used.Insert(w.secret)
 	}
@@ -97,6 +100,7 @@ func (p *plan) planSecrets(o *options, current state, entries []proxylist.Entry)
 			secrets[c] = s.Name
 		}
 	}
+
 	free := newNames(current.secretNames)
 	list := make([]wanted, len(entries))
 	for i, e := range entries {
@@ -105,6 +109,7 @@ func (p *plan) planSecrets(o *options, current state, entries []proxylist.Entry)
 			secrets[c] = free.claim(baseName(p.source, c.public()))
 			p.createSecrets = append(p.createSecrets, newSecret(p.namespace, secrets[c], p.source, c))
 		}
+
 		s := o.settings
 		s.Attributes = maps.Clone(e.Attributes)
 		s.Attributes[attributeSource] = p.source
@@ -136,8 +141,9 @@ func (p *plan) planProxies(o *options, current state, list []wanted) []*v1alpha1
 		}
 	}
 
-	// A Proxy whose password has changed is updated rather than replaced, so that it keeps its name and the user's edits. That
-	// needs --prune, because otherwise the old password may be another valid session. A Proxy that has lost its Secret has none.
+	// A Proxy whose password has changed is updated rather than replaced, so that it keeps its name
+	// and the user's edits. That needs --prune, because otherwise the old password may be another
+	// valid session. A Proxy that has lost its Secret has none.
 	usable := sets.New("")
 	for _, s := range current.secrets {
 		usable.Insert(s.Name)
@@ -158,6 +164,7 @@ func (p *plan) planProxies(o *options, current state, list []wanted) []*v1alpha1
 			p.keep(candidates[0], w)
 			continue
 		}
+
 		proxy := newProxy(p.namespace, free.claim(w.base), p.source)
 		w.settings.Pricing = w.settings.Pricing.Or(inherited)
 		w.applyTo(proxy)

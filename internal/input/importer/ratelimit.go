@@ -16,7 +16,8 @@ const (
 	longestPagePause = 5 * time.Minute
 )
 
-// pauseAfter returns how long to wait before the page with that number is requested again, or false if err is final.
+// pauseAfter returns how long to wait before the page with that number is requested again, or false
+// if err is final.
 func pauseAfter(err error, number, retries int) (time.Duration, bool) {
 	status, ok := errors.AsType[*statusError](err)
 	switch {
@@ -30,7 +31,8 @@ func pauseAfter(err error, number, retries int) (time.Duration, bool) {
 	return max(status.retryAfter, time.Second<<retries), true
 }
 
-// getPatiently waits out a rate limit between two pages. A download that began again would meet the limit at the same page.
+// getPatiently waits out a rate limit between two pages. A download that began again would meet the
+// limit at the same page.
 func (d *downloader) getPatiently(ctx context.Context, address *url.URL, number int) (page, error) {
 	for retries := 0; ; retries++ {
 		p, err := d.get(ctx, address)
@@ -38,7 +40,9 @@ func (d *downloader) getPatiently(ctx context.Context, address *url.URL, number 
 		if !again {
 			return p, err
 		}
-		fmt.Fprintf(d.stderr, "%s limits the download of the list (429). Waiting %s for page %d.\n", d.origin.Host, pause.Round(time.Second), number)
+
+		fmt.Fprintf(d.stderr, "%s limits the download of the list (429). Waiting %s for page %d.\n",
+			d.origin.Host, pause.Round(time.Second), number)
 		select {
 		case <-ctx.Done():
 			return page{}, ctx.Err()

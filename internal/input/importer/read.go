@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
-// mayBeSecret matches an argument that could be a mistyped URL or a proxy, and so must not be repeated in an error.
+// mayBeSecret matches an argument that could be a mistyped URL or a proxy, and so must not be
+// repeated in an error.
 var mayBeSecret = regexp.MustCompile(`[:?@=]|^[^./][^/]*\.[^/]+/`)
 
 // locate notes where the list is that args or the environment name.
@@ -28,6 +29,7 @@ func (o *options) locate(args []string) error {
 	default:
 		o.file = args[0]
 	}
+
 	if len(args) == 0 && o.url == "" {
 		return invalidf("give a file, a URL or - for standard input, or set %s", EnvURL)
 	}
@@ -64,6 +66,7 @@ func (o *options) read(ctx context.Context, stdin io.Reader, stderr io.Writer) (
 	default:
 		c.entries, err = o.readLocal(ctx, parser, stdin)
 	}
+
 	c.skipped = parser.Skipped()
 	return c, err
 }
@@ -78,6 +81,7 @@ func (o *options) readLocal(ctx context.Context, parser *proxylist.Parser, stdin
 	} else if mayBeSecret.MatchString(name) {
 		label = "the file"
 	}
+
 	data, err := interruptible(ctx, load)
 	if errors.Is(err, fs.ErrNotExist) && label != name {
 		return nil, errors.New("the file does not exist; give a file with one proxy on each line, or the list's URL, which must start with https:// or http://")
@@ -85,6 +89,7 @@ func (o *options) readLocal(ctx context.Context, parser *proxylist.Parser, stdin
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", label, withoutPath(err))
 	}
+
 	entries, err := parser.OnlyPage(data)
 	if err != nil {
 		return nil, invalidf("%s: %w", label, err)
@@ -101,6 +106,7 @@ func interruptible(ctx context.Context, load func() ([]byte, error)) ([]byte, er
 		data, err = load()
 		done <- err
 	}()
+
 	select {
 	case err := <-done:
 		return data, err
@@ -115,6 +121,7 @@ func readFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err

@@ -15,13 +15,16 @@ type Reader struct{ o options }
 // Register adds the flags that say how the list is parsed.
 func (r *Reader) Register(set *pflag.FlagSet) { r.o.registerParsing(set) }
 
-// Read returns the valid and the invalid entries of the list at location, which is like a value of ProxiesFlag. Its errors are like those
-// of Import.Run.
-func (r *Reader) Read(ctx context.Context, stdin io.Reader, stderr io.Writer, location string) ([]proxylist.Entry, proxylist.Problems, error) {
+// Read returns the valid and the invalid entries of the list at location, which is like a value of
+// ProxiesFlag. Its errors are like those of Import.Run.
+func (r *Reader) Read(
+	ctx context.Context, stdin io.Reader, stderr io.Writer, location string,
+) ([]proxylist.Entry, proxylist.Problems, error) {
 	o := &r.o
 	if err := o.complete(true); err != nil {
 		return nil, nil, err
 	}
+
 	var args []string
 	if location != fromEnvironment {
 		args = []string{location}
@@ -29,6 +32,7 @@ func (r *Reader) Read(ctx context.Context, stdin io.Reader, stderr io.Writer, lo
 	if err := o.locate(args); err != nil {
 		return nil, nil, err
 	}
+
 	o.list.SkipInvalid = true
 	o.list.Notify = func(text string) { notify(stderr, text) }
 	c, err := o.read(ctx, stdin, stderr)
@@ -41,10 +45,12 @@ func (r *Reader) ReadProxy(stderr io.Writer, value string) ([]proxylist.Entry, e
 	if err := o.complete(true); err != nil {
 		return nil, err
 	}
+
 	proxy, err := ReadProxyArgument(ProxyFlag, value, stderr)
 	if err != nil {
 		return nil, err
 	}
+
 	proxy.Number = 1
 	o.proxy = &proxy
 	return o.singleEntry()

@@ -44,10 +44,13 @@ type saved struct {
 
 func (o *options) encode(namespace string) ([]byte, error) {
 	s := saved{
-		Version: savedVersion, Namespace: namespace, Source: o.source, RefreshSeconds: o.refresh.Seconds(), URL: o.url, Authorization: o.authorization,
-		Username: o.list.Username, Password: o.list.Password, Format: o.list.Format, Columns: o.list.Columns, Scheme: o.list.Scheme, Settings: o.settings,
+		Version: savedVersion, Namespace: namespace, Source: o.source,
+		RefreshSeconds: o.refresh.Seconds(), URL: o.url, Authorization: o.authorization,
+		Username: o.list.Username, Password: o.list.Password, Format: o.list.Format,
+		Columns: o.list.Columns, Scheme: o.list.Scheme, Settings: o.settings,
 		SkipInvalid: o.list.SkipInvalid,
 	}
+
 	for path, absolute := range map[*string]*string{&o.file: &s.File, &o.credentialsFile: &s.CredentialsFile} {
 		if !isRegular(*path) {
 			continue
@@ -60,29 +63,49 @@ func (o *options) encode(namespace string) ([]byte, error) {
 	return json.MarshalIndent(s, "", "  ") //nolint:gosec // the file is as private as the Secrets
 }
 
-// Restore returns the List of a saved import, which has last run at that time. Errors quote nothing from data.
+// Restore returns the List of a saved import, which has last run at that time. Errors quote nothing
+// from data.
 func Restore(data []byte, kube client.Client, last time.Time) (*List, error) {
 	var s saved
 	switch err := json.Unmarshal(data, &s); {
 	case err == nil && s.Version > savedVersion:
 		return nil, fmt.Errorf("it has format version %d, which needs a newer epx", s.Version)
-	case err != nil || s.Version != savedVersion || s.Source == "" || s.Namespace == "" || s.RefreshSeconds < minRefresh.Seconds() || s.File+s.URL == "":
+	case err != nil || s.Version != savedVersion || s.Source == "" || s.Namespace == "" ||
+		s.RefreshSeconds < minRefresh.Seconds() || s.File+s.URL == "":
 		return nil, errors.New("it is damaged; run epx import --refresh again")
 	}
+
 	o := &options{
-		source: s.Source, file: s.File, url: s.URL, authorization: s.Authorization, credentialsFile: s.CredentialsFile, settings: s.Settings,
-		list: proxylist.Options{Format: s.Format, Columns: s.Columns, Scheme: s.Scheme, Username: s.Username, Password: s.Password, SkipInvalid: s.SkipInvalid},
+		source: s.Source, file: s.File, url: s.URL, authorization: s.Authorization,
+		credentialsFile: s.CredentialsFile, settings: s.Settings,
+		list: proxylist.Options{
+			Format:      s.Format,
+			Columns:     s.Columns,
+			Scheme:      s.Scheme,
+			Username:    s.Username,
+			Password:    s.Password,
+			SkipInvalid: s.SkipInvalid,
+		},
 	}
+
 	every := time.Duration(min(s.RefreshSeconds, maxRefresh.Seconds()) * float64(time.Second))
-	return &List{o: o, namespace: s.Namespace, destination: &cluster{kube, s.Namespace, io.Discard}, schedule: schedule{every: every, last: last}}, nil
+	return &List{
+		o:           o,
+		namespace:   s.Namespace,
+		destination: &cluster{kube, s.Namespace, io.Discard},
+		schedule:    schedule{every: every, last: last},
+	}, nil
 }
 
-// MoveSaved returns a saved import with the paths that move returns. It returns nil if no path changes, or if it cannot read data.
+// MoveSaved returns a saved import with the paths that move returns. It returns nil if no path
+// changes, or if it cannot read data.
 func MoveSaved(data []byte, move func(path string) string) []byte {
 	var s saved
-	if json.Unmarshal(data, &s) != nil || s.Version != savedVersion || move(s.File) == s.File && move(s.CredentialsFile) == s.CredentialsFile {
+	if json.Unmarshal(data, &s) != nil || s.Version != savedVersion ||
+		move(s.File) == s.File && move(s.CredentialsFile) == s.CredentialsFile {
 		return nil
 	}
+
 	s.File = move(s.File)
 	s.CredentialsFile = move(s.CredentialsFile)
 	moved, err := json.MarshalIndent(s, "", "  ") //nolint:gosec // the file is as private as the Secrets
@@ -92,15 +115,18 @@ func MoveSaved(data []byte, move func(path string) string) []byte {
 	return moved
 }
 
-// saveOrForget makes epx up repeat the import that has just succeeded, or stop repeating an earlier one, which would undo it.
+// saveOrForget makes epx up repeat the import that has just succeeded, or stop repeating an earlier
+// one, which would undo it.
 func (o *options) saveOrForget(imports SavedImports, namespace string, stderr io.Writer) error {
 	if o.refresh == 0 {
 		existed, err := imports.DeleteImport(namespace, o.source)
 		if existed {
-			fmt.Fprintf(stderr, "epx up no longer repeats the import of %s, because this one has no --refresh.\n", o.source)
+			fmt.Fprintf(stderr, "epx up no longer repeats the import of %s, because this one has no --refresh.\n",
+				o.source)
 		}
 		return err
 	}
+
 	data, err := o.encode(namespace)
 	if err == nil {
 		err = imports.SaveImport(namespace, o.source, data)
@@ -108,6 +134,9 @@ func (o *options) saveOrForget(imports SavedImports, namespace string, stderr io
 	if err != nil {
 		return fmt.Errorf("the list was imported, but --refresh could not be saved: %w", err)
 	}
-	fmt.Fprintf(stderr, "epx up repeats this import every %s. An import without --refresh, or epx delete source, ends that.\n", o.refresh)
+
+	fmt.Fprintf(stderr,
+		"epx up repeats this import every %s. An import without --refresh, or epx delete source, ends that.\n",
+		o.refresh)
 	return nil
 }

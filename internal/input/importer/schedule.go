@@ -6,11 +6,14 @@ import (
 )
 
 const (
-	// firstRetry is the least time between two downloads unless --refresh is shorter. It doubles while they fail or do not help.
+	// firstRetry is the least time between two downloads unless --refresh is shorter. It doubles
+	// while they fail or do not help.
 	firstRetry = 15 * time.Second
-	// missingInterval is how soon a file is read again that lacks some of its earlier entries, so that they are dropped.
+	// missingInterval is how soon a file is read again that lacks some of its earlier entries, so
+	// that they are dropped.
 	missingInterval = 5 * time.Second
-	// longestCopyRetry bounds the time between two downloads while the last good list of an earlier run is in use.
+	// longestCopyRetry bounds the time between two downloads while the last good list of an earlier
+	// run is in use.
 	longestCopyRetry = 15 * time.Minute
 	// longestRetryAfter bounds what a vendor may ask for.
 	longestRetryAfter = 24 * time.Hour
@@ -18,14 +21,17 @@ const (
 
 // schedule says when a list is refreshed.
 type schedule struct {
-	// every is --refresh, or 0. watchesFiles says that saving a file of the list causes a refresh, and fileSaved that one is owed.
+	// every is --refresh, or 0. watchesFiles says that saving a file of the list causes a refresh,
+	// and fileSaved that one is owed.
 	every                   time.Duration
 	watchesFiles, fileSaved bool
 	// last is when the last refresh ended. The vendor has asked for none before notBefore.
 	last, notBefore time.Time
-	// failed says that the last refresh has, and lacksEntries that it has read a file from which some proxies were missing.
+	// failed says that the last refresh has, and lacksEntries that it has read a file from which
+	// some proxies were missing.
 	failed, lacksEntries bool
-	// usesCopy says that no download has succeeded since the start, so that one is owed even without --refresh.
+	// usesCopy says that no download has succeeded since the start, so that one is owed even
+	// without --refresh.
 	usesCopy bool
 	// retries counts the refreshes since the list was last seen to be current and to work.
 	retries int
@@ -33,8 +39,8 @@ type schedule struct {
 	checked time.Time
 }
 
-// isDue reports whether the list should be refreshed now. That is early after a failure, and when none of its proxies works, because the
-// vendor may have replaced them or their password.
+// isDue reports whether the list should be refreshed now. That is early after a failure, and when
+// none of its proxies works, because the vendor may have replaced them or their password.
 func (s *schedule) isDue(now time.Time, noneWorks func() bool) bool {
 	switch waited := now.Sub(s.last); {
 	case now.Before(s.notBefore):
@@ -50,6 +56,7 @@ func (s *schedule) isDue(now time.Time, noneWorks func() bool) bool {
 	case waited < firstRetry || now.Sub(s.checked) < time.Second:
 		return false
 	}
+
 	s.checked = now
 	if !noneWorks() {
 		s.retries = 0

@@ -20,13 +20,31 @@ func TestSchedule_SaysWhenAListIsRefreshed(t *testing.T) {
 	}{
 		{name: "without --refresh, even if no proxy works", dead: true},
 		{name: "at the interval", from: schedule{every: 4 * time.Minute}, want: []int{240, 480}},
-		{name: "ever more rarely while no proxy works", from: schedule{every: time.Hour}, dead: true, want: []int{15, 30, 60, 120, 240, 480}},
-		{name: "sooner after a failure", from: schedule{every: 400 * time.Second}, err: errors.New("invalid"), want: []int{400, 415, 445, 505}},
-		{name: "while the last good list is in use", from: schedule{usesCopy: true}, err: errors.New("down"), want: []int{15, 30, 60, 120, 240, 480}},
+		{
+			name: "ever more rarely while no proxy works", from: schedule{every: time.Hour},
+			dead: true, want: []int{15, 30, 60, 120, 240, 480},
+		},
+		{
+			name: "sooner after a failure", from: schedule{every: 400 * time.Second},
+			err: errors.New("invalid"), want: []int{400, 415, 445, 505},
+		},
+		{
+			name: "while the last good list is in use", from: schedule{usesCopy: true},
+			err: errors.New("down"), want: []int{15, 30, 60, 120, 240, 480},
+		},
 		{name: "until the last good list is replaced", from: schedule{usesCopy: true}, want: []int{15}},
-		{name: "not before Retry-After", from: schedule{every: 10 * time.Second}, err: limited, want: []int{10, 110, 210, 310, 410, 510}},
-		{name: "once for a saved file that is invalid", from: schedule{fileSaved: true}, lacks: true, err: errors.New("invalid"), want: []int{1}},
-		{name: "again for a file that lacks entries", from: schedule{fileSaved: true}, lacks: true, want: []int{1, 6, 11}},
+		{
+			name: "not before Retry-After", from: schedule{every: 10 * time.Second},
+			err: limited, want: []int{10, 110, 210, 310, 410, 510},
+		},
+		{
+			name: "once for a saved file that is invalid", from: schedule{fileSaved: true},
+			lacks: true, err: errors.New("invalid"), want: []int{1},
+		},
+		{
+			name: "again for a file that lacks entries",
+			from: schedule{fileSaved: true}, lacks: true, want: []int{1, 6, 11},
+		},
 	} {
 		start := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 		s := c.from
@@ -38,6 +56,7 @@ func TestSchedule_SaysWhenAListIsRefreshed(t *testing.T) {
 				s.refreshed(now, c.err, c.lacks && len(got) < missesToDrop)
 			}
 		}
+
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: refreshed at %v, want %v", c.name, got, c.want)
 		}

@@ -22,11 +22,13 @@ type settings struct {
 	ProbeInterval time.Duration     `json:"probeInterval,omitempty"`
 	ObserveExit   bool              `json:"observeExit,omitempty"`
 	Rotating      bool              `json:"rotating,omitempty"`
-	// Pricing outlasts an import without its flags, because a lost tier or price would cost money unnoticed.
+	// Pricing outlasts an import without its flags, because a lost tier or price would cost money
+	// unnoticed.
 	Pricing pricing.Flags `json:"pricing,omitzero"`
 }
 
-// lastImport returns the settings that p was last imported with. Without a readable record, every setting counts as new.
+// lastImport returns the settings that p was last imported with. Without a readable record, every
+// setting counts as new.
 func lastImport(p *v1alpha1.Proxy) (last settings) {
 	_ = json.Unmarshal([]byte(p.Annotations[change.AnnotationImported]), &last)
 	return last
@@ -37,7 +39,9 @@ func sourcePricing(proxies []*v1alpha1.Proxy) pricing.Flags {
 	if len(proxies) == 0 {
 		return pricing.Flags{}
 	}
-	newest := slices.MaxFunc(proxies, func(x, y *v1alpha1.Proxy) int { return x.CreationTimestamp.Compare(y.CreationTimestamp.Time) })
+	newest := slices.MaxFunc(proxies, func(x, y *v1alpha1.Proxy) int {
+		return x.CreationTimestamp.Compare(y.CreationTimestamp.Time)
+	})
 	return lastImport(newest).Pricing
 }
 
@@ -96,7 +100,8 @@ func (s settings) applyTo(p *v1alpha1.Proxy) {
 	}
 }
 
-// mergeRotating is merge for spec.rotating, whose empty value declares a new exit for each connection. A user's templates and rules stay.
+// mergeRotating is merge for spec.rotating, whose empty value declares a new exit for each
+// connection. A user's templates and rules stay.
 func mergeRotating(live *v1alpha1.Rotating, last, wanted bool) *v1alpha1.Rotating {
 	empty := &v1alpha1.Rotating{}
 	switch {
@@ -108,7 +113,8 @@ func mergeRotating(live *v1alpha1.Rotating, last, wanted bool) *v1alpha1.Rotatin
 	return nil
 }
 
-// merge returns the new value of a field. A user's edit stays until the import asks for a different value than it did last time.
+// merge returns the new value of a field. A user's edit stays until the import asks for a different
+// value than it did last time.
 func merge[T comparable](live, last, wanted T) T {
 	var unset T
 	if wanted == last || wanted == unset && live != last {

@@ -8,8 +8,9 @@ import (
 	yaml "go.yaml.in/yaml/v3"
 )
 
-// Line returns the line of the file data at which o has the field with that path, such as spec.rules[0].result. If the field is missing,
-// it is the line of the nearest one above it. It returns 0 if it cannot find o.
+// Line returns the line of the file data at which o has the field with that path, such as
+// spec.rules[0].result. If the field is missing, it is the line of the nearest one above it. It
+// returns 0 if it cannot find o.
 func Line(data []byte, o Object, path string) (line int) {
 	documents := yaml.NewDecoder(bytes.NewReader(data))
 	for {
@@ -28,11 +29,13 @@ func findObject(n *yaml.Node, o Object) *yaml.Node {
 	if n.Kind == yaml.MappingNode && valueOf(n, "items") == nil {
 		metadata := valueOf(n, "metadata")
 		namespace := textOf(metadata, "namespace")
-		if textOf(n, "kind") == o.GetKind() && textOf(metadata, "name") == o.GetName() && (namespace == "" || o.GetNamespace() == "" || namespace == o.GetNamespace()) {
+		if textOf(n, "kind") == o.GetKind() && textOf(metadata, "name") == o.GetName() &&
+			(namespace == "" || o.GetNamespace() == "" || namespace == o.GetNamespace()) {
 			return n
 		}
 		return nil
 	}
+
 	for _, below := range n.Content {
 		if found := findObject(below, o); found != nil {
 			return found

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// Field managers. The API server also gives the name managerEPX to the writes of epx that name none, such as those of epx create.
+// Field managers. The API server also gives the name managerEPX to the writes of epx that name
+// none, such as those of epx create.
 const (
 	managerEPX   = "epx"
 	managerApply = "epx-apply"
@@ -21,8 +22,9 @@ const (
 // Kept is a field that stays although the file lacks it, because another tool manages it.
 type Kept struct{ Path, Manager string }
 
-// merge returns live with the spec, labels and annotations of file. A server-side apply cannot do this, because it keeps what other
-// commands of epx have set, and taking those fields over first would be a write that a dry run cannot make.
+// merge returns live with the spec, labels and annotations of file. A server-side apply cannot do
+// this, because it keeps what other commands of epx have set, and taking those fields over first
+// would be a write that a dry run cannot make.
 func merge(live, file *unstructured.Unstructured) (wanted *unstructured.Unstructured, kept []Kept) {
 	wanted = live.DeepCopy()
 	file = file.DeepCopy()
@@ -31,6 +33,7 @@ func merge(live, file *unstructured.Unstructured) (wanted *unstructured.Unstruct
 	if spec == nil {
 		return wanted, nil
 	}
+
 	wanted.Object["spec"] = spec
 	for _, entry := range live.GetManagedFields() {
 		if isOwn(live.GetKind(), entry.Manager) {
@@ -41,18 +44,20 @@ func merge(live, file *unstructured.Unstructured) (wanted *unstructured.Unstruct
 			kept = append(kept, Kept{path, entry.Manager})
 		}
 	}
+
 	// epx rotate pool has set this annotation, and removing it would replace every member again.
 	rotated := []string{"spec", "template", "metadata", "annotations", v1alpha1.AnnotationReplace}
 	if request, found, _ := unstructured.NestedString(live.Object, rotated...); found {
 		if _, given, _ := unstructured.NestedFieldNoCopy(wanted.Object, rotated...); !given {
-			_ = unstructured.SetNestedField(wanted.Object, request, rotated...) // It fails only if the file has a null on that path.
+			// It fails only if the file has a null on that path.
+			_ = unstructured.SetNestedField(wanted.Object, request, rotated...)
 		}
 	}
 	return wanted, kept
 }
 
-// isOwn reports whether a field manager is a command of epx. On a Proxy, the console sets only a cordon, which a file should not lift
-// by leaving it out.
+// isOwn reports whether a field manager is a command of epx. On a Proxy, the console sets only a
+// cordon, which a file should not lift by leaving it out.
 func isOwn(kind, manager string) bool {
 	if manager == "epx-console" {
 		return kind != kindProxy
@@ -60,13 +65,16 @@ func isOwn(kind, manager string) bool {
 	return slices.Contains([]string{managerEPX, managerApply, "epx-vendor", "epx-import"}, manager)
 }
 
-// mergeMetadata removes only the labels and annotations of earlier files, because commands recognize their objects by the others.
+// mergeMetadata removes only the labels and annotations of earlier files, because commands
+// recognize their objects by the others.
 func mergeMetadata(wanted, file *unstructured.Unstructured) {
 	metadata := child(wanted.Object, "metadata")
 	for _, entry := range wanted.GetManagedFields() {
-		if entry.Manager != managerApply && (entry.Manager != managerEPX || entry.Operation != metav1.ManagedFieldsOperationApply) {
+		if entry.Manager != managerApply &&
+			(entry.Manager != managerEPX || entry.Operation != metav1.ManagedFieldsOperationApply) {
 			continue
 		}
+
 		applied := child(fieldsOf(entry), "f:metadata")
 		for _, field := range []string{"labels", "annotations"} {
 			for key := range child(applied, "f:"+field) {
@@ -74,6 +82,7 @@ func mergeMetadata(wanted, file *unstructured.Unstructured) {
 			}
 		}
 	}
+
 	for field, value := range child(file.Object, "metadata") {
 		if stored := child(metadata, field); stored != nil {
 			given, _ := value.(map[string]any)
@@ -84,7 +93,8 @@ func mergeMetadata(wanted, file *unstructured.Unstructured) {
 	}
 }
 
-// restore adds to wanted what it lacks of the managed parts of live, and returns it with their paths. managed is in the FieldsV1 format.
+// restore adds to wanted what it lacks of the managed parts of live, and returns it with their
+// paths. managed is in the FieldsV1 format.
 func restore(path string, managed map[string]any, live, wanted any) (_ any, paths []string) {
 	fields, _ := live.(map[string]any)
 	switch {
@@ -98,9 +108,11 @@ func restore(path string, managed map[string]any, live, wanted any) (_ any, path
 	return live, []string{path}
 }
 
-// isDefault is true for the values that the API server fills in, and attributes to whichever tool has created the object.
+// isDefault is true for the values that the API server fills in, and attributes to whichever tool
+// has created the object.
 func isDefault(path string, value any) bool {
-	return path == "spec.mode" && value == string(v1alpha1.ModeManaged) || path == "spec.endpoint.scheme" && value == "http"
+	return path == "spec.mode" && value == string(v1alpha1.ModeManaged) ||
+		path == "spec.endpoint.scheme" && value == "http"
 }
 
 func restoreFields(path string, managed, live map[string]any, wanted any) (_ any, paths []string) {
@@ -110,6 +122,7 @@ func restoreFields(path string, managed, live map[string]any, wanted any) (_ any
 		if managed["f:"+name] == nil || given && value == nil { // A null removes the field.
 			continue
 		}
+
 		value, restored := restore(path+"."+name, child(managed, "f:"+name), live[name], value)
 		if restored == nil {
 			continue
@@ -123,7 +136,8 @@ func restoreFields(path string, managed, live map[string]any, wanted any) (_ any
 	return fields, paths
 }
 
-// restoreItems handles the lists whose items have managers of their own: a Budget's principals, and a pool's placements by name.
+// restoreItems handles the lists whose items have managers of their own: a Budget's principals, and
+// a pool's placements by name.
 func restoreItems(path string, managed map[string]any, live, wanted any) (_ any, paths []string) {
 	stored, _ := live.([]any)
 	items, _ := wanted.([]any)
@@ -133,6 +147,7 @@ func restoreItems(path string, managed map[string]any, live, wanted any) (_ any,
 			otherName, _ := identify(other)
 			return otherName == name
 		})
+
 		parts := child(managed, key)
 		itemPath := path + "[" + name + "]"
 		switch {
@@ -148,7 +163,8 @@ func restoreItems(path string, managed map[string]any, live, wanted any) (_ any,
 	return items, paths
 }
 
-// identify returns the name of an item, and its key in FieldsV1. Admission allows no name that needs escaping.
+// identify returns the name of an item, and its key in FieldsV1. Admission allows no name that
+// needs escaping.
 func identify(item any) (name, key string) {
 	if name, ok := item.(string); ok {
 		return name, `v:"` + name + `"`

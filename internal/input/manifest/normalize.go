@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
-// typedRate matches a rate as people write it, such as "10 / s" or "7/2 Seconds". A lone M is left out, because it may mean a month.
+// typedRate matches a rate as people write it, such as "10 / s" or "7/2 Seconds". A lone M is left
+// out, because it may mean a month.
 var typedRate = regexp.MustCompile(`^\s*(\d+)\s*/\s*(\d*)\s*(?:(m)|(?i:(s)(?:ec|econds?)?|(m)(?:in|inutes?)|(h)(?:ours?)?))\s*$`)
 
 // NormalizeRate returns a rate in the form that the API takes, and any other text as it is.
@@ -20,7 +21,8 @@ func NormalizeRate(text string) string {
 	return strings.ToLower(typedRate.ReplaceAllString(text, "$1/$2$3$4$5$6"))
 }
 
-// normalize lets a file spell amounts, sizes, periods and rates as flags can. It leaves other values for the validation to reject.
+// normalize lets a file spell amounts, sizes, periods and rates as flags can. It leaves other
+// values for the validation to reject.
 func normalize(o Object) {
 	spec := child(o.Object, "spec")
 	switch o.GetKind() {
@@ -46,7 +48,8 @@ func normalize(o Object) {
 // exactDigits is the number of decimal digits that always survive a float64.
 const exactDigits = 15
 
-// quoteNumbers turns numbers into strings, except for one that is so long that the parser may have rounded it.
+// quoteNumbers turns numbers into strings, except for one that is so long that the parser may have
+// rounded it.
 func quoteNumbers(fields map[string]any, names ...string) {
 	for _, name := range names {
 		switch number := fields[name].(type) {

@@ -1,4 +1,5 @@
-// Package manifest reads the files of epx apply and epx edit, and makes the stored objects what those files say.
+// Package manifest reads the files of epx apply and epx edit, and makes the stored objects what
+// those files say.
 package manifest
 
 import (
@@ -30,7 +31,8 @@ const MaxBytes = 16 << 20
 
 const kindProxy = "Proxy"
 
-// kinds are in the order in which they are applied, so that each object finds what it refers to, and no traffic goes uncounted.
+// kinds are in the order in which they are applied, so that each object finds what it refers to,
+// and no traffic goes uncounted.
 var kinds = []string{"Namespace", "Secret", v1alpha1.KindSite, v1alpha1.KindBudget, kindProxy, v1alpha1.KindProxyPool}
 
 // Object is one object of a file.
@@ -45,7 +47,8 @@ type Object struct {
 // String returns the kind and the name.
 func (o Object) String() string { return o.GetKind() + " " + o.GetName() }
 
-// Ordered returns the objects in the order in which to write them. Of several with the same name, it keeps the last.
+// Ordered returns the objects in the order in which to write them. Of several with the same name,
+// it keeps the last.
 func Ordered(objects []Object) (ordered []Object) {
 	seen := map[string]bool{}
 	for _, o := range slices.Backward(objects) {
@@ -54,8 +57,11 @@ func Ordered(objects []Object) (ordered []Object) {
 			ordered = append(ordered, o)
 		}
 	}
+
 	slices.Reverse(ordered)
-	slices.SortStableFunc(ordered, func(x, y Object) int { return slices.Index(kinds, x.GetKind()) - slices.Index(kinds, y.GetKind()) })
+	slices.SortStableFunc(ordered, func(x, y Object) int {
+		return slices.Index(kinds, x.GetKind()) - slices.Index(kinds, y.GetKind())
+	})
 	return ordered
 }
 
@@ -77,11 +83,13 @@ func (e *FieldError) Error() string {
 
 var yamlLine = regexp.MustCompile(`line (\d+)`)
 
-// Parse returns the objects of all documents, Lists and arrays. Its errors quote no value, because the file may hold Secrets.
+// Parse returns the objects of all documents, Lists and arrays. Its errors quote no value, because
+// the file may hold Secrets.
 func Parse(data []byte) (objects []Object, err error) {
 	if data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data); err != nil {
 		return nil, errors.New("the file is not UTF-8 or UTF-16")
 	}
+
 	data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 	documents := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(data)))
 	for n, offset := 1, 0; ; n++ {
@@ -89,6 +97,7 @@ func Parse(data []byte) (objects []Object, err error) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
+
 		// The reader leaves out the separators, and ends each line.
 		offset += max(bytes.Index(data[offset:], bytes.TrimSuffix(document, []byte("\n"))), 0)
 		linesBefore := bytes.Count(data[:offset], []byte("\n"))
@@ -97,18 +106,23 @@ func Parse(data []byte) (objects []Object, err error) {
 		if err == nil {
 			converted, err = toJSON(document)
 		}
+
 		if err != nil {
 			where := ""
 			if m := yamlLine.FindStringSubmatch(err.Error()); m != nil {
 				line, _ := strconv.Atoi(m[1])
 				where = fmt.Sprintf(" near line %d", linesBefore+line)
 			}
-			return nil, fmt.Errorf("document %d is not valid YAML or repeats a key%s%s", n, where, spaceHint(document, linesBefore, false))
+			return nil, fmt.Errorf("document %d is not valid YAML or repeats a key%s%s",
+				n, where, spaceHint(document, linesBefore, false))
 		}
+
 		found, err := objectsOf(converted)
 		if err != nil {
-			return nil, fmt.Errorf("document %d: %w (it begins at line %d)%s", n, err, linesBefore+1, spaceHint(document, linesBefore, true))
+			return nil, fmt.Errorf("document %d: %w (it begins at line %d)%s",
+				n, err, linesBefore+1, spaceHint(document, linesBefore, true))
 		}
+
 		for _, o := range found {
 			path, problem := checkValues(o)
 			if problem != "" {
@@ -116,12 +130,14 @@ func Parse(data []byte) (objects []Object, err error) {
 			} else {
 				path, problem = checkSpaces(o)
 			}
+
 			if problem != "" {
 				return nil, &FieldError{Object: o, Line: Line(data, o, path), Path: path, Problem: problem}
 			}
 		}
 		objects = append(objects, found...)
 	}
+
 	if len(objects) == 0 {
 		return nil, errors.New("the file contains no object")
 	}
@@ -143,6 +159,7 @@ func objectsOf(document []byte) (objects []Object, err error) {
 	if json.Unmarshal(document, &items) != nil {
 		items = []json.RawMessage{document}
 	}
+
 	for _, item := range items {
 		found, err := decode(item)
 		if err != nil {
@@ -150,13 +167,17 @@ func objectsOf(document []byte) (objects []Object, err error) {
 		}
 		objects = append(objects, found...)
 	}
+
 	for _, o := range objects {
 		if err := checkObject(o.Unstructured); err != nil {
 			return nil, err
 		}
+
 		normalize(o)
 		// What epx get prints can be applied again, also elsewhere.
-		for _, field := range []string{"managedFields", "resourceVersion", "uid", "creationTimestamp", "generation", "finalizers"} {
+		for _, field := range []string{
+			"managedFields", "resourceVersion", "uid", "creationTimestamp", "generation", "finalizers",
+		} {
 			unstructured.RemoveNestedField(o.Object, "metadata", field)
 		}
 		delete(o.Object, "status")
@@ -173,10 +194,12 @@ func decode(item []byte) (objects []Object, err error) {
 	if row, ok := parseRow(item); ok {
 		return []Object{row}, nil
 	}
+
 	decoded, _, err := unstructured.UnstructuredJSONScheme.Decode(item, nil, nil)
 	if err != nil {
 		return nil, errNoKind
 	}
+
 	switch d := decoded.(type) {
 	case *unstructured.Unstructured:
 		objects = append(objects, Object{Unstructured: d})
@@ -190,9 +213,11 @@ func decode(item []byte) (objects []Object, err error) {
 
 func checkObject(o *unstructured.Unstructured) error {
 	kind, version := slices.Index(kinds, o.GetKind()), "v1"
-	if strings.HasPrefix(o.GetKind(), "Proxy") || o.GetKind() == v1alpha1.KindSite || o.GetKind() == v1alpha1.KindBudget {
+	if strings.HasPrefix(o.GetKind(), "Proxy") || o.GetKind() == v1alpha1.KindSite ||
+		o.GetKind() == v1alpha1.KindBudget {
 		version = v1alpha1.GroupVersion().String()
 	}
+
 	switch {
 	case kind < 0:
 		return fmt.Errorf("kind must be one of %s; use kubectl for other kinds", strings.Join(kinds, ", "))
@@ -204,7 +229,8 @@ func checkObject(o *unstructured.Unstructured) error {
 	return nil
 }
 
-// checkValues finds a value of the wrong type. The API server would quote that value, in the syntax of Go.
+// checkValues finds a value of the wrong type. The API server would quote that value, in the syntax
+// of Go.
 func checkValues(o Object) (path, problem string) {
 	if path, problem = admission.WrongType(o.Unstructured); problem != "" || o.GetKind() != "Secret" {
 		return path, problem

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// RowFields returns the fields of a Proxy's spec that a row of epx get proxies sets. Its other fields describe the proxy's state.
+// RowFields returns the fields of a Proxy's spec that a row of epx get proxies sets. Its other
+// fields describe the proxy's state.
 func RowFields() []string {
 	return []string{"attributes", "cordoned", "maxConcurrentLeases", "price", "tier"}
 }
@@ -20,6 +21,7 @@ func parseRow(item []byte) (_ Object, ok bool) {
 	if json.Unmarshal(item, &row) != nil || row["kind"] != nil || row["name"] == nil || row["mode"] == nil {
 		return Object{}, false
 	}
+
 	spec := map[string]any{}
 	for _, field := range RowFields() {
 		// A row prints the zero values that a spec leaves out.
@@ -27,6 +29,7 @@ func parseRow(item []byte) (_ Object, ok bool) {
 			spec[field] = value
 		}
 	}
+
 	return Object{Row: true, Unstructured: &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": v1alpha1.GroupVersion().String(),
 		"kind":       kindProxy,

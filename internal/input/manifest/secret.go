@@ -12,8 +12,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// droppedKeys returns the keys of a stored Secret that an earlier file had in stringData, and that file lacks. A server-side apply keeps
-// those keys, because it records them under stringData and stores them under data. A key that another tool has set since then stays.
+// droppedKeys returns the keys of a stored Secret that an earlier file had in stringData, and that
+// file lacks. A server-side apply keeps those keys, because it records them under stringData and
+// stores them under data. A key that another tool has set since then stays.
 func droppedKeys(live, file *unstructured.Unstructured) (keys []string) {
 	var foreign []string
 	for _, entry := range live.GetManagedFields() {
@@ -25,8 +26,10 @@ func droppedKeys(live, file *unstructured.Unstructured) (keys []string) {
 			keys = managedKeys(fields, "stringData")
 		}
 	}
+
 	return slices.DeleteFunc(keys, func(key string) bool {
-		return child(file.Object, "stringData")[key] != nil || child(file.Object, "data")[key] != nil || slices.Contains(foreign, key)
+		return child(file.Object, "stringData")[key] != nil ||
+			child(file.Object, "data")[key] != nil || slices.Contains(foreign, key)
 	})
 }
 
@@ -39,18 +42,22 @@ func managedKeys(fields map[string]any, field string) (keys []string) {
 	return keys
 }
 
-// removeDropped must precede the apply, which forgets those keys, so that repeating a failed command still removes them.
+// removeDropped must precede the apply, which forgets those keys, so that repeating a failed
+// command still removes them.
 func (w *Write) removeDropped(ctx context.Context, c client.Client) error {
 	if len(w.dropped) == 0 {
 		return nil
 	}
+
 	data := map[string]any{}
 	for _, key := range w.dropped {
 		data[key] = nil
 	}
+
 	patch, err := json.Marshal(map[string]any{"data": data})
 	if err != nil {
 		return err
 	}
-	return c.Patch(ctx, w.File.DeepCopy(), client.RawPatch(types.MergePatchType, patch), client.FieldOwner(managerApply))
+	return c.Patch(ctx, w.File.DeepCopy(), client.RawPatch(types.MergePatchType, patch),
+		client.FieldOwner(managerApply))
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// Text that was copied from a web page or a chat often has characters that look like a space, or like nothing. An error that quotes
-// such a value or key seems to reject a correct one, so it must name the character.
+// Text that was copied from a web page or a chat often has characters that look like a space, or
+// like nothing. An error that quotes such a value or key seems to reject a correct one, so it must
+// name the character.
 
-// OddSpace describes the first character of text that looks like a space or is invisible. It returns "" if there is none.
+// OddSpace describes the first character of text that looks like a space or is invisible. It
+// returns "" if there is none.
 func OddSpace(text string) string {
 	for _, r := range text {
 		switch {
@@ -37,14 +39,15 @@ var (
 	quoted      = regexp.MustCompile(`"(\\.|[^"\\])*"|'[^']*'`)
 )
 
-// spaceHint returns the end of an error about a document, which follows linesBefore lines. It names the first character that could have
-// been meant as a space, or a fence that was copied with the text, and is empty without one. A tab counts only in the indentation of a
-// document that could not be parsed.
+// spaceHint returns the end of an error about a document, which follows linesBefore lines. It names the
+// first character that could have been meant as a space, or a fence that was copied with the text, and
+// is empty without one. A tab counts only in the indentation of a document that could not be parsed.
 func spaceHint(document []byte, linesBefore int, isParsed bool) string {
 	for i, line := range strings.Split(string(document), "\n") {
 		if !isParsed && strings.HasPrefix(line, "```") {
 			return fmt.Sprintf("; line %d is a fence of Markdown, so remove it", linesBefore+i+1)
 		}
+
 		indent := indentation.FindString(line)
 		rest, _, _ := strings.Cut(" "+quoted.ReplaceAllString(line[len(indent):], ""), " #")
 		if isParsed || bytes.HasPrefix(document, []byte("{")) {

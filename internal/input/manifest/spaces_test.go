@@ -17,9 +17,13 @@ func TestParse_NamesACharacterThatLooksLikeASpace(t *testing.T) {
 		{strings.Replace(head, "Site", "Site\u00a0", 1), "line 2 has a no-break space"},
 		{head + "  hosts: [a.example\u00a0]\n", "line 5: Site s: spec.hosts[0]: the value contains a no-break space"},
 		{head + "  hosts: [\"a.example\t\"]\n", "spec.hosts[0]: the value contains a tab"},
-		{head + "  rateLimit: {total: \u200b5/s}\n", "spec.rateLimit.total: the value contains the invisible character U+200B"},
+		{
+			head + "  rateLimit: {total: \u200b5/s}\n",
+			"spec.rateLimit.total: the value contains the invisible character U+200B",
+		},
 		{"```yaml\n" + head + "```\n", "line 1 is a fence of Markdown"},
-		// A page's text, an annotation and a comment can have them, and they are not blamed for another mistake.
+		// A page's text, an annotation and a comment can have them, and they are not blamed for
+		// another mistake.
 		{head + "  expect: [{text: 5\u00a0€}] # a\u00a0price\n", ""},
 		{strings.Replace(head, "name: s", "name: s, annotations: {a: b\u00a0c}", 1) + "  maxTries:\t2\n", ""},
 		{head + "  expect: [{text: '5\u00a0€'}] # a\u00a0price\n  maxTries: many\n", "without quotes$"},

@@ -27,7 +27,8 @@ type Write struct {
 	dropped []string
 }
 
-// Check plans the write that makes an object what file says. It blocks for up to three requests, and changes nothing.
+// Check plans the write that makes an object what file says. It blocks for up to three requests,
+// and changes nothing.
 func Check(ctx context.Context, c client.Client, file Object) (Write, error) {
 	w := Write{File: file}
 	live, err := read(ctx, c, file)
@@ -45,11 +46,13 @@ func Check(ctx context.Context, c client.Client, file Object) (Write, error) {
 	default:
 		w.dropped = droppedKeys(live, file.Unstructured)
 	}
+
 	err = w.check(ctx, c, live)
 	return w, err
 }
 
-// CheckElsewhere is Check for an object whose namespace does not exist yet. It makes the dry run in the default namespace.
+// CheckElsewhere is Check for an object whose namespace does not exist yet. It makes the dry run in
+// the default namespace.
 func CheckElsewhere(ctx context.Context, c client.Client, file Object) (Write, error) {
 	w := Write{File: Object{Unstructured: file.DeepCopy()}}
 	w.File.SetNamespace(corev1.NamespaceDefault)
@@ -61,8 +64,8 @@ func CheckElsewhere(ctx context.Context, c client.Client, file Object) (Write, e
 	return w, nil
 }
 
-// CheckEdit plans the write of the differences between shown and edited, whichever tool manages those fields. What others have changed
-// in the meantime stays.
+// CheckEdit plans the write of the differences between shown and edited, whichever tool manages
+// those fields. What others have changed in the meantime stays.
 func CheckEdit(ctx context.Context, c client.Client, shown, edited Object) (Write, error) {
 	w := Write{File: edited, base: shown.Unstructured, wanted: edited.Unstructured}
 	live, err := read(ctx, c, edited)
@@ -90,6 +93,7 @@ func (w *Write) check(ctx context.Context, c client.Client, live *unstructured.U
 		_, field, _ := strings.Cut(err.Error(), "): ")
 		return apierrors.NewBadRequest(field)
 	}
+
 	if w.base != nil {
 		result, err = w.patch(ctx, client.NewDryRunClient(c))
 	}
@@ -99,6 +103,7 @@ func (w *Write) check(ctx context.Context, c client.Client, live *unstructured.U
 	if live != nil {
 		w.Before = typed(c, live)
 	}
+
 	w.After = typed(c, result)
 	return nil
 }
@@ -110,6 +115,7 @@ func (w *Write) Do(ctx context.Context, c client.Client) (err error) {
 	} else {
 		_, err = w.patch(ctx, c)
 	}
+
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.File, err)
 	}
@@ -120,8 +126,10 @@ func (w *Write) apply(ctx context.Context, c client.Client) (*unstructured.Unstr
 	if err := w.removeDropped(ctx, c); err != nil {
 		return nil, err
 	}
+
 	result := w.File.DeepCopy()
-	err := c.Apply(ctx, client.ApplyConfigurationFromUnstructured(result), client.FieldOwner(managerEPX), client.ForceOwnership)
+	err := c.Apply(ctx, client.ApplyConfigurationFromUnstructured(result),
+		client.FieldOwner(managerEPX), client.ForceOwnership)
 	for _, key := range w.dropped { // A dry run has not removed them.
 		delete(child(result.Object, "data"), key)
 	}
@@ -134,10 +142,12 @@ func (w *Write) patch(ctx context.Context, c client.Client) (*unstructured.Unstr
 	return result, c.Patch(ctx, result, client.MergeFrom(w.base), client.FieldOwner(managerApply))
 }
 
-// typed returns o as its Go type, in which equal values such as 1h and 60m have one form. An object that does not fit it is returned as is.
+// typed returns o as its Go type, in which equal values such as 1h and 60m have one form. An object
+// that does not fit it is returned as is.
 func typed(c client.Client, o *unstructured.Unstructured) client.Object {
 	empty, _ := c.Scheme().New(o.GroupVersionKind())
-	if object, ok := empty.(client.Object); ok && runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, object) == nil {
+	if object, ok := empty.(client.Object); ok &&
+		runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, object) == nil {
 		return object
 	}
 	return o

@@ -21,6 +21,7 @@ func (l *Limits) withCountries(values []string) []string {
 	if at < 0 {
 		return values
 	}
+
 	codes := strings.Fields(isoCountries)
 	for i, code := range codes {
 		codes[i] = cmp.Or(l.Countries[code], code)

@@ -21,7 +21,8 @@ type Limits struct {
 	DigitsOnly  bool  `json:"digitsOnly,omitempty"`
 	// Countries has the vendor's own codes by those of ISO 3166-1 that it does not know.
 	Countries map[string]string `json:"countries,omitempty"`
-	// UsernameParameter is what the vendor's examples append to a user name, and conflicts with what the template appends.
+	// UsernameParameter is what the vendor's examples append to a user name, and conflicts with
+	// what the template appends.
 	UsernameParameter *Parameter `json:"usernameParameter,omitempty"`
 }
 
@@ -37,7 +38,8 @@ func (l *Limits) Check(r *v1alpha1.Rotating) error {
 	length := ptr.Deref(id.Length, v1alpha1.DefaultIDLength)
 	switch {
 	case l.MaxAge != nil && r.MaxAge != nil && r.MaxAge.Seconds() > l.MaxAge.Seconds():
-		return fmt.Errorf("--max-age must be at most %.0fm, because this vendor keeps no exit for longer", l.MaxAge.Minutes())
+		return fmt.Errorf("--max-age must be at most %.0fm, because this vendor keeps no exit for longer",
+			l.MaxAge.Minutes())
 	case l.IDLength > 0 && length != l.IDLength:
 		return fmt.Errorf("--id-length must be %d for this vendor", l.IDLength)
 	case l.MaxIDLength > 0 && length > l.MaxIDLength:
@@ -45,9 +47,11 @@ func (l *Limits) Check(r *v1alpha1.Rotating) error {
 	case l.DigitsOnly && id.Alphabet == v1alpha1.AlphabetAlphanumeric:
 		return errors.New("--id-letters cannot be used, because this vendor's IDs are numbers")
 	}
+
 	for _, country := range r.Choices["country"] {
 		if own := l.Countries[strings.ToLower(country)]; own != "" {
-			return fmt.Errorf("--choice must have country=%s in place of %s, which this vendor does not know", own, country)
+			return fmt.Errorf("--choice must have country=%s in place of %s, which this vendor does not know",
+				own, country)
 		}
 	}
 	return nil
@@ -56,7 +60,8 @@ func (l *Limits) Check(r *v1alpha1.Rotating) error {
 // CheckUsername returns an error if the name has a parameter. The error does not show the name.
 func (l *Limits) CheckUsername(name string) error {
 	if p := l.UsernameParameter; p != nil && regexp.MustCompile(p.Pattern).MatchString(strings.ToLower(name)) {
-		return fmt.Errorf("the user name has a parameter such as %s; give that of the account, without parameters", p.Example)
+		return fmt.Errorf("the user name has a parameter such as %s; give that of the account, without parameters",
+			p.Example)
 	}
 	return nil
 }

@@ -31,7 +31,8 @@ type Preset struct {
 	Tested bool `json:"tested"`
 	// BillsRequests says that the vendor has a price per request.
 	BillsRequests bool `json:"billsRequests,omitempty"`
-	// Rotating can have {minutes} and {seconds} in its templates, and {countries} among its choices, which Spec replaces.
+	// Rotating can have {minutes} and {seconds} in its templates, and {countries} among its
+	// choices, which Spec replaces.
 	Rotating v1alpha1.Rotating `json:"rotating"`
 	Limits   Limits            `json:"limits,omitzero"`
 }
@@ -45,16 +46,19 @@ func All() ([]Preset, error) {
 	return presets, nil
 }
 
-// Spec returns spec.rotating with templates that ask the vendor to keep an exit for at least maxAge. If that is nil, the preset's applies.
+// Spec returns spec.rotating with templates that ask the vendor to keep an exit for at least
+// maxAge. If that is nil, the preset's applies.
 func (p *Preset) Spec(maxAge *v1alpha1.Duration) *v1alpha1.Rotating {
 	r := p.Rotating.DeepCopy()
 	if maxAge != nil {
 		r.MaxAge = maxAge
 	}
+
 	age := v1alpha1.DefaultMaxAge
 	if r.MaxAge != nil {
 		age = r.MaxAge.Duration.Duration
 	}
+
 	roundedUp := func(unit time.Duration) string { return strconv.FormatInt(int64((age+unit-1)/unit), 10) }
 	lifetime := strings.NewReplacer("{minutes}", roundedUp(time.Minute), "{seconds}", roundedUp(time.Second))
 	r.Username = lifetime.Replace(r.Username)

@@ -25,6 +25,7 @@ func presets(t *testing.T) map[string]*preset.Preset {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	byName := map[string]*preset.Preset{}
 	for i := range all {
 		byName[all[i].Name] = &all[i]
@@ -32,37 +33,56 @@ func presets(t *testing.T) map[string]*preset.Preset {
 	return byName
 }
 
-// finish returns the credentials of the exit with the ID 12345678 for an account with the preset's example login.
+// finish returns the credentials of the exit with the ID 12345678 for an account with the preset's
+// example login.
 func finish(p *preset.Preset, maxAge *v1alpha1.Duration, country string) string {
 	spec := fleet.RotatingSpec(p.Spec(maxAge))
 	username, password, _ := strings.Cut(p.Login, ":")
-	via := spec.Finish(proxyspec.Proxy{Username: username, Password: password}, spec.NewExit(2345678, map[string]string{"country": country}))
+	via := spec.Finish(proxyspec.Proxy{Username: username, Password: password},
+		spec.NewExit(2345678, map[string]string{"country": country}))
 	return via.Username + ":" + via.Password
 }
 
 func TestPresets_FollowTheVendorsGrammars(t *testing.T) {
 	grammars := map[string]struct{ anywhere, germany string }{
-		"apify":       {"groups-GROUP,session-12345678:PASSWORD", "groups-GROUP,session-12345678,country-DE:PASSWORD"},
-		"brightdata":  {"brd-customer-CUSTOMER-zone-ZONE-session-12345678:PASSWORD", "brd-customer-CUSTOMER-zone-ZONE-country-de-session-12345678:PASSWORD"},
+		"apify": {"groups-GROUP,session-12345678:PASSWORD", "groups-GROUP,session-12345678,country-DE:PASSWORD"},
+		"brightdata": {
+			"brd-customer-CUSTOMER-zone-ZONE-session-12345678:PASSWORD",
+			"brd-customer-CUSTOMER-zone-ZONE-country-de-session-12345678:PASSWORD",
+		},
 		"dataimpulse": {"USER__sessid.12345678:PASSWORD", "USER__cr.de;sessid.12345678:PASSWORD"},
-		"iproyal":     {"USER:PASSWORD_session-12345678_lifetime-10m", "USER:PASSWORD_country-de_session-12345678_lifetime-10m"},
-		"netnut":      {"USER-res-any-sid-12345678:PASSWORD", "USER-res-de-sid-12345678:PASSWORD"},
-		"oxylabs":     {"customer-USER-sessid-12345678-sesstime-10:PASSWORD", "customer-USER-cc-DE-sessid-12345678-sesstime-10:PASSWORD"},
-		"soax":        {"package-NUMBER-sessionid-12345678-sessionlength-600:PASSWORD", "package-NUMBER-country-de-sessionid-12345678-sessionlength-600:PASSWORD"},
-		"webshare":    {"USER-12345678:PASSWORD", "USER-de-12345678:PASSWORD"},
-		"zyte":        {"KEY:", "KEY:"},
+		"iproyal": {
+			"USER:PASSWORD_session-12345678_lifetime-10m",
+			"USER:PASSWORD_country-de_session-12345678_lifetime-10m",
+		},
+		"netnut": {"USER-res-any-sid-12345678:PASSWORD", "USER-res-de-sid-12345678:PASSWORD"},
+		"oxylabs": {
+			"customer-USER-sessid-12345678-sesstime-10:PASSWORD",
+			"customer-USER-cc-DE-sessid-12345678-sesstime-10:PASSWORD",
+		},
+		"soax": {
+			"package-NUMBER-sessionid-12345678-sessionlength-600:PASSWORD",
+			"package-NUMBER-country-de-sessionid-12345678-sessionlength-600:PASSWORD",
+		},
+		"webshare": {"USER-12345678:PASSWORD", "USER-de-12345678:PASSWORD"},
+		"zyte":     {"KEY:", "KEY:"},
 	}
+
 	all := presets(t)
 	if len(all) != len(grammars) {
 		t.Errorf("there are %d presets and %d grammars", len(all), len(grammars))
 	}
+
 	for name, p := range all {
 		want := grammars[name]
-		for country, want := range map[string]string{"": want.anywhere, "de": want.germany, "de-sessid-1": want.anywhere} {
+		for country, want := range map[string]string{
+			"": want.anywhere, "de": want.germany, "de-sessid-1": want.anywhere,
+		} {
 			if got := finish(p, nil, country); got != want {
 				t.Errorf("%s with country=%s: got %s, want %s", name, country, got, want)
 			}
 		}
+
 		if len(p.Sources) == 0 || !strings.HasPrefix(p.Sources[0], "https://") {
 			t.Errorf("%s has the sources %q", name, p.Sources)
 		}
@@ -79,7 +99,9 @@ func TestPresets_SayWhenTheyWereChecked(t *testing.T) {
 
 func TestPresets_AskForALifetimeOfAtLeastMaxAge(t *testing.T) {
 	all := presets(t)
-	for name, want := range map[string]string{"oxylabs": "-sesstime-2:", "iproyal": "_lifetime-2m", "soax": "-sessionlength-90:"} {
+	for name, want := range map[string]string{
+		"oxylabs": "-sesstime-2:", "iproyal": "_lifetime-2m", "soax": "-sessionlength-90:",
+	} {
 		if got := finish(all[name], v1alpha1.NewDuration(90*time.Second), ""); !strings.Contains(got, want) {
 			t.Errorf("%s: %s lacks %s", name, got, want)
 		}
@@ -153,15 +175,33 @@ func TestPresets_ExplainTheVendorsErrors(t *testing.T) {
 		{"brightdata", "403 Forbidden\r\nx-brd-err-code: policy_20050", proxyspec.SiteProhibited},
 		{"brightdata", "402 Payment Required\r\nx-brd-err-code: policy_20130", proxyspec.RequestRefused},
 		{"brightdata", "402 Payment Required\r\nProxy-Status: brd; details=\"policy_20140\"", proxyspec.RequestRefused},
-		{"brightdata", "400 Bad Request\r\nx-brd-error-code: premium\r\nx-brd-error: Premium permissions are needed", proxyspec.RequestRefused},
-		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10061\r\nx-brd-error: Peer not found", proxyspec.NoExit},
+		{
+			"brightdata",
+			"400 Bad Request\r\nx-brd-error-code: premium\r\nx-brd-error: Premium permissions are needed",
+			proxyspec.RequestRefused,
+		},
+		{
+			"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10061\r\nx-brd-error: Peer not found",
+			proxyspec.NoExit,
+		},
 		{"zyte", "400 Bad Request\r\nZyte-Error-Type: /request/invalid", proxyspec.RequestRefused},
 		{"zyte", "407 Proxy Authentication Required\r\nZyte-Error-Type: /auth/key-not-found", proxyspec.LoginRejected},
-		{"brightdata", "429 Too Many Requests\r\nx-brd-error-code: client_10110\r\nx-brd-error: Requests rate from account is too high", proxyspec.AccountLimited},
+		{
+			"brightdata",
+			"429 Too Many Requests\r\nx-brd-error-code: client_10110\r\nx-brd-error: Requests rate from account is too high",
+			proxyspec.AccountLimited,
+		},
 		{"brightdata", "429 Too Many Requests\r\nx-brd-err-code: client_10110", proxyspec.AccountLimited},
 		{"brightdata", "429 Too Many Requests\r\nx-brd-error: The request was auto-throttled", proxyspec.SiteLimited},
-		{"brightdata", "502 Bad Gateway\r\nx-brd-error-code: rate_limit\r\nx-brd-error: Navigation failed", proxyspec.SiteLimited},
-		{"brightdata", "502 Bad Gateway\r\nx-brd-error-code: reject_block\r\nx-brd-error: captcha or protection page found", proxyspec.NoExit},
+		{
+			"brightdata", "502 Bad Gateway\r\nx-brd-error-code: rate_limit\r\nx-brd-error: Navigation failed",
+			proxyspec.SiteLimited,
+		},
+		{
+			"brightdata",
+			"502 Bad Gateway\r\nx-brd-error-code: reject_block\r\nx-brd-error: captcha or protection page found",
+			proxyspec.NoExit,
+		},
 		{"brightdata", "407 Auth failed\r\nx-brd-err-code: client_10000\r\nx-brd-error: Auth failed", ""},
 		{"zyte", "403 Forbidden\r\nZyte-Error-Type: /auth/account-suspended", proxyspec.Exhausted},
 		{"zyte", "429 Too Many Requests\r\nZyte-Error-Type: /limits/over-user-limit", proxyspec.AccountLimited},
@@ -175,11 +215,17 @@ func TestPresets_ExplainTheVendorsErrors(t *testing.T) {
 		{"dataimpulse", "403 SITE_PERMANENTLY_BLOCKED", proxyspec.SiteProhibited},
 		{"dataimpulse", "403 HOST_BLOCKED", proxyspec.SiteProhibited},
 		{"dataimpulse", "403 PORT_BLOCKED", proxyspec.SiteProhibited},
-		{"oxylabs", "407 Proxy Authentication Required\r\nX-Error-Description: Traffic limit reached", proxyspec.Exhausted},
+		{
+			"oxylabs", "407 Proxy Authentication Required\r\nX-Error-Description: Traffic limit reached",
+			proxyspec.Exhausted,
+		},
 		{"oxylabs", "403 Forbidden\r\nX-Error-Description: Restricted target", proxyspec.SiteProhibited},
 		{"webshare", "402 Payment Required\r\nX-Webshare-Reason: bandwidthlimit", proxyspec.Exhausted},
 		{"webshare", "407 Proxy Authentication Required\r\nX-Webshare-Reason: no_proxies_allocated", proxyspec.NoExit},
-		{"webshare", "403 Forbidden\r\nX-Webshare-Error-Reason: client_connect_forbidden_host", proxyspec.SiteProhibited},
+		{
+			"webshare", "403 Forbidden\r\nX-Webshare-Error-Reason: client_connect_forbidden_host",
+			proxyspec.SiteProhibited,
+		},
 	} {
 		if got := meaningOf(t, all[c.preset], c.response); got != c.want {
 			t.Errorf("%s, %q: got %q, want %q", c.preset, c.response, got, c.want)
@@ -189,7 +235,10 @@ func TestPresets_ExplainTheVendorsErrors(t *testing.T) {
 
 func TestPresets_LeaveAWrongPasswordAndTheSitesErrorsAlone(t *testing.T) {
 	for name, p := range presets(t) {
-		for _, response := range []string{"407 Proxy Authentication Required", "402 Payment Required", "403 Forbidden", "429 Too Many Requests", "502 Bad Gateway", "503 Service Unavailable"} {
+		for _, response := range []string{
+			"407 Proxy Authentication Required", "402 Payment Required", "403 Forbidden",
+			"429 Too Many Requests", "502 Bad Gateway", "503 Service Unavailable",
+		} {
 			if got := meaningOf(t, p, response); got != "" {
 				t.Errorf("%s takes %s for %s", name, response, got)
 			}
@@ -201,15 +250,20 @@ func TestPresets_ExplainABareStatusOnlyForATunnel(t *testing.T) {
 	all := presets(t)
 	for name, statuses := range map[string][]int{"oxylabs": {502, 525}, "iproyal": {503, 504}} {
 		for _, status := range statuses {
-			vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+			vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(status)
+			}))
 			defer vendor.Close()
+
 			conn, err := net.Dial("tcp", vendor.Listener.Addr().String())
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer conn.Close()
+
 			via := fleet.RotatingSpec(all[name].Spec(nil)).Finish(proxyspec.Proxy{}, rotating.Exit{})
-			if err := upstream.Tunnel(wire.New(conn), &via, "shop.example:443", ""); meaningIn(err) != proxyspec.NoExit {
+			if err := upstream.Tunnel(wire.New(conn), &via, "shop.example:443",
+				""); meaningIn(err) != proxyspec.NoExit {
 				t.Errorf("%s, %d: got %v, want no exit", name, status, err)
 			}
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// Limit is what a Budget allows, and the value of a flag such as 20/day or 50G/month. The zero value is a flag that was not given.
+// Limit is what a Budget allows, and the value of a flag such as 20/day or 50G/month. The zero
+// value is a flag that was not given.
 type Limit struct {
 	Period v1alpha1.BudgetPeriod
 	// One of MaxCost and MaxBytes is set.
@@ -27,7 +28,8 @@ var (
 	suffixes = map[string]string{"k": "k", "m": "M", "g": "G", "t": "T", "ki": "Ki", "mi": "Mi", "gi": "Gi", "ti": "Ti"}
 )
 
-// ParseSize reads a size with a suffix as people write it, such as "50 GB" or "1.5gb". In either case, b means bytes.
+// ParseSize reads a size with a suffix as people write it, such as "50 GB" or "1.5gb". In either
+// case, b means bytes.
 func ParseSize(text string) (_ v1alpha1.Size, ok bool) {
 	parts := size.FindStringSubmatch(text)
 	if parts == nil {
@@ -65,10 +67,12 @@ func (l *Limit) Within(other Limit) bool {
 	if (l.MaxCost == "") != (other.MaxCost == "") {
 		return false
 	}
+
 	days := int64(1)
 	if l.Period == v1alpha1.BudgetPeriodDay && other.Period == v1alpha1.BudgetPeriodMonth {
 		days = 31
 	}
+
 	cost, _ := money.Parse(string(l.MaxCost))
 	otherCost, _ := money.Parse(string(other.MaxCost))
 	return int64(cost) <= int64(otherCost)/days && l.Bytes() <= other.Bytes()/days
@@ -86,6 +90,7 @@ func (l *Limit) Set(text string) error {
 		*l = Limit{Period: period, MaxBytes: bytes}
 		return nil
 	}
+
 	cost, err := parseAmount(quantity)
 	if err != nil {
 		return errors.New("must begin with a cost without currency, such as 20 or 0.5, or a size with k, M, G, T, Ki, Mi, Gi or Ti, such as 50G")
@@ -99,6 +104,7 @@ func (l *Limit) String() string {
 	if l.Period == "" {
 		return ""
 	}
+
 	quantity := cmp.Or(string(l.MaxCost), string(l.MaxBytes))
 	// A manifest can give a plain number of bytes, which would read as a cost.
 	if l.MaxBytes != "" && !size.MatchString(quantity) {

@@ -35,8 +35,11 @@ func TestLimit_ReadsCostsAndSizes(t *testing.T) {
 
 func TestLimit_SaysWhichPartIsWrong(t *testing.T) {
 	for want, texts := range map[string][]string{
-		"must end with":   {"", "20", "20/", "20/week", "20/day/day"},
-		"must begin with": {"/day", "$20/day", "-1/day", "1,5/day", "1e3/day", "50gbit/day", "50i/day", "50B/day", "1000000000/day", "1000000G/day", "1 000/day"},
+		"must end with": {"", "20", "20/", "20/week", "20/day/day"},
+		"must begin with": {
+			"/day", "$20/day", "-1/day", "1,5/day", "1e3/day", "50gbit/day",
+			"50i/day", "50B/day", "1000000000/day", "1000000G/day", "1 000/day",
+		},
 	} {
 		for _, text := range texts {
 			if err := new(Limit).Set(text); err == nil || !strings.Contains(err.Error(), want) {
@@ -50,7 +53,8 @@ func TestLimit_Within(t *testing.T) {
 	for pair, want := range map[[2]string]bool{
 		{"5/day", "20/day"}: true, {"5/day", "5/day"}: true, {"20/day", "5/day"}: false,
 		{"5/month", "5/day"}: true, {"5/day", "100/month"}: false, {"1/day", "31/month"}: true,
-		{"1G/day", "1Gi/day"}: true, {"1Gi/day", "1G/day"}: false, {"1/day", "1T/day"}: false, {"1k/day", "9/day"}: false,
+		{"1G/day", "1Gi/day"}: true, {"1Gi/day", "1G/day"}: false,
+		{"1/day", "1T/day"}: false, {"1k/day", "9/day"}: false,
 	} {
 		var limit, other Limit
 		if limit.Set(pair[0]) != nil || other.Set(pair[1]) != nil || limit.Within(other) != want {
@@ -60,9 +64,12 @@ func TestLimit_Within(t *testing.T) {
 }
 
 func FuzzLimit(f *testing.F) {
-	for _, seed := range []string{"20/day", "0.000000001/month", "999999.999TiB/day", "50G/month", "20", "0000000001/day"} {
+	for _, seed := range []string{
+		"20/day", "0.000000001/month", "999999.999TiB/day", "50G/month", "20", "0000000001/day",
+	} {
 		f.Add(seed)
 	}
+
 	admitted := regexp.MustCompile(`^[0-9]{1,9}([.][0-9]{1,9})?$`)
 	f.Fuzz(func(t *testing.T, text string) {
 		var limit, again Limit
@@ -75,6 +82,7 @@ func FuzzLimit(f *testing.F) {
 		if err := again.Set(limit.String()); err != nil || again != limit {
 			t.Fatalf("%+v is read back as %+v (%v)", limit, again, err)
 		}
+
 		size, err := resource.ParseQuantity(string(limit.MaxBytes))
 		if isSize := err == nil && size.Value() >= 0; isSize == admitted.MatchString(string(limit.MaxCost)) {
 			t.Fatalf("%+v must have either a valid cost or a valid size", limit)

@@ -22,10 +22,13 @@ type Flags struct {
 
 // Register adds --tier, --price-per-gb, --price-per-hour and --price-per-request.
 func (f *Flags) Register(set *pflag.FlagSet) {
-	set.Var(&textFlag{parse: SetTier(&f.Tier)}, "tier", "`TIER` from 0 to 9; requests use the lowest that works (default: 2 with --price-per-request, 1 with --price-per-gb, otherwise 0)")
+	set.Var(&textFlag{parse: SetTier(&f.Tier)}, "tier",
+		"`TIER` from 0 to 9; requests use the lowest that works (default: 2 with --price-per-request, 1 with --price-per-gb, otherwise 0)")
 	set.Var(&textFlag{parse: setAmount(&f.PerGB)}, "price-per-gb", "`PRICE` of 1,000,000,000 bytes, such as 4.5")
-	set.Var(&textFlag{parse: setAmount(&f.PerHour)}, "price-per-hour", "`PRICE` of one proxy for an hour, such as 0.006")
-	set.Var(&textFlag{parse: setAmount(&f.PerRequest)}, "price-per-request", "`PRICE` of one request, such as 0.0015; HTTPS then needs inspection")
+	set.Var(&textFlag{parse: setAmount(&f.PerHour)}, "price-per-hour",
+		"`PRICE` of one proxy for an hour, such as 0.006")
+	set.Var(&textFlag{parse: setAmount(&f.PerRequest)}, "price-per-request",
+		"`PRICE` of one request, such as 0.0015; HTTPS then needs inspection")
 }
 
 // textFlag is like a flag of pflag's Func, but keeps its text, which epx serve --save stores.
@@ -45,7 +48,8 @@ func (f *textFlag) Set(text string) error {
 // Or returns f with the values of earlier for the flags that were not given.
 func (f Flags) Or(earlier Flags) Flags {
 	return Flags{
-		Tier: cmp.Or(f.Tier, earlier.Tier), PerGB: cmp.Or(f.PerGB, earlier.PerGB), PerHour: cmp.Or(f.PerHour, earlier.PerHour),
+		Tier: cmp.Or(f.Tier, earlier.Tier), PerGB: cmp.Or(f.PerGB, earlier.PerGB),
+		PerHour:    cmp.Or(f.PerHour, earlier.PerHour),
 		PerRequest: cmp.Or(f.PerRequest, earlier.PerRequest),
 	}
 }
@@ -101,7 +105,8 @@ func setAmount(amount *v1alpha1.Amount) func(string) error {
 	}
 }
 
-// amountBound is the first amount that admission rejects. Package money also reads sums, which can be larger.
+// amountBound is the first amount that admission rejects. Package money also reads sums, which can
+// be larger.
 const amountBound = 1_000_000_000 * money.Unit
 
 func parseAmount(text string) (v1alpha1.Amount, error) {

@@ -22,7 +22,8 @@ const (
 	fieldSOCKSPassword
 	// fieldCredentials holds user:pass.
 	fieldCredentials
-	// fieldScheme means what it means in a URL, fieldProtocol may list several, and fieldType may also be a product name.
+	// fieldScheme means what it means in a URL, fieldProtocol may list several, and fieldType may
+	// also be a product name.
 	fieldScheme
 	fieldProtocol
 	fieldType
@@ -86,12 +87,14 @@ var columns = func() map[string]column {
 	return out
 }()
 
-// columnNamed matches a name in any case and spelling, such as "Proxy Address", "proxy_address" and "Port (HTTP)".
+// columnNamed matches a name in any case and spelling, such as "Proxy Address", "proxy_address" and
+// "Port (HTTP)".
 func columnNamed(name string) column {
 	const maxNameBytes = 100
 	if len(name) > maxNameBytes {
 		return column{}
 	}
+
 	folded := fold(name)
 	if c, ok := columns[folded]; ok {
 		return c
@@ -102,11 +105,13 @@ func columnNamed(name string) column {
 	if f := qualifiedLogin(strings.TrimPrefix(folded, "proxy")); f != fieldNone && !strings.ContainsAny(name, ":@") {
 		return column{f, lastRank}
 	}
+
 	if before, _, found := strings.Cut(name, "("); found {
 		c := columnNamed(before)
 		c.rank += lastRank // "IP (exit)" must lose against any plain name
 		return c
 	}
+
 	switch {
 	case strings.HasSuffix(folded, "password") && !strings.ContainsAny(name, ":@"):
 		return column{fieldPassword, lastRank}
@@ -128,6 +133,7 @@ func qualifiedLogin(folded string) field {
 		if !found {
 			continue
 		}
+
 		name = strings.TrimPrefix(name, "proxy")
 		switch f, socks := columns[name].field, strings.HasPrefix(qualifier, "socks"); {
 		case strings.HasSuffix(name, "id"): // account_user_id is a row number at the vendor.

@@ -8,9 +8,17 @@ import (
 	"golang.org/x/text/language/display"
 )
 
-// countryCodes maps the slugs of English names and of three-letter codes to two-letter codes in lower case.
+// countryCodes maps the slugs of English names and of three-letter codes to two-letter codes in
+// lower case.
 var countryCodes = sync.OnceValue(func() map[string]string {
-	codes := map[string]string{"united-states-of-america": "us", "russian-federation": "ru", "czech-republic": "cz", "hong-kong": "hk", "korea": "kr"}
+	codes := map[string]string{
+		"united-states-of-america": "us",
+		"russian-federation":       "ru",
+		"czech-republic":           "cz",
+		"hong-kong":                "hk",
+		"korea":                    "kr",
+	}
+
 	names := display.English.Regions()
 	for first := 'a'; first <= 'z'; first++ {
 		for second := 'a'; second <= 'z'; second++ {
@@ -25,7 +33,8 @@ var countryCodes = sync.OnceValue(func() map[string]string {
 	return codes
 })
 
-// CountryCode returns the lower-case two-letter code for a country's English name or three-letter code, or "" for other text.
+// CountryCode returns the lower-case two-letter code for a country's English name or three-letter
+// code, or "" for other text.
 func CountryCode(name string) string { return countryCodes()[slug(name)] }
 
 // ParseCountry is CountryCode, but also accepts a two-letter code in any case.

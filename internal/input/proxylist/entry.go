@@ -22,7 +22,8 @@ type Entry struct {
 	Password string `json:"password"`
 	// Attributes has lower-case keys and values in the syntax of labels. It is nil if there are none.
 	Attributes map[string]string `json:"attributes"`
-	// Number is that of the entry's line in its page. JSON is often a single line, so there it counts the entries.
+	// Number is that of the entry's line in its page. JSON is often a single line, so there it
+	// counts the entries.
 	Number int `json:"-"`
 }
 
@@ -76,6 +77,7 @@ func parseHost(s string, undotted bool) (string, bool) {
 	if !isASCII(s) {
 		return "", false
 	}
+
 	name := strings.ToLower(strings.TrimSuffix(s, "."))
 	last, labels := "", 0
 	for label := range strings.SplitSeq(name, ".") {
@@ -85,6 +87,7 @@ func parseHost(s string, undotted bool) (string, bool) {
 		}
 		last, labels = label, labels+1
 	}
+
 	if hex, ok := strings.CutPrefix(last, "0x"); isDigits(last) || ok && strings.Trim(hex, "0123456789abcdef") == "" {
 		// A name that ends in a number is an IPv4 address or nothing.
 		_, err := netip.ParseAddr(name)
@@ -111,12 +114,14 @@ func parsePort(s string) (int32, bool) {
 	return port, port >= 1 && port <= 65535
 }
 
-// CheckCredentials returns an error, which quotes neither value, if a proxy of that scheme cannot use them. Both may be empty.
+// CheckCredentials returns an error, which quotes neither value, if a proxy of that scheme cannot
+// use them. Both may be empty.
 func CheckCredentials(scheme, username, password string) error {
 	limit := maxCredentialBytes
 	if scheme == schemeSOCKS5 {
 		limit = maxSOCKS5Bytes
 	}
+
 	switch {
 	case username == "" && password != "":
 		return errors.New("there is a password but no user name")
@@ -133,14 +138,17 @@ func CheckCredentials(scheme, username, password string) error {
 }
 
 // unaccented covers the Latin letters that have no Unicode decomposition.
-var unaccented = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ð", "d", "þ", "th", "ı", "i")
+var unaccented = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł",
+	"l", "đ", "d", "ð", "d", "þ", "th", "ı", "i")
 
-// slug turns text into a label value, such as "São Paulo" into "sao-paulo". It is empty for text without Latin letters or digits.
+// slug turns text into a label value, such as "São Paulo" into "sao-paulo". It is empty for text
+// without Latin letters or digits.
 func slug(text string) string {
 	text = strings.ToLower(text)
 	if !isASCII(text) {
 		text = unaccented.Replace(norm.NFD.String(text))
 	}
+
 	out := make([]byte, 0, maxLabelBytes)
 	var gap byte
 	for _, r := range text {

@@ -44,7 +44,8 @@ func kindOf(text string, cause error) problemKind {
 	return prose
 }
 
-// isUnreadHeader recognizes a line such as host:port:pass:user. If it were skipped, the lines below would be read in another order.
+// isUnreadHeader recognizes a line such as host:port:pass:user. If it were skipped, the lines below
+// would be read in another order.
 func isUnreadHeader(text string) bool {
 	if strings.HasPrefix(text, "{") { // A JSON object names only its own fields.
 		return false
@@ -53,19 +54,22 @@ func isUnreadHeader(text string) bool {
 	return t.has(fieldAddress) && t.has(fieldPort)
 }
 
-// checkPage returns an error if a page with these problems and so many valid entries is unusable even without its invalid entries.
+// checkPage returns an error if a page with these problems and so many valid entries is unusable
+// even without its invalid entries.
 func (all Problems) checkPage(valid int) error {
 	counts := map[problemKind]int{}
 	for _, p := range all {
 		counts[p.kind]++
 	}
+
 	switch {
 	case valid == 0 && counts[unsupported] < len(all):
 		return errors.New(all.String())
 	case counts[ambiguous] > 0:
 		return fmt.Errorf("%s\nThe list is ambiguous, so its other entries may be misread too, and none is used", all)
 	case counts[prose] > valid+counts[unsupported]: // An error message can name the address of a server.
-		return fmt.Errorf("%s\nMuch of this text has no address, so it may be an error page, and none of it is used", all)
+		return fmt.Errorf("%s\nMuch of this text has no address, so it may be an error page, and none of it is used",
+			all)
 	}
 	return nil
 }

@@ -17,22 +17,32 @@ var ignoreNumbers = cmpopts.IgnoreFields(proxylist.Entry{}, "Number")
 func TestInvalidEntries_AreAllNamedAndCanBeSkipped(t *testing.T) {
 	const socks4 = "socks4://zzz.example:1\n"
 	for _, c := range []struct{ list, columns, named, kept string }{
-		{socks4 + "a.example:1\nzzz.example:99999\n" + socks4 + socks4 + "\n" + socks4 + "b.example:1", "", `^line 1: the scheme.*\(also lines 4-5, 7\)\nline 3: the port is not`, "[2 8]"},
+		{
+			socks4 + "a.example:1\nzzz.example:99999\n" + socks4 + socks4 + "\n" + socks4 + "b.example:1",
+			"", `^line 1: the scheme.*\(also lines 4-5, 7\)\nline 3: the port is not`, "[2 8]",
+		},
 		{"host,port\nzzz.example,0\n\"zzz.example,1\na.example,1", "", `^line 2: the port.*\nline 3: a quote`, "[4]"},
 		{"zzz.example:x\na.example:1\nzzz.example:y", "host,port", `^line 1: the port.*\(also line 3\)`, "[2]"},
-		{`{"count":4,"results":["socks4://zzz.example:1",` + "\n" + `{"host":"zzz.example","port":0},"a.example:1","socks4://zzz.example:2"]}`, "", `^line 1, entry 1: the scheme.*\(also entry 4\)\nline 2, entry 2: the port`, "[3]"},
+		{
+			`{"count":4,"results":["socks4://zzz.example:1",` + "\n" +
+				`{"host":"zzz.example","port":0},"a.example:1","socks4://zzz.example:2"]}`,
+			"", `^line 1, entry 1: the scheme.*\(also entry 4\)\nline 2, entry 2: the port`, "[3]",
+		},
 	} {
 		options := proxylist.Options{Columns: strings.FieldsFunc(c.columns, func(r rune) bool { return r == ',' })}
 		_, err := proxylist.Parse([]byte(c.list), options)
-		if text := fmt.Sprint(err); !regexp.MustCompile(c.named+`.*\n.*--skip-invalid`).MatchString(text) || strings.Contains(text, "zzz") {
+		if text := fmt.Sprint(err); !regexp.MustCompile(c.named+`.*\n.*--skip-invalid`).MatchString(text) ||
+			strings.Contains(text, "zzz") {
 			t.Errorf("%q: got %v, want %s", c.list, err, c.named)
 		}
+
 		options.SkipInvalid = true
 		entries, err := proxylist.Parse([]byte(c.list), options)
 		var kept []int
 		for _, e := range entries {
 			kept = append(kept, e.Number)
 		}
+
 		if fmt.Sprint(kept) != c.kept {
 			t.Errorf("%q: kept %v (%v), want %s", c.list, kept, err, c.kept)
 		}

@@ -28,6 +28,7 @@ func looksLikeJSON(text string) bool {
 		}
 		text = text[len(line):]
 	}
+
 	text = trim(text)
 	rest, array := strings.CutPrefix(text, "[")
 	return strings.HasPrefix(text, "{") || array && strings.IndexAny(trim(rest)+"]", `{["]`) == 0
@@ -69,9 +70,11 @@ func (p *Parser) readJSON(text string) (next string, err error) {
 			}
 		}
 	})
+
 	if err = cmp.Or(err, syntax); err != nil {
 		return "", err
 	}
+
 	// An empty last page is distinguished from an error message by its paging fields.
 	if p.count == before && !page.paging.present && trim(text) != "[]" {
 		if page.hint != nil {
@@ -83,7 +86,8 @@ func (p *Parser) readJSON(text string) (next string, err error) {
 	return page.paging.link()
 }
 
-// plainJSON removes comment lines and indentation, which can be non-breaking spaces. No JSON string spans lines, so none changes.
+// plainJSON removes comment lines and indentation, which can be non-breaking spaces. No JSON string
+// spans lines, so none changes.
 func plainJSON(text string) []byte {
 	out := make([]byte, 0, len(text)+1)
 	for line := range strings.Lines(text) {
@@ -101,7 +105,8 @@ func (j *jsonPage) syntaxError(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) || !errors.As(err, &syntax) {
 		return errors.New("the JSON ends too early, so the list is incomplete")
 	}
-	return atLine(j.line(int(syntax.ByteOffset)), errors.New("not valid JSON; look for a trailing comma, a missing quote or a value such as NaN"))
+	return atLine(j.line(int(syntax.ByteOffset)),
+		errors.New("not valid JSON; look for a trailing comma, a missing quote or a value such as NaN"))
 }
 
 // line counts from the last offset that it was given, so that a long list is scanned only about once.
@@ -125,8 +130,8 @@ type stray struct {
 	cause error
 }
 
-// list reads the elements of an array. An array without any proxy is something else, such as error messages. If it has one, every
-// element must be a proxy, so that none is lost silently.
+// list reads the elements of an array. An array without any proxy is something else, such as error
+// messages. If it has one, every element must be a proxy, so that none is lost silently.
 func (j *jsonPage) list(depth int, elements iter.Seq2[string, value]) error {
 	before := j.parser.count
 	var strays []stray
@@ -136,11 +141,13 @@ func (j *jsonPage) list(depth int, elements iter.Seq2[string, value]) error {
 		if err != nil {
 			return err
 		}
+
 		if j.parser.count == count && why != nil {
 			strays = append(strays, stray{j.position(v), v.raw, why})
 			j.undecided++
 		}
 	}
+
 	j.undecided -= len(strays)
 	if j.parser.count == before {
 		if len(strays) > 0 && strays[0].cause != errNoAddress && j.hint == nil {
@@ -148,6 +155,7 @@ func (j *jsonPage) list(depth int, elements iter.Seq2[string, value]) error {
 		}
 		return nil
 	}
+
 	for _, s := range strays {
 		if err := j.parser.take(s.at, string(s.raw), Entry{}, s.cause); err != nil {
 			return err
@@ -156,11 +164,13 @@ func (j *jsonPage) list(depth int, elements iter.Seq2[string, value]) error {
 	return nil
 }
 
-// visit adds the proxies in v. If v is not empty and not itself a proxy, why gives the reason. err ends the search.
+// visit adds the proxies in v. If v is not empty and not itself a proxy, why gives the reason. err
+// ends the search.
 func (j *jsonPage) visit(v value, depth int) (why, err error) {
 	if j.values++; j.values > maxValues {
 		return nil, errTooMany
 	}
+
 	var e Entry
 	switch kind := v.raw.Kind(); {
 	case kind == 'n' || depth > maxDepth:
@@ -179,7 +189,8 @@ func (j *jsonPage) visit(v value, depth int) (why, err error) {
 			}
 		}
 		if why == nil && r.losesLogin(e, j.parser.options) {
-			why = fmt.Errorf("%w; rename it to username or password, or pass --format json to ignore it", errUnreadLogin)
+			why = fmt.Errorf("%w; rename it to username or password, or pass --format json to ignore it",
+				errUnreadLogin)
 		}
 	default:
 		line := trim(v.text())
@@ -203,13 +214,15 @@ func (j *jsonPage) envelope(v value, depth int) error {
 			}
 		}
 	}
+
 	if depth == 0 || j.parser.count > before {
 		j.paging.read(v)
 	}
 	return nil
 }
 
-// recordOf reads the fields of an object and of the objects directly in it, such as ports.http and auth.password.
+// recordOf reads the fields of an object and of the objects directly in it, such as ports.http and
+// auth.password.
 func recordOf(object value) record {
 	var r record
 	for name, v := range object.children() {
@@ -226,7 +239,8 @@ func recordOf(object value) record {
 			}
 		default:
 			switch parent {
-			case "auth", "authinfo", "authentication", "credentials", "location", "geo", "geolocation", "connection", "protocols":
+			case "auth", "authinfo", "authentication", "credentials", "location",
+				"geo", "geolocation", "connection", "protocols":
 				parent = ""
 			}
 			for key, child := range v.children() {
@@ -237,7 +251,8 @@ func recordOf(object value) record {
 	return r
 }
 
-// setJSON takes true only for a protocol's flag, because {"password": true} says that there is one, not what it is.
+// setJSON takes true only for a protocol's flag, because {"password": true} says that there is one,
+// not what it is.
 func setJSON(r *record, c column, v value) {
 	if v.raw.Kind() == 't' && (c.field == fieldHTTPFlag || c.field == fieldSOCKS4Flag || c.field == fieldSOCKS5Flag) {
 		r.set(c, "true")

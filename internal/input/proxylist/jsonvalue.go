@@ -19,10 +19,12 @@ func (v value) children() iter.Seq2[string, value] {
 		if kind := v.raw.Kind(); kind != '{' && kind != '[' {
 			return
 		}
+
 		dec := newDecoder(v.raw)
 		if _, err := dec.ReadToken(); err != nil {
 			return
 		}
+
 		for dec.PeekKind() != '}' && dec.PeekKind() != ']' {
 			var name string
 			if v.raw.Kind() == '{' {
@@ -32,6 +34,7 @@ func (v value) children() iter.Seq2[string, value] {
 				}
 				name = token.String()
 			}
+
 			if child, err := v.read(dec); err != nil || !yield(name, child) {
 				return
 			}
@@ -40,7 +43,8 @@ func (v value) children() iter.Seq2[string, value] {
 }
 
 func newDecoder(data []byte) *jsontext.Decoder {
-	return jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	return jsontext.NewDecoder(bytes.NewBuffer(data),
+		jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }
 
 // read returns the next value of a decoder of v.

@@ -22,7 +22,8 @@ var (
 	errField   = ambiguousf("a blank follows the password, and then more text; name the fields with --columns, " +
 		"or pass --format if the text belongs to the password")
 
-	// hostAndNumber matches a host with a dot and the number after it, at the start of a line or after its credentials.
+	// hostAndNumber matches a host with a dot and the number after it, at the start of a line or
+	// after its credentials.
 	hostAndNumber = regexp.MustCompile(`^(?:.*@)?[\w-]+(?:\.[\w-]+)+:(\d+)(?:[:/]|$)`)
 	// trailer matches a password that has swallowed the rest of its line.
 	trailer = regexp.MustCompile(`[\pZ\t](?:#|//)|,$`)
@@ -38,6 +39,7 @@ func (p *Parser) readLines(text string) error {
 		if line = trim(line); isSkipped(line) {
 			continue
 		}
+
 		e, err := parseLine(line, format)
 		if err != nil && first {
 			if named, ok := parseHeading(line); ok {
@@ -47,6 +49,7 @@ func (p *Parser) readLines(text string) error {
 				continue
 			}
 		}
+
 		first = false
 		if err := p.take(Position{Number: number}, line, e, err); err != nil {
 			return err
@@ -60,12 +63,13 @@ func (f Format) isShape() bool { return strings.Contains(string(f), ":") }
 // allows says whether a line may have that shape.
 func (f Format) allows(shape Format) bool { return f == shape || shape == HostPort || !f.isShape() }
 
-// parseHeading recognizes what can stand above a list of lines: a spreadsheet's sep= line, or column names such as "Proxy" or
-// "IP:Port:Login:Password". It returns the shape that the names spell, if any.
+// parseHeading recognizes what can stand above a list of lines: a spreadsheet's sep= line, or column
+// names such as "Proxy" or "IP:Port:Login:Password". It returns the shape that the names spell, if any.
 func parseHeading(line string) (Format, bool) {
 	if _, ok := declaredDelimiter(line); ok {
 		return Auto, true
 	}
+
 	spelled := ""
 	for name := range strings.SplitSeq(strings.ReplaceAll(line, "@", ":"), ":") {
 		switch columnNamed(name).field {
@@ -81,6 +85,7 @@ func parseHeading(line string) (Format, bool) {
 			return Auto, false
 		}
 	}
+
 	at := strings.Contains(line, "@")
 	for _, shape := range []Format{HostFirst, UserFirst, UserAtHost, HostAtUser} {
 		if strings.Contains(string(shape), "@") == at && strings.ReplaceAll(string(shape), "@", ":")+":" == spelled {
@@ -123,8 +128,11 @@ func (r *readings) try(shape Format, host, port, username, password string) {
 	if host, ok = parseHost(host, r.undotted(host, shape)); !ok {
 		return
 	}
-	// These come from text before a URL, as in "1. user:pass@host:port" or "HTTP_PROXY=http://user:pass@host:port".
-	if !r.format.isShape() && (strings.ContainsFunc(username, isPadding) || shape == UserAtHost && strings.HasPrefix(password, "//")) {
+
+	// These come from text before a URL, as in "1. user:pass@host:port" or
+	// "HTTP_PROXY=http://user:pass@host:port".
+	if !r.format.isShape() &&
+		(strings.ContainsFunc(username, isPadding) || shape == UserAtHost && strings.HasPrefix(password, "//")) {
 		return
 	}
 	if r.count++; r.count > 1 {
@@ -139,29 +147,35 @@ func parseLine(line string, format Format) (Entry, error) {
 	if len(line) > maxLineBytes {
 		return Entry{}, fmt.Errorf("longer than %d bytes; put each proxy on its own line", maxLineBytes)
 	}
+
 	scheme, line, err := cutScheme(cutChangeIPLink(unquote(line)))
 	if err != nil {
 		return Entry{}, err
 	}
+
 	byFormat := func(string, Format) bool { return format != Auto }
 	r, wasBase64 := readingsOf(line, format, byFormat), false
 	if r.count == 0 && scheme != "" {
 		line, wasBase64 = unwrapShareLink(line)
 		r = readingsOf(line, format, byFormat)
 	}
+
 	// This comes last, so that a user name never becomes a rival of a host with a dot.
 	if r.count == 0 && format == Auto {
 		r = readingsOf(line, format, func(host string, shape Format) bool {
 			return isLocalhost(host) || scheme != "" && (shape == HostPort || shape == UserAtHost)
 		})
 	}
+
 	if err := r.check(line); err != nil {
 		return Entry{}, err
 	}
+
 	e := r.entry
 	if e.Scheme = scheme; scheme == "" || r.shape != UserAtHost || wasBase64 {
 		return e, nil
 	}
+
 	// A stray percent sign shows that the writer did not encode anything.
 	username, userErr := url.PathUnescape(e.Username)
 	password, passErr := url.PathUnescape(e.Password)
@@ -174,7 +188,8 @@ func parseLine(line string, format Format) (Entry, error) {
 	return e, err
 }
 
-// check returns an error unless the line has exactly one reading, and either the format confirms it or nothing speaks against it.
+// check returns an error unless the line has exactly one reading, and either the format confirms it
+// or nothing speaks against it.
 func (r *readings) check(line string) error {
 	e := r.entry
 	switch {
@@ -217,6 +232,7 @@ func unquote(line string) string {
 	if line == "" || line[0] != '"' && line[0] != '\'' {
 		return line
 	}
+
 	quote := line[:1]
 	inner, closed := strings.CutSuffix(strings.TrimRight(line[1:], ",; "), quote)
 	if !closed || strings.Contains(strings.ReplaceAll(inner, quote+quote, ""), quote) {
@@ -230,6 +246,7 @@ func cutScheme(line string) (scheme, rest string, err error) {
 	if !found || strings.ContainsFunc(strings.ToLower(name), func(r rune) bool { return !isAlphanumeric(r) }) {
 		return "", line, nil
 	}
+
 	scheme, ok := parseScheme(name)
 	if !ok {
 		return "", "", errScheme
@@ -242,11 +259,13 @@ func (r *readings) tryHostFirst(line string) {
 	if end := strings.Index(line, "]:"); strings.HasPrefix(line, "[") && end > 0 {
 		host, rest = line[:end+1], line[end+2:]
 	}
+
 	end := strings.IndexAny(rest, ":@")
 	if end < 0 {
 		r.try(HostPort, host, trimAfterPort(rest), "", "")
 		return
 	}
+
 	if username, password, ok := strings.Cut(rest[end+1:], ":"); ok {
 		shape := HostFirst
 		if rest[end] == '@' {
@@ -261,6 +280,7 @@ func (r *readings) tryHostLast(line string) {
 	if colon < 0 {
 		return
 	}
+
 	front, port := line[:colon], trimAfterPort(line[colon+1:])
 	start := strings.LastIndexAny(front, ":@") + 1
 	if strings.HasSuffix(front, "]") {
@@ -269,6 +289,7 @@ func (r *readings) tryHostLast(line string) {
 	if start < 1 {
 		return
 	}
+
 	username, password, both := strings.Cut(front[:start-1], ":")
 	switch {
 	case username == "" && password != "":
@@ -288,10 +309,12 @@ func (r *readings) tryCells(line string) {
 		if !strings.ContainsRune(line, delimiter) {
 			continue
 		}
+
 		cells, _, err := splitRow(line, delimiter)
 		if err != nil {
 			continue
 		}
+
 		for len(cells) > 0 && cells[len(cells)-1] == "" {
 			cells = cells[:len(cells)-1]
 		}
@@ -299,7 +322,8 @@ func (r *readings) tryCells(line string) {
 		case 2:
 			r.try(HostPort, cells[0], cells[1], "", "")
 		case 3:
-			if colon := strings.LastIndexByte(cells[0], ':'); colon > 0 && (cells[0][0] == '[' || strings.Count(cells[0], ":") == 1) {
+			if colon := strings.LastIndexByte(cells[0], ':'); colon > 0 &&
+				(cells[0][0] == '[' || strings.Count(cells[0], ":") == 1) {
 				r.try(HostFirst, cells[0][:colon], cells[0][colon+1:], cells[1], cells[2])
 			}
 		case 4:

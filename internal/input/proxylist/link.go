@@ -10,7 +10,8 @@ import (
 var (
 	errEncodedLogin = ambiguousf("the user name looks like user:pass in base64; decode it, or pass --format user:pass@host:port if it is an API key")
 
-	// changeIPLink matches the link with which a mobile proxy is told to change its address, which vendors append in brackets.
+	// changeIPLink matches the link with which a mobile proxy is told to change its address, which
+	// vendors append in brackets.
 	changeIPLink = regexp.MustCompile(`\pZ*\[https?://[^\[\]]+\]$`)
 	// changeIPName matches the folded name of a column or a JSON field with such a link.
 	changeIPName = regexp.MustCompile(`changeip|ipchange|^(proxy)?(ip)?(change|reset|rotate|rotation)(ip)?(url|link)$`)
@@ -33,8 +34,8 @@ func cutChangeIPLink(line string) string {
 	return changeIPLink.ReplaceAllString(line, "")
 }
 
-// unwrapShareLink takes what follows scheme:// in a link that a proxy app has exported, and returns it without the #name and, if all
-// of it is in base64, decoded.
+// unwrapShareLink takes what follows scheme:// in a link that a proxy app has exported, and returns
+// it without the #name and, if all of it is in base64, decoded.
 func unwrapShareLink(link string) (address string, decoded bool) {
 	address, name, _ := strings.Cut(link, "#")
 	if text, ok := decodeBase64(address); ok {
@@ -46,11 +47,13 @@ func unwrapShareLink(link string) (address string, decoded bool) {
 	return address, false
 }
 
-// decodeLogin replaces a lone user name that is user:pass in base64, as in share links. An HTTP proxy can have an API key of that form.
+// decodeLogin replaces a lone user name that is user:pass in base64, as in share links. An HTTP
+// proxy can have an API key of that form.
 func decodeLogin(e *Entry) error {
 	if e.Password != "" {
 		return nil
 	}
+
 	login, ok := decodeBase64(e.Username)
 	if !ok {
 		return nil

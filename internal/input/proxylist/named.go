@@ -15,6 +15,7 @@ func CheckColumns(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
+
 	t := namedTable(names)
 	for i, c := range t.columns {
 		if c.field.isUnread() && trim(names[i]) != skipColumn {
@@ -22,6 +23,7 @@ func CheckColumns(names []string) error {
 				"or %s to skip a field", i+1, skipColumn)
 		}
 	}
+
 	if !t.has(fieldAddress) {
 		return errors.New("one of the names must be host or proxy")
 	}
@@ -41,11 +43,13 @@ func (p *Parser) readNamedTable(text string) error {
 	t := namedTable(p.options.Columns)
 	if own, found := findTable(text, p.options.Format); found {
 		if len(own.columns) != len(t.columns) {
-			return atLine(own.line-1, fmt.Errorf("the header has %d columns, but --columns names %d", len(own.columns), len(t.columns)))
+			return atLine(own.line-1,
+				fmt.Errorf("the header has %d columns, but --columns names %d", len(own.columns), len(t.columns)))
 		}
 		own.columns, own.named = t.columns, true
 		return p.readTable(own)
 	}
+
 	for t.body, t.line = text, 1; t.body != ""; t.line++ {
 		line, rest, _ := strings.Cut(t.body, "\n")
 		if !isSkipped(trim(line)) {
@@ -53,8 +57,10 @@ func (p *Parser) readNamedTable(text string) error {
 			if err == nil {
 				return p.readTable(t)
 			}
+
 			// A line without any address is a title, or a header in unknown words.
-			if strings.Contains(line, ".") || strings.Contains(line, "::") || slices.ContainsFunc(strings.FieldsFunc(line, isSeparator), isDigits) {
+			if strings.Contains(line, ".") || strings.Contains(line, "::") ||
+				slices.ContainsFunc(strings.FieldsFunc(line, isSeparator), isDigits) {
 				if err := p.take(Position{Number: t.line}, line, Entry{}, err); err != nil {
 					return err
 				}

@@ -33,14 +33,17 @@ func (p *paging) set(name string, v value) {
 	if kind := v.raw.Kind(); kind == '[' || kind == '{' && name != "next" {
 		return
 	}
+
 	text := trim(v.text())
 	number, _ := strconv.Atoi(text) // 0 says nothing
 	switch name {
-	case "next", "nexturl", "nextlink", "nextpage", "nextpageurl", "nextcursor", "nexttoken", "nextpagetoken", "hasmore", "hasnext", "hasnextpage":
+	case "next", "nexturl", "nextlink", "nextpage", "nextpageurl", "nextcursor",
+		"nexttoken", "nextpagetoken", "hasmore", "hasnext", "hasnextpage":
 		p.present = true
 		kind := v.raw.Kind()
 		p.more = p.more || kind == 't' || kind == '{' || text != "" && text != "0" && text != "false"
-		if strings.Contains(text, "://") || strings.IndexAny(text, "/?") == 0 && !strings.HasSuffix(name, "cursor") && !strings.HasSuffix(name, "token") {
+		if strings.Contains(text, "://") || strings.IndexAny(text, "/?") == 0 &&
+			!strings.HasSuffix(name, "cursor") && !strings.HasSuffix(name, "token") {
 			p.next = text
 		}
 	case "count", "total", "totalcount", "totalitems", "totalresults":

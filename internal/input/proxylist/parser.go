@@ -1,7 +1,8 @@
 // Package proxylist parses the proxy lists that vendors export and people save: lines, tables and JSON.
 //
-// A list is accepted whole or not at all, unless the user asks to skip invalid entries (invalid.go). A line is accepted only if it has
-// exactly one reading. Any part of a list can be a password, so errors give line numbers and never quote the input.
+// A list is accepted whole or not at all, unless the user asks to skip invalid entries
+// (invalid.go). A line is accepted only if it has exactly one reading. Any part of a list can be a
+// password, so errors give line numbers and never quote the input.
 package proxylist
 
 import (
@@ -29,8 +30,9 @@ var (
 // Format names the layout of a list.
 type Format string
 
-// The formats. Those that name the shape of a line also apply to a line in a table cell or JSON string, and they accept a scheme://
-// prefix and a plain host:port. Auto accepts a host name without a dot only if it is localhost or in a URL.
+// The formats. Those that name the shape of a line also apply to a line in a table cell or JSON
+// string, and they accept a scheme:// prefix and a plain host:port. Auto accepts a host name
+// without a dot only if it is localhost or in a URL.
 const (
 	Auto       Format = "auto"
 	HostPort   Format = "host:port"
@@ -44,7 +46,10 @@ const (
 
 // Formats returns the name of every format.
 func Formats() []string {
-	return []string{string(Auto), string(HostPort), string(HostFirst), string(UserFirst), string(UserAtHost), string(HostAtUser), string(CSV), string(JSON)}
+	return []string{
+		string(Auto), string(HostPort), string(HostFirst), string(UserFirst),
+		string(UserAtHost), string(HostAtUser), string(CSV), string(JSON),
+	}
 }
 
 // Schemes returns the values of Entry.Scheme.
@@ -54,11 +59,13 @@ func Schemes() []string { return []string{schemeHTTP, schemeHTTPS, schemeSOCKS5}
 type Options struct {
 	// Format is one of Formats.
 	Format Format
-	// Scheme is one of Schemes. It applies to entries that name none, and selects among several that an entry offers.
+	// Scheme is one of Schemes. It applies to entries that name none, and selects among several
+	// that an entry offers.
 	Scheme string
 	// Username and Password apply to entries without credentials.
 	Username, Password string
-	// Columns names the fields of each line in their order, in place of a header. It must pass CheckColumns.
+	// Columns names the fields of each line in their order, in place of a header. It must pass
+	// CheckColumns.
 	Columns []string
 	// SkipInvalid leaves out invalid entries. An ambiguous list and an error page are still rejected.
 	SkipInvalid bool
@@ -108,18 +115,21 @@ func (p *Parser) OnlyPage(data []byte) ([]Entry, error) {
 	return p.Entries()
 }
 
-// Page adds the entries of one page. If the page links to another, it returns that URL, which may be relative and may hold a token.
+// Page adds the entries of one page. If the page links to another, it returns that URL, which may
+// be relative and may hold a token.
 func (p *Parser) Page(data []byte) (next string, err error) {
 	p.page++
 	entriesBefore, problemsBefore := len(p.entries), len(p.problems)
 	if next, err = p.readPage(data); err != nil {
 		return "", err
 	}
+
 	problems := p.problems[problemsBefore:]
 	slices.SortStableFunc(problems, func(a, b Problem) int { return a.Number - b.Number })
 	if err := problems.checkPage(len(p.entries) - entriesBefore); err != nil {
 		return "", err
 	}
+
 	for i := range problems {
 		problems[i].Page = p.page
 	}
@@ -130,6 +140,7 @@ func (p *Parser) readPage(data []byte) (next string, err error) {
 	if p.bytes += len(data); p.bytes > MaxBytes {
 		return "", ErrTooLarge
 	}
+
 	var text string
 	if text, p.legacy, err = decode(data); err != nil {
 		return "", err
@@ -137,6 +148,7 @@ func (p *Parser) readPage(data []byte) (next string, err error) {
 	if p.entries == nil {
 		p.entries = make([]Entry, 0, min(strings.Count(text, "\n")+1, MaxEntries))
 	}
+
 	p.hasLinks = p.hasLinks || hasChangeIPLink(text)
 	format := p.options.Format
 	if format == JSON || format != CSV && looksLikeJSON(text) {
@@ -145,6 +157,7 @@ func (p *Parser) readPage(data []byte) (next string, err error) {
 		}
 		return p.readJSON(text)
 	}
+
 	before := p.count
 	text = replaceUnicodeLineEnds(text)
 	if len(p.options.Columns) > 0 {
@@ -154,14 +167,15 @@ func (p *Parser) readPage(data []byte) (next string, err error) {
 	} else {
 		err = p.readLines(text)
 	}
+
 	if err == nil && p.count == before {
 		err = errEmpty
 	}
 	return "", err
 }
 
-// Entries returns the distinct entries of all pages, in their order. It fails if there are none, if there are fewer than the list
-// announced, or if some are invalid and may not be skipped.
+// Entries returns the distinct entries of all pages, in their order. It fails if there are none, if
+// there are fewer than the list announced, or if some are invalid and may not be skipped.
 func (p *Parser) Entries() ([]Entry, error) {
 	if p.count == 0 {
 		return nil, errEmpty
@@ -170,11 +184,14 @@ func (p *Parser) Entries() ([]Entry, error) {
 		return nil, errors.New(p.problems.String())
 	}
 	if len(p.problems) > 0 && !p.options.SkipInvalid {
-		return nil, fmt.Errorf("%s\nCorrect the list, or pass --skip-invalid to use the %d of %d entries that are valid", p.problems, len(p.entries), p.count)
+		return nil,
+			fmt.Errorf("%s\nCorrect the list, or pass --skip-invalid to use the %d of %d entries that are valid",
+				p.problems, len(p.entries), p.count)
 	}
 	if p.count < p.announced {
 		return nil, fmt.Errorf("the list is partial: it announces more entries than the %d that it has; ask the vendor for a larger page or a plain list", p.count)
 	}
+
 	if p.hasLinks && p.options.Notify != nil {
 		p.options.Notify(changeIPNotice)
 	}
@@ -185,16 +202,19 @@ func (p *Parser) Entries() ([]Entry, error) {
 // Skipped returns the invalid entries that Entries has left out.
 func (p *Parser) Skipped() Problems { return p.problems }
 
-// take records the result of reading text, which is either e or the cause of its being invalid. An error ends the list.
+// take records the result of reading text, which is either e or the cause of its being invalid. An
+// error ends the list.
 func (p *Parser) take(at Position, text string, e Entry, cause error) error {
 	p.count++
 	if p.count > MaxEntries {
 		return errTooMany
 	}
+
 	if cause == nil {
 		e.Number = at.Number
 		cause = p.add(e)
 	}
+
 	if cause != nil {
 		p.problems = append(p.problems, Problem{Position: at, Cause: cause.Error(), kind: kindOf(text, cause)})
 	}
@@ -215,6 +235,7 @@ func (p *Parser) add(e Entry) error {
 	if e.Username == "" && e.Password == "" {
 		e.Username, e.Password = p.options.Username, p.options.Password
 	}
+
 	if err := CheckCredentials(e.Scheme, e.Username, e.Password); err != nil {
 		return err
 	}
@@ -222,13 +243,15 @@ func (p *Parser) add(e Entry) error {
 	return nil
 }
 
-// distinct removes the later duplicates in place. It hashes first and keys the map by hash: with whole identities as keys, or with
-// lookups between the lines, a large list outgrows the CPU cache and takes disproportionately long.
+// distinct removes the later duplicates in place. It hashes first and keys the map by hash: with
+// whole identities as keys, or with lookups between the lines, a large list outgrows the CPU cache
+// and takes disproportionately long.
 func distinct(entries []Entry) []Entry {
 	seed, hashes := maphash.MakeSeed(), make([]uint32, len(entries))
 	for i := range entries {
 		hashes[i] = uint32(maphash.Comparable(seed, entries[i].identity()) >> 32)
 	}
+
 	seen, kept := make(map[uint32]int32, len(entries)), int32(0)
 	for i, hash := range hashes {
 		first, taken := seen[hash]
@@ -236,6 +259,7 @@ func distinct(entries []Entry) []Entry {
 			hash++
 			first, taken = seen[hash]
 		}
+
 		if !taken {
 			seen[hash], entries[kept] = kept, entries[i]
 			kept++

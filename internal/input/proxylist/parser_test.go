@@ -28,6 +28,7 @@ func samples(t testing.TB) map[string][]byte {
 			out[strings.TrimSuffix(path, filepath.Ext(path))+".want.json"] = readFile(t, path)
 		}
 	}
+
 	if len(out) == 0 {
 		t.Fatal("no samples")
 	}
@@ -54,6 +55,7 @@ func TestParse_Samples(t *testing.T) {
 				}
 				return
 			}
+
 			var want []proxylist.Entry
 			if err := json.Unmarshal(readFile(t, path), &want); err != nil {
 				t.Fatal(err)
@@ -61,6 +63,7 @@ func TestParse_Samples(t *testing.T) {
 			if diff := cmp.Diff(want, got, ignoreNumbers, cmpopts.EquateEmpty()); err != nil || diff != "" {
 				t.Fatalf("error %v, difference (-want +got):\n%s", err, diff)
 			}
+
 			// The output of a dry run is itself a list.
 			again, err := proxylist.Parse(readFile(t, path), proxylist.Options{})
 			if diff := cmp.Diff(want, again, ignoreNumbers, cmpopts.EquateEmpty()); err != nil || diff != "" {
@@ -86,9 +89,12 @@ func describe(entries []proxylist.Entry) string {
 func TestParse_AcceptsWhatPeopleSave(t *testing.T) {
 	const one, bare = "http 192.0.2.1 8080 u|p", "http 192.0.2.1 8080 |"
 	for name, c := range map[string]struct{ text, want string }{
-		"user first":              {"u:p:192.0.2.1:8080", one},
-		"host at user":            {"192.0.2.1:8080@u:p", one},
-		"IPv6":                    {"[2001:DB8:0::1]:8080:u:p\nu:p@[2001:db8::2]:1", "http 2001:db8::1 8080 u|p\nhttp 2001:db8::2 1 u|p"},
+		"user first":   {"u:p:192.0.2.1:8080", one},
+		"host at user": {"192.0.2.1:8080@u:p", one},
+		"IPv6": {
+			"[2001:DB8:0::1]:8080:u:p\nu:p@[2001:db8::2]:1",
+			"http 2001:db8::1 8080 u|p\nhttp 2001:db8::2 1 u|p",
+		},
 		"mapped IPv4":             {"[::ffff:192.0.2.1]:8080", bare},
 		"trailing dot":            {"Gate.Example.NET.:1", "http gate.example.net 1 |"},
 		"key only":                {"key@192.0.2.1:8080", "http 192.0.2.1 8080 key|"},
@@ -99,47 +105,94 @@ func TestParse_AcceptsWhatPeopleSave(t *testing.T) {
 		"Unicode line ends":       {"192.0.2.1:8080:u:p\u2028192.0.2.1:8080\u0085", one + "\n" + bare},
 		"quoted lines":            {"Proxy\n\"192.0.2.1:8080:u:p\",\n'192.0.2.1:8080'", one + "\n" + bare},
 		"heading gives the shape": {"Login:Password:IP:Port\na.example:1:b.example:2", "http b.example 2 a.example|1"},
-		"cells without a header":  {"192.0.2.1,8080,u,p\n192.0.2.1  8080 u p\nu;p;192.0.2.1;8080\n192.0.2.1:8080|u|p\n192.0.2.1\t8080\t\t", one + "\n" + bare},
-		"localhost":               {"socks5://localhost:1080\nLocalhost:8080:u:p", "socks5 localhost 1080 |\nhttp localhost 8080 u|p"},
-		"localhost in a table":    {"host,port\nlocalhost,8080", "http localhost 8080 |"},
-		"URL without a dot":       {"socks5://tor:9050\nhttp://u:p@squid:3128/", "socks5 tor 9050 |\nhttp squid 3128 u|p"},
-		"a user named localhost":  {"localhost:1234:192.0.2.1:8080", "http 192.0.2.1 8080 localhost|1234"},
-		"change-IP link":          {"u:p@192.0.2.1:8080 [https://a.example/ip?k=1]\n192.0.2.1:8080[http://a.example/]", one + "\n" + bare},
-		"named URL":               {"http://u:p@192.0.2.1:8080#Node%201\nhttp://192.0.2.1:8080/#DE", one + "\n" + bare},
-		"share links":             {"socks5://dTpwcA%3D%3D@192.0.2.1:1\nsocks://Og@192.0.2.1:1#a@b\nsocks://dTo_Pz8@192.0.2.1:1", "socks5 192.0.2.1 1 u|pp\nsocks5 192.0.2.1 1 |\nsocks5 192.0.2.1 1 u|???"},
-		"key in a SOCKS URL":      {"socks5://abcd1234@192.0.2.1:1", "socks5 192.0.2.1 1 abcd1234|"},
+		"cells without a header": {
+			"192.0.2.1,8080,u,p\n192.0.2.1  8080 u p\nu;p;192.0.2.1;8080\n192.0.2.1:8080|u|p\n192.0.2.1\t8080\t\t",
+			one + "\n" + bare,
+		},
+		"localhost": {
+			"socks5://localhost:1080\nLocalhost:8080:u:p", "socks5 localhost 1080 |\nhttp localhost 8080 u|p",
+		},
+		"localhost in a table": {"host,port\nlocalhost,8080", "http localhost 8080 |"},
+		"URL without a dot": {
+			"socks5://tor:9050\nhttp://u:p@squid:3128/", "socks5 tor 9050 |\nhttp squid 3128 u|p",
+		},
+		"a user named localhost": {"localhost:1234:192.0.2.1:8080", "http 192.0.2.1 8080 localhost|1234"},
+		"change-IP link": {
+			"u:p@192.0.2.1:8080 [https://a.example/ip?k=1]\n192.0.2.1:8080[http://a.example/]",
+			one + "\n" + bare,
+		},
+		"named URL": {"http://u:p@192.0.2.1:8080#Node%201\nhttp://192.0.2.1:8080/#DE", one + "\n" + bare},
+		"share links": {
+			"socks5://dTpwcA%3D%3D@192.0.2.1:1\nsocks://Og@192.0.2.1:1#a@b\nsocks://dTo_Pz8@192.0.2.1:1",
+			"socks5 192.0.2.1 1 u|pp\nsocks5 192.0.2.1 1 |\nsocks5 192.0.2.1 1 u|???",
+		},
+		"key in a SOCKS URL": {"socks5://abcd1234@192.0.2.1:1", "socks5 192.0.2.1 1 abcd1234|"},
 
-		"qualified login":      {"ip,port,Login (HTTP),auth_pwd,user_agent\n192.0.2.1,8080,u,p,x", one},
-		"login by protocol":    {"ip,port,type,http_user,http_pass,socks_user,socks_pass\n192.0.2.1,8080,http,u,p,s,q\n192.0.2.1,1,socks5,u,p,s,q", one + "\nsocks5 192.0.2.1 1 s|q"},
-		"password apart":       {"proxy,password\nu@192.0.2.1:8080,p", one},
-		"login and a token":    {"ip,port,user,pass,token\n192.0.2.1,8080,u,p,x", one},
-		"flags in words":       {"ip,port,HTTP,HTTPS,SOCKS5\n192.0.2.1,8080,yes,no,yes\n192.0.2.1,8080,no,yes,no\n192.0.2.1,1,,,TRUE", bare + "\nsocks5 192.0.2.1 1 |"},
-		"flags in JSON":        {`[{"ip":"192.0.2.1","port":1,"socks5":true},{"ip":"192.0.2.1","port":2,"protocols":{"http":false,"socks5":true}}]`, "socks5 192.0.2.1 1 |\nsocks5 192.0.2.1 2 |"},
-		"SOCKS version":        {"ip,port,version\n192.0.2.1,1,Socks5\n192.0.2.1,8080,4", "socks5 192.0.2.1 1 |\n" + bare},
-		"title and empty rows": {"Proxy;;;\nAcme, March\n;;;\n IP Address ;PORT; Login;Pass\n;;;\n192.0.2.1; 8080 ;u; \"p\" \n", one},
+		"qualified login": {"ip,port,Login (HTTP),auth_pwd,user_agent\n192.0.2.1,8080,u,p,x", one},
+		"login by protocol": {
+			"ip,port,type,http_user,http_pass,socks_user,socks_pass\n192.0.2.1,8080,http,u,p,s,q\n192.0.2.1,1,socks5,u,p,s,q",
+			one + "\nsocks5 192.0.2.1 1 s|q",
+		},
+		"password apart":    {"proxy,password\nu@192.0.2.1:8080,p", one},
+		"login and a token": {"ip,port,user,pass,token\n192.0.2.1,8080,u,p,x", one},
+		"flags in words": {
+			"ip,port,HTTP,HTTPS,SOCKS5\n192.0.2.1,8080,yes,no,yes\n192.0.2.1,8080,no,yes,no\n192.0.2.1,1,,,TRUE",
+			bare + "\nsocks5 192.0.2.1 1 |",
+		},
+		"flags in JSON": {
+			`[{"ip":"192.0.2.1","port":1,"socks5":true},{"ip":"192.0.2.1","port":2,"protocols":{"http":false,"socks5":true}}]`,
+			"socks5 192.0.2.1 1 |\nsocks5 192.0.2.1 2 |",
+		},
+		"SOCKS version": {
+			"ip,port,version\n192.0.2.1,1,Socks5\n192.0.2.1,8080,4", "socks5 192.0.2.1 1 |\n" + bare,
+		},
+		"title and empty rows": {
+			"Proxy;;;\nAcme, March\n;;;\n IP Address ;PORT; Login;Pass\n;;;\n192.0.2.1; 8080 ;u; \"p\" \n", one,
+		},
 		"declared delimiter":   {"sep=^\nhost^port\n192.0.2.1^8080", bare},
 		"tabs and empty cells": {"Note\tProxy Host\tProxy Port\tUser name\tPassword\n\t192.0.2.1\t8080\t\t", bare},
-		"aligned with spaces":  {"HOST       PORT  USER PASS\n----       ----  ---- ----\n192.0.2.1  8080  u    p", one},
-		"Markdown":             {"| ip | port |\n|:--|--|\n| 192.0.2.1 | 8080 |", bare},
-		"index column":         {"#,Host,Port\n1,192.0.2.1,8080\n#,Host,Port\n", bare},
-		"commented header":     {"# ip,port,country,city\n192.0.2.1,8080,BR,São Paulo", bare + " city=sao-paulo country=br"},
+		"aligned with spaces": {
+			"HOST       PORT  USER PASS\n----       ----  ---- ----\n192.0.2.1  8080  u    p", one,
+		},
+		"Markdown":     {"| ip | port |\n|:--|--|\n| 192.0.2.1 | 8080 |", bare},
+		"index column": {"#,Host,Port\n1,192.0.2.1,8080\n#,Host,Port\n", bare},
+		"commented header": {
+			"# ip,port,country,city\n192.0.2.1,8080,BR,São Paulo", bare + " city=sao-paulo country=br",
+		},
 		"comment, no header":   {"# host,port\n192.0.2.1:8080:u:p", one},
 		"joined exports":       {"host,port\n192.0.2.1,8080\n\ufeffhost,port\n192.0.2.1,8080", bare},
 		"line in a cell":       {"Proxy,Country\n192.0.2.1:8080:u:p,NA", one + " country=na"},
 		"entry point and exit": {"Assigned IP,IP,Entry point,Port\n198.51.100.1,198.51.100.1,192.0.2.1,8080", bare},
-		"spreadsheet numbers":  {"host;port;user;pass\n192.0.2.1;8080,0;u;=\"007\"\n192.0.2.1;8.080;N/A;N/A", "http 192.0.2.1 8080 u|007\n" + bare},
-		"quoted padding":       {"host,port,user,pass,note\n192.0.2.1,8080,u,\" p\",\"two\nlines\"", "http 192.0.2.1 8080 u| p"},
-		"several protocols":    {"host,port,protocol\n192.0.2.1,8080,\"SOCKS5, HTTP(S)\"", bare},
-		"type is a product":    {"host,port,type\n192.0.2.1,8080,datacenter", bare},
-		"Windows-1252 city":    {"host;port;Stadt\n192.0.2.1;8080;K\xf6ln", bare + " city=koln"},
+		"spreadsheet numbers": {
+			"host;port;user;pass\n192.0.2.1;8080,0;u;=\"007\"\n192.0.2.1;8.080;N/A;N/A",
+			"http 192.0.2.1 8080 u|007\n" + bare,
+		},
+		"quoted padding": {
+			"host,port,user,pass,note\n192.0.2.1,8080,u,\" p\",\"two\nlines\"", "http 192.0.2.1 8080 u| p",
+		},
+		"several protocols": {"host,port,protocol\n192.0.2.1,8080,\"SOCKS5, HTTP(S)\"", bare},
+		"type is a product": {"host,port,type\n192.0.2.1,8080,datacenter", bare},
+		"Windows-1252 city": {"host;port;Stadt\n192.0.2.1;8080;K\xf6ln", bare + " city=koln"},
 
-		"array of lines":  {`["192.0.2.1:8080:u:p", "", null]`, one},
-		"JSON Lines":      {"{\"ip\":\"192.0.2.1\",\"port\":\"8080\"}\n\n\u00a0{\"URL\":\"http://u:p@192.0.2.1:8080\"}\n", bare + "\n" + one},
-		"fenced JSON":     {"```json\n// from the vendor\n[\"192.0.2.1:8080\"]\n```", bare},
-		"fenced table":    {"```csv\nhost,port\n192.0.2.1,8080\n```", bare},
-		"keyed by ID":     {`{"errors":[],"notes":["hello"],"list":{"7":{"host":"192.0.2.1","ip":"2001:db8::1","port":8080,"user":"u","pass":"p"}}}`, one},
-		"nested fields":   {`{"data":{"items":[{"ip":"192.0.2.1","ports":{"socks5":1080,"http":8080},"authInfo":{"login":"u","password":1e5},"country":{"code":"DE"}}]}}`, "http 192.0.2.1 8080 u|1e5 country=de"},
-		"only SOCKS port": {`[{"ip":"192.0.2.1","port_socks":1080},{"ip":"192.0.2.1","port":1,"protocols":["socks5"]}]`, "socks5 192.0.2.1 1080 |\nsocks5 192.0.2.1 1 |"},
+		"array of lines": {`["192.0.2.1:8080:u:p", "", null]`, one},
+		"JSON Lines": {
+			"{\"ip\":\"192.0.2.1\",\"port\":\"8080\"}\n\n\u00a0{\"URL\":\"http://u:p@192.0.2.1:8080\"}\n",
+			bare + "\n" + one,
+		},
+		"fenced JSON":  {"```json\n// from the vendor\n[\"192.0.2.1:8080\"]\n```", bare},
+		"fenced table": {"```csv\nhost,port\n192.0.2.1,8080\n```", bare},
+		"keyed by ID": {
+			`{"errors":[],"notes":["hello"],"list":{"7":{"host":"192.0.2.1","ip":"2001:db8::1","port":8080,"user":"u","pass":"p"}}}`,
+			one,
+		},
+		"nested fields": {
+			`{"data":{"items":[{"ip":"192.0.2.1","ports":{"socks5":1080,"http":8080},"authInfo":{"login":"u","password":1e5},"country":{"code":"DE"}}]}}`,
+			"http 192.0.2.1 8080 u|1e5 country=de",
+		},
+		"only SOCKS port": {
+			`[{"ip":"192.0.2.1","port_socks":1080},{"ip":"192.0.2.1","port":1,"protocols":["socks5"]}]`,
+			"socks5 192.0.2.1 1080 |\nsocks5 192.0.2.1 1 |",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := proxylist.Parse([]byte(c.text), proxylist.Options{})
@@ -162,11 +215,23 @@ func TestParse_OptionsSupplyWhatTheListOmits(t *testing.T) {
 		{proxylist.Options{Format: proxylist.HostFirst}, "a.example:1:u:two words", "http a.example 1 u|two words"},
 		{proxylist.Options{Format: proxylist.HostPort}, "squid:3128", "http squid 3128 |"},
 		{proxylist.Options{Format: proxylist.CSV}, "Proxy,,\nhost,port\nsquid,3128", "http squid 3128 |"},
-		{proxylist.Options{Scheme: "socks5"}, "a.example:1\nhttp://a.example:1", "socks5 a.example 1 |\nhttp a.example 1 |"},
+		{
+			proxylist.Options{Scheme: "socks5"},
+			"a.example:1\nhttp://a.example:1",
+			"socks5 a.example 1 |\nhttp a.example 1 |",
+		},
 		{proxylist.Options{Scheme: "socks5"}, "ip,HTTP port,Port (SOCKS5)\na.example,1,2", "socks5 a.example 2 |"},
-		{proxylist.Options{Scheme: "socks5"}, "ip,port,http,socks5\na.example,1,1,1\na.example,2,1,0", "socks5 a.example 1 |\nhttp a.example 2 |"},
+		{
+			proxylist.Options{Scheme: "socks5"},
+			"ip,port,http,socks5\na.example,1,1,1\na.example,2,1,0",
+			"socks5 a.example 1 |\nhttp a.example 2 |",
+		},
 		{proxylist.Options{Scheme: "http"}, "ip,port,protocol\na.example,1,HTTPS", "http a.example 1 |"},
-		{proxylist.Options{Username: "u", Password: "p"}, "a.example:1\na.example:1:u:p\nkey@a.example:1", "http a.example 1 u|p\nhttp a.example 1 key|"},
+		{
+			proxylist.Options{Username: "u", Password: "p"},
+			"a.example:1\na.example:1:u:p\nkey@a.example:1",
+			"http a.example 1 u|p\nhttp a.example 1 key|",
+		},
 	} {
 		if got, err := proxylist.Parse([]byte(c.text), c.options); err != nil || describe(got) != c.want {
 			t.Errorf("%q with %+v: got %q, %v; want %q", c.text, c.options, describe(got), err, c.want)
@@ -187,7 +252,10 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 		{"\xff\xfez\x00z", "incomplete"},
 		{"SOCKS5 proxies\n" + good, "line 1: not a proxy"},
 		{"Invalid token zzz", "line 1: not a proxy"},
-		{good + "\r\r\nzzz.example:1:zzz.example:2", "line 4: ambiguous: it can be read in two ways; pass --format host:port:user:pass or --format user:pass:host:port"},
+		{
+			good + "\r\r\nzzz.example:1:zzz.example:2",
+			"line 4: ambiguous: it can be read in two ways; pass --format host:port:user:pass or --format user:pass:host:port",
+		},
 		{"zzz.zzz:1234@192.0.2.1:8080", "line 1: ambiguous"},
 		{"host:port:pass:user\n192.0.2.1:8080:zzz:u", "line 1"},
 		{good + "192.0.2.1:65536:u:zzz", "line 2: the port is not"},
@@ -232,7 +300,10 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 		{`[{"ip":"192.0.2.1","port":1},{"ip":"192.0.2.1","pass":"zzz`, "incomplete"},
 		{"[\n\"192.0.2.1:1\",\nzzz]", "line 3: not valid JSON"},
 		{"[\"zzz\",\n\"192.0.2.1:1\"]", "line 1, entry 1"},
-		{"[{\"ip\":\"192.0.2.1\",\"port\":1},\n{\"ip\":\"192.0.2.1\",\"pass\":\"zzz\"}]", "line 2, entry 2: there is no port"},
+		{
+			"[{\"ip\":\"192.0.2.1\",\"port\":1},\n{\"ip\":\"192.0.2.1\",\"pass\":\"zzz\"}]",
+			"line 2, entry 2: there is no port",
+		},
 		{`["zzz.example:1:zzz.example:2"]`, "ambiguous"},
 		{`{"total":2,"data":["192.0.2.1:1"]}`, "partial"},
 		{`{"data":["192.0.2.1:1"],"meta":{"next_cursor":"zzz"}}`, "partial"},
@@ -246,7 +317,8 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 	}
 }
 
-// Each line has a field that is not part of the login. With the format that the error names, it is read as it is written.
+// Each line has a field that is not part of the login. With the format that the error names, it is
+// read as it is written.
 func TestParse_DoesNotTakeOtherFieldsForCredentials(t *testing.T) {
 	for text, literal := range map[string]string{
 		"192.0.2.1:1,FR,Paris":                          "FR|Paris",
@@ -290,6 +362,7 @@ func TestParse_DoesNotTakeOtherFieldsForCredentials(t *testing.T) {
 			t.Errorf("%q: got %q, %v; want an error that names a format", text, describe(got), err)
 			continue
 		}
+
 		got, err = proxylist.Parse([]byte(text), proxylist.Options{Format: proxylist.Format(option[1])})
 		if want := "http 192.0.2.1 1 " + literal; err != nil || describe(got) != want {
 			t.Errorf("%q with --format %s: got %q, %v; want %q", text, option[1], describe(got), err, want)
@@ -299,7 +372,8 @@ func TestParse_DoesNotTakeOtherFieldsForCredentials(t *testing.T) {
 
 func TestParse_KeepsLoginsThatResembleOtherFields(t *testing.T) {
 	for _, login := range []string{
-		"u:pa:ss", "u:ab:cd", "u:secret:123", "u:this:is:my:key", "u:wifi;de;;berlin;", "u:reed[42]", "u:re{e}d", "u:{0f8fad5b-d9cb}", "u:DE",
+		"u:pa:ss", "u:ab:cd", "u:secret:123", "u:this:is:my:key", "u:wifi;de;;berlin;",
+		"u:reed[42]", "u:re{e}d", "u:{0f8fad5b-d9cb}", "u:DE",
 		"me:secret", "jordan:secret", "Jordan:s3cret", "US:s3cret", "Alice:Wonderland", "anonymous:guest", "1234:5678",
 	} {
 		got, err := proxylist.Parse([]byte("192.0.2.1:1:"+login), proxylist.Options{})
@@ -343,6 +417,7 @@ func TestParser_JoinsPages(t *testing.T) {
 			t.Fatalf("got %q, %v; want %q", next, err, c.next)
 		}
 	}
+
 	if got, err := p.Entries(); err != nil || len(got) != 2 {
 		t.Errorf("got %q, %v; want two entries", describe(got), err)
 	}
@@ -357,6 +432,7 @@ func TestParse_RefusesListsPastTheLimits(t *testing.T) {
 	if _, err := proxylist.Parse([]byte(full), proxylist.Options{}); err != nil {
 		t.Errorf("a list at the limit: %v", err)
 	}
+
 	for want, data := range map[string][]byte{
 		"100000 entries": []byte(full + "a.example:2\nnot read"),
 		"64 MiB":         make([]byte, proxylist.MaxBytes+1),

@@ -44,6 +44,7 @@ func (all Problems) String() string {
 		page  int
 		cause string
 	}
+
 	var firsts Problems
 	numbers := map[group][]int{}
 	for _, p := range all {
@@ -53,11 +54,13 @@ func (all Problems) String() string {
 		}
 		numbers[g] = append(numbers[g], p.Number)
 	}
+
 	var lines []string
 	for _, p := range firsts[:min(len(firsts), maxCauses)] {
 		others := numbers[group{p.Page, p.Cause}][1:]
 		lines = append(lines, fmt.Sprintf("%s: %s%s", p.Position, p.Cause, p.alsoAt(others)))
 	}
+
 	if len(firsts) > maxCauses {
 		lines = append(lines, fmt.Sprintf("and more, %d invalid entries in all", len(all)))
 	}
@@ -70,6 +73,7 @@ func (p Problem) alsoAt(numbers []int) string {
 	if p.jsonLine > 0 {
 		one, many = "entry", "entries"
 	}
+
 	switch len(numbers) {
 	case 0:
 		return ""
@@ -87,6 +91,7 @@ func ranges(numbers []int) string {
 		for run < len(numbers) && numbers[run] == numbers[0]+run {
 			run++
 		}
+
 		part := strconv.Itoa(numbers[0])
 		if run > 1 {
 			part += "-" + strconv.Itoa(numbers[run-1])
@@ -94,6 +99,7 @@ func ranges(numbers []int) string {
 		parts = append(parts, part)
 		numbers = numbers[run:]
 	}
+
 	if len(numbers) > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", len(numbers)))
 	}

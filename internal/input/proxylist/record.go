@@ -46,6 +46,7 @@ func (r *record) set(c column, value string) {
 		r.unreadLogin = r.unreadLogin || !isYes(value) && !isNo(value)
 		return
 	}
+
 	switch old := r.values[c.field]; {
 	case old == "" || c.rank < r.ranks[c.field]:
 		r.values[c.field], r.ranks[c.field] = value, c.rank
@@ -64,13 +65,16 @@ func (r *record) setAttribute(key, value string) {
 	r.attributes[key] = value
 }
 
-// isPlaceholder recognizes what exports write for no value. "NA" is not among them, because it is Namibia.
+// isPlaceholder recognizes what exports write for no value. "NA" is not among them, because it is
+// Namibia.
 func isPlaceholder(value string) bool {
-	return slices.ContainsFunc([]string{"-", "–", "—", "n/a", "#n/a", "null", "none", "nan", `\N`}, func(s string) bool { return strings.EqualFold(s, value) })
+	return slices.ContainsFunc([]string{"-", "–", "—", "n/a", "#n/a", "null", "none", "nan", `\N`},
+		func(s string) bool { return strings.EqualFold(s, value) })
 }
 
 func isYes(value string) bool {
-	return slices.Contains([]string{"1", "1.0", "true", "yes", "y", "x", "+", "✓", "✔", "ja", "wahr", "да"}, strings.ToLower(value))
+	return slices.Contains([]string{"1", "1.0", "true", "yes", "y", "x", "+", "✓", "✔", "ja", "wahr", "да"},
+		strings.ToLower(value))
 }
 
 func isNo(value string) bool {
@@ -89,19 +93,23 @@ func (r *record) entry(options Options) (Entry, error) {
 	if r.conflict {
 		return Entry{}, ambiguousf("two fields of the same name have different values; remove one")
 	}
+
 	if e.Scheme == "" {
 		if e.Scheme, err = r.scheme(options.Scheme); err != nil {
 			return Entry{}, err
 		}
 	}
+
 	if err := r.completePort(&e, options.Scheme); err != nil {
 		return Entry{}, err
 	}
+
 	if e.Username == "" && e.Password == "" {
 		e.Username, e.Password = r.credentials(cmp.Or(e.Scheme, options.Scheme))
 	} else if e.Password == "" && !isPlaceholder(r.values[fieldPassword]) { // The address was user@host:port.
 		e.Password = r.values[fieldPassword]
 	}
+
 	if country := r.values[fieldCountry]; country != "" {
 		r.setAttribute("country", country)
 	}
@@ -112,7 +120,8 @@ func (r *record) entry(options Options) (Entry, error) {
 	return e, nil
 }
 
-// losesLogin says whether e, which was read from r, may lack credentials that r has. A format or default credentials settle that.
+// losesLogin says whether e, which was read from r, may lack credentials that r has. A format or
+// default credentials settle that.
 func (r *record) losesLogin(e Entry, options Options) bool {
 	return r.unreadLogin && e.Password == "" && options.Format == Auto && (options.Username == "" || e.Username != "")
 }
@@ -123,10 +132,12 @@ func (r *record) address(format Format) (Entry, error) {
 	if address == "" {
 		return Entry{}, errNoAddress
 	}
+
 	scheme, bare, err := cutScheme(address)
 	if err != nil {
 		return Entry{}, err
 	}
+
 	name := strings.TrimSuffix(bare, "/")
 	if host, ok := parseHost(name, format != Auto || scheme != "" || isLocalhost(name)); ok {
 		return Entry{Scheme: scheme, Host: host}, nil
@@ -142,13 +153,17 @@ func (r *record) scheme(preferred string) (string, error) {
 	if scheme, ok := parseScheme(r.values[fieldScheme]); ok {
 		return scheme, nil
 	}
+
 	text := cmp.Or(r.values[fieldScheme], r.values[fieldProtocol])
-	if kind := strings.ToLower(r.values[fieldType]); text == "" && (strings.Contains(kind, "http") || strings.Contains(kind, "socks")) {
+	if kind := strings.ToLower(r.values[fieldType]); text == "" &&
+		(strings.Contains(kind, "http") || strings.Contains(kind, "socks")) {
 		text = kind
 	}
+
 	if text == "" {
 		return r.flaggedScheme(preferred)
 	}
+
 	var offered []string
 	text = joinSOCKSVersion.Replace(strings.ToLower(text))
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return !isAlphanumeric(r) }) {
@@ -156,10 +171,12 @@ func (r *record) scheme(preferred string) (string, error) {
 			offered = append(offered, scheme)
 		}
 	}
+
 	// Some vendors call an ordinary proxy "HTTPS" because it carries https:// URLs.
 	if preferred == schemeHTTP && slices.Contains(offered, schemeHTTPS) {
 		return schemeHTTP, nil
 	}
+
 	for _, scheme := range []string{preferred, schemeHTTP, schemeHTTPS, schemeSOCKS5} {
 		if slices.Contains(offered, scheme) {
 			return scheme, nil
@@ -168,8 +185,8 @@ func (r *record) scheme(preferred string) (string, error) {
 	return "", errScheme
 }
 
-// flaggedScheme reads a record that has a yes or no for each protocol. A flag named SSL or HTTPS says only that the proxy carries
-// https:// URLs, so it is not read.
+// flaggedScheme reads a record that has a yes or no for each protocol. A flag named SSL or HTTPS
+// says only that the proxy carries https:// URLs, so it is not read.
 func (r *record) flaggedScheme(preferred string) (string, error) {
 	http, socks5 := isYes(r.values[fieldHTTPFlag]), isYes(r.values[fieldSOCKS5Flag])
 	switch {
@@ -183,7 +200,8 @@ func (r *record) flaggedScheme(preferred string) (string, error) {
 	return "", nil
 }
 
-// completePort sets the port of e. Where each protocol has its own port, the port that is used also decides the scheme.
+// completePort sets the port of e. Where each protocol has its own port, the port that is used also
+// decides the scheme.
 func (r *record) completePort(e *Entry, preferred string) error {
 	text, http, socks := r.values[fieldPort], r.values[fieldHTTPPort], r.values[fieldSOCKSPort]
 	wantsSOCKS := cmp.Or(e.Scheme, preferred) == schemeSOCKS5
@@ -198,10 +216,13 @@ func (r *record) completePort(e *Entry, preferred string) error {
 	case text == "":
 		return errNoPort
 	}
+
 	port, ok := parsePort(text)
 	if !ok {
-		port, ok = parsePort(groupedPort.ReplaceAllString(decimalPort.ReplaceAllString(strings.TrimPrefix(text, "'"), "$1"), "$1$2"))
+		port, ok = parsePort(groupedPort.ReplaceAllString(decimalPort.ReplaceAllString(strings.TrimPrefix(text, "'"),
+			"$1"), "$1$2"))
 	}
+
 	if !ok {
 		return errPort
 	}
@@ -220,11 +241,13 @@ func (r *record) credentials(scheme string) (username, password string) {
 	} else if password == "" {
 		username, password = cmp.Or(username, socksUsername), socksPassword
 	}
+
 	if username == "" && password == "" {
 		if username, password, ok := strings.Cut(r.values[fieldCredentials], ":"); ok {
 			return username, password
 		}
 	}
+
 	if trim(password) == "" {
 		password = ""
 	}

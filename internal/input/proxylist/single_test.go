@@ -19,7 +19,8 @@ func TestParseProxy_ReadsWhatVendorsShow(t *testing.T) {
 		"gate.example:7777:joe:pass":             "|gate.example|7777|joe|pass",
 	} {
 		e, err := ParseProxy(text)
-		if got := fmt.Sprintf("%s|%s|%d|%s|%s", e.Scheme, e.Host, e.Port, e.Username, e.Password); err != nil || got != want {
+		if got := fmt.Sprintf("%s|%s|%d|%s|%s", e.Scheme, e.Host, e.Port, e.Username, e.Password); err != nil ||
+			got != want {
 			t.Errorf("%q gives %s and the error %v, want %s", text, got, err, want)
 		}
 	}

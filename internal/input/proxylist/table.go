@@ -39,16 +39,19 @@ func findTable(text string, format Format) (table, bool) {
 		if line = trim(line); isFiller(line) {
 			continue
 		}
+
 		titles++
 		if declared, ok := declaredDelimiter(line); ok {
 			candidates = declared
 			continue
 		}
+
 		for _, delimiter := range candidates {
 			if t, ok := headerAt(start, number, delimiter, format); ok {
 				return t, true
 			}
 		}
+
 		if _, err := parseLine(line, Auto); !isSkipped(line) && !isTitle(line, err) {
 			break
 		}
@@ -68,7 +71,8 @@ func declaredDelimiter(line string) (string, bool) {
 	return line[4:], true
 }
 
-// isTitle says whether a line above a header can be dropped without losing a proxy. err is the result of parsing it as one.
+// isTitle says whether a line above a header can be dropped without losing a proxy. err is the
+// result of parsing it as one.
 func isTitle(line string, err error) bool {
 	return err == errShape && !anotherProxy.MatchString(" "+line+" ")
 }
@@ -79,15 +83,24 @@ func headerAt(text string, line int, delimiter rune, format Format) (table, bool
 	if err != nil || len(header) < 2 {
 		return table{}, false
 	}
-	t := table{delimiter: delimiter, header: header, body: body, line: line + strings.Count(text[:len(text)-len(body)], "\n")}
+
+	t := table{
+		delimiter: delimiter,
+		header:    header,
+		body:      body,
+		line:      line + strings.Count(text[:len(text)-len(body)], "\n"),
+	}
+
 	commented := strings.HasPrefix(header[0], "#") && (header[0] != "#" || delimiter == ' ')
 	for _, name := range header {
 		t.columns = append(t.columns, columnNamed(name))
 	}
+
 	// Any sentence splits at spaces, so there every word must name a column.
 	if !t.has(fieldAddress) || delimiter == ' ' && t.has(fieldNone) {
 		return table{}, false
 	}
+
 	hasPort := t.has(fieldPort) || t.has(fieldHTTPPort) || t.has(fieldSOCKSPort)
 	if !commented && hasPort {
 		return t, true
@@ -95,6 +108,7 @@ func headerAt(text string, line int, delimiter rune, format Format) (table, bool
 	if delimiter == ' ' && !hasPort && (t.has(fieldHTTPFlag) || t.has(fieldSOCKS4Flag) || t.has(fieldSOCKS5Flag)) {
 		return table{}, false // a title such as "SOCKS5 proxies"
 	}
+
 	// This could also be a comment, or a title such as "Proxy,,,". The first row decides.
 	for row := range strings.Lines(body) {
 		if !isSkipped(trim(row)) {
@@ -105,6 +119,7 @@ func headerAt(text string, line int, delimiter rune, format Format) (table, bool
 			if _, err = t.entry(cells, Options{Format: format}); err == nil || errors.Is(err, errUnreadLogin) {
 				return t, true
 			}
+
 			// A row with a plausible host is a proxy with a fault, which readTable reports.
 			_, err = t.entry(cells, Options{Format: Auto})
 			return t, !commented && err != errHost && err != errNoAddress && err != errShape
@@ -120,8 +135,10 @@ func (t *table) has(f field) bool {
 func (p *Parser) readTable(t table) error {
 	unread := t.unreadColumns()
 	if len(unread) > 0 && t.has(fieldUsername) && !t.has(fieldPassword) && !t.has(fieldSOCKSPassword) {
-		return atLine(t.line-1, errors.New("the header has a user name but no column named password; name the columns with --columns"))
+		return atLine(t.line-1,
+			errors.New("the header has a user name but no column named password; name the columns with --columns"))
 	}
+
 	p.hasLinks = p.hasLinks || slices.ContainsFunc(t.header, namesChangeIPLink)
 	before := len(p.entries)
 	for text, line := t.body, t.line; text != ""; {
@@ -130,6 +147,7 @@ func (p *Parser) readTable(t table) error {
 			text, line = below, line+1
 			continue
 		}
+
 		cells, rest, err := splitRow(text, t.delimiter)
 		switch {
 		case err != nil:
@@ -139,11 +157,13 @@ func (p *Parser) readTable(t table) error {
 			e, cause := t.entry(cells, p.options)
 			err = p.take(Position{Number: line}, first, e, cause)
 		}
+
 		if err != nil {
 			return err
 		}
 		text, line = rest, line+strings.Count(text[:len(text)-len(rest)], "\n")
 	}
+
 	hasLogin := slices.ContainsFunc(p.entries[before:], func(e Entry) bool { return e.Username != "" })
 	if len(unread) > 0 && !hasLogin && p.options.Notify != nil {
 		p.options.Notify(fmt.Sprintf("The entries have no credentials, and these columns were not read: %s. If they hold the login, name them with --columns.",
@@ -168,22 +188,27 @@ func (t *table) entry(cells []string, options Options) (Entry, error) {
 		switch {
 		case i < len(cells):
 			r.set(c, cells[i])
-		case c.field == fieldPassword && r.values[fieldUsername] != "", c.field == fieldSOCKSPassword && r.values[fieldSOCKSUsername] != "":
+		case c.field == fieldPassword && r.values[fieldUsername] != "",
+			c.field == fieldSOCKSPassword && r.values[fieldSOCKSUsername] != "":
 			return Entry{}, errors.New("the row ends before its password")
 		}
 	}
+
 	e, err := r.entry(options)
 	if err == nil && len(cells) > len(t.columns) && strings.Join(cells[len(t.columns):], "") != "" {
-		return Entry{}, errors.New("the row has more cells than the header; put a value that contains the delimiter in double quotes")
+		return Entry{},
+			errors.New("the row has more cells than the header; put a value that contains the delimiter in double quotes")
 	}
 	if err == nil && r.losesLogin(e, options) {
-		return Entry{}, fmt.Errorf("%w; name the columns with --columns, or pass --format csv to ignore it", errUnreadLogin)
+		return Entry{}, fmt.Errorf("%w; name the columns with --columns, or pass --format csv to ignore it",
+			errUnreadLogin)
 	}
 	return e, err
 }
 
-// splitRow returns the cells of the first row of text, and the text after it. Unlike encoding/csv it allows padding around quotes,
-// keeps it inside them, where it can belong to a password, and reads Excel's ="007".
+// splitRow returns the cells of the first row of text, and the text after it. Unlike encoding/csv
+// it allows padding around quotes, keeps it inside them, where it can belong to a password, and
+// reads Excel's ="007".
 func splitRow(text string, delimiter rune) (cells []string, rest string, err error) {
 	padding := func(r rune) bool { return r != '\n' && r != delimiter && isPadding(r) }
 	boundary := func(r rune) bool { return r == '\n' || r == delimiter }
@@ -192,6 +217,7 @@ func splitRow(text string, delimiter rune) (cells []string, rest string, err err
 		if strings.HasPrefix(text, `="`) {
 			text = text[1:]
 		}
+
 		var cell string
 		quoted := strings.HasPrefix(text, `"`)
 		if quoted {
@@ -199,15 +225,18 @@ func splitRow(text string, delimiter rune) (cells []string, rest string, err err
 				return nil, "", err
 			}
 		}
+
 		end := strings.IndexFunc(text, boundary)
 		if end < 0 {
 			end = len(text)
 		}
+
 		if bare := trim(text[:end]); !quoted {
 			cell = bare
 		} else if bare != "" {
 			return nil, "", errors.New(`text follows a closing quote; write a quote inside a quoted value as ""`)
 		}
+
 		if cell != "" || quoted || delimiter != ' ' {
 			cells = append(cells, cell)
 		}

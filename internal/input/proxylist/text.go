@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// replaceUnicodeLineEnds does not apply to JSON, whose strings may contain these characters. Unlike a strings.Replacer, it does not
-// copy a text that has none.
+// replaceUnicodeLineEnds does not apply to JSON, whose strings may contain these characters. Unlike
+// a strings.Replacer, it does not copy a text that has none.
 func replaceUnicodeLineEnds(text string) string {
 	for _, end := range []string{"\u0085", "\u2028", "\u2029"} {
 		text = strings.ReplaceAll(text, end, "\n")
@@ -31,14 +31,15 @@ var otherFiles = []struct{ magic, message string }{
 	{`{\rtf`, "this is a rich text file; save the list as plain text"},
 }
 
-// decode returns data as UTF-8 with LF line ends. legacy says that it was not Unicode and has been read as Windows-1252, which is
-// a guess: good enough for padding and place names, but not for a password.
+// decode returns data as UTF-8 with LF line ends. legacy says that it was not Unicode and has been read
+// as Windows-1252, which is a guess: good enough for padding and place names, but not for a password.
 func decode(data []byte) (text string, legacy bool, err error) {
 	for _, f := range otherFiles {
 		if bytes.HasPrefix(data, []byte(f.magic)) {
 			return "", false, errors.New(f.message)
 		}
 	}
+
 	from, unit := wideEncoding(data)
 	if len(data)%unit != 0 {
 		return "", false, errors.New("the text ends in the middle of a character, so the list is incomplete")
@@ -46,11 +47,13 @@ func decode(data []byte) (text string, legacy bool, err error) {
 	if from == nil && !utf8.Valid(data) {
 		from, legacy, data = charmap.Windows1252, true, bytes.TrimPrefix(data, []byte("\ufeff"))
 	}
+
 	if from != nil {
 		if data, err = from.NewDecoder().Bytes(data); err != nil {
 			return "", false, errors.New("the text cannot be decoded; save it as UTF-8")
 		}
 	}
+
 	// DOS tools end a file with Ctrl-Z.
 	text = strings.TrimSuffix(strings.TrimLeft(string(data), "\ufeff"), "\x1a")
 	if strings.Contains(text, "\x00") {
@@ -62,7 +65,8 @@ func decode(data []byte) (text string, legacy bool, err error) {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), legacy, nil
 }
 
-// wideEncoding recognizes UTF-16 and UTF-32, and returns the size of a code unit. It returns nil and 1 for other text.
+// wideEncoding recognizes UTF-16 and UTF-32, and returns the size of a code unit. It returns nil
+// and 1 for other text.
 func wideEncoding(data []byte) (encoding.Encoding, int) {
 	// Without a byte order mark, the zero halves of ASCII characters show the order.
 	var zeros [2]int
@@ -72,6 +76,7 @@ func wideEncoding(data []byte) (encoding.Encoding, int) {
 			zeros[i%2]++
 		}
 	}
+
 	marked := func(bom string) bool { return bytes.HasPrefix(data, []byte(bom)) }
 	switch {
 	case marked("\xff\xfe\x00\x00"):
@@ -86,16 +91,20 @@ func wideEncoding(data []byte) (encoding.Encoding, int) {
 	return nil, 1
 }
 
-// isPadding includes non-breaking spaces, and the invisible characters that come with text from a web page or joined files.
+// isPadding includes non-breaking spaces, and the invisible characters that come with text from a
+// web page or joined files.
 func isPadding(r rune) bool {
 	return unicode.IsSpace(r) || r >= utf8.RuneSelf && unicode.Is(unicode.Cf, r)
 }
 
 func trim(s string) string { return strings.TrimFunc(s, isPadding) }
 
-// isFiller says whether a trimmed line is empty, an empty row of a spreadsheet, a rule under a header, or a Markdown fence.
+// isFiller says whether a trimmed line is empty, an empty row of a spreadsheet, a rule under a
+// header, or a Markdown fence.
 func isFiller(line string) bool {
-	return isFence(line) || !strings.ContainsFunc(line, func(r rune) bool { return !strings.ContainsRune(`,;|"-=+:`, r) && !isPadding(r) })
+	return isFence(line) || !strings.ContainsFunc(line, func(r rune) bool {
+		return !strings.ContainsRune(`,;|"-=+:`, r) && !isPadding(r)
+	})
 }
 
 func isFence(line string) bool {

@@ -22,5 +22,6 @@ func (e *Entry) URL() string {
 	return e.Scheme + "://" + username + ":" + escape(e.Password) + "@" + e.Address()
 }
 
-// escape also encodes the punctuation that a URL allows in a login, because a list can use it as a delimiter.
+// escape also encodes the punctuation that a URL allows in a login, because a list can use it as a
+// delimiter.
 func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }

@@ -23,7 +23,9 @@ func NewSecret(name string) (*corev1.Secret, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Anyone who reaches the port can read the certificate, so it names neither the pool nor the product.
+
+	// Anyone who reaches the port can read the certificate, so it names neither the pool nor the
+	// product.
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "localhost"},
 		NotBefore:   time.Now().Add(-24 * time.Hour),
@@ -35,14 +37,19 @@ func NewSecret(name string) (*corev1.Secret, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	encodedKey, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
 	}
+
 	return &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue}},
-		Type:       corev1.SecretTypeTLS,
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:   name,
+			Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
+		},
+		Type: corev1.SecretTypeTLS,
 		Data: map[string][]byte{
 			corev1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
 			corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encodedKey}),

@@ -13,6 +13,7 @@ func (s source) replace(n *yaml.Node, value any) (string, error) {
 	if n.Kind != yaml.ScalarNode || !exact {
 		return "", layoutError(n)
 	}
+
 	text := s.inline([]any{value})
 	if from == to { // A null that is not spelled out begins right after its colon.
 		text = " " + text
@@ -26,6 +27,7 @@ func (s source) add(n *yaml.Node, more any) (string, error) {
 		end, _ := s.end(n)
 		return s.insertLines(s.blockEnd(end, n.Column-1), n.Column-1, more), nil
 	}
+
 	at, text := s.start(n)+1, s.inline(more)
 	if len(n.Content) > 0 {
 		last := n.Content[len(n.Content)-1]
@@ -45,6 +47,7 @@ func (s source) fill(key, empty *yaml.Node, value any) (string, error) {
 	if !exact || strings.Contains(s.text[from:to], "#") {
 		return s.add(empty, value)
 	}
+
 	indent := key.Column - 1
 	if _, isList := value.([]any); !isList {
 		indent += 2
@@ -63,6 +66,7 @@ func (s source) remove(n *yaml.Node, first, last int) (string, error) {
 	if !exact || to < from || s.lineStart(from) != s.lineStart(to) {
 		return "", layoutError(n.Content[first])
 	}
+
 	head, tail := s.text[:from], s.text[to:]
 	if next := s.skip(to, ""); isFlow(n) && strings.HasPrefix(s.text[next:], ",") {
 		tail = s.text[to:next] + s.text[next+1:]

@@ -60,6 +60,7 @@ func toNode(value any) *yaml.Node {
 		}
 		return n
 	}
+
 	if !isBlock(value) {
 		n.Style = yaml.FlowStyle
 	}
@@ -84,7 +85,9 @@ func sortedKeys(m map[string]any) []string {
 		}
 		return 1
 	}
-	return slices.SortedFunc(maps.Keys(m), func(a, b string) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a, b)) })
+	return slices.SortedFunc(maps.Keys(m), func(a, b string) int {
+		return cmp.Or(rank(a)-rank(b), strings.Compare(a, b))
+	})
 }
 
 const byteOrderMark = "\uFEFF"
@@ -102,6 +105,7 @@ func unwrap(data []byte) (text string, encode func(string) []byte) {
 		mark := string(data[:len(data)-len(text)])
 		return text, func(text string) []byte { return []byte(mark + text) }
 	}
+
 	units := make([]uint16, len(data)/2)
 	for i := range units {
 		units[i] = order.Uint16(data[2*i:])

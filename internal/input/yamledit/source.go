@@ -38,7 +38,8 @@ func newSource(text string, root *yaml.Node) source {
 	return s
 }
 
-// breakLength returns the length of the line break that text begins with, or 0. These are the breaks that the parser counts.
+// breakLength returns the length of the line break that text begins with, or 0. These are the
+// breaks that the parser counts.
 func breakLength(text string) int {
 	for _, b := range [...]string{"\r\n", "\n", "\r", "\u0085", "\u2028", "\u2029"} {
 		if strings.HasPrefix(text, b) {
@@ -71,6 +72,7 @@ func (s source) start(n *yaml.Node) int {
 	if n.Line > len(s.lines) {
 		return len(s.text)
 	}
+
 	at := s.lines[n.Line-1]
 	for range n.Column - 1 {
 		_, size := utf8.DecodeRuneInString(s.text[at:])
@@ -79,7 +81,8 @@ func (s source) start(n *yaml.Node) int {
 	return at
 }
 
-// end returns the offset after n. If that is not exact, n ends in an unquoted scalar of several lines, which begins there.
+// end returns the offset after n. If that is not exact, n ends in an unquoted scalar of several
+// lines, which begins there.
 func (s source) end(n *yaml.Node) (at int, exact bool) {
 	at = s.start(n)
 	switch {
@@ -93,6 +96,7 @@ func (s source) end(n *yaml.Node) (at int, exact bool) {
 	case n.Style == 0 && strings.HasPrefix(s.text[at:], n.Value):
 		return at + len(n.Value), true
 	}
+
 	if !exact || !isFlow(n) {
 		return at, exact
 	}
@@ -117,8 +121,8 @@ func (s source) skip(at int, also string) int {
 	return at
 }
 
-// blockEnd returns the start of the line that follows at and the lines after it that are indented by more than indent. Those are
-// comments or the rest of a scalar, and belong to what precedes them.
+// blockEnd returns the start of the line that follows at and the lines after it that are indented by
+// more than indent. Those are comments or the rest of a scalar, and belong to what precedes them.
 func (s source) blockEnd(at, indent int) int {
 	end := s.nextLine(at)
 	for line := end; line < len(s.text); line = s.nextLine(line) {

@@ -1,6 +1,8 @@
-// Package yamledit changes the values of a YAML file and keeps all other bytes: comments, layout, line endings and encoding.
+// Package yamledit changes the values of a YAML file and keeps all other bytes: comments, layout,
+// line endings and encoding.
 //
-// It makes one small change at a time and parses the result again, so it returns either a file with the wanted values or an error.
+// It makes one small change at a time and parses the result again, so it returns either a file with
+// the wanted values or an error.
 package yamledit
 
 import (
@@ -18,14 +20,15 @@ import (
 // maxSteps bounds the number of values that one call of Rewrite changes.
 const maxSteps = 512
 
-// maxDepth bounds the nesting of a file, because comparing lists as sets takes twice as long with each level.
+// maxDepth bounds the nesting of a file, because comparing lists as sets takes twice as long with
+// each level.
 const maxDepth = 12
 
 // ErrLayout reports a change that cannot be made without reformatting the file.
 var ErrLayout = errors.New("the value is written in a way that epx cannot change; write it on one line")
 
-// Decode returns the mapping that data holds, which is empty if data has no document. Its values are scalars, []any and
-// map[string]any. Errors name the line.
+// Decode returns the mapping that data holds, which is empty if data has no document. Its values
+// are scalars, []any and map[string]any. Errors name the line.
 func Decode(data []byte) (map[string]any, error) {
 	_, values, err := parse(data)
 	return values, err
@@ -44,6 +47,7 @@ func parse(data []byte) (*yaml.Node, map[string]any, error) {
 	case depth(root) > maxDepth:
 		return nil, nil, fmt.Errorf("values are nested more than %d levels deep", maxDepth)
 	}
+
 	err := root.Decode(&values)
 	return root, values, err
 }
@@ -55,12 +59,14 @@ func depth(n *yaml.Node) (levels int) {
 	return levels
 }
 
-// Rewrite returns data with the values of want, which has the types that Decode returns. Lists are treated as sets: items that
-// stay keep their place, and new ones take the place of removed ones or are appended. Errors: ErrLayout, and those of Decode.
+// Rewrite returns data with the values of want, which has the types that Decode returns. Lists are
+// treated as sets: items that stay keep their place, and new ones take the place of removed ones or
+// are appended. Errors: ErrLayout, and those of Decode.
 func Rewrite(data []byte, want map[string]any) ([]byte, error) {
 	if _, err := Decode(data); err != nil {
 		return nil, err
 	}
+
 	text, encode := unwrap(data)
 	for range maxSteps {
 		root, have, err := parse([]byte(text))
@@ -70,6 +76,7 @@ func Rewrite(data []byte, want map[string]any) ([]byte, error) {
 		if same(have, want) {
 			return encode(text), nil
 		}
+
 		s := newSource(text, root)
 		if root == nil {
 			text = s.insertLines(len(text), 0, want)
@@ -85,6 +92,7 @@ func same(a, b any) bool {
 	if reflect.DeepEqual(a, b) {
 		return true
 	}
+
 	switch a := a.(type) {
 	case map[string]any:
 		b, ok := b.(map[string]any)
@@ -123,6 +131,7 @@ func (s source) stepMapping(n *yaml.Node, have, want map[string]any) (string, er
 			return s.add(n, map[string]any{key: want[key]})
 		}
 	}
+
 	for i := 0; i < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		wanted, stays := want[key.Value]

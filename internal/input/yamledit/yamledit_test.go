@@ -52,6 +52,7 @@ func TestRewrite_ChangesOnlyTheBytesOfTheValue(t *testing.T) {
 	if got := string(utf16LE("é")) + string(utf16BE("é")); got != "\xFF\xFE\xE9\x00\xFE\xFF\x00\xE9" {
 		t.Fatalf("UTF-16 is encoded as %q", got)
 	}
+
 	for form, save := range map[string]func(string) string{
 		"LF":       func(s string) string { return s },
 		"CRLF":     func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
@@ -78,7 +79,8 @@ func TestRewrite_NamesTheLineThatItCannotChange(t *testing.T) {
 		"\na: |\n  b\n":                "line 2: the value is written",
 		"a:\n\t- b\n":                  "line 2: not valid YAML",
 	} {
-		if got, err := Rewrite([]byte(text), map[string]any{"a": "c"}); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := Rewrite([]byte(text), map[string]any{"a": "c"}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v, want the error %q", text, got, err, want)
 		}
 	}
@@ -113,6 +115,7 @@ func (w *writer) write(value any, indent string, flow bool) string {
 	default:
 		return fmt.Sprintf([]string{" %s", " '%s'", "  %q"}[w.IntN(3)], value)
 	}
+
 	flow = flow || w.IntN(4) == 0
 	indent += strings.Repeat(" ", 1+w.IntN(4))
 	var parts []string
@@ -126,10 +129,12 @@ func (w *writer) write(value any, indent string, flow bool) string {
 			parts = append(parts, strings.TrimPrefix(head, "-")+w.write(values[i], indent, true))
 		}
 	}
+
 	if !flow {
 		return strings.Join(parts, "")
 	}
-	return " " + brackets[:1] + strings.Join(parts, ",") + []string{"", ",", w.lineEnd() + indent}[w.IntN(3)] + brackets[1:]
+	return " " + brackets[:1] + strings.Join(parts, ",") +
+		[]string{"", ",", w.lineEnd() + indent}[w.IntN(3)] + brackets[1:]
 }
 
 func (w *writer) entry(name string) map[string]any {
@@ -153,6 +158,7 @@ func TestRewrite_KeepsEveryCommentInAnyLayout(t *testing.T) {
 		if err != nil || !same(decode(t, string(got)), want) {
 			t.Fatalf("seed %d: %v\n%s\nbecame\n%s", seed, err, text, got)
 		}
+
 		for _, comment := range w.comments {
 			if strings.Contains(text, comment) && !strings.Contains(string(got), comment+"\n") {
 				t.Fatalf("seed %d: %q is lost in\n%s", seed, comment, got)
@@ -161,7 +167,8 @@ func TestRewrite_KeepsEveryCommentInAnyLayout(t *testing.T) {
 	}
 }
 
-// FuzzRewrite checks that adding an item to a list of any file only inserts bytes, and that changing a value never panics.
+// FuzzRewrite checks that adding an item to a list of any file only inserts bytes, and that
+// changing a value never panics.
 func FuzzRewrite(f *testing.F) {
 	for _, c := range changes {
 		f.Add([]byte(marked.ReplaceAllString(c, "$1")), "/a b/#é")
@@ -171,6 +178,7 @@ func FuzzRewrite(f *testing.F) {
 		if err != nil || len(data) > 1000 {
 			return
 		}
+
 		_, _ = Rewrite(data, map[string]any{"l": []any{"b"}, "a": map[string]any{"b": "c"}})
 		list, _ := want["l"].([]any)
 		want["l"] = append(list, map[string]any{"name": value})
@@ -181,6 +189,7 @@ func FuzzRewrite(f *testing.F) {
 		if err != nil || !same(decode(t, string(got)), want) {
 			t.Fatalf("%q became %q, %v", data, got, err)
 		}
+
 		rest := got
 		for _, b := range data {
 			i := slices.Index(rest, b)
