@@ -18,8 +18,8 @@ import (
 
 var start = time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)
 
-// follow takes a sample every ten seconds. In samples, a dot is an absent item, and a letter is its reason. In the result, a capital
-// letter is a beginning and a slash is an end.
+// follow takes a sample every ten seconds. In samples, a dot is an absent item, and a letter is its
+// reason. In the result, a capital letter is a beginning and a slash is an end.
 func follow(samples string) string {
 	var tracker Tracker
 	told := []byte(strings.Repeat(".", len(samples)))
@@ -28,6 +28,7 @@ func follow(samples string) string {
 		if reason != '.' {
 			items = []Item{{Subject: "budget", Reason: string(reason), Text: start.Add(time.Duration(i)).String()}}
 		}
+
 		for _, change := range tracker.Update(start.Add(time.Duration(i)*10*time.Second), items) {
 			told[i] = strings.ToUpper(change.Reason)[0]
 			if change.Lasted > 0 {
@@ -77,10 +78,12 @@ func TestConclusions_AreLoggedWhenTheyAreNewAndEveryQuarterHour(t *testing.T) {
 		if minute >= 5 {
 			site.Conclusions = append(site.Conclusions, "bans")
 		}
-		for range c.Update(start.Add(time.Duration(minute)*time.Minute), []diagnosis.Site{site, {Host: "quiet.example"}}) {
+		for range c.Update(start.Add(time.Duration(minute)*time.Minute),
+			[]diagnosis.Site{site, {Host: "quiet.example"}}) {
 			logged = append(logged, minute)
 		}
 	}
+
 	if want := []int{0, 5, 20}; !slices.Equal(logged, want) {
 		t.Errorf("logged in the minutes %v, want %v", logged, want)
 	}
@@ -91,15 +94,21 @@ func TestReadEvents_ReturnsTheNewestOfOneHostAndSkipsDamagedLines(t *testing.T) 
 	line := func(host, text string) string { return Event{start, host, text}.String() + "\n" }
 	files := map[string]string{
 		"old": line("a.example", "1") + line("a.example", "2"),
-		"new": line("a.example", "3") + "2030-01" + line("a.example", "cut") + line("b.example", "a.example") + line("a.example", "4"),
+		"new": line("a.example", "3") + "2030-01" + line("a.example", "cut") +
+			line("b.example", "a.example") + line("a.example", "4"),
 	}
+
 	for name, content := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	got, err := ReadEvents([]string{filepath.Join(dir, "missing"), filepath.Join(dir, "old"), filepath.Join(dir, "new")}, "a.example", 3)
-	if want := []Event{{start, "a.example", "4"}, {start, "a.example", "3"}, {start, "a.example", "2"}}; err != nil || !slices.Equal(got, want) {
+
+	got, err := ReadEvents([]string{
+		filepath.Join(dir, "missing"), filepath.Join(dir, "old"), filepath.Join(dir, "new"),
+	}, "a.example", 3)
+	if want := []Event{{start, "a.example", "4"}, {start, "a.example", "3"}, {start, "a.example", "2"}}; err != nil ||
+		!slices.Equal(got, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }
@@ -128,6 +137,7 @@ func TestWebhook_RetriesAndKeepsMarkupFromTakingEffect(t *testing.T) {
 		bodies <- r.Header.Get("Content-Type") + " " + string(body)
 	}))
 	defer receiver.Close()
+
 	w, _ := startWebhook(t, receiver.URL)
 	w.Post(`<!channel> @all [a](b) "c"`)
 	if got, want := <-bodies, `application/json {"text":"‹!channel› (at)all [a] (b) \"c\" (epx on host)"}`; got != want {
@@ -137,19 +147,23 @@ func TestWebhook_RetriesAndKeepsMarkupFromTakingEffect(t *testing.T) {
 
 func TestWebhook_NoFailureShowsTheURL(t *testing.T) {
 	for want, handler := range map[string]http.HandlerFunc{
-		"responded with 404":    http.NotFound,
-		"responded with 302":    func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusFound) },
+		"responded with 404": http.NotFound,
+		"responded with 302": func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, "/", http.StatusFound)
+		},
 		"closed the connection": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		"refused":               nil,
 	} {
 		receiver := httptest.NewServer(handler)
 		defer receiver.Close()
+
 		if handler == nil {
 			receiver.Close()
 		}
 		w, failures := startWebhook(t, receiver.URL)
 		w.Post("text")
-		if got := (<-failures).Error(); !strings.Contains(got, want) || strings.Contains(got, "secret") || strings.Contains(got, "127.0.0.1") {
+		if got := (<-failures).Error(); !strings.Contains(got, want) ||
+			strings.Contains(got, "secret") || strings.Contains(got, "127.0.0.1") {
 			t.Errorf("got %q, want %q without the URL", got, want)
 		}
 	}
@@ -160,11 +174,13 @@ func TestWebhook_AReceiverThatHangsDelaysNoCaller(t *testing.T) {
 	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hanging.Done() }))
 	defer receiver.Close()
 	defer release()
+
 	w, _ := startWebhook(t, receiver.URL)
 	var last error
 	for range queueLength + 2 {
 		last = w.Post("text")
 	}
+
 	if last == nil {
 		t.Error("the queue has no bound")
 	}

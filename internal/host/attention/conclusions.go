@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 )
 
-// repeatAfter is how often a conclusion is logged while it lasts. The later entries have the rate at which a crawl has settled.
+// repeatAfter is how often a conclusion is logged while it lasts. The later entries have the rate
+// at which a crawl has settled.
 const repeatAfter = 15 * time.Minute
 
 type conclusion struct{ site, kind string }
@@ -21,15 +22,18 @@ func (c *Conclusions) Update(now time.Time, sites []diagnosis.Site) (events []Ev
 		c.logged = map[conclusion]time.Time{}
 	}
 	maps.DeleteFunc(c.logged, func(_ conclusion, at time.Time) bool { return now.Sub(at) >= repeatAfter })
+
 	for _, site := range sites {
 		due := false
 		for _, kind := range site.Conclusions {
 			_, logged := c.logged[conclusion{site.Name(), kind}]
 			due = due || !logged
 		}
+
 		if !due {
 			continue
 		}
+
 		for _, kind := range site.Conclusions {
 			c.logged[conclusion{site.Name(), kind}] = now
 		}

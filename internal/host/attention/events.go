@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// Event is a line of the log. Its fields are separated by tabs, and must not contain tabs or line breaks.
+// Event is a line of the log. Its fields are separated by tabs, and must not contain tabs or line
+// breaks.
 type Event struct {
 	At time.Time
 	// Host is "-" in the log unless the event is about a site.
@@ -20,8 +21,8 @@ type Event struct {
 // String returns the line without its end.
 func (e Event) String() string { return e.At.Format(time.RFC3339) + "\t" + e.Host + "\t" + e.Text }
 
-// ReadEvents returns the last events about host from the files, of which the oldest comes first. The newest event comes first.
-// It skips missing files, and lines that a crash or a full disk has damaged.
+// ReadEvents returns the last events about host from the files, of which the oldest comes first. The
+// newest event comes first. It skips missing files, and lines that a crash or a full disk has damaged.
 func ReadEvents(paths []string, host string, most int) (events []Event, _ error) {
 	for _, path := range paths {
 		more, err := readFile(path, host, most)
@@ -40,6 +41,7 @@ func readFile(path, host string, most int) (events []Event, _ error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // only read
+
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<20)
 	for field := "\t" + host + "\t"; lines.Scan(); {

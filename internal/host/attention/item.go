@@ -2,8 +2,8 @@ package attention
 
 // Item is something that needs attention. epx status, the console and the webhook show the same items.
 type Item struct {
-	// Subject names it in a few words, which stay while its text changes. A new Reason, such as that of a Budget which was only nearly
-	// spent, is news again.
+	// Subject names it in a few words, which stay while its text changes. A new Reason, such as
+	// that of a Budget which was only nearly spent, is news again.
 	Subject, Reason string
 	// Text is posted to the webhook, so it must quote nothing from a crawled page.
 	Text string

@@ -1,5 +1,6 @@
-// Package attention tells the owner of epx up or epx serve what has happened while nobody looked. A Tracker decides when something begins
-// and ceases to need attention, Conclusions decides when a site is worth an entry, events.go has the log of both, and a Webhook posts them.
+// Package attention tells the owner of epx up or epx serve what has happened while nobody looked. A
+// Tracker decides when something begins and ceases to need attention, Conclusions decides when a
+// site is worth an entry, events.go has the log of both, and a Webhook posts them.
 package attention
 
 import (
@@ -12,7 +13,8 @@ import (
 const (
 	// An item begins when it has lasted for settle, and ends when it has been absent for its quiet time.
 	settle = 10 * time.Second
-	// The quiet time doubles whenever an item returns within longestQuiet of its end, so one that flaps soon stays open.
+	// The quiet time doubles whenever an item returns within longestQuiet of its end, so one that
+	// flaps soon stays open.
 	firstQuiet, longestQuiet = 30 * time.Second, time.Hour
 )
 
@@ -75,6 +77,7 @@ func (t *Tracker) Update(now time.Time, items []Item) (changes []Change) {
 		}
 		present[item.Subject] = true
 	}
+
 	for _, subject := range slices.Sorted(maps.Keys(t.records)) {
 		r := t.records[subject]
 		before := r.state
@@ -97,6 +100,7 @@ func (r *record) advance(now time.Time, present bool) {
 		r.state = s
 		r.since = now
 	}
+
 	if present {
 		r.seen = now
 	}

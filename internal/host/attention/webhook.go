@@ -38,12 +38,14 @@ type Webhook struct {
 	retries wait.Backoff
 }
 
-// NewWebhook returns a Webhook that posts nothing until Run is called. Its error continues a sentence about the URL.
+// NewWebhook returns a Webhook that posts nothing until Run is called. Its error continues a
+// sentence about the URL.
 func NewWebhook(target string) (*Webhook, error) {
 	u, err := url.Parse(target)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("must be a URL that begins with https:// or http://")
 	}
+
 	// A redirect would turn the POST into a GET, and lose the message without an error.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Webhook{
@@ -65,8 +67,9 @@ func (w *Webhook) Post(text string) error {
 	}
 }
 
-// Run posts until ctx ends, and names the host sender in each message. It calls report with an error when the first try of a message
-// fails and when it gives the message up, and with nil when the receiver has accepted it.
+// Run posts until ctx ends, and names the host sender in each message. It calls report with an
+// error when the first try of a message fails and when it gives the message up, and with nil when
+// the receiver has accepted it.
 func (w *Webhook) Run(ctx context.Context, sender string, report func(error)) {
 	var noticeDue <-chan time.Time
 	for {
@@ -78,10 +81,12 @@ func (w *Webhook) Run(ctx context.Context, sender string, report func(error)) {
 		case <-noticeDue:
 			text = lostNotice
 		}
+
 		err := w.deliver(ctx, fmt.Sprintf("%s (epx on %s)", text, sender), report)
 		if ctx.Err() != nil {
 			return
 		}
+
 		report(err)
 		if err != nil {
 			noticeDue = time.After(noticePause)
@@ -99,7 +104,8 @@ func (w *Webhook) deliver(ctx context.Context, text string, failed func(error)) 
 		first := last == nil
 		last = w.send(ctx, text)
 		status, rejected := errors.AsType[rejectedError](last)
-		done := last == nil || rejected && status < http.StatusInternalServerError && status != http.StatusTooManyRequests
+		done := last == nil ||
+			rejected && status < http.StatusInternalServerError && status != http.StatusTooManyRequests
 		if first && !done && ctx.Err() == nil {
 			failed(fmt.Errorf("%w; it is tried again for five minutes", last))
 		}
@@ -113,15 +119,18 @@ func (w *Webhook) send(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the URL is invalid")
 	}
+
 	req.Header.Set("Content-Type", "application/json")
 	res, err := w.client.Do(req)
 	if err != nil {
 		return withoutURL(err)
 	}
+
 	_ = res.Body.Close()
 	if res.StatusCode/100 != 2 {
 		return rejectedError(res.StatusCode)

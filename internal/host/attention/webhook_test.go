@@ -53,6 +53,7 @@ func TestWebhook_TellsAReceiverThatReturnsOnceThatMessagesWereLost(t *testing.T)
 			accepted = append(accepted, text)
 			return http.StatusOK
 		})
+
 		var last error
 		go w.Run(t.Context(), "host", func(err error) { last = err })
 		w.Post("an alert")

@@ -30,8 +30,10 @@ func (c *Console) action(do act) http.HandlerFunc {
 			http.Error(w, "This console is limited to the namespace "+c.o.Namespace+".", http.StatusForbidden)
 			return
 		}
+
 		ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 		defer cancel()
+
 		text, err := do(ctx, r)
 		switch {
 		case apierrors.IsForbidden(err):
@@ -39,7 +41,9 @@ func (c *Console) action(do act) http.HandlerFunc {
 		case apierrors.IsNotFound(err), errors.Is(err, client.ErrNotFound):
 			http.Error(w, r.PathValue("name")+" no longer exists.", http.StatusUnprocessableEntity)
 		case errors.As(err, new(*url.Error)), errors.Is(err, context.DeadlineExceeded):
-			http.Error(w, "The server did not respond, so the change may not have been made. Run epx doctor to find the cause.", http.StatusBadGateway)
+			http.Error(w,
+				"The server did not respond, so the change may not have been made. Run epx doctor to find the cause.",
+				http.StatusBadGateway)
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		default:
@@ -61,7 +65,8 @@ func (c *Console) patch(ctx context.Context, object kube.Object, format string, 
 	if c.o.Kube == nil {
 		return errNoCluster
 	}
-	return c.o.Kube.Patch(ctx, object, kube.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...)), kube.FieldOwner("epx-console"))
+	return c.o.Kube.Patch(ctx, object, kube.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...)),
+		kube.FieldOwner("epx-console"))
 }
 
 func (c *Console) scale(ctx context.Context, r *http.Request) (string, error) {
@@ -70,7 +75,8 @@ func (c *Console) scale(ctx context.Context, r *http.Request) (string, error) {
 		return "", errors.New("replicas must be a whole number, 0 or more")
 	}
 	pool := &v1alpha1.ProxyPool{ObjectMeta: metaOf(r)}
-	return fmt.Sprintf("Scaled %s to %d.", pool.Name, replicas), c.patch(ctx, pool, `{"spec":{"replicas":%d}}`, replicas)
+	return fmt.Sprintf("Scaled %s to %d.",
+		pool.Name, replicas), c.patch(ctx, pool, `{"spec":{"replicas":%d}}`, replicas)
 }
 
 func (c *Console) cordon(on bool) act {
@@ -83,16 +89,19 @@ func (c *Console) cordon(on bool) act {
 
 func (c *Console) rotate(ctx context.Context, r *http.Request) (string, error) {
 	proxy := &v1alpha1.Proxy{ObjectMeta: metaOf(r)}
-	return "Replacing " + proxy.Name + ".", c.patch(ctx, proxy, `{"metadata":{"annotations":{%q:"%d"}}}`, v1alpha1.AnnotationReplace, time.Now().UnixNano())
+	return "Replacing " + proxy.Name + ".", c.patch(ctx, proxy,
+		`{"metadata":{"annotations":{%q:"%d"}}}`, v1alpha1.AnnotationReplace, time.Now().UnixNano())
 }
 
 func (c *Console) clearCooldown(ctx context.Context, r *http.Request) (string, error) {
-	// An empty target clears every cooldown of the proxy, so a form that cannot be read must not pass for one.
+	// An empty target clears every cooldown of the proxy, so a form that cannot be read must not
+	// pass for one.
 	if r.ParseForm() != nil || !r.PostForm.Has("target") {
 		return "", errors.New("target is missing")
 	}
 	key := keyOf(r)
-	return "Cleared the cooldown of " + key.Name + ".", c.o.API.ClearCooldowns(ctx, key.Namespace, key.Name, r.PostForm.Get("target"))
+	return "Cleared the cooldown of " + key.Name + ".", c.o.API.ClearCooldowns(ctx,
+		key.Namespace, key.Name, r.PostForm.Get("target"))
 }
 
 func (c *Console) password(ctx context.Context, _ *http.Request) (string, error) {

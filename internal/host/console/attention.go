@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 )
 
-// attentionPause is the least time between two readings of the items, each of which takes a dozen requests.
+// attentionPause is the least time between two readings of the items, each of which takes a dozen
+// requests.
 const attentionPause = 2 * time.Second
 
 // attentionRow is an item as the overview shows it.
@@ -32,6 +33,7 @@ func readAttention(v *view) attentionList {
 	if got.err != nil {
 		items = slices.Concat([]attention.Item{attention.Unreadable(got.err)}, items)
 	}
+
 	var urgent, minor []attentionRow
 	for _, item := range items {
 		row := attentionRow{ID: item.Subject, Link: v.linkTo(item.About)}

@@ -19,8 +19,10 @@ func TestOverview_ShowsUrgentItemsFirstEvenWithoutProxies(t *testing.T) {
 		{Subject: "b", Text: "the gateway is not reachable; see: its log"},
 		{Subject: "c", Text: "long: " + strings.Repeat("x", maxLongText+1)},
 	}
+
 	x.open(nil)
-	x.shows("/", "Needs attention 3 the gateway is not reachable see: its log long "+strings.Repeat("x", maxLongText)+"… budget a 82% is spent; it refills soon",
+	x.shows("/", "Needs attention 3 the gateway is not reachable see: its log long "+
+		strings.Repeat("x", maxLongText)+"… budget a 82% is spent; it refills soon",
 		"No proxies yet")
 }
 

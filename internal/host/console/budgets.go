@@ -34,6 +34,7 @@ func (c *Console) listBudgets(ctx context.Context) ([]budgetRow, error) {
 	if meta.IsNoMatchError(err) {
 		return nil, nil
 	}
+
 	rows := make([]budgetRow, len(budgets))
 	for i := range budgets {
 		rows[i] = newBudgetRow(&budgets[i])
@@ -50,6 +51,7 @@ func (c *Console) readBudgets(ctx context.Context) ([]v1alpha1.Budget, error) {
 		}
 		return budgets, err
 	}
+
 	return listPermitted(ctx, c, func(in kube.InNamespace) ([]v1alpha1.Budget, error) {
 		var list v1alpha1.BudgetList
 		err := c.o.Kube.List(ctx, &list, in)
@@ -57,12 +59,17 @@ func (c *Console) readBudgets(ctx context.Context) ([]v1alpha1.Budget, error) {
 	})
 }
 
-// newBudgetRow ignores parse errors: admission has checked the limit, and a status without a cost means 0.
+// newBudgetRow ignores parse errors: admission has checked the limit, and a status without a cost
+// means 0.
 func newBudgetRow(b *v1alpha1.Budget) budgetRow {
 	if b.Spec.MaxBytes != "" {
 		limit, _ := resource.ParseQuantity(string(b.Spec.MaxBytes))
-		return budgetRow{b, size(float64(b.Status.SpentBytes)), size(float64(limit.Value())), wholePercent(b.Status.SpentBytes, limit.Value())}
+		return budgetRow{
+			b, size(float64(b.Status.SpentBytes)), size(float64(limit.Value())),
+			wholePercent(b.Status.SpentBytes, limit.Value()),
+		}
 	}
+
 	limit, _ := money.Parse(string(b.Spec.MaxCost))
 	spent, _ := money.Parse(b.Status.SpentCost)
 	return budgetRow{b, cost(spent), limit.String(), wholePercent(int64(spent), int64(limit))}
@@ -113,7 +120,9 @@ func (b budgetRow) Tags() (tags []string) {
 
 // stopping returns the Budgets that are spent for every principal.
 func stopping(budgets []budgetRow) []budgetRow {
-	return slices.DeleteFunc(slices.Clone(budgets), func(b budgetRow) bool { return len(b.Spec.Principals) > 0 || b.State().Tone != "bad" })
+	return slices.DeleteFunc(slices.Clone(budgets), func(b budgetRow) bool {
+		return len(b.Spec.Principals) > 0 || b.State().Tone != "bad"
+	})
 }
 
 // covered reports whether any of budgets covers p.
@@ -125,6 +134,7 @@ func (b budgetRow) covers(p *client.Proxy) bool {
 	if b.Namespace != p.Namespace {
 		return false
 	}
+
 	for key, value := range b.Spec.Selector {
 		if got, has := p.Attributes[key]; !has || got != string(value) {
 			return false

@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// minBins is the width of a chart whose data begin within its window. It starts where they do, so that a new installation has a
-// chart to look at.
+// minBins is the width of a chart whose data begin within its window. It starts where they do, so
+// that a new installation has a chart to look at.
 const minBins = 12
 
 // timeline is usage in bins of equal length. The last bin is still filling.
@@ -22,17 +22,21 @@ type timeline struct {
 	Total      client.Usage
 }
 
-// newTimeline ends when the history was fetched, so that an outage of the operator does not look like an end of traffic.
+// newTimeline ends when the history was fetched, so that an outage of the operator does not look
+// like an end of traffic.
 func newTimeline(history reading[[]client.UsageStep], length, step time.Duration) timeline {
 	steps, now := history.value, cmp.Or(history.at, time.Now())
 	t := timeline{start: now.Add(-length).Truncate(step), now: now, step: step}
-	for latest := now.Add(-minBins * step); len(steps) > 0 && t.start.Before(latest) && !steps[0].Start.Before(t.start.Add(step)); {
+	for latest := now.Add(-minBins * step); len(steps) > 0 &&
+		t.start.Before(latest) && !steps[0].Start.Before(t.start.Add(step)); {
 		t.start = t.start.Add(step)
 	}
+
 	t.bins = make([]client.Usage, now.Sub(t.start)/step+1)
 	for _, s := range steps {
 		if !s.Start.Before(t.start) {
-			add(&t.bins[min(int(s.Start.Sub(t.start)/step), len(t.bins)-1)], s.Usage) // the operator's clock may be ahead
+			// the operator's clock may be ahead
+			add(&t.bins[min(int(s.Start.Sub(t.start)/step), len(t.bins)-1)], s.Usage)
 			add(&t.Total, s.Usage)
 		}
 	}
@@ -53,7 +57,8 @@ func add(to *client.Usage, u client.Usage) {
 	to.Results.BlockedTries += u.Results.BlockedTries
 }
 
-// chart is drawn in a box of 100 by 100, which the browser stretches. Its labels are HTML, so they keep their size.
+// chart is drawn in a box of 100 by 100, which the browser stretches. Its labels are HTML, so they
+// keep their size.
 type chart struct {
 	Label string
 	// YLabels go from the top down.
@@ -85,6 +90,7 @@ func (t timeline) Traffic() chart {
 			tips = append(tips, trafficTip(u))
 		}
 	}
+
 	top := roundUp(requests, 0.1)
 	c := t.frame("Requests per second", top, tips)
 	points := func(values []float64) string {
@@ -106,6 +112,7 @@ func (t timeline) Requests() chart {
 	for i, u := range t.bins {
 		values[i], tips[i] = float64(u.Connections), trafficTip(u)
 	}
+
 	top := roundUp(values, 4)
 	c := t.frame(t.per("Requests"), top, tips)
 	for i, value := range values {
@@ -119,12 +126,15 @@ func (t timeline) Requests() chart {
 // per completes the label of a bar chart.
 func (t timeline) per(what string) string {
 	return what + " per " + map[time.Duration]string{
-		10 * time.Second: "10 seconds", 30 * time.Second: "30 seconds", time.Minute: "minute", 5 * time.Minute: "5 minutes", time.Hour: "hour",
+		10 * time.Second: "10 seconds", 30 * time.Second: "30 seconds",
+		time.Minute: "minute", 5 * time.Minute: "5 minutes", time.Hour: "hour",
 	}[t.step]
 }
 
 func trafficTip(u client.Usage) string {
-	return fmt.Sprintf("%s, %s failed, %s", plural(int(u.Connections), "request", "requests"), count(float64(u.Failures)), size(float64(u.BytesUp+u.BytesDown)))
+	return fmt.Sprintf("%s, %s failed, %s",
+		plural(int(u.Connections), "request", "requests"),
+		count(float64(u.Failures)), size(float64(u.BytesUp+u.BytesDown)))
 }
 
 // frame returns a chart with its axes and one bin for each tip.
@@ -134,14 +144,18 @@ func (t timeline) frame(label string, top float64, tips []string) chart {
 	if t.step < time.Minute {
 		layout = time.TimeOnly
 	}
+
 	for i := range 4 {
-		c.XLabels = append(c.XLabels, t.start.Add(whole/3*time.Duration(i)).Truncate(min(t.step, time.Minute)).Format(layout))
+		c.XLabels = append(c.XLabels,
+			t.start.Add(whole/3*time.Duration(i)).Truncate(min(t.step, time.Minute)).Format(layout))
 	}
+
 	width := 100 / float64(len(tips))
 	for i, tip := range tips {
 		x := float64(i) * width
 		c.Bins = append(c.Bins, bin{
-			X: coordinate(x), Width: coordinate(width), BarX: coordinate(x + 0.18*width), BarWidth: coordinate(0.64 * width),
+			X: coordinate(x), Width: coordinate(width),
+			BarX: coordinate(x + 0.18*width), BarWidth: coordinate(0.64 * width),
 			Tip: t.start.Add(time.Duration(i)*t.step).Format(layout) + ": " + tip,
 		})
 	}
@@ -150,7 +164,8 @@ func (t timeline) frame(label string, top float64, tips []string) chart {
 
 func coordinate(n float64) string { return fmt.Sprintf("%.2f", n) }
 
-// roundUp returns a round number that is no less than any of values or than least, and whose half is round too.
+// roundUp returns a round number that is no less than any of values or than least, and whose half
+// is round too.
 func roundUp(values []float64, least float64) float64 {
 	for _, value := range values {
 		least = max(least, value)

@@ -35,10 +35,12 @@ func listPermitted[T any](ctx context.Context, c *Console, list func(kube.InName
 	if c.o.Kube == nil {
 		return nil, errNoCluster
 	}
+
 	all, err := list(kube.InNamespace(c.o.Namespace))
 	if !apierrors.IsForbidden(err) || c.o.Namespace != "" {
 		return all, err
 	}
+
 	for _, namespace := range c.knownNamespaces(ctx) {
 		switch items, failure := list(kube.InNamespace(namespace)); {
 		case failure == nil:
@@ -54,6 +56,7 @@ func listPermitted[T any](ctx context.Context, c *Console, list func(kube.InName
 func (c *Console) knownNamespaces(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
+
 	namespaces := []string{cmp.Or(c.o.HomeNamespace, corev1.NamespaceDefault)}
 	for _, p := range c.feeds.proxies.get(ctx).value {
 		if len(namespaces) < maxNamespaces && !slices.Contains(namespaces, p.Namespace) {
@@ -90,10 +93,13 @@ func (c *Console) listEvents(ctx context.Context, key kube.ObjectKey) ([]event, 
 	if c.o.Kube == nil {
 		return nil, errNoCluster
 	}
+
 	var list corev1.EventList
-	if err := c.o.Kube.List(ctx, &list, kube.InNamespace(key.Namespace), kube.MatchingFields{"involvedObject.name": key.Name}); err != nil {
+	if err := c.o.Kube.List(ctx, &list, kube.InNamespace(key.Namespace),
+		kube.MatchingFields{"involvedObject.name": key.Name}); err != nil {
 		return nil, err
 	}
+
 	list.Items = slices.DeleteFunc(list.Items, func(e corev1.Event) bool { return e.InvolvedObject.Kind != "Proxy" })
 	events := make([]event, 0, len(list.Items))
 	for _, e := range list.Items {
@@ -103,6 +109,7 @@ func (c *Console) listEvents(ctx context.Context, key kube.ObjectKey) ([]event, 
 		}
 		events = append(events, event{Type: e.Type, Reason: e.Reason, Message: e.Message, Time: at})
 	}
+
 	slices.SortStableFunc(events, func(a, b event) int { return b.Time.Compare(a.Time) })
 	return events[:min(len(events), maxEvents)], nil
 }

@@ -1,8 +1,9 @@
 // Package console is the web console of epx.
 //
-// It has no permissions of its own: it reads the operator's API with the user's token, and Kubernetes with the user's credentials.
-// Every page is rendered on the server from cached feeds, so its speed depends on neither. The script in static/ fetches the same
-// page again each second and patches the differences in.
+// It has no permissions of its own: it reads the operator's API with the user's token, and
+// Kubernetes with the user's credentials. Every page is rendered on the server from cached feeds,
+// so its speed depends on neither. The script in static/ fetches the same page again each second
+// and patches the differences in.
 package console
 
 import (
@@ -28,17 +29,21 @@ var files embed.FS
 type Options struct {
 	// API is required.
 	API *client.Client
-	// Attention returns what needs attention, as far as the user may know it. It is required, and can block.
+	// Attention returns what needs attention, as far as the user may know it. It is required, and
+	// can block.
 	Attention func(context.Context) ([]attention.Item, error)
-	// Kube must know core/v1 and v1alpha1. Without it the console has no pools, providers, conditions or Events, and can change no object.
+	// Kube must know core/v1 and v1alpha1. Without it the console has no pools, providers,
+	// conditions or Events, and can change no object.
 	Kube kube.Client
 	// Advice says how the user changes a Site or a Budget.
 	Advice diagnosis.Installation
 	// Namespace, if set, hides the proxies and pools of all others.
 	Namespace string
-	// HomeNamespace is where to look for pools and Budgets, besides the namespaces of proxies, if the user may not list them cluster-wide.
+	// HomeNamespace is where to look for pools and Budgets, besides the namespaces of proxies, if
+	// the user may not list them cluster-wide.
 	HomeNamespace string
-	// EventLogs are the files with the conclusions about sites, the oldest first. Only epx up and epx serve have them.
+	// EventLogs are the files with the conclusions about sites, the oldest first. Only epx up and
+	// epx serve have them.
 	EventLogs []string
 	// Key verifies the links that Link makes. It is required and secret.
 	Key []byte
@@ -58,7 +63,8 @@ type Console struct {
 	proxyFeeds details[kube.ObjectKey, proxyFeeds]
 	siteFeeds  details[string, siteFeeds]
 	links      links
-	// session is the value of the cookie, and csrf the token of every action. Both last as long as the process.
+	// session is the value of the cookie, and csrf the token of every action. Both last as long as
+	// the process.
 	session, csrf string
 }
 
@@ -67,6 +73,7 @@ func New(o Options) (*Console, error) {
 	if o.API == nil || o.Attention == nil || len(o.Key) == 0 {
 		return nil, errors.New("console: API, Attention and Key are required")
 	}
+
 	c := &Console{
 		o: o, mux: http.NewServeMux(), session: rand.Text(), csrf: rand.Text(),
 		links: links{key: o.Key, notBefore: time.Now(), used: map[string]bool{}},
@@ -79,6 +86,7 @@ func New(o Options) (*Console, error) {
 	c.mux.Handle("GET /sites", c.page("sites", "Sites", sitesPage))
 	c.mux.Handle("GET /sites/{host}", c.page("site", "Sites", sitePage))
 	c.mux.Handle("GET /costs", c.page("costs", "Costs", costsPage))
+
 	principals := c.page("principals", "Principals", principalsPage)
 	c.mux.Handle("GET /principals", principals)
 	c.mux.Handle("GET /clients", principals) // Released versions link to this path.
@@ -96,7 +104,13 @@ func New(o Options) (*Console, error) {
 
 // Serve serves on l and blocks until ctx ends, which is no error.
 func (c *Console) Serve(ctx context.Context, l net.Listener) error {
-	s := &http.Server{Handler: c, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
+	s := &http.Server{
+		Handler:           c,
+		ReadHeaderTimeout: 10 * time.Second,
+		ReadTimeout:       time.Minute,
+		WriteTimeout:      time.Minute,
+		MaxHeaderBytes:    64 << 10,
+	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err

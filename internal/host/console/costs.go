@@ -19,7 +19,8 @@ import (
 type period struct {
 	Name, Label string
 	since       func(now time.Time) time.Time
-	// pause is the least time between two fetches. The operator adds up every hour or day of the range for each.
+	// pause is the least time between two fetches. The operator adds up every hour or day of the
+	// range for each.
 	pause time.Duration
 }
 
@@ -31,7 +32,10 @@ func periods() []period {
 	}
 	return []period{
 		{"today", "Today", func(now time.Time) time.Time { return start(budget.Day, now) }, 3 * time.Second},
-		{"7d", "7 days", func(now time.Time) time.Time { return start(budget.Day, now).AddDate(0, 0, -6) }, 30 * time.Second},
+		{
+			"7d", "7 days", func(now time.Time) time.Time { return start(budget.Day, now).AddDate(0, 0, -6) },
+			30 * time.Second,
+		},
 		{"month", "This month", func(now time.Time) time.Time { return start(budget.Month, now) }, 30 * time.Second},
 	}
 }
@@ -44,7 +48,11 @@ type breakdown struct {
 
 // breakdowns returns the choices. The first is the default.
 func breakdowns() []breakdown {
-	return []breakdown{{client.UsageBySite, "Site"}, {client.UsageByGroup, "Group"}, {client.UsageByPrincipal, "Client"}}
+	return []breakdown{
+		{client.UsageBySite, "Site"},
+		{client.UsageByGroup, "Group"},
+		{client.UsageByPrincipal, "Client"},
+	}
 }
 
 type billKey struct {
@@ -69,7 +77,8 @@ type costRow struct {
 // Cost is the sum of both costs.
 func (r costRow) Cost() money.Amount { return r.Traffic.Plus(r.Hourly) }
 
-// Shown is the cost, ready to be shown. Bytes at no cost had no price, unless they are those of probes, which get no share of hourly prices.
+// Shown is the cost, ready to be shown. Bytes at no cost had no price, unless they are those of
+// probes, which get no share of hourly prices.
 func (r costRow) Shown() string {
 	if r.Cost() == 0 && r.Bytes() > 0 && r.Key != "(probes)" {
 		return "unknown"
@@ -112,9 +121,11 @@ func newBill(usage []client.UsageCost) (bill, error) {
 	for _, u := range usage {
 		cached, cacheErr := diagnosis.CacheUseOf(u.Cache)
 		row := &costRow{Usage: u.Usage, Cache: cached}
-		if err := cmp.Or(cacheErr, row.Traffic.UnmarshalText([]byte(u.TrafficCost)), row.Hourly.UnmarshalText([]byte(u.HourlyCost))); err != nil {
+		if err := cmp.Or(cacheErr, row.Traffic.UnmarshalText([]byte(u.TrafficCost)),
+			row.Hourly.UnmarshalText([]byte(u.HourlyCost))); err != nil {
 			return bill{}, fmt.Errorf("%w: a cost %w", client.ErrBadAnswer, err)
 		}
+
 		b.rows = append(b.rows, row)
 		b.byKey[u.Key] = row
 		add(&b.Total.Usage, u.Usage)
@@ -122,13 +133,15 @@ func newBill(usage []client.UsageCost) (bill, error) {
 		b.Total.Traffic = b.Total.Traffic.Plus(row.Traffic)
 		b.Total.Hourly = b.Total.Hourly.Plus(row.Hourly)
 	}
+
 	slices.SortFunc(b.rows, func(x, y *costRow) int {
 		return cmp.Or(cmp.Compare(y.Cost(), x.Cost()), cmp.Compare(y.Bytes(), x.Bytes()), cmp.Compare(x.Key, y.Key))
 	})
 	return b, nil
 }
 
-// today returns today's costs for a page that is useful without them, and an empty bill while they are unknown.
+// today returns today's costs for a page that is useful without them, and an empty bill while they
+// are unknown.
 func today(v *view, by client.UsageBy) bill {
 	return peek(v, v.c.feeds.bills[billKey{periods()[0].Name, by}]).value
 }
@@ -143,9 +156,13 @@ func costsPage(v *view) any {
 	by := chosen(breakdowns(), func(b breakdown) bool { return string(b.By) == v.Query.Get("by") })
 	b := fromAPI(v, v.c.feeds.bills[billKey{during.Name, by.By}])
 	search := strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
-	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r *costRow) bool { return !strings.Contains(strings.ToLower(r.Key), search) })
+	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r *costRow) bool {
+		return !strings.Contains(strings.ToLower(r.Key), search)
+	})
 	return map[string]any{
-		"Periods": periods(), "Period": during, "Since": during.since(time.Now()), "Breakdowns": breakdowns(), "Breakdown": by,
-		"Total": b.Total, "Rows": pageOf(v, "page", rows, 25), "Budgets": pageOf(v, "budgets", fromCluster(v, v.c.feeds.budgets), 10),
+		"Periods": periods(), "Period": during, "Since": during.since(time.Now()),
+		"Breakdowns": breakdowns(), "Breakdown": by,
+		"Total": b.Total, "Rows": pageOf(v, "page", rows, 25),
+		"Budgets": pageOf(v, "budgets", fromCluster(v, v.c.feeds.budgets), 10),
 	}
 }

@@ -18,6 +18,7 @@ type details[K comparable, F any] struct {
 func (d *details[K, F]) get(key K, create func(K) *F) *F {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if d.byKey == nil {
 		d.byKey = lru.New(maxDetails)
 	}

@@ -23,7 +23,11 @@ type exitCounter struct {
 }
 
 func newExitCounter(proxies []client.Proxy, cooldowns []client.Cooldown, budgets []budgetRow) *exitCounter {
-	c := &exitCounter{byKey: make(map[string]int, len(proxies)), cooling: map[string][]int{}, members: map[fleet.Group][]int{}}
+	c := &exitCounter{
+		byKey:   make(map[string]int, len(proxies)),
+		cooling: map[string][]int{},
+		members: map[fleet.Group][]int{},
+	}
 	byAddress, spent := make(map[string]int, len(proxies)), stopping(budgets)
 	for i := range proxies {
 		p := &proxies[i]
@@ -63,10 +67,12 @@ func (c *exitCounter) count(rows []*siteRow) []*siteRow {
 		clear(seen)
 		row.Exits = len(c.sizes)
 		row.Usable = row.Exits
+
 		for _, proxy := range c.unusable(row) {
 			if seen[proxy] {
 				continue
 			}
+
 			seen[proxy] = true
 			exit := c.exitOf[proxy]
 			left[exit]--

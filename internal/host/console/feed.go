@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// After a fetch, a feed pauses for four times as long as the fetch took, within these bounds. A large fleet is thus polled less often.
+// After a fetch, a feed pauses for four times as long as the fetch took, within these bounds. A
+// large fleet is thus polled less often.
 const (
 	minPause = 500 * time.Millisecond
 	maxPause = 5 * time.Second
@@ -21,7 +22,8 @@ const (
 
 var errSlow = errors.New("there is no response yet")
 
-// feed caches one list. It is fetched in the background, and only when a page asks for it, so a console that nobody looks at is idle.
+// feed caches one list. It is fetched in the background, and only when a page asks for it, so a
+// console that nobody looks at is idle.
 type feed[T any] struct {
 	// what names the list in messages.
 	what  string
@@ -50,6 +52,7 @@ func (f *feed[T]) get(ctx context.Context) reading[T] {
 		f.fetching, f.began = make(chan struct{}), time.Now()
 		go f.refresh(context.WithoutCancel(ctx))
 	}
+
 	fetching := f.fetching
 	f.mu.Unlock()
 	if fetching != nil {
@@ -58,8 +61,10 @@ func (f *feed[T]) get(ctx context.Context) reading[T] {
 		case <-ctx.Done():
 		}
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	got := f.last
 	if got.err == nil && f.fetching != nil && time.Since(f.began) > slowFetch {
 		got.err = errSlow
@@ -70,15 +75,18 @@ func (f *feed[T]) get(ctx context.Context) reading[T] {
 func (f *feed[T]) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
+
 	began := time.Now()
 	value, err := f.fetch(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	pause := minPause
 	if f.last.err = err; err == nil {
 		f.last.value, f.last.at = value, time.Now()
 		pause = max(min(4*time.Since(began), maxPause), minPause, f.leastPause)
 	}
+
 	f.due = time.Now().Add(pause)
 	close(f.fetching)
 	f.fetching = nil

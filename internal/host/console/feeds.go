@@ -54,38 +54,46 @@ func (c *Console) newFeeds() feeds {
 			return collect(api.Proxies(ctx, client.ListOptions{Namespace: c.o.Namespace, PageSize: 1000}), nil)
 		}},
 		groups: &feed[[]*groupRow]{what: "groups", fetch: c.listGroups},
-		cooldowns: &feed[[]client.Cooldown]{what: "cooldowns", fetch: func(ctx context.Context) ([]client.Cooldown, error) {
-			return collect(api.Cooldowns(ctx, client.CooldownOptions{}), func(cd client.Cooldown) bool { return c.shows(cd.Namespace) })
-		}},
-		holders: &feed[[]client.Holder]{what: "lease holders", fetch: func(ctx context.Context) ([]client.Holder, error) {
-			return collect(api.Holders(ctx), func(h client.Holder) bool { return c.shows(h.Namespace) })
-		}},
+		cooldowns: &feed[[]client.Cooldown]{what: "cooldowns",
+			fetch: func(ctx context.Context) ([]client.Cooldown, error) {
+				return collect(api.Cooldowns(ctx, client.CooldownOptions{}), func(cd client.Cooldown) bool {
+					return c.shows(cd.Namespace)
+				})
+			}},
+		holders: &feed[[]client.Holder]{what: "lease holders",
+			fetch: func(ctx context.Context) ([]client.Holder, error) {
+				return collect(api.Holders(ctx), func(h client.Holder) bool { return c.shows(h.Namespace) })
+			}},
 		blocked:  &feed[[]client.BlockedGroup]{what: "blocked groups", fetch: c.listBlockedGroups},
 		paced:    &feed[[]client.PacedTarget]{what: "paced sites", fetch: api.PacedTargets},
 		troubled: &feed[troubledSites]{what: "current traffic", leastPause: time.Second, fetch: c.listTroubledSites},
-		access: &feed[client.Access]{what: "the gateway's address", fetch: func(ctx context.Context) (client.Access, error) {
-			access, err := api.Access(ctx)
-			if access.Password = (client.Secret{}); errors.Is(err, client.ErrNotFound) { // there is no gateway
-				err = nil
-			}
-			return access, err
-		}},
+		access: &feed[client.Access]{what: "the gateway's address",
+			fetch: func(ctx context.Context) (client.Access, error) {
+				access, err := api.Access(ctx)
+				if access.Password = (client.Secret{}); errors.Is(err, client.ErrNotFound) { // there is no gateway
+					err = nil
+				}
+				return access, err
+			}},
 		usage:     map[string]usageFeeds{},
 		bills:     map[billKey]*feed[bill]{},
 		budgets:   &feed[[]budgetRow]{what: "Budgets", leastPause: time.Second, fetch: c.listBudgets},
 		pools:     &feed[[]v1alpha1.ProxyPool]{what: "pools", fetch: c.listPools},
 		providers: &feed[[]v1alpha1.ProviderHealth]{what: "providers", fetch: c.listProviders},
 	}
+
 	for _, w := range windows() {
 		f.usage[w.Name] = usageFeeds{
 			byProxy:     usageFeed(api, client.UsageByProxy, w.length),
 			byPrincipal: usageFeed(api, client.UsageByPrincipal, w.length),
 			byTarget:    usageFeed(api, client.UsageByTarget, w.length),
-			history: &feed[[]client.UsageStep]{what: "traffic history", fetch: func(ctx context.Context) ([]client.UsageStep, error) {
-				return collect(api.UsageHistory(ctx, "", w.length), nil)
-			}},
+			history: &feed[[]client.UsageStep]{what: "traffic history",
+				fetch: func(ctx context.Context) ([]client.UsageStep, error) {
+					return collect(api.UsageHistory(ctx, "", w.length), nil)
+				}},
 		}
 	}
+
 	for _, p := range periods() {
 		for _, b := range breakdowns() {
 			f.bills[billKey{p.Name, b.By}] = c.billFeed(p, b.By)
@@ -103,10 +111,12 @@ func (c *Console) ping(ctx context.Context) (struct{}, error) {
 	timeout := cmp.Or(c.o.pingTimeout, pingTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	var err error
 	for _, err = range c.o.API.Proxies(ctx, client.ListOptions{PageSize: 1}) {
 		break
 	}
+
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no leader responded within %s", timeout)
 	}
@@ -114,16 +124,17 @@ func (c *Console) ping(ctx context.Context) (struct{}, error) {
 }
 
 func usageFeed(api *client.Client, by client.UsageBy, window time.Duration) *feed[map[string]client.Usage] {
-	return &feed[map[string]client.Usage]{what: "traffic by " + string(by), fetch: func(ctx context.Context) (map[string]client.Usage, error) {
-		byKey := map[string]client.Usage{}
-		for u, err := range api.Usage(ctx, by, window) {
-			if err != nil {
-				return nil, err
+	return &feed[map[string]client.Usage]{what: "traffic by " + string(by),
+		fetch: func(ctx context.Context) (map[string]client.Usage, error) {
+			byKey := map[string]client.Usage{}
+			for u, err := range api.Usage(ctx, by, window) {
+				if err != nil {
+					return nil, err
+				}
+				byKey[u.Key] = u
 			}
-			byKey[u.Key] = u
-		}
-		return byKey, nil
-	}}
+			return byKey, nil
+		}}
 }
 
 // collect returns the entries that keep accepts; all if it is nil.

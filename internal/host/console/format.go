@@ -22,7 +22,8 @@ const maxText = 240
 // maxLongText is maxText for the few texts that end with a remedy.
 const maxLongText = 1000
 
-// functions returns what templates can call. None of them returns HTML, so html/template escapes every value.
+// functions returns what templates can call. None of them returns HTML, so html/template escapes
+// every value.
 func functions() template.FuncMap {
 	return template.FuncMap{
 		"count":     func(n any) string { return count(number(n)) },

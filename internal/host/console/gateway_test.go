@@ -41,7 +41,9 @@ func (x *rig) carry(traffic ...gatewayapi.Usage) {
 
 // block keeps reporting blocked groups, because the operator forgets those of a silent gateway.
 func (x *rig) block(blocks ...lease.Block) {
-	go wait.Until(func() { x.ledger.ReportGateway(x.Context(), lease.GatewayReport{Gateway: "g", Blocked: blocks}) }, time.Second, x.Context().Done())
+	go wait.Until(func() {
+		x.ledger.ReportGateway(x.Context(), lease.GatewayReport{Gateway: "g", Blocked: blocks})
+	}, time.Second, x.Context().Done())
 }
 
 // remember connects a gateway that has those recent requests.
@@ -55,11 +57,13 @@ func (x *rig) remember(requests ...gatewayapi.RecentRequest) {
 			if json.UnmarshalDecode(updates, &u) != nil {
 				return
 			}
+
 			for _, q := range u.Recent {
 				matching := slices.DeleteFunc(slices.Clone(requests), func(r gatewayapi.RecentRequest) bool {
 					return r.Host != q.Site || q.Result != "" && r.Result != q.Result
 				})
-				if resp, err := x.asGateway(http.MethodPost, gatewayapi.RecentPath, gatewayapi.RecentResponse{ID: q.ID, Requests: matching}); err == nil {
+				if resp, err := x.asGateway(http.MethodPost, gatewayapi.RecentPath,
+					gatewayapi.RecentResponse{ID: q.ID, Requests: matching}); err == nil {
 					resp.Body.Close()
 				}
 			}

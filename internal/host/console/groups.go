@@ -46,6 +46,7 @@ func (c *Console) listGroups(ctx context.Context) (rows []*groupRow, _ error) {
 		}
 		known[group].add(p)
 	}
+
 	slices.SortFunc(rows, func(a, b *groupRow) int {
 		return cmp.Or(cmp.Compare(a.First.Tier, b.First.Tier), cmp.Compare(a.Key, b.Key))
 	})

@@ -16,8 +16,13 @@ const (
 	maxFormBytes = 4 << 10
 )
 
-// staticTypes replaces the host's table. On Windows, any program can change that table, and a browser rejects a style sheet of another type.
-var staticTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
+// staticTypes replaces the host's table. On Windows, any program can change that table, and a
+// browser rejects a style sheet of another type.
+var staticTypes = map[string]string{
+	".css": "text/css; charset=utf-8",
+	".js":  "text/javascript; charset=utf-8",
+	".svg": "image/svg+xml",
+}
 
 // ServeHTTP checks who is asking, and then serves a page or an action.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -29,10 +34,12 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+
 	reads, origin := r.Method == http.MethodGet || r.Method == http.MethodHead, r.Header.Get("Origin")
 	switch {
 	case !c.ownHost(r):
-		http.Error(w, "The Host header does not name this console. Use localhost or its IP address.", http.StatusMisdirectedRequest)
+		http.Error(w, "The Host header does not name this console. Use localhost or its IP address.",
+			http.StatusMisdirectedRequest)
 	case origin != "" && origin != "http://"+r.Host:
 		http.Error(w, "The Origin header does not name this console.", http.StatusForbidden)
 	case reads && strings.HasPrefix(r.URL.Path, "/static/"):
@@ -53,7 +60,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// ownHost defeats DNS rebinding, which needs a name that the attacker controls. The port may differ, as it does through an SSH tunnel.
+// ownHost defeats DNS rebinding, which needs a name that the attacker controls. The port may
+// differ, as it does through an SSH tunnel.
 func (c *Console) ownHost(r *http.Request) bool {
 	host := (&url.URL{Host: r.Host}).Hostname()
 	address, err := netip.ParseAddr(host)
@@ -69,7 +77,8 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		render(w, http.StatusUnauthorized, "signin", nil)
 		return
 	}
-	// Strict would drop the cookie from the redirect if the link was clicked on another site. No GET changes anything.
+	// Strict would drop the cookie from the redirect if the link was clicked on another site. No
+	// GET changes anything.
 	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: c.session, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode}) //nolint:gosec // plain HTTP
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }

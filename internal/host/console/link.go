@@ -13,8 +13,9 @@ import (
 // linkLifetime is how long an unused link works.
 const linkLifetime = time.Hour
 
-// Link returns a link that opens the console at base (http://host:port) once, within an hour. Any process that knows the console's
-// Options.Key can make one, but it must do so after the console was created.
+// Link returns a link that opens the console at base (http://host:port) once, within an hour. Any
+// process that knows the console's Options.Key can make one, but it must do so after the console
+// was created.
 func Link(base string, key []byte) string { return base + "/login?code=" + code(key, time.Now()) }
 
 func code(key []byte, issued time.Time) string {
@@ -38,9 +39,11 @@ func (l *links) redeem(given string) bool {
 	stamp, _, _ := strings.Cut(given, ".")
 	nanos, err := strconv.ParseInt(stamp, 36, 64)
 	issued := time.Unix(0, nanos)
-	if err != nil || !hmac.Equal([]byte(given), []byte(code(l.key, issued))) || issued.Before(l.notBefore) || time.Since(issued) > linkLifetime {
+	if err != nil || !hmac.Equal([]byte(given), []byte(code(l.key, issued))) ||
+		issued.Before(l.notBefore) || time.Since(issued) > linkLifetime {
 		return false
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	fresh := !l.used[given]

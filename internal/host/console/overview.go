@@ -26,11 +26,16 @@ func overviewPage(v *view) any {
 		leases, open = leases+proxies[i].ActiveLeases, open+proxies[i].OpenConnections
 	}
 	attention := readAttention(v)
-	// The Budget of a few principals says little about the whole day's cost. It needs attention once it is nearly spent.
-	budgets := slices.DeleteFunc(slices.Clone(peek(v, v.c.feeds.budgets).value), func(b budgetRow) bool { return len(b.Spec.Principals) > 0 })
+	// The Budget of a few principals says little about the whole day's cost. It needs attention
+	// once it is nearly spent.
+	budgets := slices.DeleteFunc(slices.Clone(peek(v, v.c.feeds.budgets).value), func(b budgetRow) bool {
+		return len(b.Spec.Principals) > 0
+	})
 	return map[string]any{
-		"Empty": len(proxies)+len(pools) == 0, "Available": available, "Desired": desired(proxies, pools), "Leases": leases, "Open": open,
-		"Queued": queued, "Cooldowns": len(sites.cooldowns), "Sites": worst[:min(len(worst), 6)], "Attention": pageOf(v, "attention", attention.Rows, 5),
+		"Empty": len(proxies)+len(pools) == 0, "Available": available,
+		"Desired": desired(proxies, pools), "Leases": leases, "Open": open,
+		"Queued": queued, "Cooldowns": len(sites.cooldowns), "Sites": worst[:min(len(worst), 6)],
+		"Attention":      pageOf(v, "attention", attention.Rows, 5),
 		"AttentionKnown": attention.Known,
 		"Today":          today(v, client.UsageBySite), "Budgets": budgets[:min(len(budgets), 1)],
 		"Timeline": newTimeline(readAPI(v, v.usage().history), v.Window.length, v.Window.step),
@@ -44,8 +49,10 @@ func desired(proxies []client.Proxy, pools []poolRow) (n int) {
 		n += int(p.Status.DesiredReplicas)
 		known[[2]string{p.Namespace, p.Name}] = true
 	}
+
 	for i := range proxies {
-		if p := &proxies[i]; !known[[2]string{p.Namespace, p.Attributes[v1alpha1.AttributePool]}] && p.Phase != string(v1alpha1.PhaseDeleting) {
+		if p := &proxies[i]; !known[[2]string{p.Namespace, p.Attributes[v1alpha1.AttributePool]}] &&
+			p.Phase != string(v1alpha1.PhaseDeleting) {
 			n++
 		}
 	}

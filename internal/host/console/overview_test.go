@@ -15,7 +15,9 @@ import (
 func TestOverview_SaysWhyACrawlIsSlowAndListsItFirst(t *testing.T) {
 	t.Parallel()
 	limit := site.RateLimit{Total: site.Rate{Count: 1, Seconds: 60}}
-	sites := site.NewIndex([]*site.Spec{{Namespace: "crawl", Name: "slow", Hosts: []string{"slow.example"}, RateLimit: limit}})
+	sites := site.NewIndex([]*site.Spec{
+		{Namespace: "crawl", Name: "slow", Hosts: []string{"slow.example"}, RateLimit: limit},
+	})
 	x := newRig(t, func(o *server.Options) {
 		o.Clock = clocktesting.NewFakeClock(o.Clock.Now())
 		o.Sites = &site.Holder{}
@@ -24,7 +26,8 @@ func TestOverview_SaysWhyACrawlIsSlowAndListsItFirst(t *testing.T) {
 	x.put("a", "192.0.2.1")
 	pages := func(host string, n int64, latency gatewayapi.Millis) gatewayapi.Usage {
 		return gatewayapi.Usage{
-			Proxy: "crawl/a", Group: "crawl/proxy/a", Principal: "default", Target: host, Connections: n, Results: gatewayapi.Results{OK: n, Tries: n},
+			Proxy: "crawl/a", Group: "crawl/proxy/a", Principal: "default", Target: host,
+			Connections: n, Results: gatewayapi.Results{OK: n, Tries: n},
 			Latency: latency * gatewayapi.Millis(n), FetchTime: 40 * gatewayapi.Millis(n),
 		}
 	}
@@ -35,7 +38,8 @@ func TestOverview_SaysWhyACrawlIsSlowAndListsItFirst(t *testing.T) {
 	}}})
 	x.open(nil)
 
-	page := x.shows("/", "Queued requests 26 now", "1/m 26 5,200 ms 40 ms paced at a stated 1/m in total busy.example 1 of 1")
+	page := x.shows("/", "Queued requests 26 now",
+		"1/m 26 5,200 ms 40 ms paced at a stated 1/m in total busy.example 1 of 1")
 	for _, row := range []string{`dot warn"><a href="/sites/slow.example`, `dot ok"><a href="/sites/busy.example`} {
 		if !strings.Contains(page, row) {
 			t.Errorf("the overview lacks %s", row)

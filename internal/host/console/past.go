@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// pastEvents and pastHours bound what the page of a site shows of its past, which is read once in pastPause.
+	// pastEvents and pastHours bound what the page of a site shows of its past, which is read once
+	// in pastPause.
 	pastEvents, pastHours = 100, 48 * time.Hour
 	pastPause             = 5 * time.Second
 	pastRows              = 8
@@ -34,12 +35,14 @@ type pastFeeds struct {
 
 func (c *Console) newPastFeeds(host string) pastFeeds {
 	return pastFeeds{
-		hours: &feed[[]siteHour]{what: "hourly usage", leastPause: pastPause, fetch: func(ctx context.Context) ([]siteHour, error) {
-			return c.listHours(ctx, host)
-		}},
-		events: &feed[[]attention.Event]{what: "conclusions", leastPause: pastPause, fetch: func(context.Context) ([]attention.Event, error) {
-			return attention.ReadEvents(c.o.EventLogs, host, pastEvents)
-		}},
+		hours: &feed[[]siteHour]{what: "hourly usage", leastPause: pastPause,
+			fetch: func(ctx context.Context) ([]siteHour, error) {
+				return c.listHours(ctx, host)
+			}},
+		events: &feed[[]attention.Event]{what: "conclusions", leastPause: pastPause,
+			fetch: func(context.Context) ([]attention.Event, error) {
+				return attention.ReadEvents(c.o.EventLogs, host, pastEvents)
+			}},
 	}
 }
 
@@ -48,6 +51,7 @@ func (c *Console) listHours(ctx context.Context, host string) (hours []siteHour,
 	if errors.Is(err, client.ErrInvalidRequest) { // the operator is too old
 		return nil, nil
 	}
+
 	for _, u := range slices.Backward(report.Usage) {
 		if start, err := time.Parse(time.RFC3339, u.Key); err == nil {
 			hours = append(hours, siteHour{u, start})

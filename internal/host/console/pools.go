@@ -48,7 +48,9 @@ func (p poolRow) State() badge {
 // Problems are the conditions that need a person, without repeated messages.
 func (p poolRow) Problems() (problems []metav1.Condition) {
 	for _, c := range p.Status.Conditions {
-		if !normal(c.Reason) && !slices.ContainsFunc(problems, func(o metav1.Condition) bool { return o.Message == c.Message }) {
+		if !normal(c.Reason) && !slices.ContainsFunc(problems, func(o metav1.Condition) bool {
+			return o.Message == c.Message
+		}) {
 			problems = append(problems, c)
 		}
 	}
@@ -57,14 +59,16 @@ func (p poolRow) Problems() (problems []metav1.Condition) {
 
 func normal(reason string) bool {
 	return slices.Contains([]string{
-		v1alpha1.ReasonReady, v1alpha1.ReasonDeleting, v1alpha1.PoolReasonScaledToZero, v1alpha1.PoolReasonStarting, v1alpha1.PoolReasonUpToDate,
+		v1alpha1.ReasonReady, v1alpha1.ReasonDeleting, v1alpha1.PoolReasonScaledToZero,
+		v1alpha1.PoolReasonStarting, v1alpha1.PoolReasonUpToDate,
 		v1alpha1.PoolReasonRollingOut, v1alpha1.PoolReasonNotBlocked,
 	}, reason)
 }
 
 // Budget is rotation.maxPerHour or its default.
 func (p poolRow) Budget() int32 {
-	return ptr.Deref(ptr.Deref(p.Spec.Rotation, v1alpha1.Rotation{}).MaxPerHour, max(p.Status.DesiredReplicas, v1alpha1.MinReplacementsPerHour))
+	return ptr.Deref(ptr.Deref(p.Spec.Rotation, v1alpha1.Rotation{}).MaxPerHour,
+		max(p.Status.DesiredReplicas, v1alpha1.MinReplacementsPerHour))
 }
 
 // Spent is the number of replacements that count against Budget now.
@@ -89,14 +93,19 @@ func (p poolRow) Placements() (rows []placementRow) {
 		where := ptr.Deref(at, v1alpha1.Placement{})
 		return cmp.Or(where.Zone, where.Region)
 	}
+
 	template := &p.Spec.Template.Spec
 	for _, status := range p.Status.Placements {
 		var spec v1alpha1.PoolPlacement
-		if i := slices.IndexFunc(p.Spec.Placements, func(o v1alpha1.PoolPlacement) bool { return o.Name == status.Name }); i >= 0 {
+		if i := slices.IndexFunc(p.Spec.Placements, func(o v1alpha1.PoolPlacement) bool {
+			return o.Name == status.Name
+		}); i >= 0 {
 			spec = p.Spec.Placements[i]
 		}
+
 		rows = append(rows, placementRow{
-			PlacementStatus: status, Provider: cmp.Or(spec.Provider, template.Provider), Zone: cmp.Or(zone(spec.Placement), zone(template.Placement)),
+			PlacementStatus: status, Provider: cmp.Or(spec.Provider, template.Provider),
+			Zone:   cmp.Or(zone(spec.Placement), zone(template.Placement)),
 			Weight: ptr.Deref(spec.Weight, 1),
 		})
 	}

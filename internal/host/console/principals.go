@@ -18,6 +18,7 @@ func principalsPage(v *view) any {
 	for principal, u := range fromAPI(v, v.usage().byPrincipal) {
 		rows[principal] = &principalRow{Usage: u}
 	}
+
 	var holders []client.Holder
 	only := v.Query.Get("principal")
 	for _, h := range fromAPI(v, v.c.feeds.holders) {
@@ -27,6 +28,9 @@ func principalsPage(v *view) any {
 			holders = append(holders, h)
 		}
 	}
-	principals := slices.SortedFunc(maps.Values(rows), func(a, b *principalRow) int { return cmp.Compare(a.Key, b.Key) })
+
+	principals := slices.SortedFunc(maps.Values(rows), func(a, b *principalRow) int {
+		return cmp.Compare(a.Key, b.Key)
+	})
 	return map[string]any{"Principals": pageOf(v, "page", principals, 25), "Holders": pageOf(v, "holders", holders, 25)}
 }

@@ -31,7 +31,9 @@ func (p providerRow) State() badge {
 
 // Problems are the conditions that are False.
 func (p providerRow) Problems() []metav1.Condition {
-	return slices.DeleteFunc(slices.Clone(p.Status.Conditions), func(c metav1.Condition) bool { return c.Status != metav1.ConditionFalse })
+	return slices.DeleteFunc(slices.Clone(p.Status.Conditions), func(c metav1.Condition) bool {
+		return c.Status != metav1.ConditionFalse
+	})
 }
 
 type backendRow struct {
@@ -44,6 +46,7 @@ func providersPage(v *view) any {
 	for _, p := range peek(v, v.c.feeds.proxies).value {
 		proxies[p.Provider]++
 	}
+
 	var rows []providerRow
 	var failing, ready []backendRow
 	providers, only := fromCluster(v, v.c.feeds.providers), v.Query.Get("provider")
@@ -60,8 +63,10 @@ func providersPage(v *view) any {
 			}
 		}
 	}
+
 	return map[string]any{
 		"Providers": pageOf(v, "page", rows, 25), "Backends": pageOf(v, "backends", append(failing, ready...), 10),
-		"Vendors": pageOf(v, "vendors", vendorRows(peek(v, v.c.feeds.groups).value), 10), "Today": today(v, client.UsageByGroup), "Budgets": peek(v, v.c.feeds.budgets).value,
+		"Vendors": pageOf(v, "vendors", vendorRows(peek(v, v.c.feeds.groups).value), 10),
+		"Today":   today(v, client.UsageByGroup), "Budgets": peek(v, v.c.feeds.budgets).value,
 	}
 }

@@ -62,6 +62,7 @@ func proxyRows(v *view) []*proxyRow {
 		key := cd.Namespace + "/" + cd.Name
 		cooldowns[key] = append(cooldowns[key], cd)
 	}
+
 	rows := make([]*proxyRow, len(proxies))
 	for i := range proxies {
 		p := &proxies[i]
@@ -100,17 +101,22 @@ func selectable(p *client.Proxy) policy.Choices {
 	return p.Rotating.Choices
 }
 
-// satisfies reports whether the selector key=value matches p, by an attribute, a choice or the observed country.
+// satisfies reports whether the selector key=value matches p, by an attribute, a choice or the
+// observed country.
 func satisfies(p *client.Proxy, key, value string) bool {
-	return policy.Filter{Selector: map[string]string{key: value}}.Matches(p.Namespace, p.Attributes, selectable(p), p.ObservedCountry)
+	return policy.Filter{Selector: map[string]string{key: value}}.Matches(p.Namespace,
+		p.Attributes, selectable(p), p.ObservedCountry)
 }
 
-// matches reports whether r fits every term: key=value is an exact attribute, choice, group, namespace or provider, and anything else is part of any name.
+// matches reports whether r fits every term: key=value is an exact attribute, choice, group,
+// namespace or provider, and anything else is part of any name.
 func (r *proxyRow) matches(terms []string) bool {
 	return !slices.ContainsFunc(terms, func(term string) bool {
 		if key, value, exact := strings.Cut(term, "="); exact {
-			return !satisfies(r.Proxy, key, value) && r.Group != key+"/"+value && (key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
+			return !satisfies(r.Proxy, key, value) && r.Group != key+"/"+value &&
+				(key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
 		}
+
 		term = strings.ToLower(term)
 		contains := func(text string) bool { return strings.Contains(strings.ToLower(text), term) }
 		for _, value := range r.Attributes {
@@ -118,18 +124,22 @@ func (r *proxyRow) matches(terms []string) bool {
 				return false
 			}
 		}
+
 		for _, values := range selectable(r.Proxy) {
 			if slices.ContainsFunc(values, contains) {
 				return false
 			}
 		}
-		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.ObservedCountry, r.Address(), r.Provider}, contains)
+		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.ObservedCountry, r.Address(), r.Provider},
+			contains)
 	})
 }
 
-// inState reports whether r passes the filter for a state. A proxy in cooldown is also available, as it is on the overview.
+// inState reports whether r passes the filter for a state. A proxy in cooldown is also available,
+// as it is on the overview.
 func (r *proxyRow) inState(wanted string) bool {
-	return wanted == "" || strings.EqualFold(wanted, r.State.Label) || r.State == stateCooldown && strings.EqualFold(wanted, stateAvailable.Label)
+	return wanted == "" || strings.EqualFold(wanted, r.State.Label) ||
+		r.State == stateCooldown && strings.EqualFold(wanted, stateAvailable.Label)
 }
 
 type stateFilter struct {
@@ -145,19 +155,29 @@ func proxiesPage(v *view) any {
 	for _, r := range rows {
 		counts[r.State]++
 	}
+
 	counts[stateAvailable] += counts[stateCooldown]
 	var filters []stateFilter
-	for _, state := range []badge{stateAvailable, stateCooldown, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining} {
+	for _, state := range []badge{
+		stateAvailable, stateCooldown, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining,
+	} {
 		if counts[state] > 0 || strings.EqualFold(state.Label, wanted) {
 			filters = append(filters, stateFilter{state, counts[state]})
 		}
 	}
+
 	rows = slices.DeleteFunc(rows, func(r *proxyRow) bool { return !r.inState(wanted) })
 	sortProxies(rows, v.Query.Get("sort"))
-	return map[string]any{"Known": known, "Found": found, "Filters": filters, "Page": pageOf(v, "page", rows, rowsPerPage)}
+	return map[string]any{
+		"Known":   known,
+		"Found":   found,
+		"Filters": filters,
+		"Page":    pageOf(v, "page", rows, rowsPerPage),
+	}
 }
 
-// sortProxies sorts by a column, downwards if its name has a minus in front, and then by namespace and name.
+// sortProxies sorts by a column, downwards if its name has a minus in front, and then by namespace
+// and name.
 func sortProxies(rows []*proxyRow, order string) {
 	column, down := strings.CutPrefix(order, "-")
 	compare := map[string]func(a, b *proxyRow) int{
@@ -174,6 +194,7 @@ func sortProxies(rows []*proxyRow, order string) {
 	if compare == nil {
 		return
 	}
+
 	slices.SortFunc(rows, func(a, b *proxyRow) int {
 		if down {
 			return cmp.Or(compare(b, a), cmp.Compare(a.Key, b.Key))

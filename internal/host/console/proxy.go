@@ -20,11 +20,18 @@ type proxyFeeds struct {
 
 func (c *Console) newProxyFeeds(key kube.ObjectKey) *proxyFeeds {
 	return &proxyFeeds{
-		object: &feed[*v1alpha1.Proxy]{what: "conditions", fetch: func(ctx context.Context) (*v1alpha1.Proxy, error) { return c.getProxy(ctx, key) }},
-		events: &feed[[]event]{what: "Events", fetch: func(ctx context.Context) ([]event, error) { return c.listEvents(ctx, key) }},
-		history: &feed[[]client.UsageStep]{what: "traffic history", fetch: func(ctx context.Context) ([]client.UsageStep, error) {
-			return collect(c.o.API.UsageHistory(ctx, key.String(), time.Hour), nil)
-		}},
+		object: &feed[*v1alpha1.Proxy]{
+			what:  "conditions",
+			fetch: func(ctx context.Context) (*v1alpha1.Proxy, error) { return c.getProxy(ctx, key) },
+		},
+		events: &feed[[]event]{
+			what:  "Events",
+			fetch: func(ctx context.Context) ([]event, error) { return c.listEvents(ctx, key) },
+		},
+		history: &feed[[]client.UsageStep]{what: "traffic history",
+			fetch: func(ctx context.Context) ([]client.UsageStep, error) {
+				return collect(c.o.API.UsageHistory(ctx, key.String(), time.Hour), nil)
+			}},
 	}
 }
 
@@ -37,12 +44,14 @@ func proxyPage(v *view) any {
 	if i < 0 {
 		return nil
 	}
+
 	var holders []client.Holder
 	for _, h := range fromAPI(v, v.c.feeds.holders) {
 		if h.Namespace == key.Namespace && h.Name == key.Name {
 			holders = append(holders, h)
 		}
 	}
+
 	d := v.c.proxyFeeds.get(key, v.c.newProxyFeeds)
 	return map[string]any{
 		"Proxy": rows[i], "Object": fromCluster(v, d.object), "Events": fromCluster(v, d.events),

@@ -18,7 +18,10 @@ type series struct {
 func (t timeline) Results() chart {
 	return t.stacked("Requests", []series{
 		{resultBadge("ok"), func(u client.Usage) int64 { return u.Results.OK }},
-		{badge{"Not inspected", "idle"}, func(u client.Usage) int64 { return max(0, u.Connections-u.Failures-u.Results.Requests()) }},
+		{
+			badge{"Not inspected", "idle"},
+			func(u client.Usage) int64 { return max(0, u.Connections-u.Failures-u.Results.Requests()) },
+		},
 		{resultBadge("rate_limited"), func(u client.Usage) int64 { return u.Results.RateLimited }},
 		{badge{"Banned or forbidden", "bad"}, func(u client.Usage) int64 { return u.Results.Banned }},
 		{resultBadge("failed"), func(u client.Usage) int64 { return u.Failures }},
@@ -47,6 +50,7 @@ func (t timeline) stacked(what string, all []series) chart {
 		}
 		tips[i] = strings.Join(parts, ", ")
 	}
+
 	top := roundUp(sums, 4)
 	c := t.frame(t.per(what), top, tips)
 	floors := make([]float64, len(t.bins))

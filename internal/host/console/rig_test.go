@@ -42,8 +42,8 @@ const (
 	proxyPassword = "password-SENTINEL"
 )
 
-// rig is a console in front of the real API, ledger and usage store. Kubernetes is a fake, which keeps these tests quick and accepts
-// text that a real one rejects. The browser test uses a real one.
+// rig is a console in front of the real API, ledger and usage store. Kubernetes is a fake, which keeps
+// these tests quick and accepts text that a real one rejects. The browser test uses a real one.
 type rig struct {
 	*testing.T
 	fleet  *fleet.Store
@@ -75,6 +75,7 @@ func newRig(t *testing.T, changes ...func(*server.Options)) *rig {
 	for _, change := range changes {
 		change(&o)
 	}
+
 	s, err := server.New(o)
 	x.must(err)
 	listener := s.Listener("127.0.0.1:0", nil)
@@ -82,9 +83,11 @@ func newRig(t *testing.T, changes ...func(*server.Options)) *rig {
 	address, err := listener.Addr(t.Context())
 	x.must(err)
 	x.apiURL = "http://" + address.String()
+
 	x.api, err = client.New(client.Options{BaseURL: x.apiURL, Token: apiToken})
 	x.must(err)
 	t.Cleanup(func() { x.api.Close(context.Background()) })
+
 	scheme := runtime.NewScheme()
 	x.must(corev1.AddToScheme(scheme))
 	x.must(v1alpha1.AddToScheme(scheme))
@@ -108,6 +111,7 @@ func (x *rig) serve(change func(*Options)) {
 	if change != nil {
 		change(&o)
 	}
+
 	var err error
 	x.console, err = New(o)
 	x.must(err)
@@ -126,13 +130,17 @@ func (x *rig) open(change func(*Options)) {
 // put adds an available proxy to the operator's fleet.
 func (x *rig) put(name, exit string, change ...func(*fleet.Proxy)) *fleet.Proxy {
 	p := &fleet.Proxy{
-		Key: types.NamespacedName{Namespace: "crawl", Name: name}, UID: "uid-" + name, Mode: v1alpha1.ModeManaged, Provider: "cloud", Attempt: 1,
-		Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".proxies.test", Port: 3128}, ExitAddress: exit, Provisioned: true, Phase: v1alpha1.PhaseReady,
-		Attributes: map[string]string{"country": "de", "pool": "shop"}, Credentials: &provider.Credentials{Username: "user", Password: proxyPassword, Revision: "1"},
+		Key: types.NamespacedName{Namespace: "crawl", Name: name}, UID: "uid-" + name,
+		Mode: v1alpha1.ModeManaged, Provider: "cloud", Attempt: 1,
+		Endpoint:    fleet.Endpoint{Scheme: "http", Host: name + ".proxies.test", Port: 3128},
+		ExitAddress: exit, Provisioned: true, Phase: v1alpha1.PhaseReady,
+		Attributes:  map[string]string{"country": "de", "pool": "shop"},
+		Credentials: &provider.Credentials{Username: "user", Password: proxyPassword, Revision: "1"},
 	}
 	for _, c := range change {
 		c(p)
 	}
+
 	key, subject := p.Key, p.Subject()
 	x.fleet.Apply(p)
 	x.fleet.SetVerdict(key, fleet.Verdict{Subject: subject, Health: fleet.Healthy, Latency: 12 * time.Millisecond})
@@ -140,11 +148,15 @@ func (x *rig) put(name, exit string, change ...func(*fleet.Proxy)) *fleet.Proxy 
 }
 
 func (x *rig) ban(p *fleet.Proxy, target string) {
-	x.must(x.ledger.ReportProxy(x.Context(), p.LeaseKey(), lease.Report{Principal: "default", Result: lease.ResultBanned, Target: target}))
+	x.must(x.ledger.ReportProxy(x.Context(), p.LeaseKey(), lease.Report{
+		Principal: "default", Result: lease.ResultBanned, Target: target,
+	}))
 }
 
 func (x *rig) hold(principal, session string) {
-	_, err := x.ledger.Acquire(x.Context(), lease.Request{Principal: principal, TTL: time.Hour, Session: lease.Session{ID: session}})
+	_, err := x.ledger.Acquire(x.Context(), lease.Request{
+		Principal: principal, TTL: time.Hour, Session: lease.Session{ID: session},
+	})
 	x.must(err)
 }
 
@@ -153,35 +165,61 @@ func (x *rig) populate(text string) {
 	x.ban(x.put("a", "192.0.2.1", func(p *fleet.Proxy) { p.Attributes["note"] = text }), "shop.example")
 	x.put("b", "", func(p *fleet.Proxy) { p.Provisioned, p.Phase = false, v1alpha1.PhaseFailed })
 	x.hold(text, text)
-	x.attention = []attention.Item{{Subject: text, Text: text + ": " + text, About: attention.Object{Kind: attention.Provider, Name: text}}}
-	x.carry(gatewayapi.Usage{Principal: text, Proxy: "crawl/a", Target: text, Connections: 10, Failures: 1, BytesDown: 5000},
+	x.attention = []attention.Item{
+		{Subject: text, Text: text + ": " + text, About: attention.Object{Kind: attention.Provider, Name: text}},
+	}
+	x.carry(gatewayapi.Usage{
+		Principal: text, Proxy: "crawl/a", Target: text, Connections: 10, Failures: 1, BytesDown: 5000,
+	},
 		gatewayapi.Usage{Principal: "default", Proxy: "crawl/a", Target: "shop.example", Connections: 1})
+
 	ending := gatewayapi.Ending{Result: gatewayapi.Banned, Rule: text}
 	x.remember(gatewayapi.RecentRequest{
 		Principal: text, Session: text, Method: text, Host: "shop.example", Path: text, Ending: ending,
 		Tries: []gatewayapi.RecentTry{{Proxy: "crawl/a", Exit: text, Ending: ending}},
 	})
+
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "crawl", Name: name} }
-	failing := []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: "Broken", Message: text}}
+	failing := []metav1.Condition{
+		{Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: "Broken", Message: text},
+	}
 	for _, object := range []kube.Object{
-		&v1alpha1.Proxy{ObjectMeta: in("a"), Spec: v1alpha1.ProxySpec{CloudInit: &v1alpha1.CloudInit{Inline: proxyPassword}}},
+		&v1alpha1.Proxy{
+			ObjectMeta: in("a"),
+			Spec:       v1alpha1.ProxySpec{CloudInit: &v1alpha1.CloudInit{Inline: proxyPassword}},
+		},
 		&v1alpha1.Proxy{ObjectMeta: in("b"), Status: v1alpha1.ProxyStatus{Conditions: failing}},
-		&corev1.Event{ObjectMeta: in("e"), InvolvedObject: corev1.ObjectReference{Kind: "Proxy", Name: "b"}, Reason: "Happened", Message: text},
+		&corev1.Event{
+			ObjectMeta: in("e"), InvolvedObject: corev1.ObjectReference{Kind: "Proxy", Name: "b"},
+			Reason: "Happened", Message: text,
+		},
 		&v1alpha1.ProxyPool{
-			ObjectMeta: in("shop"), Spec: v1alpha1.ProxyPoolSpec{Replicas: ptr.To[int32](3), Rotation: &v1alpha1.Rotation{AfterBans: ptr.To[int32](2), MaxAge: v1alpha1.NewDuration(time.Hour)}},
+			ObjectMeta: in("shop"), Spec: v1alpha1.ProxyPoolSpec{
+				Replicas: ptr.To[int32](3),
+				Rotation: &v1alpha1.Rotation{AfterBans: ptr.To[int32](2), MaxAge: v1alpha1.NewDuration(time.Hour)},
+			},
 			Status: v1alpha1.ProxyPoolStatus{
-				DesiredReplicas: 3, Conditions: failing, Placements: []v1alpha1.PlacementStatus{{Name: "fra", Failure: &v1alpha1.PlacementFailure{Reason: "QuotaExceeded", Message: text}}},
+				DesiredReplicas: 3, Conditions: failing, Placements: []v1alpha1.PlacementStatus{
+					{Name: "fra", Failure: &v1alpha1.PlacementFailure{Reason: "QuotaExceeded", Message: text}},
+				},
 				Rotation: v1alpha1.RotationStatus{Recent: []v1alpha1.Replacements{
-					{Count: 5, LastTime: metav1.NewMicroTime(time.Now().Add(-2 * time.Hour))}, {Count: 4, LastTime: metav1.NowMicro()},
+					{Count: 5, LastTime: metav1.NewMicroTime(time.Now().Add(-2 * time.Hour))},
+					{Count: 4, LastTime: metav1.NowMicro()},
 				}},
 			},
 		},
 		&v1alpha1.Budget{
-			ObjectMeta: in("limit"), Spec: v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{"note": v1alpha1.AttributeValue(text)}, Principals: []string{text}},
+			ObjectMeta: in("limit"), Spec: v1alpha1.BudgetSpec{
+				Selector:   map[string]v1alpha1.AttributeValue{"note": v1alpha1.AttributeValue(text)},
+				Principals: []string{text},
+			},
 			Status: v1alpha1.BudgetStatus{Conditions: failing},
 		},
 		&v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}, Status: v1alpha1.ProviderHealthStatus{
-			Conditions: failing, Targets: []v1alpha1.ProviderTarget{{Target: text, Message: text, Details: map[string]v1alpha1.ProviderDetail{text: v1alpha1.ProviderDetail(text)}}},
+			Conditions: failing, Targets: []v1alpha1.ProviderTarget{{
+				Target: text, Message: text,
+				Details: map[string]v1alpha1.ProviderDetail{text: v1alpha1.ProviderDetail(text)},
+			}},
 		}},
 	} {
 		x.must(x.kube.Create(x.Context(), object))
@@ -189,7 +227,10 @@ func (x *rig) populate(text string) {
 }
 
 func pages() []string {
-	return []string{"/", "/pools", "/proxies", "/proxies/crawl/a", "/proxies/crawl/b", "/sites", "/sites/shop.example", "/costs", "/principals", "/providers", "/connect"}
+	return []string{
+		"/", "/pools", "/proxies", "/proxies/crawl/a", "/proxies/crawl/b", "/sites",
+		"/sites/shop.example", "/costs", "/principals", "/providers", "/connect",
+	}
 }
 
 // send makes the request "METHOD /path". headers are names and values.
@@ -202,6 +243,7 @@ func (x *rig) send(request, form string, headers ...string) (*http.Response, str
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
+
 	if host := r.Header.Get("Host"); host != "" {
 		r.Host = host
 	}
@@ -229,11 +271,12 @@ func (x *rig) act(status int, path, form string) string {
 
 var markup = regexp.MustCompile(`<[^>]*>`)
 
-// waitingTexts are what a page says while it waits for a list. On a busy machine, any of them can appear for a moment.
+// waitingTexts are what a page says while it waits for a list. On a busy machine, any of them can
+// appear for a moment.
 var waitingTexts = []string{"Loading…", "This page has no data yet", errSlow.Error()}
 
-// shows waits until the page has loaded and its text contains all of texts, and returns its HTML. A page that is still loading is
-// accepted only if its waiting text is among texts.
+// shows waits until the page has loaded and its text contains all of texts, and returns its HTML. A
+// page that is still loading is accepted only if its waiting text is among texts.
 func (x *rig) shows(path string, texts ...string) (page string) {
 	x.Helper()
 	eventually.Succeeds(x, "the page "+path, func() error {
@@ -241,12 +284,14 @@ func (x *rig) shows(path string, texts ...string) (page string) {
 		if page = body; resp.StatusCode != http.StatusOK {
 			x.Fatalf("%s: %d %s", path, resp.StatusCode, body)
 		}
+
 		text := strings.Join(strings.Fields(html.UnescapeString(markup.ReplaceAllString(page, " "))), " ")
 		for _, want := range texts {
 			if !strings.Contains(text, want) {
 				return fmt.Errorf("%q is not in %q", want, text)
 			}
 		}
+
 		for _, wait := range waitingTexts {
 			if strings.Contains(text, wait) && !slices.Contains(texts, wait) {
 				return fmt.Errorf("it is still loading: %q", text)

@@ -37,25 +37,39 @@ type siteFeeds struct {
 }
 
 func (c *Console) newSiteFeeds(host string) *siteFeeds {
-	f := &siteFeeds{history: map[string]*feed[[]client.UsageStep]{}, requests: map[string]*feed[client.RecentRequests]{}}
-	f.pastFeeds = c.newPastFeeds(host)
-	f.exits = &feed[client.Activity]{what: "current traffic", fetch: func(ctx context.Context) (client.Activity, error) {
-		now, err := c.o.API.Activity(ctx, client.ActivityQuery{By: client.ActivityByExit, Site: host, Limit: busiestExits})
-		now.Rows = slices.DeleteFunc(now.Rows, func(r client.ActivityRow) bool { return c.hides(r.Key) })
-		return now, err
-	}}
-	f.current = &feed[client.Activity]{what: "usable exits", leastPause: time.Second, fetch: func(ctx context.Context) (client.Activity, error) {
-		return c.o.API.Activity(ctx, client.ActivityQuery{Site: host, Exits: true})
-	}}
-	for _, w := range windows() {
-		f.history[w.Name] = &feed[[]client.UsageStep]{what: "traffic history", fetch: func(ctx context.Context) ([]client.UsageStep, error) {
-			return collect(c.o.API.TargetHistory(ctx, host, w.length), nil)
-		}}
+	f := &siteFeeds{
+		history:  map[string]*feed[[]client.UsageStep]{},
+		requests: map[string]*feed[client.RecentRequests]{},
 	}
-	for _, result := range resultFilters() {
-		f.requests[result] = &feed[client.RecentRequests]{what: "recent requests", fetch: func(ctx context.Context) (client.RecentRequests, error) {
-			return c.listRequests(ctx, client.RequestsQuery{Site: host, Result: result, Limit: recentRequests})
+	f.pastFeeds = c.newPastFeeds(host)
+	f.exits = &feed[client.Activity]{what: "current traffic",
+		fetch: func(ctx context.Context) (client.Activity, error) {
+			now, err := c.o.API.Activity(ctx, client.ActivityQuery{
+				By:    client.ActivityByExit,
+				Site:  host,
+				Limit: busiestExits,
+			})
+			now.Rows = slices.DeleteFunc(now.Rows, func(r client.ActivityRow) bool { return c.hides(r.Key) })
+			return now, err
 		}}
+
+	f.current = &feed[client.Activity]{what: "usable exits", leastPause: time.Second,
+		fetch: func(ctx context.Context) (client.Activity, error) {
+			return c.o.API.Activity(ctx, client.ActivityQuery{Site: host, Exits: true})
+		}}
+
+	for _, w := range windows() {
+		f.history[w.Name] = &feed[[]client.UsageStep]{what: "traffic history",
+			fetch: func(ctx context.Context) ([]client.UsageStep, error) {
+				return collect(c.o.API.TargetHistory(ctx, host, w.length), nil)
+			}}
+	}
+
+	for _, result := range resultFilters() {
+		f.requests[result] = &feed[client.RecentRequests]{what: "recent requests",
+			fetch: func(ctx context.Context) (client.RecentRequests, error) {
+				return c.listRequests(ctx, client.RequestsQuery{Site: host, Result: result, Limit: recentRequests})
+			}}
 	}
 	return f
 }
@@ -72,6 +86,7 @@ func (c *Console) listRequests(ctx context.Context, q client.RequestsQuery) (cli
 	if err != nil {
 		return client.RecentRequests{}, err
 	}
+
 	recent.Requests = slices.DeleteFunc(recent.Requests, func(r client.RecentRequest) bool {
 		return slices.ContainsFunc(r.Tries, func(t client.RecentTry) bool { return c.hides(t.Proxy) })
 	})
@@ -85,13 +100,15 @@ func (c *Console) listRequests(ctx context.Context, q client.RequestsQuery) (cli
 // resultBadge describes how a request or a try has ended.
 func resultBadge(result string) badge {
 	known := map[string]badge{
-		"ok": {"OK", "ok"}, "banned": {"Banned", "bad"}, "rate_limited": {"Rate limited", "warn"}, "relayed": {"Relayed", "idle"}, "failed": {"Failed", "failed"},
+		"ok": {"OK", "ok"}, "banned": {"Banned", "bad"}, "rate_limited": {"Rate limited", "warn"},
+		"relayed": {"Relayed", "idle"}, "failed": {"Failed", "failed"},
 		diagnosis.Forbidden: {"Forbidden", "warn"},
 	}
 	return cmp.Or(known[result], badge{result, "idle"})
 }
 
-// endingBadge is resultBadge for a request or a try. The API lists a refusal and an overtaken try as failed, but nothing has gone wrong.
+// endingBadge is resultBadge for a request or a try. The API lists a refusal and an overtaken try
+// as failed, but nothing has gone wrong.
 func endingBadge(e client.RequestEnding) badge {
 	if gatewayapi.IsRefusal(e.Error) {
 		return badge{"Refused", "idle"}
@@ -113,10 +130,12 @@ func causeOf(e client.RequestEnding) string {
 // errorInWords keeps a code that the client has seen in a response, and explains the others.
 func errorInWords(code string) string { return cmp.Or(diagnosis.Interruption(code), code) }
 
-// verdictInWords says what a try that was not normal has turned out to mean, or nothing if that is unknown.
+// verdictInWords says what a try that was not normal has turned out to mean, or nothing if that is
+// unknown.
 func verdictInWords(verdict string) string {
 	return map[string]string{
-		"refused": "exit refused", "paused": "exit paused", "forbidden": "URL forbidden", "occasional": "URL or chance", "old_cookies": "probably old cookies",
+		"refused": "exit refused", "paused": "exit paused", "forbidden": "URL forbidden",
+		"occasional": "URL or chance", "old_cookies": "probably old cookies",
 	}[verdict]
 }
 
@@ -125,7 +144,8 @@ type siteGroup struct {
 	*groupRow
 	// NextTrial is zero unless the site blocks the group.
 	NextTrial time.Time
-	// Cooling counts the available proxies in cooldown for the site, and Requests what the group has carried in the last seconds.
+	// Cooling counts the available proxies in cooldown for the site, and Requests what the group
+	// has carried in the last seconds.
 	Cooling  int
 	Requests int64
 }
@@ -142,17 +162,22 @@ func (g siteGroup) State(budgets []budgetRow) badge {
 	}
 }
 
-// siteGroups returns the blocked groups first, then those in use, and then the others. Each part has the lowest tier first.
-func siteGroups(groups []*groupRow, site *siteRow, cooldowns []*client.Cooldown, inUse []client.GroupActivity) []siteGroup {
+// siteGroups returns the blocked groups first, then those in use, and then the others. Each part
+// has the lowest tier first.
+func siteGroups(
+	groups []*groupRow, site *siteRow, cooldowns []*client.Cooldown, inUse []client.GroupActivity,
+) []siteGroup {
 	type name struct{ namespace, name string }
 	cooling := make(map[name]bool, len(cooldowns))
 	for _, cd := range cooldowns {
 		cooling[name{cd.Namespace, cd.Name}] = true
 	}
+
 	trials, requests := map[string]time.Time{}, map[string]int64{}
 	for _, g := range site.Blocked {
 		trials[g.Namespace+"/"+g.Group] = g.NextTrialAt
 	}
+
 	for _, g := range inUse {
 		requests[g.Group] += g.Requests
 	}
@@ -164,6 +189,7 @@ func siteGroups(groups []*groupRow, site *siteRow, cooldowns []*client.Cooldown,
 				row.Cooling++
 			}
 		}
+
 		switch {
 		case !row.NextTrial.IsZero():
 			blocked = append(blocked, row)
@@ -176,13 +202,15 @@ func siteGroups(groups []*groupRow, site *siteRow, cooldowns []*client.Cooldown,
 	return slices.Concat(blocked, used, others)
 }
 
-// sitePage returns nil if the path names no host. A host without traffic has a page too, because its traffic may be about to begin.
+// sitePage returns nil if the path names no host. A host without traffic has a page too, because
+// its traffic may be about to begin.
 func sitePage(v *view) any {
 	host := v.r.PathValue("host")
 	v.Title = host
 	if !isHost(host) {
 		return nil
 	}
+
 	f := v.c.siteFeeds.get(host, v.c.newSiteFeeds)
 	result := chosen(resultFilters(), func(r string) bool { return r == v.Query.Get("result") })
 	all := readSites(v, fromAPI(v, v.c.feeds.proxies))
@@ -190,15 +218,18 @@ func sitePage(v *view) any {
 	if own := fromAPI(v, f.current); len(own.Rows) > 0 { // The list of all sites leaves out an idle one.
 		site.Now = &own.Rows[0]
 	}
+
 	all.exits.count([]*siteRow{site})
 	cooldowns := all.cooldownsWhere(policy.Target{Host: host}.CoveredBy)
 	now := fromAPI(v, f.exits)
 	return map[string]any{
-		"Site": site, "Findings": append(site.findings(), site.Trouble.poolFindings(v)...), "Now": now, "Today": today(v, client.UsageBySite),
+		"Site": site, "Findings": append(site.findings(), site.Trouble.poolFindings(v)...),
+		"Now": now, "Today": today(v, client.UsageBySite),
 		"Timeline": newTimeline(readAPI(v, f.history[v.Window.Name]), v.Window.length, v.Window.siteStep),
 		"Groups":   pageOf(v, "groups", siteGroups(fromAPI(v, v.c.feeds.groups), site, cooldowns, now.Total.Groups), 8),
 		"Budgets":  peek(v, v.c.feeds.budgets).value, "Cooldowns": pageOf(v, "cooldowns", cooldowns, 10),
-		"Hours": pageOf(v, "hours", fromAPI(v, f.hours), pastRows), "Events": pageOf(v, "events", fromAPI(v, f.events), pastRows),
+		"Hours":  pageOf(v, "hours", fromAPI(v, f.hours), pastRows),
+		"Events": pageOf(v, "events", fromAPI(v, f.events), pastRows),
 		"Recent": fromAPI(v, f.requests[result]), "Result": result, "Results": resultFilters(),
 	}
 }

@@ -36,10 +36,13 @@ func (s *siteRow) Queue() *client.PacedTarget {
 	if len(s.Pacing) == 0 {
 		return nil
 	}
-	return new(slices.MaxFunc(s.Pacing, func(a, b client.PacedTarget) int { return cmp.Compare(a.WaitSeconds, b.WaitSeconds) }))
+	return new(slices.MaxFunc(s.Pacing, func(a, b client.PacedTarget) int {
+		return cmp.Compare(a.WaitSeconds, b.WaitSeconds)
+	}))
 }
 
-// RefusesAll reports whether the site has rejected every request that has not failed. Its exits need not be in cooldown then.
+// RefusesAll reports whether the site has rejected every request that has not failed. Its exits
+// need not be in cooldown then.
 func (s *siteRow) RefusesAll() bool {
 	blocked := s.Results.Blocked()
 	return blocked > 0 && blocked >= s.Connections-s.Failures
@@ -120,7 +123,8 @@ func (s *sites) row(host string) *siteRow {
 // first, then those with the most cooldowns, and then the busiest.
 func (s *sites) sorted() []*siteRow {
 	return worstFirst(slices.SortedFunc(maps.Values(s.byHost), func(a, b *siteRow) int {
-		return cmp.Or(cmp.Compare(len(b.Blocked), len(a.Blocked)), cmp.Compare(b.Cooldowns, a.Cooldowns), cmp.Compare(b.Connections, a.Connections), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(cmp.Compare(len(b.Blocked), len(a.Blocked)), cmp.Compare(b.Cooldowns, a.Cooldowns),
+			cmp.Compare(b.Connections, a.Connections), cmp.Compare(a.Key, b.Key))
 	}))
 }
 
@@ -131,8 +135,10 @@ func (s *sites) cooldownsWhere(keep func(target string) bool) (kept []*client.Co
 			kept = append(kept, &s.cooldowns[i])
 		}
 	}
+
 	slices.SortFunc(kept, func(a, b *client.Cooldown) int {
-		return cmp.Or(b.Until.Compare(a.Until), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Target, b.Target))
+		return cmp.Or(b.Until.Compare(a.Until), cmp.Compare(a.Name, b.Name),
+			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Target, b.Target))
 	})
 	return kept
 }
@@ -144,25 +150,30 @@ func (c *Console) listBlockedGroups(ctx context.Context) ([]client.BlockedGroup,
 
 func sitesPage(v *view) any {
 	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
-	page := pageOf(v, "page", slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) }), 25)
+	page := pageOf(v, "page",
+		slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) }), 25)
 	s.exits.count(page.Rows)
 	cooldowns := s.cooldownsWhere(func(target string) bool {
 		return strings.Contains(target, search) || policy.Target{Host: search}.CoveredBy(target)
 	})
+
 	var blocked []client.BlockedGroup
 	for _, g := range fromAPI(v, v.c.feeds.blocked) {
 		if strings.Contains(g.Target, search) {
 			blocked = append(blocked, g)
 		}
 	}
+
 	var troubled []*siteTrouble
 	for _, row := range page.Rows {
 		if row.Trouble != nil {
 			troubled = append(troubled, row.Trouble)
 		}
 	}
+
 	return map[string]any{
 		"Troubled": troubled, "NeverServed": fromAPI(v, v.c.feeds.troubled).neverServed,
-		"Sites": page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
+		"Sites": page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25),
+		"Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
 	}
 }

@@ -40,6 +40,7 @@ func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) 
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return troubledSites{}, err
 	}
+
 	troubled := map[string]*siteTrouble{}
 	byHost := map[string]*client.ActivityRow{}
 	for _, row := range now.Rows {
@@ -47,10 +48,12 @@ func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) 
 		byHost[row.Key] = &row
 		if diagnosis.InTrouble(&row) {
 			troubled[row.Key] = &siteTrouble{
-				Site: diagnosis.Describe(&row, withoutNamespace), bannedGroups: row.BannedGroups, Installation: c.o.Advice,
+				Site:         diagnosis.Describe(&row, withoutNamespace),
+				bannedGroups: row.BannedGroups, Installation: c.o.Advice,
 			}
 		}
 	}
+
 	total := diagnosis.InNamespace(now.Total, c.o.Namespace)
 	return troubledSites{byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings), now: byHost}, nil
 }
@@ -60,6 +63,7 @@ func (t *siteTrouble) poolFindings(v *view) (found []finding) {
 	if t == nil {
 		return nil
 	}
+
 	pools := peek(v, v.c.feeds.pools).value
 	for i := range pools {
 		if p := &pools[i]; slices.Contains(t.bannedGroups, p.Namespace+"/pool/"+p.Name) {

@@ -54,7 +54,8 @@ type view struct {
 	// Notices name the feeds that failed. Loading says that one has no value yet.
 	Notices []string
 	Loading bool
-	// HasCluster says that the console can read what only Kubernetes has: pools, providers, conditions and Events.
+	// HasCluster says that the console can read what only Kubernetes has: pools, providers,
+	// conditions and Events.
 	HasCluster bool
 	Data       any
 
@@ -67,14 +68,17 @@ type view struct {
 func (c *Console) page(name, section string, data func(*view) any) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := &view{
-			c: c, r: r, deadline: time.Now().Add(patience), Section: section, Title: section, Query: r.URL.Query(), Window: windows()[0],
-			Namespace: c.o.Namespace, CSRF: c.csrf, CanAct: !c.o.ReadOnly, CanEdit: !c.o.ReadOnly && c.o.Kube != nil, HasCluster: c.o.Kube != nil,
+			c: c, r: r, deadline: time.Now().Add(patience), Section: section,
+			Title: section, Query: r.URL.Query(), Window: windows()[0],
+			Namespace: c.o.Namespace, CSRF: c.csrf, CanAct: !c.o.ReadOnly,
+			CanEdit: !c.o.ReadOnly && c.o.Kube != nil, HasCluster: c.o.Kube != nil,
 		}
 		for _, w := range windows() {
 			if w.Name == v.Query.Get("window") {
 				v.Window = w
 			}
 		}
+
 		ping := peek(v, c.feeds.ping)
 		v.Down, v.LastSeen = ping.err, ping.at
 		v.Data = data(v)
@@ -89,7 +93,8 @@ func peek[T any](v *view, f *feed[T]) reading[T] {
 	return f.get(ctx)
 }
 
-// readAPI reads a feed of the operator. While the operator is down, one banner stands for the errors of all of them.
+// readAPI reads a feed of the operator. While the operator is down, one banner stands for the
+// errors of all of them.
 func readAPI[T any](v *view, f *feed[T]) reading[T] {
 	got := peek(v, f)
 	if v.Down != nil {
@@ -136,6 +141,7 @@ func (v *view) ProxyLabel(key string) string {
 			v.proxies[all[i].Namespace+"/"+all[i].Name] = &all[i]
 		}
 	}
+
 	if p := v.proxies[key]; p != nil {
 		return diagnosis.ProxyLabel(p, withoutNamespace)
 	}

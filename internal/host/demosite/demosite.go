@@ -1,4 +1,5 @@
-// Package demosite is what epx up --demo crawls: a site that shows and bans addresses, a vendor with three proxies, and a rotating vendor.
+// Package demosite is what epx up --demo crawls: a site that shows and bans addresses, a vendor
+// with three proxies, and a rotating vendor.
 package demosite
 
 import (
@@ -19,10 +20,12 @@ const (
 	// ListPath serves the vendor's list.
 	ListPath = "/vendor.txt"
 
-	// httpsAddress is not 127.0.0.1, which epx run tells clients to reach directly because the API is there.
+	// httpsAddress is not 127.0.0.1, which epx run tells clients to reach directly because the API
+	// is there.
 	httpsAddress    = "127.0.81.200"
 	rotatingAddress = "127.0.81.110"
-	// The vendor's proxies reach only loopback addresses, as their clients can, so their credentials protect nothing.
+	// The vendor's proxies reach only loopback addresses, as their clients can, so their
+	// credentials protect nothing.
 	username, password = "customer", "demo-password"
 )
 
@@ -43,9 +46,11 @@ type Site struct {
 func Start(ctx context.Context, port int) (s *Site, err error) {
 	for range 100 {
 		if s = (&Site{Port: port}); port == 0 {
-			// The port must be free again at the next start, so it is below those that outgoing connections get.
+			// The port must be free again at the next start, so it is below those that outgoing
+			// connections get.
 			s.Port = 20000 + rand.IntN(10000) //nolint:gosec // not a secret
 		}
+
 		if err = s.start(ctx); err == nil {
 			return s, nil
 		}
@@ -87,12 +92,18 @@ func (s *Site) start(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		sites := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
-		dial := forwardproxy.NewDialer(forwardproxy.DestinationPolicy{Allow: sites}, netip.MustParseAddr(exit), 5*time.Second)
-		proxy, err := forwardproxy.New(forwardproxy.Config{Dial: dial, Authorize: forwardproxy.StaticCredentials(username, password)})
+		dial := forwardproxy.NewDialer(forwardproxy.DestinationPolicy{Allow: sites},
+			netip.MustParseAddr(exit), 5*time.Second)
+		proxy, err := forwardproxy.New(forwardproxy.Config{
+			Dial:      dial,
+			Authorize: forwardproxy.StaticCredentials(username, password),
+		})
 		if err != nil {
 			return err
 		}
+
 		go proxy.Serve(l) //nolint:errcheck // it ends with Close
 		s.closers = append(s.closers, func() {
 			now, cancel := context.WithCancel(ctx)

@@ -15,9 +15,13 @@ func TestTheListedProxiesReachAServerOnAnyLoopbackAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer demo.Close()
-	site := servers.Site(t, "127.0.33.1:0", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "own page") })
+	site := servers.Site(t, "127.0.33.1:0", func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, "own page")
+	})
 
-	proxy := &url.URL{Scheme: "http", Host: demo.address(vendorAddresses[0]), User: url.UserPassword(username, password)}
+	proxy := &url.URL{
+		Scheme: "http", Host: demo.address(vendorAddresses[0]), User: url.UserPassword(username, password),
+	}
 	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}}
 	response, err := client.Get(site)
 	if err != nil {

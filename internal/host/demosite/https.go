@@ -32,10 +32,12 @@ func ServeHTTPS(ctx context.Context, host netip.Addr, pages http.Handler) (*HTTP
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", netip.AddrPortFrom(host, 0).String())
 	if err != nil {
 		return nil, err
 	}
+
 	s := &HTTPS{
 		URL:         "https://" + l.Addr().String(),
 		Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Certificate[0]}),
@@ -56,6 +58,7 @@ func selfSigned(host netip.Addr) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
+
 	now := time.Now()
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "demo site " + host.String()}, IPAddresses: []net.IP{host.AsSlice()},

@@ -12,12 +12,13 @@ import (
 	"time"
 )
 
-// The sections of the site. Each blocks in its own way and counts separately. A page is a section followed by any name, and its body
-// is the address that asked for it.
+// The sections of the site. Each blocks in its own way and counts separately. A page is a section
+// followed by any name, and its body is the address that asked for it.
 const (
 	// Shop responds with 403 to an address after 30 requests.
 	Shop = "/shop/"
-	// Market is like Shop, but also responds with 403 to three addresses in ten from their first request.
+	// Market is like Shop, but also responds with 403 to three addresses in ten from their first
+	// request.
 	Market = "/market/"
 	// Catalog responds with status 200 and Captcha to an address after 50 requests.
 	Catalog = "/catalog/"
@@ -72,7 +73,8 @@ func sections() map[string]section {
 	}
 }
 
-// disreputable selects three addresses in ten. It uses a hash, so that several of a vendor's consecutive exits can be among them.
+// disreputable selects three addresses in ten. It uses a hash, so that several of a vendor's
+// consecutive exits can be among them.
 func disreputable(address string) bool {
 	sum := sha256.Sum256([]byte(address))
 	return binary.BigEndian.Uint32(sum[:])%10 < 3
@@ -98,7 +100,8 @@ type Counts struct {
 	BlockedAddresses int
 }
 
-// Pages serves the sections, and shows the client's address on every other path. It is safe for concurrent use.
+// Pages serves the sections, and shows the client's address on every other path. It is safe for
+// concurrent use.
 type Pages struct {
 	*http.ServeMux
 	tallies map[string]*tally
@@ -110,6 +113,7 @@ func NewPages() *Pages {
 	p.HandleFunc("GET /", showExit)
 	p.HandleFunc("GET /healthy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 	p.HandleFunc("GET /robots.txt", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, robotsFile) })
+
 	for path, s := range sections() {
 		t := &tally{requests: map[string]int{}, blocked: map[string]bool{}}
 		p.tallies[path] = t
@@ -145,12 +149,14 @@ type tally struct {
 func (t *tally) admit(s section, r *http.Request) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	exit := exitOf(r)
 	t.requests[exit]++
 	t.counts.Requests++
 	if !s.blocks(visit{path: r.URL.Path, address: exit, ofAddress: t.requests[exit], total: t.counts.Requests}) {
 		return true
 	}
+
 	t.blocked[exit] = true
 	t.counts.Blocked++
 	t.counts.BlockedAddresses = len(t.blocked)

@@ -21,18 +21,24 @@ func TestEachSectionBlocksInItsOwnWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer site.Close()
+
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(site.Certificate)
+
 	// crawl asks for 60 pages from one address, and returns how many it got.
 	crawl := func(from, section string) (got int) {
 		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
-		client := &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{RootCAs: roots}}}
+		client := &http.Client{
+			Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{RootCAs: roots}},
+		}
 		defer client.CloseIdleConnections()
+
 		for page := range 60 {
 			resp, err := client.Get(fmt.Sprint(site.URL, section, page))
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			body, _ := io.ReadAll(resp.Body)
 			resp.Body.Close()
 			if resp.StatusCode == http.StatusOK && string(body) == from {
@@ -41,11 +47,15 @@ func TestEachSectionBlocksInItsOwnWay(t *testing.T) {
 		}
 		return got
 	}
-	for section, want := range map[string][2]int{Shop: {30, 30}, Catalog: {50, 50}, Archive: {54, 54}, Outlet: {60, 40}} {
+
+	for section, want := range map[string][2]int{
+		Shop: {30, 30}, Catalog: {50, 50}, Archive: {54, 54}, Outlet: {60, 40},
+	} {
 		if got := [2]int{crawl("127.0.0.2", section), crawl("127.0.0.3", section)}; got != want {
 			t.Errorf("two addresses got %v pages of %s, want %v", got, section, want)
 		}
 	}
+
 	if got, want := pages.Counts(Outlet), (Counts{Requests: 120, Blocked: 20, BlockedAddresses: 1}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -58,6 +68,7 @@ func TestTheMarketBlocksThreeFreshAddressesInTen(t *testing.T) {
 		r.RemoteAddr = fmt.Sprintf("127.128.%d.%d:1", i/256, i%256)
 		pages.ServeHTTP(httptest.NewRecorder(), r)
 	}
+
 	if got := pages.Counts(Market).Blocked; got < 270 || got > 330 {
 		t.Errorf("%d of 1,000 addresses were blocked, want about 300", got)
 	}
@@ -77,6 +88,7 @@ func TestRateLimitsHoldInEverySecond(t *testing.T) {
 				}
 				<-time.After(10 * time.Millisecond)
 			}
+
 			if got != want {
 				t.Errorf("got %d pages of %s, want %d", got, section, want)
 			}

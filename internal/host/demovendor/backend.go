@@ -22,13 +22,19 @@ var (
 	grammar  = regexp.MustCompile(`^customer-(.+?)(?:-cc-[A-Za-z]{2})?(?:-sessid-([A-Za-z0-9]+))?(?:-sesstime-[0-9]+)?$`)
 	loopback = forwardproxy.DestinationPolicy{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
 
-	exhausted  = failure(http.StatusProxyAuthRequired, "http_request_denied", "The account has reached its traffic limit")
+	exhausted = failure(http.StatusProxyAuthRequired, "http_request_denied",
+		"The account has reached its traffic limit")
 	noExit     = failure(http.StatusBadGateway, "destination_unavailable", "No exit is available for this session")
 	restricted = failure(http.StatusForbidden, "http_request_denied", "Access denied: restricted target")
 )
 
 func failure(status int, code, description string) *message.Failure {
-	return &message.Failure{Status: status, Code: code, Text: description, Fields: []message.Field{{Name: "X-Error-Description", Value: description}}}
+	return &message.Failure{
+		Status: status,
+		Code:   code,
+		Text:   description,
+		Fields: []message.Field{{Name: "X-Error-Description", Value: description}},
+	}
 }
 
 // ID returns the ID in a user name, or "" if it has none.
@@ -53,11 +59,13 @@ func (b backend) Admit(username, password string, ok bool) (forwardproxy.Route, 
 	if !ok || len(username) > maxUsernameLength {
 		return nil, forwardproxy.Unauthenticated
 	}
+
 	b.record(username)
 	user, id := parse(username)
 	if !forwardproxy.EqualCredentials(user, password, b.username, b.password) {
 		return nil, forwardproxy.Unauthenticated
 	}
+
 	faults := b.faults.Load()
 	if faults.Exhausted {
 		return nil, exhausted
@@ -83,6 +91,7 @@ func (r *route) RoundTrip(ctx context.Context, req *message.Request) (*message.R
 	case !isLoopback(req.Host):
 		return nil, forwardproxy.Classify(forwardproxy.ErrDestinationRefused)
 	}
+
 	r.Direct = forwardproxy.Direct{Dial: forwardproxy.NewDialer(loopback, r.exits.of(r.id), 0), Timeout: dialTimeout}
 	return r.Direct.RoundTrip(ctx, req)
 }

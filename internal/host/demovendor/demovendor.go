@@ -1,6 +1,6 @@
-// Package demovendor is a mock of a rotating vendor, for epx up --demo, tests and benchmarks. It has one endpoint, reads user names of
-// the form customer-USER[-cc-DE][-sessid-ID][-sesstime-MINUTES], and fails as Oxylabs does. Its exits are loopback addresses, and it
-// reaches only loopback destinations.
+// Package demovendor is a mock of a rotating vendor, for epx up --demo, tests and benchmarks. It has one
+// endpoint, reads user names of the form customer-USER[-cc-DE][-sessid-ID][-sesstime-MINUTES], and fails
+// as Oxylabs does. Its exits are loopback addresses, and it reaches only loopback destinations.
 package demovendor
 
 import (
@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// The default account. The vendor reaches only what every local user can reach, so the password protects nothing.
+// The default account. The vendor reaches only what every local user can reach, so the password
+// protects nothing.
 const (
 	Username = "demo"
 	Password = "demo-password"
@@ -39,7 +40,8 @@ type Options struct {
 	Certificate *tls.Certificate
 }
 
-// Faults are the vendor's own error responses, which have their cause in X-Error-Description. The zero value has none.
+// Faults are the vendor's own error responses, which have their cause in X-Error-Description. The
+// zero value has none.
 type Faults struct {
 	// Exhausted rejects every request with 407 and "traffic limit".
 	Exhausted bool
@@ -69,19 +71,30 @@ func Start(ctx context.Context, o Options) (*Vendor, error) {
 	v := &Vendor{username: cmp.Or(o.Username, Username), password: cmp.Or(o.Password, Password)}
 	v.SetFaults(Faults{})
 	var err error
-	v.server, err = forwardproxy.New(forwardproxy.Config{Backend: backend{v}, Name: "demo-vendor", SOCKS5: true, MaxConnections: 8192})
+	v.server, err = forwardproxy.New(forwardproxy.Config{
+		Backend:        backend{v},
+		Name:           "demo-vendor",
+		SOCKS5:         true,
+		MaxConnections: 8192,
+	})
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", cmp.Or(o.Listen, "127.0.0.1:0"))
 	if err != nil {
 		return nil, err
 	}
+
 	v.Address = netip.MustParseAddrPort(l.Addr().String())
 	l = meteredListener{l, &v.meter}
 	if o.Certificate != nil {
-		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{*o.Certificate}, MinVersion: tls.VersionTLS12})
+		l = tls.NewListener(l, &tls.Config{
+			Certificates: []tls.Certificate{*o.Certificate},
+			MinVersion:   tls.VersionTLS12,
+		})
 	}
+
 	go v.server.Serve(l) //nolint:errcheck // it ends with Close
 	return v, nil
 }
@@ -99,10 +112,12 @@ func (v *Vendor) SetFaults(f Faults) { v.faults.Store(&f) }
 // Connections returns the number of connections that have been accepted.
 func (v *Vendor) Connections() int { return int(v.meter.connections.Load()) }
 
-// Bytes returns what has been read from and written to the sockets of clients, including the handshakes of TLS, HTTP and SOCKS5.
+// Bytes returns what has been read from and written to the sockets of clients, including the
+// handshakes of TLS, HTTP and SOCKS5.
 func (v *Vendor) Bytes() int64 { return v.meter.bytes.Load() }
 
-// Usernames returns the user name of each tunnel and plain request, including rejected ones, oldest first. Only the latest 16,384 are kept.
+// Usernames returns the user name of each tunnel and plain request, including rejected ones, oldest
+// first. Only the latest 16,384 are kept.
 func (v *Vendor) Usernames() []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// meter counts what a vendor would bill. It shares no code with the gateway's count, which tests compare with it.
+// meter counts what a vendor would bill. It shares no code with the gateway's count, which tests
+// compare with it.
 type meter struct {
 	connections, bytes atomic.Int64
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// wording has a clause in the words for strong evidence, and in those for weak evidence. The second names the other causes. Neither may
-// contain a semicolon, because semicolons separate clauses.
+// wording has a clause in the words for strong evidence, and in those for weak evidence. The second
+// names the other causes. Neither may contain a semicolon, because semicolons separate clauses.
 type wording struct{ certain, hedged string }
 
 // say replaces each {name} by the value that follows that name in values.
@@ -33,8 +33,8 @@ func confidenceOf(f client.SiteFinding) confidence {
 	return certain
 }
 
-// findingWords has the words for the gateways' conclusions. Only a gateway has their evidence, whose table is in
-// blocks/internal/findings/confidence.go.
+// findingWords has the words for the gateways' conclusions. Only a gateway has their evidence,
+// whose table is in blocks/internal/findings/confidence.go.
 var findingWords = map[gatewayapi.Conclusion]wording{
 	gatewayapi.Down: {
 		"has been down for {span}{sign}",
@@ -104,7 +104,8 @@ var (
 			return certain
 		},
 	}
-	// A gateway blocks a group after a few refusals in a row. A site that has served the group may refuse only some of its addresses.
+	// A gateway blocks a group after a few refusals in a row. A site that has served the group may
+	// refuse only some of its addresses.
 	blocksGroups = inference{
 		wording{"blocks {groups}", "probably blocks {groups}"},
 		func(d describer) confidence {
@@ -133,10 +134,13 @@ var (
 		},
 		func(d describer) confidence {
 			queuedBy := func(rate func(client.PacedTarget) string) bool {
-				return slices.ContainsFunc(d.row.Pacing, func(p client.PacedTarget) bool { return p.Waiting > 0 && rate(p) != "" })
+				return slices.ContainsFunc(d.row.Pacing, func(p client.PacedTarget) bool {
+					return p.Waiting > 0 && rate(p) != ""
+				})
 			}
 			switch {
-			case d.row.OnlyProxy == "", d.limitsLogin(), slices.ContainsFunc(d.row.Groups, func(g client.GroupActivity) bool { return g.Rotating }):
+			case d.row.OnlyProxy == "", d.limitsLogin(),
+				slices.ContainsFunc(d.row.Groups, func(g client.GroupActivity) bool { return g.Rotating }):
 				return unsaid
 			case queuedBy(LearnedRate):
 				return hedged
@@ -148,7 +152,10 @@ var (
 	}
 	// The tier of a group that carries no request is unknown, so the weaker words claim no move.
 	movedUp = inference{
-		wording{"{share} of the requests have moved up to tier {tier}, {group}", "{share} of the requests use tier {tier}, {group}"},
+		wording{
+			"{share} of the requests have moved up to tier {tier}, {group}",
+			"{share} of the requests use tier {tier}, {group}",
+		},
 		func(d describer) confidence {
 			top := d.topGroup()
 			isOther := func(group string) bool { return group != top.Group }
@@ -166,7 +173,9 @@ var (
 	forbiddenShare = inference{
 		wording{"are for forbidden URLs", "end refused, probably for their URLs"},
 		func(d describer) confidence {
-			isCertain := func(f client.SiteFinding) bool { return f.Conclusion == string(gatewayapi.Forbids) && !f.Unsure }
+			isCertain := func(f client.SiteFinding) bool {
+				return f.Conclusion == string(gatewayapi.Forbids) && !f.Unsure
+			}
 			switch {
 			case slices.ContainsFunc(d.row.Findings, isCertain):
 				return certain

@@ -12,6 +12,12 @@ import (
 func CacheUseOf(u client.UsageCache) (gatewayapi.CacheUse, error) {
 	saved, savedErr := money.Parse(cmp.Or(u.SavedCost, "0"))
 	avoidable, avoidableErr := money.Parse(cmp.Or(u.AvoidableCost, "0"))
-	use := gatewayapi.CacheUse{Hits: u.Hits, SavedBytes: u.SavedBytes, SavedCost: saved, AvoidableBytes: u.AvoidableBytes, AvoidableCost: avoidable}
+	use := gatewayapi.CacheUse{
+		Hits:           u.Hits,
+		SavedBytes:     u.SavedBytes,
+		SavedCost:      saved,
+		AvoidableBytes: u.AvoidableBytes,
+		AvoidableCost:  avoidable,
+	}
 	return use, cmp.Or(savedErr, avoidableErr)
 }

@@ -10,22 +10,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several namespaces, the one with the latest stated
-// end counts, or else the oldest.
+// conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several
+// namespaces, the one with the latest stated end counts, or else the oldest.
 func (d describer) conclusions() (clauses []string) {
 	order := []gatewayapi.Conclusion{
-		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
-		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.ClientsLeave, gatewayapi.NoControl, gatewayapi.RejectsCA,
+		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls,
+		gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
+		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs,
+		gatewayapi.ClientsLeave, gatewayapi.NoControl, gatewayapi.RejectsCA,
 	}
 	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
 	findings := slices.SortedFunc(slices.Values(d.row.Findings), func(a, b client.SiteFinding) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Conclusion, b.Conclusion),
 			cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds))
 	})
+
 	type kind struct {
 		conclusion, section string
 		login               bool
 	}
+
 	said := map[kind]bool{}
 	for _, f := range findings {
 		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) && !isAboutPlatform(f) {
@@ -43,6 +47,7 @@ func (d describer) conclusionNames() (names []string) {
 			names = append(names, f.Conclusion+f.Section+f.Platform)
 		}
 	}
+
 	for _, g := range d.row.BlockedGroups {
 		names = append(names, "blocks "+g.Namespace+"/"+g.Group)
 	}
@@ -52,11 +57,13 @@ func (d describer) conclusionNames() (names []string) {
 	return names
 }
 
-// outdated reports whether f says that the site is down, although another gateway or namespace has since seen the site come back.
+// outdated reports whether f says that the site is down, although another gateway or namespace has
+// since seen the site come back.
 func (d describer) outdated(f client.SiteFinding) bool {
-	return f.Conclusion == string(gatewayapi.Down) && slices.ContainsFunc(d.row.Findings, func(other client.SiteFinding) bool {
-		return other.Conclusion == string(gatewayapi.Recovered) && other.Seconds < f.Seconds
-	})
+	return f.Conclusion == string(gatewayapi.Down) &&
+		slices.ContainsFunc(d.row.Findings, func(other client.SiteFinding) bool {
+			return other.Conclusion == string(gatewayapi.Recovered) && other.Seconds < f.Seconds
+		})
 }
 
 func (d describer) conclusion(f client.SiteFinding) string {
@@ -68,9 +75,12 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	if f.ForbiddenPath != "" {
 		return mayBeForbidden(f)
 	}
+
 	switch c := gatewayapi.Conclusion(f.Conclusion); c {
-	case gatewayapi.Down, gatewayapi.Failing, gatewayapi.Recovered, gatewayapi.Bans, gatewayapi.Firewalls, gatewayapi.Forbids, gatewayapi.Errs:
-		return findingWords[c].say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds), "{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
+	case gatewayapi.Down, gatewayapi.Failing, gatewayapi.Recovered, gatewayapi.Bans,
+		gatewayapi.Firewalls, gatewayapi.Forbids, gatewayapi.Errs:
+		return findingWords[c].say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds),
+			"{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
 	case gatewayapi.Testing:
 		return "has refused " + exits + " for " + span(f.Seconds) + sign + outlook(f.Seconds)
 	case gatewayapi.Limits:
@@ -81,12 +91,14 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return rejectsCA(f)
 	case gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll: // Site.Warnings has them.
 		return ""
-	case gatewayapi.NeedsSession, gatewayapi.SplitLogin, gatewayapi.SharedLimit: // NeedsSession and SharedLimits describe them.
+	case gatewayapi.NeedsSession, gatewayapi.SplitLogin, gatewayapi.SharedLimit:
+		// NeedsSession and SharedLimits describe them.
 		return ""
 	case gatewayapi.NeverServed:
 		return "has served no page"
 	case gatewayapi.NoControl:
-		return "has refused requests" + sign + ", and the gateway has no page with which to find out why, so give its Site a controlPath that no cache serves (epx create site --control-path)"
+		return "has refused requests" + sign +
+			", and the gateway has no page with which to find out why, so give its Site a controlPath that no cache serves (epx create site --control-path)"
 	case gatewayapi.RejectsClient:
 		if f.Sign == site.OnlyHTTP2.Name {
 			return "speaks only HTTP/2, so inspected requests need " + mirror
@@ -118,5 +130,7 @@ func outlook(seconds float64) string {
 
 // concluded reports whether a gateway has come to one of those conclusions.
 func (d describer) concluded(wanted ...gatewayapi.Conclusion) bool {
-	return slices.ContainsFunc(d.row.Findings, func(f client.SiteFinding) bool { return slices.Contains(wanted, gatewayapi.Conclusion(f.Conclusion)) })
+	return slices.ContainsFunc(d.row.Findings, func(f client.SiteFinding) bool {
+		return slices.Contains(wanted, gatewayapi.Conclusion(f.Conclusion))
+	})
 }

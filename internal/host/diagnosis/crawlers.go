@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// NeverServed returns one line for all hosts that broad crawls have given up, or "" if findings has none.
+// NeverServed returns one line for all hosts that broad crawls have given up, or "" if findings has
+// none.
 func NeverServed(findings []client.SiteFinding) string {
 	var hosts int
 	var example string
@@ -20,17 +21,19 @@ func NeverServed(findings []client.SiteFinding) string {
 			example = f.Target
 		}
 	}
+
 	switch hosts {
 	case 0:
 		return ""
 	case 1:
 		return example + " has served no page, so the gateway gave up on it after a few tries"
 	}
-	return fmt.Sprintf("%d hosts, such as %s, have served no page, so the gateway gave up on them after a few tries", hosts, example)
+	return fmt.Sprintf("%d hosts, such as %s, have served no page, so the gateway gave up on them after a few tries",
+		hosts, example)
 }
 
-// HopelessHosts returns the hosts of a broad crawl that have had few requests and served no page. It needs only the usage by target,
-// because the usage outlasts the crawl and its finding.
+// HopelessHosts returns the hosts of a broad crawl that have had few requests and served no page.
+// It needs only the usage by target, because the usage outlasts the crawl and its finding.
 func HopelessHosts(byTarget iter.Seq[client.Usage]) map[string]bool {
 	const manyHosts, fewRequests = 20, 50
 	hopeless := map[string]bool{}
@@ -43,6 +46,7 @@ func HopelessHosts(byTarget iter.Seq[client.Usage]) map[string]bool {
 			hopeless[u.Key] = true
 		}
 	}
+
 	if serving < manyHosts {
 		return nil
 	}
@@ -55,6 +59,7 @@ func clientsLeave(f client.SiteFinding) string {
 	if f.TimeoutSeconds > 0 {
 		text += fmt.Sprintf(" of about %.0f s", max(f.TimeoutSeconds, 1))
 	}
+
 	var remedies []string
 	if f.EnoughTimeoutSeconds > 0 {
 		remedies = append(remedies, fmt.Sprintf("raise the timeout to %.0f s", math.Ceil(f.EnoughTimeoutSeconds)))
@@ -74,5 +79,6 @@ func rejectsCA(f client.SiteFinding) string {
 	if f.Unsure {
 		rejects = "seems to reject"
 	}
-	return "has a client that " + rejects + " the CA of inspection, so start it with epx run --inspect, or make it trust the certificate that epx ca prints"
+	return "has a client that " + rejects +
+		" the CA of inspection, so start it with epx run --inspect, or make it trust the certificate that epx ca prints"
 }

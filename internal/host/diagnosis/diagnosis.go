@@ -1,5 +1,5 @@
-// Package diagnosis says in words what a site does to a crawl, for epx and the console. It does no I/O. Its texts contain names that
-// others have chosen, so callers must escape them.
+// Package diagnosis says in words what a site does to a crawl, for epx and the console. It does no
+// I/O. Its texts contain names that others have chosen, so callers must escape them.
 package diagnosis
 
 import (
@@ -17,8 +17,9 @@ type Site struct {
 	Host string
 	// Platform is set if Host is the example that stands for a platform.
 	Platform string
-	// Behaviour says what the site does, without a subject, such as "limits the rate (503)". Effects says what that means for the crawl,
-	// and Evidence what the site has responded with. Each can be empty.
+	// Behaviour says what the site does, without a subject, such as "limits the rate (503)".
+	// Effects says what that means for the crawl, and Evidence what the site has responded with.
+	// Each can be empty.
 	Behaviour, Effects, Evidence string
 	// Conclusions name what is known of the site, and do not change with its figures.
 	Conclusions []string
@@ -46,8 +47,9 @@ type Site struct {
 // Name identifies the site over time, which the example host of a platform does not.
 func (s Site) Name() string { return cmp.Or(s.Platform, s.Host) }
 
-// AfterCrawl leaves out what holds only while the crawl and its gateway run. The gateway's last report can be older than the last page.
-// It also leaves out the sessions, because SessionMoves and NeedsSession describe those of the whole crawl.
+// AfterCrawl leaves out what holds only while the crawl and its gateway run. The gateway's last
+// report can be older than the last page. It also leaves out the sessions, because SessionMoves and
+// NeedsSession describe those of the whole crawl.
 func (s Site) AfterCrawl() Site {
 	clauses := strings.Split(strings.ReplaceAll(s.Effects, seeFailedRequests, ""), "; ")
 	s.Effects = join(slices.DeleteFunc(clauses, func(clause string) bool { return clause == s.waits })...)
@@ -70,19 +72,23 @@ func (s Site) NeedsAttention() bool {
 	return s.Stalled || s.ClientsLeave || s.RejectsCA || len(s.Warnings) > 0
 }
 
-// Describe takes a row of the activity by site. shorten drops a namespace that needs no mention from NAMESPACE/NAME.
+// Describe takes a row of the activity by site. shorten drops a namespace that needs no mention
+// from NAMESPACE/NAME.
 func Describe(row *client.ActivityRow, shorten func(string) string) Site {
-	// A missing session explains no rejection, so it must not replace the clauses that apply to a site without a finding.
+	// A missing session explains no rejection, so it must not replace the clauses that apply to a
+	// site without a finding.
 	ofSite := *row
 	ofSite.Findings = slices.DeleteFunc(slices.Clone(row.Findings), advisesSession)
 	d := describer{row: &ofSite, shorten: shorten}
 	if row.Inspected != nil {
 		d.seen = *row.Inspected
 	}
+
 	s := Site{
-		Host:         row.Key,
-		Behaviour:    join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
-		Effects:      join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), refusesHandshake.about(d)),
+		Host:      row.Key,
+		Behaviour: join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
+		Effects: join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(),
+			d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), refusesHandshake.about(d)),
 		Evidence:     Evidence(row),
 		Conclusions:  describer{row: row}.conclusionNames(),
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
@@ -99,6 +105,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	if s.Platform != "" && s.Behaviour == "" { // The other figures are those of one host.
 		s.Effects = join(d.pace(), d.waits())
 	}
+
 	if d.concluded(gatewayapi.RuleMatchesAll) { // The other conclusions rest on that rule.
 		s.Behaviour = ""
 		s.Effects = join(d.cooldowns(), d.tier(), d.waits())
@@ -106,12 +113,14 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	return s
 }
 
-// Summary joins the warnings, the behaviour, the effects and the clauses about sessions. It is empty if nothing troubles the crawl.
+// Summary joins the warnings, the behaviour, the effects and the clauses about sessions. It is
+// empty if nothing troubles the crawl.
 func (s Site) Summary() string {
 	var clauses []string
 	for _, w := range s.Warnings {
 		clauses = append(clauses, w.Behaviour())
 	}
+
 	ofHost := join(append(clauses, s.Behaviour)...)
 	if s.ofPlatform != "" && ofHost != "" {
 		ofHost = s.Host + " " + ofHost
@@ -132,12 +141,14 @@ func (s Site) Sentence() string {
 	return ""
 }
 
-// Evidence counts the rejected tries and the control requests of any row. It is empty if there were none.
+// Evidence counts the rejected tries and the control requests of any row. It is empty if there were
+// none.
 func Evidence(row *client.ActivityRow) string {
 	var signs []string
 	for _, r := range row.Rejections {
 		signs = append(signs, fmt.Sprintf("%d with %s", r.Tries, r.Sign))
 	}
+
 	var rejected, controls string
 	if len(signs) > 0 {
 		rejected = "rejected tries: " + strings.Join(signs, ", ")
@@ -148,27 +159,39 @@ func Evidence(row *client.ActivityRow) string {
 	return join(rejected, controls)
 }
 
-// InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a group that it has banned.
-// So is one that may refuse the gateway's handshake, for which a session has moved, or whose Site needs inspection that its traffic
-// lacks. A host that a broad crawl has given up is not, because NeverServed covers it.
+// InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a
+// group that it has banned. So is one that may refuse the gateway's handshake, for which a session
+// has moved, or whose Site needs inspection that its traffic lacks. A host that a broad crawl has
+// given up is not, because NeverServed covers it.
 func InTrouble(row *client.ActivityRow) bool {
 	if row.NeverServed {
 		return false
 	}
-	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups)+len(row.SessionMoves)+len(row.UnappliedSites) > 0 || mayRefuseHandshake(row)
+	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups)+len(row.SessionMoves)+len(row.UnappliedSites) > 0 ||
+		mayRefuseHandshake(row)
 }
 
-// InNamespace returns row without the findings and groups of other namespaces. An empty namespace selects all.
+// InNamespace returns row without the findings and groups of other namespaces. An empty namespace
+// selects all.
 func InNamespace(row client.ActivityRow, namespace string) client.ActivityRow {
 	if namespace == "" {
 		return row
 	}
+
 	foreign := func(group string) bool { return !strings.HasPrefix(group, namespace+"/") }
-	row.Findings = slices.DeleteFunc(slices.Clone(row.Findings), func(f client.SiteFinding) bool { return f.Namespace != namespace })
-	row.Pacing = slices.DeleteFunc(slices.Clone(row.Pacing), func(p client.PacedTarget) bool { return p.Namespace != namespace })
-	row.BlockedGroups = slices.DeleteFunc(slices.Clone(row.BlockedGroups), func(b client.BlockedGroup) bool { return b.Namespace != namespace })
+	row.Findings = slices.DeleteFunc(slices.Clone(row.Findings), func(f client.SiteFinding) bool {
+		return f.Namespace != namespace
+	})
+	row.Pacing = slices.DeleteFunc(slices.Clone(row.Pacing), func(p client.PacedTarget) bool {
+		return p.Namespace != namespace
+	})
+	row.BlockedGroups = slices.DeleteFunc(slices.Clone(row.BlockedGroups), func(b client.BlockedGroup) bool {
+		return b.Namespace != namespace
+	})
 	row.BannedGroups = slices.DeleteFunc(slices.Clone(row.BannedGroups), foreign)
-	row.UnappliedSites = slices.DeleteFunc(slices.Clone(row.UnappliedSites), func(s client.UnappliedSite) bool { return s.Namespace != namespace })
+	row.UnappliedSites = slices.DeleteFunc(slices.Clone(row.UnappliedSites), func(s client.UnappliedSite) bool {
+		return s.Namespace != namespace
+	})
 	return row
 }
 

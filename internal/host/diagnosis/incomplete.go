@@ -6,8 +6,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Responded estimates how many inspected requests got a response from a site, whole or not. It is the base of shares and means.
-// The usage does not say why a request failed, so a failure counts if a response is left that was neither blocked nor a page.
+// Responded estimates how many inspected requests got a response from a site, whole or not. It is
+// the base of shares and means. The usage does not say why a request failed, so a failure counts if
+// a response is left that was neither blocked nor a page.
 func Responded(r client.UsageResults, failures int64) int64 {
 	return r.Requests() + max(0, min(failures, r.Tries-r.BlockedTries-r.OK))
 }
@@ -18,10 +19,12 @@ func incomplete(row *client.ActivityRow) int64 {
 	if seen == nil {
 		return 0
 	}
+
 	var rejected int64
 	for _, r := range row.Rejections {
 		rejected += r.Tries
 	}
+
 	// An older gateway reports no rejections.
 	blocked := int64(math.Round((seen.BannedShare + seen.RateLimitedShare) * float64(seen.Tries)))
 	undelivered := seen.Tries - max(rejected, blocked) - seen.Controls - seen.OK

@@ -17,10 +17,12 @@ func (d describer) limit(f client.SiteFinding) string {
 	if isAboutPlatform(f) {
 		return limitWords.say(confidenceOf(f), "{sign}", note(f.Sign)+" for all of them together", "{end}", end)
 	}
+
 	values := []string{"{sign}", forSection(f.Section) + note(f.Sign), "{end}", end}
 	if f.Login {
 		return loginLimitWords.say(confidenceOf(f), values...)
 	}
+
 	text := limitWords.say(confidenceOf(f), values...)
 	if rule := d.bannedRule(f); end != "" && rule != "" && !d.lacksPool() {
 		// The gateway buys no address to multiply a stated quota, because that is the owner's decision.
@@ -29,7 +31,8 @@ func (d describer) limit(f client.SiteFinding) string {
 	return text
 }
 
-// lacksPool reports whether only lists and vendors carry the site's requests, so that no ban could bring a new exit.
+// lacksPool reports whether only lists and vendors carry the site's requests, so that no ban could
+// bring a new exit.
 func (d describer) lacksPool() bool {
 	return len(d.row.Groups) > 0 && !slices.ContainsFunc(d.row.Groups, func(g client.GroupActivity) bool {
 		kind, _ := GroupName(g.Group, d.shorten)
@@ -37,13 +40,16 @@ func (d describer) lacksPool() bool {
 	})
 }
 
-// bannedRule says how to make the sign of f a ban. It is empty if the sign is neither a status nor a Site's rule.
+// bannedRule says how to make the sign of f a ban. It is empty if the sign is neither a status nor
+// a Site's rule.
 func (d describer) bannedRule(f client.SiteFinding) string {
 	var namespace string
-	// The console shortens every namespace, so shorten alone does not show which one a command would use.
+	// The console shortens every namespace, so shorten alone does not show which one a command
+	// would use.
 	if key := f.Namespace + "/" + f.Target; f.Namespace != "default" || d.shorten(key) == key {
 		namespace = " --namespace " + f.Namespace
 	}
+
 	edit := "epx edit site " + f.Site + namespace
 	_, err := strconv.ParseUint(f.Sign, 10, 16)
 	switch isStatus := err == nil; {

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// These sentences say how to overrule a Slowdown in a run with its own gateway, and where there is no room for a command.
+// These sentences say how to overrule a Slowdown in a run with its own gateway, and where there is
+// no room for a command.
 const (
 	OverruleInRun   = "if the gateway has slowed a site by mistake, overrule it with epx run --no-learning"
 	OverruleInBrief = "If the gateway slows a site by mistake, set learning: Disabled in its Site, as epx status shows."
@@ -21,12 +22,15 @@ func (d describer) slowdown() *Slowdown {
 	if i := slices.IndexFunc(d.row.Findings, func(f client.SiteFinding) bool { return f.ForbiddenPath != "" }); i >= 0 {
 		return new(Slowdown(d.row.Findings[i]))
 	}
+
 	hasLearned := slices.ContainsFunc(d.row.Pacing, func(p client.PacedTarget) bool { return LearnedRate(p) != "" })
 	for _, f := range d.row.Findings {
 		c := gatewayapi.Conclusion(f.Conclusion)
 		pausesOnSuspicion := f.PausedExits > 0 && f.EndsInSeconds == 0
 		holdsBack := hasLearned || f.Login || pausesOnSuspicion
-		// Without its pauses, a site that has refused the exits for so long would only get more requests.
+
+		// Without its pauses, a site that has refused the exits for so long would only get more
+		// requests.
 		isProbableBan := c == gatewayapi.Testing && f.Seconds >= probableBanAfter.Seconds()
 		if holdsBack && !isProbableBan && slices.Contains(slowing, c) {
 			return new(Slowdown(f))

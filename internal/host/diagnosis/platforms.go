@@ -49,12 +49,14 @@ func SharedLimits(findings []client.SiteFinding) (limits []SharedLimit) {
 
 // Sentence has no full stop.
 func (l SharedLimit) Sentence() string {
-	return hostsSuchAs(client.SiteFinding(l)) + ", have rejected an exit together" + note(l.Sign) + " and may share one limit"
+	return hostsSuchAs(client.SiteFinding(l)) + ", have rejected an exit together" +
+		note(l.Sign) + " and may share one limit"
 }
 
 var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
 
-// Remedy creates a Site that makes the hosts a platform. The prefix keeps its name apart from those of the user's other Sites.
+// Remedy creates a Site that makes the hosts a platform. The prefix keeps its name apart from those
+// of the user's other Sites.
 func (l SharedLimit) Remedy(in Installation) Remedy {
 	name := "platform-" + strings.Trim(notInLabel.ReplaceAllString(strings.ToLower(l.Header), "-"), "-")
 	const condition = "Their pages have a common header field. To pause and pace such hosts together, "

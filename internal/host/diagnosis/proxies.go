@@ -33,12 +33,15 @@ func Proxies(findings []client.ProxyFinding, shorten func(string) string) (lines
 	for _, f := range findings {
 		byTrait[f.Trait] = append(byTrait[f.Trait], proxyName(f, shorten))
 	}
+
 	for _, words := range traits {
 		names := byTrait[string(words.trait)]
 		if len(names) == 0 {
 			continue
 		}
-		line := counted(len(names), words.one, words.many) + ": " + strings.Join(names[:min(len(names), mostNamedProxies)], ", ")
+
+		line := counted(len(names), words.one, words.many) + ": " +
+			strings.Join(names[:min(len(names), mostNamedProxies)], ", ")
 		if more := len(names) - mostNamedProxies; more > 0 {
 			line += fmt.Sprintf(" and %d more", more)
 		}
@@ -47,7 +50,8 @@ func Proxies(findings []client.ProxyFinding, shorten func(string) string) (lines
 	return lines
 }
 
-// proxyName begins with the address, because the name of a listed proxy is a hash that its list does not contain.
+// proxyName begins with the address, because the name of a listed proxy is a hash that its list
+// does not contain.
 func proxyName(f client.ProxyFinding, shorten func(string) string) string {
 	name := shorten(f.Namespace + "/" + f.Name)
 	if f.Address == "" {
@@ -64,7 +68,8 @@ func ProxyAddress(p *client.Proxy) string {
 	return net.JoinHostPort(p.IP, strconv.Itoa(p.Port))
 }
 
-// ProxyLabel returns the address of a listed proxy, whose name is a hash, and the name of any other. shorten is as in Describe.
+// ProxyLabel returns the address of a listed proxy, whose name is a hash, and the name of any
+// other. shorten is as in Describe.
 func ProxyLabel(p *client.Proxy, shorten func(string) string) string {
 	if listed := strings.HasPrefix(p.Group, "source/"); listed && p.IP != "" {
 		return ProxyAddress(p)

@@ -7,8 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// PerSecond returns a learned rate such as 276/m in the unit of the measured rates beside it, as in 4.6/s or 0.087/s. It keeps at least
-// two significant digits, and returns "" for a text that is no rate.
+// PerSecond returns a learned rate such as 276/m in the unit of the measured rates beside it, as in
+// 4.6/s or 0.087/s. It keeps at least two significant digits, and returns "" for a text that is no rate.
 func PerSecond(text string) string {
 	rate, err := site.ParseRate(text)
 	if err != nil {

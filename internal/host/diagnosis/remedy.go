@@ -20,7 +20,8 @@ const (
 	Serve
 	// Run is epx run with its own gateway, which has only files.
 	Run
-	// Remote is any installation of which the user has only the API. Its administrator has to run the commands.
+	// Remote is any installation of which the user has only the API. Its administrator has to run
+	// the commands.
 	Remote
 )
 
@@ -48,8 +49,8 @@ func (in Installation) command(arguments string) string {
 	return cmp.Or(in.Program, "epx") + " " + arguments
 }
 
-// Remedy says what to do about a Warning, a SharedLimit or a Slowdown. Text ends with a colon if there is a Command, which is quoted for
-// the shell.
+// Remedy says what to do about a Warning, a SharedLimit or a Slowdown. Text ends with a colon if
+// there is a Command, which is quoted for the shell.
 type Remedy struct{ Text, Command string }
 
 // Edit completes the sentence that change begins with the way to edit a Site or a Budget.
@@ -72,7 +73,10 @@ func (in Installation) createSite(condition, namespace, name, flags string) Reme
 	switch in.Kind {
 	case Run:
 		file := "site-" + name + ".yaml"
-		return Remedy{condition + "run this, and add -f " + file + " to the existing flags of epx run:", command + " --dry-run > " + file}
+		return Remedy{
+			condition + "run this, and add -f " + file + " to the existing flags of epx run:",
+			command + " --dry-run > " + file,
+		}
 	case Remote:
 		return Remedy{condition + "have the gateway's administrator run:", command + " --namespace " + namespace}
 	default:
@@ -82,20 +86,25 @@ func (in Installation) createSite(condition, namespace, name, flags string) Reme
 
 var notInName = regexp.MustCompile(`[^a-z0-9.-]`)
 
-// changeSite completes the sentence that condition begins. It makes change in the Site of f, or else creates a Site with flags.
+// changeSite completes the sentence that condition begins. It makes change in the Site of f, or
+// else creates a Site with flags.
 func changeSite(f client.SiteFinding, in Installation, condition, change, flags string) Remedy {
 	if f.Site != "" {
 		return editSite(f, in, condition+change)
 	}
+
 	name := strings.Trim(notInName.ReplaceAllString(f.Target, "-"), "-")
 	if name != f.Target || !strings.Contains(name, ".") {
 		flags = "--host " + f.Target + " " + flags
 	}
-	// The new Site replaces the one for * at this host, which must not lose that Site's rate and robots.txt.
+
+	// The new Site replaces the one for * at this host, which must not lose that Site's rate and
+	// robots.txt.
 	switch {
 	case f.AnyHostSite == "":
 	case in.Kind == Run: // The run has ended by then, so no command can read its Sites.
-		condition = "A new Site replaces the Site " + f.AnyHostSite + " for * at this host, so copy that one's settings. " + condition
+		condition = "A new Site replaces the Site " + f.AnyHostSite +
+			" for * at this host, so copy that one's settings. " + condition
 	default:
 		flags = "--from " + f.AnyHostSite + " " + flags
 	}

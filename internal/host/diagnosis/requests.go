@@ -7,10 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Forbidden is the verdict on a try whose URL is to blame. People see it as the result too, which the API calls banned.
+// Forbidden is the verdict on a try whose URL is to blame. People see it as the result too, which
+// the API calls banned.
 const Forbidden = "forbidden"
 
-// MarkForbidden gives a request for a forbidden URL the result Forbidden, and also those of its tries that have no other verdict.
+// MarkForbidden gives a request for a forbidden URL the result Forbidden, and also those of its
+// tries that have no other verdict.
 func MarkForbidden(r client.RecentRequest) client.RecentRequest {
 	const banned = string(gatewayapi.Banned)
 	var last string
@@ -19,9 +21,11 @@ func MarkForbidden(r client.RecentRequest) client.RecentRequest {
 			last = try.Verdict
 		}
 	}
+
 	if r.Result != banned || last != Forbidden {
 		return r
 	}
+
 	r.Result = Forbidden
 	r.Tries = slices.Clone(r.Tries)
 	for i, try := range r.Tries {
@@ -40,7 +44,8 @@ func TryKind(kind string) string {
 	return kind + " try"
 }
 
-// Interruption explains an error code for which the gateway sends no response. It is empty for any other code.
+// Interruption explains an error code for which the gateway sends no response. It is empty for any
+// other code.
 func Interruption(code string) string {
 	switch code {
 	case gatewayapi.CodeClientLeft:

@@ -15,16 +15,19 @@ func advisesSession(f client.SiteFinding) bool {
 	return gatewayapi.Conclusion(f.Conclusion).AdvisesSession()
 }
 
-// sessionAdvice returns the clause for such a finding. It has no semicolon, because semicolons separate clauses.
+// sessionAdvice returns the clause for such a finding. It has no semicolon, because semicolons
+// separate clauses.
 func sessionAdvice(f client.SiteFinding) string {
 	cause := "a browser's cookie has gone through several exits"
 	if f.Conclusion == string(gatewayapi.SplitLogin) {
 		cause = "a login has reached several gateway replicas and cannot keep its exit"
 	}
-	return cause + ", which fails if the site ties cookies to an address, so use --session (or session=ID in the user name)"
+	return cause +
+		", which fails if the site ties cookies to an address, so use --session (or session=ID in the user name)"
 }
 
-// NeedsSession returns one line for all findings that advise a session, which names the host of the oldest. It is empty if there is none.
+// NeedsSession returns one line for all findings that advise a session, which names the host of the
+// oldest. It is empty if there is none.
 func NeedsSession(findings []client.SiteFinding) string {
 	found := slices.DeleteFunc(slices.Clone(findings), func(f client.SiteFinding) bool { return !advisesSession(f) })
 	if len(found) == 0 {
@@ -34,7 +37,8 @@ func NeedsSession(findings []client.SiteFinding) string {
 	return oldest.Target + ": " + sessionAdvice(oldest)
 }
 
-// SessionMoves returns a clause that counts the moves of sessions, the most frequent cause first. It is empty if there were none.
+// SessionMoves returns a clause that counts the moves of sessions, the most frequent cause first.
+// It is empty if there were none.
 func SessionMoves(byCause map[string]int64) string {
 	causes := slices.SortedFunc(maps.Keys(byCause), func(a, b string) int {
 		return cmp.Or(cmp.Compare(byCause[b], byCause[a]), cmp.Compare(a, b))
@@ -45,13 +49,15 @@ func SessionMoves(byCause map[string]int64) string {
 		total += float64(byCause[cause])
 		counts = append(counts, fmt.Sprintf("%d %s", byCause[cause], cause))
 	}
+
 	switch total {
 	case 0:
 		return ""
 	case 1:
 		return "a session has moved to another exit (" + causes[0] + "), which can end its login"
 	}
-	return fmt.Sprintf("sessions have moved to another exit %.0f times (%s), which can end their logins", total, strings.Join(counts, ", "))
+	return fmt.Sprintf("sessions have moved to another exit %.0f times (%s), which can end their logins",
+		total, strings.Join(counts, ", "))
 }
 
 // Move describes the move of a session during one request. It is empty if the session has not moved.

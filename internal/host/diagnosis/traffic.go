@@ -34,6 +34,7 @@ func (d describer) blockedGroups() string {
 	if len(blocked) == 0 {
 		return ""
 	}
+
 	names := d.groupNames(blocked[0].Namespace+"/"+blocked[0].Group, len(blocked))
 	if len(d.openGroups()) == 0 {
 		return blocksGroups.about(d, "{groups}", "every address of "+names+d.rule()+", and no other group serves it")
@@ -43,7 +44,8 @@ func (d describer) blockedGroups() string {
 
 const mirror = "mirror (epx run --mirror, or spec.mirror in a Site)"
 
-// mayRefuseHandshake reports whether a site has served no page, and refuses the tries for which it sees the gateway's handshake.
+// mayRefuseHandshake reports whether a site has served no page, and refuses the tries for which it
+// sees the gateway's handshake.
 func mayRefuseHandshake(row *client.ActivityRow) bool {
 	const enough = 8 // two requests with all their tries
 	seen := row.Inspected
@@ -64,12 +66,16 @@ func (d describer) bannedGroups() string {
 }
 
 func (d describer) blocks(group string) bool {
-	return slices.ContainsFunc(d.row.BlockedGroups, func(b client.BlockedGroup) bool { return b.Namespace+"/"+b.Group == group })
+	return slices.ContainsFunc(d.row.BlockedGroups, func(b client.BlockedGroup) bool {
+		return b.Namespace+"/"+b.Group == group
+	})
 }
 
 // openGroups returns the groups that carry a site's requests and that it does not block.
 func (d describer) openGroups() []client.GroupActivity {
-	return slices.DeleteFunc(slices.Clone(d.row.Groups), func(g client.GroupActivity) bool { return g.Requests == 0 || d.blocks(g.Group) })
+	return slices.DeleteFunc(slices.Clone(d.row.Groups), func(g client.GroupActivity) bool {
+		return g.Requests == 0 || d.blocks(g.Group)
+	})
 }
 
 // bannablePages leaves out those of vendors, whose exits are replaced without a ban.
@@ -109,15 +115,18 @@ func (d describer) bans() string {
 	return counted(d.row.Bans, "ban", "bans") + d.rule()
 }
 
-// blockedRequests says how many of the site's rejections reach the crawler. Without a finding or a ban, it also guesses their cause.
+// blockedRequests says how many of the site's rejections reach the crawler. Without a finding or a
+// ban, it also guesses their cause.
 func (d describer) blockedRequests() string {
 	seen := d.seen
 	ended := func(requests int64, how string) string {
 		if requests <= 0 {
 			return ""
 		}
-		return Share(float64(requests)/float64(seen.OK+seen.Banned+seen.RateLimited+seen.ServerErrors+incomplete(d.row))) + " of the requests " + how
+		return Share(float64(requests)/float64(seen.OK+seen.Banned+seen.RateLimited+
+			seen.ServerErrors+incomplete(d.row))) + " of the requests " + how
 	}
+
 	switch {
 	case len(d.row.Findings) > 0 || seen.Forbidden+seen.ServerErrors > 0:
 		var forbidden int64
@@ -158,10 +167,13 @@ func (d describer) pace() string {
 		if p.PerExit != "" {
 			rates = append(rates, "a stated "+p.PerExit+" per exit")
 		}
+
 		if learned := LearnedRate(p); learned != "" {
-			rates = append(rates, "a learned "+learned+" per exit"+forSection(cmp.Or(p.Platform, p.Section))+ownQueue(p))
+			rates = append(rates,
+				"a learned "+learned+" per exit"+forSection(cmp.Or(p.Platform, p.Section))+ownQueue(p))
 		}
 	}
+
 	switch {
 	case len(rates) > 0 && d.pacesOnlyTunnels():
 		return "new tunnels are paced at " + strings.Join(rates, " and ")
@@ -181,7 +193,8 @@ func ownQueue(p client.PacedTarget) string {
 	return fmt.Sprintf(" (%d queued)", p.Waiting)
 }
 
-// oneExit is for a crawl that a rate per exit holds back while it uses a single exit, which is usually because it has a single session.
+// oneExit is for a crawl that a rate per exit holds back while it uses a single exit, which is
+// usually because it has a single session.
 func (d describer) oneExit() string {
 	return needsMoreExits.about(d, "{proxy}", cmp.Or(d.row.OnlyProxyAddress, d.shorten(d.row.OnlyProxy)))
 }
@@ -202,13 +215,14 @@ func (d describer) refusals() string {
 	return counted(d.row.Refused, "request was", "requests were") + " refused by a Site, robots.txt or a token's hosts"
 }
 
-// LearnedRate returns a rate as PerSecond does. It is empty if there is none, or if it has grown beyond a stated one, which then limits
-// the site.
+// LearnedRate returns a rate as PerSecond does. It is empty if there is none, or if it has grown
+// beyond a stated one, which then limits the site.
 func LearnedRate(p client.PacedTarget) string {
 	learned, err := site.ParseRate(p.LearnedPerExit)
 	if err != nil {
 		return ""
 	}
+
 	for _, text := range []string{p.PerExit, p.Total} {
 		if stated, err := site.ParseRate(text); err == nil && stated.PerSecond() <= learned.PerSecond() {
 			return ""
@@ -232,6 +246,7 @@ func (d describer) tier() string {
 	if top.Requests == 0 {
 		return ""
 	}
+
 	kind, name := GroupName(top.Group, d.shorten)
 	group := "the " + kind + " " + name
 	switch {
@@ -240,6 +255,7 @@ func (d describer) tier() string {
 	case top.Rotating: // The name is that of a list, and not that of a vendor.
 		group = "rotating proxies (" + kind + " " + name + ")"
 	}
+
 	share := Share(float64(top.Requests) / float64(max(row.Requests, 1)))
 	switch moved := movedUp.about(d, "{share}", share, "{tier}", strconv.Itoa(top.Tier), "{group}", group); {
 	case moved != "":
@@ -262,6 +278,7 @@ func (d describer) unserved() string {
 	for _, g := range d.row.Groups {
 		unserved -= g.Requests
 	}
+
 	if unserved <= 0 || len(d.row.Groups) >= mostListed {
 		return ""
 	}

@@ -21,5 +21,6 @@ func AcceptUnauthorized(where client.SiteFinding, in Installation, paths []strin
 		rules[i] = "the rule {match: {status: [401], pathPrefix: " + path + "}, result: ok}"
 	}
 	condition := "A 401 asks for a login. If you expect it from those URLs of " + where.Target + ", "
-	return changeSite(where, in, condition, "add "+strings.Join(rules, " and "), "--unauthorized-path "+strings.Join(paths, ","))
+	return changeSite(where, in, condition, "add "+strings.Join(rules, " and "),
+		"--unauthorized-path "+strings.Join(paths, ","))
 }

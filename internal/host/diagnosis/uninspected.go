@@ -14,11 +14,13 @@ func (d describer) uninspected() string {
 	if d.hasInspectedRequests() {
 		traffic = "some of its traffic is not inspected"
 	}
+
 	for _, site := range d.row.UnappliedSites {
 		fields := slices.Clone(site.Fields)
 		if i := slices.Index(fields, rateField); i >= 0 {
 			fields[i] += " (a tunnel counts as one request)"
 		}
+
 		remedy := "pass --inspect to epx run or epx url"
 		if site.Passthrough {
 			remedy = "remove its passthrough, and " + remedy
@@ -31,7 +33,8 @@ func (d describer) uninspected() string {
 
 const rateField = "rateLimit"
 
-// hasInspectedRequests leaves out the gateway's own requests, because it fetches robots.txt for a tunnel too.
+// hasInspectedRequests leaves out the gateway's own requests, because it fetches robots.txt for a
+// tunnel too.
 func (d describer) hasInspectedRequests() bool {
 	return d.seen.OK+d.seen.Banned+d.seen.RateLimited+d.seen.ServerErrors > 0
 }
@@ -43,7 +46,8 @@ func (d describer) pacesOnlyTunnels() bool {
 	})
 }
 
-// OnlyUninspected reports whether nothing is known about the site but that settings of its Site do not hold.
+// OnlyUninspected reports whether nothing is known about the site but that settings of its Site do
+// not hold.
 func (s Site) OnlyUninspected() bool {
 	return s.uninspected != "" && s.Behaviour == "" && s.waits == "" && s.sessions == "" && !s.NeedsAttention()
 }

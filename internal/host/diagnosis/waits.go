@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// A wait of longWait seconds needs attention. A crawl without pages stands still after stillWait, which the short pauses for a dead host
-// do not reach.
+// A wait of longWait seconds needs attention. A crawl without pages stands still after stillWait,
+// which the short pauses for a dead host do not reach.
 const longWait, stillWait = 10, 5
 
 // Waiting counts the requests of a site that wait for their turn or for anything else.
@@ -25,16 +25,23 @@ func Waiting(row *client.ActivityRow) (requests int64) {
 	return requests
 }
 
-// WhyWaiting describes the site for which most requests are queued. It is empty if the gateways hold no request back. shorten is as in Describe.
+// WhyWaiting describes the site for which most requests are queued. It is empty if the gateways
+// hold no request back. shorten is as in Describe.
 func WhyWaiting(sites []client.ActivityRow, shorten func(string) string) string {
 	queued := slices.DeleteFunc(slices.Clone(sites), func(row client.ActivityRow) bool { return Waiting(&row) == 0 })
 	if len(queued) == 0 {
 		return ""
 	}
+
 	row := slices.MaxFunc(queued, func(a, b client.ActivityRow) int { return cmp.Compare(Waiting(&a), Waiting(&b)) })
 	d := describer{row: &row, shorten: shorten}
 	whole := Describe(&row, shorten)
-	site := Site{Host: row.Key, ofPlatform: whole.ofPlatform, Behaviour: whole.Behaviour, Effects: join(d.cooldowns(), d.pace(), d.queues())}
+	site := Site{
+		Host:       row.Key,
+		ofPlatform: whole.ofPlatform,
+		Behaviour:  whole.Behaviour,
+		Effects:    join(d.cooldowns(), d.pace(), d.queues()),
+	}
 	if len(queued) == 1 {
 		return site.Sentence()
 	}
@@ -49,6 +56,7 @@ func (d describer) queues() string {
 		paced -= w.Requests
 		queues = append(queues, counted(w.Requests, "request waits", "requests wait")+" for "+awaited(w.Cause))
 	}
+
 	if paced > 0 {
 		queues = append(queues, counted(paced, "request is", "requests are")+" queued")
 	}
@@ -62,7 +70,8 @@ func (d describer) longestWait() (seconds float64) {
 	return seconds
 }
 
-// standsStill reports whether the crawl asks this host for pages and gets none, because the gateway has nothing to send them through.
+// standsStill reports whether the crawl asks this host for pages and gets none, because the gateway
+// has nothing to send them through.
 func (d describer) standsStill() bool {
 	if d.row.PerSecond > 0 {
 		return false
@@ -70,8 +79,11 @@ func (d describer) standsStill() bool {
 	if d.row.OthersServe && d.platform() != "" { // The crawl may just have finished with the example host.
 		return false
 	}
+
 	// A request that has waited in vain fails, and the wait of the next one starts at zero.
-	stuck := slices.ContainsFunc(d.row.Waiting, func(w client.WaitingRequests) bool { return w.Cause != string(gatewayapi.ForPause) })
+	stuck := slices.ContainsFunc(d.row.Waiting, func(w client.WaitingRequests) bool {
+		return w.Cause != string(gatewayapi.ForPause)
+	})
 	return d.longestWait() >= stillWait || d.row.Failures > 0 && (stuck || len(d.row.BannedGroups) > 0)
 }
 
@@ -79,8 +91,10 @@ func (d describer) standsStill() bool {
 func (d describer) waits() string {
 	var waits []string
 	for _, w := range d.row.Waiting {
-		waits = append(waits, fmt.Sprintf("%s waited up to %s for %s", counted(w.Requests, "request has", "requests have"), span(w.WaitSeconds), awaited(w.Cause)))
+		waits = append(waits, fmt.Sprintf("%s waited up to %s for %s",
+			counted(w.Requests, "request has", "requests have"), span(w.WaitSeconds), awaited(w.Cause)))
 	}
+
 	text := strings.Join(waits, ", and ")
 	switch {
 	case !d.standsStill(), d.row.OthersServe, d.row.NeverServed:

@@ -8,11 +8,13 @@ import (
 )
 
 var bannedShop = client.ActivityRow{
-	Key: "shop.example", BannedGroups: []string{"ns/source/list"}, Waiting: []client.WaitingRequests{{Cause: "exit", Requests: 8, WaitSeconds: 12}},
+	Key: "shop.example", BannedGroups: []string{"ns/source/list"},
+	Waiting: []client.WaitingRequests{{Cause: "exit", Requests: 8, WaitSeconds: 12}},
 }
 
 func TestAfterCrawl_NothingStandsStill(t *testing.T) {
-	if got := Describe(&bannedShop, path.Base).AfterCrawl().Sentence(); got != "shop.example has banned every exit of the source list" {
+	if got := Describe(&bannedShop,
+		path.Base).AfterCrawl().Sentence(); got != "shop.example has banned every exit of the source list" {
 		t.Error(got)
 	}
 }
@@ -22,8 +24,12 @@ func TestWhyWaiting_DescribesTheLongestQueue(t *testing.T) {
 	paced := client.ActivityRow{Key: "slow.example", Pacing: []client.PacedTarget{{Total: "2/m", Waiting: 3}}}
 	for want, rows := range map[string][]client.ActivityRow{
 		"": {idle},
-		"slow.example: paced at a stated 2/m in total; 3 requests are queued":                                                           {idle, paced},
-		"shop.example has banned every exit of the source list; 8 requests wait for a usable exit; requests also wait for 1 other site": {paced, bannedShop},
+		"slow.example: paced at a stated 2/m in total; 3 requests are queued": {
+			idle, paced,
+		},
+		"shop.example has banned every exit of the source list; 8 requests wait for a usable exit; requests also wait for 1 other site": {
+			paced, bannedShop,
+		},
 	} {
 		if got := WhyWaiting(rows, path.Base); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Warning is a finding which says that the rules probably misjudge a site's pages. Only the user can settle that.
+// Warning is a finding which says that the rules probably misjudge a site's pages. Only the user
+// can settle that.
 type Warning client.SiteFinding
 
 // Warnings returns those among findings.
@@ -27,11 +28,14 @@ func Warnings(findings []client.SiteFinding) (warnings []Warning) {
 func (w Warning) Behaviour() string {
 	responses := counted(w.Responses, "response", "responses") + " in the last " + span(w.Seconds)
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) && strings.HasPrefix(w.Sign, "expect[") {
-		return "has served no page with its expected text, and the likely cause is " + w.Sign + " of its Site, which has rejected all " + responses
+		return "has served no page with its expected text, and the likely cause is " +
+			w.Sign + " of its Site, which has rejected all " + responses
 	}
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) {
-		return "has served no page, and the likely cause is " + w.Sign + " of its Site, which has rejected all " + responses
+		return "has served no page, and the likely cause is " + w.Sign +
+			" of its Site, which has rejected all " + responses
 	}
+
 	what := "page"
 	switch {
 	case w.Redirect:
@@ -47,6 +51,7 @@ func (w Warning) Remedy(in Installation) Remedy {
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) {
 		return editSite(client.SiteFinding(w), in, "Unless the site really blocks every exit, correct "+w.Sign)
 	}
+
 	var flag, change, hint string
 	switch hasText := gatewayapi.IsRuleText(w.RuleText); {
 	case hasText && w.Redirect:

@@ -32,21 +32,34 @@ func TestAwaitProxies_WaitsForTheFirstProbesBeforeItJudgesACountry(t *testing.T)
 		working int
 		err     string
 	}{
-		"the only match is slow": {exits: []v1alpha1.Endpoint{{Host: "nl", Port: 10}, {Host: "de", Port: 8000}}, working: 1},
-		"one match is quicker":   {exits: []v1alpha1.Endpoint{{Host: "de", Port: 10}, {Host: "de", Port: 900}}, working: 2},
-		"none matches":           {exits: []v1alpha1.Endpoint{{Host: "nl", Port: 10}, {Host: "fr", Port: 8000}, {Host: "de", Port: 1}}, err: "countries are fr, nl"},
-		"none works":             {exits: []v1alpha1.Endpoint{{Host: "de", Port: 2}}, err: "wrong password"},
+		"the only match is slow": {
+			exits: []v1alpha1.Endpoint{{Host: "nl", Port: 10}, {Host: "de", Port: 8000}}, working: 1,
+		},
+		"one match is quicker": {
+			exits: []v1alpha1.Endpoint{{Host: "de", Port: 10}, {Host: "de", Port: 900}}, working: 2,
+		},
+		"none matches": {
+			exits: []v1alpha1.Endpoint{{Host: "nl", Port: 10}, {Host: "fr", Port: 8000}, {Host: "de", Port: 1}},
+			err:   "countries are fr, nl",
+		},
+		"none works": {exits: []v1alpha1.Endpoint{{Host: "de", Port: 2}}, err: "wrong password"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				in := &Instance{probes: newProbeLog(countryProber{})}
 				var err error
-				if in.engine, err = engine.New(engine.Options{Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{Prober: in.probes}}); err != nil {
+				if in.engine, err = engine.New(engine.Options{
+					Fleet: fleet.NewStore(), Clock: clock.RealClock{},
+					Health: health.Options{Prober: in.probes},
+				}); err != nil {
 					t.Fatal(err)
 				}
 				var proxies []*v1alpha1.Proxy
 				for i := range c.exits {
-					p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &c.exits[i], HealthCheck: &v1alpha1.HealthCheck{ObserveExit: true}}}
+					p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{
+						Mode: v1alpha1.ModeExternal, Endpoint: &c.exits[i],
+						HealthCheck: &v1alpha1.HealthCheck{ObserveExit: true},
+					}}
 					p.Name = string(rune('a' + i))
 					proxies = append(proxies, p)
 				}

@@ -1,5 +1,6 @@
-// Package embedded runs the engine, the HTTP API and the gateway inside epx, for epx run --proxies and epx serve. The proxies come from a
-// list, and further objects from files (files.go). epx serve reloads both (reload.go).
+// Package embedded runs the engine, the HTTP API and the gateway inside epx, for epx run --proxies
+// and epx serve. The proxies come from a list, and further objects from files (files.go). epx serve
+// reloads both (reload.go).
 package embedded
 
 import (
@@ -39,11 +40,13 @@ import (
 )
 
 const (
-	// startTimeout bounds the loading of the stores and the first contact of the gateway, which are polled at startPoll.
+	// startTimeout bounds the loading of the stores and the first contact of the gateway, which are
+	// polled at startPoll.
 	startTimeout, startPoll = time.Minute, 2 * time.Millisecond
 	// startTimePerProxy is added to startTimeout. It is about 100 times what an idle machine needs.
 	startTimePerProxy = 5 * time.Millisecond
-	// gcPercent is the default of GOGC. With a long list, Go's 100 would leave as much room for garbage as the fleet takes.
+	// gcPercent is the default of GOGC. With a long list, Go's 100 would leave as much room for
+	// garbage as the fleet takes.
 	gcPercent = 60
 	// The origins of Proxies.
 	fromList, fromFiles = "list", "files"
@@ -53,14 +56,16 @@ const (
 type Inputs struct {
 	// List is nil without one. It has been read once.
 	List *importer.List
-	// Objects are the contents of Sources and of Stored, which only epx serve has. Those without a namespace are in Namespace.
+	// Objects are the contents of Sources and of Stored, which only epx serve has. Those without a
+	// namespace are in Namespace.
 	Sources   []Source
 	Stored    File
 	Objects   *Objects
 	Namespace string
 	// Destinations are the internal addresses that clients may ask for.
 	Destinations []netip.Prefix
-	// SiteCA has PEM certificates that verify inspected sites and probe URLs, in addition to the system's.
+	// SiteCA has PEM certificates that verify inspected sites and probe URLs, in addition to the
+	// system's.
 	SiteCA []byte
 	// Via is nil unless the proxies are reached through another one.
 	Via *upstream.Via
@@ -92,7 +97,8 @@ type Options struct {
 	GatewayLog io.Writer
 	// Hooks are for a single run.
 	Hooks egressgateway.Hooks
-	// KeepFailures keeps the failures of probes for Failures. It is for a single run, because nothing drops those of removed proxies.
+	// KeepFailures keeps the failures of probes for Failures. It is for a single run, because
+	// nothing drops those of removed proxies.
 	KeepFailures bool
 	// Notify tells the user something, in a sentence. Several goroutines may call it.
 	Notify func(string)
@@ -134,6 +140,7 @@ func Start(ctx context.Context, o Options) (*Instance, error) {
 	}
 	in := &Instance{o: o, fleet: fleet.NewStore(), failure: make(chan error, 1)}
 	defer reportProgress(in.fleet, o.Notify)()
+
 	if err := in.start(ctx); err != nil {
 		in.Stop()
 		return nil, err
@@ -141,7 +148,8 @@ func Start(ctx context.Context, o Options) (*Instance, error) {
 	return in, nil
 }
 
-// loopback may hold proxies, because the only tenant is this host's user, whose proxies may well be tunnels.
+// loopback may hold proxies, because the only tenant is this host's user, whose proxies may well be
+// tunnels.
 var loopback = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
 
 func (in *Instance) start(ctx context.Context) (err error) {
@@ -150,6 +158,7 @@ func (in *Instance) start(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
+
 	in.stops = append(in.stops, func() { _ = clients.Close() })
 	in.Gateway = urlOf(in.o.Listen, clients.Addr())
 	if err := in.refuseLoop(ctx, clients.Addr()); err != nil {
@@ -169,19 +178,24 @@ func (in *Instance) start(ctx context.Context) (err error) {
 
 func (in *Instance) startEngine(ctx context.Context) (err error) {
 	o := &in.o
-	in.probes = newProbeLog(health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback), Via: o.Via}))
+	in.probes = newProbeLog(health.NewProber(health.ProberOptions{
+		DialPolicy: upstream.RefuseInternal(loopback),
+		Via:        o.Via,
+	}))
 	if in.recorder, err = in.newRecorder(in.fleet); err != nil {
 		return err
 	}
 	in.engine, err = engine.New(engine.Options{
 		Fleet: in.fleet, Clock: clock.RealClock{}, Log: o.Log, UsageStore: o.UsageStore,
-		Lease: lease.Options{Store: o.LeaseStore, StoreSecret: o.StoreSecret}, Health: health.Options{Prober: in.probes, Metrics: in.recorder},
+		Lease:  lease.Options{Store: o.LeaseStore, StoreSecret: o.StoreSecret},
+		Health: health.Options{Prober: in.probes, Metrics: in.recorder},
 	})
 	if err != nil {
 		return err
 	}
 	in.loader = engine.NewLoader(in.engine, o.SiteCA)
-	// The ledger takes an empty store for a lost one if there are proxies, and needs them all to load any other.
+	// The ledger takes an empty store for a lost one if there are proxies, and needs them all to
+	// load any other.
 	if o.NewStores {
 		defer in.loadInputs()
 	} else {
@@ -192,8 +206,11 @@ func (in *Instance) startEngine(ctx context.Context) (err error) {
 		in.run(ctx, part)
 	}
 
-	// An earlier probe would be paid for even if its Budget is spent. A failing store must not keep the gateway from starting.
-	knowsSpending := func(context.Context) bool { return e.Budgets.IsLoaded() || e.Keeper.State() == keeper.Unavailable }
+	// An earlier probe would be paid for even if its Budget is spent. A failing store must not keep
+	// the gateway from starting.
+	knowsSpending := func(context.Context) bool {
+		return e.Budgets.IsLoaded() || e.Keeper.State() == keeper.Unavailable
+	}
 	if err := in.await(ctx, "loading the spending of Budgets", knowsSpending); err != nil {
 		return err
 	}
@@ -210,17 +227,20 @@ func (in *Instance) loadInputs() {
 	}
 }
 
-// load replaces the objects of the files. Proxies come last, so that none is used without its Sites and Budgets.
+// load replaces the objects of the files. Proxies come last, so that none is used without its Sites
+// and Budgets.
 func (in *Instance) load(objects *Objects) {
 	sites := objects.Sites
 	if in.o.NoLearning {
 		sites = sitesWithoutLearning(objects, in.o.Namespace)
 	}
+
 	for _, warning := range in.loader.SetSites(sites) {
 		in.o.Notify("Warning: " + warning + ".")
 	}
 	for _, o := range objects.Replacing {
-		in.o.Notify(fmt.Sprintf("Warning: the %s %s in %s is used in place of the one that a command has stored.", o.Kind, o.Name, o.File))
+		in.o.Notify(fmt.Sprintf("Warning: the %s %s in %s is used in place of the one that a command has stored.",
+			o.Kind, o.Name, o.File))
 	}
 	in.loader.SetBudgets(objects.Budgets)
 	in.loader.SetProxies(fromFiles, objects.Proxies, objects.Secrets)
@@ -232,6 +252,7 @@ func (in *Instance) startAPI(ctx context.Context) error {
 	if o.Public != nil {
 		gatewayURL = o.Public.GatewayURL
 	}
+
 	api, err := in.engine.API(server.Options{
 		Token: o.Token, Tokens: o.Tokens, RequireAuth: true, Metrics: in.recorder, Log: o.Log.WithName("discovery"),
 		Gateway:    server.GatewayOptions{Token: o.GatewayToken, URL: gatewayURL, ExternalAllow: loopback},
@@ -240,12 +261,14 @@ func (in *Instance) startAPI(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	listener := api.Listener(o.APIListen.String(), nil)
 	in.run(ctx, listener.Start)
 	address, err := listener.Addr(ctx)
 	if err != nil {
 		return fmt.Errorf("--api-listen: %w", err)
 	}
+
 	in.API = urlOf(o.APIListen, address)
 	if in.Client, err = client.New(client.Options{BaseURL: in.API, Token: o.Token}); err != nil {
 		return err
@@ -259,11 +282,17 @@ func (in *Instance) startPublicAPI(ctx context.Context, api *server.API) error {
 	if p == nil {
 		return nil
 	}
+
 	pair, err := certfile.Load(p.CertFile, p.KeyFile, clock.RealClock{}, in.o.Log.WithName("certificates"))
 	if err != nil {
 		return fmt.Errorf("--tls-cert-file: %w", err)
 	}
-	listener := api.Listener(p.APIListen.String(), &tls.Config{GetCertificate: pair.GetCertificate, MinVersion: tls.VersionTLS12})
+
+	listener := api.Listener(p.APIListen.String(), &tls.Config{
+		GetCertificate: pair.GetCertificate,
+		MinVersion:     tls.VersionTLS12,
+	})
+
 	in.run(ctx, pair.Start)
 	in.run(ctx, listener.Start)
 	if _, err := listener.Addr(ctx); err != nil {
@@ -280,29 +309,42 @@ func (in *Instance) startGateway(ctx context.Context, clients net.Listener) (err
 			return fmt.Errorf("--site-ca-file: %w", err)
 		}
 	}
-	wiring := egressgateway.Wiring{API: in.API, Listen: clients.Addr().String(), MetricsListen: o.GatewayMetrics, AllowDestinations: o.Destinations}
+
+	wiring := egressgateway.Wiring{
+		API:               in.API,
+		Listen:            clients.Addr().String(),
+		MetricsListen:     o.GatewayMetrics,
+		AllowDestinations: o.Destinations,
+	}
 	if p := o.Public; p != nil {
 		wiring.TLSListen = p.Listen.String()
 		wiring.TLSCertFile = p.CertFile
 		wiring.TLSKeyFile = p.KeyFile
 	}
+
 	gateway := egressgateway.Embedded{
-		Args: append(wiring.Args(), o.Gateway.Args...), Token: o.GatewayToken, Listener: clients, SiteRoots: roots, Log: o.GatewayLog, Hooks: o.Hooks,
+		Args: append(wiring.Args(), o.Gateway.Args...), Token: o.GatewayToken,
+		Listener: clients, SiteRoots: roots, Log: o.GatewayLog, Hooks: o.Hooks,
 		Via: o.Via,
 	}
 	gateway.Hooks.Applied = in.delivered.record
 	in.stopGateway = in.run(ctx, gateway.Run)
+
 	access, err := in.Client.Access(ctx)
 	if err != nil {
 		return err
 	}
+
 	dial := func(ctx context.Context) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", in.Gateway[len("http://"):])
 	}
-	return in.await(ctx, "starting the gateway", func(ctx context.Context) bool { return through.Check(ctx, dial, access.Credentials) == nil })
+	return in.await(ctx, "starting the gateway", func(ctx context.Context) bool {
+		return through.Check(ctx, dial, access.Credentials) == nil
+	})
 }
 
-// run runs a part in the background. The function that it returns ends the part, waits for that, and can be called again.
+// run runs a part in the background. The function that it returns ends the part, waits for that,
+// and can be called again.
 func (in *Instance) run(ctx context.Context, part func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan struct{})
@@ -315,6 +357,7 @@ func (in *Instance) run(ctx context.Context, part func(context.Context) error) (
 			}
 		}
 	}()
+
 	stop = func() {
 		cancel()
 		<-done

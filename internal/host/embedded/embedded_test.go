@@ -56,19 +56,26 @@ func TestAwaitProxies_NamesTheBudgetThatPausesEveryProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := &Instance{probes: newProbeLog(scriptedProber{})}
 		var err error
-		if in.engine, err = engine.New(engine.Options{Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{Prober: in.probes}}); err != nil {
+		if in.engine, err = engine.New(engine.Options{
+			Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{Prober: in.probes},
+		}); err != nil {
 			t.Fatal(err)
 		}
-		p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: 10}}}
+		p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{
+			Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: 10},
+		}}
 		p.Name = "a"
 		engine.NewLoader(in.engine, nil).SetProxies(fromList, []*v1alpha1.Proxy{p}, nil)
-		checks, err := health.New(health.Options{Store: in.engine.Fleet, Clock: clock.RealClock{}, Prober: in.probes, Meter: spentMeter{}})
+		checks, err := health.New(health.Options{
+			Store: in.engine.Fleet, Clock: clock.RealClock{}, Prober: in.probes, Meter: spentMeter{},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer in.run(t.Context(), checks.Start)()
 
-		if err := in.AwaitProxies(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "the Budget all is spent") {
+		if err := in.AwaitProxies(t.Context(), nil); err == nil ||
+			!strings.Contains(err.Error(), "the Budget all is spent") {
 			t.Errorf("the error is %v", err)
 		}
 	})

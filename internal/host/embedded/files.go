@@ -75,13 +75,14 @@ func (o located) invalidFields(errs field.ErrorList) error {
 	return o.invalid(admission.First(errs))
 }
 
-// Decode returns the objects of all files, or an error about the first that is invalid. One without a namespace is put into namespace.
-// Errors quote nothing from a Secret.
+// Decode returns the objects of all files, or an error about the first that is invalid. One without
+// a namespace is put into namespace. Errors quote nothing from a Secret.
 func Decode(ctx context.Context, files []File, namespace string) (*Objects, error) {
 	all, replacing, err := parse(files, namespace)
 	if err != nil {
 		return nil, err
 	}
+
 	var validator admission.Validator
 	objects := &Objects{Replacing: replacing}
 	for _, o := range all {
@@ -104,6 +105,7 @@ func parse(files []File, namespace string) (_ []located, replacing []Origin, _ e
 		if file.Stored && len(file.Data) == 0 {
 			continue
 		}
+
 		objects, err := manifest.Parse(file.Data)
 		if wrong, ok := errors.AsType[*manifest.FieldError](err); ok {
 			return nil, nil, located{wrong.Object, file}.invalid(wrong.Path, wrong.Problem)
@@ -111,17 +113,20 @@ func parse(files []File, namespace string) (_ []located, replacing []Origin, _ e
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", file.Path, err)
 		}
+
 		for _, object := range objects {
 			o := located{object, file}
 			if o.GetNamespace() == "" {
 				o.SetNamespace(namespace)
 			}
+
 			key := o.GetNamespace() + "/" + o.String()
 			switch earlier, repeated := seen[key]; {
 			case repeated && file.Stored: // An object from -f belongs to its file.
 				replacing = append(replacing, earlier.origin())
 			case repeated && !reflect.DeepEqual(earlier.Object, o.Object):
-				return nil, nil, o.invalid("metadata.name", "another "+o.GetKind()+" in "+earlier.file.Path+" has the same name")
+				return nil, nil, o.invalid("metadata.name",
+					"another "+o.GetKind()+" in "+earlier.file.Path+" has the same name")
 			case repeated:
 			case o.GetKind() == "Secret":
 				secrets = append(secrets, o)
@@ -137,7 +142,8 @@ func parse(files []File, namespace string) (_ []located, replacing []Origin, _ e
 func (all *Objects) add(ctx context.Context, validator *admission.Validator, o located) error {
 	switch kind := o.GetKind(); {
 	case o.Row:
-		return fmt.Errorf("%s: the output of epx get proxies has no complete Proxies; pass a list with --proxies", o.file.Path)
+		return fmt.Errorf("%s: the output of epx get proxies has no complete Proxies; pass a list with --proxies",
+			o.file.Path)
 	case kind == "Namespace": // only a cluster needs one
 		return nil
 	case kind == v1alpha1.KindProxyPool:
@@ -145,9 +151,11 @@ func (all *Objects) add(ctx context.Context, validator *admission.Validator, o l
 	case kind == "Secret":
 		return all.addSecret(o)
 	}
+
 	if err := o.invalidFields(validator.Admit(ctx, o.Unstructured)); err != nil {
 		return err
 	}
+
 	switch o.GetKind() {
 	case v1alpha1.KindSite:
 		all.Origins = append(all.Origins, o.origin())
@@ -156,6 +164,7 @@ func (all *Objects) add(ctx context.Context, validator *admission.Validator, o l
 		all.Origins = append(all.Origins, o.origin())
 		return appendTyped(&all.Budgets, o)
 	}
+
 	if err := appendTyped(&all.Proxies, o); err != nil {
 		return err
 	}
@@ -175,17 +184,22 @@ func appendTyped[T any](all *[]*T, o located) error {
 func (all *Objects) addSecret(o located) error {
 	errs := admission.CheckMetadata(o.Unstructured)
 	for name := range o.Unstructured.Object {
-		if !slices.Contains([]string{"apiVersion", "kind", "metadata", "type", "data", "stringData", "immutable"}, name) {
+		if !slices.Contains([]string{"apiVersion", "kind", "metadata", "type", "data", "stringData", "immutable"},
+			name) {
 			errs = append(errs, admission.Unknown(name))
 		}
 	}
+
 	if err := o.invalidFields(errs); err != nil {
 		return err
 	}
+
 	s := &corev1.Secret{}
-	if runtime.DefaultUnstructuredConverter.FromUnstructured(o.Unstructured.Object, s) != nil { // its error could quote a value
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(o.Unstructured.Object, s) != nil {
+		// its error could quote a value
 		return o.invalid("data", "the values must be base64, and those of stringData must be strings")
 	}
+
 	if s.Data == nil {
 		s.Data = map[string][]byte{}
 	}
@@ -206,11 +220,16 @@ func (all *Objects) checkProxy(p *v1alpha1.Proxy, o located) error {
 	case p.Spec.Auth == nil:
 		return nil
 	}
+
 	wanted := types.NamespacedName{Namespace: p.Namespace, Name: p.Spec.Auth.SecretRef.Name}
-	err := errors.New("no file has the Secret " + wanted.Name + "; epx create vendor --dry-run prints it with --show-secrets")
-	if i := slices.IndexFunc(all.Secrets, func(s *corev1.Secret) bool { return s.Name == wanted.Name && s.Namespace == wanted.Namespace }); i >= 0 {
+	err := errors.New("no file has the Secret " + wanted.Name +
+		"; epx create vendor --dry-run prints it with --show-secrets")
+	if i := slices.IndexFunc(all.Secrets, func(s *corev1.Secret) bool {
+		return s.Name == wanted.Name && s.Namespace == wanted.Namespace
+	}); i >= 0 {
 		_, err = fleet.CredentialsFromSecret(all.Secrets[i], true)
 	}
+
 	if err != nil {
 		return o.invalid("spec.auth.secretRef.name", err.Error())
 	}

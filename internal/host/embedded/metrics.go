@@ -27,7 +27,8 @@ type recorder struct {
 
 func (in *Instance) newRecorder(proxies *fleet.Store) (r recorder, err error) {
 	r.registry = prometheus.NewRegistry()
-	r.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.registry.MustRegister(collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	r.Metrics, err = metrics.New(r.registry, proxies, func() lease.Stats { return in.engine.Ledger.Stats() })
 	return r, err
 }
@@ -37,6 +38,7 @@ func (in *Instance) serveMetrics(ctx context.Context) error {
 	if in.o.EngineMetrics == "" {
 		return nil
 	}
+
 	e, r := in.engine, in.recorder.registry
 	leading := func() bool { return true }
 	err := errors.Join(
@@ -50,10 +52,12 @@ func (in *Instance) serveMetrics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", in.o.EngineMetrics)
 	if err != nil {
 		return err
 	}
+
 	server := &http.Server{Handler: in.recorder.Handler(r), ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute}
 	in.run(ctx, func(ctx context.Context) error {
 		defer context.AfterFunc(ctx, func() { _ = server.Close() })()

@@ -13,12 +13,14 @@ import (
 // noLearningSite names the Site that --no-learning adds for the hosts that no other Site governs.
 const noLearningSite = "no-learning"
 
-// sitesWithoutLearning returns copies of the Sites of objects that turn learning off for every host. listNamespace is that of the list.
+// sitesWithoutLearning returns copies of the Sites of objects that turn learning off for every
+// host. listNamespace is that of the list.
 func sitesWithoutLearning(objects *Objects, listNamespace string) (sites []*v1alpha1.Site) {
 	uncovered := map[string]bool{listNamespace: true}
 	for _, p := range objects.Proxies {
 		uncovered[p.Namespace] = true
 	}
+
 	for _, s := range objects.Sites {
 		s = s.DeepCopy()
 		if s.Spec.HostsWithHeader == nil { // such a Site can have no other field
@@ -29,10 +31,14 @@ func sitesWithoutLearning(objects *Objects, listNamespace string) (sites []*v1al
 		}
 		sites = append(sites, s)
 	}
+
 	for _, namespace := range slices.Sorted(maps.Keys(uncovered)) {
 		sites = append(sites, &v1alpha1.Site{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: noLearningSite},
-			Spec:       v1alpha1.SiteSpec{Hosts: []v1alpha1.SiteHost{site.AnyHost}, Learning: v1alpha1.LearningDisabled},
+			Spec: v1alpha1.SiteSpec{
+				Hosts:    []v1alpha1.SiteHost{site.AnyHost},
+				Learning: v1alpha1.LearningDisabled,
+			},
 		})
 	}
 	return sites

@@ -31,12 +31,16 @@ func TestReportOutages_SaysOnceThatAllProxiesFailAndOnceThatOneIsBack(t *testing
 		prober, notices := &outageProber{}, make(chan string, 10_000)
 		in := &Instance{probes: newProbeLog(prober), o: Options{Notify: func(text string) { notices <- text }}}
 		var err error
-		if in.engine, err = engine.New(engine.Options{Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{Prober: in.probes}}); err != nil {
+		if in.engine, err = engine.New(engine.Options{
+			Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{Prober: in.probes},
+		}); err != nil {
 			t.Fatal(err)
 		}
 		var proxies []*v1alpha1.Proxy
 		for name, port := range map[string]int32{"a": 1, "b": 2} {
-			p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: port}}}
+			p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{
+				Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: port},
+			}}
 			p.Name = name
 			proxies = append(proxies, p)
 		}
@@ -49,7 +53,9 @@ func TestReportOutages_SaysOnceThatAllProxiesFailAndOnceThatOneIsBack(t *testing
 			want []string
 		}{
 			{dead: 1},
-			{dead: 2, want: []string{"epx: no proxy passes its health check; 2 of 2 failed like this: proxy.test:2: connection refused"}},
+			{dead: 2, want: []string{
+				"epx: no proxy passes its health check; 2 of 2 failed like this: proxy.test:2: connection refused",
+			}},
 			{dead: 1, want: []string{"epx: a proxy passes its health check again"}},
 			{dead: 0},
 		} {
@@ -59,8 +65,10 @@ func TestReportOutages_SaysOnceThatAllProxiesFailAndOnceThatOneIsBack(t *testing
 			for len(notices) > 0 {
 				got = append(got, <-notices)
 			}
+
 			if failing := in.Failures(nil).Failing; !slices.Equal(got, step.want) || failing != int(step.dead) {
-				t.Errorf("with %d dead proxies, %d count as failing and the notices are %q, want %q", step.dead, failing, got, step.want)
+				t.Errorf("with %d dead proxies, %d count as failing and the notices are %q, want %q",
+					step.dead, failing, got, step.want)
 			}
 		}
 	})

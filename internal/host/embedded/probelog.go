@@ -17,13 +17,15 @@ import (
 type Failures struct {
 	// Failing counts those among all Proxies. Alike counts those that have failed in the commonest way.
 	Proxies, Failing, Alike int
-	// Message describes that way, and names one such proxy. Reason and MayBeProbeURL are as in health.Result.
+	// Message describes that way, and names one such proxy. Reason and MayBeProbeURL are as in
+	// health.Result.
 	Message       string
 	Reason        string
 	MayBeProbeURL bool
 }
 
-// probeLog keeps the failure of each proxy's last probe until it is stopped. A verdict has a reason only after several failures.
+// probeLog keeps the failure of each proxy's last probe until it is stopped. A verdict has a reason
+// only after several failures.
 type probeLog struct {
 	health.Prober
 
@@ -41,6 +43,7 @@ func (l *probeLog) Probe(ctx context.Context, t health.Target) health.Result {
 	result := l.Prober.Probe(ctx, t)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if result.OK {
 		delete(l.failures, t.Key)
 	} else if l.failures != nil && !result.AtVia {
@@ -70,6 +73,7 @@ func (l *probeLog) allFail(proxies []*fleet.Proxy) bool {
 func (l *probeLog) failuresOf(proxies []*fleet.Proxy) Failures {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	slices.SortFunc(proxies, func(a, b *fleet.Proxy) int { return cmp.Compare(a.Key.Name, b.Key.Name) })
 	found := Failures{Proxies: len(proxies)}
 	counts := map[string]int{}
@@ -78,11 +82,13 @@ func (l *probeLog) failuresOf(proxies []*fleet.Proxy) Failures {
 		if !failed {
 			continue
 		}
+
 		found.Failing++
 		counts[result.Reason]++
 		if counts[result.Reason] <= found.Alike {
 			continue
 		}
+
 		found.Alike = counts[result.Reason]
 		found.Reason = result.Reason
 		found.MayBeProbeURL = result.MayBeProbeURL()

@@ -20,8 +20,10 @@ func reportProgress(proxies *fleet.Store, notify func(string)) (stop func()) {
 				return
 			case <-tick:
 			}
+
 			if all := proxies.Select("", nil); len(all) >= longList {
-				notify(fmt.Sprintf("Still starting: %d proxies are loaded, and %d have passed their probe.", len(all), countWorking(all)))
+				notify(fmt.Sprintf("Still starting: %d proxies are loaded, and %d have passed their probe.",
+					len(all), countWorking(all)))
 			}
 		}
 	}()

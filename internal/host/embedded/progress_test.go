@@ -22,13 +22,17 @@ func TestReportProgress_SpeaksOnlyDuringTheStartWithALongList(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := fleet.NewStore()
-			e, err := engine.New(engine.Options{Fleet: store, Clock: clock.RealClock{}, Health: health.Options{Prober: scriptedProber{}}})
+			e, err := engine.New(engine.Options{
+				Fleet: store, Clock: clock.RealClock{}, Health: health.Options{Prober: scriptedProber{}},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			var proxies []*v1alpha1.Proxy
 			for i := range size {
-				p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: 1}}}
+				p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{
+					Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: 1},
+				}}
 				p.Name = fmt.Sprint("p", i)
 				proxies = append(proxies, p)
 			}

@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// After settleForOne, any working proxy is enough to begin with. After giveUpAfter, there is no more waiting for one.
+	// After settleForOne, any working proxy is enough to begin with. After giveUpAfter, there is no
+	// more waiting for one.
 	settleForOne, giveUpAfter = 3 * time.Second, 20 * time.Second
-	// probeAgainAfter repeats the probes while none has passed, because their interval can be longer than the whole wait.
+	// probeAgainAfter repeats the probes while none has passed, because their interval can be
+	// longer than the whole wait.
 	probeAgainAfter = 5 * time.Second
 	// Each poll goes through all proxies, so a long list is polled less often.
 	proxiesPoll, pollTimePerProxy = 10 * time.Millisecond, 5 * time.Microsecond
@@ -28,7 +30,8 @@ var ErrNoProxies = errors.New("no proxy matches")
 // NoneWorksError says that no proxy has passed a probe in time.
 type NoneWorksError struct {
 	Failures
-	// InheritsProxy says that this process has https_proxy, so its host may reach the internet only through that proxy.
+	// InheritsProxy says that this process has https_proxy, so its host may reach the internet only
+	// through that proxy.
 	InheritsProxy bool
 }
 
@@ -70,6 +73,7 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 				in.engine.Health.ProbeSoon(p.Key)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -86,7 +90,8 @@ func (in *Instance) noneWorks(proxies []*fleet.Proxy) error {
 	return &NoneWorksError{Failures: in.probes.failuresOf(proxies), InheritsProxy: inherits}
 }
 
-// Failures describes the proxies that match selector and have failed their last probe. It needs Options.KeepFailures.
+// Failures describes the proxies that match selector and have failed their last probe. It needs
+// Options.KeepFailures.
 func (in *Instance) Failures(selector map[string]string) Failures {
 	return in.probes.failuresOf(in.uncordoned(selector))
 }
@@ -97,7 +102,8 @@ func (in *Instance) uncordoned(selector map[string]string) []*fleet.Proxy {
 
 func isProbed(p *fleet.Proxy) bool { return p.Verdict.Reason != v1alpha1.ReasonProbesPaused }
 
-// enough reports whether a crawl may begin. With only the first proxy, it would meet that exit's limit or use a dearer tier at once.
+// enough reports whether a crawl may begin. With only the first proxy, it would meet that exit's
+// limit or use a dearer tier at once.
 func enough(proxies []*fleet.Proxy, waited time.Duration) bool {
 	var all, working [policy.TopTier + 1]int
 	lowest := policy.TopTier

@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 )
 
-// scriptedProber lets a proxy pass after as many milliseconds as its port says. A port of 1 or 2 fails for that reason.
+// scriptedProber lets a proxy pass after as many milliseconds as its port says. A port of 1 or 2
+// fails for that reason.
 type scriptedProber struct{}
 
 func (scriptedProber) Probe(ctx context.Context, t health.Target) health.Result {
@@ -24,6 +25,7 @@ func (scriptedProber) Probe(ctx context.Context, t health.Target) health.Result 
 	case 2:
 		return health.Result{Reason: v1alpha1.ReasonProxyAuthFailed, Message: "wrong password"}
 	}
+
 	select {
 	case <-time.After(time.Duration(t.Endpoint.Port) * time.Millisecond):
 	case <-ctx.Done():
@@ -51,13 +53,19 @@ func TestAwaitProxies_StartsWithHalfOfTheLowestTierOrLaterWithAny(t *testing.T) 
 			synctest.Test(t, func(t *testing.T) {
 				in := &Instance{probes: newProbeLog(scriptedProber{})}
 				var err error
-				if in.engine, err = engine.New(engine.Options{Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Health: health.Options{Prober: in.probes}}); err != nil {
+				if in.engine, err = engine.New(engine.Options{
+					Fleet: fleet.NewStore(), Clock: clock.RealClock{},
+					Health: health.Options{Prober: in.probes},
+				}); err != nil {
 					t.Fatal(err)
 				}
 				var proxies []*v1alpha1.Proxy
 				for tier, ports := range c.ports {
 					for _, port := range ports {
-						p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Tier: int32(tier), Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: port}}}
+						p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{
+							Mode: v1alpha1.ModeExternal, Tier: int32(tier),
+							Endpoint: &v1alpha1.Endpoint{Host: "proxy.test", Port: port},
+						}}
 						p.Name = string(rune('a' + len(proxies)))
 						proxies = append(proxies, p)
 					}

@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// A user's file is read when it has not changed for settleTime, because half of one can be valid too. It is also read at
-	// rereadInterval, for the file systems that report no changes, such as the shared directories of a container.
+	// A user's file is read when it has not changed for settleTime, because half of one can be
+	// valid too. It is also read at rereadInterval, for the file systems that report no changes,
+	// such as the shared directories of a container.
 	settleTime, rereadInterval = time.Second, 2 * time.Second
 )
 
@@ -36,7 +37,8 @@ type Load struct {
 type Observer struct {
 	// Report gets the problem of a subject, or "" when that has ended.
 	Report func(subject, problem string)
-	// Loaded is called at the start, and after each change once the gateway has applied it. The calls do not overlap.
+	// Loaded is called at the start, and after each change once the gateway has applied it. The
+	// calls do not overlap.
 	Loaded func(Load)
 }
 
@@ -60,6 +62,7 @@ func (in *Instance) Follow(ctx context.Context, observer Observer) {
 			in.run(ctx, func(ctx context.Context) error { return r.watchSource(ctx, i, source) })
 		}
 	}
+
 	in.run(ctx, func(ctx context.Context) error { return r.watchStored(ctx, given.stored) })
 	in.watchVia(ctx, func(failure string) { observer.Report("via", failure) })
 	if list := in.o.List; list != nil {
@@ -70,7 +73,8 @@ func (in *Instance) Follow(ctx context.Context, observer Observer) {
 	}
 }
 
-// fileSet has the contents of all files. They are decoded together, because a Proxy can have its Secret in another.
+// fileSet has the contents of all files. They are decoded together, because a Proxy can have its
+// Secret in another.
 type fileSet struct {
 	sources []Source
 	stored  File
@@ -96,11 +100,20 @@ func (r *reloader) watchSource(ctx context.Context, index int, source Source) er
 	if err != nil {
 		return err
 	}
-	w := filewatch.Watcher{Path: source.Path, IsDirectory: source.IsDirectory, Clock: clock.RealClock{}, Interval: rereadInterval, Settle: settleTime, Known: known}
+
+	w := filewatch.Watcher{
+		Path:        source.Path,
+		IsDirectory: source.IsDirectory,
+		Clock:       clock.RealClock{},
+		Interval:    rereadInterval,
+		Settle:      settleTime,
+		Known:       known,
+	}
 	w.Read = func() ([]byte, error) {
 		source = source.reread()
 		return source.content()
 	}
+
 	w.Changed = func([]byte, error) {
 		r.change(ctx, source.Path, func(s *fileSet) { s.sources[index] = source })
 	}
@@ -114,6 +127,7 @@ func (r *reloader) watchStored(ctx context.Context, stored File) error {
 		stored = ReadStored(stored.Path)
 		return stored.Data, stored.Err
 	}
+
 	w.Changed = func([]byte, error) {
 		r.change(ctx, stored.Path, func(s *fileSet) { s.stored = stored })
 	}
@@ -124,6 +138,7 @@ func (r *reloader) watchStored(ctx context.Context, stored File) error {
 func (r *reloader) change(ctx context.Context, path string, update func(*fileSet)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	update(&r.latest)
 	problem := ""
 	var rejected error
@@ -134,6 +149,7 @@ func (r *reloader) change(ctx context.Context, path string, update func(*fileSet
 			rejected = r.apply(ctx, stored.Path, fileSet{r.inUse.sources, stored})
 		}
 	}
+
 	r.observer.Report(fromFiles, problem)
 	r.observer.Loaded(Load{Stored: r.latest.stored.Data, Rejected: rejected, Origins: r.origins})
 }
@@ -144,12 +160,14 @@ func (r *reloader) apply(ctx context.Context, changedPath string, set fileSet) e
 	if err != nil {
 		return err
 	}
+
 	r.in.load(objects)
 	r.inUse = set.clone()
 	r.origins = objects.Origins
 	if err := r.in.delivered.await(ctx, r.in.engine); err != nil && ctx.Err() == nil {
 		r.in.o.Notify(fmt.Sprintf("Warning: the gateway has not confirmed the Sites and Budgets: %v.", err))
 	}
-	r.in.o.Notify(fmt.Sprintf("Reloaded %s. Proxies: %d. Sites: %d. Budgets: %d.", changedPath, len(objects.Proxies), len(objects.Sites), len(objects.Budgets)))
+	r.in.o.Notify(fmt.Sprintf("Reloaded %s. Proxies: %d. Sites: %d. Budgets: %d.",
+		changedPath, len(objects.Proxies), len(objects.Sites), len(objects.Budgets)))
 	return nil
 }

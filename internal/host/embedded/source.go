@@ -13,7 +13,8 @@ type File struct {
 	Data []byte
 	// Err is why it could not be read, or nil.
 	Err error
-	// Stored marks the file in which epx serve keeps the objects of commands. Unlike a user's file, it can be empty.
+	// Stored marks the file in which epx serve keeps the objects of commands. Unlike a user's file,
+	// it can be empty.
 	Stored bool
 }
 
@@ -32,7 +33,8 @@ func FilesOf(sources []Source) (files []File) {
 	return files
 }
 
-// ReadDirectory reads the manifests of a directory. If that fails, the only File of the result has the error.
+// ReadDirectory reads the manifests of a directory. If that fails, the only File of the result has
+// the error.
 func ReadDirectory(path string) Source {
 	files, err := readManifests(path)
 	if err != nil {
@@ -46,6 +48,7 @@ func readManifests(directory string) (files []File, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	size := 0
 	for _, path := range paths {
 		data, err := filewatch.Read(path, manifest.MaxBytes)
@@ -53,7 +56,8 @@ func readManifests(directory string) (files []File, err error) {
 			return nil, err
 		}
 		if size += len(data); size > manifest.MaxBytes {
-			return nil, fmt.Errorf("the manifests in %s are larger than %d MiB together", directory, manifest.MaxBytes>>20)
+			return nil, fmt.Errorf("the manifests in %s are larger than %d MiB together",
+				directory, manifest.MaxBytes>>20)
 		}
 		files = append(files, File{Path: path, Data: data})
 	}

@@ -71,6 +71,7 @@ func (in *Instance) watchVia(ctx context.Context, report func(failure string)) (
 				return nil
 			case <-tick:
 			}
+
 			failure := in.o.Via.Failure()
 			switch {
 			case failure != nil && !reported:

@@ -1,4 +1,5 @@
-// Package publictls has the certificate with which epx up and epx serve accept other machines, and the pin by which those trust it.
+// Package publictls has the certificate with which epx up and epx serve accept other machines, and
+// the pin by which those trust it.
 package publictls
 
 import (
@@ -38,11 +39,13 @@ func SelfSign(host string, keyPEM []byte, now time.Time) ([]byte, error) {
 	if block == nil {
 		return nil, errors.New("it is not a PEM key")
 	}
+
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if err != nil || !ok {
 		return nil, errors.New("it is not a key that epx has made")
 	}
+
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "epx"}, NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(10, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
@@ -52,34 +55,40 @@ func SelfSign(host string, keyPEM []byte, now time.Time) ([]byte, error) {
 	} else {
 		template.DNSNames = []string{host}
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
 }
 
-// Check returns an error unless the files can serve host now. It returns the pin that clients need, or "" if the system's roots verify
-// the certificate, which can then be renewed with a new key.
+// Check returns an error unless the files can serve host now. It returns the pin that clients need,
+// or "" if the system's roots verify the certificate, which can then be renewed with a new key.
 func Check(host, certFile, keyFile string, now time.Time) (pin string, err error) {
 	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
 		return "", fmt.Errorf("the certificate %s with the key %s: %w", certFile, keyFile, err)
 	}
+
 	chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...))
 	if err != nil {
 		return "", fmt.Errorf("the certificate %s: %w", certFile, err)
 	}
+
 	leaf := chain[0]
 	switch err := leaf.VerifyHostname(host); {
 	case now.After(leaf.NotAfter):
 		return "", fmt.Errorf("the certificate %s expired at %s", certFile, leaf.NotAfter.Format(time.RFC3339))
 	case now.Before(leaf.NotBefore):
-		return "", fmt.Errorf("the certificate %s is not valid before %s", certFile, leaf.NotBefore.Format(time.RFC3339))
+		return "", fmt.Errorf("the certificate %s is not valid before %s",
+			certFile, leaf.NotBefore.Format(time.RFC3339))
 	case err != nil:
 		return "", fmt.Errorf("the certificate %s does not fit --public-host: %w", certFile, err)
 	}
+
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
 		intermediates.AddCert(c)
 	}
+
 	if _, err := leaf.Verify(x509.VerifyOptions{Intermediates: intermediates, CurrentTime: now}); err == nil {
 		return "", nil
 	}
@@ -94,16 +103,19 @@ func pinOf(c *x509.Certificate) string {
 // ErrOtherKey says that a server does not have the pinned key.
 var ErrOtherKey = errors.New("the server does not have the pinned key")
 
-// ClientConfig accepts only the key of pin, whatever the certificate says. Without a pin, it verifies as usual.
+// ClientConfig accepts only the key of pin, whatever the certificate says. Without a pin, it
+// verifies as usual.
 func ClientConfig(pin string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if pin == "" {
 		return config, nil
 	}
+
 	encoded, hasPrefix := strings.CutPrefix(pin, pinPrefix)
 	if sum, err := base64.StdEncoding.DecodeString(encoded); err != nil || !hasPrefix || len(sum) != sha256.Size {
 		return nil, errors.New("must be " + pinPrefix + " and a hash in base64, as epx env --as prints it")
 	}
+
 	config.InsecureSkipVerify = true
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		if pinOf(s.PeerCertificates[0]) != pin {

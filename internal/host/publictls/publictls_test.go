@@ -19,9 +19,11 @@ func selfSigned(t *testing.T, host string, at time.Time) (certFile, keyFile stri
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	certificate, err := publictls.SelfSign(host, key, at)
 	certFile, keyFile = filepath.Join(t.TempDir(), "host.crt"), filepath.Join(t.TempDir(), "host.key")
-	if err := errors.Join(err, os.WriteFile(certFile, certificate, 0o600), os.WriteFile(keyFile, key, 0o600)); err != nil {
+	if err := errors.Join(err, os.WriteFile(certFile, certificate, 0o600),
+		os.WriteFile(keyFile, key, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	return certFile, keyFile
@@ -42,7 +44,8 @@ func TestCheck_NamesTheFileAndWhatIsWrongWithIt(t *testing.T) {
 		"rather than a key":  {"crawl.example", certFile, now},
 		"no such file or di": {"crawl.example", keyFile + "x", now},
 	} {
-		if _, err := publictls.Check(c.host, certFile, c.key, c.at); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), certFile) {
+		if _, err := publictls.Check(c.host, certFile, c.key, c.at); err == nil ||
+			!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), certFile) {
 			t.Errorf("got %v, want %q and the file's name", err, want)
 		}
 	}
@@ -58,11 +61,15 @@ func TestClientConfig_TrustsExactlyThePinnedKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	server := httptest.NewUnstartedServer(nil)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	server.StartTLS()
 	defer server.Close()
-	for given, trusted := range map[string]bool{pin: true, otherPin: false, "": false, pin[:20]: false, strings.TrimPrefix(pin, "sha256//"): false} {
+
+	for given, trusted := range map[string]bool{
+		pin: true, otherPin: false, "": false, pin[:20]: false, strings.TrimPrefix(pin, "sha256//"): false,
+	} {
 		config, err := publictls.ClientConfig(given)
 		if err == nil {
 			var conn *tls.Conn
@@ -70,6 +77,7 @@ func TestClientConfig_TrustsExactlyThePinnedKey(t *testing.T) {
 				conn.Close()
 			}
 		}
+
 		if (err == nil) != trusted {
 			t.Errorf("with the pin %q: %v", given, err)
 		}

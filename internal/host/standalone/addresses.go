@@ -21,7 +21,8 @@ const (
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// reservePort returns a port that stays reserved until the supervisor ends, so that a restarted child gets it again.
+// reservePort returns a port that stays reserved until the supervisor ends, so that a restarted
+// child gets it again.
 func (s *supervisor) reservePort() (int, error) {
 	port, release, err := freeport.Reserve()
 	if err == nil {
@@ -30,19 +31,24 @@ func (s *supervisor) reservePort() (int, error) {
 	return port, err
 }
 
-// listenAddress decides where a child listens: at the flag's address, else on the port of earlier starts, else on the first free
-// port from first, which it stores in kept.
-func (s *supervisor) listenAddress(ctx context.Context, flag string, given netip.AddrPort, kept *int, first int) (netip.AddrPort, error) {
+// listenAddress decides where a child listens: at the flag's address, else on the port of earlier
+// starts, else on the first free port from first, which it stores in kept.
+func (s *supervisor) listenAddress(
+	ctx context.Context, flag string, given netip.AddrPort, kept *int, first int,
+) (netip.AddrPort, error) {
 	return s.listenAddressOn(ctx, netip.MustParseAddr("127.0.0.1"), flag, given, kept, first)
 }
 
 // listenAddressOn is listenAddress with another default host than loopback.
-func (s *supervisor) listenAddressOn(ctx context.Context, host netip.Addr, flag string, given netip.AddrPort, kept *int, first int) (netip.AddrPort, error) {
+func (s *supervisor) listenAddressOn(
+	ctx context.Context, host netip.Addr, flag string, given netip.AddrPort, kept *int, first int,
+) (netip.AddrPort, error) {
 	at := func(port int) string { return net.JoinHostPort(host.String(), strconv.Itoa(port)) }
 	if given.IsValid() && given.Port() == 0 {
 		port, err := s.reservePort()
 		return netip.AddrPortFrom(given.Addr(), uint16(port)), err //nolint:gosec // a port fits
 	}
+
 	if !given.IsValid() {
 		for port := first; *kept == 0 && port < first+portsTried; port++ {
 			if checkFree(ctx, at(port)) == nil {
@@ -53,6 +59,7 @@ func (s *supervisor) listenAddressOn(ctx context.Context, host netip.Addr, flag 
 			return given, fmt.Errorf("no port from %d to %d is free; pass %s", first, first+portsTried-1, flag)
 		}
 	}
+
 	if err := checkFree(ctx, given.String()); err != nil {
 		return given, fmt.Errorf("%w; free that address, or choose another with %s", err, flag)
 	}

@@ -13,7 +13,8 @@ import (
 func (d Dir) caCertificate() string { return d.path(keysDir, "inspect-ca.crt") }
 func (d Dir) caKey() string         { return d.path(keysDir, "inspect-ca.key") }
 
-// ensureCA generates the CA for inspection unless d has one. Crawlers trust it, so its key and its name never change.
+// ensureCA generates the CA for inspection unless d has one. Crawlers trust it, so its key and its
+// name never change.
 func (d Dir) ensureCA() error {
 	existing, err := os.ReadFile(d.caCertificate())
 	if err == nil {
@@ -22,10 +23,12 @@ func (d Dir) ensureCA() error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	certificate, key, err := authority.Generate(time.Now())
 	if err != nil {
 		return err
 	}
+
 	// The certificate comes last, so that the next start repeats an interrupted one.
 	if err := atomicfile.WriteExclusive(d.caKey(), key); err != nil {
 		return err
@@ -40,6 +43,7 @@ func (d Dir) redateCA(certificate []byte) error {
 	if err != nil {
 		return nil //nolint:nilerr // the program that loads the CA reports this, with the names of the files
 	}
+
 	redated, err := ca.Redate(time.Now())
 	if redated == nil {
 		return err

@@ -24,9 +24,16 @@ func TestEnsureCA_RepairsOnlyItsOwnCAFromAWrongClock(t *testing.T) {
 		name     string
 		years    int
 		repaired bool
-	}{{"egress-proxies inspection CA A", 1, true}, {"egress-proxies inspection CA B", -20, true}, {"the user's own CA", 1, false}} {
+	}{
+		{"egress-proxies inspection CA A", 1, true},
+		{"egress-proxies inspection CA B", -20, true},
+		{"the user's own CA", 1, false},
+	} {
 		then := time.Now().AddDate(tc.years, 0, 0)
-		old := selfsigned.New(x509.Certificate{Subject: pkix.Name{CommonName: tc.name}, NotBefore: then, NotAfter: then.AddDate(10, 0, 0), IsCA: true, BasicConstraintsValid: true})
+		old := selfsigned.New(x509.Certificate{
+			Subject: pkix.Name{CommonName: tc.name}, NotBefore: then,
+			NotAfter: then.AddDate(10, 0, 0), IsCA: true, BasicConstraintsValid: true,
+		})
 		d := Dir(t.TempDir())
 		check(os.MkdirAll(filepath.Dir(d.caKey()), 0o700))
 		check(atomicfile.WriteExclusive(d.caKey(), old.KeyPEM))
@@ -45,7 +52,8 @@ func TestEnsureCA_RepairsOnlyItsOwnCAFromAWrongClock(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if intermediate, err := x509.ParseCertificate(chain[0]); err != nil || intermediate.Issuer.CommonName != tc.name {
+		if intermediate, err := x509.ParseCertificate(chain[0]); err != nil ||
+			intermediate.Issuer.CommonName != tc.name {
 			t.Errorf("%s: the CA has lost its name: %v", tc.name, err)
 		}
 	}

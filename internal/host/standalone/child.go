@@ -14,7 +14,8 @@ import (
 const (
 	firstRestartDelay = 200 * time.Millisecond
 	lastRestartDelay  = 10 * time.Second
-	// startTimeout bounds the start of one program. It is generous, because a large store or a slow disk can need it.
+	// startTimeout bounds the start of one program. It is generous, because a large store or a slow
+	// disk can need it.
 	startTimeout = 3 * time.Minute
 )
 
@@ -34,19 +35,22 @@ type program struct {
 type child struct {
 	program
 	log *logFile
-	// serving is set once the program has been ready. An exit before that is a failed start, and is not repeated.
+	// serving is set once the program has been ready. An exit before that is a failed start, and is
+	// not repeated.
 	serving atomic.Bool
 	cancel  context.CancelFunc
 	done    chan struct{}
 	err     error // of the last exit, set before done is closed
 }
 
-// startChild starts p and blocks until it is ready. From then on it restarts p whenever it exits, and writes that to notes.
+// startChild starts p and blocks until it is ready. From then on it restarts p whenever it exits,
+// and writes that to notes.
 func startChild(ctx context.Context, p program, logs string, notes io.Writer) (*child, error) {
 	log, err := openLog(logs, p.name)
 	if err != nil {
 		return nil, err
 	}
+
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &child{program: p, log: log, cancel: cancel, done: make(chan struct{})}
 	go c.supervise(life, notes)
@@ -60,8 +64,10 @@ func startChild(ctx context.Context, p program, logs string, notes io.Writer) (*
 func (c *child) awaitReady(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+
 	tick := time.NewTicker(25 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		try, cancel := context.WithTimeout(limited, 5*time.Second)
 		err := c.ready(try)
@@ -69,6 +75,7 @@ func (c *child) awaitReady(ctx context.Context) error {
 		if err == nil {
 			c.serving.Store(true)
 		}
+
 		select {
 		case <-c.done:
 			return fmt.Errorf("%s did not start (%w). The end of %s:\n%s", c.name, c.err, c.log.path, c.log.tail())
@@ -76,20 +83,24 @@ func (c *child) awaitReady(ctx context.Context) error {
 			return ctx.Err()
 		case <-tick.C:
 		}
+
 		if err == nil {
 			return nil
 		}
 		if ctx.Err() == nil && limited.Err() != nil {
-			return fmt.Errorf("%s was not ready within %s (%w). The end of %s:\n%s", c.name, startTimeout, err, c.log.path, c.log.tail())
+			return fmt.Errorf("%s was not ready within %s (%w). The end of %s:\n%s",
+				c.name, startTimeout, err, c.log.path, c.log.tail())
 		}
 	}
 }
 
 func (c *child) supervise(ctx context.Context, notes io.Writer) {
 	defer close(c.done)
-	// Linux sends the parent-death signal when the thread that started the child ends, so that thread must live as long.
+	// Linux sends the parent-death signal when the thread that started the child ends, so that
+	// thread must live as long.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	for delay := firstRestartDelay; ; delay = min(2*delay, lastRestartDelay) {
 		started := time.Now()
 		if c.err = c.run(ctx); ctx.Err() != nil || !c.serving.Load() {
@@ -98,12 +109,15 @@ func (c *child) supervise(ctx context.Context, notes io.Writer) {
 		if time.Since(started) > time.Minute {
 			delay = firstRestartDelay
 		}
-		fmt.Fprintf(notes, "%s %s stopped (%v) and restarts in %s. Its log is %s.\n", time.Now().Format(time.RFC3339), c.name, c.err, delay, c.log.path)
+
+		fmt.Fprintf(notes, "%s %s stopped (%v) and restarts in %s. Its log is %s.\n",
+			time.Now().Format(time.RFC3339), c.name, c.err, delay, c.log.path)
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(delay):
 		}
+
 		if c.beforeRestart != nil {
 			c.beforeRestart()
 		}

@@ -22,7 +22,8 @@ import (
 // ConsoleLink returns a new link that opens the console once.
 func (r *Running) ConsoleLink() string { return console.Link(r.Console, r.consoleKey) }
 
-// consoleKey signs the console's links. It is not the API's token, because crawlers have that and the console can change Kubernetes objects.
+// consoleKey signs the console's links. It is not the API's token, because crawlers have that and
+// the console can change Kubernetes objects.
 func (s state) consoleKey() []byte { return []byte(s.KubeToken) }
 
 // kubeClient connects to the API server of epx up.
@@ -31,6 +32,7 @@ func (s *supervisor) kubeClient() (kube.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	config.QPS = -1
 	config.Timeout = time.Minute
 	scheme := runtime.NewScheme()
@@ -40,21 +42,31 @@ func (s *supervisor) kubeClient() (kube.Client, error) {
 	return kube.New(config, kube.Options{Scheme: scheme})
 }
 
-// startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends. objects is nil without Kubernetes.
+// startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends.
+// objects is nil without Kubernetes.
 func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api *client.Client) error {
-	o := console.Options{Key: s.state.consoleKey(), Kube: objects, API: api, Attention: s.Attention, EventLogs: s.dir.EventLogs()}
+	o := console.Options{
+		Key:       s.state.consoleKey(),
+		Kube:      objects,
+		API:       api,
+		Attention: s.Attention,
+		EventLogs: s.dir.EventLogs(),
+	}
 	if s.command == ServeCommand {
 		o.Advice = s.dir.Advice()
 	}
+
 	c, err := console.New(o)
 	if err != nil {
 		return err
 	}
+
 	listen := cmp.Or(s.ConsoleListen, netip.MustParseAddrPort(loopback(0)))
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen.String())
 	if err != nil {
 		return fmt.Errorf("starting the console: %w; choose another address with --console-listen", err)
 	}
+
 	s.running.Console = urlOf(boundAt(listen, l))
 	s.running.consoleKey = o.Key
 	go func() {

@@ -27,9 +27,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
-// etcd has no authentication, so it listens on sockets inside the data directory and on no port that other users could reach.
-// The names are relative to the children's working directory, because the path of a socket is limited to 107 bytes, and etcd
-// requires the form host:port.
+// etcd has no authentication, so it listens on sockets inside the data directory and on no port
+// that other users could reach. The names are relative to the children's working directory, because
+// the path of a socket is limited to 107 bytes, and etcd requires the form host:port.
 const (
 	etcdClientURL = "unix://etcd:1"
 	etcdPeerURL   = "unix://etcd:2"
@@ -48,7 +48,8 @@ func (s *supervisor) etcd(path string) program {
 		args: []string{
 			"--data-dir=" + s.dir.path(etcdDir), "--log-level=warn",
 			"--listen-client-urls=" + etcdClientURL, "--advertise-client-urls=" + etcdClientURL,
-			"--listen-peer-urls=" + etcdPeerURL, "--initial-advertise-peer-urls=" + etcdPeerURL, "--initial-cluster=default=" + etcdPeerURL,
+			"--listen-peer-urls=" + etcdPeerURL, "--initial-advertise-peer-urls=" + etcdPeerURL,
+			"--initial-cluster=default=" + etcdPeerURL,
 		},
 		beforeRestart: removeSockets, // etcd 3.4 does not replace them.
 		ready: func(context.Context) error {
@@ -62,14 +63,16 @@ func (s *supervisor) apiServer(path string, port int, api rest.Interface) progra
 	key := func(name string) string { return s.dir.path(keysDir, name) }
 	return program{
 		// It keeps no state, and would wait a minute for open watches.
-		name: "kube-apiserver", path: path, dir: s.dir.path(socketDir), env: controlPlaneEnvironment(), grace: 100 * time.Millisecond,
+		name: "kube-apiserver", path: path, dir: s.dir.path(socketDir),
+		env: controlPlaneEnvironment(), grace: 100 * time.Millisecond,
 		args: append([]string{
 			"--etcd-servers=" + etcdClientURL,
 			"--bind-address=127.0.0.1", "--secure-port=" + strconv.Itoa(port),
 			"--tls-cert-file=" + key("server.crt"), "--tls-private-key-file=" + key("server.key"),
 			"--token-auth-file=" + key("tokens.csv"), "--anonymous-auth=false", "--authorization-mode=RBAC",
 			"--service-account-issuer=https://kubernetes.default.svc",
-			"--service-account-key-file=" + key("accounts.key"), "--service-account-signing-key-file=" + key("accounts.key"),
+			"--service-account-key-file=" + key("accounts.key"),
+			"--service-account-signing-key-file=" + key("accounts.key"),
 			// Without these, it needs a default route to find its own address.
 			"--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
 			"--service-cluster-ip-range=10.0.0.0/24", "--enable-priority-and-fairness=false", "--profiling=false",
@@ -78,7 +81,8 @@ func (s *supervisor) apiServer(path string, port int, api rest.Interface) progra
 	}
 }
 
-// writeCredentials writes the API server's keys unless they exist, and a kubeconfig for its port. It returns a client.
+// writeCredentials writes the API server's keys unless they exist, and a kubeconfig for its port.
+// It returns a client.
 func (s *supervisor) writeCredentials(port int) (rest.Interface, error) {
 	key := func(name string) string { return s.dir.path(keysDir, name) }
 	certificate, err := os.ReadFile(key("server.crt"))
@@ -88,26 +92,35 @@ func (s *supervisor) writeCredentials(port int) (rest.Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := atomicfile.WriteExclusive(key("tokens.csv"), []byte(s.state.KubeToken+",epx,epx,system:masters\n")); err != nil {
+	if err := atomicfile.WriteExclusive(key("tokens.csv"),
+		[]byte(s.state.KubeToken+",epx,epx,system:masters\n")); err != nil {
 		return nil, err
 	}
+
 	const name = "epx"
 	kubeconfig, err := clientcmd.Write(clientcmdapi.Config{
-		Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: "https://" + loopback(port), CertificateAuthorityData: certificate}},
-		AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: s.state.KubeToken}},
-		Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name, Namespace: metav1.NamespaceDefault}},
+		Clusters: map[string]*clientcmdapi.Cluster{
+			name: {Server: "https://" + loopback(port), CertificateAuthorityData: certificate},
+		},
+		AuthInfos: map[string]*clientcmdapi.AuthInfo{name: {Token: s.state.KubeToken}},
+		Contexts: map[string]*clientcmdapi.Context{
+			name: {Cluster: name, AuthInfo: name, Namespace: metav1.NamespaceDefault},
+		},
 		CurrentContext: name,
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	if err := atomicfile.WriteExclusive(s.dir.Kubeconfig(), kubeconfig); err != nil {
 		return nil, err
 	}
+
 	cfg, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.QPS = -1
 	c, err := discovery.NewDiscoveryClientForConfig(cfg)
 	if err != nil {
@@ -124,42 +137,54 @@ func generateKeys(path func(name string) string) (certificate []byte, err error)
 	if err != nil {
 		return nil, err
 	}
+
 	accountsKey, err := keyutil.MakeEllipticPrivateKeyPEM()
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(atomicfile.WriteExclusive(path("server.key"), serverKey), atomicfile.WriteExclusive(path("accounts.key"), accountsKey)); err != nil {
+	if err := errors.Join(atomicfile.WriteExclusive(path("server.key"), serverKey),
+		atomicfile.WriteExclusive(path("accounts.key"), accountsKey)); err != nil {
 		return nil, err
 	}
 	return certificate, atomicfile.WriteExclusive(path("server.crt"), certificate)
 }
 
-// applyCRDs installs or upgrades the CustomResourceDefinitions, and blocks until the API server lists their resources.
+// applyCRDs installs or upgrades the CustomResourceDefinitions, and blocks until the API server
+// lists their resources.
 func applyCRDs(ctx context.Context, api rest.Interface) error {
 	files, err := fs.Glob(config.CRDs, "crd/*")
 	if err != nil {
 		return err
 	}
+
 	var plurals []string
 	for _, file := range files {
 		body, err := config.CRDs.ReadFile(file)
 		if err != nil {
 			return err
 		}
+
 		_, plural, _ := strings.Cut(strings.TrimSuffix(file, ".yaml"), "_")
 		plurals = append(plurals, plural)
-		err = api.Patch(types.ApplyPatchType).AbsPath("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", plural+"."+v1alpha1.Group).
+		err = api.Patch(types.ApplyPatchType).AbsPath("/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+			plural+"."+v1alpha1.Group).
 			Param("fieldManager", "epx").Param("force", "true").Body(body).Do(ctx).Error()
 		if err != nil {
 			return fmt.Errorf("applying the definition of %s: %w", plural, err)
 		}
 	}
+
 	err = wait.PollUntilContextTimeout(ctx, 25*time.Millisecond, startTimeout, true, func(context.Context) (bool, error) {
-		// This is the discovery that the operator's client uses, which can lag behind that of a single group.
+		// This is the discovery that the operator's client uses, which can lag behind that of a
+		// single group.
 		_, lists, _ := discovery.NewDiscoveryClient(api).ServerGroupsAndResources()
-		i := slices.IndexFunc(lists, func(l *metav1.APIResourceList) bool { return l.GroupVersion == v1alpha1.GroupVersion().String() })
+		i := slices.IndexFunc(lists, func(l *metav1.APIResourceList) bool {
+			return l.GroupVersion == v1alpha1.GroupVersion().String()
+		})
 		return i >= 0 && !slices.ContainsFunc(plurals, func(plural string) bool {
-			return !slices.ContainsFunc(lists[i].APIResources, func(r metav1.APIResource) bool { return r.Name == plural })
+			return !slices.ContainsFunc(lists[i].APIResources, func(r metav1.APIResource) bool {
+				return r.Name == plural
+			})
 		}), nil
 	})
 	if err != nil {

@@ -47,7 +47,8 @@ const (
 	ServeCommand = "epx serve"
 )
 
-// stateVersion is the version of the data directory's format. That of epx serve has its own, so that an older epx up refuses it too.
+// stateVersion is the version of the data directory's format. That of epx serve has its own, so
+// that an older epx up refuses it too.
 const stateVersion, serveVersion = 1, 2
 
 // DefaultDir returns epx below $XDG_DATA_HOME or ~/.local/share.
@@ -116,7 +117,8 @@ type state struct {
 	Demo           bool   `json:"demo,omitempty"`
 	DiscoveryToken string `json:"discoveryToken,omitempty"`
 	GatewayToken   string `json:"gatewayToken,omitempty"`
-	// KubeToken is the one secret that crawlers never get. epx serve has no Kubernetes API, and uses it only as a key.
+	// KubeToken is the one secret that crawlers never get. epx serve has no Kubernetes API, and
+	// uses it only as a key.
 	KubeToken string `json:"kubeToken,omitempty"`
 	// The ports are kept so that URLs stay valid. Zero means that none has been chosen yet.
 	GatewayPort int `json:"gatewayPort,omitempty"`
@@ -125,14 +127,22 @@ type state struct {
 	// These are the ports for other machines.
 	PublicGatewayPort int `json:"publicGatewayPort,omitempty"`
 	PublicAPIPort     int `json:"publicAPIPort,omitempty"`
-	// ProvidersDigest is that of the generated providers file. It tells whether the user has edited the file.
+	// ProvidersDigest is that of the generated providers file. It tells whether the user has edited
+	// the file.
 	ProvidersDigest string `json:"providersDigest,omitempty"`
-	// Path is where the absolute paths in the files of epx up expect the directory. Earlier releases have not recorded it.
+	// Path is where the absolute paths in the files of epx up expect the directory. Earlier
+	// releases have not recorded it.
 	Path Dir `json:"path,omitempty"`
 }
 
 func newState(command string, demo bool) state {
-	s := state{Version: stateVersion, Demo: demo, DiscoveryToken: rand.Text(), GatewayToken: rand.Text(), KubeToken: rand.Text()}
+	s := state{
+		Version:        stateVersion,
+		Demo:           demo,
+		DiscoveryToken: rand.Text(),
+		GatewayToken:   rand.Text(),
+		KubeToken:      rand.Text(),
+	}
 	if command == ServeCommand {
 		s.Version = serveVersion
 	}
@@ -155,23 +165,27 @@ func (d Dir) load() (s state, err error) {
 	case err != nil:
 		return s, err
 	case json.Unmarshal(data, &s) != nil || s.Version == 0: // The parser's message could quote a token.
-		return s, fmt.Errorf("%s is damaged; restore it from a backup, or delete it to get new tokens and ports", d.path(stateFile))
+		return s, fmt.Errorf("%s is damaged; restore it from a backup, or delete it to get new tokens and ports",
+			d.path(stateFile))
 	case s.Version != stateVersion && s.Version != serveVersion:
-		return s, fmt.Errorf("%s has format version %d, and this epx reads only versions up to %d; use a newer epx", d, s.Version, serveVersion)
+		return s, fmt.Errorf("%s has format version %d, and this epx reads only versions up to %d; use a newer epx",
+			d, s.Version, serveVersion)
 	}
 	return s, nil
 }
 
-// create makes d with mode 0700. It refuses a directory that has another purpose, because it would change its mode and later
-// delete entries from it.
+// create makes d with mode 0700. It refuses a directory that has another purpose, because it would
+// change its mode and later delete entries from it.
 func (d Dir) create() error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return fmt.Errorf("--data-dir: %w", err)
 	}
+
 	entries, err := os.ReadDir(string(d))
 	if err != nil {
 		return fmt.Errorf("--data-dir: %w", err)
 	}
+
 	has := func(match func(name string) bool) bool {
 		return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return match(e.Name()) })
 	}
@@ -182,31 +196,39 @@ func (d Dir) create() error {
 	return os.Chmod(string(d), 0o700) //nolint:gosec // a directory needs its search bit
 }
 
-// wipe removes what epx has written. It keeps an edited providers file and every file that it does not know, and returns their
-// names. The caller holds the lock.
+// wipe removes what epx has written. It keeps an edited providers file and every file that it does
+// not know, and returns their names. The caller holds the lock.
 func (d Dir) wipe() (kept []string, err error) {
 	s, err := d.load()
 	if err != nil {
 		return nil, err
 	}
-	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile, importsDir, problemsFile, flagsFile, lastListFile}
+
+	own := []string{
+		etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile,
+		runningFile, installationsFile, importsDir, problemsFile, flagsFile, lastListFile,
+	}
 	if data, err := os.ReadFile(d.Providers()); err == nil && digest(data) == s.ProvidersDigest {
 		own = append(own, providersFile)
 	}
+
 	for _, name := range append(own, manifestsDir, loadedFile, receiverFile, stateFile) {
 		if err := os.RemoveAll(d.path(name)); err != nil {
 			return nil, err
 		}
 	}
+
 	entries, err := os.ReadDir(string(d))
 	for _, e := range entries {
 		if e.Name() != lockFile {
 			kept = append(kept, e.Name())
 		}
 	}
+
 	if err != nil || len(kept) > 0 {
 		return kept, err // The lock file stays, and marks the directory as ours.
 	}
+
 	err = os.Remove(d.path(lockFile))
 	_ = os.Remove(string(d)) // It can be a mount point.
 	return nil, err

@@ -26,8 +26,8 @@ const (
 // archive is a release of etcd and kube-apiserver by the Kubernetes project.
 type archive struct{ url, sha512 string }
 
-// archiveFor returns the zero archive for a platform without a pinned checksum. New checksums are in the file
-// envtest-releases.yaml of kubernetes-sigs/controller-tools.
+// archiveFor returns the zero archive for a platform without a pinned checksum. New checksums are
+// in the file envtest-releases.yaml of kubernetes-sigs/controller-tools.
 func archiveFor(platform string) archive {
 	sum := map[string]string{
 		"linux-amd64": "1d1c453633b72c161a5d5a886cde7ac850be1a2ac796a9e1d4ffacacc64868295bdd2d57aa66cd0c158f5ce510f5dfe3fbc61ac21bd3dcfb875bd70658aa663a",
@@ -36,15 +36,17 @@ func archiveFor(platform string) archive {
 	if sum == "" {
 		return archive{}
 	}
+
 	const name = "envtest-" + downloadVersion
 	return archive{
-		url:    "https://github.com/kubernetes-sigs/controller-tools/releases/download/" + name + "/" + name + "-" + platform + ".tar.gz",
+		url: "https://github.com/kubernetes-sigs/controller-tools/releases/download/" +
+			name + "/" + name + "-" + platform + ".tar.gz",
 		sha512: sum,
 	}
 }
 
-// download puts the control plane's programs into dir, which appears complete or not at all. It unpacks nothing before the
-// checksum has matched.
+// download puts the control plane's programs into dir, which appears complete or not at all. It
+// unpacks nothing before the checksum has matched.
 func download(ctx context.Context, a archive, dir string, notes io.Writer) error {
 	if a.url == "" {
 		return errors.New("there is no pinned download for this platform")
@@ -52,26 +54,31 @@ func download(ctx context.Context, a archive, dir string, notes io.Writer) error
 	if err := os.MkdirAll(filepath.Dir(dir), 0o750); err != nil {
 		return err
 	}
+
 	work, err := os.MkdirTemp(filepath.Dir(dir), "download-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(work) //nolint:errcheck // only a cache
+
 	f, err := os.Create(filepath.Join(work, "archive"))
 	if err != nil {
 		return err
 	}
 	defer f.Close() //nolint:errcheck // it is read back below
+
 	fmt.Fprintf(notes, "Downloading etcd and kube-apiserver once, from %s.\n", a.url)
 	size, err := a.fetch(ctx, io.MultiWriter(f, &progress{notes: notes}))
 	if err != nil {
 		return err
 	}
+
 	programs := filepath.Join(work, "programs")
 	if err := unpack(io.NewSectionReader(f, 0, size), programs); err != nil {
 		return err
 	}
-	if err := os.Rename(programs, dir); err != nil && firstWith(controlPlane, dir) == nil { // Another epx may have been faster.
+	if err := os.Rename(programs, dir); err != nil && firstWith(controlPlane, dir) == nil {
+		// Another epx may have been faster.
 		return err
 	}
 	return nil
@@ -80,18 +87,22 @@ func download(ctx context.Context, a archive, dir string, notes io.Writer) error
 func (a archive) fetch(ctx context.Context, to io.Writer) (size int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.url, nil)
 	if err != nil {
 		return 0, err
 	}
+
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return 0, err
 	}
 	defer res.Body.Close() //nolint:errcheck // only read
+
 	if res.StatusCode != http.StatusOK {
 		return 0, fmt.Errorf("the server responded with status %d", res.StatusCode)
 	}
+
 	sum := sha512.New()
 	size, err = io.Copy(io.MultiWriter(to, sum), io.LimitReader(res.Body, maxArchiveBytes))
 	if err == nil && hex.EncodeToString(sum.Sum(nil)) != a.sha512 {
@@ -108,19 +119,23 @@ func unpack(from io.Reader, dir string) error {
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		return err
 	}
+
 	for files := tar.NewReader(plain); firstWith(controlPlane, dir) == nil; {
 		h, err := files.Next()
 		if err != nil {
 			return fmt.Errorf("looking for etcd and kube-apiserver in the archive: %w", err)
 		}
+
 		i := slices.Index(controlPlane, path.Base(h.Name))
 		if i < 0 || h.Typeflag != tar.TypeReg {
 			continue
 		}
+
 		f, err := os.OpenFile(filepath.Join(dir, controlPlane[i]), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o750) //nolint:gosec // a program
 		if err != nil {
 			return err
 		}
+
 		_, err = io.CopyN(f, files, h.Size)
 		if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 			return err

@@ -31,18 +31,22 @@ func (d Dir) SavedFlags() (Flags, error) {
 	} else if err != nil {
 		return nil, d.withOwnerAdvice(err)
 	}
+
 	var saved savedFlags
 	var syntax *json.SyntaxError
 	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\ufeff"))))
 	decoder.DisallowUnknownFields()
+
 	switch err := decoder.Decode(&saved); { // The parser's message could quote a secret.
 	case saved.Version > flagsVersion:
 		return nil, fmt.Errorf("%s has format version %d, which needs a newer epx", d.FlagsFile(), saved.Version)
 	case errors.As(err, &syntax):
 		line := 1 + bytes.Count(data[:min(int(syntax.Offset), len(data))], []byte("\n"))
-		return nil, fmt.Errorf("%s:%d: this is not JSON, which allows no comments and no comma after the last entry", d.FlagsFile(), line)
+		return nil, fmt.Errorf("%s:%d: this is not JSON, which allows no comments and no comma after the last entry",
+			d.FlagsFile(), line)
 	case err != nil || decoder.More() || saved.Version != flagsVersion || saved.Flags == nil:
-		return nil, fmt.Errorf(`%s must be JSON like {"version": 1, "flags": {"public-host": ["crawl.example"]}}; correct it or delete it`, d.FlagsFile())
+		return nil, fmt.Errorf(`%s must be JSON like {"version": 1, "flags": {"public-host": ["crawl.example"]}}; correct it or delete it`,
+			d.FlagsFile())
 	}
 	return saved.Flags, nil
 }

@@ -18,12 +18,14 @@ func TestSavedFlags_RejectsAnyOtherShapeWithoutQuotingIt(t *testing.T) {
 	dir := Dir(t.TempDir())
 	for _, content := range []string{
 		``, `{}`, `{"version": 1}`, `{"version": 2, "flags": {}}`, `{"version": 1, "flags": {"notify-url": "secret"}}`,
-		`{"version": 1, "flags": {}, "secret": []}`, `{"version": 1, "flags": {}} secret`, `{"flags": {"a": ["secret"],}}`,
+		`{"version": 1, "flags": {}, "secret": []}`,
+		`{"version": 1, "flags": {}} secret`, `{"flags": {"a": ["secret"],}}`,
 	} {
 		if err := os.WriteFile(dir.FlagsFile(), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := dir.SavedFlags(); err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), dir.FlagsFile()) {
+		if _, err := dir.SavedFlags(); err == nil || strings.Contains(err.Error(), "secret") ||
+			!strings.Contains(err.Error(), dir.FlagsFile()) {
 			t.Errorf("%s gives %v", content, err)
 		}
 	}

@@ -40,7 +40,8 @@ func (d Dir) DeleteImport(namespace, source string) (existed bool, err error) {
 	return err == nil, err
 }
 
-// repeater repeats the saved imports. It runs in epx up and not in the operator, where a tenant could make it fetch any URL.
+// repeater repeats the saved imports. It runs in epx up and not in the operator, where a tenant
+// could make it fetch any URL.
 type repeater struct {
 	dir      Dir
 	kube     kube.Client
@@ -80,6 +81,7 @@ func (r *repeater) run(ctx context.Context) {
 				saved[r.dir.path(importsDir, entry.Name())] = info.ModTime()
 			}
 		}
+
 		r.follow(ctx, saved)
 		select {
 		case <-ctx.Done():
@@ -97,6 +99,7 @@ func (r *repeater) follow(ctx context.Context, saved map[string]time.Time) {
 			delete(r.running, path)
 		}
 	}
+
 	for path, savedAt := range saved {
 		if _, runs := r.running[path]; !runs {
 			r.running[path] = repeatedImport{savedAt, r.start(ctx, path, savedAt)}
@@ -110,10 +113,12 @@ func (r *repeater) start(ctx context.Context, path string, savedAt time.Time) (s
 	if err == nil {
 		list, err = importer.Restore(data, r.kube, savedAt)
 	}
+
 	if err != nil {
 		r.problems.report(path, fmt.Sprintf("the import in %s is not repeated: %v", path, err))
 		return func() {}
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup
 	done.Go(func() {

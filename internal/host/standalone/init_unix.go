@@ -10,14 +10,16 @@ import (
 	"syscall"
 )
 
-// Init is the first process of a container. It runs this program again with args, passes signals on to it, reaps orphans such as the
-// local proxies of a restarted operator, and returns the exit code. The supervisor cannot reap them itself, because that would also
-// take the exit statuses of its own children.
+// Init is the first process of a container. It runs this program again with args, passes signals on
+// to it, reaps orphans such as the local proxies of a restarted operator, and returns the exit
+// code. The supervisor cannot reap them itself, because that would also take the exit statuses of
+// its own children.
 func Init(dir Dir, args []string) (code int, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
 	}
+
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	runtime.LockOSThread() // The child ends with this thread.
@@ -27,6 +29,7 @@ func Init(dir Dir, args []string) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -36,9 +39,11 @@ func Init(dir Dir, args []string) (code int, err error) {
 			}
 		}
 	}()
+
 	if code, err = reapUntil(child.Pid); err != nil {
 		return 0, err
 	}
+
 	select {
 	case <-done:
 	case <-dir.containerReleased():
@@ -62,8 +67,8 @@ func reapUntil(pid int) (code int, err error) {
 	}
 }
 
-// keepContainer makes Init wait until this process has ended. The end of Init kills everything in the container, and would
-// interrupt epx down --destroy before it has looked for remaining instances.
+// keepContainer makes Init wait until this process has ended. The end of Init kills everything in the
+// container, and would interrupt epx down --destroy before it has looked for remaining instances.
 func (d Dir) keepContainer() {
 	if fd, err := syscall.Open(d.path(socketDir), syscall.O_RDONLY|syscall.O_CLOEXEC, 0); err == nil {
 		_ = syscall.Flock(fd, syscall.LOCK_SH|syscall.LOCK_NB) // The descriptor stays open.

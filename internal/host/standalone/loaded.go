@@ -14,11 +14,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 )
 
-// Loaded is what epx serve has last made of its files. It outlasts the process, so that the next start can tell what it lacks.
+// Loaded is what epx serve has last made of its files. It outlasts the process, so that the next
+// start can tell what it lacks.
 type Loaded struct {
 	// Namespace is that of the list, and of the objects that name none.
 	Namespace string `json:"namespace"`
-	// Stored is the digest of the stored manifest that was last read. Rejected says why its objects are not in use, and is usually empty.
+	// Stored is the digest of the stored manifest that was last read. Rejected says why its objects
+	// are not in use, and is usually empty.
 	Stored   string `json:"stored"`
 	Rejected string `json:"rejected,omitempty"`
 	// Objects are the Sites and Budgets in use. Their files have absolute paths.
@@ -27,7 +29,8 @@ type Loaded struct {
 
 // FileOf returns the user's file that has an object, or "" if none has it.
 func (l Loaded) FileOf(kind, namespace, name string) string {
-	if i := slices.IndexFunc(l.Objects, embedded.Origin{Kind: kind, Namespace: namespace, Name: name}.SameObject); i >= 0 {
+	if i := slices.IndexFunc(l.Objects,
+		embedded.Origin{Kind: kind, Namespace: namespace, Name: name}.SameObject); i >= 0 {
 		return l.Objects[i].File
 	}
 	return ""
@@ -41,6 +44,7 @@ func (d Dir) Loaded() (l Loaded, err error) {
 	} else if err != nil {
 		return l, err
 	}
+
 	if err := json.Unmarshal(data, &l); err != nil {
 		return Loaded{}, fmt.Errorf("%s is damaged: %w", d.path(loadedFile), err)
 	}
@@ -80,6 +84,7 @@ func (r *loadRecorder) record(load embedded.Load) {
 	if load.Rejected != nil {
 		next.Rejected = load.Rejected.Error()
 	}
+
 	for i := range next.Objects {
 		next.Objects[i].File = absolute(next.Objects[i].File)
 	}
@@ -93,6 +98,7 @@ func (r *loadRecorder) record(load embedded.Load) {
 				"and may allow more. epx get budgets shows its limit.", before.Namespace, before.Name, before.File))
 		}
 	}
+
 	r.last = next
 	r.started = true
 	if err := writeJSON(r.dir.path(loadedFile), next); err != nil {
@@ -106,9 +112,11 @@ func (r *loadRecorder) warnOfDropped(budget embedded.Origin) {
 	case budget.File == "" && r.started:
 		r.notify(fmt.Sprintf("The budget %s was deleted.", name))
 	case budget.File == "":
-		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything, because it has gone from %s.", name, r.dir.StoredObjects()))
+		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything, because it has gone from %s.",
+			name, r.dir.StoredObjects()))
 	case r.started:
-		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything, because it has gone from %s.", name, budget.File))
+		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything, because it has gone from %s.",
+			name, budget.File))
 	default:
 		r.warn(fmt.Sprintf("Warning: the budget %s no longer limits anything. The last start had it from %s. "+
 			"To restore it with what it has spent, start again with -f for that file too.", name, budget.File))

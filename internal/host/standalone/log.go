@@ -57,11 +57,13 @@ func (l *logFile) open() (err error) {
 func (l *logFile) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.size+int64(len(p)) > maxLogBytes {
 		_ = l.file.Close()
 		_ = os.Rename(l.path, l.path+".1")
 		_ = l.open() // The next write tries again.
 	}
+
 	n, _ := l.file.Write(p)
 	l.size += int64(n)
 	l.recent = append(l.recent, p...)

@@ -11,17 +11,21 @@ import (
 	"time"
 )
 
-// gatewayMetricsPrefix begins the gateway's own metrics. Those of its process have the same names as the operator's, and are left out.
+// gatewayMetricsPrefix begins the gateway's own metrics. Those of its process have the same names
+// as the operator's, and are left out.
 const gatewayMetricsPrefix = "egress_gateway_"
 
-// metricsSources are the loopback addresses at which the operator and the gateway serve their metrics. They are empty without MetricsListen.
+// metricsSources are the loopback addresses at which the operator and the gateway serve their
+// metrics. They are empty without MetricsListen.
 type metricsSources struct{ operator, gateway string }
 
-// serveMetrics chooses the sources, and serves what they have at MetricsListen until the supervisor stops.
+// serveMetrics chooses the sources, and serves what they have at MetricsListen until the supervisor
+// stops.
 func (s *supervisor) serveMetrics(ctx context.Context) error {
 	if !s.MetricsListen.IsValid() {
 		return nil
 	}
+
 	for _, source := range []*string{&s.metrics.operator, &s.metrics.gateway} {
 		port, err := s.reservePort()
 		if err != nil {
@@ -29,14 +33,21 @@ func (s *supervisor) serveMetrics(ctx context.Context) error {
 		}
 		*source = loopback(port)
 	}
+
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.MetricsListen.String())
 	if err != nil {
 		return fmt.Errorf("--metrics-listen: %w", err)
 	}
+
 	s.running.Metrics = urlOf(boundAt(s.MetricsListen, l)) + "/metrics"
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", s.metrics)
-	server := &http.Server{Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 8 << 10}
+	server := &http.Server{
+		Handler:        mux,
+		ReadTimeout:    10 * time.Second,
+		WriteTimeout:   time.Minute,
+		MaxHeaderBytes: 8 << 10,
+	}
 	go server.Serve(l) //nolint:errcheck // it ends with Close
 	s.onStop(func() { _ = server.Close() })
 	return nil
@@ -54,14 +65,17 @@ func (m metricsSources) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer body.Close() //nolint:errcheck // only read
 		bodies = append(bodies, body)
 	}
+
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	_, err := io.Copy(w, bodies[0])
 	lines := bufio.NewScanner(bodies[1])
 	for lines.Scan() {
-		if name := strings.TrimPrefix(strings.TrimPrefix(lines.Text(), "# HELP "), "# TYPE "); strings.HasPrefix(name, gatewayMetricsPrefix) {
+		if name := strings.TrimPrefix(strings.TrimPrefix(lines.Text(), "# HELP "),
+			"# TYPE "); strings.HasPrefix(name, gatewayMetricsPrefix) {
 			fmt.Fprintln(w, lines.Text())
 		}
 	}
+
 	if err != nil || lines.Err() != nil {
 		panic(http.ErrAbortHandler) // A part must not pass for the whole.
 	}
@@ -72,6 +86,7 @@ func scrape(ctx context.Context, address string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	res, err := http.DefaultClient.Do(req) // It uses no proxy for loopback.
 	if err != nil {
 		return nil, err

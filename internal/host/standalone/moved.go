@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
 )
 
-// followMove updates the absolute paths in a data directory that was moved or restored to another path. The caller holds the lock of
-// the providers file.
+// followMove updates the absolute paths in a data directory that was moved or restored to another
+// path. The caller holds the lock of the providers file.
 func (s *supervisor) followMove(ctx context.Context) error {
 	if s.state.Path == "" {
 		s.state.Path = s.guessPath(ctx)
@@ -25,20 +25,23 @@ func (s *supervisor) followMove(ctx context.Context) error {
 	if sameFile(string(m.from), string(m.to)) { // Running proxies depend on the path with which they were started.
 		return nil
 	}
+
 	// The steps can be repeated after a crash, but they remove what guessPath relies on.
 	if err := writeJSON(s.dir.path(stateFile), s.state); err != nil {
 		return err
 	}
-	if err := errors.Join(s.moveProviders(ctx, m), m.imports(), installations.Move(s.dir.path(installationsFile), m.path)); err != nil {
+	if err := errors.Join(s.moveProviders(ctx, m), m.imports(),
+		installations.Move(s.dir.path(installationsFile), m.path)); err != nil {
 		return fmt.Errorf("the data directory was at %s, and its paths could not be updated: %w", m.from, err)
 	}
+
 	s.state.Path = s.dir
 	s.notify(fmt.Sprintf("The data directory was at %s, so the paths in its files were updated.", m.from))
 	return nil
 }
 
-// guessPath returns where a release that did not record the path has used the directory. In doubt that is the present path, because
-// changing the stateDir of running instances would replace them.
+// guessPath returns where a release that did not record the path has used the directory. In doubt
+// that is the present path, because changing the stateDir of running instances would replace them.
 func (s *supervisor) guessPath(ctx context.Context) Dir {
 	text, _ := s.dir.ReadProviders(ctx) // The operator reports a file that cannot be read.
 	values, _ := yamledit.Decode(text)
@@ -50,6 +53,7 @@ func (s *supervisor) guessPath(ctx context.Context) Dir {
 	if ranAt(s.dir) {
 		return guess
 	}
+
 	mapStrings(values, func(path string) string {
 		d := Dir(filepath.Dir(path))
 		if filepath.Base(string(d)) == credentialsDir {
@@ -57,6 +61,7 @@ func (s *supervisor) guessPath(ctx context.Context) Dir {
 		} else if filepath.Base(path) != proxiesDir {
 			return path
 		}
+
 		// A state directory that is in no data directory is in use by this one.
 		inUse := exists(d.path(proxiesDir)) && !exists(d.path(stateFile))
 		if filepath.IsAbs(path) && !inUse && (ranAt(d) || digest(text) == s.state.ProvidersDigest) {
@@ -72,12 +77,14 @@ func (s *supervisor) moveProviders(ctx context.Context, m move) error {
 	if err != nil || !exists(s.dir.Providers()) {
 		return err
 	}
+
 	values, err := yamledit.Decode(before)
 	after := before
 	if err == nil {
 		mapStrings(values, m.path)
 		after, err = yamledit.Rewrite(before, values)
 	}
+
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.dir.Providers(), err)
 	}

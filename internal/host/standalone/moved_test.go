@@ -45,11 +45,13 @@ func installationIn(d Dir) string {
 	return `{"installation":"a","cluster":"b","providers":"` + d.Providers() + "\"}\n"
 }
 
-// releasedFiles returns the files with paths that a release without state.Path has written into d. The providers file is edited.
+// releasedFiles returns the files with paths that a release without state.Path has written into d.
+// The providers file is edited.
 func releasedFiles(d Dir) map[string]string {
 	return map[string]string{
 		providersFile: providersText(d, "    pool: [{listen: 127.80.0.1}]\n") +
-			"- name: cloud # mine\n  type: hetzner\n  hetzner:\n    tokenFile: " + d.path(credentialsDir, "cloud.secret") + "\n    other: /etc/a\n",
+			"- name: cloud # mine\n  type: hetzner\n  hetzner:\n    tokenFile: " +
+			d.path(credentialsDir, "cloud.secret") + "\n    other: /etc/a\n",
 		installationsFile: installationIn(d),
 	}
 }
@@ -59,11 +61,13 @@ func newReleasedDir(t *testing.T) Dir {
 	for name, text := range releasedFiles(d) {
 		put(t, d.path(name), text)
 	}
+
 	for _, name := range []string{"credentials/cloud.secret", "proxies/record", "list.txt"} {
 		put(t, d.path(name), "")
 	}
 	put(t, d.path(stateFile), `{"version": 1, "discoveryToken": "a"}`)
-	put(t, d.savedImport("default", "a"), `{"version": 1, "file": "`+d.path("list.txt")+`", "credentialsFile": "/etc/a"}`)
+	put(t, d.savedImport("default", "a"),
+		`{"version": 1, "file": "`+d.path("list.txt")+`", "credentialsFile": "/etc/a"}`)
 	return d
 }
 
@@ -84,11 +88,13 @@ func TestStart_UpdatesThePathsOfAMovedDirectory(t *testing.T) {
 		to := from + "er"
 		prepare(from, to)
 		startIn(t, to)
+
 		for file, want := range releasedFiles(to) {
 			if got := read(t, to.path(file)); strings.ReplaceAll(got, `"`, "") != strings.ReplaceAll(want, `"`, "") {
 				t.Errorf("%s: %s is\n%s\nwant\n%s", name, file, got, want)
 			}
 		}
+
 		var saved struct{ File, CredentialsFile string }
 		must(t, json.Unmarshal([]byte(read(t, to.savedImport("default", "a"))), &saved))
 		if saved.File != to.path("list.txt") || saved.CredentialsFile != "/etc/a" {
@@ -115,6 +121,7 @@ func TestStart_KeepsAStateDirThatMayHaveInstances(t *testing.T) {
 		for range 2 {
 			startIn(t, to)
 		}
+
 		if got := read(t, to.Providers()); got != releasedFiles(from)[providersFile] {
 			t.Errorf("%s: the providers file is now\n%s", name, got)
 		}
@@ -129,10 +136,12 @@ func TestWithExit_ReplacesTheGeneratedPoolOfAnotherHost(t *testing.T) {
 		}
 		return all
 	}
+
 	pool := func(all []netip.Addr) string {
 		text, _ := poolOf(all, all[0])
 		return text
 	}
+
 	const cloud = "- name: cloud\n"
 	for _, c := range []struct {
 		name, now, rest string

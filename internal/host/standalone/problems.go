@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// problems is what the process of a data directory knows to be wrong with its files and lists. It keeps them in a file for epx status.
-// It is safe for concurrent use.
+// problems is what the process of a data directory knows to be wrong with its files and lists. It
+// keeps them in a file for epx status. It is safe for concurrent use.
 type problems struct {
 	dir Dir
 	// notify tells the user something, in a sentence.
@@ -29,14 +29,17 @@ func newProblems(dir Dir, notify func(string)) *problems {
 func (p *problems) report(subject, problem string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.bySubject[subject] == problem {
 		return
 	}
+
 	delete(p.bySubject, subject)
 	if problem != "" {
 		p.bySubject[subject] = problem
 		p.notify("Warning: " + problem + ".")
 	}
+
 	if err := writeJSON(p.dir.path(problemsFile), slices.Sorted(maps.Values(p.bySubject))); err != nil {
 		p.notify(fmt.Sprintf("Warning: epx status may be out of date: %v.", err))
 	}

@@ -17,16 +17,19 @@ var (
 	controlPlane = []string{"etcd", "kube-apiserver"}
 )
 
-// findOwnPrograms returns the absolute path of each of this project's programs by its name, and the directory of epx.
+// findOwnPrograms returns the absolute path of each of this project's programs by its name, and the
+// directory of epx.
 func findOwnPrograms() (paths map[string]string, beside string, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, "", err
 	}
+
 	beside = filepath.Dir(self)
 	paths = firstWith(ownPrograms, beside, searchPath)
 	if paths == nil {
-		return nil, "", fmt.Errorf("operator, egress-gateway and egress-proxy must be in %s or in PATH; install them with make install in a clone", beside)
+		return nil, "",
+			fmt.Errorf("operator, egress-gateway and egress-proxy must be in %s or in PATH; install them with make install in a clone", beside)
 	}
 	return paths, beside, nil
 }
@@ -55,6 +58,7 @@ func findControlPlane(ctx context.Context, beside string, notes io.Writer) (map[
 	if paths := firstWith(controlPlane, searchPath); paths != nil {
 		return paths, nil
 	}
+
 	root, err := os.UserCacheDir()
 	if err == nil {
 		// make controlplane fills this cache too.
@@ -65,11 +69,13 @@ func findControlPlane(ctx context.Context, beside string, notes io.Writer) (map[
 		if paths := firstWith(controlPlane, cached...); paths != nil {
 			return paths, nil
 		}
+
 		dir := filepath.Join(root, downloadVersion+"-"+platform)
 		if err = download(ctx, archiveFor(platform), dir, notes); err == nil {
 			return firstWith(controlPlane, dir), nil
 		}
 	}
+
 	return nil, fmt.Errorf("etcd and kube-apiserver were not found and could not be downloaded: %w\n"+
 		"Build them with make controlplane in a clone, or put both programs into PATH or into the directory that KUBEBUILDER_ASSETS names", err)
 }
@@ -90,6 +96,7 @@ func firstWith(names []string, places ...string) map[string]string {
 				paths[name] = path
 			}
 		}
+
 		if len(paths) == len(names) {
 			return paths
 		}

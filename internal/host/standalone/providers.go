@@ -26,22 +26,26 @@ func digest(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// writeProviders writes a providers file unless there is one, whose paths and exit it then updates. It first lets a running epx create provider finish.
+// writeProviders writes a providers file unless there is one, whose paths and exit it then updates.
+// It first lets a running epx create provider finish.
 func (s *supervisor) writeProviders(ctx context.Context) error {
 	unlock, err := s.dir.LockProviders(ctx, s.Notes)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	if err := s.followMove(ctx); err != nil {
 		return err
 	}
+
 	if _, err := os.Lstat(s.dir.Providers()); err == nil {
 		s.updateExit(ctx)
 		return s.adoptProviders(ctx)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	text, note := firstProviders(ctx, s.dir, s.state.Demo)
 	s.state.ProvidersDigest = digest(text)
 	if err := atomicfile.WriteExclusive(s.dir.Providers(), text); err != nil {
@@ -51,13 +55,14 @@ func (s *supervisor) writeProviders(ctx context.Context) error {
 	return nil
 }
 
-// adoptProviders gives a file from before the first start the exits of this start, if its local provider is still as generated.
-// epx create provider cannot know whether a demo will follow.
+// adoptProviders gives a file from before the first start the exits of this start, if its local
+// provider is still as generated. epx create provider cannot know whether a demo will follow.
 func (s *supervisor) adoptProviders(ctx context.Context) error {
 	before, err := s.dir.ReadProviders(ctx)
 	if err != nil || s.dir.hasObjects() {
 		return nil //nolint:nilerr // the operator reports a file that cannot be read
 	}
+
 	text, note := firstProviders(ctx, s.dir, s.state.Demo)
 	other, _ := firstProviders(ctx, s.dir, !s.state.Demo)
 	rest, generated := bytes.CutPrefix(before, other)
@@ -93,17 +98,20 @@ providers:
     stateDir: ` + strconv.Quote(dir.path(proxiesDir)) + "\n" + pool
 }
 
-// hostAddresses returns the addresses from which this host could reach a site, and the IPv4 address of its default route.
+// hostAddresses returns the addresses from which this host could reach a site, and the IPv4 address
+// of its default route.
 func hostAddresses(ctx context.Context) (all []netip.Addr, preferred netip.Addr) {
 	interfaces, _ := net.Interfaces() // Without them, the note says that no address was found.
 	for _, i := range interfaces {
 		addresses, _ := i.Addrs()
 		for _, a := range addresses {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && i.Flags&net.FlagUp != 0 && p.Addr().IsGlobalUnicast() {
+			if p, err := netip.ParsePrefix(a.String()); err == nil &&
+				i.Flags&net.FlagUp != 0 && p.Addr().IsGlobalUnicast() {
 				all = append(all, p.Addr())
 			}
 		}
 	}
+
 	// Connecting a UDP socket only looks up the route, and sends nothing.
 	if conn, err := (&net.Dialer{}).DialContext(ctx, "udp4", "198.51.100.1:9"); err == nil {
 		local, _ := netip.ParseAddrPort(conn.LocalAddr().String())
@@ -117,9 +125,10 @@ func isPublic(a netip.Addr) bool {
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a)
 }
 
-// poolOf returns the local provider's pool for a host's addresses, and a note for the user. Each public IPv4 address is an exit.
-// Private ones normally share one public address through NAT, and an IPv6 exit cannot reach sites that have only IPv4, so those
-// are used only if the host has nothing better. The others are written as comments.
+// poolOf returns the local provider's pool for a host's addresses, and a note for the user. Each
+// public IPv4 address is an exit. Private ones normally share one public address through NAT, and
+// an IPv6 exit cannot reach sites that have only IPv4, so those are used only if the host has
+// nothing better. The others are written as comments.
 func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
 	slices.SortFunc(all, netip.Addr.Compare)
 	all = slices.Compact(all)
@@ -134,10 +143,12 @@ func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
 			exits = slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !usable(a) })
 		}
 	}
+
 	pool = poolHeading
 	if len(exits) == 0 {
 		pool += "    - {listen: 127.80.0.1} # This exit reaches only this host.\n"
 	}
+
 	listen, names := netip.MustParseAddr("127.80.0.1"), []string{}
 	for _, a := range all {
 		listen = listen.Next()
@@ -150,6 +161,7 @@ func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
 		pool += "    " + item + "\n"
 		names = append(names, a.String())
 	}
+
 	if len(names) > 8 {
 		names = append(names[:8], fmt.Sprintf("and %d more", len(all)-8))
 	}
@@ -157,7 +169,9 @@ func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
 	case len(exits) == 0:
 		return pool, "This host has no address with a route to the internet, so the local provider has no usable exit."
 	case len(exits) == 1:
-		return pool, fmt.Sprintf("This host's addresses (%s) give 1 exit, so a pool of the local provider can have 1 proxy.", strings.Join(names, ", "))
+		return pool,
+			fmt.Sprintf("This host's addresses (%s) give 1 exit, so a pool of the local provider can have 1 proxy.",
+				strings.Join(names, ", "))
 	}
 	return pool, fmt.Sprintf("This host's addresses (%s) give %d exits.", strings.Join(names, ", "), len(exits))
 }

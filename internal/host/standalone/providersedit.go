@@ -27,7 +27,8 @@ import (
 // maxProvidersBytes is the largest providers file that the operator reads.
 const maxProvidersBytes = 1 << 20
 
-// LockProviders creates d if necessary, and blocks until no other process changes the providers file or writes the first one.
+// LockProviders creates d if necessary, and blocks until no other process changes the providers
+// file or writes the first one.
 func (d Dir) LockProviders(ctx context.Context, notes io.Writer) (unlock func(), err error) {
 	if err := d.create(); err != nil {
 		return nil, err
@@ -41,6 +42,7 @@ func lockDirectory(ctx context.Context, path string, notes io.Writer, notice str
 	if err != nil {
 		return nil, err
 	}
+
 	err = wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, func(context.Context) (bool, error) {
 		err := tryFlock(f)
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
@@ -65,13 +67,14 @@ func (d Dir) ReadProviders(ctx context.Context) ([]byte, error) {
 		}
 		return data, nil
 	}
+
 	s, err := d.load()
 	text, _ := firstProviders(ctx, d, s.Demo)
 	return text, err
 }
 
-// ReplaceProviders replaces the providers file atomically, unless it differs from before. It keeps the file's mode and follows a
-// symbolic link. The caller holds the lock.
+// ReplaceProviders replaces the providers file atomically, unless it differs from before. It keeps
+// the file's mode and follows a symbolic link. The caller holds the lock.
 func (d Dir) ReplaceProviders(before, after []byte) error {
 	path, err := filepath.EvalSymlinks(d.Providers())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -131,28 +134,34 @@ func (d Dir) WriteCredentials(path string, data []byte) error {
 	return atomicfile.WriteExclusive(path, data)
 }
 
-// RemoveUnusedCredentials removes a file that WriteCredentials wrote, unless the providers file may still name it.
+// RemoveUnusedCredentials removes a file that WriteCredentials wrote, unless the providers file may
+// still name it.
 func (d Dir) RemoveUnusedCredentials(path string) {
 	data, err := filewatch.Read(d.Providers(), maxProvidersBytes)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) || !generatedName.MatchString(path) || filepath.Dir(path) != d.path(credentialsDir) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) || !generatedName.MatchString(path) ||
+		filepath.Dir(path) != d.path(credentialsDir) {
 		return
 	}
+
 	// Without its zero bytes, ASCII in UTF-16 reads like UTF-8.
 	if !bytes.Contains(bytes.ReplaceAll(data, []byte{0}, nil), []byte(filepath.Base(path))) {
 		_ = os.Remove(path) // A file that stays does no harm.
 	}
 }
 
-// SetUpProvider has the operator's program run one step, which may call the cloud. The request goes through a pipe.
+// SetUpProvider has the operator's program run one step, which may call the cloud. The request goes
+// through a pipe.
 func (d Dir) SetUpProvider(ctx context.Context, req providersetup.Request) (resp providersetup.Response, err error) {
 	paths, _, err := findOwnPrograms()
 	if err != nil {
 		return resp, err
 	}
+
 	input, err := json.Marshal(req)
 	if err != nil {
 		return resp, err
 	}
+
 	cmd := exec.CommandContext(ctx, paths["operator"], providersetup.Command) //nolint:gosec // our own program
 	cmd.Stdin, cmd.WaitDelay = bytes.NewReader(input), time.Second
 	output, err := cmd.Output()

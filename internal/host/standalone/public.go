@@ -19,8 +19,8 @@ import (
 // The first ports that are tried for other machines.
 const firstPublicGatewayPort, firstPublicAPIPort = 3443, 8443
 
-// PublicOptions open the gateway and the API to other machines. They get listeners of their own, with TLS, so that nothing changes for
-// the clients on this host.
+// PublicOptions open the gateway and the API to other machines. They get listeners of their own,
+// with TLS, so that nothing changes for the clients on this host.
 type PublicOptions struct {
 	// Host is the name or address by which they reach this host. Without it, nothing is opened.
 	Host string
@@ -41,7 +41,8 @@ type Public struct {
 	KeyFile  string `json:"keyFile"`
 }
 
-// expiryWarning is how long before its end a certificate needs attention. Automatic renewals come earlier.
+// expiryWarning is how long before its end a certificate needs attention. Automatic renewals come
+// earlier.
 const expiryWarning = 24 * time.Hour
 
 // Pin identifies the current key. It is empty if the system's roots verify the certificate.
@@ -60,62 +61,81 @@ func (p *Public) Check(now time.Time) error {
 	return nil
 }
 
-// The operator takes a directory with these two names. They are links to the user's files or to the self-signed ones.
+// The operator takes a directory with these two names. They are links to the user's files or to the
+// self-signed ones.
 func (d Dir) publicFiles() string       { return d.path(keysDir, "public") }
 func (d Dir) publicCertificate() string { return filepath.Join(d.publicFiles(), "tls.crt") }
 func (d Dir) publicKey() string         { return filepath.Join(d.publicFiles(), "tls.key") }
 
-// configurePublic checks the certificate, completes the addresses of s.Public, and describes them in s.running.
+// configurePublic checks the certificate, completes the addresses of s.Public, and describes them
+// in s.running.
 func (s *supervisor) configurePublic(ctx context.Context) (err error) {
 	p := &s.Public
 	if p.Host == "" {
 		return nil
 	}
+
 	if p.CertFile == "" {
 		if p.CertFile, p.KeyFile, err = s.dir.ensureSelfSigned(p.Host); err != nil {
 			return err
 		}
 	}
+
 	for _, path := range []*string{&p.CertFile, &p.KeyFile} {
 		if *path, err = filepath.Abs(*path); err != nil {
 			return err
 		}
 	}
+
 	if _, err := publictls.Check(p.Host, p.CertFile, p.KeyFile, time.Now()); err != nil {
 		return err
 	}
 	if err := s.dir.linkPublicFiles(p.CertFile, p.KeyFile); err != nil {
 		return err
 	}
+
 	all := netip.IPv4Unspecified() // Go listens on IPv6 too.
-	if p.Listen, err = s.listenAddressOn(ctx, all, "--tls-listen", p.Listen, &s.state.PublicGatewayPort, firstPublicGatewayPort); err != nil {
+	if p.Listen, err = s.listenAddressOn(ctx, all, "--tls-listen", p.Listen,
+		&s.state.PublicGatewayPort, firstPublicGatewayPort); err != nil {
 		return err
 	}
-	if p.APIListen, err = s.listenAddressOn(ctx, all, "--api-tls-listen", p.APIListen, &s.state.PublicAPIPort, firstPublicAPIPort); err != nil {
+	if p.APIListen, err = s.listenAddressOn(ctx, all, "--api-tls-listen",
+		p.APIListen, &s.state.PublicAPIPort, firstPublicAPIPort); err != nil {
 		return err
 	}
+
 	url := func(listen netip.AddrPort) string {
 		return "https://" + net.JoinHostPort(p.Host, strconv.Itoa(int(listen.Port())))
 	}
-	s.running.Public = &Public{API: url(p.APIListen), Gateway: url(p.Listen), Host: p.Host, CertFile: p.CertFile, KeyFile: p.KeyFile}
+	s.running.Public = &Public{
+		API:      url(p.APIListen),
+		Gateway:  url(p.Listen),
+		Host:     p.Host,
+		CertFile: p.CertFile,
+		KeyFile:  p.KeyFile,
+	}
 	return nil
 }
 
-// ensureSelfSigned keeps the key, so that the pin outlasts a new name, and keeps the certificate while it fits.
+// ensureSelfSigned keeps the key, so that the pin outlasts a new name, and keeps the certificate
+// while it fits.
 func (d Dir) ensureSelfSigned(host string) (certFile, keyFile string, _ error) {
 	certFile, keyFile = d.path(keysDir, "self-signed.crt"), d.path(keysDir, "self-signed.key")
 	if _, err := publictls.Check(host, certFile, keyFile, time.Now()); err == nil {
 		return certFile, keyFile, nil
 	}
+
 	key, err := os.ReadFile(keyFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		if key, err = publictls.NewKey(); err == nil {
 			err = atomicfile.WriteExclusive(keyFile, key)
 		}
 	}
+
 	if err != nil {
 		return "", "", err
 	}
+
 	certificate, err := publictls.SelfSign(host, key, time.Now())
 	if err != nil {
 		return "", "", fmt.Errorf("%s: %w; delete it to get a new key and pin", keyFile, err)

@@ -53,13 +53,15 @@ type Running struct {
 	HTTPSSite string `json:"httpsSite,omitempty"`
 	// RotatingVendor is the host and port of the demo's rotating vendor.
 	RotatingVendor string `json:"rotatingVendor,omitempty"`
-	// ReadsTokens says that the operator uses the principals of Dir.Tokens. That of an older epx up does not.
+	// ReadsTokens says that the operator uses the principals of Dir.Tokens. That of an older epx up
+	// does not.
 	ReadsTokens bool `json:"readsTokens,omitempty"`
 	// RepeatsImports says that saved imports are repeated. An older epx up ignores them.
 	RepeatsImports bool `json:"repeatsImports,omitempty"`
 	// StoresObjects says that epx serve reads Dir.StoredObjects. An older one ignores that file.
 	StoresObjects bool `json:"storesObjects,omitempty"`
-	// Command is ServeCommand, or empty for epx up. Files are the absolute paths that epx serve was given with -f.
+	// Command is ServeCommand, or empty for epx up. Files are the absolute paths that epx serve was
+	// given with -f.
 	Command string   `json:"command,omitempty"`
 	Files   []string `json:"files,omitempty"`
 	// Token opens the API.
@@ -71,7 +73,8 @@ type Running struct {
 	consoleKey []byte
 }
 
-// runningRecord is the form of the file. Running itself is printed, and a digest would let a reader test guesses of a password.
+// runningRecord is the form of the file. Running itself is printed, and a digest would let a reader
+// test guesses of a password.
 type runningRecord struct {
 	Running
 	FlagDigests map[string]string `json:"flags"`
@@ -86,14 +89,18 @@ func (d Dir) lock() (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	unlock = func() { _ = f.Close() }
 	if _, err = instancelock.TryTake(f); errors.Is(err, instancelock.ErrHeld) {
 		err = fmt.Errorf("%s %w in %s", d.Command(), ErrRunning, d)
 	}
+
 	if err == nil {
-		// Fixed widths overwrite the previous text in one write. The first line fills the 16 bytes that supervisor reads.
+		// Fixed widths overwrite the previous text in one write. The first line fills the 16 bytes
+		// that supervisor reads.
 		_, err = fmt.Fprintf(f, "%-15d\n%-31s\n", os.Getpid(), pidNamespace())
 	}
+
 	if err != nil {
 		unlock()
 		return nil, err
@@ -111,11 +118,13 @@ func (d Dir) supervisor() (pid int, err error) {
 		return 0, err
 	}
 	defer f.Close() //nolint:errcheck // only read
+
 	if _, held, err := instancelock.Holder(f); err != nil {
 		return 0, err
 	} else if !held {
 		return 0, notRunning
 	}
+
 	var text [16]byte
 	n, _ := f.Read(text[:])
 	if pid, err = strconv.Atoi(strings.TrimSpace(string(text[:n]))); err != nil || pid <= 0 {
@@ -130,11 +139,13 @@ func (d Dir) Running() (*Running, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var r runningRecord
 	data, err := os.ReadFile(d.path(runningFile))
 	if err != nil || json.Unmarshal(data, &r) != nil || r.PID != pid {
 		return nil, d.starting()
 	}
+
 	s, err := d.load()
 	r.Token, r.consoleKey = s.DiscoveryToken, s.consoleKey()
 	r.Flags = r.FlagDigests
@@ -146,13 +157,16 @@ func (d Dir) signal(sig syscall.Signal) error {
 	if err != nil {
 		return err
 	}
+
 	data, err := os.ReadFile(d.path(lockFile))
 	if err != nil {
 		return err
 	}
+
 	// Through a shared volume, the ID would name an unrelated process.
 	if words := strings.Fields(string(data)); len(words) > 1 && words[1] != pidNamespace() {
-		return fmt.Errorf("the %s of %s runs in another container or outside of this one; run this command there", d.Command(), d)
+		return fmt.Errorf("the %s of %s runs in another container or outside of this one; run this command there",
+			d.Command(), d)
 	}
 	return kill(pid, sig)
 }
@@ -163,7 +177,8 @@ func pidNamespace() string {
 	return name
 }
 
-// SkipDrains makes deletions stop waiting for leases and connections, until the supervisor ends. Errors: ErrNotRunning.
+// SkipDrains makes deletions stop waiting for leases and connections, until the supervisor ends.
+// Errors: ErrNotRunning.
 func (d Dir) SkipDrains() error { return d.signal(skipDrainsSignal) }
 
 // Stop ends the supervisor and blocks until it and its children have exited. Errors: ErrNotRunning.

@@ -21,20 +21,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
 )
 
-// ReadInputs reads the user's list and files. demo describes the demo's site, and has no Site without one.
+// ReadInputs reads the user's list and files. demo describes the demo's site, and has no Site
+// without one.
 type ReadInputs func(demo *Running) (embedded.Inputs, error)
 
-// Serve runs the engine and the gateway in this process until ctx ends. It ignores the arguments for programs in o. The caller must then
-// exit. Errors: ErrRunning, those of read, and those of a failed start.
+// Serve runs the engine and the gateway in this process until ctx ends. It ignores the arguments
+// for programs in o. The caller must then exit. Errors: ErrRunning, those of read, and those of a
+// failed start.
 func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 	s := &supervisor{Options: o, dir: dir, command: ServeCommand}
 	defer s.stop()
+
 	if err := dir.create(); err != nil {
 		return dir.withOwnerAdvice(err)
 	}
 	if err := s.open(); err != nil {
 		return errors.Join(dir.withOwnerAdvice(err), dir.CheckSpaceToServe())
 	}
+
 	instance, err := s.startEmbedded(ctx, read)
 	if err != nil {
 		return err
@@ -42,7 +46,9 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 	if err := s.startConsole(ctx, nil, instance.Client); err != nil {
 		return err
 	}
-	// This comes after the steps that can fail, because only the first start without a Budget warns of that.
+
+	// This comes after the steps that can fail, because only the first start without a Budget warns
+	// of that.
 	recorder := newLoadRecorder(dir, instance.Namespace(), s.notify, s.Alert)
 	instance.Follow(ctx, embedded.Observer{Report: s.problems.report, Loaded: recorder.record})
 	if o.Detached {
@@ -51,6 +57,7 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 	if err := s.announce(); err != nil {
 		return err
 	}
+
 	if !o.Detached {
 		s.awaitProxies(ctx, instance)
 	}
@@ -75,7 +82,8 @@ func (s *supervisor) awaitProxies(ctx context.Context, instance *embedded.Instan
 func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instance *embedded.Instance, err error) {
 	o := embedded.Options{
 		Token: s.state.DiscoveryToken, GatewayToken: s.state.GatewayToken, Notify: s.notify, NewStores: !s.dir.Used(),
-		LeaseStore: file.New(s.dir.path(leasesFile)), UsageStore: file.New(s.dir.path(usageFile)), StoreSecret: s.state.KubeToken,
+		LeaseStore: file.New(s.dir.path(leasesFile)),
+		UsageStore: file.New(s.dir.path(usageFile)), StoreSecret: s.state.KubeToken,
 	}
 	if o.Listen, err = s.ownAddress(ctx, "--listen", s.Listen, &s.state.GatewayPort, firstGatewayPort); err != nil {
 		return nil, err
@@ -83,22 +91,40 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 	if o.APIListen, err = s.ownAddress(ctx, "--api-listen", s.APIListen, &s.state.APIPort, firstAPIPort); err != nil {
 		return nil, err
 	}
-	s.running = Running{PID: os.Getpid(), Command: ServeCommand, Token: s.state.DiscoveryToken, ReadsTokens: true, StoresObjects: true}
+
+	s.running = Running{
+		PID:           os.Getpid(),
+		Command:       ServeCommand,
+		Token:         s.state.DiscoveryToken,
+		ReadsTokens:   true,
+		StoresObjects: true,
+	}
+
 	if err := s.configureOptional(ctx); err != nil {
 		return nil, err
 	}
+
 	o.EngineMetrics = s.metrics.operator
 	o.GatewayMetrics = s.metrics.gateway
 	if p := s.Public; p.Host != "" {
-		o.Public = &embedded.Public{Listen: p.Listen, APIListen: p.APIListen, CertFile: p.CertFile, KeyFile: p.KeyFile, GatewayURL: s.running.GatewayURL()}
+		o.Public = &embedded.Public{
+			Listen:     p.Listen,
+			APIListen:  p.APIListen,
+			CertFile:   p.CertFile,
+			KeyFile:    p.KeyFile,
+			GatewayURL: s.running.GatewayURL(),
+		}
 	}
-	// The state is written afterwards, so that a start with an invalid file does not claim the directory.
+
+	// The state is written afterwards, so that a start with an invalid file does not claim the
+	// directory.
 	if o.Inputs, err = read(&s.running); err != nil {
 		return nil, err
 	}
 	if err := s.addStoredObjects(ctx, &o.Inputs); err != nil {
 		return nil, err
 	}
+
 	for _, source := range o.Sources {
 		s.running.Files = append(s.running.Files, absolute(source.Path))
 	}
@@ -111,31 +137,38 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 	if err := s.openKeys(ctx, &o); err != nil {
 		return nil, err
 	}
+
 	if instance, err = embedded.Start(ctx, o); err != nil {
 		return nil, err
 	}
+
 	s.onStop(instance.Stop)
 	s.running.API = instance.API
 	s.running.Gateway = instance.Gateway
 	return instance, nil
 }
 
-// addStoredObjects adds the objects that commands have stored to those of the user's files. If they cannot be read, the start fails,
-// because it would lack their Budgets.
+// addStoredObjects adds the objects that commands have stored to those of the user's files. If they
+// cannot be read, the start fails, because it would lack their Budgets.
 func (s *supervisor) addStoredObjects(ctx context.Context, inputs *embedded.Inputs) (err error) {
 	if err := os.MkdirAll(s.dir.path(manifestsDir), 0o700); err != nil {
 		return err
 	}
+
 	inputs.Stored = embedded.ReadStored(s.dir.StoredObjects())
 	if inputs.Stored.Err != nil || len(inputs.Stored.Data) == 0 {
 		return inputs.Stored.Err
 	}
-	inputs.Objects, err = embedded.Decode(ctx, append(embedded.FilesOf(inputs.Sources), inputs.Stored), inputs.Namespace)
+
+	inputs.Objects, err = embedded.Decode(ctx,
+		append(embedded.FilesOf(inputs.Sources), inputs.Stored), inputs.Namespace)
 	return err
 }
 
 // ownAddress is listenAddress for a listener of this process, which needs no reserved port.
-func (s *supervisor) ownAddress(ctx context.Context, flag string, given netip.AddrPort, kept *int, first int) (netip.AddrPort, error) {
+func (s *supervisor) ownAddress(
+	ctx context.Context, flag string, given netip.AddrPort, kept *int, first int,
+) (netip.AddrPort, error) {
 	if given.IsValid() && given.Port() == 0 {
 		return given, nil
 	}
@@ -149,21 +182,28 @@ func (s *supervisor) openKeys(ctx context.Context, o *embedded.Options) (err err
 	if err != nil {
 		return err
 	}
-	o.Log = funcr.NewJSON(func(line string) { fmt.Fprintln(engineLog, line) }, funcr.Options{LogTimestamp: true, TimestampFormat: time.RFC3339})
+
+	o.Log = funcr.NewJSON(func(line string) {
+		fmt.Fprintln(engineLog, line)
+	}, funcr.Options{LogTimestamp: true, TimestampFormat: time.RFC3339})
 	if o.GatewayLog, err = s.openOwnLog("egress-gateway"); err != nil {
 		return err
 	}
 	if err := s.dir.ensureTokens(ctx); err != nil {
 		return err
 	}
+
 	tokens, err := tokenfile.Load(s.dir.tokens(), o.Token, clock.RealClock{}, o.Log.WithName("tokens"))
 	if err != nil {
 		return err
 	}
-	ca, err := certfile.LoadFiles(s.dir.caCertificate(), s.dir.caKey(), authority.Parse, clock.RealClock{}, o.Log.WithName("certificates"))
+
+	ca, err := certfile.LoadFiles(s.dir.caCertificate(), s.dir.caKey(),
+		authority.Parse, clock.RealClock{}, o.Log.WithName("certificates"))
 	if err != nil {
 		return fmt.Errorf("the CA in %s: %w", s.dir.path(keysDir), err)
 	}
+
 	go tokens.Start(ctx) //nolint:errcheck // it ends only with ctx
 	go ca.Start(ctx)     //nolint:errcheck // as above
 	o.Tokens = tokens

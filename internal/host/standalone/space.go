@@ -19,7 +19,8 @@ const (
 	leastInodes  = 100
 )
 
-// CheckSpace returns an error if the disk of d is too full for epx up to run reliably. A disk that cannot be examined passes.
+// CheckSpace returns an error if the disk of d is too full for epx up to run reliably. A disk that
+// cannot be examined passes.
 func (d Dir) CheckSpace() error {
 	if d.hasObjects() {
 		return d.checkSpace("epx up", runningSpace)
@@ -35,15 +36,19 @@ func (d Dir) checkSpace(command string, needed uint64) error {
 	if unix.Statfs(string(d), &disk) != nil {
 		return nil //nolint:nilerr // whatever is wrong with the directory shows when it is used
 	}
+
 	blocks := disk.Bavail
 	if os.Geteuid() == 0 {
 		blocks = disk.Bfree
 	}
+
 	if free := blocks * uint64(disk.Bsize); free < needed { //nolint:gosec // a block size is not negative
-		return fmt.Errorf("the disk of %s has %d MiB of free space, and %s needs %d MiB; free some space", d, free>>20, command, needed>>20)
+		return fmt.Errorf("the disk of %s has %d MiB of free space, and %s needs %d MiB; free some space",
+			d, free>>20, command, needed>>20)
 	}
 	if disk.Files > 0 && disk.Ffree < leastInodes {
-		return fmt.Errorf("the disk of %s has space for only %d more files, and %s needs %d; delete some files", d, disk.Ffree, command, leastInodes)
+		return fmt.Errorf("the disk of %s has space for only %d more files, and %s needs %d; delete some files",
+			d, disk.Ffree, command, leastInodes)
 	}
 	return nil
 }

@@ -20,12 +20,17 @@ import (
 )
 
 func TestDir_ReadsFormatVersion1(t *testing.T) {
-	want := state{1, true, "sample-discovery-token", "sample-gateway-token", "sample-kube-token", 3180, 8090, 26253, 0, 0, digest(nil), ""}
+	want := state{
+		1, true, "sample-discovery-token", "sample-gateway-token",
+		"sample-kube-token", 3180, 8090, 26253, 0, 0, digest(nil), "",
+	}
 	if got, err := Dir("testdata/1").load(); err != nil || got != want {
 		t.Errorf("load() = %+v, %v, want %+v", got, err, want)
 	}
+
 	// A renamed entry would look like an empty store.
-	if got := fmt.Sprintln(etcdDir, leasesFile, proxiesDir, providersFile, lockFile); got != "etcd leases.db proxies providers.yaml epx.lock\n" {
+	if got := fmt.Sprintln(etcdDir, leasesFile, proxiesDir, providersFile,
+		lockFile); got != "etcd leases.db proxies providers.yaml epx.lock\n" {
 		t.Errorf("the entries are named %s", got)
 	}
 }
@@ -33,7 +38,10 @@ func TestDir_ReadsFormatVersion1(t *testing.T) {
 func TestPoolOf_CountsOnlyAddressesThatGiveAnExit(t *testing.T) {
 	for _, c := range []struct{ name, addresses, preferred, exits, note string }{
 		{"a laptop", "192.168.1.5 172.17.0.1 2001:db8::1", "192.168.1.5", "192.168.1.5", "give 1 exit,"},
-		{"a server", "10.0.0.2 203.0.113.9 203.0.113.8 100.64.0.1 203.0.113.8", "10.0.0.2", "203.0.113.8 203.0.113.9", "give 2 exits"},
+		{
+			"a server", "10.0.0.2 203.0.113.9 203.0.113.8 100.64.0.1 203.0.113.8",
+			"10.0.0.2", "203.0.113.8 203.0.113.9", "give 2 exits",
+		},
 		{"only IPv6", "fd00::1 2001:db8::1 2001:db8::2", "", "2001:db8::1 2001:db8::2", "give 2 exits"},
 		{"no route", "172.17.0.1", "", "", "no usable exit"},
 	} {
@@ -41,6 +49,7 @@ func TestPoolOf_CountsOnlyAddressesThatGiveAnExit(t *testing.T) {
 		for a := range strings.FieldsSeq(c.addresses) {
 			addresses = append(addresses, netip.MustParseAddr(a))
 		}
+
 		preferred, _ := netip.ParseAddr(c.preferred)
 		pool, note := poolOf(addresses, preferred)
 		text := providersText("/a dir: #1", pool)
@@ -55,11 +64,14 @@ func TestPoolOf_CountsOnlyAddressesThatGiveAnExit(t *testing.T) {
 		if err := yaml.Unmarshal([]byte(text), &file); err != nil || len(file.Providers) != 1 {
 			t.Fatalf("%s: %v\n%s", c.name, err, text)
 		}
+
 		var exits []string
 		for _, item := range file.Providers[0].Local.Pool {
 			exits = append(exits, item.Exit)
 		}
-		if strings.Join(exits, " ") != c.exits || !strings.Contains(note, c.note) || file.Providers[0].Local.StateDir != "/a dir: #1/proxies" {
+
+		if strings.Join(exits, " ") != c.exits || !strings.Contains(note, c.note) ||
+			file.Providers[0].Local.StateDir != "/a dir: #1/proxies" {
 			t.Errorf("%s: the note is %q and the file is\n%s", c.name, note, text)
 		}
 	}
@@ -95,7 +107,9 @@ func TestDownload_InstallsOnlyAnArchiveWithThePinnedChecksum(t *testing.T) {
 	var packed bytes.Buffer
 	zipped := gzip.NewWriter(&packed)
 	files := tar.NewWriter(zipped)
-	for _, name := range []string{"../kubectl", "controller-tools/envtest/etcd", "controller-tools/envtest/kube-apiserver"} {
+	for _, name := range []string{
+		"../kubectl", "controller-tools/envtest/etcd", "controller-tools/envtest/kube-apiserver",
+	} {
 		_ = files.WriteHeader(&tar.Header{Name: name, Size: int64(len(name))})
 		_, _ = files.Write([]byte(name))
 	}
@@ -116,7 +130,8 @@ func TestDownload_InstallsOnlyAnArchiveWithThePinnedChecksum(t *testing.T) {
 	}
 	err = download(t.Context(), archive{server.URL, sum}, dir, io.Discard)
 	got, _ := filepath.Glob(cache + "/*/*")
-	if err != nil || firstWith(controlPlane, dir) == nil || !slices.Equal(got, []string{dir + "/etcd", dir + "/kube-apiserver"}) {
+	if err != nil || firstWith(controlPlane, dir) == nil ||
+		!slices.Equal(got, []string{dir + "/etcd", dir + "/kube-apiserver"}) {
 		t.Errorf("the right archive gave %v and %v", err, got)
 	}
 }
@@ -128,6 +143,7 @@ func TestLogFile_KeepsTwoFilesOfBoundedSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.close()
+
 	for range 5 {
 		log.Write(make([]byte, maxLogBytes/2))
 	}
@@ -137,6 +153,7 @@ func TestLogFile_KeepsTwoFilesOfBoundedSize(t *testing.T) {
 		info, _ := f.Info()
 		sizes = append(sizes, info.Size())
 	}
+
 	if !slices.Equal(sizes, []int64{maxLogBytes / 2, maxLogBytes}) {
 		t.Errorf("%v have the sizes %v", files, sizes)
 	}

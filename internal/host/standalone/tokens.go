@@ -30,6 +30,7 @@ func (d Dir) Tokens() ([]tokenlist.Entry, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	entries, err := tokenlist.Parse(data, [sha256.Size]byte{})
 	if err != nil {
 		return nil, fmt.Errorf("%s is damaged; correct it, or delete it to revoke its tokens: %w", d.tokens(), err)
@@ -37,12 +38,14 @@ func (d Dir) Tokens() ([]tokenlist.Entry, error) {
 	return entries, nil
 }
 
-// Principals returns the names of those that have a token, including the administrator. It is nil if the file cannot be read.
+// Principals returns the names of those that have a token, including the administrator. It is nil
+// if the file cannot be read.
 func (d Dir) Principals() []string {
 	entries, err := d.Tokens()
 	if err != nil {
 		return nil
 	}
+
 	names := []string{tokenlist.DefaultPrincipal}
 	for _, entry := range entries {
 		names = append(names, entry.Name)
@@ -50,14 +53,15 @@ func (d Dir) Principals() []string {
 	return names
 }
 
-// ChangeTokens replaces the principals atomically with what change makes of them, unless that fails. It blocks while another process does
-// so. d must have been started before.
+// ChangeTokens replaces the principals atomically with what change makes of them, unless that
+// fails. It blocks while another process does so. d must have been started before.
 func (d Dir) ChangeTokens(ctx context.Context, change func([]tokenlist.Entry) ([]tokenlist.Entry, error)) error {
 	unlock, err := lockDirectory(ctx, d.path(keysDir), io.Discard, "")
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	entries, err := d.Tokens()
 	if err != nil {
 		return err
@@ -65,6 +69,7 @@ func (d Dir) ChangeTokens(ctx context.Context, change func([]tokenlist.Entry) ([
 	if entries, err = change(entries); err != nil {
 		return err
 	}
+
 	data, err := tokenlist.Format(entries)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ func TestBatchCommandLine_KeepsEachArgumentOneWord(t *testing.T) {
 	if !IsBatchFile(file) || IsBatchFile(`C:\a.cmd\curl.exe`) {
 		t.Error("IsBatchFile does not go by the extension")
 	}
+
 	for arg, want := range map[string]string{
 		`--out`:                         `--out`,
 		`C:\out\`:                       `C:\out\`,
@@ -23,6 +24,7 @@ func TestBatchCommandLine_KeepsEachArgumentOneWord(t *testing.T) {
 			t.Errorf("%s gives %s, %v; want %s", arg, got, err, want)
 		}
 	}
+
 	if _, err := BatchCommandLine(file, []string{"a\nb"}); err == nil {
 		t.Error("a line break was accepted")
 	}

@@ -26,10 +26,12 @@ import (
 // ownAddress is that of the test's servers in its network namespace. WebRTC does not use loopback.
 const ownAddress = "192.0.2.1"
 
-// resolveNothing is the flag that the browser guide adds. ChromiumArgs cannot have it, because it contains spaces.
+// resolveNothing is the flag that the browser guide adds. ChromiumArgs cannot have it, because it
+// contains spaces.
 const resolveNothing = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
 
-// directPage tries each way in which a page could reach a server without the proxy. Its image holds the load event until it has finished.
+// directPage tries each way in which a page could reach a server without the proxy. Its image holds
+// the load event until it has finished.
 const directPage = `<!doctype html><img src="/held">
 <meta http-equiv="x-dns-prefetch-control" content="on">
 <link rel="dns-prefetch" href="//dns-prefetch.test">
@@ -95,6 +97,7 @@ func (l *leaks) listenUDP(t *testing.T, port int, respond func(request []byte) [
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
+
 	go func() {
 		packet := make([]byte, 2048)
 		for n, from, err := c.ReadFrom(packet); err == nil; n, from, err = c.ReadFrom(packet) {
@@ -109,7 +112,9 @@ func (l *leaks) listen(t *testing.T, port int) {
 		l.add(fmt.Sprint("UDP to port ", port))
 		return nil
 	})
-	servers.Accept(t, servers.Listen(t, fmt.Sprint(ownAddress, ":", port)), func(net.Conn) { l.add(fmt.Sprint("TCP to port ", port)) })
+	servers.Accept(t, servers.Listen(t, fmt.Sprint(ownAddress, ":", port)), func(net.Conn) {
+		l.add(fmt.Sprint("TCP to port ", port))
+	})
 }
 
 // resolve records a DNS query, and responds that the name does not exist.
@@ -118,6 +123,7 @@ func (l *leaks) resolve(query []byte) []byte {
 	if m.Unpack(query) != nil || len(m.Questions) == 0 {
 		return nil
 	}
+
 	l.add("DNS query for " + m.Questions[0].Name.String())
 	m.Response = true
 	m.RCode = dnsmessage.RCodeNameError
@@ -132,6 +138,7 @@ func tunnel(w http.ResponseWriter, to net.Addr) {
 		return
 	}
 	defer server.Close()
+
 	client, _, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return
@@ -150,6 +157,7 @@ func (l *leaks) proxy(offersHTTP3 net.Addr) http.HandlerFunc {
 			tunnel(w, offersHTTP3)
 			return
 		}
+
 		switch r.URL.Path {
 		case "/page":
 			io.WriteString(w, directPage)
@@ -168,7 +176,8 @@ func (l *leaks) proxy(offersHTTP3 net.Addr) http.HandlerFunc {
 	}
 }
 
-// addNetwork gives the test's namespace an interface with a default route, and makes ownAddress its name server.
+// addNetwork gives the test's namespace an interface with a default route, and makes ownAddress its
+// name server.
 func addNetwork(t *testing.T) {
 	resolver := filepath.Join(t.TempDir(), "resolv.conf")
 	const script = `ip link add near type veth peer name far && ip link set near up && ip link set far up &&
@@ -179,21 +188,27 @@ func addNetwork(t *testing.T) {
 	}
 }
 
-// loadDirectPage returns what a browser with the flags of ChromiumArgs and some more has done without the proxy.
+// loadDirectPage returns what a browser with the flags of ChromiumArgs and some more has done
+// without the proxy.
 func (l *leaks) loadDirectPage(t *testing.T, browser string, more ...string) []string {
 	site := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Alt-Svc", `h3="`+ownAddress+`:4006"`)
 	}))
 	defer site.Close()
+
 	proxy := httptest.NewServer(l.proxy(site.Listener.Addr()))
 	defer proxy.Close()
 	defer proxy.CloseClientConnections()
+
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	args := strings.Fields(ChromiumArgs(proxy.URL, []*x509.Certificate{site.Certificate()}))
 	args = append(args, more...)
+
 	// The page is on localhost because WebTransport needs a secure context.
-	args = append(args, "--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-background-networking",
+	args = append(args, "--headless", "--no-sandbox", "--disable-gpu",
+		"--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--user-data-dir="+t.TempDir(), "--dump-dom", "http://localhost/page")
 	cmd := exec.CommandContext(ctx, browser, args...)
 	cmd.WaitDelay = time.Second
@@ -209,17 +224,20 @@ func TestChromiumArgs_LeaveAPageNoWayAroundTheProxy(t *testing.T) {
 		isolated.Rerun(t)
 		return
 	}
+
 	addNetwork(t)
 	var found leaks
 	found.listenUDP(t, 53, found.resolve)
 	for port := 4001; port <= 4006; port++ {
 		found.listen(t, port)
 	}
+
 	for _, browser := range []string{"chromium", "chromium-headless-shell"} {
 		t.Run(browser, func(t *testing.T) {
 			if _, err := exec.LookPath(browser); err != nil {
 				t.Skip(browser, "is not installed; run hack/install docs")
 			}
+
 			isWebRTCQuery := func(leak string) bool {
 				return leak == "DNS query for candidate.test." || leak == "DNS query for turn-tcp.test."
 			}

@@ -14,17 +14,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
-// servedChain starts a gateway's issuer, which gets an intermediate of its own, and returns the chain that it serves.
+// servedChain starts a gateway's issuer, which gets an intermediate of its own, and returns the
+// chain that it serves.
 func servedChain(t *testing.T, ca *authority.Authority) (chain []*x509.Certificate) {
 	t.Helper()
-	gateway := issuer.New(issuer.Options{Sign: func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, time.Now()) }})
+	gateway := issuer.New(issuer.Options{
+		Sign: func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, time.Now()) },
+	})
 	gateway.SetAuthority(ca.ID())
 	go gateway.Run(t.Context())
 	_ = gateway.Await(t.Context())
+
 	served, err := gateway.Certificate("shop.example")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	chain, err = x509.ParseCertificates(slices.Concat(served.Certificate...))
 	if err != nil {
 		t.Fatal(err)
@@ -38,10 +43,12 @@ func generatedCA(t *testing.T) (*authority.Authority, *x509.Certificate) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ca, err := authority.Parse(certificate, key)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	published, err := authority.ParseCertificates(certificate)
 	if err != nil {
 		t.Fatal(err)
@@ -68,6 +75,7 @@ func TestChromiumArgs_MatchEveryIntermediateOfThePublishedCAs(t *testing.T) {
 			t.Errorf("the chain of gateway %d does not match %s", i, args)
 		}
 	}
+
 	if accepts(args, servedChain(t, foreign)...) {
 		t.Errorf("the chain of another installation matches %s", args)
 	}
@@ -76,7 +84,8 @@ func TestChromiumArgs_MatchEveryIntermediateOfThePublishedCAs(t *testing.T) {
 func TestChromiumArgs_LeaveOutTheParentOfACA(t *testing.T) {
 	ca, parent := generatedCA(t)
 	child := servedChain(t, ca)[1]
-	if args := ChromiumArgs("http://127.0.0.1:1", []*x509.Certificate{child, parent}); !accepts(args, child) || accepts(args, parent) {
+	if args := ChromiumArgs("http://127.0.0.1:1", []*x509.Certificate{child, parent}); !accepts(args, child) ||
+		accepts(args, parent) {
 		t.Errorf("want only the child's key in %s", args)
 	}
 }

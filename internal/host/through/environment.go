@@ -12,15 +12,18 @@ import (
 type Environment struct {
 	// Proxy is the gateway's URL with credentials.
 	Proxy string
-	// Direct are the URLs of the APIs. Requests to them carry tokens, so they must not pass through an exit.
+	// Direct are the URLs of the APIs. Requests to them carry tokens, so they must not pass through
+	// an exit.
 	Direct []string
-	// Site is the URL of a site that should pass through an exit although it may share its address with an API.
+	// Site is the URL of a site that should pass through an exit although it may share its address
+	// with an API.
 	Site string
 	// NoProxy are the inherited values of no_proxy and NO_PROXY.
 	NoProxy []string
 }
 
-// Variables returns the variables to set, and a notice for each way in which the inherited ones would bypass the gateway.
+// Variables returns the variables to set, and a notice for each way in which the inherited ones
+// would bypass the gateway.
 func (e Environment) Variables() (variables map[string]string, notices []string) {
 	var exempt, unexpected []string
 	for _, address := range e.Direct {
@@ -31,7 +34,8 @@ func (e Environment) Variables() (variables map[string]string, notices []string)
 	for _, entry := range slices.Compact(inherited) {
 		switch {
 		case matchesEverything(entry):
-			notices = append(notices, fmt.Sprintf("ignoring %q in NO_PROXY, because it would send everything past the gateway", entry))
+			notices = append(notices,
+				fmt.Sprintf("ignoring %q in NO_PROXY, because it would send everything past the gateway", entry))
 			continue
 		case !isLoopback(entry) && !slices.Contains(exempt, entry):
 			unexpected = append(unexpected, entry)
@@ -39,7 +43,8 @@ func (e Environment) Variables() (variables map[string]string, notices []string)
 		exempt = append(exempt, entry)
 	}
 	if len(unexpected) > 0 {
-		notices = append(notices, fmt.Sprintf("because of NO_PROXY, the command connects directly to %q", strings.Join(unexpected, ",")))
+		notices = append(notices,
+			fmt.Sprintf("because of NO_PROXY, the command connects directly to %q", strings.Join(unexpected, ",")))
 	}
 	slices.Sort(exempt)
 	noProxy := strings.Join(slices.Compact(exempt), ",")
@@ -56,13 +61,14 @@ func (e Environment) Variables() (variables map[string]string, notices []string)
 	return variables, notices
 }
 
-// exemptions returns the entries of NO_PROXY for a URL. They normally name the whole host, because curl and Python's requests ignore
-// an entry with a port.
+// exemptions returns the entries of NO_PROXY for a URL. They normally name the whole host, because
+// curl and Python's requests ignore an entry with a port.
 func (e Environment) exemptions(address string) []string {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" {
 		return nil
 	}
+
 	host := u.Hostname()
 	if !isLoopback(host) {
 		return []string{host}

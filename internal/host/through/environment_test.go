@@ -13,19 +13,36 @@ func TestEnvironment_ExemptsTheAPIsAndReportsOtherBypasses(t *testing.T) {
 		through.Environment
 		noProxy, notice string
 	}{
-		"remote API":       {through.Environment{Direct: remote}, "api.example", ""},
-		"local API":        {through.Environment{Direct: []string{"http://[::1]:8090"}}, "127.0.0.1,::1,localhost", ""},
-		"demo":             {through.Environment{Direct: []string{"http://127.0.0.1:8090"}, Site: "http://127.0.0.1:2000"}, "127.0.0.1/32,127.0.0.1:8090,localhost", ""},
-		"star":             {through.Environment{Direct: remote, NoProxy: []string{"*", "localhost, *"}}, "api.example,localhost", `ignoring "*"`},
-		"every address":    {through.Environment{NoProxy: []string{"0.0.0.0/0"}}, "", `ignoring "0.0.0.0/0"`},
-		"inherited sites":  {through.Environment{NoProxy: []string{".example,127.0.0.0/8", "10.0.0.0/8"}}, ".example,10.0.0.0/8,127.0.0.0/8", `directly to ".example,10.0.0.0/8"`},
-		"already exempted": {through.Environment{Direct: remote, NoProxy: []string{"api.example,::1"}}, "::1,api.example", ""},
+		"remote API": {through.Environment{Direct: remote}, "api.example", ""},
+		"local API":  {through.Environment{Direct: []string{"http://[::1]:8090"}}, "127.0.0.1,::1,localhost", ""},
+		"demo": {
+			through.Environment{Direct: []string{"http://127.0.0.1:8090"}, Site: "http://127.0.0.1:2000"},
+			"127.0.0.1/32,127.0.0.1:8090,localhost",
+			"",
+		},
+		"star": {
+			through.Environment{Direct: remote, NoProxy: []string{"*", "localhost, *"}},
+			"api.example,localhost",
+			`ignoring "*"`,
+		},
+		"every address": {through.Environment{NoProxy: []string{"0.0.0.0/0"}}, "", `ignoring "0.0.0.0/0"`},
+		"inherited sites": {
+			through.Environment{NoProxy: []string{".example,127.0.0.0/8", "10.0.0.0/8"}},
+			".example,10.0.0.0/8,127.0.0.0/8",
+			`directly to ".example,10.0.0.0/8"`,
+		},
+		"already exempted": {
+			through.Environment{Direct: remote, NoProxy: []string{"api.example,::1"}},
+			"::1,api.example",
+			"",
+		},
 	} {
 		variables, notices := c.Variables()
 		if variables["no_proxy"] != c.noProxy || variables["NO_PROXY"] != c.noProxy {
 			t.Errorf("%s: got %v, want %q in both cases", name, variables, c.noProxy)
 		}
-		if got := strings.Join(notices, "\n"); len(notices) > 1 || !strings.Contains(got, c.notice) || c.notice == "" && got != "" {
+		if got := strings.Join(notices, "\n"); len(notices) > 1 ||
+			!strings.Contains(got, c.notice) || c.notice == "" && got != "" {
 			t.Errorf("%s: got the notices %q, want %q", name, notices, c.notice)
 		}
 	}

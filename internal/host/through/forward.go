@@ -24,8 +24,9 @@ const (
 // DialFunc opens a connection to one fixed peer.
 type DialFunc func(context.Context) (net.Conn, error)
 
-// Forward passes each connection of l on to dial, until ctx ends. With user, it adds those credentials to the connection's HTTP
-// proxy request. Without, it passes all bytes unchanged. failed is told why a peer could not be reached.
+// Forward passes each connection of l on to dial, until ctx ends. With user, it adds those
+// credentials to the connection's HTTP proxy request. Without, it passes all bytes unchanged.
+// failed is told why a peer could not be reached.
 func Forward(ctx context.Context, l net.Listener, dial DialFunc, user *url.Userinfo, failed func(error)) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	for {
@@ -35,6 +36,7 @@ func Forward(ctx context.Context, l net.Listener, dial DialFunc, user *url.Useri
 		} else if err != nil {
 			return err
 		}
+
 		go func() {
 			defer conn.Close() //nolint:errcheck // nothing is buffered
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -54,9 +56,11 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 		buffered := bufio.NewReader(limited)
 		head, err := withCredentials(buffered, user)
 		if err != nil {
-			fmt.Fprint(conn, "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nThis port takes HTTP proxy requests.\n")
+			fmt.Fprint(conn,
+				"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nThis port takes HTTP proxy requests.\n")
 			return nil
 		}
+
 		_ = conn.SetReadDeadline(time.Time{})
 		limited.N = 0
 		from = io.MultiReader(strings.NewReader(head), buffered, unread)
@@ -69,7 +73,8 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 	stopWatching()
 	if err != nil {
 		if user != nil {
-			fmt.Fprint(conn, "HTTP/1.1 502 gateway_unreachable\r\nConnection: close\r\n\r\nepx forward cannot reach the gateway.\n")
+			fmt.Fprint(conn,
+				"HTTP/1.1 502 gateway_unreachable\r\nConnection: close\r\n\r\nepx forward cannot reach the gateway.\n")
 		}
 		return err
 	}
@@ -106,13 +111,15 @@ func watchClient(conn net.Conn, unread *bufio.Reader, left func()) (stop func())
 	}
 }
 
-// withCredentials reads the head of a request and returns it with user's credentials in place of any others. The order and case
-// of the other fields stay, because sites fingerprint them. A plain request also asks to close the connection, because a second
-// request on it would pass without credentials.
+// withCredentials reads the head of a request and returns it with user's credentials in place of any
+// others. The order and case of the other fields stay, because sites fingerprint them. A plain request
+// also asks to close the connection, because a second request on it would pass without credentials.
 func withCredentials(r *bufio.Reader, user *url.Userinfo) (string, error) {
-	if first, err := r.Peek(1); err != nil || first[0] < 'A' { // A SOCKS or TLS client would wait for a response forever.
+	if first, err := r.Peek(1); err != nil || first[0] < 'A' {
+		// A SOCKS or TLS client would wait for a response forever.
 		return "", errors.New("not an HTTP request")
 	}
+
 	var head strings.Builder
 	for {
 		line, err := r.ReadString('\n')
@@ -122,10 +129,13 @@ func withCredentials(r *bufio.Reader, user *url.Userinfo) (string, error) {
 		if strings.TrimRight(line, "\r\n") == "" {
 			break
 		}
-		if name, _, _ := strings.Cut(line, ":"); !strings.EqualFold(name, "Proxy-Authorization") && !strings.EqualFold(name, "Proxy-Connection") {
+
+		if name, _, _ := strings.Cut(line, ":"); !strings.EqualFold(name, "Proxy-Authorization") &&
+			!strings.EqualFold(name, "Proxy-Connection") {
 			head.WriteString(line)
 		}
 	}
+
 	if !strings.HasPrefix(head.String(), "CONNECT ") {
 		head.WriteString("Connection: close\r\n")
 	}

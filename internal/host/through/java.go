@@ -34,18 +34,21 @@ func (j Java) Variables() (variables map[string]string, notices []string) {
 		set(scheme+".proxyHost", j.Proxy.Addr())
 		set(scheme+".proxyPort", j.Proxy.Port())
 	}
+
 	set("http.nonProxyHosts", nonProxyHosts(j.NoProxy))
 	if j.TrustStore != "" {
 		set("javax.net.ssl.trustStore", j.TrustStore)
 		set("javax.net.ssl.trustStoreType", "PKCS12")
 		if strings.Contains(j.Inherited, "-Djavax.net.ssl.trustStore=") {
-			notices = append(notices, "replacing the trust store in JAVA_TOOL_OPTIONS; to keep its certificates, name them in SSL_CERT_FILE")
+			notices = append(notices,
+				"replacing the trust store in JAVA_TOOL_OPTIONS; to keep its certificates, name them in SSL_CERT_FILE")
 		}
 	}
 	return map[string]string{"JAVA_TOOL_OPTIONS": strings.TrimSpace(options)}, notices
 }
 
-// quoteForJVM protects white space and quotes. The JVM has no escape character, but joins quoted parts that touch.
+// quoteForJVM protects white space and quotes. The JVM has no escape character, but joins quoted
+// parts that touch.
 func quoteForJVM(option string) string {
 	if !strings.ContainsAny(option, " \t\r\n\v\f'\"") {
 		return option
@@ -53,7 +56,8 @@ func quoteForJVM(option string) string {
 	return `"` + strings.ReplaceAll(option, `"`, `"'"'"`) + `"`
 }
 
-// nonProxyHosts translates NO_PROXY into Java's patterns. It leaves out ranges and entries with a port, which Java cannot express.
+// nonProxyHosts translates NO_PROXY into Java's patterns. It leaves out ranges and entries with a
+// port, which Java cannot express.
 func nonProxyHosts(noProxy string) string {
 	var patterns []string
 	for entry := range strings.SplitSeq(noProxy, ",") {
@@ -71,23 +75,28 @@ func nonProxyHosts(noProxy string) string {
 	return strings.Join(patterns, "|")
 }
 
-// WriteTrustStore converts a PEM bundle into a temporary trust store without a password, which the caller must remove.
+// WriteTrustStore converts a PEM bundle into a temporary trust store without a password, which the
+// caller must remove.
 func WriteTrustStore(bundle string) (path string, err error) {
 	var entries []pkcs12.TrustStoreEntry
 	for block, rest := pem.Decode(readTrust(bundle)); block != nil; block, rest = pem.Decode(rest) {
-		// Java rejects the whole store if one certificate is malformed, and keeps only one of those that share a name.
+		// Java rejects the whole store if one certificate is malformed, and keeps only one of those
+		// that share a name.
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			entries = append(entries, pkcs12.TrustStoreEntry{Cert: c, FriendlyName: strconv.Itoa(len(entries))})
 		}
 	}
+
 	store, err := pkcs12.Passwordless.EncodeTrustStoreEntries(entries, "")
 	if err != nil {
 		return "", err
 	}
+
 	f, err := os.CreateTemp("", "epx-trust-*.p12")
 	if err != nil {
 		return "", err
 	}
+
 	_, err = f.Write(store)
 	if err := errors.Join(err, f.Close()); err != nil {
 		return "", errors.Join(err, os.Remove(f.Name()))

@@ -14,6 +14,7 @@ func TestJava_TheJVMReadsTheOptionsAsMeant(t *testing.T) {
 	if _, err := exec.LookPath("java"); err != nil {
 		t.Skip("java is not installed")
 	}
+
 	const store = `/a home/it's "here".p12`
 	variables, notices := Java{
 		Proxy:      netip.MustParseAddrPort("127.0.0.1:8118"),
@@ -24,12 +25,14 @@ func TestJava_TheJVMReadsTheOptionsAsMeant(t *testing.T) {
 	if len(notices) != 1 {
 		t.Errorf("the notices are %q, want one about the inherited trust store", notices)
 	}
+
 	java := exec.CommandContext(t.Context(), "java", "-XshowSettings:properties", "-version")
 	java.Env = []string{"JAVA_TOOL_OPTIONS=" + variables["JAVA_TOOL_OPTIONS"]}
 	out, err := java.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	for _, want := range []string{
 		"kept = yes", "https.proxyHost = 127.0.0.1", "https.proxyPort = 8118", "http.proxyPort = 8118",
 		"http.nonProxyHosts = corp.example|*.corp.example|192.0.2.1|[::1]", "javax.net.ssl.trustStore = " + store,

@@ -88,6 +88,7 @@ func (c *loginConn) Read(p []byte) (int, error) {
 		c.settled.Store(true)
 		c.match(p[:n])
 	}
+
 	if err != nil {
 		c.noteEnd()
 	}

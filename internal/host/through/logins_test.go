@@ -19,6 +19,7 @@ func connectToWatchedPort(t *testing.T, dial DialFunc) (net.Conn, *LoginWatcher,
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	conn, err := net.DialTCP("tcp4", nil, net.TCPAddrFromAddrPort(port.Address))
 	if err != nil {
 		t.Fatal(err)
@@ -34,11 +35,14 @@ func TestLoginWatcher_ReportsWhatTheGatewayMakesOfAConnection(t *testing.T) {
 		responses []string
 		want      []forwardproxy.Event
 	}{
-		"full":                     {[]string{"HTTP/1.1 503 overloaded\r\n"}, []forwardproxy.Event{full}},
-		"not ready":                {[]string{"HTTP/1.1 503 not_ready\r\n"}, []forwardproxy.Event{unavailable}},
-		"no response":              {[]string{""}, []forwardproxy.Event{unavailable}},
-		"a site's 503":             {[]string{"HTTP/1.1 503 Service Unavailable\r\n"}, nil},
-		"full at a second request": {[]string{"HTTP/1.1 200 OK\r\n", "HTTP/1.1 503 overloaded\r\n"}, []forwardproxy.Event{forwardproxy.Authenticated, full}},
+		"full":         {[]string{"HTTP/1.1 503 overloaded\r\n"}, []forwardproxy.Event{full}},
+		"not ready":    {[]string{"HTTP/1.1 503 not_ready\r\n"}, []forwardproxy.Event{unavailable}},
+		"no response":  {[]string{""}, []forwardproxy.Event{unavailable}},
+		"a site's 503": {[]string{"HTTP/1.1 503 Service Unavailable\r\n"}, nil},
+		"full at a second request": {
+			[]string{"HTTP/1.1 200 OK\r\n", "HTTP/1.1 503 overloaded\r\n"},
+			[]forwardproxy.Event{forwardproxy.Authenticated, full},
+		},
 	} {
 		gateway := servers.TCP(t, func(conn net.Conn) {
 			defer conn.Close()

@@ -22,6 +22,7 @@ func OpenPort(ctx context.Context, dial DialFunc, user *url.Userinfo, failed fun
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Port{Address: netip.MustParseAddrPort(l.Addr().String())}
 	go func() {
 		defer l.Close() //nolint:errcheck // otherwise connections would wait in its queue
@@ -49,18 +50,21 @@ func (l notingListener) Accept() (net.Conn, error) {
 	return conn, err
 }
 
-// SharingUse returns a dial whose first call also counts as a use of the Port at portURL. Without that, epx run --forward would warn
-// that a script has bypassed the gateway, although the script has used it through its own epx forward. SharingUse returns dial
-// itself unless portURL is a loopback address without credentials, as the URL of such a Port is.
+// SharingUse returns a dial whose first call also counts as a use of the Port at portURL. Without
+// that, epx run --forward would warn that a script has bypassed the gateway, although the script
+// has used it through its own epx forward. SharingUse returns dial itself unless portURL is a
+// loopback address without credentials, as the URL of such a Port is.
 func SharingUse(dial DialFunc, portURL string) DialFunc {
 	u, err := url.Parse(portURL)
 	if err != nil || u.User != nil {
 		return dial
 	}
+
 	address, err := netip.ParseAddrPort(u.Host)
 	if err != nil || !address.Addr().IsLoopback() {
 		return dial
 	}
+
 	var once sync.Once
 	return func(ctx context.Context) (net.Conn, error) {
 		once.Do(func() {

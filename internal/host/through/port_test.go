@@ -18,17 +18,20 @@ func TestSharingUse_ConnectsOnlyToAPortWithoutCredentials(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = l.Close() })
+
 		sharing := SharingUse(dial, "http://"+credentials+l.Addr().String())
 		for range 2 {
 			if _, err := sharing(t.Context()); !errors.Is(err, errDialed) {
 				t.Errorf("the error is %v, want that of the dial", err)
 			}
 		}
+
 		// This connection marks the end of the listener's queue.
 		last, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_ = last.Close()
 		if got := connectionsBefore(t, l, last.LocalAddr()); got != wantConnections {
 			t.Errorf("with the credentials %q, the port got %d connections, want %d", credentials, got, wantConnections)
@@ -59,11 +62,13 @@ func TestPort_CountsAConnectionWithoutARequestAsUse(t *testing.T) {
 	if port.Used() {
 		t.Error("a new port counts as used")
 	}
+
 	conn, err := net.DialTCP("tcp4", nil, net.TCPAddrFromAddrPort(port.Address))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
+
 	_ = conn.CloseWrite()
 	_, _ = io.Copy(io.Discard, conn)
 	if !port.Used() {

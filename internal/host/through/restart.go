@@ -13,7 +13,8 @@ import (
 // restartWait is shorter than the ten seconds for which many clients wait.
 const restartWait, restartPoll = 8 * time.Second, 250 * time.Millisecond
 
-// AwaitRestart returns a DialFunc that waits a few seconds for a gateway that is down. A crawler would otherwise use up its retries at once.
+// AwaitRestart returns a DialFunc that waits a few seconds for a gateway that is down. A crawler
+// would otherwise use up its retries at once.
 func AwaitRestart(dial DialFunc, c client.Credentials) DialFunc {
 	return func(ctx context.Context) (net.Conn, error) {
 		end := time.Now().Add(restartWait)
@@ -21,14 +22,17 @@ func AwaitRestart(dial DialFunc, c client.Credentials) DialFunc {
 		if !mayBeRestarting(err) {
 			return conn, err
 		}
+
 		waiting, cancel := context.WithDeadline(ctx, end)
 		defer cancel()
+
 		for {
 			select {
 			case <-waiting.Done():
 				return nil, err
 			case <-time.After(restartPoll):
 			}
+
 			// A new gateway accepts connections before it can serve them.
 			if !mayBeRestarting(Check(waiting, dial, c)) && waiting.Err() == nil {
 				return dial(ctx)
@@ -37,7 +41,8 @@ func AwaitRestart(dial DialFunc, c client.Credentials) DialFunc {
 	}
 }
 
-// mayBeRestarting is false for nil, and for errors that waiting does not fix, such as an untrusted certificate.
+// mayBeRestarting is false for nil, and for errors that waiting does not fix, such as an untrusted
+// certificate.
 func mayBeRestarting(err error) bool {
 	if rejected, ok := errors.AsType[*RejectedError](err); ok {
 		return rejected.Code == "not_ready"

@@ -21,10 +21,12 @@ func restartingGateway(err error, down time.Duration) DialFunc {
 		if time.Now().Before(back) {
 			return nil, err
 		}
+
 		code := "no_match"
 		if time.Since(back) < time.Second {
 			code = "not_ready"
 		}
+
 		near, far := net.Pipe()
 		go func() {
 			http.ReadRequest(bufio.NewReader(far))
@@ -47,7 +49,8 @@ func TestAwaitRestart(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			err := Check(t.Context(), AwaitRestart(restartingGateway(c.err, c.down), client.Credentials{}), client.Credentials{})
+			err := Check(t.Context(), AwaitRestart(restartingGateway(c.err, c.down), client.Credentials{}),
+				client.Credentials{})
 			if took := time.Since(began); !errors.Is(err, c.want) || took != c.took {
 				t.Errorf("%s: %v after %s of simulated time, want %v after %s", name, err, took, c.want, c.took)
 			}

@@ -59,12 +59,14 @@ func (r Run) call(ctx context.Context, method, path string) (_ net.Conn, body io
 			_ = conn.Close()
 		}
 	}()
+
 	_ = conn.SetDeadline(time.Now().Add(runCallTimeout))
 	request := method + " http://run.invalid" + path + " HTTP/1.1\r\nHost: run.invalid\r\nConnection: close\r\n" +
 		authorization(r.Credentials.Username+","+runs.FollowWord+r.ID, r.Credentials.Password.Reveal()) + "\r\n"
 	if _, err := io.WriteString(conn, request); err != nil {
 		return nil, nil, err
 	}
+
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // It is closed with conn.
 	if err != nil {
 		return nil, nil, fmt.Errorf("no HTTP response from the gateway: %w", err)

@@ -34,8 +34,8 @@ func Rejection(res *http.Response) *RejectedError {
 	return &RejectedError{Status: res.StatusCode, Code: code}
 }
 
-// Check returns nil if the gateway has its view of the fleet and accepts the credentials. It uses no proxy and
-// reaches no site. Errors: *RejectedError, and those of the connection.
+// Check returns nil if the gateway has its view of the fleet and accepts the credentials. It uses
+// no proxy and reaches no site. Errors: *RejectedError, and those of the connection.
 func Check(ctx context.Context, dial DialFunc, c client.Credentials) error {
 	conn, err := dial(ctx)
 	if err != nil {
@@ -43,12 +43,15 @@ func Check(ctx context.Context, dial DialFunc, c client.Credentials) error {
 	}
 	defer conn.Close() //nolint:errcheck // nothing is buffered
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	// No proxy has this attribute, so a gateway that gets as far as picking one responds with no_match. A principal with hosts does not get that far.
+
+	// No proxy has this attribute, so a gateway that gets as far as picking one responds with
+	// no_match. A principal with hosts does not get that far.
 	request := "CONNECT " + gatewayapi.CheckHost + ":443 HTTP/1.1\r\nHost: " + gatewayapi.CheckHost + ":443\r\n" +
 		authorization(c.Username+",wait=0,epx-check=none", c.Password.Reveal()) + "\r\n"
 	if _, err := conn.Write([]byte(request)); err != nil {
 		return err
 	}
+
 	res, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // closed with conn
 	if err != nil {
 		return fmt.Errorf("no HTTP response from the gateway: %w", err)

@@ -16,12 +16,14 @@ import (
 // maxTrustBytes is many times the size of a system's roots.
 const maxTrustBytes = 8 << 20
 
-// phpSettings make PHP trust the bundle, because its curl extension reads no variable. That prefers openssl.cafile to curl.cainfo.
+// phpSettings make PHP trust the bundle, because its curl extension reads no variable. That prefers
+// openssl.cafile to curl.cainfo.
 const phpSettings = `curl.cainfo = "${EGRESS_CA_FILE}"
 openssl.cafile = "${EGRESS_CA_FILE}"
 `
 
-// bundleVariables name a file of trusted certificates for OpenSSL, httpx, aiohttp and Go; curl; requests; git; and Node.
+// bundleVariables name a file of trusted certificates for OpenSSL, httpx, aiohttp and Go; curl;
+// requests; git; and Node.
 func bundleVariables() []string {
 	return []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}
 }
@@ -34,22 +36,27 @@ type Trust struct {
 	Roots []string
 	// Getenv returns the inherited variables.
 	Getenv func(string) string
-	// Dir gets the files, which must outlast this process. They are named by their content, so runs share them.
+	// Dir gets the files, which must outlast this process. They are named by their content, so runs
+	// share them.
 	Dir string
 }
 
-// Variables writes the files that the variables name, and returns the variables with a notice for each file that it could not use.
+// Variables writes the files that the variables name, and returns the variables with a notice for
+// each file that it could not use.
 func (t Trust) Variables() (variables map[string]string, notices []string, err error) {
 	certificates, notices := t.trusted()
 	bundle, err := t.write(".pem", join(append(certificates, certificatesIn(t.CA)...)))
 	if err != nil {
 		return nil, nil, err
 	}
-	// wget with GnuTLS reads no variable for certificates. Replacing its system file leaves the user's .wgetrc in effect.
+
+	// wget with GnuTLS reads no variable for certificates. Replacing its system file leaves the
+	// user's .wgetrc in effect.
 	system := t.Getenv("SYSTEM_WGETRC")
 	if system == "" {
 		system = systemWgetrc
 	}
+
 	wgetrc, err := t.write(".wgetrc", fmt.Appendf(readTrust(system), "\nca_certificate = %s\n", bundle))
 	if err != nil {
 		return nil, nil, err
@@ -57,26 +64,34 @@ func (t Trust) Variables() (variables map[string]string, notices []string, err e
 	if _, err := t.write(".ini", []byte(phpSettings)); err != nil {
 		return nil, nil, err
 	}
-	variables = map[string]string{"EGRESS_CA_FILE": bundle, "SYSTEM_WGETRC": wgetrc, "PHP_INI_SCAN_DIR": t.phpDirectories()}
+
+	variables = map[string]string{
+		"EGRESS_CA_FILE":   bundle,
+		"SYSTEM_WGETRC":    wgetrc,
+		"PHP_INI_SCAN_DIR": t.phpDirectories(),
+	}
 	for _, name := range bundleVariables() {
 		variables[name] = bundle
 	}
 	return variables, notices, nil
 }
 
-// phpDirectories adds Dir to the directories whose .ini files PHP reads. An empty entry stands for PHP's own directory.
+// phpDirectories adds Dir to the directories whose .ini files PHP reads. An empty entry stands for
+// PHP's own directory.
 func (t Trust) phpDirectories() string {
 	return t.Getenv("PHP_INI_SCAN_DIR") + string(filepath.ListSeparator) + t.Dir
 }
 
-// trusted returns the public roots and the certificates of the inherited variables. Most of the variables replace a client's roots,
-// which it still needs for the hosts that the gateway does not inspect.
+// trusted returns the public roots and the certificates of the inherited variables. Most of the
+// variables replace a client's roots, which it still needs for the hosts that the gateway does not
+// inspect.
 func (t Trust) trusted() (certificates, notices []string) {
 	for _, path := range t.Roots {
 		if certificates = certificatesIn(readTrust(path)); len(certificates) > 0 {
 			break
 		}
 	}
+
 	if len(certificates) == 0 {
 		certificates = builtInRoots()
 	}
@@ -85,14 +100,18 @@ func (t Trust) trusted() (certificates, notices []string) {
 		if path == "" {
 			continue
 		}
+
 		inherited := certificatesIn(readTrust(path))
 		if len(inherited) == 0 {
-			notices = append(notices, fmt.Sprintf("ignoring %s, because %q is not a readable file with PEM certificates", name, path))
+			notices = append(notices,
+				fmt.Sprintf("ignoring %s, because %q is not a readable file with PEM certificates", name, path))
 		}
 		certificates = append(certificates, inherited...)
 	}
+
 	if len(certificates) == 0 {
-		notices = append(notices, "found no public roots, so the command trusts only inspected sites; install ca-certificates or set SSL_CERT_FILE")
+		notices = append(notices,
+			"found no public roots, so the command trusts only inspected sites; install ca-certificates or set SSL_CERT_FILE")
 	}
 	return certificates, notices
 }

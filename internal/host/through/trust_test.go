@@ -31,7 +31,8 @@ func TestTrust_KeepsWhatTheCommandTrustedBefore(t *testing.T) {
 		"PHP_INI_SCAN_DIR":   "own",
 	}
 	trust := Trust{
-		CA: []byte(ca), Roots: []string{filepath.Join(dir, "missing"), file("roots", public)}, Dir: filepath.Join(dir, "cache", "trust"),
+		CA: []byte(ca), Roots: []string{filepath.Join(dir, "missing"), file("roots", public)},
+		Dir:    filepath.Join(dir, "cache", "trust"),
 		Getenv: func(name string) string { return inherited[name] },
 	}
 	variables, notices, err := trust.Variables()
@@ -43,7 +44,8 @@ func TestTrust_KeepsWhatTheCommandTrustedBefore(t *testing.T) {
 			t.Errorf("%s names:\n%s", name, got)
 		}
 	}
-	if got, _ := os.ReadFile(variables["SYSTEM_WGETRC"]); string(got) != "tries = 7\nca_certificate = "+variables["SSL_CERT_FILE"]+"\n" {
+	if got, _ := os.ReadFile(variables["SYSTEM_WGETRC"]); string(got) != "tries = 7\nca_certificate = "+
+		variables["SSL_CERT_FILE"]+"\n" {
 		t.Errorf("SYSTEM_WGETRC names:\n%s", got)
 	}
 	if got := filepath.SplitList(variables["PHP_INI_SCAN_DIR"]); !slices.Equal(got, []string{"own", trust.Dir}) {
