@@ -46,6 +46,7 @@ func kindsOfProblem() []problem {
 		f.Namespace, f.Host, f.Principal = "default", "shop.example", "default"
 		return gatewayapi.Report{Findings: []gatewayapi.Finding{f}}
 	}
+
 	condition := func(kind string, status metav1.ConditionStatus, reason string) []metav1.Condition {
 		return []metav1.Condition{{Type: kind, Status: status, Reason: reason, Message: "the cause"}}
 	}
@@ -54,15 +55,22 @@ func kindsOfProblem() []problem {
 		return creates(&v1alpha1.ProxyPool{ObjectMeta: named, Status: v1alpha1.ProxyPoolStatus{Conditions: conditions}})
 	}
 	budget := func(conditions []metav1.Condition) func(*fakeHost) {
-		return creates(&v1alpha1.Budget{ObjectMeta: named, Spec: v1alpha1.BudgetSpec{MaxCost: "5"}, Status: v1alpha1.BudgetStatus{Conditions: conditions}})
+		return creates(&v1alpha1.Budget{
+			ObjectMeta: named, Spec: v1alpha1.BudgetSpec{MaxCost: "5"},
+			Status: v1alpha1.BudgetStatus{Conditions: conditions},
+		})
 	}
+
 	budgetFor := func(readsTokens bool, principals ...string) func(*fakeHost) {
 		return func(h *fakeHost) {
 			h.running.ReadsTokens = readsTokens
 			h.write("keys/tokens.yaml", "tokens: [{name: alice, token: the-token-of-alice-in-this-test}]")
-			creates(&v1alpha1.Budget{ObjectMeta: named, Spec: v1alpha1.BudgetSpec{MaxCost: "5", Principals: principals}})(h)
+			creates(&v1alpha1.Budget{
+				ObjectMeta: named, Spec: v1alpha1.BudgetSpec{MaxCost: "5", Principals: principals},
+			})(h)
 		}
 	}
+
 	cloud := func(status v1alpha1.ProviderHealthStatus) func(*fakeHost) {
 		return creates(&v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}, Status: status})
 	}
@@ -80,100 +88,167 @@ func kindsOfProblem() []problem {
 			h.write("problems.json", `["crawl.yaml:7: rate is unknown"]`)
 		}},
 		{name: "a full disk", want: `the disk of .* has 1 MiB of free space.*`, cause: (*fakeHost).shrinkDisk},
-		{name: "a failing store", want: `the lease store is failing.*`, cause: func(h *fakeHost) { h.store.Up = false }},
-		{name: "a lost store", want: `the lease store was found damaged.*`, cause: func(h *fakeHost) { h.store.LostAt = time.Now() }},
-		{name: "a missing certificate", want: `.*the next start will fail`, cause: func(h *fakeHost) {
-			h.running.Public = &standalone.Public{Host: "crawl.example", CertFile: filepath.Join(h.dir, "none"), KeyFile: filepath.Join(h.dir, "none")}
-		}},
-		{name: "a failing receiver", want: `messages do not reach --notify-url: 404`, notPosted: true, cause: func(h *fakeHost) {
-			h.write("notifications.json", `{"failure": "404"}`)
-		}},
-		{name: "a stopped gateway", want: `the gateway is not reachable.*`, cause: func(h *fakeHost) { h.running.Gateway = "http://" + ports.Address(h) }},
-		{name: "a silent gateway", want: `the gateway has stopped reporting.*`, cause: func(h *fakeHost) { h.clock.Step(time.Minute) }},
-		{name: "an operator that is cut off", want: `the operator has been cut off.*`, cause: func(h *fakeHost) { h.cutOffSince = time.Now() }},
-		{name: "Secrets that cannot be read", want: `the operator has not been able to read Secret objects.*`, cause: func(h *fakeHost) {
-			h.unreadable = []server.UnreadableKind{{Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered"}}
-		}},
-
-		{name: "no proxy has started", want: `no proxy has become healthy yet`, link: proxies, cause: func(h *fakeHost) {
-			h.change("pqrst", fleet.Verdict{}, nil)
-		}},
 		{
-			name: "a dead entry of a list", link: "/proxies/default/p", want: `1 proxy is unhealthy; p.example:80 has failed like this: refused`,
+			name: "a failing store", want: `the lease store is failing.*`,
+			cause: func(h *fakeHost) { h.store.Up = false },
+		},
+		{
+			name: "a lost store", want: `the lease store was found damaged.*`,
+			cause: func(h *fakeHost) { h.store.LostAt = time.Now() },
+		},
+		{name: "a missing certificate", want: `.*the next start will fail`, cause: func(h *fakeHost) {
+			h.running.Public = &standalone.Public{
+				Host: "crawl.example", CertFile: filepath.Join(h.dir, "none"),
+				KeyFile: filepath.Join(h.dir, "none"),
+			}
+		}},
+		{name: "a failing receiver", want: `messages do not reach --notify-url: 404`,
+			notPosted: true, cause: func(h *fakeHost) {
+				h.write("notifications.json", `{"failure": "404"}`)
+			}},
+		{
+			name: "a stopped gateway", want: `the gateway is not reachable.*`,
+			cause: func(h *fakeHost) { h.running.Gateway = "http://" + ports.Address(h) },
+		},
+		{
+			name: "a silent gateway", want: `the gateway has stopped reporting.*`,
+			cause: func(h *fakeHost) { h.clock.Step(time.Minute) },
+		},
+		{
+			name: "an operator that is cut off", want: `the operator has been cut off.*`,
+			cause: func(h *fakeHost) { h.cutOffSince = time.Now() },
+		},
+		{name: "Secrets that cannot be read",
+			want: `the operator has not been able to read Secret objects.*`, cause: func(h *fakeHost) {
+				h.unreadable = []server.UnreadableKind{
+					{Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered"},
+				}
+			}},
+
+		{name: "no proxy has started", want: `no proxy has become healthy yet`,
+			link: proxies, cause: func(h *fakeHost) {
+				h.change("pqrst", fleet.Verdict{}, nil)
+			}},
+		{
+			name: "a dead entry of a list", link: "/proxies/default/p",
+			want: `1 proxy is unhealthy; p.example:80 has failed like this: refused`,
 			cause: func(h *fakeHost) {
 				h.change("pq", fleet.Verdict{Health: fleet.Healthy}, func(p *fleet.Proxy) { p.Source = "list" })
 				h.change("p", refused, nil)
 			},
 		},
-		{name: "a dead list", want: `no proxy of the list a is available.*\n2 proxies are unhealthy.*`, link: proxies, cause: func(h *fakeHost) {
-			h.change("pq", refused, func(p *fleet.Proxy) { p.Source = "a" })
-		}},
-		{name: "all proxies are dead", want: `no proxy is available.*\n5 proxies are unhealthy.*`, link: proxies, cause: func(h *fakeHost) {
-			h.change("pqrst", refused, nil)
-		}},
-		{name: "an exhausted account", want: `proxy p: no traffic is left`, link: "/proxies/default/p", cause: func(h *fakeHost) {
-			h.change("p", fleet.Verdict{Health: fleet.Unhealthy, Reason: v1alpha1.ReasonAccountExhausted, Message: "no traffic is left"}, nil)
-		}},
-		{name: "a missing Secret", want: `1 proxy has a missing or invalid Secret.*`, link: proxies, cause: func(h *fakeHost) {
-			h.change("p", fleet.Verdict{}, func(p *fleet.Proxy) { p.CredentialsMissing = true })
-		}},
-		{name: "a proxy without an instance", want: `proxy p cannot start: Broken: the cause`, link: "/proxies/default/p", cause: func(h *fakeHost) {
-			h.change("pq", fleet.Verdict{}, func(p *fleet.Proxy) { p.Provisioned = false })
-			for name, reason := range map[string]string{"p": "Broken", "q": v1alpha1.ReasonProvisioning} {
-				status := v1alpha1.ProxyStatus{Conditions: condition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason)}
-				creates(&v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Status: status})(h)
-			}
-		}},
+		{name: "a dead list", want: `no proxy of the list a is available.*\n2 proxies are unhealthy.*`,
+			link: proxies, cause: func(h *fakeHost) {
+				h.change("pq", refused, func(p *fleet.Proxy) { p.Source = "a" })
+			}},
+		{name: "all proxies are dead", want: `no proxy is available.*\n5 proxies are unhealthy.*`,
+			link: proxies, cause: func(h *fakeHost) {
+				h.change("pqrst", refused, nil)
+			}},
+		{name: "an exhausted account", want: `proxy p: no traffic is left`,
+			link: "/proxies/default/p", cause: func(h *fakeHost) {
+				h.change("p", fleet.Verdict{
+					Health: fleet.Unhealthy, Reason: v1alpha1.ReasonAccountExhausted, Message: "no traffic is left",
+				}, nil)
+			}},
+		{name: "a missing Secret", want: `1 proxy has a missing or invalid Secret.*`,
+			link: proxies, cause: func(h *fakeHost) {
+				h.change("p", fleet.Verdict{}, func(p *fleet.Proxy) { p.CredentialsMissing = true })
+			}},
+		{name: "a proxy without an instance", want: `proxy p cannot start: Broken: the cause`,
+			link: "/proxies/default/p", cause: func(h *fakeHost) {
+				h.change("pq", fleet.Verdict{}, func(p *fleet.Proxy) { p.Provisioned = false })
+				for name, reason := range map[string]string{"p": "Broken", "q": v1alpha1.ReasonProvisioning} {
+					status := v1alpha1.ProxyStatus{
+						Conditions: condition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason),
+					}
+					creates(&v1alpha1.Proxy{
+						ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Status: status,
+					})(h)
+				}
+			}},
 
-		{name: "a failing pool", want: `pool eu: the cause`, link: pools, cause: pool(condition(v1alpha1.ConditionReady, metav1.ConditionFalse, "Broken"))},
-		{name: "unowned proxies", want: `pool eu: the cause`, link: pools, cause: pool(condition(v1alpha1.ConditionUnownedProxies, metav1.ConditionTrue, "Found"))},
+		{
+			name: "a failing pool", want: `pool eu: the cause`, link: pools,
+			cause: pool(condition(v1alpha1.ConditionReady, metav1.ConditionFalse, "Broken")),
+		},
+		{
+			name: "unowned proxies", want: `pool eu: the cause`, link: pools,
+			cause: pool(condition(v1alpha1.ConditionUnownedProxies, metav1.ConditionTrue, "Found")),
+		},
 		{
 			name: "a failing provider", want: `provider cloud: the cause`, link: "/providers?provider=cloud",
-			cause: cloud(v1alpha1.ProviderHealthStatus{Conditions: condition(v1alpha1.ConditionReady, metav1.ConditionFalse, "Broken")}),
+			cause: cloud(v1alpha1.ProviderHealthStatus{
+				Conditions: condition(v1alpha1.ConditionReady, metav1.ConditionFalse, "Broken"),
+			}),
 		},
 		{
 			name: "a provider's warning", want: `provider cloud: the cause`, link: "/providers?provider=cloud",
-			cause: cloud(v1alpha1.ProviderHealthStatus{Targets: []v1alpha1.ProviderTarget{{Message: provider.WarningPrefix + "the cause"}}}),
+			cause: cloud(v1alpha1.ProviderHealthStatus{
+				Targets: []v1alpha1.ProviderTarget{{Message: provider.WarningPrefix + "the cause"}},
+			}),
 		},
-		{name: "a removed provider", want: `provider old is not in the providers file.*`, link: "/providers?provider=old", cause: func(h *fakeHost) {
-			h.change("p", fleet.Verdict{Health: fleet.Healthy}, func(p *fleet.Proxy) { p.Provider = "old" })
-		}},
+		{name: "a removed provider", want: `provider old is not in the providers file.*`,
+			link: "/providers?provider=old", cause: func(h *fakeHost) {
+				h.change("p", fleet.Verdict{Health: fleet.Healthy}, func(p *fleet.Proxy) { p.Provider = "old" })
+			}},
 		{
-			name: "a spent Budget", want: `budget eu: the cause; to change it, run epx edit budget default/eu`, link: "/costs",
-			cause: budget(condition(v1alpha1.BudgetConditionExhausted, metav1.ConditionTrue, v1alpha1.BudgetReasonSpent)),
+			name: "a spent Budget",
+			want: `budget eu: the cause; to change it, run epx edit budget default/eu`, link: "/costs",
+			cause: budget(condition(v1alpha1.BudgetConditionExhausted,
+				metav1.ConditionTrue, v1alpha1.BudgetReasonSpent)),
 		},
 		{
-			name: "a nearly spent Budget", want: `budget eu: the cause; to change it, run epx edit budget default/eu`, link: "/costs",
-			cause: budget(condition(v1alpha1.BudgetConditionExhausted, metav1.ConditionFalse, v1alpha1.BudgetReasonNearlySpent)),
+			name: "a nearly spent Budget",
+			want: `budget eu: the cause; to change it, run epx edit budget default/eu`, link: "/costs",
+			cause: budget(condition(v1alpha1.BudgetConditionExhausted,
+				metav1.ConditionFalse, v1alpha1.BudgetReasonNearlySpent)),
 		},
-		{name: "a Budget for a mistyped principal", want: `budget eu: none of its principals \(alcie\) has a token.*`, link: "/costs", cause: budgetFor(true, "alcie")},
+		{
+			name: "a Budget for a mistyped principal",
+			want: `budget eu: none of its principals \(alcie\) has a token.*`,
+			link: "/costs", cause: budgetFor(true, "alcie"),
+		},
 		{name: "only one principal of a Budget has no token", cause: budgetFor(true, "alice", "bob")},
 		{name: "only a Budget for the administrator", cause: budgetFor(true, "default")},
 		{name: "only a Budget for everybody", cause: budgetFor(true)},
 		{name: "only a Budget for a principal of another token file", cause: budgetFor(false, "bob")},
 		{
-			name: "a Budget without effect", want: `budget eu: the cause; to change it, run epx edit budget default/eu`, link: "/costs",
+			name: "a Budget without effect",
+			want: `budget eu: the cause; to change it, run epx edit budget default/eu`, link: "/costs",
 			cause: budget(condition(v1alpha1.BudgetConditionEffective, metav1.ConditionFalse, "Broken")),
 		},
 
-		{name: "a stalled crawl", want: `shop.example: the crawl stands still.*`, link: site, report: stalledFor(map[string]string{"default": "shop.example"})},
-		{name: "blocked requests", want: `shop.example has blocked 20 of 50 recent requests`, link: site, report: gatewayapi.Report{Usage: []gatewayapi.Usage{{
-			Proxy: "default/p", Principal: "default", Target: "shop.example", Connections: 50, Results: gatewayapi.Results{OK: 30, Banned: 20, Tries: 50},
-		}}}},
-		{name: "a blocked group", want: `shop.example blocks the proxy p; .*`, link: site, report: gatewayapi.Report{Blocked: []gatewayapi.BlockedGroup{{
-			Namespace: "default", Group: "proxy/p", Host: "shop.example", Principal: "default", NextTrial: 60_000,
-		}}}},
+		{
+			name: "a stalled crawl", want: `shop.example: the crawl stands still.*`,
+			link: site, report: stalledFor(map[string]string{"default": "shop.example"}),
+		},
+		{name: "blocked requests", want: `shop.example has blocked 20 of 50 recent requests`,
+			link: site, report: gatewayapi.Report{Usage: []gatewayapi.Usage{{
+				Proxy: "default/p", Principal: "default", Target: "shop.example",
+				Connections: 50, Results: gatewayapi.Results{OK: 30, Banned: 20, Tries: 50},
+			}}}},
+		{name: "a blocked group", want: `shop.example blocks the proxy p; .*`,
+			link: site, report: gatewayapi.Report{Blocked: []gatewayapi.BlockedGroup{{
+				Namespace: "default", Group: "proxy/p", Host: "shop.example", Principal: "default", NextTrial: 60_000,
+			}}}},
 		{
 			name: "clients that time out", want: `shop.example has a queue that outlasts.*`, link: site,
-			report: finding(gatewayapi.Finding{Conclusion: gatewayapi.ClientsLeave, Timeout: 10_000, EnoughConnections: 27}),
+			report: finding(gatewayapi.Finding{
+				Conclusion: gatewayapi.ClientsLeave, Timeout: 10_000, EnoughConnections: 27,
+			}),
 		},
-		{name: "a rejected CA", want: `shop.example has a client that keeps rejecting the CA.*`, link: site, report: finding(gatewayapi.Finding{Conclusion: gatewayapi.RejectsCA})},
+		{
+			name: "a rejected CA", want: `shop.example has a client that keeps rejecting the CA.*`,
+			link: site, report: finding(gatewayapi.Finding{Conclusion: gatewayapi.RejectsCA}),
+		},
 		{
 			name: "an unknown block page", want: `shop.example probably sends a block.*`, link: site,
 			report: finding(gatewayapi.Finding{Conclusion: gatewayapi.UnknownPage, Responses: 90}),
 		},
 		{
-			name: "a rule that rejects everything", want: `shop.example has served no page, and the likely cause is rules.*`, link: site,
+			name: "a rule that rejects everything",
+			want: `shop.example has served no page, and the likely cause is rules.*`, link: site,
 			report: finding(gatewayapi.Finding{Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]", Responses: 12}),
 		},
 	}
@@ -181,12 +256,15 @@ func kindsOfProblem() []problem {
 
 func stalledFor(hostByPrincipal map[string]string) (r gatewayapi.Report) {
 	for principal, host := range hostByPrincipal {
-		r.Waiting = append(r.Waiting, gatewayapi.Waiting{Principal: principal, Host: host, Cause: gatewayapi.ForExit, Count: 8, Longest: 12_000})
+		r.Waiting = append(r.Waiting, gatewayapi.Waiting{
+			Principal: principal, Host: host, Cause: gatewayapi.ForExit, Count: 8, Longest: 12_000,
+		})
 	}
 	return r
 }
 
-// fakeHost is the data directory of a running epx up. It has the real API with the proxies p to t, and Kubernetes in memory.
+// fakeHost is the data directory of a running epx up. It has the real API with the proxies p to t,
+// and Kubernetes in memory.
 type fakeHost struct {
 	*testing.T
 	dir     string
@@ -212,12 +290,16 @@ func startHost(t *testing.T, p problem) *fakeHost {
 		o.Unreadable = func() []server.UnreadableKind { return h.unreadable }
 		o.Tokens = onlyAlice{}
 	})
+
 	h.dir = os.Getenv("EPX_DATA_DIR")
 	api := os.Getenv("EGRESS_API")
-	h.running = standalone.Running{PID: os.Getpid(), API: api, Gateway: api} // Only a connection is made to the gateway.
+
+	// Only a connection is made to the gateway.
+	h.running = standalone.Running{PID: os.Getpid(), API: api, Gateway: api}
 	if p.cause != nil {
 		p.cause(h)
 	}
+
 	running, err := json.Marshal(h.running)
 	h.must(err)
 	h.write("running.json", string(running))

@@ -45,7 +45,8 @@ func (v views) factory(line string, out io.Writer) *factory.Factory {
 	}
 }
 
-// status returns the lines of epx status under "Needs attention", and checks that --check fails exactly if there are any.
+// status returns the lines of epx status under "Needs attention", and checks that --check fails
+// exactly if there are any.
 func (v views) status() (problems []string) {
 	var out strings.Builder
 	code := execute(v.Context(), v.factory("status --check", &out))
@@ -53,6 +54,7 @@ func (v views) status() (problems []string) {
 	for line := range strings.Lines(list) {
 		problems = append(problems, strings.TrimSpace(line))
 	}
+
 	if code != min(len(problems), 1) {
 		v.Errorf("epx status --check exits with %d:\n%s", code, &out)
 	}
@@ -98,11 +100,13 @@ func (v views) openConsole() (fetch func(path string) string, stop func()) {
 func (v views) console() (problems, links []string) {
 	fetch, stop := v.openConsole()
 	defer stop()
+
 	var page string
 	eventually.True(v, "the overview has loaded", func() bool {
 		page = fetch("/")
 		return consoleItem.MatchString(page) || strings.Contains(page, "Nothing needs attention")
 	})
+
 	for _, item := range consoleItem.FindAllStringSubmatch(page, -1) {
 		links = append(links, html.UnescapeString(item[1]))
 		problems = append(problems, html.UnescapeString(item[2]+" "+item[3]))
@@ -110,7 +114,8 @@ func (v views) console() (problems, links []string) {
 	return problems, links
 }
 
-// webhook watches the data directory until every item has settled, and returns what was posted and what was logged.
+// webhook watches the data directory until every item has settled, and returns what was posted and
+// what was logged.
 func (v views) webhook() (posted, logged []string) {
 	const end = "The end"
 	messages := make(chan string, 100)
@@ -121,12 +126,14 @@ func (v views) webhook() (posted, logged []string) {
 		messages <- text
 	}))
 	defer receiver.Close()
+
 	f := v.factory("status", io.Discard)
 	execute(v.Context(), f)
 	webhook, err := attention.NewWebhook(receiver.URL)
 	if err != nil {
 		v.Fatal(err)
 	}
+
 	var notes strings.Builder
 	clock := clocktesting.NewFakeClock(time.Now())
 	w := &host.Watcher{Installation: f.Installation, Events: io.Discard, Notes: &notes, Webhook: webhook, Clock: clock}
@@ -136,11 +143,13 @@ func (v views) webhook() (posted, logged []string) {
 	if err := webhook.Post(end); err != nil {
 		v.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(v.Context())
 	var running sync.WaitGroup
 	running.Go(func() { webhook.Run(ctx, "host", func(error) {}) })
 	defer running.Wait()
 	defer stop()
+
 	for text := <-messages; text != end; text = <-messages {
 		posted = append(posted, strings.TrimPrefix(text, "Needs attention: "))
 	}
@@ -159,6 +168,7 @@ func (v views) subjects() (subjects []string) {
 	if err != nil {
 		v.Fatal(err)
 	}
+
 	for _, item := range status.Items {
 		subjects = append(subjects, item.Subject)
 	}
@@ -188,6 +198,7 @@ func TestAttention_StatusConsoleAndWebhookAgree(t *testing.T) {
 			if got := strings.Join(status, "\n"); !regexp.MustCompile(`\A` + kind.want + `\z`).MatchString(got) {
 				t.Fatalf("epx status lists\n%s\nwant %s", got, kind.want)
 			}
+
 			console, links := v.console()
 			if err := sameItems(console, status); err != nil {
 				t.Errorf("the console: %v", err)
@@ -195,11 +206,14 @@ func TestAttention_StatusConsoleAndWebhookAgree(t *testing.T) {
 			if len(status) > 0 && !slices.Contains(links, kind.link) {
 				t.Errorf("the console links to %q, want %q", links, kind.link)
 			}
+
 			for _, subject := range v.subjects() {
 				if strings.HasPrefix(subject, "that ") {
-					t.Errorf("the subject %q is a clause, so the message about its end reads as if it still held", subject)
+					t.Errorf("the subject %q is a clause, so the message about its end reads as if it still held",
+						subject)
 				}
 			}
+
 			posted, logged := v.webhook()
 			wantPosted := status
 			if kind.notPosted {
@@ -220,6 +234,7 @@ func TestAttention_APrincipalElsewhereSeesOnlyItsOwnPart(t *testing.T) {
 	if all := (views{t, h.cluster}).status(); len(all) != 3 {
 		t.Errorf("the host has the problems %q", all)
 	}
+
 	api := os.Getenv("EGRESS_API")
 	isolate(t)
 	t.Setenv("EGRESS_API", api)
@@ -229,6 +244,7 @@ func TestAttention_APrincipalElsewhereSeesOnlyItsOwnPart(t *testing.T) {
 	if len(status) != 1 || !strings.HasPrefix(status[0], "shop.example") {
 		t.Errorf("epx status shows Alice %q", status)
 	}
+
 	console, _ := v.console()
 	if err := sameItems(console, status); err != nil {
 		t.Errorf("her console: %v", err)

@@ -14,22 +14,34 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
 )
 
-// underBudget returns a cluster with the proxy acme, whose Healthy condition is given, and the Budget daily.
-func underBudget(t *testing.T, healthy metav1.Condition, spec v1alpha1.BudgetSpec, exhausted metav1.ConditionStatus) (kube.Client, *v1alpha1.Proxy) {
+// underBudget returns a cluster with the proxy acme, whose Healthy condition is given, and the
+// Budget daily.
+func underBudget(
+	t *testing.T, healthy metav1.Condition, spec v1alpha1.BudgetSpec, exhausted metav1.ConditionStatus,
+) (kube.Client, *v1alpha1.Proxy) {
 	healthy.Type = v1alpha1.ConditionHealthy
 	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "acme", Labels: map[string]string{v1alpha1.LabelPool: "own"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: "acme", Labels: map[string]string{v1alpha1.LabelPool: "own"},
+		},
 		Spec: v1alpha1.ProxySpec{
-			Attributes: map[string]v1alpha1.AttributeValue{"source": "acme"}, Auth: &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "acme-auth"}},
+			Attributes: map[string]v1alpha1.AttributeValue{"source": "acme"},
+			Auth:       &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "acme-auth"}},
 		},
 		Status: v1alpha1.ProxyStatus{
-			CredentialRevision: "old", Conditions: []metav1.Condition{healthy, {Type: v1alpha1.ConditionProvisioned, Status: metav1.ConditionTrue}},
+			CredentialRevision: "old", Conditions: []metav1.Condition{
+				healthy, {Type: v1alpha1.ConditionProvisioned, Status: metav1.ConditionTrue},
+			},
 		},
 	}
+
 	b := &v1alpha1.Budget{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "daily"}, Spec: spec,
-		Status: v1alpha1.BudgetStatus{Conditions: []metav1.Condition{{Type: v1alpha1.BudgetConditionExhausted, Status: exhausted}}},
+		Status: v1alpha1.BudgetStatus{
+			Conditions: []metav1.Condition{{Type: v1alpha1.BudgetConditionExhausted, Status: exhausted}},
+		},
 	}
+
 	scheme := runtime.NewScheme()
 	if err := v1alpha1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -67,9 +79,13 @@ func TestAwait_NewCredentialsNameTheSpentBudget(t *testing.T) {
 }
 
 func TestAwait_PausedMembersNameTheSpentBudget(t *testing.T) {
-	for reason, want := range map[string]string{v1alpha1.ReasonProbesPaused: namesBudget, v1alpha1.ReasonNotProbed: "0 of 1"} {
-		cluster, _ := underBudget(t, metav1.Condition{Status: metav1.ConditionUnknown, Reason: reason}, v1alpha1.BudgetSpec{}, metav1.ConditionTrue)
-		got := await.ExplainProxies(t.Context(), cluster, await.Progress{Text: "0 of 1"}, "ns", kube.MatchingLabels{v1alpha1.LabelPool: "own"})
+	for reason, want := range map[string]string{
+		v1alpha1.ReasonProbesPaused: namesBudget, v1alpha1.ReasonNotProbed: "0 of 1",
+	} {
+		cluster, _ := underBudget(t, metav1.Condition{Status: metav1.ConditionUnknown, Reason: reason},
+			v1alpha1.BudgetSpec{}, metav1.ConditionTrue)
+		got := await.ExplainProxies(t.Context(), cluster, await.Progress{Text: "0 of 1"},
+			"ns", kube.MatchingLabels{v1alpha1.LabelPool: "own"})
 		if !strings.Contains(got.Text, want) {
 			t.Errorf("%s: got %+v, want %q", reason, got, want)
 		}

@@ -41,6 +41,7 @@ func TestUnban_CountsOnlyTheCooldownsOfItsTarget(t *testing.T) {
 		}
 		return `{"cooldowns": [` + after + `]}`
 	})
+
 	runSteps(t, nil, []step{
 		{"unban --target www.shop.example", 0, `1 cooldown remains.*\nEnded 2 cooldowns`},
 		{"unban --target unknown.example", 0, `1 cooldown remains.*\nEnded 0 cooldowns`},
@@ -49,17 +50,25 @@ func TestUnban_CountsOnlyTheCooldownsOfItsTarget(t *testing.T) {
 
 func TestBanAndUnban_TakeTheHostAndPortThatTopPrints(t *testing.T) {
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) {
-		for name, host := range map[string]string{"list-1a": "192.0.2.1", "list-2b": "2001:db8::1", "list-3c": "gate.example", "list-4d": "gate.example"} {
+		for name, host := range map[string]string{
+			"list-1a": "192.0.2.1", "list-2b": "2001:db8::1",
+			"list-3c": "gate.example", "list-4d": "gate.example",
+		} {
 			o.Fleet.Apply(&fleet.Proxy{
-				Key: types.NamespacedName{Namespace: "default", Name: name}, UID: name, Source: "list", Endpoint: fleet.Endpoint{Scheme: "http", Host: host, Port: 80},
+				Key: types.NamespacedName{Namespace: "default", Name: name}, UID: name,
+				Source: "list", Endpoint: fleet.Endpoint{Scheme: "http", Host: host, Port: 80},
 			})
 		}
 	})
+
 	runSteps(t, nil, []step{
 		{"ban 192.0.2.1:80", 0, `^192.0.2.1:80 is in cooldown for every site`},
 		{"ban [2001:db8::1]:80", 0, `^\[2001:db8::1\]:80 is in cooldown`},
 		{"ban 192.0.2.1:81", exit.NotFound, `no proxy has the name or the address`},
-		{"ban gate.example:80", exit.Invalid, `2 proxies have the address gate.example:80; name one of them, such as list-3c`},
+		{
+			"ban gate.example:80", exit.Invalid,
+			`2 proxies have the address gate.example:80; name one of them, such as list-3c`,
+		},
 		{"unban 192.0.2.1:80", 0, `Ended 1 cooldown\.`},
 	})
 }
@@ -71,6 +80,7 @@ func TestBanAndUnban_TakeALineOfAListAndShowNoPassword(t *testing.T) {
 			Endpoint: fleet.Endpoint{Scheme: "http", Host: "192.0.2.1", Port: 80},
 		})
 	})
+
 	for argument, isKnown := range map[string]bool{
 		"192.0.2.1:80:user:hunter2":         true,
 		"user:hunter2@192.0.2.1:80":         true,

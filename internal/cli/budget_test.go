@@ -21,10 +21,19 @@ import (
 
 func TestCreateBudget_NamesTheScopeThatItKeeps(t *testing.T) {
 	runSteps(t, fakeCluster(t), []step{
-		{"create budget acme --no-wait --limit 20/day --attr source=acme --principal nobody", 0, `Created the budget acme`},
-		{"create budget acme --no-wait --limit 5/day", 0, `still covers only the proxies with source=acme and the traffic of nobody`},
+		{
+			"create budget acme --no-wait --limit 20/day --attr source=acme --principal nobody",
+			0, `Created the budget acme`,
+		},
+		{
+			"create budget acme --no-wait --limit 5/day", 0,
+			`still covers only the proxies with source=acme and the traffic of nobody`,
+		},
 		{"get budgets", 0, `acme .* 5/day .* source=acme +nobody\n`},
-		{"create budget acme --no-wait --limit 5/day --pool de --principal team", 0, `^((budget acme|Warning): .*\n)+Updated the budget acme`},
+		{
+			"create budget acme --no-wait --limit 5/day --pool de --principal team",
+			0, `^((budget acme|Warning): .*\n)+Updated the budget acme`,
+		},
 		{"get budgets", 0, `pool=de +team\n`},
 	})
 }
@@ -34,6 +43,7 @@ func TestCreate_APriceSelectsTheTier(t *testing.T) {
 		Tier  int32
 		Price v1alpha1.Price
 	}
+
 	for flags, want := range map[string]priced{
 		"":                           {},
 		"--price-per-hour 0.0060":    {0, v1alpha1.Price{PerHour: "0.006"}},
@@ -50,12 +60,15 @@ func TestCreate_APriceSelectsTheTier(t *testing.T) {
 		if err := json.Unmarshal([]byte(stdout), &vendor); err != nil || vendor.Spec != want {
 			t.Errorf("a vendor with %q: got %+v (%v, %s), want %+v", flags, vendor.Spec, err, stderr, want)
 		}
+
 		var pools struct {
 			Items [1]struct {
 				Spec struct{ Template struct{ Spec priced } }
 			}
 		}
-		_, stdout, stderr = offline(t, "", append([]string{"create", "pool", "own", "--provider", "local", "--no-auth"}, args...)...)
+
+		_, stdout, stderr = offline(t, "",
+			append([]string{"create", "pool", "own", "--provider", "local", "--no-auth"}, args...)...)
 		if err := json.Unmarshal([]byte(stdout), &pools); err != nil || pools.Items[0].Spec.Template.Spec != want {
 			t.Errorf("a pool with %q: got %+v (%v, %s), want %+v", flags, pools, err, stderr, want)
 		}
@@ -64,12 +77,18 @@ func TestCreate_APriceSelectsTheTier(t *testing.T) {
 
 func TestCreateVendor_AnUnblockerGetsItsHeadersAndAWarningWithoutItsPrice(t *testing.T) {
 	var vendor v1alpha1.Proxy
-	_, stdout, stderr := offline(t, "", createAcme("--preset", "zyte", "--header", "Zyte-Geolocation: DE", "--dry-run", "-o", "json")...)
+	_, stdout, stderr := offline(t, "",
+		createAcme("--preset", "zyte", "--header", "Zyte-Geolocation: DE", "--dry-run", "-o", "json")...)
 	if err := json.Unmarshal([]byte(stdout), &vendor); err != nil {
 		t.Fatal(err, stderr)
 	}
-	want := []v1alpha1.VendorHeader{{Name: "Zyte-Disable-Follow-Redirect", Value: "true"}, {Name: "Zyte-Geolocation", Value: "DE"}}
-	if got := vendor.Spec.Rotating.Headers; !slices.Equal(got, want) || !strings.Contains(stderr, "pass --price-per-request") {
+
+	want := []v1alpha1.VendorHeader{
+		{Name: "Zyte-Disable-Follow-Redirect", Value: "true"},
+		{Name: "Zyte-Geolocation", Value: "DE"},
+	}
+	if got := vendor.Spec.Rotating.Headers; !slices.Equal(got, want) ||
+		!strings.Contains(stderr, "pass --price-per-request") {
 		t.Errorf("the headers are %v, and the notes %q", got, stderr)
 	}
 }
@@ -84,6 +103,7 @@ func TestCreateVendor_ErrorsAreFreeOnlyWithThePresetZyteOrTheFlag(t *testing.T) 
 		if err := json.Unmarshal([]byte(stdout), &vendor); err != nil {
 			t.Fatal(err, stderr)
 		}
+
 		spec := fleet.RotatingSpec(vendor.Spec.Rotating)
 		if got := fmt.Sprint(spec.FreeErrors, " ", spec.ResponseTimeout()); got != want {
 			t.Errorf("%s: got %s, want %s", flags, got, want)
@@ -98,7 +118,11 @@ func TestCreateVendor_PrintsItsBudgetFirst(t *testing.T) {
 	if len(documents) != 3 || yaml.UnmarshalStrict([]byte(documents[1]), &got) != nil {
 		t.Fatalf("got %s%s, want a Budget and a Proxy", stdout, stderr)
 	}
-	want := v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{"source": "acme"}, Period: v1alpha1.BudgetPeriodMonth, MaxBytes: "50G"}
+
+	want := v1alpha1.BudgetSpec{
+		Selector: map[string]v1alpha1.AttributeValue{"source": "acme"},
+		Period:   v1alpha1.BudgetPeriodMonth, MaxBytes: "50G",
+	}
 	if !reflect.DeepEqual(got.Spec, want) {
 		t.Errorf("got %+v, want %+v", got.Spec, want)
 	}
@@ -118,7 +142,8 @@ func TestCosts_BadInputNamesTheFlag(t *testing.T) {
 		"create budget Acme --limit 5/day":                          "NAME must be",
 		"create budget acme --limit 5/day --principal=":             "--principal is empty",
 	} {
-		if code, stdout, stderr := offline(t, "", strings.Fields(args)...); code != exit.Invalid || stdout != "" || !strings.Contains(stderr, want) {
+		if code, stdout, stderr := offline(t, "", strings.Fields(args)...); code != exit.Invalid ||
+			stdout != "" || !strings.Contains(stderr, want) {
 			t.Errorf("epx %s: exit code %d and %q, want 2 and %q", args, code, stdout+stderr, want)
 		}
 	}
@@ -127,20 +152,25 @@ func TestCosts_BadInputNamesTheFlag(t *testing.T) {
 func TestBudgetCommands_SayThatTheClusterLacksTheKind(t *testing.T) {
 	group := v1alpha1.GroupVersion().String()
 	discovery := map[string]string{
-		"/api":           `{"versions": []}`,
-		"/apis":          `{"groups": [{"name": "` + v1alpha1.Group + `", "versions": [{"groupVersion": "` + group + `", "version": "v1alpha1"}]}]}`,
-		"/apis/" + group: `{"groupVersion": "` + group + `", "resources": [{"name": "proxies", "kind": "Proxy", "namespaced": true}]}`,
+		"/api": `{"versions": []}`,
+		"/apis": `{"groups": [{"name": "` + v1alpha1.Group +
+			`", "versions": [{"groupVersion": "` + group + `", "version": "v1alpha1"}]}]}`,
+		"/apis/" + group: `{"groupVersion": "` + group +
+			`", "resources": [{"name": "proxies", "kind": "Proxy", "namespaced": true}]}`,
 	}
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write([]byte(discovery[r.URL.Path]))
 	}))
 	defer older.Close()
+
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	config := `{current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "` + older.URL + `"}}]}`
+	config := `{current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "` +
+		older.URL + `"}}]}`
 	if err := os.WriteFile(kubeconfig, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, args := range []string{"get budgets", "create budget acme --limit 5/day", "delete budget acme"} {
 		code, _, stderr := offline(t, "", append(strings.Fields(args), "--kubeconfig", kubeconfig)...)
 		if code != exit.Unreachable || !strings.Contains(stderr, "no CustomResourceDefinition for Budgets") {

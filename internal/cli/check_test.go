@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 )
 
-// checkCommand writes a list with an entry for each user, and returns the command that checks it. respond is the proxy, and forwards nothing.
+// checkCommand writes a list with an entry for each user, and returns the command that checks it.
+// respond is the proxy, and forwards nothing.
 func checkCommand(t *testing.T, users string, respond func(w http.ResponseWriter, host, user string)) string {
 	isolate(t)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -22,6 +23,7 @@ func checkCommand(t *testing.T, users string, respond func(w http.ResponseWriter
 		respond(w, r.Host, strings.TrimSuffix(string(login), ":zzz"))
 	}))
 	t.Cleanup(proxy.Close)
+
 	var list strings.Builder
 	for user := range strings.FieldsSeq(users) {
 		fmt.Fprintf(&list, "%s:%s:zzz\n", proxy.Listener.Addr(), user)
@@ -41,6 +43,7 @@ func TestCheck_PrintsCausesAndWritesTheWorkingEntries(t *testing.T) {
 			w.WriteHeader(http.StatusBadGateway)
 		}
 	})
+
 	good := writeFile(t, t.TempDir(), "good.txt", "")
 	os.Chmod(good, 0o644)
 	runSteps(t, nil, []step{
@@ -66,6 +69,7 @@ func TestCheck_PrintsCausesAndWritesTheWorkingEntries(t *testing.T) {
 		{"check - --observe-exit", exit.Invalid, `needs a --probe-url`},
 		{"check", exit.Invalid, `give one list`},
 	})
+
 	if info, err := os.Stat(good); err != nil || info.Mode() != 0o600 {
 		t.Errorf("the list is not private: %v, %v", info, err)
 	}
@@ -78,6 +82,7 @@ func TestCheck_TakesOneProxyInPlaceOfAList(t *testing.T) {
 		}
 	}))
 	t.Cleanup(proxy.Close)
+
 	address := proxy.Listener.Addr().String()
 	t.Setenv("EGRESS_LIST_PROXY", "http://user:zzz@"+address)
 	const check = "check --timeout=5m --probe-url=http://probe.test/ --proxy "
@@ -98,6 +103,7 @@ func TestCheck_SaysHowASiteTreatsEachEntry(t *testing.T) {
 		if host != "shop.test" {
 			return
 		}
+
 		requests.Add(1)
 		switch user {
 		case "limited":
@@ -115,11 +121,19 @@ func TestCheck_SaysHowASiteTreatsEachEntry(t *testing.T) {
 			io.WriteString(w, "<html>sorry</html>")
 		}
 	}) + " http://shop.test/"
+
 	rules, _, _ := epx("create site shop.test --banned-text sorry --rate 900/s --dry-run")
 	runSteps(t, nil, []step{
-		{check + " --rate=1000/s", 0, `Served +-\n.*Limited +status 429.*30s\n.*Blocked +status 403\n.*Blocked .*\n.*Error +status 500\n.*Error .*reading the body\n`},
-		{check + " -f " + writeFile(t, t.TempDir(), "site.yaml", rules), exit.Failed, `(?s)at 900/s.*serves no entry.*Blocked +rules\[0\]`},
+		{
+			check + " --rate=1000/s", 0,
+			`Served +-\n.*Limited +status 429.*30s\n.*Blocked +status 403\n.*Blocked .*\n.*Error +status 500\n.*Error .*reading the body\n`,
+		},
+		{
+			check + " -f " + writeFile(t, t.TempDir(), "site.yaml", rules),
+			exit.Failed, `(?s)at 900/s.*serves no entry.*Blocked +rules\[0\]`,
+		},
 	})
+
 	if got := requests.Load(); got != 12 {
 		t.Errorf("two checks of six entries have sent %d requests", got)
 	}
@@ -137,7 +151,11 @@ func TestCheck_ShowsExits(t *testing.T) {
 			io.WriteString(w, `{"ip": "192.0.2.1", "country": "Germany"}`)
 		}
 	})
-	runSteps(t, nil, []step{{check + " --observe-exit", 0, `(?s)fixed exits: 2.*(192.0.2.1 +de +shared.*){2}192.0.2.2 +nl +unique.*198.51.100.1 +- +rotating`}})
+
+	runSteps(t, nil, []step{{
+		check + " --observe-exit", 0,
+		`(?s)fixed exits: 2.*(192.0.2.1 +de +shared.*){2}192.0.2.2 +nl +unique.*198.51.100.1 +- +rotating`,
+	}})
 }
 
 func TestCheck_RepeatsFailuresThatItsOwnLoadHasCaused(t *testing.T) {
@@ -146,6 +164,7 @@ func TestCheck_RepeatsFailuresThatItsOwnLoadHasCaused(t *testing.T) {
 	for n := range entries {
 		fmt.Fprint(&users, " user", n)
 	}
+
 	var requests atomic.Int32
 	check := checkCommand(t, users.String(), func(w http.ResponseWriter, _, _ string) {
 		if requests.Add(1) <= entries*triesPerProbe {

@@ -18,6 +18,7 @@ func TestConsole_ServesUntilItIsStopped(t *testing.T) {
 	runSteps(t, nil, []step{{"console --listen nowhere", exit.Invalid, `use the form IP:PORT`}})
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
+
 	printed, out := io.Pipe()
 	code := make(chan int, 1)
 	go func() {
@@ -27,10 +28,12 @@ func TestConsole_ServesUntilItIsStopped(t *testing.T) {
 			Streams: output.Streams{Out: out, Notes: t.Output()},
 		})
 	}()
+
 	var got struct{ Link string }
 	if err := json.NewDecoder(printed).Decode(&got); err != nil || !strings.HasPrefix(got.Link, "http://127.0.0.1:") {
 		t.Errorf("got the link %q and %v", got.Link, err)
 	}
+
 	stop()
 	if got := <-code; got != 0 {
 		t.Errorf("the exit code is %d", got)

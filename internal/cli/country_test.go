@@ -36,8 +36,10 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
 	r := newJobRig(t, nil)
-	plain := writeFile(t, r.dir, "plain.txt", strings.Join([]string{exitIn(t, "DE", 1), exitIn(t, "NL", 2), exitIn(t, "DE", 3), exitIn(t, "XX", 4)}, "\n"))
-	stated := writeFile(t, r.dir, "stated.csv", fmt.Sprintf("proxy,country\n%s,us\n%s,Germany\n", exitIn(t, "DE", 5), exitIn(t, "DE", 6)))
+	plain := writeFile(t, r.dir, "plain.txt",
+		strings.Join([]string{exitIn(t, "DE", 1), exitIn(t, "NL", 2), exitIn(t, "DE", 3), exitIn(t, "XX", 4)}, "\n"))
+	stated := writeFile(t, r.dir, "stated.csv",
+		fmt.Sprintf("proxy,country\n%s,us\n%s,Germany\n", exitIn(t, "DE", 5), exitIn(t, "DE", 6)))
 	single := writeFile(t, r.dir, "single.csv", fmt.Sprintf("proxy,country\n%s,us\n", exitIn(t, "DE", 7)))
 	const probe, observe = "--probe-url=http://probe.test/", "--observe-exit"
 	run := func(list, script string, flags ...string) []string {
@@ -58,20 +60,28 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 		"German exits":    {run(plain, crawl, observe, "--attr=country=de"), 0, `^ip=192.0.2.1\nip=192.0.2.3\n[^=]*$`},
 		"another country": {run(plain, "true", observe, "--attr=country=fr"), 2, `the known countries are de, nl\n`},
 		"not observed":    {run(plain, "true", "--attr=country=de"), 2, `use --observe-exit`},
-		"stated wins":     {run(stated, "true", observe, "--attr=country=de"), 2, `the known countries are germany, us\n`},
+		"stated wins": {
+			run(stated, "true", observe, "--attr=country=de"), 2, `the known countries are germany, us\n`,
+		},
 		"status": {
 			run(single, "epx status --check && epx get proxies", observe, "--attr=country=us"), 0,
 			`(?s)1 proxy is in another country than stated: \S+ states us and is observed in de.*OBSERVED-COUNTRY.*country=us\S* +de\n`,
 		},
-		"check": {[]string{"check", stated, probe, observe, "--timeout=1m"}, 0, `(?s)de \(listed as us\).*1 entry is in another country`},
+		"check": {
+			[]string{"check", stated, probe, observe, "--timeout=1m"},
+			0,
+			`(?s)de \(listed as us\).*1 entry is in another country`,
+		},
 	} {
 		tests[name] = func(t *testing.T) {
 			cmd := r.epx(t.Context(), c.args...)
 			var notes strings.Builder
 			cmd.Stderr = &notes
 			out, _ := cmd.Output()
-			if got := string(out) + notes.String(); cmd.ProcessState.ExitCode() != c.code || !regexp.MustCompile(c.want).MatchString(got) {
-				t.Errorf("epx has ended with %v and this output, want %d and %s:\n%s", cmd.ProcessState, c.code, c.want, got)
+			if got := string(out) + notes.String(); cmd.ProcessState.ExitCode() != c.code ||
+				!regexp.MustCompile(c.want).MatchString(got) {
+				t.Errorf("epx has ended with %v and this output, want %d and %s:\n%s",
+					cmd.ProcessState, c.code, c.want, got)
 			}
 		}
 	}

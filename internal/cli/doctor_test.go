@@ -16,8 +16,12 @@ import (
 
 func TestDoctor_StopsAtTheFirstBrokenLink(t *testing.T) {
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) {
-		o.Fleet.Apply(&fleet.Proxy{Key: types.NamespacedName{Namespace: "default", Name: "new"}, Attributes: map[string]string{"state": "new"}})
+		o.Fleet.Apply(&fleet.Proxy{
+			Key:        types.NamespacedName{Namespace: "default", Name: "new"},
+			Attributes: map[string]string{"state": "new"},
+		})
 	})
+
 	runSteps(t, nil, []step{
 		{"doctor shop.example", exit.Invalid, `URL must begin with http`},
 		{"doctor --compare", exit.Invalid, `--compare needs a URL`},
@@ -34,11 +38,13 @@ func TestDoctor_WarnsOfACAThatIsNotValidByThisClock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for years, warns := range map[int]bool{-20: true, 0: false, 20: true} {
 		if err := route.CheckCADates(string(ca), now.AddDate(years, 0, 0)); (err != nil) != warns {
 			t.Errorf("%d years later: %v", years, err)
 		}
 	}
+
 	if err := route.CheckCADates("", now); err != nil {
 		t.Errorf("without a CA: %v", err)
 	}

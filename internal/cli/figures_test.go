@@ -14,41 +14,62 @@ func TestDoctor_CountsNoPausedOrBlockedProxyAsUsable(t *testing.T) {
 		return gatewayapi.Pause{Namespace: "default", Site: key, Exit: proxy + "/0", Principal: "default"}
 	}
 	serveReport(t, gatewayapi.Report{
-		Usage:     []gatewayapi.Usage{pagesFrom("shop.example")},
-		Pauses:    []gatewayapi.Pause{pause("shop.example", "p"), pause(site.SectionKey("shop.example", "/search"), "s"), pause("news.example", "t")},
+		Usage: []gatewayapi.Usage{pagesFrom("shop.example")},
+		Pauses: []gatewayapi.Pause{
+			pause("shop.example", "p"), pause(site.SectionKey("shop.example", "/search"), "s"),
+			pause("news.example", "t"),
+		},
 		OwnPauses: []gatewayapi.Pause{pause("shop.example", "p"), pause(site.SectionKey("shop.example", "/"), "q")},
-		Blocked:   []gatewayapi.BlockedGroup{{Namespace: "default", Group: "proxy/r", Host: "shop.example", Principal: "default", NextTrial: 60_000}},
+		Blocked: []gatewayapi.BlockedGroup{
+			{Namespace: "default", Group: "proxy/r", Host: "shop.example", Principal: "default", NextTrial: 60_000},
+		},
 	})
+
 	wantOutputs(t, map[string][]string{
-		"doctor https://shop.example/":  {`warning +cooldowns +2 of 5 available proxies can be used for shop.example; inspected requests avoid 3 `},
+		"doctor https://shop.example/": {
+			`warning +cooldowns +2 of 5 available proxies can be used for shop.example; inspected requests avoid 3 `,
+		},
 		"doctor https://other.example/": {`ok +cooldowns +5 of 5 `},
 	})
 }
 
 func TestTopAndStatus_SayWhatDoesNotHoldWithoutInspection(t *testing.T) {
 	tunnel := func(host string) gatewayapi.Usage {
-		return gatewayapi.Usage{Proxy: "default/p", Group: "default/proxy/p", Principal: "default", Target: host, BytesDown: 5000, Tunneled: true}
+		return gatewayapi.Usage{
+			Proxy: "default/p", Group: "default/proxy/p", Principal: "default",
+			Target: host, BytesDown: 5000, Tunneled: true,
+		}
 	}
 	serveReport(t, gatewayapi.Report{
 		Usage: []gatewayapi.Usage{
-			tunnel("shop.example"), tunnel("bank.example"), pagesFrom("bank.example"), tunnel("news.example"), tunnel("other.example"),
-			{Proxy: "default/p", Principal: "default", Target: "shop.example", Results: gatewayapi.Results{Tries: 1}}, // This is for robots.txt.
+			tunnel("shop.example"), tunnel("bank.example"), pagesFrom("bank.example"),
+			tunnel("news.example"), tunnel("other.example"),
+			// This is for robots.txt.
+			{Proxy: "default/p", Principal: "default", Target: "shop.example", Results: gatewayapi.Results{Tries: 1}},
 		},
 	}, func(o *server.Options) {
 		rate := site.RateLimit{Total: site.Rate{Count: 1, Seconds: 1}}
 		o.Sites = &site.Holder{}
 		o.Sites.Set(site.NewIndex([]*site.Spec{
-			{Namespace: "default", Name: "shop", Hosts: []string{"shop.example"}, RateLimit: rate, Robots: "examplebot"},
-			{Namespace: "default", Name: "bank", Hosts: []string{"bank.example"}, Passthrough: true, Refuse: []site.Resource{site.Image}},
+			{
+				Namespace: "default", Name: "shop", Hosts: []string{"shop.example"},
+				RateLimit: rate, Robots: "examplebot",
+			},
+			{
+				Namespace: "default", Name: "bank", Hosts: []string{"bank.example"},
+				Passthrough: true, Refuse: []site.Resource{site.Image},
+			},
 			{Namespace: "default", Name: "news", Hosts: []string{"news.example"}, CooldownSeconds: 60},
 			{Namespace: "unused", Name: "other", Hosts: []string{"other.example"}, Robots: "examplebot"},
 		}))
+
 		o.Pace = &pace.Scheduler{}
 		o.Pace.Grant(pace.Caller{Gateway: "g"}, &gatewayapi.SiteDemand{
 			Namespace: "default", Site: o.Sites.Index().Find("default", "shop.example").Key, Host: "shop.example",
 			Lines: []gatewayapi.Line{{Principal: "default", Waiting: 1}}, RateLimit: rate,
 		}, o.Clock.Now())
 	})
+
 	const (
 		shop = `new tunnels are paced at a stated 1/s in total; its traffic is not inspected, so the Site shop cannot apply ` +
 			`rateLimit \(a tunnel counts as one request\) or robots; pass --inspect to epx run or epx url\n`

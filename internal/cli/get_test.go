@@ -20,7 +20,10 @@ func TestGet_WithOnlyAnAPI(t *testing.T) {
 		{"get leases", 0, `There are no leases`},
 		{"get sites", 0, `There are no sites`},
 		{"get pools", exit.Unreachable, `needs the Kubernetes API`},
-		{"create site shop.example --api https://127.0.0.1:1", exit.Unreachable, `ask the gateway's administrator to run it\n$`},
+		{
+			"create site shop.example --api https://127.0.0.1:1", exit.Unreachable,
+			`ask the gateway's administrator to run it\n$`,
+		},
 	})
 }
 
@@ -28,7 +31,10 @@ func TestGet_FromACluster(t *testing.T) {
 	runSteps(t, fakeCluster(t), []step{
 		{"get providers", 0, `\nown +local +Pending`},
 		{"get vendors", 0, `There are no vendors`},
-		{"create vendor acme --endpoint 127.0.0.1:7777 --no-auth --no-wait --price-per-gb 4 --budget 5/day", 0, `Created`},
+		{
+			"create vendor acme --endpoint 127.0.0.1:7777 --no-auth --no-wait --price-per-gb 4 --budget 5/day",
+			0, `Created`,
+		},
 		{"get vendors acme", 0, `\nacme +Pending +127.0.0.1:7777 +1 +4 +acme +source=acme`},
 	})
 }
@@ -39,8 +45,10 @@ func TestGetProxies_ShowsTheCauseFromTheFirstFailedProbeOn(t *testing.T) {
 			return `{"count": 0, "cooldowns": []}`
 		}
 		const rest = `"namespace": "default", "url": "http://a.test:3128", "ip": "a.test", "port": 3128, "phase": "Provisioning", "failure": "connection refused"}`
-		return `{"count": 2, "proxies": [{"name": "dead", "mode": "External", ` + rest + `, {"name": "vm", "mode": "Managed", ` + rest + `]}`
+		return `{"count": 2, "proxies": [{"name": "dead", "mode": "External", ` +
+			rest + `, {"name": "vm", "mode": "Managed", ` + rest + `]}`
 	})
+
 	runSteps(t, nil, []step{
 		{"get proxies", 0, `CAUSE\ndead +Failing .* a.test:3128 .* connection refused\nvm +Provisioning `},
 		{"get proxies dead -o json", 0, `(?s)"phase": "Provisioning".*"failure": "connection refused"`},

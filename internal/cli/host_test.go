@@ -37,10 +37,12 @@ func TestSave_KeepsRepeatedFlagsAndPrices(t *testing.T) {
 	if err := first.ParseFlags(strings.Fields(flags)); err != nil {
 		t.Fatal(err)
 	}
+
 	saved, err := savedflags.Of(first).Given()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	taken, err := savedflags.Of(host.NewServe(&factory.Factory{})).Take(saved)
 	if err != nil || strings.ReplaceAll(strings.Join(taken, " "), "'", "") != flags {
 		t.Errorf("the next start takes %q with the error %v, want %q", taken, err, flags)
@@ -50,7 +52,8 @@ func TestSave_KeepsRepeatedFlagsAndPrices(t *testing.T) {
 func TestDetach_MovesOnlyTheProxyOutOfTheArguments(t *testing.T) {
 	for _, proxy := range []string{"--proxy joe:z=z@gate.test:1", "--proxy=joe:z=z@gate.test:1"} {
 		args, variables := listflags.MoveProxyToEnvironment(strings.Fields("serve " + proxy + " -f a.yaml"))
-		if strings.Join(args, " ") != "serve -f a.yaml" || !slices.Equal(variables, []string{"EGRESS_LIST_DETACHED_PROXY=joe:z=z@gate.test:1"}) {
+		if strings.Join(args, " ") != "serve -f a.yaml" ||
+			!slices.Equal(variables, []string{"EGRESS_LIST_DETACHED_PROXY=joe:z=z@gate.test:1"}) {
 			t.Errorf("%s gives the arguments %q and the variables %q", proxy, args, variables)
 		}
 	}

@@ -13,7 +13,10 @@ func TestPool_CreateScaleAndRotate(t *testing.T) {
 		{"create pool de --replicas -1", exit.Invalid, `must not be negative`},
 		{"create pool de --port 8080 --probe-interval 9s --dry-run", 0, `(?s)kind: Secret.*interval: 9s.*port: 8080`},
 		{"create pool de --fallback-machine-type=", exit.Invalid, `--fallback-machine-type is empty`},
-		{"create pool de --fallback-machine-type big --dry-run", 0, `- name: preferred\s+- name: fallback\s+placement:\s+machineType: big\s+weight: 0`},
+		{
+			"create pool de --fallback-machine-type big --dry-run", 0,
+			`- name: preferred\s+- name: fallback\s+placement:\s+machineType: big\s+weight: 0`,
+		},
 		{"create pool de --rotate-after 1h --no-wait", 0, `replaces at most 10 proxies an hour.*\nCreated the pool de`},
 		{"create pool de --dry-run", 0, `Leaving out the Secret de-auth`},
 		{"scale de --replicas 1", exit.Invalid, `must be followed by pool`},

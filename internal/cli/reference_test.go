@@ -25,10 +25,12 @@ func TestReference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	written, _, ok := strings.Cut(string(page), referenceMarker)
 	if !ok {
 		t.Fatalf("%s lacks the line %q", path, referenceMarker)
 	}
+
 	var b strings.Builder
 	root := newRoot(&factory.Factory{})
 	commands := leafCommands(root)
@@ -37,6 +39,7 @@ func TestReference(t *testing.T) {
 	writeFlags(&b, flagRows(root.PersistentFlags()))
 	b.WriteString("\n## Shared flags\n\nEach command below names those that it takes.\n")
 	writeFlags(&b, shared)
+
 	heading := ""
 	for _, group := range groupByText(commands) {
 		if title := sectionOf(group[0]); title != heading {
@@ -45,6 +48,7 @@ func TestReference(t *testing.T) {
 		}
 		writeCommands(&b, heading, group, shared)
 	}
+
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -82,7 +86,8 @@ func groupByText(commands []*cobra.Command) [][]*cobra.Command {
 	return groups
 }
 
-// sectionOf returns the heading of a command. The subcommands of a verb share one, except those of create, which are long.
+// sectionOf returns the heading of a command. The subcommands of a verb share one, except those of
+// create, which are long.
 func sectionOf(c *cobra.Command) string {
 	if verb := c.Parent(); verb.HasParent() && verb.Name() != "create" {
 		return verb.CommandPath()
@@ -98,6 +103,7 @@ func writeCommands(b *strings.Builder, title string, group []*cobra.Command, sha
 			fmt.Fprintf(b, "\n`%s`\n", use)
 		}
 	}
+
 	fmt.Fprintf(b, "\n%s\n", cmp.Or(c.Long, c.Short+"."))
 	var own []flagRow
 	var names []string
@@ -108,6 +114,7 @@ func writeCommands(b *strings.Builder, title string, group []*cobra.Command, sha
 			own = append(own, row)
 		}
 	}
+
 	writeFlags(b, own)
 	if len(names) > 0 {
 		fmt.Fprintf(b, "\n[Shared flags](#shared-flags): %s.\n", strings.Join(names, ", "))
@@ -117,7 +124,8 @@ func writeCommands(b *strings.Builder, title string, group []*cobra.Command, sha
 // flagRow is a flag as the page shows it.
 type flagRow struct{ name, value, meaning string }
 
-// sharedFlags returns the flags that several commands have with the same meaning. Of two meanings of a name, it takes the more common.
+// sharedFlags returns the flags that several commands have with the same meaning. Of two meanings
+// of a name, it takes the more common.
 func sharedFlags(commands []*cobra.Command) []flagRow {
 	var shared []flagRow
 	uses := map[flagRow]int{}
@@ -127,6 +135,7 @@ func sharedFlags(commands []*cobra.Command) []flagRow {
 			if uses[row] < 2 {
 				continue
 			}
+
 			i := slices.IndexFunc(shared, func(other flagRow) bool { return other.name == row.name })
 			switch {
 			case i < 0:
@@ -136,6 +145,7 @@ func sharedFlags(commands []*cobra.Command) []flagRow {
 			}
 		}
 	}
+
 	slices.SortFunc(shared, func(x, y flagRow) int { return cmp.Compare(x.name, y.name) })
 	return shared
 }
@@ -146,6 +156,7 @@ func flagRows(flags *pflag.FlagSet) []flagRow {
 		if f.Hidden {
 			return
 		}
+
 		row := flagRow{name: "`--" + f.Name + "`"}
 		if f.Shorthand != "" {
 			row.name += ", `-" + f.Shorthand + "`"

@@ -20,7 +20,9 @@ func TestRequests_NamesListedProxiesByAddress(t *testing.T) {
 			{"proxy":"ns/list-1a","address":"192.0.2.1:80","result":"banned"}, {"proxy":"ns/list-2b","address":"gate.example:80","result":"banned"},
 			{"proxy":"ns/list-3c","address":"gate.example:80","result":"banned"}, {"proxy":"ns/own","result":"ok"}]}]}`
 	})
-	runSteps(t, nil, []step{{"requests", 0, `1. 192.0.2.1:80: banned\n  2. gate.example:80 \(ns/list-2b\): banned\n.*\n  4. ns/own: ok`}})
+	runSteps(t, nil, []step{
+		{"requests", 0, `1. 192.0.2.1:80: banned\n  2. gate.example:80 \(ns/list-2b\): banned\n.*\n  4. ns/own: ok`},
+	})
 }
 
 func TestRequestsAndLogs_NameTheInvalidInput(t *testing.T) {

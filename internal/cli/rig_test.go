@@ -35,8 +35,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
-// All commands are tested in this package, through their command lines, because each test binary with Kubernetes' client takes
-// seconds to link. Each package below cmd has a test file of its name.
+// All commands are tested in this package, through their command lines, because each test binary with
+// Kubernetes' client takes seconds to link. Each package below cmd has a test file of its name.
 
 // offline runs epx where it finds no operator and no cluster.
 func offline(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
@@ -65,14 +65,17 @@ func serveAPI(t *testing.T, clock *clocktesting.FakeClock, changes ...func(*serv
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o := server.Options{Token: "token", Fleet: proxies, Ledger: ledger, Clock: clock, Archive: archive}
 	for _, change := range changes {
 		change(&o)
 	}
+
 	api, err := server.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
 	listener := api.Listener("127.0.0.1:0", nil)
@@ -81,10 +84,12 @@ func serveAPI(t *testing.T, clock *clocktesting.FakeClock, changes ...func(*serv
 		stop()
 		<-ended
 	})
+
 	address, err := listener.Addr(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("EGRESS_API", "http://"+address.String())
 	t.Setenv("EPX_DATA_DIR", t.TempDir())
 	t.Setenv("DISCOVERY_TOKEN", "token")
@@ -102,16 +107,20 @@ func serveReport(t *testing.T, r gatewayapi.Report, changes ...func(*server.Opti
 		for _, change := range changes {
 			change(o)
 		}
+
 		for _, name := range []string{"p", "q", "r", "s", "t"} {
 			key := types.NamespacedName{Namespace: "default", Name: name}
 			o.Fleet.Apply(&fleet.Proxy{
-				Key: key, UID: name, HasNoStatus: true, Provisioned: true, Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".example", Port: 80},
+				Key: key, UID: name, HasNoStatus: true, Provisioned: true,
+				Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".example", Port: 80},
 			})
 			o.Fleet.SetVerdict(key, fleet.Verdict{Subject: o.Fleet.Get(key).Subject(), Health: fleet.Healthy})
 		}
 	})
+
 	report, _ := json.Marshal(r)
-	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, os.Getenv("EGRESS_API")+gatewayapi.ReportPath+"?id=g", bytes.NewReader(report))
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		os.Getenv("EGRESS_API")+gatewayapi.ReportPath+"?id=g", bytes.NewReader(report))
 	req.Header.Set("Authorization", "Bearer "+gatewayToken)
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {

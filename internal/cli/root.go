@@ -1,7 +1,9 @@
-// Package cli is the epx command. Results go to standard output, and progress and errors to standard error.
+// Package cli is the epx command. Results go to standard output, and progress and errors to
+// standard error.
 //
-// Each command is in a package below cmd, and commands.go lists them. A command has Options, a constructor that takes the factory and
-// binds the flags, and a run function that does not know Cobra. No command imports another.
+// Each command is in a package below cmd, and commands.go lists them. A command has Options, a
+// constructor that takes the factory and binds the flags, and a run function that does not know
+// Cobra. No command imports another.
 package cli
 
 import (
@@ -25,19 +27,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
-// Run runs epx with the arguments of a process, including its name, and returns the exit code. If Ctrl-C has interrupted the
-// command, Run ends the process.
+// Run runs epx with the arguments of a process, including its name, and returns the exit code. If
+// Ctrl-C has interrupted the command, Run ends the process.
 func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	// What these libraries log reaches the user as a returned error.
 	klog.SetLogger(logr.Discard())
 	ctrllog.SetLogger(logr.Discard())
 	ctx, stop := untilSignal()
 	defer stop()
+
 	code := execute(ctx, &factory.Factory{
 		Program: factory.NewProgram(runtime.GOOS, args),
 		Streams: output.Streams{In: stdin, Out: stdout, Notes: stderr},
 	})
-	// A shell leaves its loop or script only if the command has died of the signal. It still shows the code 130.
+	// A shell leaves its loop or script only if the command has died of the signal. It still shows
+	// the code 130.
 	if code == exit.Interrupted && pressedCtrlC(ctx) {
 		child.DieOfInterrupt()
 	}
@@ -59,6 +63,7 @@ func execute(ctx context.Context, f *factory.Factory) int {
 		}
 		return f.ReadFlags(cmd)
 	}
+
 	root.SetArgs(f.Program.Args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
@@ -67,6 +72,7 @@ func execute(ctx context.Context, f *factory.Factory) int {
 	if !accepted { // Cobra has rejected the command line.
 		err = exit.Usagef("%w\nRun %s --help for usage.", err, cmd.CommandPath())
 	}
+
 	code, message := exit.Explain(ctx, err)
 	if message != "" {
 		fmt.Fprintln(f.Notes, "epx:", message)
@@ -76,7 +82,9 @@ func execute(ctx context.Context, f *factory.Factory) int {
 
 // rejectEmptyFlags keeps an unset shell variable from silently widening what a command applies to.
 func rejectEmptyFlags(cmd *cobra.Command) error {
-	for _, name := range []string{"session", "pool", "target", "data-dir", "context", "as", "summary-file", importer.ProxiesFlag} {
+	for _, name := range []string{
+		"session", "pool", "target", "data-dir", "context", "as", "summary-file", importer.ProxiesFlag,
+	} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 			return exit.Usagef("--%s is empty", name)
 		}
@@ -101,6 +109,7 @@ gateway running for all your crawlers. These need no cluster.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+
 	root.SetFlagErrorFunc(cmdline.SuggestFlag)
 	root.SetOut(f.Out)
 	root.SetErr(f.Notes)
@@ -108,6 +117,7 @@ gateway running for all your crawlers. These need no cluster.`,
 	if f.Program.Plugin {
 		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl epx"}
 	}
+
 	f.RegisterFlags(root)
 	addCommands(root, f)
 	root.InitDefaultCompletionCmd()

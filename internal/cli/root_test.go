@@ -29,15 +29,20 @@ func TestRoot_RejectsAWrongCommandLine(t *testing.T) {
 func TestLaptop_ExplainsTheImageAndStaysAClient(t *testing.T) {
 	home := t.TempDir()
 	for name, value := range map[string]string{
-		"HOME": home, "XDG_DATA_HOME": "", "EPX_DATA_DIR": "", "EGRESS_API": "", "KUBECONFIG": filepath.Join(home, "none"), "KUBERNETES_SERVICE_HOST": "",
+		"HOME": home, "XDG_DATA_HOME": "", "EPX_DATA_DIR": "", "EGRESS_API": "",
+		"KUBECONFIG": filepath.Join(home, "none"), "KUBERNETES_SERVICE_HOST": "",
 	} {
 		t.Setenv(name, value)
 	}
+
 	operator := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(map[string]string{"url": "http://gateway.test:3128", "username": "u", "password": "p"})
+		json.NewEncoder(w).Encode(map[string]string{
+			"url": "http://gateway.test:3128", "username": "u", "password": "p",
+		})
 	}))
 	defer operator.Close()
+
 	const image = "docker run -d --name epx"
 	for _, c := range []struct {
 		command string
@@ -66,6 +71,7 @@ func TestLaptop_ExplainsTheImageAndStaysAClient(t *testing.T) {
 			t.Errorf("epx %s: code %d, %q; want %d, %q", c.command, code, &out, c.code, c.says)
 		}
 	}
+
 	if entries, _ := os.ReadDir(home); len(entries) > 0 {
 		t.Errorf("the commands have left %v", entries)
 	}

@@ -68,7 +68,9 @@ func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
 	var recovering, unbanned catalogue
-	sites := map[string]http.HandlerFunc{"shop.test": respondWithStatus, "recovering.test": recovering.serve, "unbanned.test": unbanned.serve}
+	sites := map[string]http.HandlerFunc{
+		"shop.test": respondWithStatus, "recovering.test": recovering.serve, "unbanned.test": unbanned.serve,
+	}
 	for n := range 12 {
 		sites[fmt.Sprintf("shop%d.test", n)] = respondWithStatus
 	}
@@ -78,7 +80,10 @@ func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
 
 	t.Run("true 404s are pages once the site has recovered", func(t *testing.T) {
 		recovering.failOnce(t, r, "recovering.test")
-		jobCase{script: "curl -s 'https://recovering.test/[1-150]'", flags: "--max-lost 0 --min-pages 150", counts: "150 0 0", says: "50 of the pages had a 4xx"}.check(t, r)
+		jobCase{
+			script: "curl -s 'https://recovering.test/[1-150]'", flags: "--max-lost 0 --min-pages 150",
+			counts: "150 0 0", says: "50 of the pages had a 4xx",
+		}.check(t, r)
 	})
 	t.Run("epx unban ends the finding", func(t *testing.T) {
 		unbanned.failOnce(t, r, "unbanned.test")
@@ -99,7 +104,8 @@ func TestRunJob_JudgesWhatHappensToItsGateway(t *testing.T) {
 		r.must(t, "create", "token", "alice")
 		script := "curl -s https://shop.test/; env -i EPX_DATA_DIR=$HOME/data $HOME/epx delete token alice; while :; do curl -s https://shop.test/; done"
 		j := r.run(t, script, "--as", "alice", "--attr", "plan=free", "--give-up-after", "1h")
-		if j.ExitCode != exit.GaveUp || j.Lost.Count == 0 || !strings.Contains(j.notes, "its token was probably deleted") {
+		if j.ExitCode != exit.GaveUp || j.Lost.Count == 0 ||
+			!strings.Contains(j.notes, "its token was probably deleted") {
 			t.Error(j)
 		}
 	})
@@ -129,10 +135,12 @@ func throughRelay(t *testing.T, r *jobRig, dropped int64) []string {
 		if connections.Add(1) == dropped {
 			return
 		}
+
 		peer, err := net.Dial("tcp", gateway.Host)
 		if err != nil {
 			return
 		}
+
 		go func() {
 			defer peer.Close()
 			io.Copy(peer, c)
@@ -149,7 +157,8 @@ func throughRelay(t *testing.T, r *jobRig, dropped int64) []string {
 		ModifyResponse: func(res *http.Response) error {
 			body, err := io.ReadAll(res.Body)
 			res.Body.Close()
-			res.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(gateway.Host), []byte(relay.Addr().String()))))
+			res.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body,
+				[]byte(gateway.Host), []byte(relay.Addr().String()))))
 			res.Header.Del("Content-Length")
 			return err
 		},
@@ -162,10 +171,13 @@ func throughRelay(t *testing.T, r *jobRig, dropped int64) []string {
 func checkAdviceFor401(t *testing.T, r *jobRig) {
 	const script = "curl -s 'https://app.test/{,me?status=401&key=zzz}'"
 	j := r.run(t, script, "--attr", "plan=free", "--max-lost", "0")
-	if j.ExitCode != exit.TooManyLost || !strings.Contains(j.notes, "lost first: https://app.test/me… (denied, 401)") || strings.Contains(j.notes, "zzz") {
+	if j.ExitCode != exit.TooManyLost ||
+		!strings.Contains(j.notes, "lost first: https://app.test/me… (denied, 401)") ||
+		strings.Contains(j.notes, "zzz") {
 		t.Fatal(j)
 	}
-	if !strings.Contains(j.notes, "add the rule {match: {status: [401], pathPrefix: /me}, result: ok} in the Site ours") {
+	if !strings.Contains(j.notes,
+		"add the rule {match: {status: [401], pathPrefix: /me}, result: ok} in the Site ours") {
 		t.Error(j)
 	}
 

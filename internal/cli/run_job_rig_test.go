@@ -28,7 +28,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// Under the name epx, the test binary is that program. epx run changes the environment of its process, so runs at the same time need their own.
+// Under the name epx, the test binary is that program. epx run changes the environment of its
+// process, so runs at the same time need their own.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "epx" {
 		os.Exit(Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
@@ -36,7 +37,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// jobObjects has three plans of one proxy each. Sites are refused unless they end in .test, so that a browser's own requests go nowhere.
+// jobObjects has three plans of one proxy each. Sites are refused unless they end in .test, so that
+// a browser's own requests go nowhere.
 const jobObjects = `
 {apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: free}, spec: {%[1]s, attributes: {plan: free}}}
 ---
@@ -75,23 +77,25 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 	probed := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(probed.Close)
 	proxy := servers.Listen(t, servers.AnyPort)
-	servers.Proxy(t, proxy, forwardproxy.Config{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		host, _, _ := net.SplitHostPort(address)
-		switch {
-		case sites[host] != nil:
-			return new(net.Dialer).DialContext(ctx, network, web.Listener.Addr().String())
-		case host == "probe.test":
-			return new(net.Dialer).DialContext(ctx, network, probed.Listener.Addr().String())
-		}
-		return nil, syscall.ECONNREFUSED
-	}})
+	servers.Proxy(t, proxy,
+		forwardproxy.Config{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			host, _, _ := net.SplitHostPort(address)
+			switch {
+			case sites[host] != nil:
+				return new(net.Dialer).DialContext(ctx, network, web.Listener.Addr().String())
+			case host == "probe.test":
+				return new(net.Dialer).DialContext(ctx, network, probed.Listener.Addr().String())
+			}
+			return nil, syscall.ECONNREFUSED
+		}})
 
 	r := &jobRig{dir: t.TempDir()}
 	self, err := os.Executable()
 	if err := errors.Join(err, os.Symlink(self, filepath.Join(r.dir, "epx"))); err != nil {
 		t.Fatal(err)
 	}
-	spec := fmt.Sprintf(`mode: External, endpoint: {host: 127.0.0.1, port: %d}, healthCheck: {url: "http://probe.test/"}`, servers.Port(proxy))
+	spec := fmt.Sprintf(`mode: External, endpoint: {host: 127.0.0.1, port: %d}, healthCheck: {url: "http://probe.test/"}`,
+		servers.Port(proxy))
 	ours := slices.DeleteFunc(hosts, func(host string) bool { return strings.HasSuffix(host, "one-try.test") })
 	objects := writeFile(t, r.dir, "objects.yaml", fmt.Sprintf(jobObjects, spec, strings.Join(ours, ", ")))
 	r.inputs = []string{"-f", objects, "--site-ca-file", writeFile(t, r.dir, "sites.crt", string(signed.PEM))}
@@ -101,7 +105,11 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 // epx returns a command that finds only the rig's data directory, and finds epx in its PATH.
 func (r *jobRig) epx(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(r.dir, "epx"), args...)
-	cmd.Env = []string{"PATH=" + r.dir + ":" + os.Getenv("PATH"), "HOME=" + r.dir, "EPX_DATA_DIR=" + filepath.Join(r.dir, "data")}
+	cmd.Env = []string{
+		"PATH=" + r.dir + ":" + os.Getenv("PATH"), "HOME=" + r.dir,
+		"EPX_DATA_DIR=" + filepath.Join(r.dir, "data"),
+	}
+
 	cmd.Env = append(cmd.Env, r.env...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
@@ -111,12 +119,15 @@ func (r *jobRig) epx(ctx context.Context, args ...string) *exec.Cmd {
 // serve starts epx serve, and returns once its proxies work.
 func (r *jobRig) serve(t *testing.T) *os.Process {
 	const anyPort = "127.0.0.1:0"
-	cmd := r.epx(t.Context(), append([]string{"serve", "--listen", anyPort, "--api-listen", anyPort, "--console-listen", anyPort}, r.inputs...)...)
+	cmd := r.epx(t.Context(), append([]string{
+		"serve", "--listen", anyPort, "--api-listen", anyPort, "--console-listen", anyPort,
+	}, r.inputs...)...)
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { cmd.Wait() })
+
 	eventually.True(t, "the proxies of epx serve work", func() bool {
 		out, _ := r.epx(t.Context(), "get", "proxies", "-o", "json").Output()
 		return strings.Count(strings.ReplaceAll(string(out), " ", ""), `"healthy":true`) == 3
@@ -136,15 +147,19 @@ func (j job) String() string { return fmt.Sprintf("%+v\n%s", j.Document, j.notes
 func (r *jobRig) run(t *testing.T, script string, flags ...string) (j job) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+
 	file := filepath.Join(t.TempDir(), "summary.json")
-	cmd := r.epx(ctx, slices.Concat([]string{"run", "--inspect", "--summary-file", file}, flags, []string{"--", "sh", "-c", script})...)
+	cmd := r.epx(ctx, slices.Concat([]string{"run", "--inspect", "--summary-file", file},
+		flags, []string{"--", "sh", "-c", script})...)
 	var notes strings.Builder
 	cmd.Stderr = &notes
 	cmd.Run()
 	j.notes = notes.String()
+
 	data, err := os.ReadFile(file)
 	if err != nil || json.Unmarshal(data, &j.Document) != nil || j.ExitCode != cmd.ProcessState.ExitCode() {
-		t.Fatalf("epx has ended with %v, the summary is %q (%v), and the notes are\n%s", cmd.ProcessState, data, err, j.notes)
+		t.Fatalf("epx has ended with %v, the summary is %q (%v), and the notes are\n%s",
+			cmd.ProcessState, data, err, j.notes)
 	}
 	return j
 }

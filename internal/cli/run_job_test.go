@@ -26,15 +26,22 @@ import (
 // terminated is the exit code of a command that has died of SIGTERM.
 const terminated = 128 + 15
 
-// runJob runs epx with flags and a command against a site that responds with status, and returns the summary's file too.
+// runJob runs epx with flags and a command against a site that responds with status, and returns
+// the summary's file too.
 func runJob(t *testing.T, status func(*http.Request) int, args ...string) (code int, notes string, d summary.Document) {
 	keepEnvironment(t)
-	list := listOfOwnSites(t, func(_ *httptest.Server, w http.ResponseWriter, r *http.Request) { w.WriteHeader(status(r)) })
+	list := listOfOwnSites(t, func(_ *httptest.Server, w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(status(r))
+	})
 	file := filepath.Join(t.TempDir(), "summary.json")
 	if err := os.WriteFile(file, []byte(`{"version":1,"outcome":"succeeded"}`), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	run := []string{"run", "--inspect", "--proxies", list, "--probe-url", "http://127.0.0.3", "--allow-destinations=127.0.0.2/31", "--summary-file", file}
+
+	run := []string{
+		"run", "--inspect", "--proxies", list, "--probe-url", "http://127.0.0.3",
+		"--allow-destinations=127.0.0.2/31", "--summary-file", file,
+	}
 	code, _, notes = offline(t, "", append(run, args...)...)
 	data, err := os.ReadFile(file)
 	if err != nil || json.Unmarshal(data, &d) != nil {
@@ -46,7 +53,8 @@ func runJob(t *testing.T, status func(*http.Request) int, args ...string) (code 
 	return code, notes, d
 }
 
-// withBadLinks has one broken page, one missing page, and one that works for a client that asks again with a header field.
+// withBadLinks has one broken page, one missing page, and one that works for a client that asks
+// again with a header field.
 func withBadLinks(r *http.Request) int {
 	failsOnce := r.URL.Path == "/retried" && r.Header.Get("X-Again") == ""
 	switch {
@@ -59,7 +67,8 @@ func withBadLinks(r *http.Request) int {
 }
 
 func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
-	const crawl = "curl -s '" + loginSite + "/{page,missing,retried,broken?key=zzz}'; curl -s -H 'X-Again: 1' " + loginSite + "/retried; exit "
+	const crawl = "curl -s '" + loginSite +
+		"/{page,missing,retried,broken?key=zzz}'; curl -s -H 'X-Again: 1' " + loginSite + "/retried; exit "
 	for _, c := range []struct {
 		limit, commandCode string
 		want               int
@@ -71,10 +80,12 @@ func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
 	} {
 		t.Run(string(c.outcome), func(t *testing.T) {
 			code, notes, d := runJob(t, withBadLinks, "--max-lost", c.limit, "--", "sh", "-c", crawl+c.commandCode)
-			if code != c.want || d.Outcome != c.outcome || fmt.Sprint(*d.CommandExitCode) != c.commandCode || d.Counts.Requests != 5 {
+			if code != c.want || d.Outcome != c.outcome ||
+				fmt.Sprint(*d.CommandExitCode) != c.commandCode || d.Counts.Requests != 5 {
 				t.Errorf("the exit code is %d, and the summary is %+v", code, d)
 			}
-			if got := fmt.Sprint(d.Lost.List, d.Lost.Percent); got != "{1 0 [{"+loginSite+"/broken?key=zzz GET server_error 501 }]} 25" {
+			if got := fmt.Sprint(d.Lost.List,
+				d.Lost.Percent); got != "{1 0 [{"+loginSite+"/broken?key=zzz GET server_error 501 }]} 25" {
 				t.Errorf("the losses are %s", got)
 			}
 			if !strings.Contains(notes, "epx: 1 URL is lost (25.0%)") || strings.Contains(notes, "zzz") {
@@ -91,18 +102,25 @@ func TestRunJob_PrintsTheCommandThatAcceptsA401(t *testing.T) {
 		}
 		return http.StatusUnauthorized
 	}
-	code, notes, _ := runJob(t, unauthorized, "--max-lost=0", "--", "curl", "-s", loginSite+"/{?page=zzz,me;id=zzz,$(id),cart?key=zzz}")
-	if code != exit.TooManyLost || !strings.Contains(notes, "epx create site 127.0.0.2 --unauthorized-path /me,/cart --dry-run > ") || strings.Contains(notes, "zzz") {
+	code, notes, _ := runJob(t, unauthorized, "--max-lost=0", "--", "curl", "-s",
+		loginSite+"/{?page=zzz,me;id=zzz,$(id),cart?key=zzz}")
+	if code != exit.TooManyLost ||
+		!strings.Contains(notes, "epx create site 127.0.0.2 --unauthorized-path /me,/cart --dry-run > ") ||
+		strings.Contains(notes, "zzz") {
 		t.Errorf("the exit code is %d, and the notes are\n%s", code, notes)
 	}
 }
 
 func TestRunJob_PrintsOnlyJSONAlsoIfTheCommandCannotStart(t *testing.T) {
-	for outcome, command := range map[summary.Outcome][]string{summary.TooManyLost: {"curl", "-s", loginSite + "/broken"}, summary.NotStarted: {"no-such-crawler"}} {
+	for outcome, command := range map[summary.Outcome][]string{
+		summary.TooManyLost: {"curl", "-s", loginSite + "/broken"}, summary.NotStarted: {"no-such-crawler"},
+	} {
 		t.Run(string(outcome), func(t *testing.T) {
-			code, notes, stored := runJob(t, withBadLinks, slices.Concat([]string{"-o", "json", "--max-lost=0", "--"}, command)...)
+			code, notes, stored := runJob(t, withBadLinks,
+				slices.Concat([]string{"-o", "json", "--max-lost=0", "--"}, command)...)
 			var printed summary.Document
-			if err := json.Unmarshal([]byte(notes), &printed); err != nil || code == 0 || printed.Outcome != outcome || !slices.Equal(printed.Messages, stored.Messages) {
+			if err := json.Unmarshal([]byte(notes), &printed); err != nil || code == 0 ||
+				printed.Outcome != outcome || !slices.Equal(printed.Messages, stored.Messages) {
 				t.Errorf("the exit code is %d, and the notes are (%v)\n%s", code, err, notes)
 			}
 		})
@@ -118,15 +136,18 @@ func TestRunJob_TheJSONHasALineOfItsOwn(t *testing.T) {
 
 func TestRunJob_WritesTheSummaryAfterASignal(t *testing.T) {
 	// The command's parent is this test, which is also epx.
-	_, notes, d := runJob(t, withBadLinks, "--", "sh", "-c", "curl -s "+loginSite+"/broken; kill -s TERM $PPID; exec sleep 60")
+	_, notes, d := runJob(t, withBadLinks, "--", "sh", "-c",
+		"curl -s "+loginSite+"/broken; kill -s TERM $PPID; exec sleep 60")
 	if d.Outcome != summary.Interrupted || d.ExitCode != terminated || d.Lost.Count != 1 {
 		t.Errorf("the summary is %+v, and the notes are\n%s", d, notes)
 	}
 }
 
 func TestRunJob_SaysThatACleanShutdownWasAnInterruption(t *testing.T) {
-	code, notes, d := runJob(t, withBadLinks, "--quiet", "--", "sh", "-c", "trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
-	if code != 0 || d.Outcome != summary.Interrupted || !strings.Contains(notes, "interrupted by a signal, so the crawl may be incomplete") {
+	code, notes, d := runJob(t, withBadLinks, "--quiet", "--", "sh", "-c",
+		"trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
+	if code != 0 || d.Outcome != summary.Interrupted ||
+		!strings.Contains(notes, "interrupted by a signal, so the crawl may be incomplete") {
 		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
 	}
 }
@@ -140,7 +161,8 @@ func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 		return http.StatusOK
 	}
 	code, notes, d := runJob(t, banning, "--give-up-after=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
-	if code != exit.GaveUp || d.Outcome != summary.GaveUp || *d.CommandExitCode != terminated || d.Lost.Count == 0 || len(d.Findings) == 0 {
+	if code != exit.GaveUp || d.Outcome != summary.GaveUp ||
+		*d.CommandExitCode != terminated || d.Lost.Count == 0 || len(d.Findings) == 0 {
 		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
 	}
 	if strings.Contains(notes, "--no-learning") {
@@ -161,7 +183,10 @@ func TestRunJob_RefusesAClusterAndAnOlderGateway(t *testing.T) {
 		rejecting("400 invalid_parameter"): "the gateway is too old",
 	} {
 		serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = gateway })
-		runSteps(t, nil, []step{{"run --summary-file " + t.TempDir() + "/s.json false", exit.Invalid, "--summary-file does not work here, because " + want}})
+		runSteps(t, nil, []step{{
+			"run --summary-file " + t.TempDir() + "/s.json false", exit.Invalid,
+			"--summary-file does not work here, because " + want,
+		}})
 	}
 }
 
@@ -174,6 +199,7 @@ func TestRunJob_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
 	if err := os.Symlink("other.json", dir+"/link"); err != nil {
 		t.Fatal(err)
 	}
+
 	const own = "run --proxies missing.txt "
 	runSteps(t, nil, []step{
 		{"run --max-lost 0 false", exit.Invalid, `--max-lost needs --inspect`},

@@ -28,15 +28,19 @@ type jobCase struct {
 	// plan selects the proxy, and is free if it is empty.
 	plan string
 	code int
-	// counts is a pattern for the pages, the losses and the losses that are listed apart. says is one for the notes.
+	// counts is a pattern for the pages, the losses and the losses that are listed apart. says is
+	// one for the notes.
 	counts, says string
 }
 
 func (c jobCase) check(t *testing.T, r *jobRig, gateway ...string) {
-	j := r.run(t, c.script, slices.Concat(strings.Fields(c.flags), []string{"--attr", "plan=" + cmp.Or(c.plan, "free")}, gateway)...)
+	j := r.run(t, c.script,
+		slices.Concat(strings.Fields(c.flags), []string{"--attr", "plan=" + cmp.Or(c.plan, "free")}, gateway)...)
 	counts := fmt.Sprint(j.Counts.Pages, j.Lost.Count, j.Lost.Other.Count)
-	if j.ExitCode != c.code || !regexp.MustCompile("^"+c.counts+"$").MatchString(counts) || !regexp.MustCompile(c.says).MatchString(j.notes) || j.Incomplete {
-		t.Errorf("want the exit code %d, the counts %s and a note with %q; got %d, %s and %v", c.code, c.counts, c.says, j.ExitCode, counts, j)
+	if j.ExitCode != c.code || !regexp.MustCompile("^"+c.counts+"$").MatchString(counts) ||
+		!regexp.MustCompile(c.says).MatchString(j.notes) || j.Incomplete {
+		t.Errorf("want the exit code %d, the counts %s and a note with %q; got %d, %s and %v",
+			c.code, c.counts, c.says, j.ExitCode, counts, j)
 	}
 }
 
@@ -52,7 +56,8 @@ func respondWithStatus(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(cmp.Or(status, http.StatusOK))
 }
 
-// captchaSite sends one page with the status 200 to a client that has asked for more than 40. User-Agent tells the clients apart.
+// captchaSite sends one page with the status 200 to a client that has asked for more than 40.
+// User-Agent tells the clients apart.
 func captchaSite() http.HandlerFunc {
 	var blocked sync.Map
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -61,10 +66,12 @@ func captchaSite() http.HandlerFunc {
 		}
 		w.Header().Set("Content-Type", "text/html")
 		if _, isBlocked := blocked.Load(r.UserAgent()); isBlocked {
-			io.WriteString(w, "<html><title>One moment</title><body><p>Please show that you are a person.</p></body></html>")
+			io.WriteString(w,
+				"<html><title>One moment</title><body><p>Please show that you are a person.</p></body></html>")
 			return
 		}
-		fmt.Fprintf(w, "<html><title>Product %d</title><body>%s</body></html>", numberOf(r), strings.Repeat("<p>A fine product.</p>", 100))
+		fmt.Fprintf(w, "<html><title>Product %d</title><body>%s</body></html>",
+			numberOf(r), strings.Repeat("<p>A fine product.</p>", 100))
 	}
 }
 
@@ -100,38 +107,68 @@ func jobCases() map[string]jobCase {
 	const lost = exit.TooManyLost
 	return map[string]jobCase{
 		"a rejected CA": {
-			script: "env -u SSL_CERT_FILE -u CURL_CA_BUNDLE curl -s 'https://shop.test/[1-3]'; true", flags: "--max-lost 0",
-			code: lost, counts: "0 3 0", says: "seems to reject the gateway's certificate",
+			script: "env -u SSL_CERT_FILE -u CURL_CA_BUNDLE curl -s 'https://shop.test/[1-3]'; true",
+			flags:  "--max-lost 0",
+			code:   lost, counts: "0 3 0", says: "seems to reject the gateway's certificate",
 		},
 		"no proxy password": {
 			script: `curl -s -x "${https_proxy##*@}" 'https://shop.test/[1-3]'; true`, flags: "--max-lost 0",
-			code: lost, counts: "0 3 0", says: `(?s)sends no proxy password.*the run has 3 losses \(100.0%\).*3 connections that failed at the gateway's login`,
+			code: lost, counts: "0 3 0",
+			says: `(?s)sends no proxy password.*the run has 3 losses \(100.0%\).*3 connections that failed at the gateway's login`,
 		},
 		"a wrong password over SOCKS5": {
-			script: `curl -s -x "socks5h://default:wrong@${https_proxy##*@}" https://shop.test/; true`, flags: "--max-lost 0",
-			code: lost, counts: "0 1 0", says: "rejects the client's proxy user name or password",
+			script: `curl -s -x "socks5h://default:wrong@${https_proxy##*@}" https://shop.test/; true`,
+			flags:  "--max-lost 0",
+			code:   lost, counts: "0 1 0", says: "rejects the client's proxy user name or password",
 		},
-		"a password after a 407": {script: "curl -s --proxy-anyauth https://shop.test/", flags: "--max-lost 0 --min-pages 1", counts: "1 0 0"},
-		"nothing to do":          {script: "true", flags: "--max-lost 0", counts: "0 0 0", says: "without using the gateway"},
-		"a direct connection":    {script: "true", flags: "--max-lost 0 --min-pages 1", code: lost, counts: "0 0 0", says: "has got 0 pages through the gateway, and --min-pages is 1"},
+		"a password after a 407": {
+			script: "curl -s --proxy-anyauth https://shop.test/",
+			flags:  "--max-lost 0 --min-pages 1", counts: "1 0 0",
+		},
+		"nothing to do": {
+			script: "true", flags: "--max-lost 0", counts: "0 0 0", says: "without using the gateway",
+		},
+		"a direct connection": {
+			script: "true", flags: "--max-lost 0 --min-pages 1", code: lost, counts: "0 0 0",
+			says: "has got 0 pages through the gateway, and --min-pages is 1",
+		},
 		"an unknown captcha": {
 			script: `curl -s -A "crawler $$" 'https://captcha.test/[1-300]'`, flags: "--max-lost 1%",
-			code: lost, counts: "40 260 0", says: `(?s)warning: captcha.test probably sends a block that no rule recognizes.*260 responses of captcha.test .* \{match: \{bodyContains: '.+'\}, result: ok\}`,
+			code: lost, counts: "40 260 0",
+			says: `(?s)warning: captcha.test probably sends a block that no rule recognizes.*260 responses of captcha.test .* \{match: \{bodyContains: '.+'\}, result: ok\}`,
 		},
-		"401 and 451":      {script: "curl -s 'https://shop.test/[1-30]?status={451,200}' 'https://shop.test/[1-20]?status=401'", flags: "--max-lost 1%", code: lost, counts: "30 50 0", says: "30 recent responses had the status 451, such as one of shop.test.* epx create site shop.test --banned-status 451"},
+		"401 and 451": {
+			script: "curl -s 'https://shop.test/[1-30]?status={451,200}' 'https://shop.test/[1-20]?status=401'",
+			flags:  "--max-lost 1%", code: lost, counts: "30 50 0",
+			says: "30 recent responses had the status 451, such as one of shop.test.* epx create site shop.test --banned-status 451",
+		},
 		"POSTs to one URL": {script: lateBodies, flags: "--max-lost 9", code: lost, counts: "30 10 0"},
 		"block pages with a script": {
 			script: `while :; do curl -s 'https://one-try.test/?status=403' --next -s -H 'Sec-Fetch-Dest: script' https://one-try.test/app.js; done`,
 			flags:  "--give-up-after 1s", plan: "paid", code: exit.GaveUp, counts: `0 1 [01]`,
 		},
 		"nothing but 4xx": {
-			script: "curl -s 'https://shop.test/{robots.txt,a?status=400,b?status=404,c?status=406}'", flags: "--max-lost 0 --min-pages 2",
-			code: lost, counts: "4 0 0", says: "(?s)3 of the pages had a 4xx status.*1 page through the gateway apart from 3 with a 4xx status",
+			script: "curl -s 'https://shop.test/{robots.txt,a?status=400,b?status=404,c?status=406}'",
+			flags:  "--max-lost 0 --min-pages 2",
+			code:   lost, counts: "4 0 0",
+			says: "(?s)3 of the pages had a 4xx status.*1 page through the gateway apart from 3 with a 4xx status",
 		},
-		"a forbidden robots.txt":    {script: "curl -s 'https://private.test/{robots.txt,a,b}'", flags: "--max-lost 0 --min-pages 2", counts: "2 0 0"},
-		"a GET after a HEAD":        {script: "curl -sI https://shop.test/a; curl -s https://shop.test/a; curl -sI https://shop.test/b", flags: "--min-pages 2", counts: "2 0 0"},
-		"a name without a dot":      {script: "curl -s http://splash:8050/", counts: "0 0 0", says: "for splash, a name without a dot.*NO_PROXY"},
-		"a GET after a failed HEAD": {script: "curl -sI https://links.test/a; curl -s https://links.test/a", flags: "--max-lost 0", counts: "1 0 0"},
+		"a forbidden robots.txt": {
+			script: "curl -s 'https://private.test/{robots.txt,a,b}'",
+			flags:  "--max-lost 0 --min-pages 2", counts: "2 0 0",
+		},
+		"a GET after a HEAD": {
+			script: "curl -sI https://shop.test/a; curl -s https://shop.test/a; curl -sI https://shop.test/b",
+			flags:  "--min-pages 2", counts: "2 0 0",
+		},
+		"a name without a dot": {
+			script: "curl -s http://splash:8050/", counts: "0 0 0",
+			says: "for splash, a name without a dot.*NO_PROXY",
+		},
+		"a GET after a failed HEAD": {
+			script: "curl -sI https://links.test/a; curl -s https://links.test/a",
+			flags:  "--max-lost 0", counts: "1 0 0",
+		},
 	}
 }
 
@@ -170,10 +207,14 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	tests["two jobs share a Budget and have their own losses"] = func(t *testing.T) { checkTwoJobs(t, r) }
 	tests["a guest's 401 can be accepted"] = func(t *testing.T) { checkAdviceFor401(t, r) }
 	tests["epx url in the command belongs to the run"] = func(t *testing.T) {
-		jobCase{script: `curl -s -x "$(epx url --inspect --attr plan=free)" 'https://shop.test/?status=401'`, flags: "--max-lost 0", code: exit.TooManyLost, counts: "0 1 0"}.check(t, r)
+		jobCase{
+			script: `curl -s -x "$(epx url --inspect --attr plan=free)" 'https://shop.test/?status=401'`,
+			flags:  "--max-lost 0", code: exit.TooManyLost, counts: "0 1 0",
+		}.check(t, r)
 	}
 	tests["a user name without the run does not pass"] = func(t *testing.T) {
-		j := r.run(t, `curl -s -x "$(echo "$https_proxy" | sed -E 's/,run(%2F|\/)[A-Z0-9]+//')" https://shop.test/`, "--attr", "plan=free", "--max-lost", "0")
+		j := r.run(t, `curl -s -x "$(echo "$https_proxy" | sed -E 's/,run(%2F|\/)[A-Z0-9]+//')" https://shop.test/`,
+			"--attr", "plan=free", "--max-lost", "0")
 		if j.ExitCode != exit.TooManyLost || !j.Incomplete {
 			t.Error(j)
 		}
@@ -191,12 +232,15 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	together(t, tests)
 
 	t.Run("a broken stream does not pass", func(t *testing.T) {
-		// The first request gets a 407, and the report of the login that follows is usually lost with the gateway.
-		j := r.run(t, fmt.Sprint("curl -s --proxy-anyauth https://shop.test/; kill -s KILL ", serve.Pid), "--attr", "plan=free", "--max-lost", "100%")
+		// The first request gets a 407, and the report of the login that follows is usually lost
+		// with the gateway.
+		j := r.run(t, fmt.Sprint("curl -s --proxy-anyauth https://shop.test/; kill -s KILL ", serve.Pid),
+			"--attr", "plan=free", "--max-lost", "100%")
 		if j.Lost.Count > 0 || strings.Contains(j.notes, "no request has reached a proxy") {
 			t.Errorf("the run has drawn a conclusion from the missing counts: %v", j)
 		}
-		if j.Outcome != summary.TooManyLost || !j.Incomplete || !strings.Contains(j.notes, "the gateway no longer reports on this run") {
+		if j.Outcome != summary.TooManyLost || !j.Incomplete ||
+			!strings.Contains(j.notes, "the gateway no longer reports on this run") {
 			t.Error(j)
 		}
 	})
@@ -207,22 +251,26 @@ func checkTwoJobs(t *testing.T, r *jobRig) {
 	var jobs [2]job
 	crawl := func(i int) func(*testing.T) {
 		return func(t *testing.T) {
-			jobs[i] = r.run(t, fmt.Sprintf("curl -s 'https://budget.test/job-%d/[1-8]'", i), "--attr", "plan=capped", "--max-lost", "0")
+			jobs[i] = r.run(t, fmt.Sprintf("curl -s 'https://budget.test/job-%d/[1-8]'", i),
+				"--attr", "plan=capped", "--max-lost", "0")
 		}
 	}
 	together(t, map[string]func(*testing.T){"first": crawl(0), "second": crawl(1)})
 	if pages := jobs[0].Counts.Pages + jobs[1].Counts.Pages; pages != 10 {
 		t.Errorf("the jobs have got %d pages under one Budget for 10", pages)
 	}
+
 	for i, j := range jobs {
 		var want, got []string
 		for n := j.Counts.Pages + 1; n <= 8; n++ {
 			want = append(want, fmt.Sprintf("https://budget.test/job-%d/%d budget_exhausted", i, n))
 		}
+
 		for _, loss := range j.Lost.URLs {
 			got = append(got, loss.URL+" "+loss.Error)
 		}
-		countsOwn := j.Counts.Requests == 8 && j.Cost == fmt.Sprint(j.Counts.Pages) && j.Counts.BytesDown > 0 && len(j.Findings) == 0
+		countsOwn := j.Counts.Requests == 8 && j.Cost == fmt.Sprint(j.Counts.Pages) &&
+			j.Counts.BytesDown > 0 && len(j.Findings) == 0
 		if !slices.Equal(got, want) || !countsOwn || (j.ExitCode == exit.TooManyLost) != (len(want) > 0) {
 			t.Errorf("job %d should have lost %q: %v", i, want, j)
 		}
@@ -240,7 +288,8 @@ chromium --headless --disable-gpu --disable-quic --no-first-run --disable-backgr
   --user-data-dir="$(mktemp -d -p "$HOME")" $EGRESS_CHROMIUM_ARGS --dump-dom "$url" 2>/dev/null; done; true`
 }
 
-// pageWith responds to a document with html and the status in its query, and to anything else with an empty script.
+// pageWith responds to a document with html and the status in its query, and to anything else with
+// an empty script.
 func pageWith(html string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Sec-Fetch-Dest") != "document" {
@@ -258,24 +307,32 @@ func TestRunJob_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Skip("chromium is not installed; run hack/install docs")
 	}
+
 	var scripts strings.Builder
 	for n := range 40 {
 		fmt.Fprintf(&scripts, `<script src="/%d.js"></script>`, n)
 	}
+
 	r := newJobRig(t, map[string]http.HandlerFunc{
 		"one-try.test":      pageWith(`<script src="/app.js"></script>`),
 		"shop.one-try.test": pageWith(scripts.String()),
 		"news.test":         pageWith(`<script src="https://dead.test/track.js"></script><script>let x = new XMLHttpRequest(); x.open("GET", "/api", false); x.send()</script>`),
 	})
 	r.serve(t)
+
 	for name, test := range withEitherGateway(r, map[string]jobCase{
 		"three of six documents": {
-			script: browse("$(seq -f 'https://shop.one-try.test/%g' 3) $(seq -f 'https://shop.one-try.test/%g?status=403' 3)"), flags: "--forward --max-lost 5%",
-			code: exit.TooManyLost, counts: `3 3 \d+`, says: `3 URLs are lost \(50.0%\)`,
+			script: browse("$(seq -f 'https://shop.one-try.test/%g' 3) $(seq -f 'https://shop.one-try.test/%g?status=403' 3)"),
+			flags:  "--forward --max-lost 5%",
+			code:   exit.TooManyLost, counts: `3 3 \d+`, says: `3 URLs are lost \(50.0%\)`,
 		},
-		"a dead tracker": {script: browse("https://news.test/"), flags: "--forward --max-lost 0", counts: "2 0 [12]", says: "of a browser ha.* failed or been cancelled"},
+		"a dead tracker": {
+			script: browse("https://news.test/"), flags: "--forward --max-lost 0",
+			counts: "2 0 [12]", says: "of a browser ha.* failed or been cancelled",
+		},
 		"block pages with a script": {
-			script: browse("$(seq -f 'https://one-try.test/%g?status=403' 1000)"), flags: "--forward --give-up-after 3s", plan: "paid",
+			script: browse("$(seq -f 'https://one-try.test/%g?status=403' 1000)"),
+			flags:  "--forward --give-up-after 3s", plan: "paid",
 			code: exit.GaveUp, counts: `0 \d+ \d+`,
 		},
 	}) {
@@ -286,10 +343,13 @@ func TestRunJob_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
 func TestRun_SaysThatItDoesNotUseAnInheritedProxy(t *testing.T) {
 	tier.Full(t, "epx waits for 20 seconds for a proxy")
 	t.Parallel()
-	cmd := newJobRig(t, nil).epx(t.Context(), "run", "--proxy", "127.0.0.1:1", "--probe-url", "http://probe.test/", "--", "true")
+	cmd := newJobRig(t, nil).epx(t.Context(), "run", "--proxy", "127.0.0.1:1",
+		"--probe-url", "http://probe.test/", "--", "true")
 	cmd.Env = append(cmd.Env, "https_proxy=http://joe:zzz@127.0.0.1:1")
 	out, _ := cmd.CombinedOutput()
-	if cmd.ProcessState.ExitCode() != exit.Unreachable || !strings.Contains(string(out), "epx does not use that variable") || strings.Contains(string(out), "zzz") {
+	if cmd.ProcessState.ExitCode() != exit.Unreachable ||
+		!strings.Contains(string(out), "epx does not use that variable") ||
+		strings.Contains(string(out), "zzz") {
 		t.Errorf("epx has ended with %v:\n%s", cmd.ProcessState, out)
 	}
 }

@@ -18,7 +18,8 @@ import (
 // loginSite is never dialled, because the proxies of listOfOwnSites respond in its place.
 const loginSite = "http://127.0.0.2"
 
-// listOfOwnSites returns a list of two proxies that also play every site, by calling site with their own server.
+// listOfOwnSites returns a list of two proxies that also play every site, by calling site with
+// their own server.
 func listOfOwnSites(t *testing.T, site func(*httptest.Server, http.ResponseWriter, *http.Request)) (file string) {
 	var list strings.Builder
 	for range 2 {
@@ -31,10 +32,12 @@ func listOfOwnSites(t *testing.T, site func(*httptest.Server, http.ResponseWrite
 			}
 			site(proxy, w, r)
 		})
+
 		proxy.Start()
 		t.Cleanup(proxy.Close)
 		list.WriteString(address + "\n")
 	}
+
 	file = filepath.Join(t.TempDir(), "list.txt")
 	if err := os.WriteFile(file, []byte(list.String()), 0o600); err != nil {
 		t.Fatal(err)
@@ -56,9 +59,12 @@ func keepEnvironment(t *testing.T) {
 
 func TestRunSummary_HasWhatHappenedToSessionsInTheLastMoment(t *testing.T) {
 	for want, args := range map[string][]string{
-		"epx: a session has moved to another exit (broken)": {"--session=cart", "--", "curl", "-s", loginSite + "/last", loginSite + "/"},
+		"epx: a session has moved to another exit (broken)": {
+			"--session=cart", "--", "curl", "-s", loginSite + "/last", loginSite + "/",
+		},
 		"epx: 127.0.0.2: a browser's cookie has gone through several exits": {
-			"--", "curl", "-s", "-A", "Mozilla/5.0", "-H", "Accept: image/png", "-b", "visitor=1", loginSite + "/[1-30].png",
+			"--", "curl", "-s", "-A", "Mozilla/5.0", "-H", "Accept: image/png",
+			"-b", "visitor=1", loginSite + "/[1-30].png",
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
@@ -70,7 +76,10 @@ func TestRunSummary_HasWhatHappenedToSessionsInTheLastMoment(t *testing.T) {
 					stopOne.Do(func() { proxy.Listener.Close() })
 				}
 			})
-			run := []string{"run", "--quiet", "--inspect", "--proxies", list, "--probe-url", loginSite, "--allow-destinations=127.0.0.2/32"}
+			run := []string{
+				"run", "--quiet", "--inspect", "--proxies", list, "--probe-url",
+				loginSite, "--allow-destinations=127.0.0.2/32",
+			}
 			if code, _, notes := offline(t, "", append(run, args...)...); code != 0 || strings.Count(notes, want) != 1 {
 				t.Errorf("the exit code is %d, and the summary should have %q once:\n%s", code, want, notes)
 			}
@@ -93,8 +102,11 @@ func TestRunSummary_NamesAPlatformOrSuggestsASiteForIt(t *testing.T) {
 				}
 				w.Header().Set(field, "Shopify")
 			})
-			code, _, notes := offline(t, "", "run", "--quiet", "--inspect", "--proxies", list, "--probe-url", loginSite, "--allow-destinations=127.0.0.0/28",
-				"--", "curl", "--no-progress-meter", "--parallel", "--parallel-immediate", "--parallel-max", "12", "http://127.0.0.[2-13]/a", "http://127.0.0.[2-13]/b", "http://127.0.0.[2-13]/c", "http://127.0.0.[2-13]/d")
+			code, _, notes := offline(t, "", "run", "--quiet", "--inspect", "--proxies",
+				list, "--probe-url", loginSite, "--allow-destinations=127.0.0.0/28",
+				"--", "curl", "--no-progress-meter", "--parallel", "--parallel-immediate",
+				"--parallel-max", "12", "http://127.0.0.[2-13]/a", "http://127.0.0.[2-13]/b",
+				"http://127.0.0.[2-13]/c", "http://127.0.0.[2-13]/d")
 			if code != 0 || strings.Count(notes, want) != 1 {
 				t.Errorf("the exit code is %d, and the summary should have %q once:\n%s", code, want, notes)
 			}
@@ -102,7 +114,8 @@ func TestRunSummary_NamesAPlatformOrSuggestsASiteForIt(t *testing.T) {
 	}
 }
 
-// sharedLimit lets each proxy fetch ten pages, whatever their hosts. It then rejects the proxy for a second from its next request.
+// sharedLimit lets each proxy fetch ten pages, whatever their hosts. It then rejects the proxy for
+// a second from its next request.
 type sharedLimit struct {
 	mu     sync.Mutex
 	pages  map[*httptest.Server]int
@@ -116,10 +129,12 @@ func newSharedLimit() *sharedLimit {
 func (l *sharedLimit) allows(proxy *httptest.Server) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.pages[proxy] == 10 {
 		l.pages[proxy] = 0
 		l.blocks[proxy] = time.Now().Add(time.Second)
 	}
+
 	if time.Now().Before(l.blocks[proxy]) {
 		return false
 	}

@@ -39,7 +39,10 @@ func TestGatewayArg_TakesOnlyValidTuning(t *testing.T) {
 	runSteps(t, nil, []step{
 		{"run --gateway-arg=--access-log true", exit.Invalid, `--gateway-arg needs --proxies`},
 		{run + "--max-sessions=0 true", exit.Invalid, `--gateway-arg: --max-sessions is 0, but must be between 1 and`},
-		{run + "--listen=127.0.0.1:0 true", exit.Invalid, `--gateway-arg: .*-listen; an embedded gateway takes only --access-log, --cache-mib, --dial-timeout`},
+		{
+			run + "--listen=127.0.0.1:0 true", exit.Invalid,
+			`--gateway-arg: .*-listen; an embedded gateway takes only --access-log, --cache-mib, --dial-timeout`,
+		},
 		{run + "--help true", exit.Invalid, `takes only`},
 		{run + "access-log true", exit.Invalid, `unexpected argument`},
 	})
@@ -49,7 +52,10 @@ func TestRunMetricsListen_NeedsAnAddressAndAGatewayOfItsOwn(t *testing.T) {
 	isolate(t)
 	runSteps(t, nil, []step{
 		{"run --metrics-listen=127.0.0.1:9090 true", exit.Invalid, `--metrics-listen needs --proxies`},
-		{"run --proxies missing.txt --metrics-listen=9090 true", exit.Invalid, `--metrics-listen.*use the form IP:PORT`},
+		{
+			"run --proxies missing.txt --metrics-listen=9090 true", exit.Invalid,
+			`--metrics-listen.*use the form IP:PORT`,
+		},
 	})
 }
 
@@ -60,6 +66,7 @@ func TestWait_ReachesTheUserNameOrHasOneError(t *testing.T) {
 		"url -o json --wait 25":  {`wait=25"`},
 		"url -o json --wait 30s": {`wait=30"`},
 	})
+
 	var flags route.Flags
 	command := &cobra.Command{}
 	flags.Register(&factory.Factory{}, command)
@@ -69,11 +76,14 @@ func TestWait_ReachesTheUserNameOrHasOneError(t *testing.T) {
 	if got, err := flags.Parameters(""); err != nil || strings.Join(got, ",") != "mirror,wait=300" {
 		t.Errorf("with --mirror, the parameters are %q: %v", got, err)
 	}
+
 	for _, command := range []string{
-		"url --wait 31s", "url --wait=", "url --wait=-1", "url --wait 1.5s", "url --inspect --wait 301", "forward --wait soon",
+		"url --wait 31s", "url --wait=", "url --wait=-1", "url --wait 1.5s",
+		"url --inspect --wait 301", "forward --wait soon",
 		"run --wait 99999999999999 -- true",
 	} {
-		if _, notes, code := epx(command); code != exit.Invalid || !strings.Contains(notes, "--wait must be whole seconds from 0s to 30s") {
+		if _, notes, code := epx(command); code != exit.Invalid ||
+			!strings.Contains(notes, "--wait must be whole seconds from 0s to 30s") {
 			t.Errorf("epx %s exits with %d: %s", command, code, notes)
 		}
 	}
@@ -84,13 +94,19 @@ func TestCA_IsAcceptedOnlyWhereNobodyCanReplaceIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for address, safe := range map[string]bool{
-		"https://api.example": true, "http://127.0.0.1:8090": true, "http://[::1]:8090": true, "http://localhost:8090": true,
-		"http://api.example": false, "http://192.0.2.1": false, "http://localhost.example": false, "http://127.0.0.1.example": false,
+		"https://api.example": true, "http://127.0.0.1:8090": true,
+		"http://[::1]:8090": true, "http://localhost:8090": true,
+		"http://api.example": false, "http://192.0.2.1": false,
+		"http://localhost.example": false, "http://127.0.0.1.example": false,
 	} {
 		u, _ := url.Parse(address)
-		from, access := &factory.API{Where: address, TamperProof: factory.TamperProof(u)}, client.Access{CACertificate: "\x1b[2J\n" + string(ca)}
-		if _, err := (route.CASource{}).Accept(from, access); (err == nil) != safe || err != nil && !strings.Contains(err.Error(), "--inspect-allow-http") {
+		from, access := &factory.API{
+			Where: address, TamperProof: factory.TamperProof(u),
+		}, client.Access{CACertificate: "\x1b[2J\n" + string(ca)}
+		if _, err := (route.CASource{}).Accept(from, access); (err == nil) != safe ||
+			err != nil && !strings.Contains(err.Error(), "--inspect-allow-http") {
 			t.Errorf("%s: %v", address, err)
 		}
 		if got, err := (route.CASource{AllowHTTP: true}).Accept(from, access); err != nil || string(got) != string(ca) {
@@ -115,8 +131,11 @@ func TestInspect_FailsWithoutAUsableCA(t *testing.T) {
 	} {
 		operator := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			json.NewEncoder(w).Encode(map[string]string{"url": "http://gateway.test:3128", "username": "u", "password": "p", "caCertificate": c.ca})
+			json.NewEncoder(w).Encode(map[string]string{
+				"url": "http://gateway.test:3128", "username": "u", "password": "p", "caCertificate": c.ca,
+			})
 		}))
+
 		var stdout, stderr strings.Builder
 		code := Run(append([]string{"epx", "--api", operator.URL}, strings.Fields(c.command)...), nil, &stdout, &stderr)
 		operator.Close()
@@ -141,17 +160,27 @@ func TestProxyFlag_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		{flags: []string{"--proxy=socks4://joe:zzz@127.0.0.1:1"}, want: "--proxy: the scheme is not supported"},
 		{flags: []string{"--proxy=run_test.go"}, want: "pass a list with --proxies"},
 		{flags: []string{"--proxy=env"}, want: "--proxy env needs the proxy's URL in EGRESS_LIST_PROXY"},
-		{flags: []string{"--proxy=env"}, variable: url + "\n" + url, want: "--proxy env: EGRESS_LIST_PROXY: it must be one proxy"},
+		{
+			flags: []string{"--proxy=env"}, variable: url + "\n" + url,
+			want: "--proxy env: EGRESS_LIST_PROXY: it must be one proxy",
+		},
 		{flags: []string{"--proxy", url, "--proxy", url}, want: "--proxy can be given only once"},
 		{flags: []string{"--proxy", url, "--proxies=list.txt"}, want: "--proxy cannot be combined with --proxies"},
 		{flags: []string{"--proxy", url, "--format=csv"}, want: "--format applies only together with --proxies"},
-		{flags: []string{"--proxy", url, "--rotating", "--observe-exit"}, want: "--observe-exit cannot be combined with --rotating"},
-		{flags: []string{"--proxy", url, "--rotating", "--session=cart"}, want: "--session cannot be combined with --rotating"},
+		{
+			flags: []string{"--proxy", url, "--rotating", "--observe-exit"},
+			want:  "--observe-exit cannot be combined with --rotating",
+		},
+		{
+			flags: []string{"--proxy", url, "--rotating", "--session=cart"},
+			want:  "--session cannot be combined with --rotating",
+		},
 		{flags: []string{"--rotating"}, want: "--rotating applies only together with --proxies or --proxy"},
 	} {
 		t.Setenv("EGRESS_LIST_PROXY", c.variable)
 		code, stdout, stderr := offline(t, "", slices.Concat([]string{"run"}, c.flags, []string{"--", "true"})...)
-		if code != exit.Invalid || stdout != "" || !strings.Contains(stderr, c.want) || strings.Contains(stderr, "zzz") {
+		if code != exit.Invalid || stdout != "" ||
+			!strings.Contains(stderr, c.want) || strings.Contains(stderr, "zzz") {
 			t.Errorf("%q: exit code %d and %q, want 2 and %q", c.flags, code, stdout+stderr, c.want)
 		}
 	}
@@ -162,6 +191,7 @@ func TestRunHelp_IsShortAndNamesTheGlobalFlags(t *testing.T) {
 	if words := len(strings.Fields(help)); words > 800 {
 		t.Errorf("the help has %d words; move details to docs/reference/epx.md", words)
 	}
+
 	_, global, _ := strings.Cut(help, "\nGlobal Flags:\n")
 	newRoot(&factory.Factory{}).PersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if !strings.Contains(global, "--"+f.Name) {
@@ -175,10 +205,12 @@ func TestRunHelp_HasEachFlagInOneGroup(t *testing.T) {
 		`\nCommon flags:\n +--proxies (.+\n){10}\nProxies for this run:\n(.+\n)+ +--scheme `,
 		`\nHealth checks:\n +--probe-url `,
 	}})
+
 	help, _, _ := epx("run --help")
 	run, _, _ := newRoot(&factory.Factory{}).Find([]string{"run"})
 	run.Flags().VisitAll(func(f *pflag.Flag) {
-		if rows := regexp.MustCompile(`(?m)^ +(-., )?--`+f.Name+` `).FindAllString(help, -1); len(rows) != 1 && !f.Hidden {
+		if rows := regexp.MustCompile(`(?m)^ +(-., )?--`+f.Name+` `).FindAllString(help, -1); len(rows) != 1 &&
+			!f.Hidden {
 			t.Errorf("the help has --%s %d times", f.Name, len(rows))
 		}
 	})

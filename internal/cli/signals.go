@@ -15,7 +15,8 @@ import (
 // errInterrupt is the cause of a context that SIGINT has ended.
 var errInterrupt = fmt.Errorf("interrupted: %w", context.Canceled)
 
-// untilSignal returns a context that ends with SIGINT or SIGTERM. A second signal ends the process at once, unless it only repeats the first.
+// untilSignal returns a context that ends with SIGINT or SIGTERM. A second signal ends the process
+// at once, unless it only repeats the first.
 func untilSignal() (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)

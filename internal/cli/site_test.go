@@ -64,11 +64,13 @@ func TestCreateSite_NamesHostsByAHeader(t *testing.T) {
 		"X-Shop":         `"spec":{"hostsWithHeader":{"name":"X-Shop"}}`,
 		"Server: a:shop": `"spec":{"hostsWithHeader":{"name":"Server","contains":"a:shop"}}`,
 	} {
-		code, stdout, stderr := offline(t, "", "create", "site", "shops.example", "--hosts-with-header", value, "--dry-run", "-o", "json")
+		code, stdout, stderr := offline(t, "", "create", "site", "shops.example",
+			"--hosts-with-header", value, "--dry-run", "-o", "json")
 		if got := strings.Join(strings.Fields(stdout), ""); code != 0 || !strings.Contains(got, want) {
 			t.Errorf("%s: exit code %d and %s%s, want %s", value, code, got, stderr, want)
 		}
 	}
+
 	for flags, want := range map[string]string{
 		"A --host a.example":      "cannot be combined",
 		"A --rate 1/s":            "cannot be combined",
@@ -87,7 +89,10 @@ func TestCreateSite_NamesHostsByAHeader(t *testing.T) {
 
 func TestCreateSite_FlagsOverrideTheSettingsOfFrom(t *testing.T) {
 	runSteps(t, fakeCluster(t), []step{
-		{"create site all --host * --rate 1/s --rate-per-exit 1/m --refuse font --streaming --insecure-skip-verify --no-wait", 0, `Created`},
+		{
+			"create site all --host * --rate 1/s --rate-per-exit 1/m --refuse font --streaming --insecure-skip-verify --no-wait",
+			0, `Created`,
+		},
 		{
 			"create site a.example --from all --rate 2/s --refuse image --streaming=false --dry-run", 0,
 			`spec:\s+hosts:\s+- a.example\s+rateLimit:\s+perExit: 1/m\s+total: 2/s\s+refuse:\s+- image\s+- font\s*$`,

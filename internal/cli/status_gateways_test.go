@@ -19,10 +19,13 @@ func TestStatusCheck_FailsWhenEveryGatewayIsSilent(t *testing.T) {
 		o.Clock = clock
 		o.Gateway.URL = "http://gateway.example:3128"
 	})
+
 	const problem = "no gateway is connected"
-	if got, notes, _ := epx("status"); !strings.Contains(got, "gateway.example:3128 (1 connected)") || strings.Contains(got, problem) {
+	if got, notes, _ := epx("status"); !strings.Contains(got, "gateway.example:3128 (1 connected)") ||
+		strings.Contains(got, problem) {
 		t.Errorf("with a gateway, the status is\n%s%s", got, notes)
 	}
+
 	clock.Step(30 * time.Second)
 	got, notes, code := epx("status --check")
 	if code != 1 || !strings.Contains(got, "(0 connected)") || strings.Count(got, problem) != 1 {
@@ -39,20 +42,25 @@ func TestStatusCheck_PassesWithoutGatewaysAndNamesAShortHour(t *testing.T) {
 		serveAPI(t, clock)
 		clock.Step(age)
 		got, notes, code := epx("status --check")
-		if code != 0 || !strings.Contains(got, "Gateway     none\n") || strings.Contains(got, "only since "+started.Format(time.TimeOnly)) != short {
+		if code != 0 || !strings.Contains(got, "Gateway     none\n") ||
+			strings.Contains(got, "only since "+started.Format(time.TimeOnly)) != short {
 			t.Errorf("after %v, the check exits with %d:\n%s%s", age, code, got, notes)
 		}
 	}
 }
 
 func TestStatusCheck_FailsWhileTheOperatorCannotReadAKindAndSaysWhy(t *testing.T) {
-	secrets := server.UnreadableKind{Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered", Error: "no key\x1b[2J"}
+	secrets := server.UnreadableKind{
+		Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered", Error: "no key\x1b[2J",
+	}
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) {
 		o.Unreadable = func() []server.UnreadableKind { return []server.UnreadableKind{secrets} }
 	})
 
 	got, notes, code := epx("status --check")
-	for _, want := range []string{"read Secret objects", secrets.Since.Format(time.TimeOnly), "nothing is delivered", "no key [2J"} {
+	for _, want := range []string{
+		"read Secret objects", secrets.Since.Format(time.TimeOnly), "nothing is delivered", "no key [2J",
+	} {
 		if code != 1 || !strings.Contains(got, want) {
 			t.Errorf("the check exits with %d, and lacks %q:\n%s%s", code, want, got, notes)
 		}
@@ -69,7 +77,8 @@ func TestStatusCheck_FailsWhileTheOperatorIsCutOffAndSaysSinceWhen(t *testing.T)
 	since := time.Now().Add(-time.Minute)
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.CutOffSince = func() time.Time { return since } })
 	got, notes, code := epx("status --check")
-	if code != 1 || !strings.Contains(got, "cut off from the Kubernetes API server since "+since.Format(time.TimeOnly)) {
+	if code != 1 ||
+		!strings.Contains(got, "cut off from the Kubernetes API server since "+since.Format(time.TimeOnly)) {
 		t.Errorf("the check exits with %d:\n%s%s", code, got, notes)
 	}
 	if got, notes, _ := epx("doctor"); !strings.Contains(got, "cut off") {
@@ -92,7 +101,8 @@ func (l evictingLedger) Stats() lease.Stats {
 func TestStatusAndDoctor_WarnOfAStoreThatEvicts(t *testing.T) {
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Ledger = evictingLedger{o.Ledger} })
 	for _, command := range []string{"status", "doctor"} {
-		if got, notes, _ := epx(command); !strings.Contains(got, `"volatile-lru"`) || !strings.Contains(got, "noeviction") {
+		if got, notes, _ := epx(command); !strings.Contains(got, `"volatile-lru"`) ||
+			!strings.Contains(got, "noeviction") {
 			t.Errorf("epx %s says\n%s%s", command, got, notes)
 		}
 	}

@@ -39,11 +39,13 @@ func TestTokens_BadInputChangesNothing(t *testing.T) {
 		{"run --as= -- true", exit.Invalid, `--as is empty`},
 		{"url --as no", exit.Unreachable, `not running`},
 		{"create token no --dry-run --context cluster -n crawl --attr country=no --observer " +
-			"--allow-host Bücher.example --allow-host [2001:DB8::1] --deny-host ads.bücher.example", 0, "^" + regexp.QuoteMeta(entry)},
+			"--allow-host Bücher.example --allow-host [2001:DB8::1] --deny-host ads.bücher.example", 0,
+			"^" + regexp.QuoteMeta(entry)},
 		{"create token brief", 0, `Created the token brief`},
 		{"get tokens", 0, `\nno .* country=no +crawl +true\n`},
 		{"delete token brief", 0, `Deleted the token brief`},
 	})
+
 	if file, _ := os.ReadFile(path); string(file) != storedTokens {
 		t.Errorf("the file has become:\n%s", file)
 	}

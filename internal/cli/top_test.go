@@ -32,12 +32,19 @@ func TestTop_RoundsCosts(t *testing.T) {
 
 func TestTop_NamesListedProxiesByAddressAndLeavesTheQueueOutOfTheirTime(t *testing.T) {
 	activity, _ := json.Marshal(client.Activity{Rows: []client.ActivityRow{
-		{Key: "ns/list-1a", Address: "192.0.2.1:80", Failures: 2, Inspected: &client.InspectedActivity{LatencyMillis: 30_000, FetchMillis: 30}},
-		{Key: "ns/list-2b", Address: "gate.example:80"}, {Key: "ns/list-3c", Address: "gate.example:80"}, {Key: "ns/own"},
+		{
+			Key: "ns/list-1a", Address: "192.0.2.1:80", Failures: 2,
+			Inspected: &client.InspectedActivity{LatencyMillis: 30_000, FetchMillis: 30},
+		},
+		{Key: "ns/list-2b", Address: "gate.example:80"},
+		{Key: "ns/list-3c", Address: "gate.example:80"}, {Key: "ns/own"},
 	}})
 	serveJSON(t, func(*http.Request) string { return string(activity) })
 	runSteps(t, nil, []step{
-		{"top --by exit", 0, `\n192.0.2.1:80 [^a]* 30ms .*\ngate.example:80 \(ns/list-2b\) .*\ngate.example:80 \(ns/list-3c\) .*\nns/own `},
+		{
+			"top --by exit", 0,
+			`\n192.0.2.1:80 [^a]* 30ms .*\ngate.example:80 \(ns/list-2b\) .*\ngate.example:80 \(ns/list-3c\) .*\nns/own `,
+		},
 		{"top --by principal", 0, `LATENCY .*\nns/list-1a .* 30.0s `},
 		{"top --by exit -o json", 0, `"key": "ns/list-1a"`},
 	})

@@ -55,9 +55,14 @@ func newGatewayRig(t *testing.T) *gatewayRig {
 	ca, err := authority.Parse(certificate, key)
 	r.must(err)
 	serveAPI(t, clocktesting.NewFakeClock(time.Now()), func(o *server.Options) {
-		*o = server.Options{Token: o.Token, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, Sites: &r.sites, Budgets: &r.budgets}
+		*o = server.Options{
+			Token: o.Token, Fleet: r.fleet, Ledger: ledger,
+			Clock: clock.RealClock{}, Sites: &r.sites, Budgets: &r.budgets,
+		}
 		o.Inspection.Authority = func() *authority.Authority { return ca }
-		o.Gateway = server.GatewayOptions{Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}
+		o.Gateway = server.GatewayOptions{
+			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+		}
 	})
 
 	g := gateway.New(gateway.Options{
@@ -96,8 +101,10 @@ func (r *gatewayRig) addProxy(name string, respond http.HandlerFunc, change func
 	r.Cleanup(s.Close)
 
 	p := &fleet.Proxy{
-		Key: types.NamespacedName{Namespace: "default", Name: name}, UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true, HasNoStatus: true,
-		Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: servers.Port(s.Listener)}, Attributes: map[string]string{"name": name},
+		Key: types.NamespacedName{Namespace: "default", Name: name}, UID: name,
+		Mode: v1alpha1.ModeExternal, Provisioned: true, HasNoStatus: true,
+		Endpoint:   fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: servers.Port(s.Listener)},
+		Attributes: map[string]string{"name": name},
 	}
 	change(p)
 	key, subject := p.Key, p.Subject()
@@ -108,7 +115,9 @@ func (r *gatewayRig) addProxy(name string, respond http.HandlerFunc, change func
 // get sends an inspected request that does not wait, and returns the proxy that has responded, if any.
 func (r *gatewayRig) get(page, parameters string) (exit string) {
 	user := url.UserPassword("default,inspect,wait=0"+parameters, r.access.Password.Reveal())
-	transport := &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: r.address, User: user}), DisableKeepAlives: true}
+	transport := &http.Transport{
+		Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: r.address, User: user}), DisableKeepAlives: true,
+	}
 	resp, err := (&http.Client{Transport: transport}).Get(page)
 	r.must(err)
 	defer resp.Body.Close()

@@ -63,6 +63,7 @@ func respondThrough(proxy string) http.HandlerFunc {
 			rejectWith(http.StatusTooManyRequests, "600")(w, r)
 			return
 		}
+
 		for _, c := range reasonsToHoldBack {
 			if c.host == r.Host && c.reject != nil && slices.Contains(strings.Fields(c.proxies), proxy) {
 				c.reject(w, r)
@@ -84,7 +85,9 @@ func (r *gatewayRig) addMixedFleet() []string {
 			case "pool":
 				p.Pool = kind
 			case "vendor":
-				limit := proxyspec.ErrorRule{Match: site.Match{Status: []int{vendorsLimit}}, Meaning: proxyspec.SiteLimited}
+				limit := proxyspec.ErrorRule{
+					Match: site.Match{Status: []int{vendorsLimit}}, Meaning: proxyspec.SiteLimited,
+				}
 				p.Rotating = &rotating.Spec{MaxAgeSeconds: 600, Errors: []proxyspec.ErrorRule{limit}}
 			case "costly":
 				p.Tier = 1
@@ -97,9 +100,14 @@ func (r *gatewayRig) addMixedFleet() []string {
 func TestViews_AgreeWithTheGatewayAboutUsableExits(t *testing.T) {
 	r := newGatewayRig(t)
 	all := r.addMixedFleet()
-	r.sites.Set(site.NewIndex([]*site.Spec{{Namespace: "default", Name: "cheap", Hosts: []string{"max-tier.test"}, BarredTiers: policy.Only(1)}}))
+	r.sites.Set(site.NewIndex([]*site.Spec{
+		{Namespace: "default", Name: "cheap", Hosts: []string{"max-tier.test"}, BarredTiers: policy.Only(1)},
+	}))
 	r.budgets.SetBudgets([]*budget.Spec{
-		{ID: "uid", Namespace: "default", Name: "spent", Selector: map[string]string{"name": "unpaid"}, Period: budget.Month, Measure: budget.Bytes},
+		{
+			ID: "uid", Namespace: "default", Name: "spent",
+			Selector: map[string]string{"name": "unpaid"}, Period: budget.Month, Measure: budget.Bytes,
+		},
 	})
 	if _, notes, code := epx("ban list-5 --target cooldown.test"); code != 0 {
 		t.Fatal(notes)
@@ -134,7 +142,8 @@ func TestViews_AgreeWithTheGatewayAboutUsableExits(t *testing.T) {
 		} {
 			got := regexp.MustCompile(view.pattern).FindStringSubmatch(view.text)
 			if got == nil || got[1] != fmt.Sprint(len(want), " of ", len(all)) {
-				errs = append(errs, fmt.Errorf("%s is served through %d proxies, but %s says %s", c.host, len(want), view.name, view.text))
+				errs = append(errs, fmt.Errorf("%s is served through %d proxies, but %s says %s",
+					c.host, len(want), view.name, view.text))
 			}
 		}
 		return errors.Join(errs...)

@@ -25,13 +25,21 @@ func serveUsage(t *testing.T) *usage.Archive {
 func TestUsage_PrintsTheLargestCostFirst(t *testing.T) {
 	archive := serveUsage(t)
 	archive.Add("a", "easy.example", "ns/pool/own", usage.Figures{
-		Totals: usage.Totals{Connections: 500, BytesDown: 999_999, Results: usage.Results{OK: 500, Tries: 500}}, TrafficCost: 20,
+		Totals:      usage.Totals{Connections: 500, BytesDown: 999_999, Results: usage.Results{OK: 500, Tries: 500}},
+		TrafficCost: 20,
 	})
+
 	archive.Add("a", "hard.example", "ns/source/acme", usage.Figures{
-		Totals:      usage.Totals{Connections: 400, BytesUp: 1e8, BytesDown: 2e8, Results: usage.Results{OK: 300, Banned: 60, RateLimited: 40, Tries: 450, BlockedTries: 150}},
+		Totals: usage.Totals{
+			Connections: 400, BytesUp: 1e8, BytesDown: 2e8,
+			Results: usage.Results{OK: 300, Banned: 60, RateLimited: 40, Tries: 450, BlockedTries: 150},
+		},
 		TrafficCost: 2 * money.Unit, LatencyMillis: 9000,
 	})
-	archive.Add("a", "=tunnel\x1b[2J\n;=1", "ns/source/acme", usage.Figures{Totals: usage.Totals{Connections: 1, BytesDown: 12}, HourlyCost: money.Unit / 2})
+
+	archive.Add("a", "=tunnel\x1b[2J\n;=1", "ns/source/acme", usage.Figures{
+		Totals: usage.Totals{Connections: 1, BytesDown: 12}, HourlyCost: money.Unit / 2,
+	})
 	for format, want := range map[string]string{
 		"": `SITE              REQUESTS   PAGES   BLOCKED   BYTES     COST      COST/1000   BLOCKED-TRIES   LATENCY
 hard.example      400        300     25.0%     300.0MB   2.0000    6.6667      33.3%           22ms
@@ -49,22 +57,28 @@ easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.0000000
 		if diff := cmp.Diff(want, got); diff != "" || code != 0 {
 			t.Errorf("%q exits with %d: %s%s", format, code, notes, diff)
 		}
-		if format == "" && (!strings.Contains(notes, "from 2020-01-02 00:00 to 2020-01-02 12:00 UTC") || !strings.Contains(notes, "only for inspected")) {
+		if format == "" && (!strings.Contains(notes, "from 2020-01-02 00:00 to 2020-01-02 12:00 UTC") ||
+			!strings.Contains(notes, "only for inspected")) {
 			t.Errorf("the notes are %q", notes)
 		}
 	}
+
 	text, _, _ := epx("usage --since 2020-01-01 --until 2020-01-03 --by group -o json")
 	var got struct {
 		Rows  []struct{ Name, Cost string }
 		Total struct{ Cost string }
 	}
-	if err := json.Unmarshal([]byte(text), &got); err != nil || len(got.Rows) != 2 || got.Rows[0].Name != "ns/source/acme" || got.Total.Cost != "2.50000002" {
+	if err := json.Unmarshal([]byte(text), &got); err != nil || len(got.Rows) != 2 ||
+		got.Rows[0].Name != "ns/source/acme" || got.Total.Cost != "2.50000002" {
 		t.Errorf("got %s, %v", text, err)
 	}
 }
 
 func costing(units money.Amount) usage.Figures {
-	return usage.Figures{Totals: usage.Totals{Connections: 1, BytesDown: 1000, Results: usage.Results{OK: 1}}, TrafficCost: units * money.Unit}
+	return usage.Figures{
+		Totals:      usage.Totals{Connections: 1, BytesDown: 1000, Results: usage.Results{OK: 1}},
+		TrafficCost: units * money.Unit,
+	}
 }
 
 // wantUsage compares the output without its header line, and with single blanks.
@@ -89,7 +103,8 @@ func TestUsage_ShowsWhatTheCacheHasSaved(t *testing.T) {
 func TestUsage_SaysInEveryFormatThatTheRangeIsCut(t *testing.T) {
 	serveUsage(t)
 	for _, format := range []string{"", "-o csv", "-o json"} {
-		if _, notes, _ := epx("usage --since 2019-11-01 " + format); !strings.Contains(notes, "the range begins on 2019-11-28") {
+		if _, notes, _ := epx("usage --since 2019-11-01 " + format); !strings.Contains(notes,
+			"the range begins on 2019-11-28") {
 			t.Errorf("%q: the notes are %q", format, notes)
 		}
 		if _, notes, _ := epx("usage --since 2019-11-28 " + format); strings.Contains(notes, "Warning") {
@@ -101,13 +116,17 @@ func TestUsage_SaysInEveryFormatThatTheRangeIsCut(t *testing.T) {
 func TestUsage_SaysThatNothingOfAnOldRangeIsKept(t *testing.T) {
 	serveUsage(t)
 	const want = "Warning: nothing of that range is kept, because the operator keeps no usage from before 2019-11-28.\n"
-	for _, flags := range []string{"--until 2019-02-01", "--until 2019-11-28", "--until 2019-02-01 -o csv", "--until 2019-02-01 -o json"} {
+	for _, flags := range []string{
+		"--until 2019-02-01", "--until 2019-11-28", "--until 2019-02-01 -o csv", "--until 2019-02-01 -o json",
+	} {
 		got, notes, code := epx("usage --since 2019-01-01 " + flags)
 		if notes != want || code != 0 || (got != "") != strings.Contains(flags, "-o") {
 			t.Errorf("%s exits with %d and prints %q and %q", flags, code, got, notes)
 		}
 	}
-	if _, notes, _ := epx("usage --since 2019-01-01 --until 2019-11-29"); !strings.Contains(notes, "the range begins on 2019-11-28") {
+
+	if _, notes, _ := epx("usage --since 2019-01-01 --until 2019-11-29"); !strings.Contains(notes,
+		"the range begins on 2019-11-28") {
 		t.Errorf("the notes for a range that is partly kept are %q", notes)
 	}
 }
@@ -117,10 +136,16 @@ func TestUsage_LimitsOnlyATableByDefault(t *testing.T) {
 	for i := range money.Amount(30) {
 		archive.Add("a", fmt.Sprint("site", int(i)), "ns/source/acme", costing(i+1))
 	}
-	wantUsage(t, "--since 2020-01-02 --limit 1", "site29 1 1 0.0% 1.0kB 30.0000 30000.0000 (total) 30 30 0.0% 30.0kB 465.0000 15500.0000", "29 more rows")
-	for flags, want := range map[string]int{"": 20, "--limit 0": 30, "-o csv": 30, "-o json": 30, "-o csv --limit 3": 3} {
+	wantUsage(t, "--since 2020-01-02 --limit 1",
+		"site29 1 1 0.0% 1.0kB 30.0000 30000.0000 (total) 30 30 0.0% 30.0kB 465.0000 15500.0000",
+		"29 more rows")
+
+	for flags, want := range map[string]int{
+		"": 20, "--limit 0": 30, "-o csv": 30, "-o json": 30, "-o csv --limit 3": 3,
+	} {
 		got, _, _ := epx("usage --since 2020-01-02 " + flags)
-		if rows := strings.Count(got, "site") - strings.Count(got, "site,") - strings.Count(got, `"site"`); rows != want {
+		if rows := strings.Count(got, "site") - strings.Count(got, "site,") - strings.Count(got,
+			`"site"`); rows != want {
 			t.Errorf("%q prints %d rows, want %d", flags, rows, want)
 		}
 	}
@@ -129,6 +154,7 @@ func TestUsage_LimitsOnlyATableByDefault(t *testing.T) {
 func TestUsage_ByDayIsInTheOrderOfTime(t *testing.T) {
 	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 23, 0, 0, 0, time.UTC))
 	archive := serveAPI(t, clock)
+
 	// The first entry ends up in a day, the second in an hour, and the last two in the current hour.
 	archive.Add("a", "shop.example", "ns/source/acme", costing(1))
 	clock.Step(49 * time.Hour)
@@ -136,6 +162,7 @@ func TestUsage_ByDayIsInTheOrderOfTime(t *testing.T) {
 	clock.Step(24 * time.Hour)
 	archive.Add("a", "shop.example", "ns/source/acme", costing(1))
 	archive.Add("b", "news.example", "ns/source/other", costing(1))
+
 	const first, rest = "2020-01-02 1 1 0.0% 1.0kB 1.0000 1000.0000 ",
 		"2020-01-05 1 1 0.0% 1.0kB 5.0000 5000.0000 2020-01-06 2 2 0.0% 2.0kB 2.0000 1000.0000 (total) 4 4 0.0% 4.0kB 8.0000 2000.0000"
 	wantUsage(t, "--since 2020-01-01 --by day", first+rest, "")
@@ -145,16 +172,22 @@ func TestUsage_ByDayIsInTheOrderOfTime(t *testing.T) {
 func TestUsage_ByHourShowsTheBlocksThatRetriesHaveHiddenAtOneSite(t *testing.T) {
 	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 23, 0, 0, 0, time.UTC))
 	archive := serveAPI(t, clock)
-	retried := usage.Figures{Totals: usage.Totals{Connections: 3, Results: usage.Results{OK: 3, Tries: 4, BlockedTries: 1}}, LatencyMillis: 4500}
+	retried := usage.Figures{
+		Totals:        usage.Totals{Connections: 3, Results: usage.Results{OK: 3, Tries: 4, BlockedTries: 1}},
+		LatencyMillis: 4500,
+	}
+
 	// The first entry ends up in a day, which has no hours.
 	for _, step := range []time.Duration{49 * time.Hour, time.Hour, 0} {
 		archive.Add("a", "shop.example", "ns/source/acme", retried)
 		archive.Add("a", "news.example", "ns/source/acme", costing(1))
 		clock.Step(step)
 	}
+
 	const cells = " 3 3 0.0% 0B 0.0000 0.0000 25.0% 1.5s "
 	wantUsage(t, "--since 2020-01-01 --by hour --site https://Shop.example/",
-		"2020-01-05T00:00:00Z"+cells+"2020-01-05T01:00:00Z"+cells+"(total) 6 6 0.0% 0B 0.0000 0.0000 25.0% 1.5s", "hours for only two days")
+		"2020-01-05T00:00:00Z"+cells+"2020-01-05T01:00:00Z"+cells+"(total) 6 6 0.0% 0B 0.0000 0.0000 25.0% 1.5s",
+		"hours for only two days")
 }
 
 func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
@@ -167,7 +200,8 @@ func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
 		"mixed.example 2 2 0.0% 2.0kB 2.0000 1000.0000 shop.example 1 1 0.0% 1.0kB unknown - (total) 3 3 0.0% 3.0kB 2.0000 666.6667", note)
 	wantUsage(t, "--since 2020-01-02 --by group -o csv",
 		"ns/source/acme,1,1,0,0.0000,0,0,0,1000,0,2,0,2,2000,0,0,0,0 ns/proxy/other,2,2,0,0.0000,0,0,0,2000,0,0,0,,,0,0,0,0", note)
-	if got, _, _ := epx("usage --since 2020-01-02 -o json"); strings.Count(got, `"costUnknown": true`) != 1 || !strings.Contains(got, `"cost": "0"`) {
+	if got, _, _ := epx("usage --since 2020-01-02 -o json"); strings.Count(got, `"costUnknown": true`) != 1 ||
+		!strings.Contains(got, `"cost": "0"`) {
 		t.Errorf("got %s", got)
 	}
 }
@@ -199,7 +233,8 @@ func FuzzPastTime(f *testing.F) {
 	}
 	now := time.Date(2030, 2, 1, 0, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, text string) {
-		if got, err := cmdline.PastTime("--since", text, now); err == nil && !strings.Contains(text, "-") && got.After(now) {
+		if got, err := cmdline.PastTime("--since", text, now); err == nil &&
+			!strings.Contains(text, "-") && got.After(now) {
 			t.Errorf("the age %q is read as %v", text, got)
 		}
 	})

@@ -37,11 +37,17 @@ func TestCreateVendor_FlagsOverrideThePreset(t *testing.T) {
 		{nil, `{}`},
 		{[]string{"--ports", "10000-19999", "--max-age", "30m"}, `{ports: {from: 10000, to: 19999}, maxAge: 30m}`},
 		{
-			[]string{"--password-template", "{password}[_{country}]_s-{id}", "--choice", "country=de,us", "--choice", "country=fr", "--id-length", "6", "--id-letters"},
+			[]string{
+				"--password-template", "{password}[_{country}]_s-{id}", "--choice",
+				"country=de,us", "--choice", "country=fr", "--id-length", "6", "--id-letters",
+			},
 			`{password: "{password}[_{country}]_s-{id}", choices: {country: [de, us, fr]}, id: {length: 6, alphabet: Alphanumeric}}`,
 		},
 		{
-			[]string{"--exhausted", "407 X-Error: traffic limit", "--no-exit", "502", "--site-prohibited", "403 Proxy error: blocked"},
+			[]string{
+				"--exhausted", "407 X-Error: traffic limit", "--no-exit", "502",
+				"--site-prohibited", "403 Proxy error: blocked",
+			},
 			`{errors: [{meaning: Exhausted, match: {status: [407], header: {name: X-Error, contains: traffic limit}}},
 			  {meaning: NoExit, match: {status: [502]}}, {meaning: SiteProhibited, match: {status: [403], reasonContains: "Proxy error: blocked"}}]}`,
 		},
@@ -50,7 +56,10 @@ func TestCreateVendor_FlagsOverrideThePreset(t *testing.T) {
 			`{username: "{username}[-country-{country}]-sessionid-{id}-sessionlength-3600", maxAge: 1h, choices: {country: [de]}}`,
 		},
 		{
-			[]string{"--preset", "iproyal", "--password-template", "{password}_session-{id}", "--exhausted", "503 Spent"},
+			[]string{
+				"--preset", "iproyal", "--password-template",
+				"{password}_session-{id}", "--exhausted", "503 Spent",
+			},
 			`{password: "{password}_session-{id}", id: {length: 8},
 			  errors: [{meaning: Exhausted, match: {status: [503], reasonContains: Spent}}, {meaning: NoExit, match: {status: [503, 504]}}]}`,
 		},
@@ -59,6 +68,7 @@ func TestCreateVendor_FlagsOverrideThePreset(t *testing.T) {
 		if err := yaml.UnmarshalStrict([]byte(c.rotating), &want); err != nil {
 			t.Fatal(err)
 		}
+
 		code, stdout, stderr := offline(t, "", createAcme(append(c.flags, "--dry-run")...)...)
 		var got v1alpha1.Proxy
 		if err := yaml.UnmarshalStrict([]byte(stdout), &got); code != 0 || err != nil {
@@ -77,10 +87,14 @@ func TestCreateVendor_TakesTheVendorsURL(t *testing.T) {
 		args := createAcme("--endpoint", endpoint, "--preset", "oxylabs", "--dry-run")
 		code, stdout, stderr := offline(t, "", args...)
 		if code != 0 || strings.Contains(stdout+stderr, "zzz") || strings.Contains(stderr, "ps shows") != warns {
-			t.Errorf("%s: exit code %d and %q, want no password, and a warning only for the URL", endpoint, code, stdout+stderr)
+			t.Errorf("%s: exit code %d and %q, want no password, and a warning only for the URL",
+				endpoint, code, stdout+stderr)
 		}
+
 		_, stdout, _ = offline(t, "", append(args, "--show-secrets")...)
-		for _, want := range []string{"scheme: socks5\n", "host: 127.0.0.1\n", "port: 7777\n", "username: joe\n", "password: zzz@\n"} {
+		for _, want := range []string{
+			"scheme: socks5\n", "host: 127.0.0.1\n", "port: 7777\n", "username: joe\n", "password: zzz@\n",
+		} {
 			if !strings.Contains(stdout, want) {
 				t.Errorf("%s: %q is missing from\n%s", endpoint, want, stdout)
 			}
@@ -97,9 +111,18 @@ func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		{args: []string{"create", "vendor", "acme", "--preset", "oxylabs"}, want: "--preset needs --endpoint"},
 		{args: []string{"create", "vendor", "Acme", "--endpoint", "127.0.0.1:7777"}, want: "NAME must be"},
 		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1"), want: "--endpoint: it must be HOST:PORT"},
-		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777", "--no-auth"), want: "--no-auth cannot be combined"},
-		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777", "--credentials-file", "-"), want: "--credentials-file cannot be combined"},
-		{args: createAcme("--endpoint", "http://u-sessid-1:zzz@127.0.0.1:7777", "--preset", "oxylabs"), want: "--endpoint: the credentials have the parameter"},
+		{
+			args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777", "--no-auth"),
+			want: "--no-auth cannot be combined",
+		},
+		{
+			args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777", "--credentials-file", "-"),
+			want: "--credentials-file cannot be combined",
+		},
+		{
+			args: createAcme("--endpoint", "http://u-sessid-1:zzz@127.0.0.1:7777", "--preset", "oxylabs"),
+			want: "--endpoint: the credentials have the parameter",
+		},
 		{args: createAcme("--endpoint", "127.0.0.1"), want: "--endpoint: it must be HOST:PORT"},
 		{args: createAcme("--preset", "oxy"), want: `there is no preset "oxy"; choose apify,`},
 		{args: createAcme("--preset", ""), want: "there is no preset"},
@@ -111,11 +134,20 @@ func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		{args: createAcme("--check-url", "127.0.0.1/ip"), want: "--check-url must begin"},
 		{args: createAcme("--credentials-file", "u:zzz"), want: "--credentials-file: no such file"},
 		{args: createAcme("--choice", "country=de"), want: "need --preset"},
-		{args: createAcme("--preset", "zyte", "--choice", "country=de"), want: `the preset zyte has no choice "country"`},
-		{args: createAcme("--preset", "oxylabs", "--choice", "city=bonn"), want: `the preset oxylabs has no choice "city"`},
+		{
+			args: createAcme("--preset", "zyte", "--choice", "country=de"),
+			want: `the preset zyte has no choice "country"`,
+		},
+		{
+			args: createAcme("--preset", "oxylabs", "--choice", "city=bonn"),
+			want: `the preset oxylabs has no choice "city"`,
+		},
 		{args: createAcme("--header", "Zyte-Geolocation"), want: "must have the form NAME: VALUE"},
 		{args: createAcme("--preset", "zyte", "--id-letters"), want: "the preset zyte sends no ID"},
-		{args: createAcme("--username-template", "{username}-{id}", "--choice", "city=bonn"), want: `no template has the placeholder "{city}"`},
+		{
+			args: createAcme("--username-template", "{username}-{id}", "--choice", "city=bonn"),
+			want: `no template has the placeholder "{city}"`,
+		},
 		{args: fromStdin, stdin: `"joe:zzz"`, want: "without quotes"},
 		{args: fromStdin, stdin: "'joe':'zzz'", want: "without quotes"},
 		{args: fromStdin, stdin: "joe : zzz", want: "without spaces"},
@@ -127,22 +159,29 @@ func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		{args: fromStdin, stdin: "customer-u-sessid-1:zzz", want: `the parameter "sessid-"`},
 	} {
 		code, stdout, stderr := offline(t, c.stdin, c.args...)
-		if code != exit.Invalid || stdout != "" || !strings.Contains(stderr, c.want) || strings.Contains(stderr, "zzz") {
-			t.Errorf("%q with the input %q: exit code %d and %q, want 2 and %q", c.args, c.stdin, code, stdout+stderr, c.want)
+		if code != exit.Invalid || stdout != "" ||
+			!strings.Contains(stderr, c.want) || strings.Contains(stderr, "zzz") {
+			t.Errorf("%q with the input %q: exit code %d and %q, want 2 and %q",
+				c.args, c.stdin, code, stdout+stderr, c.want)
 		}
 	}
 }
 
 func TestGetPresets_NamesSourcesAndSaysThatTheyAreUntested(t *testing.T) {
 	_, stdout, stderr := offline(t, "", "get", "presets")
-	for _, want := range []string{"CHECKED", "-sessid-{id}-sesstime-10:{password}", "https://developers.oxylabs.io/", "No preset has run against the real vendor"} {
+	for _, want := range []string{
+		"CHECKED", "-sessid-{id}-sesstime-10:{password}",
+		"https://developers.oxylabs.io/", "No preset has run against the real vendor",
+	} {
 		if !strings.Contains(stdout+stderr, want) {
 			t.Errorf("%q is missing from\n%s%s", want, stdout, stderr)
 		}
 	}
+
 	_, stdout, _ = offline(t, "", "get", "presets", "zyte", "-o", "json")
 	var presets []map[string]any
-	if err := json.Unmarshal([]byte(stdout), &presets); err != nil || len(presets) != 1 || presets[0]["tested"] != false {
+	if err := json.Unmarshal([]byte(stdout), &presets); err != nil ||
+		len(presets) != 1 || presets[0]["tested"] != false {
 		t.Errorf("got %s (%v), want one untested preset", stdout, err)
 	}
 	if code, _, stderr := offline(t, "", "get", "presets", "oxy"); code != exit.NotFound {
@@ -154,10 +193,12 @@ func TestPresets_ADeprecatedPresetWorksWithAWarningButIsNoChoice(t *testing.T) {
 	const create = "create vendor acme --dry-run --endpoint vendor.test:7777 --preset "
 	for _, command := range []string{create + "netnut", "get presets netnut"} {
 		code, stdout, stderr := offline(t, "", strings.Fields(command)...)
-		if code != 0 || !strings.Contains(stdout, "-sid-{id}") || !strings.Contains(stderr, "Warning: the preset netnut is deprecated") {
+		if code != 0 || !strings.Contains(stdout, "-sid-{id}") ||
+			!strings.Contains(stderr, "Warning: the preset netnut is deprecated") {
 			t.Errorf("%s: exit code %d and\n%s%s", command, code, stdout, stderr)
 		}
 	}
+
 	for _, command := range []string{create + "unknown", "get presets", "__complete create vendor acme --preset="} {
 		_, stdout, stderr := offline(t, "", strings.Fields(command)...)
 		if text := stdout + stderr; strings.Contains(text, "netnut") || !strings.Contains(text, "oxylabs") {
@@ -193,15 +234,19 @@ func TestCreateVendor_RejectsWhatThePresetsVendorForbids(t *testing.T) {
 
 func TestCreateVendor_AcceptsWhatThePresetsVendorAllows(t *testing.T) {
 	for _, flags := range []string{
-		"--preset oxylabs --max-age 24h", "--preset iproyal --id-length 8 --id-letters", "--preset netnut --choice country=uk --id-length 6",
+		"--preset oxylabs --max-age 24h", "--preset iproyal --id-length 8 --id-letters",
+		"--preset netnut --choice country=uk --id-length 6",
 		"--preset netnut --username-template {username}-dc-{country}-sid-{id} --max-age 2h",
 	} {
 		if code, _, stderr := offline(t, "", createAcme(strings.Fields(flags+" --dry-run")...)...); code != 0 {
 			t.Errorf("%s: exit code %d and %q", flags, code, stderr)
 		}
 	}
-	code, _, stderr := offline(t, "zzz-cc-US:zzz-sessid-", createAcme("--preset", "oxylabs", "--credentials-file", "-")...)
-	if code == exit.Invalid || !strings.Contains(stderr, `Warning: the credentials have the parameter "cc-"`) || strings.Contains(stderr, "zzz") {
+
+	code, _, stderr := offline(t, "zzz-cc-US:zzz-sessid-",
+		createAcme("--preset", "oxylabs", "--credentials-file", "-")...)
+	if code == exit.Invalid || !strings.Contains(stderr, `Warning: the credentials have the parameter "cc-"`) ||
+		strings.Contains(stderr, "zzz") {
 		t.Errorf("a fixed country: exit code %d and %q", code, stderr)
 	}
 }

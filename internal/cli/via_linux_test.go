@@ -91,7 +91,9 @@ func newOffice(t *testing.T) *office {
 	writeFile(t, o.dir, "list.txt", officeList)
 
 	signed := selfsigned.New(x509.Certificate{DNSNames: []string{"shop.test"}})
-	o.flags = []string{"--probe-url=https://shop.test/", "--site-ca-file", writeFile(t, o.dir, "ca.pem", string(signed.PEM))}
+	o.flags = []string{
+		"--probe-url=https://shop.test/", "--site-ca-file", writeFile(t, o.dir, "ca.pem", string(signed.PEM)),
+	}
 	site := servers.Unstarted(t, servers.AnyPort, func(w http.ResponseWriter, r *http.Request) {
 		if before := o.beforePage.Load(); before != nil {
 			(*before)(r)
@@ -119,7 +121,8 @@ func newOffice(t *testing.T) *office {
 // command returns a command that runs in the office.
 func (o *office) command(t *testing.T, args ...string) *exec.Cmd {
 	const withHosts = `mount --bind /run/office-hosts /etc/hosts && exec "$@"`
-	cmd := exec.CommandContext(t.Context(), "ip", append([]string{"netns", "exec", "office", "sh", "-c", withHosts, "sh"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "ip",
+		append([]string{"netns", "exec", "office", "sh", "-c", withHosts, "sh"}, args...)...)
 	cmd.Dir = o.dir
 	cmd.Env = []string{"PATH=" + o.dir + ":" + os.Getenv("PATH"), "HOME=" + o.dir, "EGRESS_VIA_CREDENTIALS=me:zzz"}
 	return cmd
@@ -131,7 +134,8 @@ func (o *office) expect(t *testing.T, args string, code int, pattern string) {
 	cmd := o.command(t, slices.Concat([]string{"epx"}, strings.Fields(args), o.flags)...)
 	out, _ := cmd.CombinedOutput()
 	t.Logf("epx %s\n%s", args, out)
-	if cmd.ProcessState.ExitCode() != code || !regexp.MustCompile(pattern).Match(out) || strings.Contains(string(out), "zzz") {
+	if cmd.ProcessState.ExitCode() != code || !regexp.MustCompile(pattern).Match(out) ||
+		strings.Contains(string(out), "zzz") {
 		t.Errorf("got %v, want the exit code %d, %s and no password", cmd.ProcessState, code, pattern)
 	}
 }
@@ -181,7 +185,9 @@ func (o *office) crawlThroughRestart(t *testing.T, via string, kill func(), star
 		t.Fatal(err)
 	}
 	message := "epx: the --via proxy " + via + " cannot be reached"
-	eventually.True(t, "epx reports the proxy", func() bool { return strings.Contains(notes(), "epx: the --via proxy") })
+	eventually.True(t, "epx reports the proxy", func() bool {
+		return strings.Contains(notes(), "epx: the --via proxy")
+	})
 	start()
 
 	if err := cmd.Wait(); err != nil || strings.Count(out.String(), "page /") != officePages {
@@ -209,14 +215,17 @@ func TestVia_WorksWhereAProxyIsTheOnlyWayOut(t *testing.T) {
 
 	t.Run("Squid", func(t *testing.T) {
 		const via = "http://10.9.0.1:3128"
-		o.expect(t, check+" --via "+via, exit.Unreachable, `^[^\n]*--via proxy `+via+` cannot be reached: connection refused\n$`)
+		o.expect(t, check+" --via "+via, exit.Unreachable,
+			`^[^\n]*--via proxy `+via+` cannot be reached: connection refused\n$`)
 		config := writeFile(t, t.TempDir(), "squid.conf", officeSquid)
 		start := func() func() { return o.startServer(t, exec.Command("squid", "-N", "-f", config), "10.9.0.1:3128") }
 		kill := start()
 
-		o.expect(t, check+" --via "+via, 0, bothWork+via+` does not connect to 198.51.100.1:8081: status 503.*CONNECT to port 9000.*link-local`)
+		o.expect(t, check+" --via "+via, 0,
+			bothWork+via+` does not connect to 198.51.100.1:8081: status 503.*CONNECT to port 9000.*link-local`)
 		wrong := writeFile(t, o.dir, "wrong.txt", "me:zzzz")
-		o.expect(t, check+" --via "+via+" --via-credentials-file "+wrong, exit.Unreachable, `^[^\n]*rejects the login[^\n]*\n$`)
+		o.expect(t, check+" --via "+via+" --via-credentials-file "+wrong,
+			exit.Unreachable, `^[^\n]*rejects the login[^\n]*\n$`)
 		o.crawlThroughRestart(t, via, kill, start)
 	})
 
@@ -233,7 +242,9 @@ func TestVia_WorksWhereAProxyIsTheOnlyWayOut(t *testing.T) {
 	})
 
 	t.Run("the gateway itself", func(t *testing.T) {
-		o.expect(t, "serve --proxies=list.txt --listen=127.0.0.1:3180 --via=localhost:3180", exit.Failed, `points at this gateway`)
-		o.expect(t, "serve --proxies=list.txt --listen=0.0.0.0:3180 --via=10.9.0.2:3180", exit.Failed, `points at this gateway`)
+		o.expect(t, "serve --proxies=list.txt --listen=127.0.0.1:3180 --via=localhost:3180",
+			exit.Failed, `points at this gateway`)
+		o.expect(t, "serve --proxies=list.txt --listen=0.0.0.0:3180 --via=10.9.0.2:3180",
+			exit.Failed, `points at this gateway`)
 	})
 }

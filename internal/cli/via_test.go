@@ -22,7 +22,10 @@ func TestVia_RejectsBadInputAndLeavesLoopbackAlone(t *testing.T) {
 		{check + via + via, exit.Invalid, `only once`},
 		{check + " --via-credentials-file login.txt", exit.Invalid, `needs --via`},
 		{check + via + " --via-credentials-file me:zzz", exit.Invalid, `^[^z]*--via-credentials-file: [^z]*$`},
-		{check + via + " --via-credentials-file " + writeFile(t, t.TempDir(), "login.txt", "zzz"), exit.Invalid, `^[^z]*one line user:pass[^z]*$`},
+		{
+			check + via + " --via-credentials-file " + writeFile(t, t.TempDir(), "login.txt", "zzz"),
+			exit.Invalid, `^[^z]*one line user:pass[^z]*$`,
+		},
 		{"run" + via + " -- true", exit.Invalid, `--via .* need --proxies`},
 	})
 }

@@ -1,4 +1,5 @@
-// Package advice finds settings that are valid but unlikely to be what the user meant, whether they come from flags or from a file.
+// Package advice finds settings that are valid but unlikely to be what the user meant, whether they
+// come from flags or from a file.
 package advice
 
 import (
@@ -24,6 +25,7 @@ func passthroughWarnings(s *v1alpha1.Site) (warnings []string) {
 	if !spec.Passthrough {
 		return nil
 	}
+
 	for _, setting := range []struct {
 		isSet  bool
 		effect string
@@ -33,38 +35,49 @@ func passthroughWarnings(s *v1alpha1.Site) (warnings []string) {
 		{spec.ControlPath != "", "controlPath is not requested"},
 		{len(spec.RepeatablePosts) > 0, "no POST is repeated"},
 		{spec.InsecureSkipVerify, "insecureSkipVerify has no effect"},
-		{len(spec.Refuse) > 0 && !slices.Contains(spec.Refuse, v1alpha1.ResourceKind(site.Everything)), "nothing is refused"},
+		{
+			len(spec.Refuse) > 0 && !slices.Contains(spec.Refuse, v1alpha1.ResourceKind(site.Everything)),
+			"nothing is refused",
+		},
 		{spec.Robots != nil, "only the Crawl-delay of robots.txt is obeyed"},
 	} {
 		if setting.isSet {
-			warnings = append(warnings, fmt.Sprintf("site %s: passthrough turns inspection off, so %s", s.Name, setting.effect))
+			warnings = append(warnings,
+				fmt.Sprintf("site %s: passthrough turns inspection off, so %s", s.Name, setting.effect))
 		}
 	}
 	return warnings
 }
 
-// textWarnings finds the paths and texts that were written as patterns, or copied with an invisible character.
+// textWarnings finds the paths and texts that were written as patterns, or copied with an invisible
+// character.
 func textWarnings(s *v1alpha1.Site) (warnings []string) {
 	checkPrefix := func(prefix string) {
 		if strings.Contains(prefix, "*") {
-			warnings = append(warnings, fmt.Sprintf("site %s: the path %q is a plain prefix, in which * matches only itself", s.Name, prefix))
+			warnings = append(warnings,
+				fmt.Sprintf("site %s: the path %q is a plain prefix, in which * matches only itself", s.Name, prefix))
 		}
 	}
+
 	checkCharacters := func(text string) {
 		if found := manifest.OddSpace(text); found != "" {
-			warnings = append(warnings, fmt.Sprintf("site %s: %q contains %s, which the page's source must have too", s.Name, text, found))
+			warnings = append(warnings,
+				fmt.Sprintf("site %s: %q contains %s, which the page's source must have too", s.Name, text, found))
 		}
 	}
 	checkText := func(text string) {
 		checkCharacters(text)
 		if strings.Trim(text, "*") != text || strings.Contains(text, ".*") {
-			warnings = append(warnings, fmt.Sprintf("site %s: %q is plain text, in which * matches only itself", s.Name, text))
+			warnings = append(warnings,
+				fmt.Sprintf("site %s: %q is plain text, in which * matches only itself", s.Name, text))
 		}
 	}
+
 	for _, e := range s.Spec.Expect {
 		checkPrefix(string(e.PathPrefix))
 		checkCharacters(e.Text)
 	}
+
 	for _, prefix := range s.Spec.RepeatablePosts {
 		checkPrefix(string(prefix))
 	}
@@ -74,6 +87,7 @@ func textWarnings(s *v1alpha1.Site) (warnings []string) {
 		checkText(m.BodyContains)
 		checkText(ptr.Deref(m.Header, v1alpha1.HeaderMatch{}).Contains)
 	}
+
 	checkText(ptr.Deref(s.Spec.HostsWithHeader, v1alpha1.HeaderMatch{}).Contains)
 	return warnings
 }

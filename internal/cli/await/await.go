@@ -25,7 +25,8 @@ type Flags struct {
 // Register adds --no-wait and --timeout to cmd.
 func (w *Flags) Register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&w.NoWait, "no-wait", false, "return without waiting for the result")
-	cmd.Flags().DurationVar(&w.Timeout, "timeout", 10*time.Minute, "how long to wait; the operator continues afterwards")
+	cmd.Flags().DurationVar(&w.Timeout, "timeout", 10*time.Minute,
+		"how long to wait; the operator continues afterwards")
 }
 
 // Progress is the result of one poll.
@@ -38,15 +39,19 @@ type Progress struct {
 }
 
 const (
-	// stuckFor is how long a fault must last to end the wait. A Secret that was just created can be missing for a moment.
+	// stuckFor is how long a fault must last to end the wait. A Secret that was just created can be
+	// missing for a moment.
 	stuckFor = 10 * time.Second
 	// notePause is the least time between two lines of progress.
 	notePause = time.Second
 )
 
-// Until blocks until poll is done, and prints its text when that changes. It survives a restart of the API server. It fails after
-// timeout, if the progress stays stuck, or if poll returns a rejection or an error with an exit code.
-func Until(ctx context.Context, f *factory.Factory, timeout time.Duration, poll func(context.Context) (Progress, error)) error {
+// Until blocks until poll is done, and prints its text when that changes. It survives a restart of
+// the API server. It fails after timeout, if the progress stays stuck, or if poll returns a
+// rejection or an error with an exit code.
+func Until(
+	ctx context.Context, f *factory.Factory, timeout time.Duration, poll func(context.Context) (Progress, error),
+) error {
 	start, lastFine := time.Now(), time.Now()
 	said, saidAt := "", start
 	dir, up, _ := f.Installation.Local()
@@ -63,11 +68,14 @@ func Until(ctx context.Context, f *factory.Factory, timeout time.Duration, poll 
 		case err != nil:
 			p = Progress{Text: err.Error(), Stuck: true}
 		}
+
 		if !p.Stuck {
 			lastFine = time.Now()
 		} else if up != nil && stopped(dir) {
-			return exit.Unreachablef("epx up has stopped, so nothing changes until you run %s up", f.Installation.Self())
+			return exit.Unreachablef("epx up has stopped, so nothing changes until you run %s up",
+				f.Installation.Self())
 		}
+
 		if time.Since(lastFine) > stuckFor {
 			if err != nil {
 				return fmt.Errorf("%s\nThe result is unknown. Run %s doctor for more.", p.Text, f.Installation.Self())
@@ -77,10 +85,12 @@ func Until(ctx context.Context, f *factory.Factory, timeout time.Duration, poll 
 		if time.Since(start) > timeout {
 			return fmt.Errorf("not finished after %s (--timeout): %s", timeout, p.Text)
 		}
+
 		if p.Text != said && time.Since(saidAt) > notePause {
 			said, saidAt = p.Text, time.Now()
 			fmt.Fprintf(f.Notes, "  %s\n", output.Printable(said, ""))
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):

@@ -22,7 +22,9 @@ func PoolProgress(pool *v1alpha1.ProxyPool) Progress {
 	if s.ObservedGeneration < pool.Generation {
 		return Progress{Text: "the operator has not seen the change yet"}
 	}
-	p := Progress{Text: fmt.Sprintf("%d of %d members are ready, and %d are up to date", s.ReadyReplicas, s.DesiredReplicas, s.UpdatedReplicas)}
+
+	p := Progress{Text: fmt.Sprintf("%d of %d members are ready, and %d are up to date",
+		s.ReadyReplicas, s.DesiredReplicas, s.UpdatedReplicas)}
 	if c := objects.PoolFault(pool); c != nil {
 		p.Text += ": " + c.Message
 		// Members on a VM fail their probes until they have booted, so that alone does not end the wait.
@@ -30,11 +32,14 @@ func PoolProgress(pool *v1alpha1.ProxyPool) Progress {
 	} else if f := retriedFailure(pool); f != nil {
 		p.Text += "; an earlier member failed: " + f.Reason + ": " + f.Message
 	}
-	p.Done = s.ReadyReplicas == s.DesiredReplicas && s.Replicas == s.DesiredReplicas && s.UpdatedReplicas == s.DesiredReplicas
+
+	p.Done = s.ReadyReplicas == s.DesiredReplicas &&
+		s.Replicas == s.DesiredReplicas && s.UpdatedReplicas == s.DesiredReplicas
 	return p
 }
 
-// retriedFailure returns the last failure of a placement whose new members are starting, unless it was only a quota.
+// retriedFailure returns the last failure of a placement whose new members are starting, unless it
+// was only a quota.
 func retriedFailure(pool *v1alpha1.ProxyPool) *v1alpha1.PlacementFailure {
 	for _, p := range pool.Status.Placements {
 		if p.Failure != nil && p.Failure.Reason != v1alpha1.ReasonQuotaExceeded && p.ReadyReplicas < p.Replicas {
@@ -54,7 +59,9 @@ func DeletionProgress(done bool, left []v1alpha1.Proxy) Progress {
 }
 
 // PollVendor reads p again, and returns the progress of its health check.
-func PollVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, secret *corev1.Secret, existed bool) (Progress, error) {
+func PollVendor(
+	ctx context.Context, c kube.Client, p *v1alpha1.Proxy, secret *corev1.Secret, existed bool,
+) (Progress, error) {
 	if err := c.Get(ctx, kube.ObjectKeyFromObject(p), p); err != nil {
 		return Progress{}, err
 	}
@@ -65,13 +72,15 @@ func PollVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, secret *c
 	return listSpentBudgets(ctx, c, p.Namespace).explain(wait, p), nil
 }
 
-// vendorProgress waits for a verdict about the credentials in secret, which can be nil. A bad verdict ends the wait at once only for a new
-// Proxy, because that of an existing one can be older than the change.
+// vendorProgress waits for a verdict about the credentials in secret, which can be nil. A bad
+// verdict ends the wait at once only for a new Proxy, because that of an existing one can be older
+// than the change.
 func vendorProgress(p *v1alpha1.Proxy, secret *corev1.Secret, existed bool) (Progress, error) {
 	healthy := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy)
 	if healthy == nil || p.Status.ObservedGeneration < p.Generation {
 		return Progress{Text: "the operator has not seen the change yet"}, nil
 	}
+
 	text := fmt.Sprintf("the vendor %s is not ready: %s", p.Name, objects.WhyNotReady(p))
 	switch {
 	case !meta.IsStatusConditionTrue(p.Status.Conditions, v1alpha1.ConditionProvisioned):
@@ -79,13 +88,17 @@ func vendorProgress(p *v1alpha1.Proxy, secret *corev1.Secret, existed bool) (Pro
 	case healthy.Status == metav1.ConditionUnknown:
 		return Progress{Text: healthy.Message}, nil
 	case secret != nil && !verdictIsAbout(p, secret):
-		return Progress{Text: "the new credentials have not passed a health check; the old ones stay in use for up to two minutes"}, nil
+		return Progress{
+			Text: "the new credentials have not passed a health check; the old ones stay in use for up to two minutes",
+		}, nil
 	case healthy.Status == metav1.ConditionTrue:
 		return Progress{Done: true}, nil
 	case existed:
 		return Progress{Text: text, Stuck: true}, nil
 	}
-	return Progress{}, exit.WithCode(exit.Failed, fmt.Errorf("%s\nThe operator keeps trying. Run this command again to change the vendor", text))
+
+	return Progress{}, exit.WithCode(exit.Failed,
+		fmt.Errorf("%s\nThe operator keeps trying. Run this command again to change the vendor", text))
 }
 
 func verdictIsAbout(p *v1alpha1.Proxy, secret *corev1.Secret) bool {

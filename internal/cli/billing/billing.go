@@ -1,4 +1,5 @@
-// Package billing tells a user whose command has failed which instances are left running, and how to delete them.
+// Package billing tells a user whose command has failed which instances are left running, and how
+// to delete them.
 package billing
 
 import (
@@ -25,37 +26,45 @@ const billingTimeout = 5 * time.Second
 
 // instanceCount counts the instances of a pool or Proxy.
 type instanceCount struct {
-	// running have been seen at their provider. requested have been asked for, and may still be starting.
+	// running have been seen at their provider. requested have been asked for, and may still be
+	// starting.
 	running, requested int
 	// free says that every provider involved is known to rent nothing.
 	free bool
 }
 
-// WithNotice returns err followed by how many instances the ProxyPool or Proxy leaves running, and by the command that deletes
-// them. The exit code stays that of err, and nil stays nil. It also works after ctx has ended.
+// WithNotice returns err followed by how many instances the ProxyPool or Proxy leaves running, and
+// by the command that deletes them. The exit code stays that of err, and nil stays nil. It also
+// works after ctx has ended.
 func WithNotice(ctx context.Context, in *factory.Installation, c kube.Client, owner kube.Object, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	code, message := exit.Explain(ctx, err)
 	if code == exit.NotFound { // Somebody has deleted it.
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), billingTimeout)
 	defer cancel()
+
 	kind := "proxy"
 	if _, ok := owner.(*v1alpha1.ProxyPool); ok {
 		kind = "pool"
 	}
+
 	subject := "the " + kind + " " + owner.GetName()
 	notice := "The instances of " + subject + " could not be counted. Cloud VMs are billed until they are deleted."
 	if n, err := countInstances(ctx, c, owner); err == nil {
 		notice = n.describe(subject)
 	}
-	return exit.WithCode(code, fmt.Errorf("%s\n%s\nTo delete the %s and its instances, run: %s", message, notice, kind, in.DeleteCommandLine(kind, owner)))
+	return exit.WithCode(code, fmt.Errorf("%s\n%s\nTo delete the %s and its instances, run: %s",
+		message, notice, kind, in.DeleteCommandLine(kind, owner)))
 }
 
-// WriteFailed returns the error of a request that changes owner. Unless the API server has rejected it, the change may have been made.
+// WriteFailed returns the error of a request that changes owner. Unless the API server has rejected
+// it, the change may have been made.
 func WriteFailed(ctx context.Context, in *factory.Installation, c kube.Client, owner kube.Object, err error) error {
 	var status apierrors.APIStatus
 	if errors.As(err, &status) && status.Status().Code < http.StatusInternalServerError {
@@ -75,9 +84,11 @@ func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (inst
 		}
 		delete(providers, "") // The caller may know only the pool's name.
 	}
+
 	if err := c.List(ctx, &proxies, kube.InNamespace(owner.GetNamespace()), which); err != nil {
 		return instanceCount{}, err
 	}
+
 	var n instanceCount
 	for i := range proxies.Items {
 		p := &proxies.Items[i]
@@ -90,6 +101,7 @@ func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (inst
 			n.requested++
 		}
 	}
+
 	n.free = len(providers) > 0
 	for name := range providers {
 		var health v1alpha1.ProviderHealth
@@ -105,6 +117,7 @@ func (n instanceCount) describe(subject string) string {
 	if n.requested > 0 {
 		text += fmt.Sprintf(" and has requested %d more", n.requested)
 	}
+
 	switch {
 	case n.free:
 		return text + "."

@@ -21,8 +21,9 @@ func Find(name string) error {
 	return nil
 }
 
-// Run runs a command and waits for it. Without stay, it replaces this process if the system can. The command's own exit code is returned
-// as an exit.Silent error, and a failure to start it has the code 126 or 127.
+// Run runs a command and waits for it. Without stay, it replaces this process if the system can.
+// The command's own exit code is returned as an exit.Silent error, and a failure to start it has
+// the code 126 or 127.
 func Run(streams output.Streams, args []string, stay bool) error {
 	if stay || runtime.GOOS == "windows" {
 		return Supervise(streams, args, nil)
@@ -34,24 +35,29 @@ func Run(streams output.Streams, args []string, stay bool) error {
 	return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], syscall.Exec(path, args, os.Environ()))) //nolint:gosec // the user's own command
 }
 
-// Supervise is like Run with stay, and also sends the command each signal from orders. On Windows, any of them kills it.
+// Supervise is like Run with stay, and also sends the command each signal from orders. On Windows,
+// any of them kills it.
 func Supervise(streams output.Streams, args []string, orders <-chan os.Signal) error {
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return exit.WithCode(127, err)
 	}
+
 	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
 	child.Stdin, child.Stdout, child.Stderr = streams.In, streams.Out, streams.Notes
 	signals := newRelay(args)
 	defer signals.close()
+
 	finished, err := startChild(child)
 	if err != nil {
 		return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], err))
 	}
 	defer finished()
+
 	go signals.passTo(child.Process)
 	done := make(chan struct{})
 	defer close(done)
+
 	go obey(orders, child.Process, done)
 	var ended *exec.ExitError
 	if err = child.Wait(); !errors.As(err, &ended) {

@@ -12,13 +12,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
-// startChild adapts a command to Windows and starts it. Until finished is called, killing this process also kills the command.
+// startChild adapts a command to Windows and starts it. Until finished is called, killing this
+// process also kills the command.
 func startChild(child *exec.Cmd) (finished func(), err error) {
 	if through.IsBatchFile(child.Path) {
 		line, err := through.BatchCommandLine(filepath.Clean(child.Path), child.Args[1:])
 		if err != nil {
 			return nil, err
 		}
+
 		system, err := windows.GetSystemDirectory()
 		if err != nil {
 			return nil, err
@@ -26,6 +28,7 @@ func startChild(child *exec.Cmd) (finished func(), err error) {
 		child.Path = filepath.Join(system, "cmd.exe")
 		child.SysProcAttr = &syscall.SysProcAttr{CmdLine: line}
 	}
+
 	untie := tieChildren()
 	if err := child.Start(); err != nil {
 		untie()
@@ -34,20 +37,23 @@ func startChild(child *exec.Cmd) (finished func(), err error) {
 	return untie, nil
 }
 
-// tieChildren puts this process into a job, which later children inherit and which Windows kills when this process ends. After untie,
-// what the command has left in the background keeps running, as on other systems. The command also runs if Windows denies the job.
+// tieChildren puts this process into a job, which later children inherit and which Windows kills
+// when this process ends. After untie, what the command has left in the background keeps running,
+// as on other systems. The command also runs if Windows denies the job.
 func tieChildren() (untie func()) {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
 		return func() {}
 	}
+
 	limit := func(flags uint32) {
 		info := new(windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION)
 		var pinner runtime.Pinner // The call takes the address as a number, so it must not move.
 		pinner.Pin(info)
 		defer pinner.Unpin()
 		info.BasicLimitInformation.LimitFlags = flags | windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
-		_, _ = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation, uintptr(unsafe.Pointer(info)), uint32(unsafe.Sizeof(*info)))
+		_, _ = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
+			uintptr(unsafe.Pointer(info)), uint32(unsafe.Sizeof(*info)))
 	}
 	limit(windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE)
 	_ = windows.AssignProcessToJobObject(job, windows.CurrentProcess())

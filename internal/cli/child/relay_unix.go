@@ -10,17 +10,21 @@ import (
 )
 
 // commandSignals are meant for the command, and must not end this process before it.
-var commandSignals = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
+var commandSignals = []os.Signal{
+	syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
+}
 
-// relay passes on the signals that have reached this process but not the command. Many crawlers lose their output on a second signal.
-// The command stays in the process group of epx, so that the terminal, pipelines and job control treat it as they would without epx.
+// relay passes on the signals that have reached this process but not the command. Many crawlers
+// lose their output on a second signal. The command stays in the process group of epx, so that the
+// terminal, pipelines and job control treat it as they would without epx.
 type relay struct {
 	signals chan os.Signal
 	witness *witness
 	closed  chan struct{}
 }
 
-// newRelay must be called before the command starts. The signals stay handled after close, so that they do not cut the summary short.
+// newRelay must be called before the command starts. The signals stay handled after close, so that
+// they do not cut the summary short.
 func newRelay(command []string) *relay {
 	r := &relay{signals: make(chan os.Signal, 8), closed: make(chan struct{})}
 	Notify(r.signals, commandSignals...)

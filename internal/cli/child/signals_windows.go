@@ -5,7 +5,8 @@ import (
 	"syscall"
 )
 
-// relay only keeps signals from ending this process, because Windows tells every process of a console about Ctrl-C and about its closing.
+// relay only keeps signals from ending this process, because Windows tells every process of a
+// console about Ctrl-C and about its closing.
 type relay struct{}
 
 func newRelay([]string) relay {

@@ -22,8 +22,8 @@ func InForeground() bool {
 	return err == nil && foreground == syscall.Getpgrp()
 }
 
-// DieOfInterrupt ends this process by SIGINT. It returns if that is impossible, because the process was started with SIGINT ignored or is
-// the first one of a container.
+// DieOfInterrupt ends this process by SIGINT. It returns if that is impossible, because the process
+// was started with SIGINT ignored or is the first one of a container.
 func DieOfInterrupt() {
 	if os.Getpid() == 1 {
 		return

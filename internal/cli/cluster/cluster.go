@@ -1,4 +1,5 @@
-// Package cluster reaches the operator and the gateway of a Kubernetes cluster from outside, by port-forward.
+// Package cluster reaches the operator and the gateway of a Kubernetes cluster from outside, by
+// port-forward.
 package cluster
 
 import (
@@ -27,7 +28,8 @@ import (
 // labelLeader is on the Pod of the operator that leads.
 const labelLeader = v1alpha1.Group + "/leader"
 
-// Tunnel leads to a named port of one of the Pods that match a selector. It moves to another Pod when that one goes away.
+// Tunnel leads to a named port of one of the Pods that match a selector. It moves to another Pod
+// when that one goes away.
 type Tunnel struct {
 	config              *rest.Config
 	core                typedcorev1.CoreV1Interface
@@ -61,18 +63,30 @@ func (o *Operator) Close() {
 	}
 }
 
-// FindOperator looks only in namespace: anybody who may create Pods elsewhere could label one as the leader, and get the token.
+// FindOperator looks only in namespace: anybody who may create Pods elsewhere could label one as
+// the leader, and get the token.
 func FindOperator(ctx context.Context, config *rest.Config, namespace string) (*Operator, error) {
 	core, err := typedcorev1.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
-	o := &Operator{Tunnel: &Tunnel{config: config, core: core, namespace: namespace, selector: labelLeader, what: "leading operator", port: "discovery"}}
+
+	o := &Operator{Tunnel: &Tunnel{
+		config:    config,
+		core:      core,
+		namespace: namespace,
+		selector:  labelLeader,
+		what:      "leading operator",
+		port:      "discovery",
+	}}
 	_, container, _, err := o.find(ctx)
 	if err != nil {
 		return nil, err
 	}
-	o.TLS = slices.ContainsFunc(container.Args, func(arg string) bool { return strings.HasPrefix(arg, "--discovery-tls-cert-file") })
+
+	o.TLS = slices.ContainsFunc(container.Args, func(arg string) bool {
+		return strings.HasPrefix(arg, "--discovery-tls-cert-file")
+	})
 	for _, v := range container.Env {
 		if v.Name == "DISCOVERY_TOKEN" && v.ValueFrom != nil {
 			o.token = v.ValueFrom.SecretKeyRef
@@ -93,7 +107,8 @@ func (o *Operator) Token(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(secret.Data[o.token.Key])), nil
 }
 
-// ServiceOf returns the name and namespace in a host name of the form NAME.NAMESPACE.svc, which resolves only inside a cluster.
+// ServiceOf returns the name and namespace in a host name of the form NAME.NAMESPACE.svc, which
+// resolves only inside a cluster.
 func ServiceOf(host string) (name, namespace string, ok bool) {
 	parts := strings.Split(host, ".")
 	if len(parts) < 3 || parts[2] != "svc" {
@@ -108,8 +123,17 @@ func (o *Operator) Gateway(ctx context.Context, name, namespace string) (*Tunnel
 	if err != nil {
 		return nil, fmt.Errorf("finding the gateway: %w", err)
 	}
+
 	selector := labels.SelectorFromSet(service.Spec.Selector).String()
-	tunnel := &Tunnel{config: o.config, core: o.core, namespace: namespace, selector: selector, what: "gateway", port: "proxy"}
+	tunnel := &Tunnel{
+		config:    o.config,
+		core:      o.core,
+		namespace: namespace,
+		selector:  selector,
+		what:      "gateway",
+		port:      "proxy",
+	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.gateways = append(o.gateways, tunnel)
@@ -121,6 +145,7 @@ func (t *Tunnel) find(ctx context.Context) (*corev1.Pod, *corev1.Container, int3
 	if err != nil {
 		return nil, nil, 0, fmt.Errorf("looking for the %s: %w", t.what, err)
 	}
+
 	for _, pod := range pods.Items {
 		ready := slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
@@ -140,6 +165,7 @@ func (t *Tunnel) find(ctx context.Context) (*corev1.Pod, *corev1.Container, int3
 func (t *Tunnel) Dial(ctx context.Context) (net.Conn, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.ended != nil {
 		select {
 		case <-t.ended:
@@ -147,6 +173,7 @@ func (t *Tunnel) Dial(ctx context.Context) (net.Conn, error) {
 		default:
 		}
 	}
+
 	if t.address == "" {
 		if err := t.open(ctx); err != nil {
 			return nil, err
@@ -161,27 +188,35 @@ func (t *Tunnel) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	url := t.core.RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("portforward").URL()
 	transport, upgrader, err := spdy.RoundTripperFor(t.config)
 	if err != nil {
 		return err
 	}
+
 	websocket, err := portforward.NewSPDYOverWebsocketDialer(url, t.config)
 	if err != nil {
 		return err
 	}
+
 	// Proxies in front of an API server often pass only one of the two protocols.
-	dialer := portforward.NewFallbackDialer(websocket, spdy.NewDialer(upgrader, &http.Client{Transport: transport}, http.MethodPost, url), func(error) bool { return true })
+	dialer := portforward.NewFallbackDialer(websocket,
+		spdy.NewDialer(upgrader, &http.Client{Transport: transport}, http.MethodPost, url),
+		func(error) bool { return true })
 	ready, stop, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	forwarder, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{fmt.Sprintf("0:%d", port)}, stop, ready, io.Discard, io.Discard)
+	forwarder, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"},
+		[]string{fmt.Sprintf("0:%d", port)}, stop, ready, io.Discard, io.Discard)
 	if err != nil {
 		return err
 	}
+
 	var failure error
 	go func() {
 		defer close(ended)
 		failure = forwarder.ForwardPorts()
 	}()
+
 	select {
 	case <-ctx.Done():
 		close(stop)
@@ -190,6 +225,7 @@ func (t *Tunnel) open(ctx context.Context) error {
 		return fmt.Errorf("forwarding a port of the Pod %s/%s: %w", pod.Namespace, pod.Name, failure)
 	case <-ready:
 	}
+
 	ports, err := forwarder.GetPorts()
 	if err != nil || len(ports) == 0 {
 		close(stop)

@@ -1,5 +1,5 @@
-// Package cmdline has the building blocks of a command line: parent commands, types of flags, and readers of the values that several
-// commands take.
+// Package cmdline has the building blocks of a command line: parent commands, types of flags, and
+// readers of the values that several commands take.
 package cmdline
 
 import (

@@ -18,8 +18,8 @@ type FlagGroup struct {
 	TakesRest bool
 }
 
-// GroupFlags makes the help of cmd, which has no subcommands, list its flags by purpose. One of the groups must take the rest.
-// Such a help is long, so it only names the global flags.
+// GroupFlags makes the help of cmd, which has no subcommands, list its flags by purpose. One of the
+// groups must take the rest. Such a help is long, so it only names the global flags.
 func GroupFlags(cmd *cobra.Command, groups []FlagGroup) {
 	cmd.SetUsageFunc(func(cmd *cobra.Command) error {
 		w := cmd.OutOrStderr()
@@ -27,7 +27,8 @@ func GroupFlags(cmd *cobra.Command, groups []FlagGroup) {
 		for _, g := range groups {
 			fmt.Fprintf(w, "\n%s:\n%s", g.Title, usages(g.pick(cmd.LocalFlags(), groups)))
 		}
-		_, err := fmt.Fprintf(w, "\nGlobal Flags:\n  %s\n  %s --help describes these.\n", names(cmd.InheritedFlags()), cmd.Root().CommandPath())
+		_, err := fmt.Fprintf(w, "\nGlobal Flags:\n  %s\n  %s --help describes these.\n",
+			names(cmd.InheritedFlags()), cmd.Root().CommandPath())
 		return err
 	})
 }
@@ -40,6 +41,7 @@ func (g FlagGroup) pick(all *pflag.FlagSet, groups []FlagGroup) *pflag.FlagSet {
 			own.AddFlag(f)
 		}
 	}
+
 	all.VisitAll(func(f *pflag.Flag) {
 		named := slices.ContainsFunc(groups, func(other FlagGroup) bool { return slices.Contains(other.Flags, f.Name) })
 		if g.TakesRest && !named {

@@ -12,17 +12,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 )
 
-// SuggestFlag adds the most similar flags of cmd to the error about an unknown flag. It returns other errors unchanged.
+// SuggestFlag adds the most similar flags of cmd to the error about an unknown flag. It returns
+// other errors unchanged.
 func SuggestFlag(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return err
 	}
+
 	// A long flag with one dash is read as shorthands, together with its value, which can be a password.
 	shorthands, _, _ := strings.Cut(unknown.GetSpecifiedShortnames(), "=")
 	if len(shorthands) > 1 {
 		err = fmt.Errorf("unknown flag: -%s", shorthands)
 	}
+
 	similar := similarFlags(cmd.Flags(), strings.ToLower(cmp.Or(shorthands, unknown.GetSpecifiedName())))
 	if len(similar) == 0 {
 		return err
@@ -30,12 +33,14 @@ func SuggestFlag(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%w; did you mean %s?", err, output.Either(similar))
 }
 
-// similarFlags returns the flags with the fewest typing errors, or else those whose names contain typed or begin it.
+// similarFlags returns the flags with the fewest typing errors, or else those whose names contain
+// typed or begin it.
 func similarFlags(flags *pflag.FlagSet, typed string) []string {
 	const shortestWord, mostEdits = 3, 2
 	if len(typed) < shortestWord {
 		return nil
 	}
+
 	var closest, partial []string
 	fewestEdits := min(len(typed)/shortestWord, mostEdits)
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -51,13 +56,15 @@ func similarFlags(flags *pflag.FlagSet, typed string) []string {
 			partial = append(partial, "--"+f.Name)
 		}
 	})
+
 	if len(closest) > 0 {
 		return closest
 	}
 	return partial
 }
 
-// editDistance counts the insertions, deletions, replacements and swaps of neighbours that turn a into b.
+// editDistance counts the insertions, deletions, replacements and swaps of neighbours that turn a
+// into b.
 func editDistance(a, b string) int {
 	var beforeLast, last []int
 	for i := range len(a) + 1 {

@@ -61,6 +61,7 @@ func (a *Address) Set(text string) (err error) {
 	} else if port, ok := strings.CutPrefix(text, "localhost:"); ok {
 		text = "127.0.0.1:" + port
 	}
+
 	if a.AddrPort, err = netip.ParseAddrPort(text); err != nil {
 		return errors.New("use the form IP:PORT, as in 127.0.0.1:3180")
 	}

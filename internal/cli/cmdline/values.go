@@ -16,7 +16,8 @@ import (
 // ErrSessionID is the error for an invalid --session.
 var ErrSessionID = exit.Usagef("--session must be 1 to 64 letters, digits and characters of ._~-")
 
-// CanonicalTarget returns the host of --target, or "" without one. It also takes a URL, which is what people have at hand.
+// CanonicalTarget returns the host of --target, or "" without one. It also takes a URL, which is
+// what people have at hand.
 func CanonicalTarget(target string) (string, error) {
 	if target == "" {
 		return "", nil
@@ -24,6 +25,7 @@ func CanonicalTarget(target string) (string, error) {
 	if u, err := url.Parse(target); err == nil && u.Host != "" {
 		target = u.Hostname()
 	}
+
 	host, err := client.CanonicalTarget(target)
 	if err != nil {
 		return "", exit.Usagef("--target must be a host name, such as shop.example")
@@ -40,12 +42,14 @@ func PastTime(flag, text string, now time.Time) (time.Time, error) {
 	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
 		return now.Add(-age), nil
 	}
+
 	for _, layout := range []string{time.DateOnly, time.RFC3339} {
 		if t, err := time.Parse(layout, text); err == nil {
 			return t, nil
 		}
 	}
-	return time.Time{}, exit.Usagef("%s must be an age such as 12h or 7d, a date such as 2030-01-31, or a time such as 2030-01-31T15:00:00Z", flag)
+	return time.Time{},
+		exit.Usagef("%s must be an age such as 12h or 7d, a date such as 2030-01-31, or a time such as 2030-01-31T15:00:00Z", flag)
 }
 
 // ReadFile reads a file of at most limit bytes, or stdin for "-".
@@ -59,6 +63,7 @@ func ReadFile(stdin io.Reader, path string, limit int64) ([]byte, error) {
 		defer f.Close() //nolint:errcheck // only read
 		from = f
 	}
+
 	data, err := io.ReadAll(io.LimitReader(from, limit+1))
 	if err == nil && int64(len(data)) > limit {
 		err = fmt.Errorf("the file is larger than %d KiB", limit>>10)

@@ -12,7 +12,8 @@ const (
 	Invalid     = 2
 	Unreachable = 3
 	NotFound    = 4
-	// TooManyLost and GaveUp are for epx run: the first for --max-lost and --min-pages, and the second for --give-up-after.
+	// TooManyLost and GaveUp are for epx run: the first for --max-lost and --min-pages, and the
+	// second for --give-up-after.
 	TooManyLost = 5
 	GaveUp      = 6
 	Interrupted = 130

@@ -21,6 +21,7 @@ func Explain(ctx context.Context, err error) (code int, message string) {
 		error
 		ExitCode() int
 	}
+
 	var network *net.OpError
 	var stopped *standalone.NotRunningError
 	code, hint := Failed, ""
@@ -46,7 +47,8 @@ func Explain(ctx context.Context, err error) (code int, message string) {
 		code, hint = Unreachable, "; install the operator's CustomResourceDefinitions in this cluster, or run epx up"
 	case errors.As(err, &network) && network.Op == "dial":
 		code, hint = Unreachable, "; run epx doctor to find the cause"
-	case apierrors.IsBadRequest(err) && strings.Contains(err.Error(), "strict decoding error"): // It has no reason of its own.
+	case apierrors.IsBadRequest(err) && strings.Contains(err.Error(), "strict decoding error"):
+		// It has no reason of its own.
 		code, hint = Unreachable, "; the cluster's CustomResourceDefinitions are older than epx, so upgrade the installation, or restart epx up"
 	case apierrors.IsInvalid(err), apierrors.IsBadRequest(err), errors.Is(err, client.ErrInvalidRequest):
 		code = Invalid

@@ -39,11 +39,12 @@ type API struct {
 	installation *Installation
 }
 
-// API connects to the operator's API, and keeps the connection for later calls. It fails at once if nothing listens there, where the
-// client would retry for ten seconds.
+// API connects to the operator's API, and keeps the connection for later calls. It fails at once if
+// nothing listens there, where the client would retry for ten seconds.
 func (in *Installation) API(ctx context.Context) (*API, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	if in.api == nil {
 		c, err := in.connect(ctx)
 		if err != nil {
@@ -61,10 +62,16 @@ func (in *Installation) connect(ctx context.Context) (*API, error) {
 	if err != nil && in.flags.apiURL == "" {
 		return nil, err
 	}
+
 	found := &API{Where: in.flags.apiURL, HasKube: in.flags.namesCluster()}
 	switch {
 	case in.usesAPIOf(up):
-		found = &API{Where: fmt.Sprintf("%s (%s in %s)", up.API, dir.Command(), dir), HasKube: !up.Serves(), TamperProof: true, DemoSite: up.Site}
+		found = &API{
+			Where:       fmt.Sprintf("%s (%s in %s)", up.API, dir.Command(), dir),
+			HasKube:     !up.Serves(),
+			TamperProof: true,
+			DemoSite:    up.Site,
+		}
 		if up.Public != nil {
 			found.LocalGateway = up.Gateway
 		}
@@ -80,9 +87,13 @@ func (in *Installation) connect(ctx context.Context) (*API, error) {
 			return nil, err
 		}
 	}
+
 	if found.Client, err = client.New(o); err != nil {
-		return nil, exit.Usagef("%s", strings.NewReplacer("client: ", "", "BaseURL", "--api or EGRESS_API", "Token", "DISCOVERY_TOKEN").Replace(err.Error()))
+		return nil, exit.Usagef("%s",
+			strings.NewReplacer("client: ", "", "BaseURL", "--api or EGRESS_API",
+				"Token", "DISCOVERY_TOKEN").Replace(err.Error()))
 	}
+
 	if found.Forwarded == nil {
 		found.Endpoints = []string{o.BaseURL}
 		u, _ := url.Parse(o.BaseURL) // New has checked it.
@@ -94,14 +105,17 @@ func (in *Installation) connect(ctx context.Context) (*API, error) {
 	return found, nil
 }
 
-// forward completes o with a port-forward to the cluster's operator, and with that operator's token unless o has one.
+// forward completes o with a port-forward to the cluster's operator, and with that operator's token
+// unless o has one.
 func (in *Installation) forward(ctx context.Context, o *client.Options) (*API, error) {
 	config, _, err := in.KubeConfig()
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, KubeTimeout)
 	defer cancel()
+
 	operator, err := cluster.FindOperator(ctx, config, in.flags.operatorNamespace)
 	if err == nil {
 		var conn net.Conn
@@ -109,15 +123,19 @@ func (in *Installation) forward(ctx context.Context, o *client.Options) (*API, e
 			_ = conn.Close()
 		}
 	}
+
 	if err != nil {
-		return nil, exit.Unreachablef("in the cluster at %s: %w\nPass --operator-namespace or --api, or run epx up to work without a cluster.", config.Host, err)
+		return nil, exit.Unreachablef("in the cluster at %s: %w\nPass --operator-namespace or --api, or run epx up to work without a cluster.",
+			config.Host, err)
 	}
+
 	if o.Token == "" {
 		if o.Token, err = operator.Token(ctx); err != nil {
 			operator.Close()
 			return nil, err
 		}
 	}
+
 	if o.BaseURL = "http://operator"; operator.TLS {
 		o.BaseURL = "https://operator"
 	}
@@ -125,8 +143,15 @@ func (in *Installation) forward(ctx context.Context, o *client.Options) (*API, e
 		DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return operator.Dial(ctx) },
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // the port-forward has already authenticated the Pod
 	}}
+
 	where := fmt.Sprintf("a port-forward to the namespace %s at %s", in.flags.operatorNamespace, config.Host)
-	return &API{Where: where, Endpoints: []string{config.Host}, Forwarded: operator, HasKube: true, TamperProof: true}, nil
+	return &API{
+		Where:       where,
+		Endpoints:   []string{config.Host},
+		Forwarded:   operator,
+		HasKube:     true,
+		TamperProof: true,
+	}, nil
 }
 
 // Advice says how the user changes the Sites and Budgets of this operator.

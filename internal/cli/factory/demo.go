@@ -22,7 +22,8 @@ func DemoOf(up *standalone.Running) *Demo {
 	if up == nil || up.Site == "" {
 		return nil
 	}
-	port, _ := strconv.ParseUint(up.Site[strings.LastIndex(up.Site, ":")+1:], 10, 16) // The supervisor has written the URL.
+	// The supervisor has written the URL.
+	port, _ := strconv.ParseUint(up.Site[strings.LastIndex(up.Site, ":")+1:], 10, 16)
 	return &Demo{ProbeURL: up.Site + "/", ProbeInterval: 5 * time.Second, Port: int32(port)}
 }
 

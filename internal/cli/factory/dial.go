@@ -41,10 +41,12 @@ func (c *API) checkReachable(ctx context.Context, u *url.URL) error {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case untrusted, errors.Is(err, publictls.ErrOtherKey):
-		return exit.Unreachablef("the API at %s is not trusted: %w; for epx up or epx serve, set %s as epx env --as NAME prints it there", c.Where, err, EnvPin)
+		return exit.Unreachablef("the API at %s is not trusted: %w; for epx up or epx serve, set %s as epx env --as NAME prints it there",
+			c.Where, err, EnvPin)
 	case err != nil:
 		return exit.Unreachablef("the API at %s is not reachable: %w", c.Where, err)
 	}
+
 	_ = conn.Close()
 	return nil
 }
@@ -54,7 +56,8 @@ func (c *API) Dial(ctx context.Context, u *url.URL) (net.Conn, error) {
 	if u.Scheme != "https" {
 		return DialURL(ctx, u)
 	}
-	return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: c.tls}).DialContext(ctx, "tcp", addressOf(u))
+	return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: c.tls}).DialContext(ctx,
+		"tcp", addressOf(u))
 }
 
 func addressOf(u *url.URL) string {

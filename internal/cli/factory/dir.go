@@ -11,8 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
-// Dir returns the data directory, which need not exist. It returns ErrClientOnly if that could only be for an epx up which does not
-// run on this system.
+// Dir returns the data directory, which need not exist. It returns ErrClientOnly if that could only
+// be for an epx up which does not run on this system.
 func (in *Installation) Dir() (standalone.Dir, error) {
 	dir, err := in.ServeDir()
 	if in.program.ClientOnly && (err != nil || dir.Command() != standalone.ServeCommand) {
@@ -30,16 +30,19 @@ func (in *Installation) ServeDir() (standalone.Dir, error) {
 	return standalone.Dir(path), err
 }
 
-// Local returns the running epx up or epx serve that commands are meant for, or nil if they are meant for a cluster.
+// Local returns the running epx up or epx serve that commands are meant for, or nil if they are
+// meant for a cluster.
 func (in *Installation) Local() (standalone.Dir, *standalone.Running, error) {
 	if in.pinned != "" {
 		up, err := in.pinned.Running()
 		return in.pinned, up, err
 	}
+
 	dir, err := in.Dir()
 	if err != nil || in.flags.namesCluster() || in.program.Plugin && in.flags.dataDir == "" {
 		return "", nil, nil //nolint:nilerr // without a home directory or Linux, there is no epx up to find
 	}
+
 	up, err := dir.Running()
 	switch {
 	case err == nil && (in.flags.apiURL == "" || in.flags.apiURL == up.API || in.flags.dataDir != ""):
@@ -51,19 +54,23 @@ func (in *Installation) Local() (standalone.Dir, *standalone.Running, error) {
 	case errors.Is(err, standalone.ErrNotRunning) && !dir.Used():
 		return "", nil, nil
 	}
+
 	// A command that was meant for a stopped epx up must not change a cluster instead.
 	return "", nil, exit.Unreachablef("%w; start it with %s, or choose a cluster with --context", err, dir.Command())
 }
 
-// HostDir is Dir for a command that changes the directory's files. It returns inCluster if the command line means a cluster.
+// HostDir is Dir for a command that changes the directory's files. It returns inCluster if the
+// command line means a cluster.
 func (in *Installation) HostDir(inCluster error) (standalone.Dir, error) {
 	if in.flags.namesCluster() || in.flags.dataDir == "" && in.program.Plugin {
 		return "", inCluster
 	}
+
 	dir, err := in.Dir()
 	if err != nil {
 		return "", err
 	}
+
 	up, _ := dir.Running()
 	// EGRESS_API outlives the epx up whose epx env has set it.
 	neverUsed := up == nil && !dir.Used()
@@ -75,7 +82,8 @@ func (in *Installation) HostDir(inCluster error) (standalone.Dir, error) {
 	return dir, nil
 }
 
-// LogsDir returns the data directory that the command is meant for, even if its epx up is not running, or "" for a cluster.
+// LogsDir returns the data directory that the command is meant for, even if its epx up is not
+// running, or "" for a cluster.
 func (in *Installation) LogsDir() (standalone.Dir, error) {
 	dir, up, err := in.Local()
 	switch {
@@ -84,6 +92,7 @@ func (in *Installation) LogsDir() (standalone.Dir, error) {
 	case err != nil || up != nil:
 		return dir, err
 	}
+
 	// The variables of epx env outlive its epx up.
 	if dir, err := in.Dir(); err == nil && !in.flags.namesCluster() && os.Getenv("KUBECONFIG") == dir.Kubeconfig() {
 		return dir, nil
@@ -91,13 +100,15 @@ func (in *Installation) LogsDir() (standalone.Dir, error) {
 	return "", nil
 }
 
-// SavedImports returns the imports that epx up repeats. For another installation, it returns nil and why --refresh does not work.
+// SavedImports returns the imports that epx up repeats. For another installation, it returns nil
+// and why --refresh does not work.
 func (in *Installation) SavedImports() (importer.SavedImports, error) {
 	switch dir, up, err := in.Local(); {
 	case err != nil:
 		return nil, err
 	case up == nil:
-		return nil, exit.Usagef("--refresh needs epx up on this host; for a cluster, run epx import --prune from a CronJob")
+		return nil,
+			exit.Usagef("--refresh needs epx up on this host; for a cluster, run epx import --prune from a CronJob")
 	case up.Serves():
 		return nil, exit.Usagef("epx serve has one list; give --refresh to epx serve instead")
 	case !up.RepeatsImports:
@@ -107,7 +118,8 @@ func (in *Installation) SavedImports() (importer.SavedImports, error) {
 	}
 }
 
-// Host returns the epx up or epx serve whose API commands use, or nil if they use another or it is not running.
+// Host returns the epx up or epx serve whose API commands use, or nil if they use another or it is
+// not running.
 func (in *Installation) Host() (standalone.Dir, *standalone.Running) {
 	if dir, up, err := in.Local(); err == nil && in.usesAPIOf(up) {
 		return dir, up
@@ -125,7 +137,8 @@ func (in *Installation) CheckSameAPI(dir standalone.Dir, up *standalone.Running)
 		dir.Command(), dir, up.API)
 }
 
-// LocalPrincipals is Dir.Principals for the epx up or epx serve that commands are meant for. It is nil for any other installation.
+// LocalPrincipals is Dir.Principals for the epx up or epx serve that commands are meant for. It is
+// nil for any other installation.
 func (in *Installation) LocalPrincipals() []string {
 	if dir, up := in.Host(); up != nil && up.ReadsTokens {
 		return dir.Principals()

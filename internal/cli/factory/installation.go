@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Installation is what a command works on. It finds each of its parts when asked, and the error for a missing part names the remedy.
+// Installation is what a command works on. It finds each of its parts when asked, and the error for
+// a missing part names the remedy.
 //
 //	                   API  Objects            Kube  Dir
 //	a cluster          yes  all                yes   no
@@ -19,7 +20,8 @@ import (
 //	epx serve          yes  Sites and Budgets  no    yes
 //	only an API's URL  yes  Sites and Budgets  no    no
 //
-// It is safe for concurrent use, and never changes what it refers to. Methods such as Pin return another Installation.
+// It is safe for concurrent use, and never changes what it refers to. Methods such as Pin return
+// another Installation.
 type Installation struct {
 	program Program
 	flags   globalFlags

@@ -21,10 +21,12 @@ import (
 // KubeTimeout bounds a request to the Kubernetes API.
 const KubeTimeout = time.Minute
 
-// ErrNoCluster says that the user has given the URL of an API, but has not named the cluster in which it runs.
+// ErrNoCluster says that the user has given the URL of an API, but has not named the cluster in
+// which it runs.
 var ErrNoCluster = errors.New("the operator's cluster is unknown; pass --context or --kubeconfig")
 
-// noKubernetesError says that the installation which a command is meant for has no Kubernetes API within reach.
+// noKubernetesError says that the installation which a command is meant for has no Kubernetes API
+// within reach.
 type noKubernetesError struct{ error }
 
 func (e noKubernetesError) Unwrap() error { return e.error }
@@ -34,10 +36,12 @@ func (in *Installation) Kube(context.Context) (kube.Client, string, error) {
 	if in.fakeKube != nil {
 		return in.fakeKube, in.HomeNamespace(), nil
 	}
+
 	config, namespace, err := in.KubeConfig()
 	if err != nil {
 		return nil, "", err
 	}
+
 	config.Timeout = KubeTimeout
 	scheme := runtime.NewScheme()
 	if err := errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
@@ -56,11 +60,14 @@ func (in *Installation) KubeConfig() (*rest.Config, string, error) {
 	if up != nil && up.Serves() {
 		return nil, "", servedError(up)
 	}
+
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	if rules.ExplicitPath = in.flags.kubeconfig; up != nil {
 		rules.ExplicitPath = dir.Kubeconfig()
 	}
-	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: in.flags.context})
+
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
+		&clientcmd.ConfigOverrides{CurrentContext: in.flags.context})
 	config, err := loader.ClientConfig()
 	switch {
 	case clientcmd.IsEmptyConfig(err):
@@ -68,6 +75,7 @@ func (in *Installation) KubeConfig() (*rest.Config, string, error) {
 	case err != nil:
 		return nil, "", exit.Unreachablef("reading the kubeconfig: %w", err)
 	}
+
 	config.QPS, config.UserAgent = -1, "epx"
 	namespace, _, err := loader.Namespace()
 	return config, cmp.Or(in.flags.namespace, namespace), err
@@ -77,12 +85,15 @@ func (in *Installation) KubeConfig() (*rest.Config, string, error) {
 func (in *Installation) noKubeconfig() error {
 	switch {
 	case strings.HasPrefix(in.flags.apiURL, "https://"): // A host serves other machines only with TLS.
-		return noKubernetesError{exit.Unreachablef("a token does not allow this command; ask the gateway's administrator to run it")}
+		return noKubernetesError{
+			exit.Unreachablef("a token does not allow this command; ask the gateway's administrator to run it"),
+		}
 	case in.flags.apiURL != "":
 		return noKubernetesError{exit.Unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
 			"or run the command on the host of epx up or epx serve. For the all-in-one image, use docker exec -i epx epx")}
 	case in.program.ClientOnly:
-		return exit.Unreachablef("found no installation; set EGRESS_API and DISCOVERY_TOKEN, or set KUBECONFIG to use a cluster.\n%w", ErrClientOnly)
+		return exit.Unreachablef("found no installation; set EGRESS_API and DISCOVERY_TOKEN, or set KUBECONFIG to use a cluster.\n%w",
+			ErrClientOnly)
 	}
 	return exit.Unreachablef("found neither a running epx up nor a kubeconfig; run epx serve or epx up, or set KUBECONFIG to use a cluster")
 }
@@ -99,7 +110,8 @@ func servedError(up *standalone.Running) error {
 		"Pools and providers need epx up.", remedy)}
 }
 
-// Kube is Installation.Kube, but only for the cluster of this operator. A kubeconfig's current context can be another cluster.
+// Kube is Installation.Kube, but only for the cluster of this operator. A kubeconfig's current
+// context can be another cluster.
 func (c *API) Kube(ctx context.Context) (kube.Client, string, error) {
 	if c.HasKube {
 		return c.installation.Kube(ctx)

@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Objects reads the objects of an installation from Kubernetes, or else from the HTTP API, which has only Sites and Budgets.
+// Objects reads the objects of an installation from Kubernetes, or else from the HTTP API, which
+// has only Sites and Budgets.
 type Objects struct {
 	installation *Installation
 	connect      func(context.Context) (kube.Client, string, error)
@@ -40,7 +41,8 @@ func (o Objects) HowToAdd(ctx context.Context, kind string) string {
 	return "Add one with epx create " + kind + "."
 }
 
-// List lists in all namespaces unless --namespace is set, or in the context's namespace if the user may not. The HTTP API ignores options.
+// List lists in all namespaces unless --namespace is set, or in the context's namespace if the user
+// may not. The HTTP API ignores options.
 func (o Objects) List(ctx context.Context, into kube.ObjectList, options ...kube.ListOption) error {
 	c, home, err := o.connect(ctx)
 	if errors.As(err, &noKubernetesError{}) {
@@ -48,6 +50,7 @@ func (o Objects) List(ctx context.Context, into kube.ObjectList, options ...kube
 	} else if err != nil {
 		return err
 	}
+
 	namespace := o.installation.Namespace()
 	err = c.List(ctx, into, append(options, kube.InNamespace(namespace))...)
 	if apierrors.IsForbidden(err) && namespace == "" {
@@ -73,6 +76,7 @@ func (o Objects) listFromAPI(ctx context.Context, into kube.ObjectList, why erro
 	default:
 		return why
 	}
+
 	c, err := o.installation.API(ctx)
 	if err != nil {
 		return err
@@ -83,8 +87,8 @@ func (o Objects) listFromAPI(ctx context.Context, into kube.ObjectList, why erro
 	return err
 }
 
-// CooldownsFor lists the cooldowns that keep the gateway from connecting to host, or all without one. The API's own filter leaves out the
-// cooldowns of parent domains.
+// CooldownsFor lists the cooldowns that keep the gateway from connecting to host, or all without
+// one. The API's own filter leaves out the cooldowns of parent domains.
 func (c *API) CooldownsFor(ctx context.Context, host string) ([]client.Cooldown, error) {
 	namespace := c.installation.Namespace()
 	all, err := Collect(c.Cooldowns(ctx, client.CooldownOptions{}))

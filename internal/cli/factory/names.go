@@ -34,10 +34,13 @@ func (in *Installation) HomeNamespace() string {
 }
 
 // Named returns the items with the given names, or all without names.
-func Named[T any](in *Installation, kind string, items []T, names []string, key func(T) (namespace, name string)) ([]T, error) {
+func Named[T any](
+	in *Installation, kind string, items []T, names []string, key func(T) (namespace, name string),
+) ([]T, error) {
 	if len(names) == 0 {
 		return items, nil
 	}
+
 	var out []T
 	for _, want := range names {
 		i := slices.IndexFunc(items, func(item T) bool {
@@ -57,6 +60,7 @@ func ListNames(ctx context.Context, c kube.Client, list kube.ObjectList, namespa
 	if err := c.List(ctx, list, kube.InNamespace(namespace)); err != nil {
 		return nil, err
 	}
+
 	err = meta.EachListItem(list, func(item runtime.Object) error {
 		if o, ok := item.(kube.Object); ok {
 			names = append(names, o.GetName())

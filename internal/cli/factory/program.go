@@ -26,9 +26,11 @@ type Program struct {
 func NewProgram(goos string, args []string) Program {
 	p := Program{Name: args[0], Args: args[1:], ClientOnly: goos != "linux"}
 	if goos == "windows" {
-		// PowerShell passes the full path whatever the user has typed, and would not run that path in quotes.
+		// PowerShell passes the full path whatever the user has typed, and would not run that path
+		// in quotes.
 		p.Name = strings.TrimSuffix(strings.ToLower(path.Base(strings.ReplaceAll(p.Name, `\`, "/"))), ".exe")
 	}
+
 	if path.Base(p.Name) == "kubectl-epx" {
 		p.Name = "kubectl-epx"
 		p.Plugin = true
@@ -36,7 +38,8 @@ func NewProgram(goos string, args []string) Program {
 	return p
 }
 
-// ErrClientOnly is the error of everything that needs the data directory of epx up, on a system other than Linux.
+// ErrClientOnly is the error of everything that needs the data directory of epx up, on a system
+// other than Linux.
 var ErrClientOnly = exit.Usagef(`epx up runs only on Linux. A list of proxies needs only epx run --proxies or, on macOS, epx serve.
 For pools, start the all-in-one image:
   docker run -d --name epx -v epx:/data -p 127.0.0.1:3180:3180 -p 127.0.0.1:8090:8090 -p 127.0.0.1:8091:8091 egress-proxies:local
@@ -58,7 +61,11 @@ func (in *Installation) Self() string {
 // DeleteCommandLine returns the command that deletes o, with the flags by which this run has found it.
 func (in *Installation) DeleteCommandLine(kind string, o kube.Object) string {
 	line := in.Self() + " delete " + kind + " " + o.GetName()
-	for _, flag := range [][2]string{{"kubeconfig", in.flags.kubeconfig}, {"context", in.flags.context}, {"namespace", in.flags.namespace}} {
+	for _, flag := range [][2]string{
+		{"kubeconfig", in.flags.kubeconfig},
+		{"context", in.flags.context},
+		{"namespace", in.flags.namespace},
+	} {
 		if flag[1] != "" {
 			line += " --" + flag[0] + " " + output.ShellQuote(flag[1])
 		}

@@ -7,8 +7,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
-// envDetachedProxy carries the value of --proxy to the process that --detach starts, whose arguments ps shows for as long as it runs.
-// Passing --proxy env instead would make --save store that word in place of the URL.
+// envDetachedProxy carries the value of --proxy to the process that --detach starts, whose
+// arguments ps shows for as long as it runs. Passing --proxy env instead would make --save store
+// that word in place of the URL.
 const envDetachedProxy = "EGRESS_LIST_DETACHED_PROXY"
 
 // MoveProxyToEnvironment returns args without --proxy, and the variables that take its place.
@@ -19,6 +20,7 @@ func MoveProxyToEnvironment(args []string) (rest, variables []string) {
 			rest = append(rest, args[i])
 			continue
 		}
+
 		if !hasValue && i+1 < len(args) {
 			i++
 			value = args[i]

@@ -1,5 +1,5 @@
-// Package listflags has the flags with which epx run and epx serve describe a gateway of their own: a list of proxies, files with
-// objects, and the gateway's settings.
+// Package listflags has the flags with which epx run and epx serve describe a gateway of their own:
+// a list of proxies, files with objects, and the gateway's settings.
 package listflags
 
 import (
@@ -49,18 +49,25 @@ func (in *Flags) Register(cmd *cobra.Command, staysUp bool) {
 	in.set = f
 	in.List.Register(f, staysUp)
 	RegisterCompletions(cmd)
-	f.StringArrayVar(&in.gatewayArgs, "gateway-arg", nil, "`ARGUMENT` for the gateway: a limit, a timeout or --access-log; can be repeated")
-	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` or directory with External Proxies, Secrets, Sites and Budgets; can be repeated")
+	f.StringArrayVar(&in.gatewayArgs, "gateway-arg", nil,
+		"`ARGUMENT` for the gateway: a limit, a timeout or --access-log; can be repeated")
+	f.StringArrayVarP(&in.Files, "filename", "f", nil,
+		"`FILE` or directory with External Proxies, Secrets, Sites and Budgets; can be repeated")
 	f.BoolVar(&in.noLearning, "no-learning", false, "learn no rate, and pause or ban no exit on suspicion")
-	f.StringVar(&in.destinations, "allow-destinations", "", "comma-separated `CIDRS` of local or private addresses that clients may ask for")
-	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with additional CAs for inspected sites and the probe URL")
+	f.StringVar(&in.destinations, "allow-destinations", "",
+		"comma-separated `CIDRS` of local or private addresses that clients may ask for")
+	f.StringVar(&in.siteCAFile, "site-ca-file", "",
+		"PEM `FILE` with additional CAs for inspected sites and the probe URL")
 	in.via.register(f)
 }
 
-// RegisterSites adds only the flags about sites and --via, for a command that has no gateway and calls ReadWithoutList.
+// RegisterSites adds only the flags about sites and --via, for a command that has no gateway and
+// calls ReadWithoutList.
 func (in *Flags) RegisterSites(f *pflag.FlagSet) {
-	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` or directory with Sites, whose rules, expected texts and total rate apply to the URL; can be repeated")
-	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify the site and the probe URL, besides the system's")
+	f.StringArrayVarP(&in.Files, "filename", "f", nil,
+		"`FILE` or directory with Sites, whose rules, expected texts and total rate apply to the URL; can be repeated")
+	f.StringVar(&in.siteCAFile, "site-ca-file", "",
+		"PEM `FILE` with certificate authorities that verify the site and the probe URL, besides the system's")
 	in.via.register(f)
 }
 
@@ -89,7 +96,8 @@ func (in *Flags) CheckUnused() error {
 	return nil
 }
 
-// Read checks the flags and reads what they name. It reads the list last, because a download can use up a vendor's quota.
+// Read checks the flags and reads what they name. It reads the list last, because a download can
+// use up a vendor's quota.
 func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace string) (read embedded.Inputs, err error) {
 	if err := in.CheckUnused(); err != nil {
 		return read, err
@@ -102,7 +110,9 @@ func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace str
 }
 
 // ReadWithoutList reads the files and the gateway's settings.
-func (in *Flags) ReadWithoutList(ctx context.Context, streams output.Streams, namespace string) (read embedded.Inputs, err error) {
+func (in *Flags) ReadWithoutList(
+	ctx context.Context, streams output.Streams, namespace string,
+) (read embedded.Inputs, err error) {
 	read.Namespace = cmp.Or(namespace, "default")
 	read.NoLearning = in.noLearning
 	if read.Gateway, err = egressgateway.ParseTuning(in.gatewayArgs); err != nil {
@@ -117,6 +127,7 @@ func (in *Flags) ReadWithoutList(ctx context.Context, streams output.Streams, na
 	if read.Via, err = in.via.read(streams.In); err != nil {
 		return read, err
 	}
+
 	for _, path := range in.Files {
 		source, err := ReadSource(streams.In, path)
 		if err != nil {
@@ -127,10 +138,12 @@ func (in *Flags) ReadWithoutList(ctx context.Context, streams output.Streams, na
 		}
 		read.Sources = append(read.Sources, source)
 	}
+
 	files := embedded.FilesOf(read.Sources)
 	if read.Objects, err = embedded.Decode(ctx, files, read.Namespace); err != nil {
 		return read, exit.Usagef("%w", withListHint(err, files))
 	}
+
 	for _, s := range read.Objects.Sites {
 		output.Warn(streams.Notes, advice.SiteWarnings(s)...)
 	}
@@ -149,6 +162,7 @@ func ReadSource(stdin io.Reader, path string) (embedded.Source, error) {
 		}
 		return source, nil
 	}
+
 	data, err := cmdline.ReadFile(stdin, path, manifest.MaxBytes)
 	if err != nil {
 		return embedded.Source{}, exit.Usagef("%s: %w", path, withoutPath(err))
@@ -181,7 +195,9 @@ func (in *Flags) readSiteCA(stdin io.Reader) ([]byte, error) {
 
 // withListHint adds to the error about files that one of them may be meant for --proxies.
 func withListHint(err error, files []embedded.File) error {
-	if slices.ContainsFunc(files, func(f embedded.File) bool { return len(f.Data) > 0 && !bytes.Contains(f.Data, []byte("kind")) }) {
+	if slices.ContainsFunc(files, func(f embedded.File) bool {
+		return len(f.Data) > 0 && !bytes.Contains(f.Data, []byte("kind"))
+	}) {
 		return fmt.Errorf("%w\nA list of proxies belongs after --proxies, and not after -f.", err)
 	}
 	return err

@@ -23,7 +23,8 @@ type viaFlags struct {
 
 func (v *viaFlags) register(f *pflag.FlagSet) {
 	f.StringArrayVar(&v.urls, "via", nil, "reach the proxies through the HTTP, HTTPS or SOCKS5 proxy at this `URL`")
-	f.StringVar(&v.credentialsFile, "via-credentials-file", "", "`FILE` with user:pass for --via; overrides "+upstream.EnvViaCredentials)
+	f.StringVar(&v.credentialsFile, "via-credentials-file", "",
+		"`FILE` with user:pass for --via; overrides "+upstream.EnvViaCredentials)
 }
 
 func (v *viaFlags) given() bool { return len(v.urls) > 0 || v.credentialsFile != "" }
@@ -42,7 +43,8 @@ func (v *viaFlags) read(stdin io.Reader) (*upstream.Via, error) {
 
 	e, err := proxylist.ParseProxy(v.urls[0])
 	if e.Username+e.Password != "" {
-		return nil, exit.Usagef("--via must have no credentials, because ps shows them; put user:pass into %s or --via-credentials-file", upstream.EnvViaCredentials)
+		return nil, exit.Usagef("--via must have no credentials, because ps shows them; put user:pass into %s or --via-credentials-file",
+			upstream.EnvViaCredentials)
 	}
 	if err != nil {
 		return nil, exit.Usagef("--via must be a URL such as http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT")

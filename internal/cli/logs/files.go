@@ -15,7 +15,8 @@ const fileInterval = 200 * time.Millisecond
 // File is the log of one program. Its older lines are in Path with the suffix ".1".
 type File struct{ Program, Path string }
 
-// ReadFiles reads the files in turn. A missing file counts as empty. Following goes on when a file is rotated, emptied or created.
+// ReadFiles reads the files in turn. A missing file counts as empty. Following goes on when a file
+// is rotated, emptied or created.
 func ReadFiles(ctx context.Context, files []File, o Options) error {
 	readers := make([]*fileReader, len(files))
 	for i, f := range files {
@@ -25,12 +26,14 @@ func ReadFiles(ctx context.Context, files []File, o Options) error {
 			return err
 		}
 	}
+
 	for o.Follow {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(fileInterval):
 		}
+
 		for _, r := range readers {
 			if err := r.poll(); err != nil {
 				return err
@@ -40,7 +43,8 @@ func ReadFiles(ctx context.Context, files []File, o Options) error {
 	return nil
 }
 
-// fileReader keeps its file open, so that it gets the last lines before a rotation. A line can continue in the next file.
+// fileReader keeps its file open, so that it gets the last lines before a rotation. A line can
+// continue in the next file.
 type fileReader struct {
 	path string
 	// file is nil until there is one.
@@ -59,16 +63,19 @@ func (r *fileReader) begin(o Options, line func(string) error) error {
 			return nil
 		}
 	}
+
 	for _, path := range []string{r.path + ".1", r.path} {
 		if err := r.moveTo(path); err != nil {
 			return err
 		}
 	}
+
 	if !o.Follow {
 		if err := r.lines.flush(); err != nil {
 			return err
 		}
 	}
+
 	r.lines.line = line
 	for _, text := range tail {
 		if err := line(text); err != nil {
@@ -88,9 +95,11 @@ func (r *fileReader) moveTo(path string) error {
 	} else if err != nil {
 		return err
 	}
+
 	if err := r.drain(); err != nil || r.hasOpen(next) {
 		return errors.Join(err, next.Close())
 	}
+
 	r.close()
 	r.file = next
 	return r.drain()
@@ -110,10 +119,12 @@ func (r *fileReader) drain() error {
 	if r.file == nil {
 		return nil
 	}
+
 	offset, err := r.file.Seek(0, io.SeekCurrent)
 	if err != nil {
 		return err
 	}
+
 	if info, err := r.file.Stat(); err == nil && info.Size() < offset {
 		if _, err := r.file.Seek(0, io.SeekStart); err != nil {
 			return err

@@ -22,12 +22,15 @@ func TestReadFiles_TheTailReachesIntoTheRotatedFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.log")
 	add(t, path+".1", "one\ntwo\nthr")
 	add(t, path, "ee\nfour")
-	for tail, want := range map[int]string{-1: "one two three four", 0: "", 3: "two three four", 9: "one two three four"} {
+	for tail, want := range map[int]string{
+		-1: "one two three four", 0: "", 3: "two three four", 9: "one two three four",
+	} {
 		var got []string
-		err := ReadFiles(t.Context(), []File{{"missing", path + "x"}, {"a", path}}, Options{Tail: tail, Line: func(_, text string) error {
-			got = append(got, text)
-			return nil
-		}})
+		err := ReadFiles(t.Context(), []File{{"missing", path + "x"}, {"a", path}}, Options{Tail: tail,
+			Line: func(_, text string) error {
+				got = append(got, text)
+				return nil
+			}})
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("tail %d: %q, %v", tail, got, err)
 		}
@@ -39,10 +42,12 @@ func TestFileReader_LosesAndRepeatsNothing(t *testing.T) {
 	var got []string
 	r := &fileReader{path: path}
 	defer r.close()
+
 	r.begin(Options{Tail: 1, Follow: true}, func(text string) error {
 		got = append(got, text)
 		return nil
 	})
+
 	want := func(reason string, lines ...string) {
 		t.Helper()
 		if err := r.poll(); err != nil || !slices.Equal(got, lines) {

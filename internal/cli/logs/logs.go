@@ -1,4 +1,5 @@
-// Package logs reads and follows the logs of the programs, from the files of epx up or from the Pods of a cluster.
+// Package logs reads and follows the logs of the programs, from the files of epx up or from the
+// Pods of a cluster.
 package logs
 
 import "bytes"
@@ -12,7 +13,8 @@ type Options struct {
 	Tail int
 	// Follow keeps reading until the context ends, which is then no error.
 	Follow bool
-	// Line gets each line without its end, and the name of its program or Pod. An error ends the reading.
+	// Line gets each line without its end, and the name of its program or Pod. An error ends the
+	// reading.
 	Line func(source, text string) error
 	// Trouble gets the errors after which following goes on.
 	Trouble func(error)

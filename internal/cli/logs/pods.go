@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// The chart and the kustomize base both give a program's Pods this label, with namePrefix and the name of its container.
+	// The chart and the kustomize base both give a program's Pods this label, with namePrefix and
+	// the name of its container.
 	nameLabel  = "app.kubernetes.io/name"
 	namePrefix = "egress-proxies-"
 	// podInterval is the pause between two checks for new Pods and ended streams.
@@ -31,10 +32,15 @@ const (
 // ErrNoPods says that none of the programs has a Pod.
 var ErrNoPods = errors.New("there are no Pods")
 
-// ReadPods reads the logs of all Pods of the programs, which are "operator" and "gateway". Following picks up new Pods, and resumes
-// after a restart or a broken connection without repeating lines. Errors: ErrNoPods, those of the Kubernetes API and of o.Line.
+// ReadPods reads the logs of all Pods of the programs, which are "operator" and "gateway".
+// Following picks up new Pods, and resumes after a restart or a broken connection without repeating
+// lines. Errors: ErrNoPods, those of the Kubernetes API and of o.Line.
 func ReadPods(ctx context.Context, api typedcorev1.PodInterface, programs []string, o Options) error {
-	r := &podReader{api: api, o: o, selector: fmt.Sprintf("%s in (%s%s)", nameLabel, namePrefix, strings.Join(programs, ","+namePrefix))}
+	r := &podReader{
+		api:      api,
+		o:        o,
+		selector: fmt.Sprintf("%s in (%s%s)", nameLabel, namePrefix, strings.Join(programs, ","+namePrefix)),
+	}
 	pods, err := r.list(ctx)
 	switch {
 	case err != nil:
@@ -44,6 +50,7 @@ func ReadPods(ctx context.Context, api typedcorev1.PodInterface, programs []stri
 	case o.Follow:
 		return r.follow(ctx, pods)
 	}
+
 	var failures []error
 	for _, pod := range pods {
 		failures = append(failures, r.read(ctx, newPodLog(&pod, o.Tail)))
@@ -92,10 +99,13 @@ func (r *podReader) list(ctx context.Context) ([]corev1.Pod, error) {
 func (r *podReader) follow(parent context.Context, pods []corev1.Pod) error {
 	var streams sync.WaitGroup
 	defer streams.Wait()
+
 	ctx, fail := context.WithCancelCause(parent)
 	defer fail(nil)
+
 	logs := map[types.UID]*podLog{}
 	trouble := ""
+
 	// A Pod that appears later is read from its start.
 	for tail := r.o.Tail; ; tail = -1 {
 		maps.DeleteFunc(logs, func(uid types.UID, _ *podLog) bool {
@@ -112,6 +122,7 @@ func (r *podReader) follow(parent context.Context, pods []corev1.Pod) error {
 				})
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			if parent.Err() != nil {
@@ -120,6 +131,7 @@ func (r *podReader) follow(parent context.Context, pods []corev1.Pod) error {
 			return context.Cause(ctx)
 		case <-time.After(podInterval):
 		}
+
 		listed, err := r.list(ctx)
 		if err == nil {
 			pods = listed
@@ -128,7 +140,8 @@ func (r *podReader) follow(parent context.Context, pods []corev1.Pod) error {
 	}
 }
 
-// handle ends the following for an error that would last. It reports another one unless previous has the same.
+// handle ends the following for an error that would last. It reports another one unless previous
+// has the same.
 func (r *podReader) handle(ctx context.Context, err error, previous *string, fail func(error)) {
 	_, output := errors.AsType[outputError](err)
 	switch {
@@ -153,6 +166,7 @@ func (r *podReader) read(ctx context.Context, l *podLog) error {
 	} else if l.tail >= 0 {
 		options.TailLines = new(int64(l.tail))
 	}
+
 	lines := &splitter{line: func(line string) error {
 		stamp, text, _ := strings.Cut(line, " ")
 		at, err := time.Parse(time.RFC3339Nano, stamp)
@@ -162,9 +176,11 @@ func (r *podReader) read(ctx context.Context, l *podLog) error {
 		case !at.After(seen):
 			return nil
 		}
+
 		l.last = at
 		return r.pass(l.pod, text)
 	}}
+
 	if err := r.copyLog(ctx, l.pod, options, lines); err != nil {
 		return fmt.Errorf("reading the log of the Pod %s: %w", l.pod, err)
 	}

@@ -39,12 +39,14 @@ func ExistingBudget(ctx context.Context, c kube.Client, key kube.ObjectKey) (*v1
 	return &b, nil
 }
 
-// WriteBudget creates wanted, or changes before in place, because a new object would begin at zero. It returns the stored Budget.
+// WriteBudget creates wanted, or changes before in place, because a new object would begin at zero.
+// It returns the stored Budget.
 func WriteBudget(ctx context.Context, c kube.Client, before, wanted *v1alpha1.Budget) (*v1alpha1.Budget, error) {
 	if before == nil {
 		b := wanted.DeepCopy()
 		return b, c.Create(ctx, b)
 	}
+
 	b := before.DeepCopy()
 	wanted.Spec.DeepCopyInto(&b.Spec)
 	for key, value := range wanted.Annotations {
@@ -53,8 +55,8 @@ func WriteBudget(ctx context.Context, c kube.Client, before, wanted *v1alpha1.Bu
 	return b, c.Patch(ctx, b, kube.MergeFrom(before))
 }
 
-// BudgetsUnavailable reports whether err says that the cluster has no such kind, or that the user may not read it. Commands that are older
-// than Budgets keep working then.
+// BudgetsUnavailable reports whether err says that the cluster has no such kind, or that the user
+// may not read it. Commands that are older than Budgets keep working then.
 func BudgetsUnavailable(err error) bool {
 	return meta.IsNoMatchError(err) || apierrors.IsForbidden(err)
 }

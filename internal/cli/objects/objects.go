@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 )
 
-// StrictFields makes the API server reject a field that an older CustomResourceDefinition lacks, instead of dropping it.
+// StrictFields makes the API server reject a field that an older CustomResourceDefinition lacks,
+// instead of dropping it.
 const StrictFields = kube.FieldValidation(metav1.FieldValidationStrict)
 
 // Get reads the pool, Site, Budget or Proxy that an argument names, as NAME or NAMESPACE/NAME.
@@ -29,6 +30,7 @@ func Get(ctx context.Context, c kube.Client, namespace, arg string, into kube.Ob
 	case *v1alpha1.Budget:
 		kind, list = "budget", "budgets"
 	}
+
 	key := kube.ObjectKey{Namespace: namespace, Name: arg}
 	if namespace, name, ok := strings.Cut(arg, "/"); ok {
 		key = kube.ObjectKey{Namespace: namespace, Name: name}
@@ -36,9 +38,11 @@ func Get(ctx context.Context, c kube.Client, namespace, arg string, into kube.Ob
 	if len(validation.IsDNS1123Label(key.Namespace))+len(validation.IsDNS1123Subdomain(key.Name)) > 0 {
 		return exit.Usagef("%q is not the name of a %s; epx get %s lists them", arg, kind, list)
 	}
+
 	err := c.Get(ctx, key, into)
 	if apierrors.IsNotFound(err) {
-		return exit.NotFoundf("there is no %s %s in the namespace %s; epx get %s lists them", kind, key.Name, key.Namespace, list)
+		return exit.NotFoundf("there is no %s %s in the namespace %s; epx get %s lists them",
+			kind, key.Name, key.Namespace, list)
 	}
 	return err
 }
@@ -53,7 +57,8 @@ func UnlessZero[T comparable](value T) *T {
 
 // NotApplied returns a warning if a part of the spec of a Site or a Proxy has no effect.
 func NotApplied(conditions []metav1.Condition) []string {
-	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionApplied); c != nil && c.Status == metav1.ConditionFalse {
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionApplied); c != nil &&
+		c.Status == metav1.ConditionFalse {
 		return []string{c.Message}
 	}
 	return nil

@@ -9,11 +9,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// PoolFault returns the condition that says why a pool is not Ready or not up to date, unless it only needs time.
+// PoolFault returns the condition that says why a pool is not Ready or not up to date, unless it
+// only needs time.
 func PoolFault(pool *v1alpha1.ProxyPool) *metav1.Condition {
 	for _, kind := range []string{v1alpha1.ConditionReady, v1alpha1.ConditionUpToDate} {
 		c := meta.FindStatusCondition(pool.Status.Conditions, kind)
-		if c != nil && c.Status == metav1.ConditionFalse && c.Reason != v1alpha1.PoolReasonStarting && c.Reason != v1alpha1.PoolReasonRollingOut &&
+		if c != nil && c.Status == metav1.ConditionFalse && c.Reason != v1alpha1.PoolReasonStarting &&
+			c.Reason != v1alpha1.PoolReasonRollingOut &&
 			c.Reason != v1alpha1.PoolReasonScaledToZero {
 			return c
 		}
@@ -26,9 +28,11 @@ func PoolProblem(pool *v1alpha1.ProxyPool) string {
 	if c := PoolFault(pool); c != nil {
 		return c.Message
 	}
-	if c := meta.FindStatusCondition(pool.Status.Conditions, v1alpha1.ConditionRotationBlocked); c != nil && c.Status == metav1.ConditionTrue {
+	if c := meta.FindStatusCondition(pool.Status.Conditions, v1alpha1.ConditionRotationBlocked); c != nil &&
+		c.Status == metav1.ConditionTrue {
 		return c.Message
 	}
+
 	// While the pool tries a placement again, its conditions only say that members are starting.
 	for _, p := range pool.Status.Placements {
 		if p.Failure != nil && pool.Status.ReadyReplicas < pool.Status.DesiredReplicas {

@@ -19,8 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/yamledit"
 )
 
-// ProviderType returns the type of a provider, or "" if it cannot be read: a dry run needs no cluster, a user may lack the permission,
-// and a new provider has no ProviderHealth until its first check ends.
+// ProviderType returns the type of a provider, or "" if it cannot be read: a dry run needs no cluster, a
+// user may lack the permission, and a new provider has no ProviderHealth until its first check ends.
 func ProviderType(ctx context.Context, in *factory.Installation, name string) string {
 	c, _, err := in.Kube(ctx)
 	if err != nil {
@@ -38,7 +38,8 @@ func ProviderTypeIn(ctx context.Context, c kube.Client, name string) string {
 	return health.Status.Type
 }
 
-// ConfiguredProviderTypes returns the type of each provider in the providers file, by name. It is empty if the file cannot be read.
+// ConfiguredProviderTypes returns the type of each provider in the providers file, by name. It is
+// empty if the file cannot be read.
 func ConfiguredProviderTypes(ctx context.Context, dir standalone.Dir) map[string]string {
 	data, _ := dir.ReadProviders(ctx)
 	values, _ := yamledit.Decode(data)
@@ -52,16 +53,19 @@ func ConfiguredProviderTypes(ctx context.Context, dir standalone.Dir) map[string
 	return types
 }
 
-// ChooseProvider checks a provider's name, or returns the only provider. A user who may not list providers is taken at their word.
+// ChooseProvider checks a provider's name, or returns the only provider. A user who may not list
+// providers is taken at their word.
 func ChooseProvider(ctx context.Context, c kube.Client, name string) (string, error) {
 	var names []string
 	var providers v1alpha1.ProviderHealthList
 	var err error
+
 	// An operator that has just started lists each provider after its first health check.
 	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 15*time.Second, true, func(context.Context) (bool, error) {
 		names, err = factory.ListNames(ctx, c, &providers, "")
 		return len(names) > 0, err
 	})
+
 	switch {
 	case err != nil && !apierrors.IsForbidden(err):
 		return "", err
@@ -72,10 +76,16 @@ func ChooseProvider(ctx context.Context, c kube.Client, name string) (string, er
 	case len(names) == 0:
 		return "", exit.Usagef("--provider is required")
 	}
+
 	for _, p := range providers.Items {
-		if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionConfigurationAccepted); c != nil && c.Status == metav1.ConditionFalse {
-			return "", exit.Usagef("--provider must be %s; the operator has rejected a change to the providers file: %s", output.Either(names), c.Message)
+		if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionConfigurationAccepted); c != nil &&
+			c.Status == metav1.ConditionFalse {
+			return "",
+				exit.Usagef("--provider must be %s; the operator has rejected a change to the providers file: %s",
+					output.Either(names), c.Message)
 		}
 	}
-	return "", exit.Usagef("--provider must be %s; a provider that you just added appears within a few seconds", output.Either(names))
+
+	return "", exit.Usagef("--provider must be %s; a provider that you just added appears within a few seconds",
+		output.Either(names))
 }

@@ -17,7 +17,8 @@ func WhyNotReady(p *v1alpha1.Proxy) string {
 // HasInstance reports whether p has an instance, or has requested one that may still appear.
 func HasInstance(p *v1alpha1.Proxy) bool { return p.Status.Instance != nil && !refused(p.Status.Latch) }
 
-// refused reports whether the provider has rejected the latest request for an instance. After a transient error, one may still appear.
+// refused reports whether the provider has rejected the latest request for an instance. After a
+// transient error, one may still appear.
 func refused(l *v1alpha1.Latch) bool {
 	return l != nil && l.NextRetryTime != nil && l.Reason != v1alpha1.ReasonProvisioning
 }

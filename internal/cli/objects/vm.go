@@ -35,7 +35,8 @@ func IsCloud(providerType string) bool {
 
 // VMOptions say how CompleteVM sets up a VM.
 type VMOptions struct {
-	// CloudInit is a file, CloudInitDefault or CloudInitNone. If it is empty, the provider's type decides.
+	// CloudInit is a file, CloudInitDefault or CloudInitNone. If it is empty, the provider's type
+	// decides.
 	CloudInit string
 	NoAuth    bool
 	// DryRun says that the result is only printed, as a pool with the name Pool.
@@ -43,8 +44,9 @@ type VMOptions struct {
 	Pool   string
 }
 
-// CompleteVM gives the members of a pool their cloud-init, and the placement defaults of their provider's type. The template is
-// copied into the pool, so a newer epx or a changed Secret replaces no member, and deleting the pool leaves nothing behind.
+// CompleteVM gives the members of a pool their cloud-init, and the placement defaults of their
+// provider's type. The template is copied into the pool, so a newer epx or a changed Secret
+// replaces no member, and deleting the pool leaves nothing behind.
 func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1alpha1.ProxyTemplateSpec) error {
 	providerType := catalog.Lookup(ProviderType(ctx, f.Installation, spec.Provider))
 	choice := vm.CloudInit
@@ -55,25 +57,33 @@ func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1a
 		case providerType.Name == "":
 			// A placement suggests VMs, which would cost money and never serve without a template.
 			if spec.Placement != nil && !vm.DryRun {
-				return exit.Usagef("cannot read the type of the provider %s from its ProviderHealth; pass --cloud-init default if it runs VMs, or else --cloud-init none", spec.Provider)
+				return exit.Usagef("cannot read the type of the provider %s from its ProviderHealth; pass --cloud-init default if it runs VMs, or else --cloud-init none",
+					spec.Provider)
 			}
-			fmt.Fprintf(f.Notes, "Cannot read the type of the provider %s. If it runs VMs, the pool needs --cloud-init default.\n", output.Printable(spec.Provider, ""))
+			fmt.Fprintf(f.Notes,
+				"Cannot read the type of the provider %s. If it runs VMs, the pool needs --cloud-init default.\n",
+				output.Printable(spec.Provider, ""))
 			return nil
 		}
 		choice = CloudInitDefault
 	}
+
 	template, err := cloudInitTemplate(f.In, choice, vm.NoAuth)
 	if err != nil {
 		return err
 	}
+
 	if choice == CloudInitDefault && vm.DryRun && spec.TLS == nil && mayHaveCloudInitV1(ctx, f, vm.Pool) {
-		fmt.Fprintln(f.Notes, "Printing version 1 of the cloud-init template, because a pool with this name may use it and version 2 would replace its VMs.")
+		fmt.Fprintln(f.Notes,
+			"Printing version 1 of the cloud-init template, because a pool with this name may use it and version 2 would replace its VMs.")
 		template.Inline = config.CloudInitV1
 	}
+
 	defaults := ptr.Deref(providerType.Cloud, catalog.Cloud{})
 	if template == nil {
 		defaults.Image = "" // The default image contains no proxy.
 	}
+
 	at := ptr.Deref(spec.Placement, v1alpha1.Placement{})
 	switch {
 	case vm.DryRun: // The printed pool can still get placements.
@@ -83,13 +93,14 @@ func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1a
 	case providerType.Cloud.Zonal && at.Zone == "":
 		return exit.Usagef("a provider of the type %s needs --zone", providerType.Name)
 	}
+
 	at.MachineType, at.Image = cmp.Or(at.MachineType, defaults.MachineType), cmp.Or(at.Image, defaults.Image)
 	spec.CloudInit, spec.Placement = template, UnlessZero(at)
 	return nil
 }
 
-// mayHaveCloudInitV1 reports whether the output of a dry run may be applied to a pool that has the previous built-in template.
-// It is true if the pool cannot be read.
+// mayHaveCloudInitV1 reports whether the output of a dry run may be applied to a pool that has the
+// previous built-in template. It is true if the pool cannot be read.
 func mayHaveCloudInitV1(ctx context.Context, f *factory.Factory, name string) bool {
 	hasV1 := func(pool v1alpha1.ProxyPool) bool {
 		return ptr.Deref(pool.Spec.Template.Spec.CloudInit, v1alpha1.CloudInit{}).Inline == config.CloudInitV1
@@ -98,11 +109,14 @@ func mayHaveCloudInitV1(ctx context.Context, f *factory.Factory, name string) bo
 	if err != nil {
 		return true
 	}
+
 	var pool v1alpha1.ProxyPool
 	if err := c.Get(ctx, kube.ObjectKey{Namespace: namespace, Name: name}, &pool); !apierrors.IsNotFound(err) {
 		return err != nil || hasV1(pool)
 	}
-	// The output names no namespace, so it may be applied in another one. A user who cannot list them all is taken to mean their own.
+
+	// The output names no namespace, so it may be applied in another one. A user who cannot list
+	// them all is taken to mean their own.
 	var pools v1alpha1.ProxyPoolList
 	if err := c.List(ctx, &pools, kube.MatchingFields{"metadata.name": name}); err != nil {
 		return !apierrors.IsForbidden(err)
@@ -120,12 +134,14 @@ func cloudInitTemplate(stdin io.Reader, choice string, noAuth bool) (*v1alpha1.C
 	case choice == CloudInitDefault:
 		return &v1alpha1.CloudInit{Inline: config.CloudInit}, nil
 	}
+
 	text, err := cmdline.ReadFile(stdin, choice, maxCloudInitBytes)
 	if err != nil {
 		return nil, exit.Usagef("--cloud-init: %w", err)
 	}
 	if len(text) == 0 {
-		return nil, exit.Usagef("--cloud-init: the file is empty; pass --cloud-init none if the image contains the proxy")
+		return nil,
+			exit.Usagef("--cloud-init: the file is empty; pass --cloud-init none if the image contains the proxy")
 	}
 	return &v1alpha1.CloudInit{Inline: string(text)}, nil
 }

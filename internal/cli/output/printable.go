@@ -7,8 +7,8 @@ import (
 	"unicode"
 )
 
-// Printable keeps text from servers and files from controlling the terminal. It replaces each unprintable character with a blank,
-// unless the character is in allowed.
+// Printable keeps text from servers and files from controlling the terminal. It replaces each
+// unprintable character with a blank, unless the character is in allowed.
 func Printable(text, allowed string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) || strings.ContainsRune(allowed, r) {

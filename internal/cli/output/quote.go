@@ -23,10 +23,12 @@ func consistsOf(text, characters string) bool {
 	return text != "" && strings.Trim(text, characters) == ""
 }
 
-// singleQuote matches what ends a string in single quotes in PowerShell, which also counts typographic quotes.
+// singleQuote matches what ends a string in single quotes in PowerShell, which also counts
+// typographic quotes.
 var singleQuote = regexp.MustCompile(`['‘’‚‛]`)
 
-// windowsQuote makes text one word of PowerShell. Where it can, it uses a form that cmd.exe reads in the same way.
+// windowsQuote makes text one word of PowerShell. Where it can, it uses a form that cmd.exe reads
+// in the same way.
 func windowsQuote(text string) string {
 	switch {
 	case consistsOf(text, lettersAndDigits+`/\:._-`):

@@ -1,4 +1,5 @@
-// Package output prints the results of epx as text, tables, JSON or YAML, and keeps outside text from controlling the terminal.
+// Package output prints the results of epx as text, tables, JSON or YAML, and keeps outside text
+// from controlling the terminal.
 package output
 
 import (
@@ -62,6 +63,7 @@ func (s Streams) PrintManifests(objects ...any) error {
 	if s.Format == JSON {
 		return s.PrintManifest(map[string]any{"apiVersion": "v1", "kind": "List", "items": objects})
 	}
+
 	for _, object := range objects {
 		fmt.Fprintln(s.Out, "---")
 		if err := s.PrintManifest(object); err != nil {

@@ -7,7 +7,8 @@ import (
 	"text/tabwriter"
 )
 
-// List prints items as a JSON or YAML array, or as a table. Without items it prints the advice instead of a table.
+// List prints items as a JSON or YAML array, or as a table. Without items it prints the advice
+// instead of a table.
 func List[T any](s Streams, items []T, advice, header string, row func(T) []any) error {
 	return s.Print(append([]T{}, items...), func() {
 		if len(items) == 0 {
@@ -36,8 +37,11 @@ func Table[T any](w io.Writer, header string, items []T, row func(T) []any) {
 	_ = t.Flush()
 }
 
-// WithColumns adds columns to a table if one of the items has a value for them. They come last, so that the others keep their numbers.
-func WithColumns[T any](items []T, header string, row func(T) []any, more string, cells func(T) (_ []any, set bool)) (string, func(T) []any) {
+// WithColumns adds columns to a table if one of the items has a value for them. They come last, so
+// that the others keep their numbers.
+func WithColumns[T any](
+	items []T, header string, row func(T) []any, more string, cells func(T) (_ []any, set bool),
+) (string, func(T) []any) {
 	for _, item := range items {
 		if _, set := cells(item); set {
 			return header + " " + more, func(item T) []any {

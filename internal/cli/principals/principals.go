@@ -30,7 +30,8 @@ Add the output of epx create token NAME --dry-run to that file, and set DISCOVER
 )
 
 // ErrName is the error for a name that is not valid.
-var ErrName = exit.Usagef("the name of a token must be 1 to 63 lowercase letters, digits and hyphens, and must not be %s", tokenlist.DefaultPrincipal)
+var ErrName = exit.Usagef("the name of a token must be 1 to 63 lowercase letters, digits and hyphens, and must not be %s",
+	tokenlist.DefaultPrincipal)
 
 // ValidName reports whether a principal can have that name.
 func ValidName(name string) bool {
@@ -50,6 +51,7 @@ func Open(in *factory.Installation) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	up, err := dir.Running()
 	switch {
 	case errors.Is(err, standalone.ErrNotRunning) && dir.Used():
@@ -66,7 +68,8 @@ func HasName(name string) func(tokenlist.Entry) bool {
 	return func(e tokenlist.Entry) bool { return e.Name == name }
 }
 
-// NoSuchToken returns the error for an unknown principal. It does not repeat a name that could be the token itself.
+// NoSuchToken returns the error for an unknown principal. It does not repeat a name that could be
+// the token itself.
 func NoSuchToken(name string) error {
 	if !ValidName(name) {
 		return ErrName
@@ -79,15 +82,18 @@ func (p *Store) Await(ctx context.Context, token string, accepted bool) error {
 	if p.up == nil {
 		return nil
 	}
+
 	c, err := client.New(client.Options{BaseURL: p.up.API, Token: token})
 	if err != nil {
 		return err
 	}
 	defer c.Close(ctx) //nolint:errcheck // it holds no lease
+
 	gateway, err := url.Parse(p.up.Gateway)
 	if err != nil {
 		return err
 	}
+
 	dial := func(ctx context.Context) (net.Conn, error) { return factory.DialURL(ctx, gateway) }
 	err = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, tokenTimeout, true, func(ctx context.Context) (bool, error) {
 		access, err := c.Access(ctx)
@@ -97,7 +103,8 @@ func (p *Store) Await(ctx context.Context, token string, accepted bool) error {
 		return err == nil && through.Check(ctx, dial, access.Credentials) == nil, nil
 	})
 	if err != nil && ctx.Err() == nil {
-		return exit.Unreachablef("the change is saved, but epx up has not applied it within %s; see epx logs", tokenTimeout)
+		return exit.Unreachablef("the change is saved, but epx up has not applied it within %s; see epx logs",
+			tokenTimeout)
 	}
 	return err
 }
@@ -108,6 +115,7 @@ func (p *Store) Token(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	i := slices.IndexFunc(entries, HasName(name))
 	if i < 0 {
 		return "", NoSuchToken(name)

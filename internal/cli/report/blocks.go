@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// A site needs attention if at least fewestBlocked of its requests in recentTraffic, and one in blockedShare, ended blocked. A few
-	// forbidden URLs are normal.
+	// A site needs attention if at least fewestBlocked of its requests in recentTraffic, and one in
+	// blockedShare, ended blocked. A few forbidden URLs are normal.
 	recentTraffic = 5 * time.Minute
 	fewestBlocked = 10
 	blockedShare  = 5
@@ -40,18 +40,26 @@ type blocking struct {
 	BlockedGroups []client.BlockedGroup `json:"blockedGroups"`
 }
 
-func readBlocking(ctx context.Context, in *factory.Installation, c *factory.API, recent []client.Usage, troubled TroubledSites) (blocking, error) {
+func readBlocking(
+	ctx context.Context, in *factory.Installation, c *factory.API, recent []client.Usage, troubled TroubledSites,
+) (blocking, error) {
 	b := blocking{BlockedSites: []blockedSite{}, BlockedGroups: []client.BlockedGroup{}}
 	hopeless := diagnosis.HopelessHosts(slices.Values(recent))
 	for _, u := range recent {
 		if hopeless[u.Key] && !troubled.has(u.Key) {
 			continue
 		}
+
 		responded := diagnosis.Responded(u.Results, u.Failures)
 		if r := u.Results; r.Blocked() >= fewestBlocked && r.Blocked()*blockedShare >= responded {
-			b.BlockedSites = append(b.BlockedSites, blockedSite{Target: u.Key, Requests: responded, Blocked: r.Blocked()})
+			b.BlockedSites = append(b.BlockedSites, blockedSite{
+				Target:   u.Key,
+				Requests: responded,
+				Blocked:  r.Blocked(),
+			})
 		}
 	}
+
 	slices.SortStableFunc(b.BlockedSites, func(x, y blockedSite) int { return cmp.Compare(y.Blocked, x.Blocked) })
 	groups, err := c.BlockedGroups(ctx)
 	for _, g := range groups {
@@ -62,7 +70,8 @@ func readBlocking(ctx context.Context, in *factory.Installation, c *factory.API,
 	return b, err
 }
 
-// withoutWrongRules leaves out the blocks whose likely cause is a rule of the user's, because a warning names that.
+// withoutWrongRules leaves out the blocks whose likely cause is a rule of the user's, because a
+// warning names that.
 func (b blocking) withoutWrongRules(findings []client.SiteFinding) blocking {
 	explained := map[string]bool{}
 	for _, f := range findings {
@@ -70,19 +79,28 @@ func (b blocking) withoutWrongRules(findings []client.SiteFinding) blocking {
 			explained[f.Target] = true
 		}
 	}
-	b.BlockedSites = slices.DeleteFunc(slices.Clone(b.BlockedSites), func(s blockedSite) bool { return explained[s.Target] })
-	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool { return explained[g.Target] })
+
+	b.BlockedSites = slices.DeleteFunc(slices.Clone(b.BlockedSites), func(s blockedSite) bool {
+		return explained[s.Target]
+	})
+	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool {
+		return explained[g.Target]
+	})
 	return b
 }
 
 // blockingProblems describes the first few sites and groups of b.
 func blockingProblems(in *factory.Installation, b blocking) (problems []attention.Item) {
-	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool { return g.NeverServed })
-	sites, groups := b.BlockedSites[:min(len(b.BlockedSites), mostNamed)], b.BlockedGroups[:min(len(b.BlockedGroups), mostNamed)]
+	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool {
+		return g.NeverServed
+	})
+	sites, groups := b.BlockedSites[:min(len(b.BlockedSites),
+		mostNamed)], b.BlockedGroups[:min(len(b.BlockedGroups), mostNamed)]
 	for _, s := range sites {
 		text := fmt.Sprintf("%s has blocked %d of %d recent requests", s.Target, s.Blocked, s.Requests)
 		problems = append(problems, aboutObject(attention.Site, s.Target, "the blocked requests to "+s.Target, text))
 	}
+
 	for _, g := range groups {
 		kind, name, _ := strings.Cut(g.Group, "/")
 		group := "the " + kind + " " + in.DisplayName(g.Namespace, name)
@@ -90,6 +108,7 @@ func blockingProblems(in *factory.Installation, b blocking) (problems []attentio
 			g.Target, group, g.NextTrialAt.Local().Format(time.TimeOnly))
 		problems = append(problems, aboutObject(attention.Site, g.Target, "the block of "+group+" by "+g.Target, text))
 	}
+
 	if more := len(b.BlockedSites) + len(b.BlockedGroups) - len(problems); more > 0 {
 		text := output.Counted(more, "more block is", "more blocks are") + " listed by epx status -o json"
 		problems = append(problems, aboutObject(attention.Site, "", "the further blocks", text))

@@ -35,10 +35,12 @@ func budgetCells(in *factory.Installation, b v1alpha1.Budget) []any {
 		_, end := budget.Period(b.Spec.Period).Around(start.Time)
 		refills = output.Remaining(end)
 	}
+
 	state := "Pending"
 	if c := objects.BudgetCondition(&b, v1alpha1.BudgetConditionExhausted); c != nil {
 		state = c.Reason
 	}
+
 	for _, c := range budgetFaults(&b) {
 		state += "," + c.Reason
 	}
@@ -46,11 +48,16 @@ func budgetCells(in *factory.Installation, b v1alpha1.Budget) []any {
 	for key, value := range b.Spec.Selector {
 		selector[key] = string(value)
 	}
+
 	limit := pricing.LimitOf(&b.Spec)
-	return []any{in.DisplayName(b.Namespace, b.Name), spent, limit.String(), share, refills, state, output.Pairs(selector), strings.Join(b.Spec.Principals, ",")}
+	return []any{
+		in.DisplayName(b.Namespace, b.Name), spent, limit.String(), share, refills,
+		state, output.Pairs(selector), strings.Join(b.Spec.Principals, ","),
+	}
 }
 
-// Spending returns what b has spent in the unit of its limit, and as a share of it. Admission has checked the limit.
+// Spending returns what b has spent in the unit of its limit, and as a share of it. Admission has
+// checked the limit.
 func Spending(b *v1alpha1.Budget) (spent, share string) {
 	if b.Spec.MaxBytes != "" {
 		limit, _ := resource.ParseQuantity(string(b.Spec.MaxBytes))
@@ -90,9 +97,11 @@ func budgetProblems(in *factory.Installation, budgets ...v1alpha1.Budget) (probl
 	for i := range budgets {
 		b := &budgets[i]
 		conditions := budgetFaults(b)
-		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionExhausted); c != nil && c.Reason != v1alpha1.BudgetReasonAvailable {
+		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionExhausted); c != nil &&
+			c.Reason != v1alpha1.BudgetReasonAvailable {
 			conditions = slices.Insert(conditions, 0, c)
 		}
+
 		name := "budget " + in.DisplayName(b.Namespace, b.Name)
 		for _, c := range conditions {
 			subject := name
@@ -102,27 +111,31 @@ func budgetProblems(in *factory.Installation, budgets ...v1alpha1.Budget) (probl
 			case v1alpha1.BudgetConditionDurable:
 				subject = "the storage of " + name
 			}
+
 			text := name + ": " + c.Message
 			if c.Type != v1alpha1.BudgetConditionDurable { // The others advise a change of the spec.
 				text += whereToEdit(in, b)
 			}
+
 			item := aboutObject(attention.Budget, b.Namespace+"/"+b.Name, subject, text)
 			item.Reason = c.Reason
 			item.Minor = c.Status != metav1.ConditionTrue // Only a Budget that is Exhausted stops traffic.
 			problems = append(problems, item)
 		}
+
 		hasToken := func(principal string) bool { return slices.Contains(withToken, principal) }
 		if withToken != nil && len(b.Spec.Principals) > 0 && !slices.ContainsFunc(b.Spec.Principals, hasToken) {
 			text := fmt.Sprintf("%s: none of its principals (%s) has a token, so it limits nothing; compare spec.principals with epx get tokens%s",
 				name, strings.Join(b.Spec.Principals, ", "), whereToEdit(in, b))
-			problems = append(problems, minor(aboutObject(attention.Budget, b.Namespace+"/"+b.Name, "the principals of "+name, text)))
+			problems = append(problems,
+				minor(aboutObject(attention.Budget, b.Namespace+"/"+b.Name, "the principals of "+name, text)))
 		}
 	}
 	return problems
 }
 
-// whereToEdit returns the last clause of advice about b. It is empty unless the installation is on this host, because a cluster's
-// Budgets often come from other tools.
+// whereToEdit returns the last clause of advice about b. It is empty unless the installation is on
+// this host, because a cluster's Budgets often come from other tools.
 func whereToEdit(in *factory.Installation, b *v1alpha1.Budget) string {
 	dir, up := in.Host()
 	if up == nil {
@@ -153,6 +166,7 @@ func budgetShares(in *factory.Installation, budgets []v1alpha1.Budget) string {
 		limit := pricing.LimitOf(&b.Spec)
 		shares = append(shares, fmt.Sprintf("%s %s of %s", in.DisplayName(b.Namespace, b.Name), share, &limit))
 	}
+
 	if len(shares) == 0 {
 		return ""
 	}

@@ -22,7 +22,9 @@ type CountryMismatch struct {
 
 func (s *Status) compareCountries(p *client.Proxy) {
 	if stated := p.Attributes[policy.Country]; proxylist.StatesOtherCountry(stated, p.ObservedCountry) {
-		s.CountryMismatches = append(s.CountryMismatches, CountryMismatch{p.Namespace, p.Name, stated, p.ObservedCountry})
+		s.CountryMismatches = append(s.CountryMismatches, CountryMismatch{
+			p.Namespace, p.Name, stated, p.ObservedCountry,
+		})
 	}
 }
 
@@ -32,7 +34,9 @@ func printCountryMismatches(in *factory.Installation, w io.Writer, all []Country
 	}
 
 	first := all[0]
-	example := fmt.Sprintf("%s states %s and is observed in %s", in.DisplayName(first.Namespace, first.Name), first.Stated, first.Observed)
-	fmt.Fprintf(w, "\n%s in another country than stated: %s. Selectors use the stated country; epx get proxies shows both.\n",
+	example := fmt.Sprintf("%s states %s and is observed in %s",
+		in.DisplayName(first.Namespace, first.Name), first.Stated, first.Observed)
+	fmt.Fprintf(w,
+		"\n%s in another country than stated: %s. Selectors use the stated country; epx get proxies shows both.\n",
 		output.Counted(len(all), "proxy is", "proxies are"), output.Printable(example, ""))
 }

@@ -12,18 +12,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// readOperator reads whether the operator is cut off, whether its gateways are alive, and since when it has counted their traffic.
+// readOperator reads whether the operator is cut off, whether its gateways are alive, and since
+// when it has counted their traffic.
 func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *factory.API) error {
 	status, err := c.Status(ctx)
 	if err != nil && !errors.Is(err, client.ErrNotFound) { // An operator of the first release has no status.
 		return err
 	}
+
 	s.CutOffSince = status.CutOffSince
 	if err := CheckCutOff(status); err != nil {
 		s.add(about("the operator", err.Error()))
 	} else if err := s.readUnreadable(ctx, c); err != nil { // A leader that is cut off reads no kind.
 		return err
 	}
+
 	s.Gateways = status.Gateways
 	if time.Since(status.LeadingSince) < time.Hour {
 		s.LastHour.Since = status.LeadingSince
@@ -43,7 +46,8 @@ func CheckCutOff(status client.Status) error {
 		"and with Valkey or --lease-startup-hold it leases no capped proxy", status.CutOffSince.Local().Format(time.TimeOnly))
 }
 
-// checkGateways returns one error for an outage, also if both this host and the operator have noticed it.
+// checkGateways returns one error for an outage, also if both this host and the operator have
+// noticed it.
 func checkGateways(ctx context.Context, in *factory.Installation, gateways *client.GatewayStatus) error {
 	if err := checkLocalGateway(ctx, in); err != nil {
 		return err
@@ -71,5 +75,6 @@ func (s *Status) shortHourNote() string {
 	if s.LastHour.Since.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf(" (only since %s, when the operator started or took over)", s.LastHour.Since.Local().Format(time.TimeOnly))
+	return fmt.Sprintf(" (only since %s, when the operator started or took over)",
+		s.LastHour.Since.Local().Format(time.TimeOnly))
 }

@@ -20,6 +20,7 @@ func ReadHeadlines(ctx context.Context, in *factory.Installation, c *factory.API
 	if err != nil {
 		return Headlines{}, err
 	}
+
 	var pools v1alpha1.ProxyPoolList
 	_ = c.Objects().List(ctx, &pools) // There may be no Kubernetes, and the user need not be allowed to read pools.
 	problems := textsOf(poolProblems(pools.Items, in.DisplayName))

@@ -30,27 +30,34 @@ func ReadStorage(ctx context.Context, in *factory.Installation, c *factory.API) 
 	if err != nil && !errors.Is(err, client.ErrNotFound) { // An operator of the first release has no status.
 		return s, err
 	}
+
 	switch store := status.LeaseStore; {
 	case store == nil:
 	case !store.Available:
 		s.Failing = true
-		s.Problems = append(s.Problems, "the lease store is failing, so capped proxies cannot be leased and a restart would lose recent "+
-			"sessions and cooldowns; "+in.Self()+" logs operator shows the error")
+		s.Problems = append(s.Problems,
+			"the lease store is failing, so capped proxies cannot be leased and a restart would lose recent "+
+				"sessions and cooldowns; "+in.Self()+" logs operator shows the error")
 	case time.Since(store.LostAt) < recentLoss:
-		s.Problems = append(s.Problems, fmt.Sprintf("the lease store was found damaged or empty at %s, so earlier leases, sessions and cooldowns may be lost",
-			store.LostAt.Local().Format(time.TimeOnly)))
+		s.Problems = append(s.Problems,
+			fmt.Sprintf("the lease store was found damaged or empty at %s, so earlier leases, sessions and cooldowns may be lost",
+				store.LostAt.Local().Format(time.TimeOnly)))
 	}
+
 	if store := status.LeaseStore; store != nil && store.EvictionPolicy != "" {
-		s.Risks = append(s.Risks, fmt.Sprintf("a full lease store would drop leases, sessions and spending, because its maxmemory-policy is %q; "+
-			"set that to noeviction, and restart the operator to check it again", store.EvictionPolicy))
+		s.Risks = append(s.Risks,
+			fmt.Sprintf("a full lease store would drop leases, sessions and spending, because its maxmemory-policy is %q; "+
+				"set that to noeviction, and restart the operator to check it again", store.EvictionPolicy))
 	}
+
 	if err := CheckSpace(in); err != nil {
 		s.Problems = append(s.Problems, err.Error())
 	}
 	return s, nil
 }
 
-// CheckSpace returns an error if commands are meant for an epx up or epx serve whose disk is nearly full.
+// CheckSpace returns an error if commands are meant for an epx up or epx serve whose disk is nearly
+// full.
 func CheckSpace(in *factory.Installation) error {
 	dir, up, _ := in.Local()
 	switch {
@@ -62,7 +69,8 @@ func CheckSpace(in *factory.Installation) error {
 	return dir.CheckSpace()
 }
 
-// WithDiskProblem adds a lack of disk space to err, because the programs that fail from it rarely say so.
+// WithDiskProblem adds a lack of disk space to err, because the programs that fail from it rarely
+// say so.
 func WithDiskProblem(in *factory.Installation, err error) error {
 	return errors.Join(err, CheckSpace(in))
 }
@@ -97,16 +105,19 @@ func checkPublicCertificate(in *factory.Installation) error {
 	return nil
 }
 
-// checkLocalGateway returns an error if the gateway of epx up is down. That of a cluster need not be reachable from this host.
+// checkLocalGateway returns an error if the gateway of epx up is down. That of a cluster need not
+// be reachable from this host.
 func checkLocalGateway(ctx context.Context, in *factory.Installation) error {
 	_, up, _ := in.Local()
 	if up == nil {
 		return nil
 	}
+
 	u, err := url.Parse(up.Gateway)
 	if err != nil {
 		return err
 	}
+
 	conn, err := factory.DialURL(ctx, u)
 	if err != nil {
 		return fmt.Errorf("the gateway is not reachable; %s logs gateway says why it stopped", in.Self())

@@ -26,7 +26,8 @@ func minor(item attention.Item) attention.Item {
 	return item
 }
 
-// subjectOf identifies a problem by its words before the advice. The name before a colon keeps its digits.
+// subjectOf identifies a problem by its words before the advice. The name before a colon keeps its
+// digits.
 func subjectOf(text string) string {
 	subject, _, _ := strings.Cut(text, "; ")
 	detail := max(strings.Index(subject, ": "), 0)

@@ -43,33 +43,43 @@ func poolCells(in *factory.Installation, p v1alpha1.ProxyPool) []any {
 	if p.DeletionTimestamp != nil {
 		state = "Deleting"
 	}
+
 	return []any{
-		in.DisplayName(p.Namespace, p.Name), fmt.Sprintf("%d/%d", p.Status.ReadyReplicas, p.Status.DesiredReplicas), size, p.Spec.Template.Spec.Provider,
-		state, reason(v1alpha1.ConditionUpToDate), reason(v1alpha1.ConditionRotationBlocked), duration.HumanDuration(time.Since(p.CreationTimestamp.Time)),
+		in.DisplayName(p.Namespace, p.Name),
+		fmt.Sprintf("%d/%d", p.Status.ReadyReplicas, p.Status.DesiredReplicas),
+		size, p.Spec.Template.Spec.Provider,
+		state, reason(v1alpha1.ConditionUpToDate), reason(v1alpha1.ConditionRotationBlocked),
+		duration.HumanDuration(time.Since(p.CreationTimestamp.Time)),
 	}
 }
 
-// ObjectProblems returns the pools, and what is wrong with providers and pools. It leaves out what the user may not read. With onlyPool,
-// it leaves out the other pools and the providers that only they use.
+// ObjectProblems returns the pools, and what is wrong with providers and pools. It leaves out what the
+// user may not read. With onlyPool, it leaves out the other pools and the providers that only they use.
 func ObjectProblems(ctx context.Context, in *factory.Installation, onlyPool string) ([]v1alpha1.ProxyPool, []string) {
 	pools, problems := objectProblems(ctx, in, nil, onlyPool)
 	return pools, textsOf(problems)
 }
 
 // objectProblems also takes the number of proxies by provider, and names the providers that are missing.
-func objectProblems(ctx context.Context, in *factory.Installation, used map[string]int, onlyPool string) (_ []v1alpha1.ProxyPool, problems []attention.Item) {
+func objectProblems(
+	ctx context.Context, in *factory.Installation, used map[string]int, onlyPool string,
+) (_ []v1alpha1.ProxyPool, problems []attention.Item) {
 	var providers v1alpha1.ProviderHealthList
 	var pools v1alpha1.ProxyPoolList
 	if err := in.Objects().List(ctx, &providers); err != nil && !apierrors.IsForbidden(err) {
 		return nil, itemsOf([]string{"the Kubernetes API failed: " + err.Error()})
 	}
+
 	_ = in.Objects().List(ctx, &pools)
 	if onlyPool != "" {
 		pools.Items = slices.DeleteFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return p.Name != onlyPool })
 		providers.Items = slices.DeleteFunc(providers.Items, func(h v1alpha1.ProviderHealth) bool {
-			return !slices.ContainsFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return slices.Contains(objects.ProvidersOf(&p), h.Name) })
+			return !slices.ContainsFunc(pools.Items, func(p v1alpha1.ProxyPool) bool {
+				return slices.Contains(objects.ProvidersOf(&p), h.Name)
+			})
 		})
 	}
+
 	said := map[string]bool{} // Every provider repeats an error that concerns the whole file.
 	for _, p := range providers.Items {
 		delete(used, p.Name)
@@ -80,13 +90,16 @@ func objectProblems(ctx context.Context, in *factory.Installation, used map[stri
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		if name != "" && len(providers.Items) > 0 {
-			problems = append(problems, aboutProvider(name, " is not in the providers file, but has "+output.Counted(used[name], "proxy", "proxies")+
-				"; add it again, or their instances cannot be deleted"))
+			problems = append(problems, aboutProvider(name,
+				" is not in the providers file, but has "+output.Counted(used[name], "proxy", "proxies")+
+					"; add it again, or their instances cannot be deleted"))
 		}
 	}
-	return pools.Items, slices.Concat(problems, poolProblems(pools.Items, in.DisplayName), providerWarnings(providers.Items))
+	return pools.Items, slices.Concat(problems,
+		poolProblems(pools.Items, in.DisplayName), providerWarnings(providers.Items))
 }
 
 // aboutProvider returns the item whose text is the provider's name followed by rest.
@@ -96,7 +109,9 @@ func aboutProvider(name, rest string) attention.Item {
 }
 
 // poolProblems says what holds each pool back.
-func poolProblems(pools []v1alpha1.ProxyPool, displayName func(namespace, name string) string) (problems []attention.Item) {
+func poolProblems(
+	pools []v1alpha1.ProxyPool, displayName func(namespace, name string) string,
+) (problems []attention.Item) {
 	for _, p := range pools {
 		if problem := objects.PoolProblem(&p); problem != "" {
 			text := "pool " + displayName(p.Namespace, p.Name) + ": " + problem
@@ -106,12 +121,17 @@ func poolProblems(pools []v1alpha1.ProxyPool, displayName func(namespace, name s
 	return problems
 }
 
-// unownedProxies has an item for each pool whose label is on Proxies without an owner. They hold no pool back, but may cost money.
-func unownedProxies(pools []v1alpha1.ProxyPool, displayName func(namespace, name string) string) (items []attention.Item) {
+// unownedProxies has an item for each pool whose label is on Proxies without an owner. They hold no
+// pool back, but may cost money.
+func unownedProxies(
+	pools []v1alpha1.ProxyPool, displayName func(namespace, name string) string,
+) (items []attention.Item) {
 	for _, p := range pools {
-		if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionUnownedProxies); c != nil && c.Status == metav1.ConditionTrue {
+		if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionUnownedProxies); c != nil &&
+			c.Status == metav1.ConditionTrue {
 			name := "pool " + displayName(p.Namespace, p.Name)
-			items = append(items, minor(aboutObject(attention.Pool, p.Namespace+"/"+p.Name, "the unowned Proxies of the "+name, name+": "+c.Message)))
+			items = append(items, minor(aboutObject(attention.Pool, p.Namespace+"/"+p.Name,
+				"the unowned Proxies of the "+name, name+": "+c.Message)))
 		}
 	}
 	return items

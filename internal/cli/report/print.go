@@ -14,26 +14,32 @@ import (
 func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	h := s.LastHour
 	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, s.gatewayLine())
-	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n", s.Available, s.Proxies, s.Leases, s.Cooldowns)
+	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n",
+		s.Available, s.Proxies, s.Leases, s.Cooldowns)
 	requests := fmt.Sprintf("%s (%d failed)", output.Counted(int(h.Connections), "request", "requests"), h.Failures)
 	if h.Refused > 0 {
 		requests += fmt.Sprintf(", %d refused", h.Refused)
 	}
-	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s%s\n", requests, float64(h.Bytes)/1e6, output.Counted(int(h.Bans), "ban", "bans"), s.shortHourNote())
+
+	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s%s\n",
+		requests, float64(h.Bytes)/1e6, output.Counted(int(h.Bans), "ban", "bans"), s.shortHourNote())
 	printResults(w, h.Results)
 	printProbeTraffic(w, s.Probes)
 	if len(s.pools) > 0 {
 		fmt.Fprintln(w)
 		output.Table(w, "POOL"+PoolHeader[len("NAME"):], s.pools, PoolRow(in))
 	} else if s.Proxies == 0 && s.installation.Kind != diagnosis.Kubernetes {
-		fmt.Fprintln(w, "\nAdd proxies to the list of epx serve --proxies, or a vendor to a file that it reads with -f.")
+		fmt.Fprintln(w,
+			"\nAdd proxies to the list of epx serve --proxies, or a vendor to a file that it reads with -f.")
 	} else if s.Proxies == 0 {
 		fmt.Fprintln(w, "\nAdd proxies with epx create pool, epx create vendor or epx import.")
 	}
+
 	if len(s.Budgets) > 0 {
 		fmt.Fprintln(w)
 		output.Table(w, "BUDGET"+BudgetHeader[len("NAME"):], s.Budgets, BudgetRow(in))
 	}
+
 	printPacedSites(in, w, s.PacedSites)
 	WriteSharedLimits(w, "\n", s.Findings, s.installation) // It can explain the lines of single hosts.
 	s.Sites.beyondProblems().Write(w, s.installation)
@@ -41,6 +47,7 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 		fmt.Fprintln(w)
 		WriteRemedy(w, "", slowdown.Remedy(s.installation))
 	}
+
 	if line := diagnosis.NeverServed(s.Findings); line != "" {
 		fmt.Fprintln(w, "\n"+output.Printable(line, "")+".")
 	}
@@ -50,10 +57,12 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 			fmt.Fprintln(w, "  "+output.Printable(line, ""))
 		}
 	}
+
 	printCountryMismatches(in, w, s.CountryMismatches)
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nNeeds attention:")
 	}
+
 	for _, problem := range s.Problems {
 		fmt.Fprintln(w, "  "+output.Printable(problem, ""))
 	}
@@ -62,6 +71,7 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 func printResults(w io.Writer, r client.UsageResults) {
 	if r != (client.UsageResults{}) {
 		fmt.Fprintf(w, "Inspected   %s: %d ok, %d banned or forbidden, %d rate limited; %d of %d tries were blocked\n",
-			output.Counted(int(r.Requests()), "completed request", "completed requests"), r.OK, r.Banned, r.RateLimited, r.BlockedTries, r.Tries)
+			output.Counted(int(r.Requests()), "completed request", "completed requests"),
+			r.OK, r.Banned, r.RateLimited, r.BlockedTries, r.Tries)
 	}
 }

@@ -24,19 +24,22 @@ type ProbeTraffic struct {
 	Cost string `json:"cost"`
 }
 
-// ReadProbeTraffic returns nil if there was no probe, or if the API does not tell this user. It adds up a day of usage, so it is no part
-// of ReadStatus, which notifications repeat every few seconds.
+// ReadProbeTraffic returns nil if there was no probe, or if the API does not tell this user. It adds up
+// a day of usage, so it is no part of ReadStatus, which notifications repeat every few seconds.
 func ReadProbeTraffic(ctx context.Context, in *factory.Installation) *ProbeTraffic {
 	c, err := in.API(ctx)
 	if err != nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
+
 	day, err := c.UsageReport(ctx, client.UsageByPrincipal, time.Now().Add(-24*time.Hour), time.Time{})
 	if err != nil {
 		return nil
 	}
+
 	for _, u := range day.Usage {
 		if u.Key == usage.Probes {
 			return &ProbeTraffic{Since: day.Since, Bytes: u.BytesUp + u.BytesDown, Cost: u.TrafficCost}
@@ -49,6 +52,7 @@ func printProbeTraffic(w io.Writer, t *ProbeTraffic) {
 	if t == nil {
 		return
 	}
+
 	volume := fmt.Sprintf("%.1f MB", float64(t.Bytes)/1e6)
 	if t.Bytes < 1e6 {
 		volume = fmt.Sprintf("%.1f kB", float64(t.Bytes)/1e3)

@@ -19,23 +19,28 @@ const sampledSites = 1000
 // mostSites bounds the sites whose behaviour a command prints.
 const mostSites = 10
 
-// TroubledSites are those with a finding, with requests that wait for more than their turn, with a group that is used up, with a
-// session that has moved, or with a Site that needs inspection. Those that need attention come first, and then the busiest.
+// TroubledSites are those with a finding, with requests that wait for more than their turn, with a
+// group that is used up, with a session that has moved, or with a Site that needs inspection. Those
+// that need attention come first, and then the busiest.
 type TroubledSites []diagnosis.Site
 
-// ReadTroubledSites reads the recent activity, and finds no sites if the operator is too old. It leaves out what concerns only other
-// namespaces, unless namespace is empty.
-func ReadTroubledSites(ctx context.Context, c *client.Client, namespace string, shorten func(string) string) (TroubledSites, error) {
+// ReadTroubledSites reads the recent activity, and finds no sites if the operator is too old. It
+// leaves out what concerns only other namespaces, unless namespace is empty.
+func ReadTroubledSites(
+	ctx context.Context, c *client.Client, namespace string, shorten func(string) string,
+) (TroubledSites, error) {
 	activity, err := c.Activity(ctx, client.ActivityQuery{Limit: sampledSites})
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
 	}
+
 	var urgent, others, uninspected TroubledSites
 	for _, row := range activity.Rows {
 		row = diagnosis.InNamespace(row, namespace)
 		if !diagnosis.InTrouble(&row) {
 			continue
 		}
+
 		switch site := diagnosis.Describe(&row, shorten); {
 		case site.NeedsAttention():
 			urgent = append(urgent, site)
@@ -52,15 +57,22 @@ func ReadTroubledSites(ctx context.Context, c *client.Client, namespace string, 
 func (sites TroubledSites) Problems() (problems []attention.Item) {
 	for _, site := range sites[:min(len(sites), mostNamed)] {
 		switch {
-		case len(site.Warnings) > 0: // The text goes to the webhook, so it has neither the title nor the command, which quotes the page.
+		case len(site.Warnings) > 0:
+			// The text goes to the webhook, so it has neither the title nor the command, which
+			// quotes the page.
 			text := site.WithoutPageText().Sentence() + "; epx status shows the remedy under Sites"
-			problems = append(problems, aboutObject(attention.Site, site.Host, "the warning about the pages of "+site.Host, text))
+			problems = append(problems,
+				aboutObject(attention.Site, site.Host, "the warning about the pages of "+site.Host, text))
 		case site.Stalled:
-			problems = append(problems, aboutObject(attention.Site, site.Host, "the stalled crawl of "+site.Name()+", which has resumed or has no more requests", site.Sentence()))
+			problems = append(problems, aboutObject(attention.Site, site.Host,
+				"the stalled crawl of "+site.Name()+", which has resumed or has no more requests",
+				site.Sentence()))
 		case site.ClientsLeave:
-			problems = append(problems, aboutObject(attention.Site, site.Host, "the clients that timed out in the queue for "+site.Host, site.Sentence()))
+			problems = append(problems, aboutObject(attention.Site, site.Host,
+				"the clients that timed out in the queue for "+site.Host, site.Sentence()))
 		case site.RejectsCA:
-			problems = append(problems, aboutObject(attention.Site, site.Host, "the client of "+site.Host+" that rejects the CA", site.Sentence()))
+			problems = append(problems, aboutObject(attention.Site, site.Host,
+				"the client of "+site.Host+" that rejects the CA", site.Sentence()))
 		}
 	}
 	return problems
@@ -71,6 +83,7 @@ func (sites TroubledSites) Write(w io.Writer, in diagnosis.Installation) {
 	if len(sites) == 0 {
 		return
 	}
+
 	fmt.Fprintln(w, "\nSites:")
 	for _, site := range sites[:min(len(sites), mostSites)] {
 		fmt.Fprintln(w, "  "+output.Printable(site.Sentence(), ""))
@@ -81,6 +94,7 @@ func (sites TroubledSites) Write(w io.Writer, in diagnosis.Installation) {
 			WriteRemedy(w, "    ", warning.Remedy(in))
 		}
 	}
+
 	if more := len(sites) - mostSites; more > 0 {
 		fmt.Fprintln(w, "  "+output.Counted(more, "more site is", "more sites are"), "listed by epx top")
 	}
@@ -104,8 +118,8 @@ func WriteRemedy(w io.Writer, indent string, r diagnosis.Remedy) {
 	}
 }
 
-// WriteSharedLimits suggests a Site for each of the first few findings with that conclusion. Each sentence follows prefix, and its remedy is
-// indented further.
+// WriteSharedLimits suggests a Site for each of the first few findings with that conclusion. Each
+// sentence follows prefix, and its remedy is indented further.
 func WriteSharedLimits(w io.Writer, prefix string, findings []client.SiteFinding, in diagnosis.Installation) {
 	limits := diagnosis.SharedLimits(findings)
 	for _, limit := range limits[:min(len(limits), mostNamed)] {
@@ -117,7 +131,9 @@ func WriteSharedLimits(w io.Writer, prefix string, findings []client.SiteFinding
 // beyondProblems leaves out the sites about which Problems says everything.
 func (sites TroubledSites) beyondProblems() TroubledSites {
 	named := len(sites.Problems())
-	withRemedy := slices.DeleteFunc(slices.Clone(sites[:named]), func(s diagnosis.Site) bool { return len(s.Warnings) == 0 })
+	withRemedy := slices.DeleteFunc(slices.Clone(sites[:named]), func(s diagnosis.Site) bool {
+		return len(s.Warnings) == 0
+	})
 	return append(withRemedy, sites[named:]...)
 }
 
@@ -128,8 +144,12 @@ func (sites TroubledSites) has(host string) bool {
 // readSiteStatus returns lists that are not nil, so that they are [] in JSON.
 func readSiteStatus(ctx context.Context, c *client.Client, namespace string) (client.SiteStatus, error) {
 	s, err := c.SiteStatus(ctx)
-	findings := slices.DeleteFunc(s.Findings, func(f client.SiteFinding) bool { return namespace != "" && f.Namespace != namespace })
-	proxies := slices.DeleteFunc(s.ProxyFindings, func(f client.ProxyFinding) bool { return namespace != "" && f.Namespace != namespace })
+	findings := slices.DeleteFunc(s.Findings, func(f client.SiteFinding) bool {
+		return namespace != "" && f.Namespace != namespace
+	})
+	proxies := slices.DeleteFunc(s.ProxyFindings, func(f client.ProxyFinding) bool {
+		return namespace != "" && f.Namespace != namespace
+	})
 	return client.SiteStatus{
 		Findings:      append([]client.SiteFinding{}, findings...),
 		Waiting:       append([]client.WaitingRequests{}, s.Waiting...),

@@ -16,8 +16,14 @@ import (
 
 func TestProblems_GiveTheWebhookNoTextOfAPage(t *testing.T) {
 	sites := TroubledSites{diagnosis.Describe(&client.ActivityRow{Key: "shop.example", Findings: []client.SiteFinding{
-		{Target: "shop.example", Conclusion: string(gatewayapi.UnknownPage), Sign: "200", Title: "Orders of Alice", RuleText: "Hello Alice"},
-		{Target: "shop.example", Conclusion: string(gatewayapi.UnknownPage), Sign: "302", Redirect: true, RuleText: "/users/Alice"},
+		{
+			Target: "shop.example", Conclusion: string(gatewayapi.UnknownPage),
+			Sign: "200", Title: "Orders of Alice", RuleText: "Hello Alice",
+		},
+		{
+			Target: "shop.example", Conclusion: string(gatewayapi.UnknownPage),
+			Sign: "302", Redirect: true, RuleText: "/users/Alice",
+		},
 	}}, strings.Clone)}
 	posted := make(chan string, 1)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -36,7 +42,8 @@ func TestProblems_GiveTheWebhookNoTextOfAPage(t *testing.T) {
 	if err := webhook.Post(attention.Change{Item: sites.Problems()[0]}.String()); err != nil {
 		t.Fatal(err)
 	}
-	if message := <-posted; strings.Contains(message, "Alice") || !strings.Contains(message, "shop.example probably sends a block") {
+	if message := <-posted; strings.Contains(message, "Alice") ||
+		!strings.Contains(message, "shop.example probably sends a block") {
 		t.Errorf("the receiver got %s", message)
 	}
 	if sentence := sites[0].Sentence(); !strings.Contains(sentence, "Orders of Alice") {

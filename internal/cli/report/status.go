@@ -1,5 +1,5 @@
-// Package report reads how an installation is doing and what needs attention. Only this package decides that, so epx status, the
-// console and the webhook agree. epx top and epx doctor use parts.
+// Package report reads how an installation is doing and what needs attention. Only this package
+// decides that, so epx status, the console and the webhook agree. epx top and epx doctor use parts.
 package report
 
 import (
@@ -77,16 +77,19 @@ func Available(p client.Proxy) bool {
 	return p.Unavailable == "" && p.Healthy && !p.Cordoned && p.Phase != string(v1alpha1.PhaseDeleting)
 }
 
-// ReadStatus reads the status from the API, from Kubernetes and from the data directory, as far as the installation has them.
+// ReadStatus reads the status from the API, from Kubernetes and from the data directory, as far as
+// the installation has them.
 func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) {
 	c, err := in.API(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	storage, err := ReadStorage(ctx, in, c)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Status{API: c.Where, ExhaustedAccounts: []ExhaustedAccount{}}
 	s.add(itemsOf(storage.Problems)...)
 	for _, risk := range itemsOf(storage.Risks) {
@@ -96,6 +99,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 	if err := checkPublicCertificate(in); err != nil {
 		s.add(about("the certificate of --public-host", err.Error()))
 	}
+
 	s.add(receiverProblems(in)...)
 	health := fleetHealth{installation: in, lists: map[string]healthCount{}}
 	withoutSecret := 0
@@ -104,6 +108,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		if err != nil {
 			return nil, err
 		}
+
 		s.Proxies, s.Leases = s.Proxies+1, s.Leases+p.ActiveLeases
 		used[p.Provider]++
 		health.add(p)
@@ -116,33 +121,41 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 			withoutSecret++
 		}
 	}
+
 	s.Available = health.all.available
 	s.add(health.problems()...)
 	s.add(health.cannotStart(ctx, c)...)
 	if withoutSecret > 0 {
-		text := output.Counted(withoutSecret, "proxy has", "proxies have") + " a missing or invalid Secret; epx doctor names it"
+		text := output.Counted(withoutSecret, "proxy has", "proxies have") +
+			" a missing or invalid Secret; epx doctor names it"
 		s.add(aboutObject(attention.Proxy, "", "the missing Secrets", text))
 	}
+
 	if err := s.readOperator(ctx, in, c); err != nil {
 		return nil, err
 	}
+
 	cooldowns, err := c.CooldownsFor(ctx, "")
 	if err != nil {
 		return nil, err
 	}
+
 	s.Cooldowns = len(cooldowns)
 	if access, err := c.Access(ctx); err == nil {
 		s.Gateway = access.URL
 	}
+
 	for u, err := range c.Usage(ctx, client.UsageByPrincipal, time.Hour) {
 		if err != nil {
 			return nil, err
 		}
 		h := &s.LastHour
-		h.Connections, h.Failures, h.Bytes, h.Bans = h.Connections+u.Connections, h.Failures+u.Failures, h.Bytes+u.BytesUp+u.BytesDown, h.Bans+u.Bans
+		h.Connections, h.Failures, h.Bytes, h.Bans = h.Connections+
+			u.Connections, h.Failures+u.Failures, h.Bytes+u.BytesUp+u.BytesDown, h.Bans+u.Bans
 		h.Refused += u.Refused
 		diagnosis.AddResults(&h.Results, u.Results)
 	}
+
 	recent, err := factory.Collect(c.Usage(ctx, client.UsageByTarget, recentTraffic))
 	if err != nil {
 		return nil, err
@@ -156,18 +169,21 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 	if s.blocking, err = readBlocking(ctx, in, c, recent, s.Sites); err != nil {
 		return nil, err
 	}
+
 	s.add(blockingProblems(in, s.withoutWrongRules(s.Findings))...)
 	s.add(s.Sites.Problems()...)
 	s.installation = c.Advice()
 	if s.PacedSites, err = pacedSites(ctx, in, c, recent); err != nil {
 		return nil, err
 	}
+
 	if c.HasKube {
 		var problems []attention.Item
 		s.pools, problems = objectProblems(ctx, in, used, "")
 		s.add(problems...)
 		s.add(unownedProxies(s.pools, in.DisplayName)...)
 	}
+
 	s.Budgets = visibleBudgets(ctx, c)
 	s.add(budgetProblems(in, s.Budgets...)...)
 	s.Problems = textsOf(s.Items)

@@ -19,7 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// healthCount describes a set of proxies. An exhausted account is not counted as unhealthy, because it has an item of its own.
+// healthCount describes a set of proxies. An exhausted account is not counted as unhealthy, because
+// it has an item of its own.
 type healthCount struct {
 	proxies, available, unhealthy int
 	// starting counts the proxies that have yet to pass their first health check.
@@ -48,7 +49,8 @@ func (c healthCount) with(p client.Proxy) healthCount {
 	return c
 }
 
-// outage returns an item if failures have left no proxy of the set available. of is empty, or names the set as in " of the list a".
+// outage returns an item if failures have left no proxy of the set available. of is empty, or names
+// the set as in " of the list a".
 func (c healthCount) outage(of string) []attention.Item {
 	if c.available > 0 || c.unhealthy == 0 {
 		return nil
@@ -64,7 +66,8 @@ func exampleOf(failure string) string {
 	return "; one has failed like this: " + failure
 }
 
-// fleetHealth counts the unhealthy proxies of an installation and of each list. A pool reports its failures in its own conditions.
+// fleetHealth counts the unhealthy proxies of an installation and of each list. A pool reports its
+// failures in its own conditions.
 type fleetHealth struct {
 	installation *factory.Installation
 	all          healthCount
@@ -84,11 +87,13 @@ func (h *fleetHealth) add(p client.Proxy) {
 	}
 }
 
-// problems gives each outage its own subject. Many lists always have a dead entry, whose open item would otherwise hide every outage.
+// problems gives each outage its own subject. Many lists always have a dead entry, whose open item
+// would otherwise hide every outage.
 func (h *fleetHealth) problems() []attention.Item {
 	if h.all.unhealthy == 0 {
 		return h.notStarted()
 	}
+
 	outages := h.all.outage("")
 	for _, name := range slices.Sorted(maps.Keys(h.lists)) {
 		if list := h.lists[name]; list.proxies < h.all.proxies {
@@ -98,7 +103,8 @@ func (h *fleetHealth) problems() []attention.Item {
 	return append(outages, h.someUnhealthy())
 }
 
-// notStarted returns an item while every proxy that should serve is still starting. Cordoned proxies and empty pools should not serve.
+// notStarted returns an item while every proxy that should serve is still starting. Cordoned
+// proxies and empty pools should not serve.
 func (h *fleetHealth) notStarted() []attention.Item {
 	if h.all.available > 0 || h.all.starting == 0 {
 		return nil
@@ -115,6 +121,7 @@ func (h *fleetHealth) someUnhealthy() attention.Item {
 	} else {
 		text += diagnosis.ProxyLabel(example, h.installation.Shorten) + " has failed like this: " + example.Failure
 	}
+
 	item := aboutObject(attention.Proxy, "", "the unhealthy proxies", text)
 	if h.all.unhealthy == 1 {
 		item.About.Name = example.Namespace + "/" + example.Name
@@ -131,16 +138,22 @@ func (h *fleetHealth) cannotStart(ctx context.Context, c *factory.API) (items []
 	if len(h.unprovisioned) == 0 {
 		return nil
 	}
+
 	objects, _, err := c.Kube(ctx)
 	if err != nil { // The installation has no Kubernetes API, or objectProblems reports its failure.
 		return nil
 	}
-	expected := []string{v1alpha1.ReasonReady, v1alpha1.ReasonProvisioning, v1alpha1.ReasonNotProbed, v1alpha1.ReasonReplacing, v1alpha1.ReasonDraining}
+
+	expected := []string{
+		v1alpha1.ReasonReady, v1alpha1.ReasonProvisioning, v1alpha1.ReasonNotProbed,
+		v1alpha1.ReasonReplacing, v1alpha1.ReasonDraining,
+	}
 	for _, key := range h.unprovisioned {
 		var object v1alpha1.Proxy
 		if objects.Get(ctx, key, &object) != nil { // The user need not be allowed to read Proxies.
 			continue
 		}
+
 		if ready := progress.Readiness(&object); ready != nil && !slices.Contains(expected, ready.Reason) {
 			name := "proxy " + h.installation.Shorten(key.String())
 			text := name + " cannot start: " + ready.Reason + ": " + ready.Message

@@ -36,6 +36,7 @@ func (s CASource) Accept(from *factory.API, access client.Access) ([]byte, error
 		return nil, exit.Usagef("the CA came from %s over plain HTTP, where anyone on the path could replace it; "+
 			"use an https URL or a port-forward, or pass --inspect-allow-http", from.Where)
 	}
+
 	certificates, err := authority.ParseCertificates([]byte(access.CACertificate))
 	if err != nil {
 		return nil, fmt.Errorf("the API's caCertificate %w", err)
@@ -49,6 +50,7 @@ func FetchCA(ctx context.Context, in *factory.Installation, source CASource) ([]
 	if err != nil {
 		return nil, err
 	}
+
 	access, err := c.Access(ctx)
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, errNoGateway
@@ -61,7 +63,9 @@ func FetchCA(ctx context.Context, in *factory.Installation, source CASource) ([]
 // CheckCADates returns an error if clients on this host would reject every inspected response.
 func CheckCADates(published string, now time.Time) error {
 	all, _ := authority.ParseCertificates([]byte(published))
-	if len(all) == 0 || slices.ContainsFunc(all, func(c *x509.Certificate) bool { return !now.Before(c.NotBefore) && now.Before(c.NotAfter) }) {
+	if len(all) == 0 || slices.ContainsFunc(all, func(c *x509.Certificate) bool {
+		return !now.Before(c.NotBefore) && now.Before(c.NotAfter)
+	}) {
 		return nil
 	}
 	return fmt.Errorf("inspection fails, because its CA is valid only from %s to %s; check this host's clock, and then restart epx up or epx serve, or renew a CA of your own",

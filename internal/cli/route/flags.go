@@ -1,4 +1,5 @@
-// Package route leads a client to the gateway: the flags that select exits, the gateway's URL and CA, and the way to it from this host.
+// Package route leads a client to the gateway: the flags that select exits, the gateway's URL and
+// CA, and the way to it from this host.
 package route
 
 import (
@@ -47,7 +48,8 @@ type Flags struct {
 	Selection
 	// As and Session are empty without their flags.
 	As, Session string
-	// Run is the ID of the run that this process is. It is empty unless that run has a summary from a shared gateway.
+	// Run is the ID of the run that this process is. It is empty unless that run has a summary from
+	// a shared gateway.
 	Run string
 
 	wait                           *string // nil without --wait
@@ -63,14 +65,18 @@ func (r *Flags) Inspected() bool { return r.inspect || r.mirror || r.cache }
 func (r *Flags) Register(f *factory.Factory, cmd *cobra.Command) {
 	r.Selection.Register(f, cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&r.inspect, "inspect", false, "let the gateway read responses and retry blocked requests; the client must trust epx ca")
-	flags.BoolVar(&r.mirror, "mirror", false, "like --inspect, but show sites the client's own TLS handshake and HTTP/2")
-	flags.BoolVar(&r.cache, "cache", false, "like --inspect, and cache a browser's scripts, styles and fonts; works with --mirror")
+	flags.BoolVar(&r.inspect, "inspect", false,
+		"let the gateway read responses and retry blocked requests; the client must trust epx ca")
+	flags.BoolVar(&r.mirror, "mirror", false,
+		"like --inspect, but show sites the client's own TLS handshake and HTTP/2")
+	flags.BoolVar(&r.cache, "cache", false,
+		"like --inspect, and cache a browser's scripts, styles and fonts; works with --mirror")
 	flags.StringVar(&r.As, "as", "", "be the principal `NAME` of epx create token, and not the administrator")
 	flags.StringVar(&r.Session, "session", "", "keep one exit for this `ID`")
 	flags.DurationVar(&r.ttl, "ttl", 0, "end the session after this long without use (default 10m)")
 	flags.BoolVar(&r.strict, "strict", false, "fail instead of moving the session to another exit")
-	flags.StringVar(&r.target, "target", "", "the `HOST` that the session is for (default: the first that it connects to)")
+	flags.StringVar(&r.target, "target", "",
+		"the `HOST` that the session is for (default: the first that it connects to)")
 	flags.Func("wait", "`DURATION` to wait for an exit, up to 30s, or 5m with inspection (default 10s, or 170s with inspection)", func(text string) error {
 		r.wait = &text
 		return nil
@@ -86,6 +92,7 @@ func parseWait(text string, inspected bool) (int64, error) {
 	if _, err := strconv.Atoi(text); err == nil {
 		text += "s"
 	}
+
 	wait, err := time.ParseDuration(text)
 	if err != nil || wait < 0 || wait > longest || wait%time.Second != 0 {
 		return 0, exit.Usagef("--wait must be whole seconds from 0s to 30s, or to 300s with --inspect or --mirror")
@@ -99,12 +106,14 @@ func (r *Flags) Parameters(namespace string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var out []string
 	if r.mirror {
 		out = append(out, client.Mirror)
 	} else if r.inspect {
 		out = append(out, client.Inspect)
 	}
+
 	if r.cache {
 		out = append(out, client.Cache)
 	}
@@ -116,6 +125,7 @@ func (r *Flags) Parameters(namespace string) ([]string, error) {
 	for _, key := range slices.Sorted(maps.Keys(selector)) {
 		add(true, gatewayapi.AttributeKey(key), selector[key])
 	}
+
 	switch {
 	case r.Session == "" && (r.ttl != 0 || r.strict || r.target != ""):
 		return nil, exit.Usagef("--ttl, --strict and --target need --session")
@@ -124,9 +134,11 @@ func (r *Flags) Parameters(namespace string) ([]string, error) {
 	case r.ttl != 0 && r.ttl < time.Second:
 		return nil, exit.Usagef("--ttl must be at least 1s")
 	}
+
 	if r.target, err = cmdline.CanonicalTarget(r.target); err != nil {
 		return nil, err
 	}
+
 	add(namespace != "", "namespace", namespace)
 	add(r.Session != "", "session", r.Session)
 	add(r.ttl != 0, "ttl", int64(r.ttl.Seconds()))

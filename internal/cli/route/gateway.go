@@ -22,11 +22,13 @@ import (
 type Gateway struct {
 	API    *factory.API
 	Access client.Access
-	// URL is for clients on this machine, and Public is the one that the API names. Both have the credentials.
+	// URL is for clients on this machine, and Public is the one that the API names. Both have the
+	// credentials.
 	URL, Public *url.URL
 }
 
-// EnvRun has the ID of the run whose command has started this process, so that the requests through its epx forward or epx url count too.
+// EnvRun has the ID of the run whose command has started this process, so that the requests through
+// its epx forward or epx url count too.
 const EnvRun = "EGRESS_RUN"
 
 var errNoGateway = exit.Unreachablef("the operator serves no gateway; it needs GATEWAY_TOKEN and an API token, which the chart's gateway.enabled provides")
@@ -37,16 +39,19 @@ func Find(ctx context.Context, in *factory.Installation, r *Flags) (*Gateway, er
 	if err != nil {
 		return nil, err
 	}
+
 	if id := cmp.Or(r.Run, os.Getenv(EnvRun)); id != "" {
 		if !gatewayapi.ValidSession(id) {
 			return nil, exit.Usagef("%s is not the ID that epx run has set; unset it", EnvRun)
 		}
 		parameters = append(parameters, runs.MemberWord+id)
 	}
+
 	c, err := apiAs(ctx, in, r.As)
 	if err != nil {
 		return nil, err
 	}
+
 	g, err := GatewayOf(ctx, c, parameters)
 	if err == nil && r.Inspected() && g.Access.CACertificate == "" {
 		return nil, errNoCA
@@ -62,10 +67,12 @@ func GatewayOf(ctx context.Context, c *factory.API, parameters []string) (*Gatew
 	} else if err != nil {
 		return nil, err
 	}
+
 	u, err := access.ProxyURL(parameters...)
 	if err != nil {
 		return nil, exit.Unreachablef("the operator does not know the gateway's address; start it with --gateway-url")
 	}
+
 	g := &Gateway{API: c, Access: access, URL: u, Public: u}
 	if c.LocalGateway != "" {
 		if g.URL, err = url.Parse(c.LocalGateway); err != nil {
@@ -76,13 +83,15 @@ func GatewayOf(ctx context.Context, c *factory.API, parameters []string) (*Gatew
 	return g, nil
 }
 
-// InCluster reports whether the gateway's name resolves only inside the cluster, and this program is outside of it.
+// InCluster reports whether the gateway's name resolves only inside the cluster, and this program
+// is outside of it.
 func (g *Gateway) InCluster() bool {
 	_, _, ok := cluster.ServiceOf(g.URL.Hostname())
 	return ok && g.API.Forwarded != nil
 }
 
-// Dialer returns the way from this host to the gateway. A port-forward that it needs ends with the factory.
+// Dialer returns the way from this host to the gateway. A port-forward that it needs ends with the
+// factory.
 func (g *Gateway) Dialer(ctx context.Context) (through.DialFunc, error) {
 	if g.InCluster() {
 		name, namespace, _ := cluster.ServiceOf(g.URL.Hostname())
@@ -92,6 +101,7 @@ func (g *Gateway) Dialer(ctx context.Context) (through.DialFunc, error) {
 		}
 		return tunnel.Dial, nil
 	}
+
 	remote := *g.URL // epx run goes on to replace g.URL with the URL of its local port.
 	return func(ctx context.Context) (net.Conn, error) { return g.API.Dial(ctx, &remote) }, nil
 }
@@ -101,14 +111,17 @@ func apiAs(ctx context.Context, in *factory.Installation, name string) (*factory
 	if name == "" {
 		return in.API(ctx)
 	}
+
 	stored, err := principals.Open(in)
 	if err != nil {
 		return nil, err
 	}
+
 	token, err := stored.Token(name)
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := in.Pin(stored.Dir).API(ctx)
 	if err != nil {
 		return nil, err

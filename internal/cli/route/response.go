@@ -33,9 +33,11 @@ type Response struct{ Proxy, Exit string }
 // Transport returns a transport through the gateway. The caller passes the final response to Read.
 func (g *Response) Transport(user *url.Userinfo, dial through.DialFunc) *http.Transport {
 	return &http.Transport{
-		Proxy:                  http.ProxyURL(&url.URL{Scheme: "http", Host: "gateway", User: user}),
-		DialContext:            func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
-		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error { return g.Read(res) },
+		Proxy:       http.ProxyURL(&url.URL{Scheme: "http", Host: "gateway", User: user}),
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
+		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error {
+			return g.Read(res)
+		},
 	}
 }
 
@@ -45,6 +47,7 @@ func (g *Response) Read(res *http.Response) error {
 		g.Proxy = res.Header.Get("X-Egress-Proxy")
 		g.Exit = res.Header.Get("X-Egress-Exit")
 	}
+
 	if g.Proxy != "" || res.StatusCode < 400 {
 		return nil
 	}

@@ -40,7 +40,8 @@ func (s *Store) Key(kind, argument string) Key {
 	return Key{kind, s.Namespace, argument}
 }
 
-// Objects are the stored Sites and Budgets. Its methods fail for an object that belongs to a file of -f, and name that file.
+// Objects are the stored Sites and Budgets. Its methods fail for an object that belongs to a file
+// of -f, and name that file.
 type Objects struct {
 	stored    map[Key]*unstructured.Unstructured
 	loaded    standalone.Loaded
@@ -53,25 +54,30 @@ func ParseObjects(dir standalone.Dir, data []byte) (all *Objects, err error) {
 	if all.loaded, err = dir.Loaded(); err != nil || len(data) == 0 {
 		return all, err
 	}
+
 	objects, err := manifest.Parse(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s is damaged; correct it, or restore it from a backup: %w", dir.StoredObjects(), err)
 	}
+
 	for _, o := range objects {
 		all.stored[KeyOf(o)] = o.Unstructured
 	}
 	return all, nil
 }
 
-// Format returns the stored manifest, which is a List that epx apply and kubectl take. It is empty without objects.
+// Format returns the stored manifest, which is a List that epx apply and kubectl take. It is empty
+// without objects.
 func (all *Objects) Format() ([]byte, error) {
 	if len(all.stored) == 0 {
 		return nil, nil
 	}
+
 	var items []any
 	for _, key := range slices.SortedFunc(maps.Keys(all.stored), compareKeys) {
 		items = append(items, all.stored[key].Object)
 	}
+
 	data, err := json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": items}, "", "  ")
 	// The file is read as YAML, for which this character is a line break.
 	return append(bytes.ReplaceAll(data, []byte("\u0085"), []byte(`\u0085`)), '\n'), err
@@ -85,9 +91,11 @@ func compareKeys(a, b Key) int {
 func (all *Objects) Find(key Key) (kube.Object, error) {
 	switch file := all.loaded.FileOf(key.Kind, key.Namespace, key.Name); {
 	case file == "-":
-		return nil, exit.Usagef("the %s %s belongs to the standard input of epx serve, so only a restart changes it", strings.ToLower(key.Kind), key.Name)
+		return nil, exit.Usagef("the %s %s belongs to the standard input of epx serve, so only a restart changes it",
+			strings.ToLower(key.Kind), key.Name)
 	case file != "":
-		return nil, exit.Usagef("the %s %s belongs to a file of epx serve, which is reloaded when you save it; edit %s", strings.ToLower(key.Kind), key.Name, file)
+		return nil, exit.Usagef("the %s %s belongs to a file of epx serve, which is reloaded when you save it; edit %s",
+			strings.ToLower(key.Kind), key.Name, file)
 	case all.stored[key] == nil:
 		return nil, nil
 	}
@@ -98,31 +106,38 @@ func (all *Objects) Find(key Key) (kube.Object, error) {
 func (all *Objects) Get(key Key) (kube.Object, error) {
 	found, err := all.Find(key)
 	if err == nil && found == nil {
-		return nil, exit.NotFoundf("there is no %s %s in the namespace %s; epx get %[1]ss lists them", strings.ToLower(key.Kind), key.Name, key.Namespace)
+		return nil, exit.NotFoundf("there is no %s %s in the namespace %s; epx get %[1]ss lists them",
+			strings.ToLower(key.Kind), key.Name, key.Namespace)
 	}
 	return found, err
 }
 
-// Put checks an object, which must have its kind and namespace, and adds it or replaces the one of its name.
+// Put checks an object, which must have its kind and namespace, and adds it or replaces the one of
+// its name.
 func (all *Objects) Put(ctx context.Context, object kube.Object) (change.Edit, error) {
 	key := KeyOf(object)
 	if !Stores(key.Kind) {
-		return change.Edit{}, exit.Usagef("%s %s: epx serve stores only Sites and Budgets. It takes External Proxies and their Secrets "+
-			"from the files of -f, and pools need epx up", key.Kind, key.Name)
+		return change.Edit{},
+			exit.Usagef("%s %s: epx serve stores only Sites and Budgets. It takes External Proxies and their Secrets "+
+				"from the files of -f, and pools need epx up", key.Kind, key.Name)
 	}
+
 	before, err := all.Find(key)
 	if err != nil {
 		return change.Edit{}, err
 	}
+
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object.DeepCopyObject())
 	if err != nil {
 		return change.Edit{}, err
 	}
+
 	wanted := &unstructured.Unstructured{Object: fields}
 	if errs := all.validator.Admit(ctx, wanted); len(errs) > 0 {
 		path, problem := admission.First(errs)
 		return change.Edit{}, exit.Usagef("%s %s: %s: %s", key.Kind, key.Name, path, problem)
 	}
+
 	after, err := typed(wanted)
 	if err != nil {
 		return change.Edit{}, exit.Usagef("%s %s: spec: %w", key.Kind, key.Name, err)

@@ -1,5 +1,5 @@
-// Package served changes the Sites and Budgets of a running epx serve, which has no Kubernetes API. It writes to the data directory, so
-// only the user of the host can do that.
+// Package served changes the Sites and Budgets of a running epx serve, which has no Kubernetes API.
+// It writes to the data directory, so only the user of the host can do that.
 package served
 
 import (
@@ -22,7 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// longestWait bounds the wait for epx serve, which needs two seconds on a file system that reports no changes.
+// longestWait bounds the wait for epx serve, which needs two seconds on a file system that reports
+// no changes.
 const longestWait = 30 * time.Second
 
 // Store is the epx serve that a command is meant for.
@@ -48,11 +49,18 @@ func Open(in *factory.Installation) (*Store, error) {
 	if !up.StoresObjects {
 		return nil, exit.Unreachablef("this epx serve is older than epx, and takes objects only from the files of -f; restart it")
 	}
+
 	loaded, err := dir.Loaded()
 	if err != nil {
 		return nil, err
 	}
-	return &Store{Namespace: cmp.Or(in.Namespace(), loaded.Namespace, metav1.NamespaceDefault), dir: dir, own: in.Pin(dir), wait: longestWait}, nil
+
+	return &Store{
+		Namespace: cmp.Or(in.Namespace(), loaded.Namespace, metav1.NamespaceDefault),
+		dir:       dir,
+		own:       in.Pin(dir),
+		wait:      longestWait,
+	}, nil
 }
 
 // WaitAs makes Change follow --no-wait and --timeout.
@@ -69,6 +77,7 @@ func (s *Store) Try(_ context.Context, change func(*Objects) error) error {
 	if stored.Err != nil {
 		return stored.Err
 	}
+
 	all, err := ParseObjects(s.dir, stored.Data)
 	if err != nil {
 		return err
@@ -76,8 +85,8 @@ func (s *Store) Try(_ context.Context, change func(*Objects) error) error {
 	return change(all)
 }
 
-// Change stores what change makes of the objects, or nothing if that fails. No other command changes them meanwhile. It blocks until the
-// gateway applies the result.
+// Change stores what change makes of the objects, or nothing if that fails. No other command
+// changes them meanwhile. It blocks until the gateway applies the result.
 func (s *Store) Change(ctx context.Context, change func(*Objects) error) error {
 	return s.dir.ChangeObjects(ctx, s.wait, func(data []byte) ([]byte, error) {
 		all, err := ParseObjects(s.dir, data)
@@ -91,20 +100,25 @@ func (s *Store) Change(ctx context.Context, change func(*Objects) error) error {
 	})
 }
 
-// ReadStatus gives a Site or a Budget the status that it has now. It leaves one as it is that is not in use.
+// ReadStatus gives a Site or a Budget the status that it has now. It leaves one as it is that is
+// not in use.
 func (s *Store) ReadStatus(ctx context.Context, object kube.Object) error {
 	switch object := object.(type) {
 	case *v1alpha1.Site:
 		var all v1alpha1.SiteList
 		err := s.List(ctx, &all, kube.InNamespace(object.Namespace))
-		if i := slices.IndexFunc(all.Items, func(other v1alpha1.Site) bool { return other.Name == object.Name }); i >= 0 {
+		if i := slices.IndexFunc(all.Items, func(other v1alpha1.Site) bool {
+			return other.Name == object.Name
+		}); i >= 0 {
 			object.Status = all.Items[i].Status
 		}
 		return err
 	case *v1alpha1.Budget:
 		var all v1alpha1.BudgetList
 		err := s.List(ctx, &all, kube.InNamespace(object.Namespace))
-		if i := slices.IndexFunc(all.Items, func(other v1alpha1.Budget) bool { return other.Name == object.Name }); i >= 0 {
+		if i := slices.IndexFunc(all.Items, func(other v1alpha1.Budget) bool {
+			return other.Name == object.Name
+		}); i >= 0 {
 			object.Status = all.Items[i].Status
 		}
 		return err
@@ -112,13 +126,14 @@ func (s *Store) ReadStatus(ctx context.Context, object kube.Object) error {
 	return nil
 }
 
-// List implements change.Lister with the objects in use, including those of files. Its only option is the namespace. A Proxy has only
-// what decides whether a Budget counts its traffic.
+// List implements change.Lister with the objects in use, including those of files. Its only option
+// is the namespace. A Proxy has only what decides whether a Budget counts its traffic.
 func (s *Store) List(ctx context.Context, into kube.ObjectList, options ...kube.ListOption) error {
 	api, err := s.own.API(ctx)
 	if err != nil {
 		return err
 	}
+
 	namespace := new(kube.ListOptions).ApplyOptions(options).Namespace
 	switch list := into.(type) {
 	case *v1alpha1.SiteList:
@@ -139,14 +154,22 @@ func listProxies(ctx context.Context, c *client.Client, namespace string) (all [
 		if err != nil {
 			return nil, err
 		}
+
 		spec := v1alpha1.ProxySpec{
 			Attributes: map[string]v1alpha1.AttributeValue{},
-			Price:      &v1alpha1.Price{PerGB: v1alpha1.Amount(p.Price.PerGB), PerRequest: v1alpha1.Amount(p.Price.PerRequest)},
+			Price: &v1alpha1.Price{
+				PerGB:      v1alpha1.Amount(p.Price.PerGB),
+				PerRequest: v1alpha1.Amount(p.Price.PerRequest),
+			},
 		}
 		for key, value := range p.Attributes {
 			spec.Attributes[key] = v1alpha1.AttributeValue(value)
 		}
-		all = append(all, v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, Spec: spec})
+
+		all = append(all, v1alpha1.Proxy{
+			ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
+			Spec:       spec,
+		})
 	}
 	return all, nil
 }

@@ -49,7 +49,9 @@ or 9 / s. kubectl takes only the stored forms, such as "12.5", 50G and 9/s.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
-	cmd.Flags().StringArrayVarP(&o.files, "filename", "f", nil, "`FILE` or directory to apply, or - for standard input; can be repeated")
+
+	cmd.Flags().StringArrayVarP(&o.files, "filename", "f", nil,
+		"`FILE` or directory to apply, or - for standard input; can be repeated")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only check the objects, and print what would change")
 	_ = cmd.MarkFlagRequired("filename")
 	return cmd
@@ -64,6 +66,7 @@ func run(ctx context.Context, o *Options) error {
 		}
 		objects = append(objects, more...)
 	}
+
 	store, err := served.Open(o.Installation)
 	if err != nil {
 		return err
@@ -83,6 +86,7 @@ func readObjects(stdin io.Reader, path string) (objects []manifest.Object, err e
 	if len(source.Files) == 0 {
 		return nil, exit.Usagef("%s", listflags.NoManifests(path))
 	}
+
 	for _, file := range source.Files {
 		more, err := manifest.Parse(file.Data)
 		if err != nil {
@@ -118,15 +122,19 @@ func apply(ctx context.Context, f *factory.Factory, objects []manifest.Object, d
 	if err := setNamespaces(f, objects, namespace); err != nil {
 		return err
 	}
+
 	var newNamespaces []string
 	for _, o := range objects {
 		if o.GetKind() == "Namespace" {
 			newNamespaces = append(newNamespaces, o.GetName())
 		}
 	}
+
 	if slices.ContainsFunc(objects, func(o manifest.Object) bool { return o.Row }) {
-		fmt.Fprintf(f.Notes, "The output of epx get proxies sets only %s. Change other fields with epx edit proxy.\n", strings.Join(manifest.RowFields(), ", "))
+		fmt.Fprintf(f.Notes, "The output of epx get proxies sets only %s. Change other fields with epx edit proxy.\n",
+			strings.Join(manifest.RowFields(), ", "))
 	}
+
 	var writes []manifest.Write
 	var edits []change.Edit
 	for _, o := range manifest.Ordered(objects) {
@@ -134,15 +142,19 @@ func apply(ctx context.Context, f *factory.Factory, objects []manifest.Object, d
 		if apierrors.IsNotFound(err) && !o.Row && slices.Contains(newNamespaces, o.GetNamespace()) {
 			w, err = manifest.CheckElsewhere(ctx, c, o)
 		}
+
 		for _, kept := range w.Kept {
-			fmt.Fprintf(f.Notes, "%s keeps %s, which %s manages. Remove it with epx edit.\n", o, kept.Path, output.Printable(kept.Manager, ""))
+			fmt.Fprintf(f.Notes, "%s keeps %s, which %s manages. Remove it with epx edit.\n",
+				o, kept.Path, output.Printable(kept.Manager, ""))
 		}
+
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w; nothing was applied", o.Path, o, err)
 		}
 		writes = append(writes, w)
 		edits = append(edits, w.Edit)
 	}
+
 	change.Report(ctx, c, f.Notes, edits...)
 	warnAbout(ctx, f, c, edits)
 	warnOfReplacements(ctx, f, c, edits)

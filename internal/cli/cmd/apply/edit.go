@@ -46,10 +46,17 @@ setting. If the result is rejected, your file is kept.`,
 			Args:              cobra.ExactArgs(1),
 			ValidArgsFunction: f.CompleteNames(list),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return runEdit(cmd.Context(), &EditOptions{Factory: f, kind: kind, apiKind: apiKind, name: args[0], stored: into})
+				return runEdit(cmd.Context(), &EditOptions{
+					Factory: f,
+					kind:    kind,
+					apiKind: apiKind,
+					name:    args[0],
+					stored:  into,
+				})
 			},
 		}
 	}
+
 	return cmdline.Parent("edit", "Change a pool, proxy, vendor, site or budget in your editor",
 		command("pool", v1alpha1.KindProxyPool, &v1alpha1.ProxyPool{}, &v1alpha1.ProxyPoolList{}),
 		command("proxy", "Proxy", &v1alpha1.Proxy{}, &v1alpha1.ProxyList{}),
@@ -67,6 +74,7 @@ func runEdit(ctx context.Context, o *EditOptions) error {
 	if store != nil && served.Stores(o.apiKind) {
 		return editOnServe(ctx, o, store)
 	}
+
 	c, namespace, err := o.Installation.Kube(ctx)
 	if err != nil {
 		return err
@@ -74,6 +82,7 @@ func runEdit(ctx context.Context, o *EditOptions) error {
 	if err := objects.Get(ctx, c, namespace, o.name, o.stored); err != nil {
 		return err
 	}
+
 	return o.edit(o.stored, func(shown, edited manifest.Object) error {
 		w, err := manifest.CheckEdit(ctx, c, shown, edited)
 		if err != nil {
@@ -91,23 +100,29 @@ func (o *EditOptions) edit(stored kube.Object, save func(shown, edited manifest.
 	if err != nil {
 		return err
 	}
+
 	shown, err := manifest.Parse(text)
 	if err != nil {
 		return err
 	}
+
 	path, err := writeTemporary(text)
 	if err != nil {
 		return err
 	}
+
 	shown[0].Path = path // The edited object has it too.
 	edited, err := editFile(o.Factory, shown[0], path)
 	changed := err == nil && !reflect.DeepEqual(edited, shown[0])
 	if changed {
 		err = save(shown[0], edited)
 	}
+
 	if err != nil {
-		return fmt.Errorf("%w\nYour file is kept. Correct it, and run: %s apply -f %s", err, o.Installation.Self(), output.ShellQuote(path))
+		return fmt.Errorf("%w\nYour file is kept. Correct it, and run: %s apply -f %s",
+			err, o.Installation.Self(), output.ShellQuote(path))
 	}
+
 	if changed {
 		fmt.Fprintf(o.Out, "Updated the %s %s.\n", o.kind, o.name)
 	} else {
@@ -130,13 +145,17 @@ func editFile(f *factory.Factory, shown manifest.Object, path string) (manifest.
 	if child.Run(f.Streams, editorCommand(path), true) != nil {
 		return manifest.Object{}, errors.New("the editor has failed; set EDITOR to choose another")
 	}
+
 	objects, err := readObjects(f.In, path)
 	if err != nil {
 		return manifest.Object{}, err
 	}
+
 	edited := objects[0]
-	if len(objects) > 1 || edited.Row || edited.String() != shown.String() || edited.GetNamespace() != shown.GetNamespace() {
-		return manifest.Object{}, exit.Usagef("the file must hold one object, with the same kind, metadata.name and metadata.namespace")
+	if len(objects) > 1 || edited.Row || edited.String() != shown.String() ||
+		edited.GetNamespace() != shown.GetNamespace() {
+		return manifest.Object{},
+			exit.Usagef("the file must hold one object, with the same kind, metadata.name and metadata.namespace")
 	}
 	return edited, nil
 }

@@ -19,14 +19,20 @@ import (
 )
 
 // applyToServe is apply for epx serve. It stores all objects in one write.
-func applyToServe(ctx context.Context, f *factory.Factory, store *served.Store, objects []manifest.Object, dryRun bool) error {
+func applyToServe(
+	ctx context.Context, f *factory.Factory, store *served.Store, objects []manifest.Object, dryRun bool,
+) error {
 	if err := setNamespaces(f, objects, store.Namespace); err != nil {
 		return err
 	}
 	if err := checkRepetitions(objects); err != nil {
 		return err
 	}
-	objects = slices.DeleteFunc(manifest.Ordered(objects), func(o manifest.Object) bool { return o.GetKind() == "Namespace" }) // Only a cluster needs one.
+
+	// Only a cluster needs one.
+	objects = slices.DeleteFunc(manifest.Ordered(objects), func(o manifest.Object) bool {
+		return o.GetKind() == "Namespace"
+	})
 	var edits []change.Edit
 	put := func(all *served.Objects) error {
 		for _, o := range objects {
@@ -38,6 +44,7 @@ func applyToServe(ctx context.Context, f *factory.Factory, store *served.Store, 
 		}
 		return nil
 	}
+
 	write, result := store.Change, "applied"
 	if dryRun {
 		write, result = store.Try, "is valid"
@@ -45,6 +52,7 @@ func applyToServe(ctx context.Context, f *factory.Factory, store *served.Store, 
 	if err := write(ctx, put); err != nil {
 		return err
 	}
+
 	reportOnServe(ctx, f, store, edits...)
 	for _, o := range objects {
 		fmt.Fprintln(f.Out, o, result)
@@ -52,13 +60,15 @@ func applyToServe(ctx context.Context, f *factory.Factory, store *served.Store, 
 	return nil
 }
 
-// checkRepetitions rejects two different definitions of one object, as epx serve does for the files of -f.
+// checkRepetitions rejects two different definitions of one object, as epx serve does for the files
+// of -f.
 func checkRepetitions(objects []manifest.Object) error {
 	seen := map[served.Key]manifest.Object{}
 	for _, o := range objects {
 		key := served.KeyOf(o)
 		if earlier, repeated := seen[key]; repeated && !reflect.DeepEqual(earlier.Object, o.Object) {
-			return exit.Usagef("%s: %s: metadata.name: another %s in %s has the same name; nothing was applied", o.Path, o, key.Kind, earlier.Path)
+			return exit.Usagef("%s: %s: metadata.name: another %s in %s has the same name; nothing was applied",
+				o.Path, o, key.Kind, earlier.Path)
 		}
 		seen[key] = o
 	}
@@ -81,6 +91,7 @@ func editOnServe(ctx context.Context, o *EditOptions, store *served.Store) error
 	if err != nil {
 		return err
 	}
+
 	return o.edit(stored, func(shown, edited manifest.Object) error {
 		var edit change.Edit
 		err := store.Change(ctx, func(all *served.Objects) error {
@@ -88,6 +99,7 @@ func editOnServe(ctx context.Context, o *EditOptions, store *served.Store) error
 			if err != nil {
 				return err
 			}
+
 			merged, err := withDifferences(current, shown, edited)
 			if err != nil {
 				return err
@@ -102,12 +114,14 @@ func editOnServe(ctx context.Context, o *EditOptions, store *served.Store) error
 	})
 }
 
-// withDifferences makes in current the changes that lead from shown to edited. What others have changed in the meantime thus stays.
+// withDifferences makes in current the changes that lead from shown to edited. What others have
+// changed in the meantime thus stays.
 func withDifferences(current kube.Object, shown, edited manifest.Object) (*unstructured.Unstructured, error) {
 	patch, err := kube.MergeFrom(shown.Unstructured).Data(edited.Unstructured)
 	if err != nil {
 		return nil, err
 	}
+
 	data, err := json.Marshal(current)
 	if err != nil {
 		return nil, err

@@ -17,16 +17,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
-// warnAbout names what is valid but will not work yet. It is no error, because a provider or a label can be added later.
+// warnAbout names what is valid but will not work yet. It is no error, because a provider or a
+// label can be added later.
 func warnAbout(ctx context.Context, f *factory.Factory, c kube.Client, edits []change.Edit) {
-	providers, _ := factory.ListNames(ctx, c, &v1alpha1.ProviderHealthList{}, "") // Without the list, no provider is checked.
+	// Without the list, no provider is checked.
+	providers, _ := factory.ListNames(ctx, c, &v1alpha1.ProviderHealthList{}, "")
 	for _, e := range edits {
 		provider := ""
 		switch o := e.After.(type) {
 		case *v1alpha1.Proxy:
 			provider = o.Spec.Provider
 			if pool := o.PoolRef(); pool != nil && len(e.Settings()) > 0 {
-				output.Warn(f.Notes, fmt.Sprintf("the pool %s can undo a change of its member %s; to change all members, use epx edit pool %[1]s", pool.Name, o.Name))
+				output.Warn(f.Notes,
+					fmt.Sprintf("the pool %s can undo a change of its member %s; to change all members, use epx edit pool %[1]s",
+						pool.Name, o.Name))
 			}
 		case *v1alpha1.ProxyPool:
 			provider = o.Spec.Template.Spec.Provider
@@ -36,11 +40,14 @@ func warnAbout(ctx context.Context, f *factory.Factory, c kube.Client, edits []c
 			}
 		case *corev1.Secret:
 			if o.Labels[v1alpha1.LabelProxyAuth]+o.Labels[v1alpha1.LabelCloudInit] == "" {
-				output.Warn(f.Notes, fmt.Sprintf("Proxies cannot use the Secret %s without the label %s or %s", o.Name, v1alpha1.LabelProxyAuth, v1alpha1.LabelCloudInit))
+				output.Warn(f.Notes, fmt.Sprintf("Proxies cannot use the Secret %s without the label %s or %s",
+					o.Name, v1alpha1.LabelProxyAuth, v1alpha1.LabelCloudInit))
 			}
 		}
+
 		if provider != "" && len(providers) > 0 && !slices.Contains(providers, provider) {
-			output.Warn(f.Notes, fmt.Sprintf("the %s names the provider %s, but the operator has only %s", change.Name(e.After), provider, strings.Join(providers, ", ")))
+			output.Warn(f.Notes, fmt.Sprintf("the %s names the provider %s, but the operator has only %s",
+				change.Name(e.After), provider, strings.Join(providers, ", ")))
 		}
 	}
 	warnAboutSitesAndBudgets(ctx, f, edits)
@@ -58,11 +65,13 @@ func warnAboutSitesAndBudgets(ctx context.Context, f *factory.Factory, edits []c
 			principals = append(principals, o.Spec.Principals...)
 		}
 	}
+
 	slices.Sort(principals)
 	output.Warn(f.Notes, advice.PrincipalWarnings(ctx, f.Installation, slices.Compact(principals))...)
 }
 
-// warnOfReplacements says how many instances the operator will replace because of the Secrets among edits.
+// warnOfReplacements says how many instances the operator will replace because of the Secrets among
+// edits.
 func warnOfReplacements(ctx context.Context, f *factory.Factory, c kube.Client, edits []change.Edit) {
 	proxies := map[string][]v1alpha1.Proxy{}
 	types := map[string]string{}
@@ -71,22 +80,28 @@ func warnOfReplacements(ctx context.Context, f *factory.Factory, c kube.Client, 
 		if !ok {
 			continue
 		}
+
 		if _, listed := proxies[after.Namespace]; !listed {
 			found, err := proxiesWithInstances(ctx, c, after.Namespace)
 			if err != nil {
-				fmt.Fprintf(f.Notes, "Warning: applying a Secret may replace running proxies, and those in %s cannot be listed: %s\n", after.Namespace, output.Printable(err.Error(), ""))
+				fmt.Fprintf(f.Notes,
+					"Warning: applying a Secret may replace running proxies, and those in %s cannot be listed: %s\n",
+					after.Namespace, output.Printable(err.Error(), ""))
 			}
 			proxies[after.Namespace] = found
 		}
+
 		if len(proxies[after.Namespace]) == 0 {
 			continue
 		}
+
 		unless := ""
 		before, ok := e.Before.(*corev1.Secret)
 		if !ok {
 			before = &corev1.Secret{}
 			unless = ", unless it has the values with which they were created"
 		}
+
 		n := 0
 		for _, p := range proxies[after.Namespace] {
 			if _, known := types[p.Spec.Provider]; !known {
@@ -96,8 +111,10 @@ func warnOfReplacements(ctx context.Context, f *factory.Factory, c kube.Client, 
 				n++
 			}
 		}
+
 		if n > 0 {
-			fmt.Fprintf(f.Notes, "Warning: applying the Secret %s replaces %s%s.\n", after.Name, output.Counted(n, "running proxy", "running proxies"), unless)
+			fmt.Fprintf(f.Notes, "Warning: applying the Secret %s replaces %s%s.\n",
+				after.Name, output.Counted(n, "running proxy", "running proxies"), unless)
 		}
 	}
 }
@@ -107,6 +124,7 @@ func proxiesWithInstances(ctx context.Context, c kube.Client, namespace string) 
 	if err := c.List(ctx, &list, kube.InNamespace(namespace)); err != nil {
 		return nil, err
 	}
+
 	var found []v1alpha1.Proxy
 	for _, p := range list.Items {
 		if objects.HasInstance(&p) && p.DeletionTimestamp == nil {

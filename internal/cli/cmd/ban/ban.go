@@ -60,11 +60,15 @@ Name it with --exit, because all of its exits have the same proxy.`,
 			return run(cmd.Context(), o)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&o.session, "session", "", "report the exit of the session `ID`")
-	flags.StringVar(&o.report.Exit, "exit", "", "`NAME` of the banned exit of a rotating proxy, from X-Egress-Exit or epx get leases")
-	flags.StringVar(&o.report.Target, "target", "", "`HOST` of the site (default: the session's site, or else every site)")
-	flags.DurationVar(&o.report.Cooldown, "for", 0, "length of the cooldown (default: the operator's --cooldown-window; at most its --max-cooldown)")
+	flags.StringVar(&o.report.Exit, "exit", "",
+		"`NAME` of the banned exit of a rotating proxy, from X-Egress-Exit or epx get leases")
+	flags.StringVar(&o.report.Target, "target", "",
+		"`HOST` of the site (default: the session's site, or else every site)")
+	flags.DurationVar(&o.report.Cooldown, "for", 0,
+		"length of the cooldown (default: the operator's --cooldown-window; at most its --max-cooldown)")
 	flags.BoolVar(&o.rateLimited, "rate-limited", false, "report a rate limit, which never replaces the proxy")
 	return cmd
 }
@@ -80,6 +84,7 @@ func run(ctx context.Context, o *Options) (err error) {
 	case o.given("for") && o.report.Cooldown <= 0:
 		return exit.Usagef("--for must be positive")
 	}
+
 	o.report.Result = client.ResultBanned
 	if o.rateLimited {
 		o.report.Result = client.ResultRateLimited
@@ -87,6 +92,7 @@ func run(ctx context.Context, o *Options) (err error) {
 	if o.report.Target, err = cmdline.CanonicalTarget(o.report.Target); err != nil {
 		return err
 	}
+
 	c, err := o.Installation.API(ctx)
 	if err != nil {
 		return err
@@ -94,15 +100,18 @@ func run(ctx context.Context, o *Options) (err error) {
 	if o.session != "" {
 		return o.banSession(ctx, c)
 	}
+
 	proxies, err := proxiesNamed(ctx, o.Installation, c, o.args[0])
 	if err != nil {
 		return err
 	}
+
 	// The entries of one vendor can share a host and port, and still have different exits.
 	if len(proxies) > 1 && diagnosis.ProxyAddress(&proxies[0]) == o.args[0] {
 		return exit.Usagef("%d proxies have the address %s; name one of them, such as %s",
 			len(proxies), o.args[0], o.Installation.DisplayName(proxies[0].Namespace, proxies[0].Name))
 	}
+
 	for _, p := range proxies {
 		if err := c.ReportProxy(ctx, p.Namespace, p.Name, o.report); err != nil {
 			return err
@@ -126,7 +135,8 @@ func effectOfBan(p client.Proxy, r client.Report) string {
 	return "rotates, so no cooldown starts. The exits that you use without a session are dropped for " + target + "."
 }
 
-// rotates reports whether the proxy namespace/name, or without one that of the session, is known to rotate.
+// rotates reports whether the proxy namespace/name, or without one that of the session, is known to
+// rotate.
 func rotates(ctx context.Context, c *factory.API, session, proxy string) bool {
 	if namespace, name, named := strings.Cut(proxy, "/"); named {
 		p, err := c.Proxy(ctx, namespace, name)
@@ -153,19 +163,23 @@ func (o *Options) banSession(ctx context.Context, c *factory.API) (err error) {
 		r.Proxy = lease.Proxy.Namespace + "/" + lease.Proxy.Name
 		subject += " " + r.Exit
 	}
+
 	effect := "is in cooldown"
 	if rotates(ctx, c, o.session, r.Proxy) {
 		effect = "is dropped. The proxy rotates, so no cooldown starts"
 	}
+
 	err = c.ReportSession(ctx, o.session, r)
 	switch {
 	case errors.Is(err, client.ErrUnknownLease) && r.Proxy != "":
-		return exit.NotFoundf("there is no session %s or no proxy %s; epx get leases lists the sessions and their proxies", o.session, r.Proxy)
+		return exit.NotFoundf("there is no session %s or no proxy %s; epx get leases lists the sessions and their proxies",
+			o.session, r.Proxy)
 	case errors.Is(err, client.ErrUnknownLease):
 		return exit.NotFoundf("there is no session %s; epx get leases lists the sessions", o.session)
 	case err != nil:
 		return err
 	}
+
 	fmt.Fprintf(o.Out, "%s of the session %s %s.\n", subject, o.session, effect)
 	return nil
 }

@@ -46,7 +46,9 @@ for the site is forgotten, and the warning of an unknown block page ends.`,
 			return runUnban(cmd.Context(), o)
 		},
 	}
-	cmd.Flags().StringVar(&o.target, "target", "", "end only the cooldowns for this `HOST` and the other hosts of its Site")
+
+	cmd.Flags().StringVar(&o.target, "target", "",
+		"end only the cooldowns for this `HOST` and the other hosts of its Site")
 	return cmd
 }
 
@@ -65,44 +67,53 @@ func (o *UnbanOptions) unban(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var named []client.Proxy
 	if len(o.args) > 0 {
 		if named, err = proxiesNamed(ctx, o.Installation, c, o.args[0]); err != nil {
 			return err
 		}
 	}
-	// The lists before and after show what has ended, because only the operator knows which hosts share a cooldown.
+
+	// The lists before and after show what has ended, because only the operator knows which hosts
+	// share a cooldown.
 	before, err := cooldownsOf(ctx, c, named)
 	if err != nil {
 		return err
 	}
+
 	if named == nil {
 		err = o.clearTarget(ctx, c, o.target, before)
 	} else {
 		err = clearProxies(ctx, c, named, o.target)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	after, err := cooldownsOf(ctx, c, named)
 	if err != nil {
 		return err
 	}
+
 	ended, wider := compareCooldowns(before, after, o.target)
 	fmt.Fprintf(o.Out, "Ended %s.\n", output.Counted(ended, "cooldown", "cooldowns"))
 	if o.target != "" {
 		fmt.Fprintf(o.Notes, "The gateways also forget the pauses, blocked groups and learned rates of %s.\n", o.target)
 	}
+
 	if wider > 0 {
-		fmt.Fprintf(o.Notes, "%s for a parent domain or for every site; see epx get cooldowns.\n", output.Counted(wider, "cooldown remains", "cooldowns remain"))
+		fmt.Fprintf(o.Notes, "%s for a parent domain or for every site; see epx get cooldowns.\n",
+			output.Counted(wider, "cooldown remains", "cooldowns remain"))
 	}
 	return nil
 }
 
 type cooldownName struct{ namespace, proxy, target string }
 
-// compareCooldowns counts the cooldowns for target that have ended, and the wider ones that remain. Those of other sites can end at
-// the same time, so they are left out.
+// compareCooldowns counts the cooldowns for target that have ended, and the wider ones that remain.
+// Those of other sites can end at the same time, so they are left out.
 func compareCooldowns(before, after map[cooldownName]struct{}, target string) (ended, wider int) {
 	covers := policy.Target{Host: target}.CoveredBy
 	for cd := range before {
@@ -111,6 +122,7 @@ func compareCooldowns(before, after map[cooldownName]struct{}, target string) (e
 			ended++
 		}
 	}
+
 	for cd := range after {
 		if target != "" && cd.target != target && covers(cd.target) {
 			wider++
@@ -124,18 +136,24 @@ func cooldownsOf(ctx context.Context, c *factory.API, proxies []client.Proxy) (m
 	all, err := c.CooldownsFor(ctx, "")
 	names := map[cooldownName]struct{}{}
 	for _, cd := range all {
-		if proxies == nil || slices.ContainsFunc(proxies, func(p client.Proxy) bool { return p.Namespace == cd.Namespace && p.Name == cd.Name }) {
+		if proxies == nil || slices.ContainsFunc(proxies, func(p client.Proxy) bool {
+			return p.Namespace == cd.Namespace && p.Name == cd.Name
+		}) {
 			names[cooldownName{cd.Namespace, cd.Name, cd.Target}] = struct{}{}
 		}
 	}
 	return names, err
 }
 
-// clearTarget clears target on every proxy. An older operator cannot do that at once, so it is asked for each of the cooldowns.
-func (o *UnbanOptions) clearTarget(ctx context.Context, c *factory.API, target string, cooldowns map[cooldownName]struct{}) error {
+// clearTarget clears target on every proxy. An older operator cannot do that at once, so it is
+// asked for each of the cooldowns.
+func (o *UnbanOptions) clearTarget(
+	ctx context.Context, c *factory.API, target string, cooldowns map[cooldownName]struct{},
+) error {
 	if err := c.ClearTarget(ctx, o.Namespace(), target); !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
+
 	var cooling []client.Proxy
 	for cd := range cooldowns {
 		if cd.target == target {
@@ -147,7 +165,8 @@ func (o *UnbanOptions) clearTarget(ctx context.Context, c *factory.API, target s
 
 func clearProxies(ctx context.Context, c *factory.API, proxies []client.Proxy, target string) error {
 	for _, p := range proxies {
-		if err := c.ClearCooldowns(ctx, p.Namespace, p.Name, target); err != nil && !errors.Is(err, client.ErrNotFound) {
+		if err := c.ClearCooldowns(ctx, p.Namespace, p.Name, target); err != nil &&
+			!errors.Is(err, client.ErrNotFound) {
 			return err
 		}
 	}

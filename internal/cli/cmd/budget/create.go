@@ -59,13 +59,15 @@ selector and the principals stay unless you give new ones.`,
 			return runCreate(cmd.Context(), o)
 		},
 	}
+
 	o.waiting.Register(cmd)
 	o.selection.Register(f, cmd)
 	flags := cmd.Flags()
 	flags.Lookup("attr").Usage = "cover only proxies with this attribute; can be repeated"
 	flags.Lookup("pool").Usage = "cover only the proxies of the pool `NAME`"
 	flags.Var(&o.limit, "limit", "cost or volume for each day or month, such as 20/day or 50G/month")
-	flags.StringArrayVar(&o.principals, "principal", nil, "count only the traffic of the principal `NAME`; can be repeated (default: all traffic, and health checks)")
+	flags.StringArrayVar(&o.principals, "principal", nil,
+		"count only the traffic of the principal `NAME`; can be repeated (default: all traffic, and health checks)")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "print the Budget instead of creating it; epx apply --dry-run checks it")
 	_ = cmd.MarkFlagRequired("limit")
 	return cmd
@@ -76,10 +78,12 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 	if err != nil {
 		return err
 	}
+
 	output.Warn(o.Notes, advice.SmallVolumeWarnings(object)...)
 	if o.dryRun {
 		return o.PrintManifest(object)
 	}
+
 	store, err := served.Open(o.Installation)
 	if err != nil {
 		return err
@@ -94,19 +98,23 @@ func (o *CreateOptions) budget() (*v1alpha1.Budget, error) {
 	if len(validation.IsDNS1123Subdomain(o.name)) > 0 {
 		return nil, exit.Usagef("NAME must be lowercase letters, digits, hyphens and dots, and begin and end with a letter or digit")
 	}
+
 	var principals []string
 	for _, list := range o.principals {
 		for name := range strings.SplitSeq(list, ",") {
 			principals = append(principals, strings.TrimSpace(name))
 		}
 	}
+
 	if slices.Contains(principals, "") {
 		return nil, exit.Usagef("--principal is empty")
 	}
+
 	selector, err := o.selection.Selector()
 	if err != nil {
 		return nil, err
 	}
+
 	object := objects.NewBudget(o.name, selector, o.limit)
 	object.Spec.Principals = slices.Compact(slices.Sorted(slices.Values(principals)))
 	return object, nil
@@ -117,21 +125,27 @@ func (o *CreateOptions) create(ctx context.Context, wanted *v1alpha1.Budget) err
 	if err != nil {
 		return err
 	}
+
 	wanted.Namespace = namespace
 	before, err := objects.ExistingBudget(ctx, c, kube.ObjectKeyFromObject(wanted))
 	if err != nil {
 		return err
 	}
+
 	kept := keepScope(before, wanted)
 	b, err := objects.WriteBudget(ctx, c, before, wanted)
 	if err != nil {
 		return err
 	}
+
 	o.reportChange(ctx, c, before, b, kept)
 	if !o.waiting.NoWait {
 		err := await.Until(ctx, o.Factory, o.waiting.Timeout, func(ctx context.Context) (await.Progress, error) {
 			err := c.Get(ctx, kube.ObjectKeyFromObject(b), b)
-			return await.Progress{Done: b.Status.ObservedGeneration >= b.Generation, Text: "the operator has not seen the Budget yet"}, err
+			return await.Progress{
+				Done: b.Status.ObservedGeneration >= b.Generation,
+				Text: "the operator has not seen the Budget yet",
+			}, err
 		})
 		if err != nil {
 			return err
@@ -154,6 +168,7 @@ func (o *CreateOptions) createOnServe(ctx context.Context, store *served.Store, 
 		if before, _ = found.(*v1alpha1.Budget); before != nil {
 			before.ObjectMeta.DeepCopyInto(&b.ObjectMeta)
 		}
+
 		kept = keepScope(before, b)
 		_, err = all.Put(ctx, b)
 		return err
@@ -161,6 +176,7 @@ func (o *CreateOptions) createOnServe(ctx context.Context, store *served.Store, 
 	if err != nil {
 		return err
 	}
+
 	o.reportChange(ctx, store, before, b, kept)
 	if !o.waiting.NoWait {
 		if err := store.ReadStatus(ctx, b); err != nil {
@@ -177,7 +193,8 @@ func (o *CreateOptions) reportChange(ctx context.Context, c change.Lister, befor
 		change.Report(ctx, c, o.Notes, change.Of(before, b))
 	}
 	if kept != nil {
-		fmt.Fprintf(o.Notes, "The budget %s still covers only %s. To cover more, use epx edit budget %[1]s.\n", b.Name, strings.Join(kept, " and "))
+		fmt.Fprintf(o.Notes, "The budget %s still covers only %s. To cover more, use epx edit budget %[1]s.\n",
+			b.Name, strings.Join(kept, " and "))
 	}
 	output.Warn(o.Notes, advice.PrincipalWarnings(ctx, o.Installation, b.Spec.Principals)...)
 }
@@ -190,15 +207,18 @@ func (o *CreateOptions) announce(before, b *v1alpha1.Budget) error {
 	return o.Print(objects.PrintableBudget(b), func() { fmt.Fprintf(o.Out, "%s the budget %s.\n", verb, b.Name) })
 }
 
-// keepScope gives wanted the selector and the principals of before, which can be nil, unless it has its own. It describes what it has kept.
+// keepScope gives wanted the selector and the principals of before, which can be nil, unless it has
+// its own. It describes what it has kept.
 func keepScope(before, wanted *v1alpha1.Budget) (kept []string) {
 	if before == nil {
 		return nil
 	}
+
 	if len(wanted.Spec.Selector) == 0 && len(before.Spec.Selector) > 0 {
 		wanted.Spec.Selector = before.Spec.Selector
 		kept = append(kept, "the proxies with "+output.Pairs(before.Spec.Selector))
 	}
+
 	if len(wanted.Spec.Principals) == 0 && len(before.Spec.Principals) > 0 {
 		wanted.Spec.Principals = before.Spec.Principals
 		kept = append(kept, "the traffic of "+strings.Join(before.Spec.Principals, ", "))

@@ -39,14 +39,19 @@ func runGet(ctx context.Context, o *GetOptions) error {
 	if err := o.Installation.Objects().List(ctx, &all); err != nil {
 		return err
 	}
-	budgets, err := factory.Named(o.Installation, "budget", all.Items, o.names, func(b v1alpha1.Budget) (string, string) { return b.Namespace, b.Name })
+
+	budgets, err := factory.Named(o.Installation, "budget", all.Items, o.names,
+		func(b v1alpha1.Budget) (string, string) { return b.Namespace, b.Name })
 	if err != nil {
 		return err
 	}
+
 	for i := range budgets {
 		objects.PrintableBudget(&budgets[i])
 	}
-	err = output.List(o.Streams, budgets, "There are no budgets. "+o.Installation.Objects().HowToAdd(ctx, "budget"), report.BudgetHeader, report.BudgetRow(o.Installation))
+	err = output.List(o.Streams, budgets,
+		"There are no budgets. "+o.Installation.Objects().HowToAdd(ctx, "budget"),
+		report.BudgetHeader, report.BudgetRow(o.Installation))
 	if o.Format == output.Text {
 		for i := range budgets {
 			output.Warn(o.Notes, report.BudgetWarnings(o.Installation, &budgets[i])...)

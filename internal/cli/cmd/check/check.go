@@ -1,7 +1,7 @@
 // Package check implements epx check, which says which entries of a list work.
 //
-// It probes all entries (probe.go), repeats the failures that its own load may have caused (recheck.go), and then asks the user's site
-// through each working entry (site.go).
+// It probes all entries (probe.go), repeats the failures that its own load may have caused
+// (recheck.go), and then asks the user's site through each working entry (site.go).
 package check
 
 import (
@@ -67,17 +67,24 @@ entry works, or if the site serves none.`,
 			return run(cmd.Context(), o)
 		},
 	}
+
 	flags := cmd.Flags()
 	o.list.Register(flags)
-	flags.StringArrayVar(&o.proxies, importer.ProxyFlag, nil, "check the one proxy with this `URL` in place of a list, or env for the URL in "+importer.EnvProxy)
+	flags.StringArrayVar(&o.proxies, importer.ProxyFlag, nil,
+		"check the one proxy with this `URL` in place of a list, or env for the URL in "+importer.EnvProxy)
 	o.sites.RegisterSites(flags)
 	listflags.RegisterCompletions(cmd)
 	flags.StringVar(&o.probe.URL, "probe-url", v1alpha1.DefaultProbeURL, "`URL` that is fetched through each entry")
-	flags.BoolVar(&o.probe.ObserveExit, "observe-exit", false, "show each exit, its country, and whether it is shared or rotates; --probe-url must return the caller's address")
+	flags.BoolVar(&o.probe.ObserveExit, "observe-exit", false,
+		"show each exit, its country, and whether it is shared or rotates; --probe-url must return the caller's address")
 	flags.DurationVar(&o.probe.Timeout, "timeout", v1alpha1.DefaultProbeTimeout, "time limit of one probe or request")
-	flags.IntVar(&o.concurrency, "concurrency", defaultConcurrency, "maximum `NUMBER` of probes at one time; the limit on open files can lower it")
-	flags.StringVar(&o.rate, "rate", "", "`RATE` of the requests to URL over all entries, such as 30/m (default: the Site's total rate, or "+defaultRate+")")
-	flags.StringVar(&o.workingFile, "write-working", "", "write the working entries with their passwords to `FILE`, with mode 0600; a name that ends in .json also keeps their attributes")
+	flags.IntVar(&o.concurrency, "concurrency", defaultConcurrency,
+		"maximum `NUMBER` of probes at one time; the limit on open files can lower it")
+	flags.StringVar(&o.rate, "rate", "",
+		"`RATE` of the requests to URL over all entries, such as 30/m (default: the Site's total rate, or "+
+			defaultRate+")")
+	flags.StringVar(&o.workingFile, "write-working", "",
+		"write the working entries with their passwords to `FILE`, with mode 0600; a name that ends in .json also keeps their attributes")
 	return cmd
 }
 
@@ -85,7 +92,8 @@ func (o *Options) takeArguments(args []string) error {
 	switch {
 	case len(o.proxies) > 1:
 		return errors.New("--proxy takes one proxy; put several into a list")
-	case len(o.proxies) == 1 && len(args) > 1, len(o.proxies) == 1 && len(args) == 1 && !strings.Contains(args[0], "://"):
+	case len(o.proxies) == 1 && len(args) > 1,
+		len(o.proxies) == 1 && len(args) == 1 && !strings.Contains(args[0], "://"):
 		return errors.New("--proxy takes the place of the list, so give at most the URL of a site")
 	case len(o.proxies) == 1:
 	case len(args) < 1 || len(args) > 2:
@@ -94,6 +102,7 @@ func (o *Options) takeArguments(args []string) error {
 		o.location = args[0]
 		args = args[1:]
 	}
+
 	if len(args) == 1 {
 		o.siteURL = args[0]
 	}

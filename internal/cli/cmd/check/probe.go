@@ -23,7 +23,8 @@ const (
 	exitSamples = 3
 	// reservedFiles are left to the standard streams, the runtime and DNS lookups.
 	reservedFiles = 64
-	// startsPerTimeout and startBurst spread the probes out. If all began at once, their latency would be the wait for this machine's CPU.
+	// startsPerTimeout and startBurst spread the probes out. If all began at once, their latency
+	// would be the wait for this machine's CPU.
 	startsPerTimeout, startBurst = 10_000, 50
 )
 
@@ -78,11 +79,14 @@ func newChecker(o *Options, via *upstream.Via) *checker {
 	}
 }
 
-// each calls do for the entries, several at a time, and waits for the calls. It starts none after ctx has ended.
+// each calls do for the entries, several at a time, and waits for the calls. It starts none after
+// ctx has ended.
 func (c *checker) each(ctx context.Context, entries []*entry, do func(*entry)) {
-	starts := rate.NewLimiter(rate.Every(min(c.settings.Timeout, v1alpha1.DefaultProbeTimeout)/startsPerTimeout), startBurst)
+	starts := rate.NewLimiter(rate.Every(min(c.settings.Timeout, v1alpha1.DefaultProbeTimeout)/startsPerTimeout),
+		startBurst)
 	var calls errgroup.Group
 	calls.SetLimit(c.concurrency)
+
 	for _, e := range entries {
 		if starts.Wait(ctx) != nil {
 			break
@@ -113,13 +117,15 @@ func (c *checker) probe(ctx context.Context, e *entry) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	e.probe = result
 	if result.Exit != "" {
 		e.rotates = c.hasOtherExit(ctx, target, result.Exit)
 	}
 }
 
-// hasOtherExit reports whether further connections show another exit. A fixed proxy can have one IPv4 and one IPv6 address.
+// hasOtherExit reports whether further connections show another exit. A fixed proxy can have one
+// IPv4 and one IPv6 address.
 func (c *checker) hasOtherExit(ctx context.Context, target health.Target, first string) bool {
 	byFamily := map[bool]string{isIPv6(first): first}
 	for range exitSamples - 1 {

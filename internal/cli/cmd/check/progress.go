@@ -16,7 +16,8 @@ const (
 	maxRedraws = 500
 )
 
-// progress is a bar on a terminal, and prints nothing elsewhere. It uses no escape sequences. It is safe for concurrent use.
+// progress is a bar on a terminal, and prints nothing elsewhere. It uses no escape sequences. It is
+// safe for concurrent use.
 type progress struct {
 	w     io.Writer
 	title string
@@ -51,7 +52,8 @@ func (p *progress) add(n int) {
 }
 
 func (p *progress) draw() {
-	line := fmt.Sprintf("%s [%-*s] %d of %d", p.title, barWidth, strings.Repeat("=", p.done*barWidth/p.total), p.done, p.total)
+	line := fmt.Sprintf("%s [%-*s] %d of %d",
+		p.title, barWidth, strings.Repeat("=", p.done*barWidth/p.total), p.done, p.total)
 	p.length = min(len(line), p.columns-1) // A line that wraps cannot be overwritten.
 	fmt.Fprint(p.w, "\r", line[:p.length])
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// A vendor can limit the connections of a whole account, and a resolver its queries, so a check can cause failures itself. Entries that
-// have failed in the same way are therefore probed again, a few at a time, for as long as that changes their results.
+// A vendor can limit the connections of a whole account, and a resolver its queries, so a check can
+// cause failures itself. Entries that have failed in the same way are therefore probed again, a few
+// at a time, for as long as that changes their results.
 
 // smallestBatch is a number of connections that every vendor should allow.
 const smallestBatch = 4
@@ -24,6 +25,7 @@ func suspects(entries []*entry) (groups map[string][]*entry, total int) {
 	for _, e := range passing(entries) {
 		alive[e.Address()] = true
 	}
+
 	groups = map[string][]*entry{}
 	for _, e := range entries {
 		// Repeating a timeout is slow, so it needs a sign that the server is only busy.
@@ -41,9 +43,11 @@ func (c *checker) recheck(ctx context.Context, entries []*entry) {
 	if min(len(entries), c.concurrency) <= smallestBatch {
 		return
 	}
+
 	groups, total := suspects(entries)
 	bar := newProgress(c.notes, "Confirming failures", total)
 	defer bar.erase()
+
 	for outcome, group := range groups {
 		// Dead entries often stand together in a list, and must not fill the first batch.
 		rand.Shuffle(len(group), func(i, j int) { group[i], group[j] = group[j], group[i] }) //nolint:gosec // the order is no secret
@@ -51,13 +55,15 @@ func (c *checker) recheck(ctx context.Context, entries []*entry) {
 	}
 }
 
-// recheckGroup doubles its batches while all results change, and halves them otherwise. Only the smallest batch confirms a failure.
+// recheckGroup doubles its batches while all results change, and halves them otherwise. Only the
+// smallest batch confirms a failure.
 func (c *checker) recheckGroup(ctx context.Context, outcome string, queue []*entry, bar *progress) {
 	for size := smallestBatch; len(queue) > 0; {
 		before := len(queue)
 		batch := queue[:min(size, len(queue))]
 		queue = queue[len(batch):]
 		c.each(ctx, batch, func(e *entry) { c.probe(ctx, e) })
+
 		unchanged := slices.DeleteFunc(slices.Clone(batch), func(e *entry) bool { return e.outcome() != outcome })
 		switch {
 		case len(unchanged) == 0:

@@ -62,6 +62,7 @@ func newReport(entries []*entry, problems proxylist.Problems, hasExits, hasSite 
 			r.working = append(r.working, e.Entry)
 		}
 	}
+
 	for _, e := range entries {
 		r.items = append(r.items, r.itemOf(e))
 	}
@@ -72,7 +73,15 @@ func newReport(entries []*entry, problems proxylist.Problems, hasExits, hasSite 
 }
 
 func (r *report) itemOf(e *entry) Item {
-	it := Item{Line: e.Number, Address: e.Address(), Scheme: e.Scheme, ExitAddress: e.probe.Exit, Rotates: e.rotates, Site: e.visit}
+	it := Item{
+		Line:        e.Number,
+		Address:     e.Address(),
+		Scheme:      e.Scheme,
+		ExitAddress: e.probe.Exit,
+		Rotates:     e.rotates,
+		Site:        e.visit,
+	}
+
 	switch {
 	case e.probe.OK:
 		it.Result = working
@@ -85,6 +94,7 @@ func (r *report) itemOf(e *entry) Item {
 		it.Reason = e.probe.Reason
 		it.Cause = causeOf(e.probe)
 	}
+
 	if !e.rotates {
 		it.Country = e.probe.Country
 	}
@@ -106,12 +116,18 @@ func causeOf(r health.Result) string {
 func millis(d time.Duration) int64 { return max(1, d.Milliseconds()) }
 
 func (r *report) print(s output.Streams) error {
-	header, row := "LINE ADDRESS RESULT LATENCY", func(it Item) []any { return []any{it.Line, it.Address, it.Result, it.latency()} }
+	header, row := "LINE ADDRESS RESULT LATENCY", func(it Item) []any {
+		return []any{it.Line, it.Address, it.Result, it.latency()}
+	}
 	header, row = output.WithColumns(r.items, header, row, "EXIT COUNTRY KIND", func(it Item) ([]any, bool) {
 		return []any{it.ExitAddress, it.country(), it.exitKind()}, r.hasExits
 	})
-	header, row = output.WithColumns(r.items, header, row, "SITE", func(it Item) ([]any, bool) { return []any{it.Site.Result}, r.hasSite })
-	header, row = output.WithColumns(r.items, header, row, "CAUSE", func(it Item) ([]any, bool) { return []any{cmp.Or(it.Cause, it.Site.Cause)}, true })
+	header, row = output.WithColumns(r.items, header, row, "SITE", func(it Item) ([]any, bool) {
+		return []any{it.Site.Result}, r.hasSite
+	})
+	header, row = output.WithColumns(r.items, header, row, "CAUSE", func(it Item) ([]any, bool) {
+		return []any{cmp.Or(it.Cause, it.Site.Cause)}, true
+	})
 	if err := output.List(s, r.items, "", header, row); err != nil {
 		return err
 	}

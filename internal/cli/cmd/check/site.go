@@ -24,7 +24,8 @@ import (
 
 const (
 	defaultRate = "2/s"
-	// siteTries allows for proxies that drop some connections at random. A request that the site has responded to is not repeated.
+	// siteTries allows for proxies that drop some connections at random. A request that the site
+	// has responded to is not repeated.
 	siteTries = 2
 )
 
@@ -61,14 +62,22 @@ func newSitePage(address, statedRate string, probe v1alpha1.Probe, inputs embedd
 	if err != nil || !importer.IsProbeURL(address) {
 		return nil, exit.Usagef("the site's URL must start with https:// or http://, and have no credentials")
 	}
+
 	var specs []*site.Spec
 	for _, s := range inputs.Objects.Sites {
 		spec, _ := sitestatus.TrustedSpec(s)
 		specs = append(specs, spec)
 	}
+
 	host := message.CanonicalHost(parsed.Hostname())
 	p := &sitePage{url: parsed, rules: site.NewIndex(specs).Find(inputs.Namespace, host)}
-	p.request = v1alpha1.Probe{URL: address, Timeout: probe.Timeout, CABundle: probe.CABundle, InsecureSkipVerify: p.rules.SkipsVerification(host)}
+	p.request = v1alpha1.Probe{
+		URL:                address,
+		Timeout:            probe.Timeout,
+		CABundle:           probe.CABundle,
+		InsecureSkipVerify: p.rules.SkipsVerification(host),
+	}
+
 	if p.rate, err = site.ParseRate(cmp.Or(statedRate, p.rules.RateLimit().Total.String(), defaultRate)); err != nil {
 		return nil, exit.Usagef("--rate %w", err)
 	}
@@ -81,9 +90,12 @@ func (c *checker) visitAll(ctx context.Context, entries []*entry, page *sitePage
 	if len(entries) == 0 || ctx.Err() != nil {
 		return
 	}
-	fmt.Fprintf(c.notes, "Asking %s through %s at %s (--rate).\n", page.url.Host, output.Counted(len(entries), "entry", "entries"), page.rate)
+
+	fmt.Fprintf(c.notes, "Asking %s through %s at %s (--rate).\n",
+		page.url.Host, output.Counted(len(entries), "entry", "entries"), page.rate)
 	bar := newProgress(c.notes, "Asking the site", len(entries))
 	defer bar.erase()
+
 	turns := rate.NewLimiter(rate.Every(page.rate.Interval()), 1)
 	c.each(ctx, entries, func(e *entry) {
 		e.visit = c.visit(ctx, e, page, turns)
@@ -116,7 +128,8 @@ func (c *checker) visit(ctx context.Context, e *entry, page *sitePage, turns *ra
 // judge applies the gateway's rules to a response.
 func (p *sitePage) judge(r *health.Response, result health.Result) visit {
 	path := p.url.RequestURI()
-	summary := p.rules.Summarize(path, &message.Response{Head: r.Head, Body: &message.Buffer{Content: r.Body.Content}}, time.Now())
+	summary := p.rules.Summarize(path,
+		&message.Response{Head: r.Head, Body: &message.Buffer{Content: r.Body.Content}}, time.Now())
 	request := &message.Request{Head: message.Head{Method: http.MethodGet}, Path: path}
 	summary = p.rules.CheckExpected(summary, request, &r.Head, func() message.Prefix { return r.Body })
 

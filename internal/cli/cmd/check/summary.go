@@ -15,50 +15,66 @@ import (
 
 // summarize prints the totals, because the table of a long list scrolls away.
 func (r *report) summarize(w io.Writer) {
-	fmt.Fprintf(w, "%s: %s.\n", output.Counted(len(r.items), "entry", "entries"), r.tally(func(it Item) string { return strings.ToLower(string(it.Result)) }))
+	fmt.Fprintf(w, "%s: %s.\n",
+		output.Counted(len(r.items), "entry", "entries"),
+		r.tally(func(it Item) string { return strings.ToLower(string(it.Result)) }))
 	if reasons := r.tally(func(it Item) string { return it.Reason }); reasons != "" {
 		fmt.Fprintf(w, "Failures: %s.\n", reasons)
 	}
+
 	switch kinds := r.tally(Item.exitKind); {
 	case kinds != "":
 		fmt.Fprintf(w, "Entries by exit: %s. Distinct fixed exits: %d.\n", kinds, len(r.fixedExits))
 	case r.hasExits && len(r.working) > 0:
 		output.Warn(w, "no exit is known, because the page at --probe-url names no IP address")
 	}
-	if differing := slices.DeleteFunc(slices.Clone(r.items), func(it Item) bool { return it.StatedCountry == "" }); len(differing) > 0 {
+
+	if differing := slices.DeleteFunc(slices.Clone(r.items), func(it Item) bool {
+		return it.StatedCountry == ""
+	}); len(differing) > 0 {
 		fmt.Fprintf(w, "%s in another country than the list states. Selectors use the list's country.\n",
 			output.Counted(len(differing), "entry is", "entries are"))
 	}
-	if treatments := r.tally(func(it Item) string { return strings.ToLower(string(it.Site.Result)) }); treatments != "" {
+
+	if treatments := r.tally(func(it Item) string {
+		return strings.ToLower(string(it.Site.Result))
+	}); treatments != "" {
 		fmt.Fprintf(w, "At the site: %s.\n", treatments)
 	}
+
 	if slices.ContainsFunc(r.items, func(it Item) bool { return it.Site.Result == limited }) {
 		fmt.Fprintln(w, "The site may limit all addresses together. A lower --rate shows that.")
 	}
 }
 
-// tally counts the items by their label unless that is empty, in the form "7 working, 2 failing". The commonest label comes first.
+// tally counts the items by their label unless that is empty, in the form "7 working, 2 failing".
+// The commonest label comes first.
 func (r *report) tally(label func(Item) string) string {
 	counts := map[string]int{}
 	for _, it := range r.items {
 		counts[label(it)]++
 	}
 	delete(counts, "")
-	labels := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) })
+	labels := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b))
+	})
 	for i, name := range labels {
 		labels[i] = fmt.Sprint(counts[name], " ", name)
 	}
 	return strings.Join(labels, ", ")
 }
 
-// noneWorks returns the error of a check without a working entry. It names what else than the proxies could be the cause.
+// noneWorks returns the error of a check without a working entry. It names what else than the
+// proxies could be the cause.
 func noneWorks(entries []*entry) error {
 	switch {
 	case slices.ContainsFunc(entries, func(e *entry) bool { return e.visit.Result == blocked }):
 		return errors.New("the site serves no entry; it may reject this client and not the addresses, so also try your crawler with epx run")
 	case len(passing(entries)) > 0:
 		return errors.New("the site serves no entry")
-	case slices.ContainsFunc(entries, func(e *entry) bool { return !e.probe.AtProxy && e.probe.Reason == v1alpha1.ReasonTLSFailed }):
+	case slices.ContainsFunc(entries, func(e *entry) bool {
+		return !e.probe.AtProxy && e.probe.Reason == v1alpha1.ReasonTLSFailed
+	}):
 		return errors.New("no entry works; if the probe URL has a private certificate, pass --site-ca-file")
 	case slices.ContainsFunc(entries, func(e *entry) bool { return e.probe.MayBeProbeURL() }):
 		return errors.New("no entry works; if the proxies cannot reach the probe URL, pass another with --probe-url")

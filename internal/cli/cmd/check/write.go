@@ -16,6 +16,7 @@ func checkWritable(path string) error {
 	if path == "" {
 		return nil
 	}
+
 	info, err := os.Lstat(path)
 	isSpecial := err == nil && !info.Mode().IsRegular()
 	if isSpecial || path == "-" {
@@ -27,7 +28,8 @@ func checkWritable(path string) error {
 	return nil
 }
 
-// writeList replaces the file in one step, so that epx serve never reloads half of it, and an earlier mode does not stay.
+// writeList replaces the file in one step, so that epx serve never reloads half of it, and an
+// earlier mode does not stay.
 func writeList(path string, entries []*proxylist.Entry) error {
 	data, err := encodeList(path, entries)
 	if err != nil {

@@ -39,6 +39,7 @@ permissions until you stop it.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
+
 	cmd.Flags().Var(&o.listen, "listen", "address of the console; port 0 picks one (default 127.0.0.1:0)")
 	cmd.Flags().BoolVar(&o.readOnly, "read-only", false, "remove all actions, and never show the gateway's password")
 	return cmd
@@ -60,6 +61,7 @@ func (o *Options) serve(ctx context.Context, listen netip.AddrPort) error {
 	if err != nil {
 		return err
 	}
+
 	settings := console.Options{
 		API: api.Client, Advice: api.Advice(), Attention: report.Attention(o.Installation),
 		Namespace: o.Namespace(), Key: []byte(rand.Text()), ReadOnly: o.readOnly,
@@ -69,19 +71,24 @@ func (o *Options) serve(ctx context.Context, listen netip.AddrPort) error {
 			return err
 		}
 	}
+
 	c, err := console.New(settings)
 	if err != nil {
 		return err
 	}
+
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen.String())
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	defer l.Close() //nolint:errcheck // Serve has usually closed it
+
 	host := listen.Addr()
 	if !host.IsLoopback() {
-		fmt.Fprintln(o.Notes, "Warning: the console speaks plain HTTP, so anyone on the network path can take over your session.")
+		fmt.Fprintln(o.Notes,
+			"Warning: the console speaks plain HTTP, so anyone on the network path can take over your session.")
 	}
+
 	if host.IsUnspecified() {
 		host = netip.MustParseAddr("127.0.0.1")
 	}

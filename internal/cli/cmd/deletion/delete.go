@@ -1,4 +1,5 @@
-// Package deletion implements epx delete for the kinds that are Kubernetes objects, two of which epx serve has too.
+// Package deletion implements epx delete for the kinds that are Kubernetes objects, two of which
+// epx serve has too.
 package deletion
 
 import (
@@ -48,6 +49,7 @@ func newCommand(f *factory.Factory, k kind) *cobra.Command {
 			return run(cmd.Context(), o)
 		},
 	}
+
 	if k.completions != nil {
 		cmd.ValidArgsFunction = f.CompleteNames(k.completions)
 	}
@@ -63,16 +65,19 @@ func run(ctx context.Context, o *Options) error {
 	if store != nil && o.kind.servedAs != "" {
 		return o.deleteOnServe(ctx, store)
 	}
+
 	c, namespace, err := o.Installation.Kube(ctx)
 	if err != nil {
 		return err
 	}
+
 	all := make([]target, len(o.names))
 	for i, name := range o.names { // A misspelled name deletes nothing.
 		if all[i], err = o.kind.find(ctx, c, namespace, name); err != nil {
 			return err
 		}
 	}
+
 	if o.kind.name == "source" {
 		if err := o.forgetImports(all); err != nil {
 			return err
@@ -112,19 +117,24 @@ func (o *Options) delete(ctx context.Context, c kube.Client, all []target) error
 			}
 		}
 	}
+
 	change.Report(ctx, c, o.Notes, edits...)
 	for i, d := range all {
 		if o.waiting.NoWait {
 			fmt.Fprintf(o.Out, "Started to delete the %s %s.\n", o.kind.name, o.names[i])
 			continue
 		}
+
 		namespace := kube.InNamespace(d.objects[0].GetNamespace())
-		if err := await.Until(ctx, o.Factory, o.waiting.Timeout, func(ctx context.Context) (await.Progress, error) { return d.poll(ctx, c, namespace) }); err != nil {
+		if err := await.Until(ctx, o.Factory, o.waiting.Timeout, func(ctx context.Context) (await.Progress, error) {
+			return d.poll(ctx, c, namespace)
+		}); err != nil {
 			return stillBilled(ctx, o.Installation, c, all[i:], err)
 		}
 		if err := d.deleteSecrets(ctx, c, namespace); err != nil {
 			return err
 		}
+
 		if d.budget != nil {
 			if err := c.Delete(ctx, d.budget, kube.Preconditions{UID: &d.budget.UID}); kube.IgnoreNotFound(err) != nil {
 				return err

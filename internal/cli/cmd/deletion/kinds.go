@@ -24,7 +24,8 @@ type kind struct {
 func kinds() []kind {
 	return []kind{
 		{
-			name: "pool", short: "Delete pools and their proxies", completions: &v1alpha1.ProxyPoolList{}, find: findPool,
+			name: "pool", short: "Delete pools and their proxies",
+			completions: &v1alpha1.ProxyPoolList{}, find: findPool,
 			details: "Proxies in use are drained first.\nThe generated Secret is deleted last, so --no-wait leaves it.",
 		},
 		{
@@ -36,11 +37,13 @@ func kinds() []kind {
 			details: "Their Secrets and the budgets of --budget are deleted\nlast, so --no-wait leaves them. What such a budget has spent is forgotten.",
 		},
 		{
-			name: "site", short: "Delete sites", completions: &v1alpha1.SiteList{}, find: findSite, servedAs: v1alpha1.KindSite,
+			name: "site", short: "Delete sites", completions: &v1alpha1.SiteList{},
+			find: findSite, servedAs: v1alpha1.KindSite,
 			details: "Cooldowns that have begun stay.",
 		},
 		{
-			name: "budget", short: "Delete budgets", completions: &v1alpha1.BudgetList{}, find: findBudget, servedAs: v1alpha1.KindBudget,
+			name: "budget", short: "Delete budgets", completions: &v1alpha1.BudgetList{},
+			find: findBudget, servedAs: v1alpha1.KindBudget,
 			details: "What they have spent is forgotten. Only epx serve keeps it, for a\nnew budget with the same name.",
 		},
 		{
@@ -69,8 +72,13 @@ func findVendor(ctx context.Context, c kube.Client, namespace, name string) (tar
 	if p.Labels[v1alpha1.LabelVendor] != p.Name {
 		return target{}, exit.NotFoundf("the proxy %s was not made by epx create vendor; use epx delete proxy", p.Name)
 	}
+
 	budget, err := vendorBudget(ctx, c, &p)
-	return target{objects: []kube.Object{&p}, labels: kube.MatchingLabels{v1alpha1.LabelVendor: p.Name}, budget: budget}, err
+	return target{
+		objects: []kube.Object{&p},
+		labels:  kube.MatchingLabels{v1alpha1.LabelVendor: p.Name},
+		budget:  budget,
+	}, err
 }
 
 // vendorBudget returns the Budget that epx create vendor has made for p, or nil.
@@ -97,10 +105,12 @@ func findSource(ctx context.Context, c kube.Client, namespace, name string) (tar
 	if name == "" || len(validation.IsValidLabelValue(name)) > 0 {
 		return d, exit.Usagef("%q is not the name of a source", name)
 	}
+
 	var list v1alpha1.ProxyList
 	if err := c.List(ctx, &list, kube.InNamespace(namespace), d.labels); err != nil {
 		return d, err
 	}
+
 	for i := range list.Items {
 		d.objects = append(d.objects, &list.Items[i])
 	}

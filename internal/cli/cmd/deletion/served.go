@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/served"
 )
 
-// deleteOnServe deletes Sites or Budgets of epx serve in one write, so a misspelled name deletes nothing.
+// deleteOnServe deletes Sites or Budgets of epx serve in one write, so a misspelled name deletes
+// nothing.
 func (o *Options) deleteOnServe(ctx context.Context, store *served.Store) error {
 	var warnings []string
 	store.WaitAs(o.waiting)
@@ -19,6 +20,7 @@ func (o *Options) deleteOnServe(ctx context.Context, store *served.Store) error 
 			if err != nil {
 				return err
 			}
+
 			if b, ok := object.(*v1alpha1.Budget); ok {
 				if err := store.ReadStatus(ctx, b); err != nil {
 					return err
@@ -26,6 +28,7 @@ func (o *Options) deleteOnServe(ctx context.Context, store *served.Store) error 
 				warnings = append(warnings, spendingOf(b)+", and a new one with its name continues from there")
 			}
 		}
+
 		for _, name := range o.names {
 			all.Delete(store.Key(o.kind.servedAs, name))
 		}
@@ -34,6 +37,7 @@ func (o *Options) deleteOnServe(ctx context.Context, store *served.Store) error 
 	if err != nil {
 		return err
 	}
+
 	output.Warn(o.Notes, warnings...)
 	for _, name := range o.names {
 		fmt.Fprintf(o.Out, "Deleted the %s %s.\n", o.kind.name, name)

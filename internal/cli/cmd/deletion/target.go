@@ -29,10 +29,13 @@ func (d target) poll(ctx context.Context, c kube.Client, namespace kube.InNamesp
 		if err := c.List(ctx, &left, namespace, d.labels); err != nil {
 			return await.Progress{}, err
 		}
-		if left.Items = slices.DeleteFunc(left.Items, func(p v1alpha1.Proxy) bool { return p.DeletionTimestamp == nil }); len(left.Items) > 0 {
+		if left.Items = slices.DeleteFunc(left.Items, func(p v1alpha1.Proxy) bool {
+			return p.DeletionTimestamp == nil
+		}); len(left.Items) > 0 {
 			return await.DeletionProgress(false, left.Items), nil
 		}
 	}
+
 	o := d.objects[0]
 	uid := o.GetUID()
 	if err := c.Get(ctx, kube.ObjectKeyFromObject(o), o); err != nil || o.GetUID() != uid {
@@ -49,17 +52,21 @@ func (d target) deleteSecrets(ctx context.Context, c kube.Client, namespace kube
 	if d.labels == nil {
 		return nil
 	}
+
 	var secrets corev1.SecretList
-	if err := c.List(ctx, &secrets, namespace, d.labels); apierrors.IsForbidden(err) || err == nil && len(secrets.Items) == 0 {
+	if err := c.List(ctx, &secrets, namespace, d.labels); apierrors.IsForbidden(err) ||
+		err == nil && len(secrets.Items) == 0 {
 		return nil
 	} else if err != nil {
 		return err
 	}
+
 	var proxies v1alpha1.ProxyList
 	var pools v1alpha1.ProxyPoolList
 	if err := errors.Join(c.List(ctx, &proxies, namespace), c.List(ctx, &pools, namespace)); err != nil {
 		return err
 	}
+
 	used := map[string]bool{}
 	use := func(auth *v1alpha1.Auth, tls *v1alpha1.ProxyTLS) {
 		if tls != nil {
@@ -72,6 +79,7 @@ func (d target) deleteSecrets(ctx context.Context, c kube.Client, namespace kube
 	for _, p := range proxies.Items {
 		use(p.Spec.Auth, p.Spec.TLS)
 	}
+
 	for _, p := range pools.Items {
 		use(p.Spec.Template.Spec.Auth, p.Spec.Template.Spec.TLS)
 	}

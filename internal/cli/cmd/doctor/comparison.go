@@ -35,8 +35,10 @@ type comparisonFlags struct {
 }
 
 func (c *comparisonFlags) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&c.enabled, "compare", false, "fetch URL through a few exits of each group, and say how the site blocks")
-	cmd.Flags().StringArrayVarP(&c.headers, "header", "H", nil, "send `'NAME: VALUE'` with --compare, such as your crawler's User-Agent; can be repeated")
+	cmd.Flags().BoolVar(&c.enabled, "compare", false,
+		"fetch URL through a few exits of each group, and say how the site blocks")
+	cmd.Flags().StringArrayVarP(&c.headers, "header", "H", nil,
+		"send `'NAME: VALUE'` with --compare, such as your crawler's User-Agent; can be repeated")
 	c.ca.Register(cmd)
 }
 
@@ -52,6 +54,7 @@ func (c *comparisonFlags) header() (http.Header, error) {
 		}
 		header.Add(name, strings.TrimSpace(value))
 	}
+
 	// Go's default differs between HTTP/1.1 and HTTP/2, which would look like a block of the handshake.
 	header.Set("User-Agent", cmp.Or(header.Get("User-Agent"), "epx"))
 	return header, nil
@@ -71,14 +74,18 @@ func (d *doctor) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, g := range c.groups {
 		if g.Metered && !g.Barred() {
-			fmt.Fprintf(d.Notes, "Sending up to %d requests through %s, which is metered.\n", 3*len(g.Exits), output.Printable(d.groupName(g), ""))
+			fmt.Fprintf(d.Notes, "Sending up to %d requests through %s, which is metered.\n",
+				3*len(g.Exits), output.Printable(d.groupName(g), ""))
 		}
 	}
+
 	if err := c.fetcher.Fetch(ctx, c.groups); err != nil {
 		return err
 	}
+
 	report := compare.Decide(c.question, c.groups)
 	report.Notes = append(report.Notes, c.notes...)
 	w := d.Out
@@ -92,10 +99,12 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 	if d.site == nil {
 		return nil, exit.Usagef("--compare needs a URL")
 	}
+
 	host, err := client.CanonicalTarget(d.site.Hostname())
 	if err != nil {
 		return nil, exit.Usagef("the URL's host name is invalid")
 	}
+
 	header, err := d.comparison.header()
 	if err != nil {
 		return nil, err
@@ -103,11 +112,14 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 	if d.client, err = d.Installation.API(ctx); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, factory.KubeTimeout)
 	defer cancel()
+
 	if _, err := d.checkToken(ctx); err != nil {
 		return nil, err
 	}
+
 	visible := len(d.proxies)
 	if _, err := d.selectProxies(); err != nil {
 		_, _ = d.checkProviders(ctx) // It lists the pools.
@@ -116,40 +128,57 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 	if _, err := d.reachGateway(ctx); err != nil {
 		return nil, err
 	}
+
 	fleet, err := d.fleetFor(ctx, host)
 	if err != nil {
 		return nil, err
 	}
+
 	groups, omitted := compare.Sample(fleet)
 	c := &comparison{
 		groups: groups,
 		question: compare.Question{
-			URL: output.RedactedURL(d.site), Host: host, TLS: d.site.Scheme == "https", Partial: omitted > 0 || len(d.proxies) < visible, Home: d.Installation.HomeNamespace(),
+			URL: output.RedactedURL(d.site), Host: host, TLS: d.site.Scheme == "https",
+			Partial: omitted > 0 || len(d.proxies) < visible, Home: d.Installation.HomeNamespace(),
 			Served: d.hasServed(ctx, host), RefusesExits: d.isRefusingExits(ctx, host), Installation: d.client.Advice(),
 		},
-		fetcher: compare.Fetcher{URL: d.site, Header: header, Dial: d.dial, User: d.gateway.URL.User, Roots: d.siteRoots(), ReadsSites: fleet.Sites != nil},
+		fetcher: compare.Fetcher{
+			URL:        d.site,
+			Header:     header,
+			Dial:       d.dial,
+			User:       d.gateway.URL.User,
+			Roots:      d.siteRoots(),
+			ReadsSites: fleet.Sites != nil,
+		},
 	}
+
 	if ca, err := d.comparison.ca.Accept(d.client, d.gateway.Access); err != nil {
 		c.notes = append(c.notes, fmt.Sprintf("Nothing was inspected, because %s.", err))
 	} else {
 		c.fetcher.Inspect = c.fetcher.Roots.AppendCertsFromPEM(ca)
 	}
+
 	if fleet.Sites == nil {
-		c.notes = append(c.notes, "epx cannot read the Sites, so the control is / and only the built-in rules apply to uninspected responses.")
+		c.notes = append(c.notes,
+			"epx cannot read the Sites, so the control is / and only the built-in rules apply to uninspected responses.")
 	}
+
 	if omitted > 0 {
-		c.notes = append(c.notes, output.Counted(omitted, "more group was", "more groups were")+" not tried; select others with --pool or --attr.")
+		c.notes = append(c.notes, output.Counted(omitted, "more group was", "more groups were")+
+			" not tried; select others with --pool or --attr.")
 	}
 	return c, nil
 }
 
-// hasServed reports whether the operator remembers a page from host. It ignores errors, because the result only removes a hint.
+// hasServed reports whether the operator remembers a page from host. It ignores errors, because the
+// result only removes a hint.
 func (d *doctor) hasServed(ctx context.Context, host string) bool {
 	activity, _ := d.client.Activity(ctx, client.ActivityQuery{Site: host})
 	return slices.ContainsFunc(activity.Rows, func(row client.ActivityRow) bool { return !row.LastPageAt.IsZero() })
 }
 
-// isRefusingExits reports whether the gateway has paused exits because host refuses them. It ignores errors, as hasServed does.
+// isRefusingExits reports whether the gateway has paused exits because host refuses them. It
+// ignores errors, as hasServed does.
 func (d *doctor) isRefusingExits(ctx context.Context, host string) bool {
 	status, _ := d.client.SiteStatus(ctx)
 	return slices.ContainsFunc(status.Findings, func(f client.SiteFinding) bool {
@@ -178,6 +207,7 @@ func (d *doctor) readSites(ctx context.Context) *site.Index {
 	if err := d.client.Objects().List(ctx, &list); err != nil && !meta.IsNoMatchError(err) {
 		return nil
 	}
+
 	var specs []*site.Spec
 	for i := range list.Items {
 		specs = append(specs, siteobject.Spec(&list.Items[i]))
@@ -185,15 +215,18 @@ func (d *doctor) readSites(ctx context.Context) *site.Index {
 	return site.NewIndex(specs)
 }
 
-// siteRoots returns the system's roots, which SSL_CERT_FILE can replace, and those that the local installation adds.
+// siteRoots returns the system's roots, which SSL_CERT_FILE can replace, and those that the local
+// installation adds.
 func (d *doctor) siteRoots() *x509.CertPool {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
+
 	if dir, up, _ := d.Installation.Local(); up != nil {
 		for _, path := range []string{dir.DemoCertificate(), dir.SiteCA()} {
-			certificates, _ := os.ReadFile(path) // Without these files of the data directory, the requests fail and say why.
+			// Without these files of the data directory, the requests fail and say why.
+			certificates, _ := os.ReadFile(path)
 			roots.AppendCertsFromPEM(certificates)
 		}
 	}

@@ -30,14 +30,17 @@ func (d *doctor) printComparison(w io.Writer, r compare.Report) {
 		if len(exits) == 0 {
 			exits = []compare.Exit{{}}
 		}
+
 		for _, e := range exits {
 			rows = append(rows, []any{
 				d.groupName(g), g.Tier, d.exitLabel(g, e),
-				responseCell(e.Inspected), responseCell(e.Uninspected), responseCell(e.Control), responseCell(e.Mirrored),
+				responseCell(e.Inspected), responseCell(e.Uninspected),
+				responseCell(e.Control), responseCell(e.Mirrored),
 			})
 			mirrored = mirrored || e.Mirrored != compare.Response{}
 		}
 	}
+
 	if mirrored {
 		header += " MIRRORED"
 	}
@@ -49,6 +52,7 @@ func (d *doctor) printComparison(w io.Writer, r compare.Report) {
 	if len(r.Rules) > 0 {
 		line("Rule", strings.Join(r.Rules, ", "))
 	}
+
 	for _, note := range r.Notes {
 		line("Note", note)
 	}
@@ -72,6 +76,7 @@ func (d *doctor) printPages(w io.Writer, groups []compare.Group) {
 			rows = append(rows, []any{proxy, request, size, r.Title})
 		}
 	}
+
 	for _, g := range groups {
 		for _, e := range g.Exits {
 			proxy := d.exitLabel(g, e)
@@ -81,6 +86,7 @@ func (d *doctor) printPages(w io.Writer, groups []compare.Group) {
 			add(proxy, "mirrored", e.Mirrored)
 		}
 	}
+
 	if len(rows) > 0 {
 		fmt.Fprintln(w)
 		output.Table(w, "PROXY REQUEST BYTES TITLE", rows, func(row []any) []any { return row })

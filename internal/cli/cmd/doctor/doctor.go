@@ -1,4 +1,5 @@
-// Package doctor implements epx doctor, which checks each link from the API to a site, finds out how a site blocks, or checks a provider.
+// Package doctor implements epx doctor, which checks each link from the API to a site, finds out
+// how a site blocks, or checks a provider.
 package doctor
 
 import (
@@ -68,6 +69,7 @@ IDs or addresses. It exits with 1 if a check fails.`,
 			return run(cmd.Context(), o)
 		},
 	}
+
 	o.selection.Register(f, cmd)
 	o.comparison.register(cmd)
 	o.provider.register(f, cmd)
@@ -77,10 +79,12 @@ IDs or addresses. It exits with 1 if a check fails.`,
 func run(ctx context.Context, o *Options) (err error) {
 	d := &doctor{Options: o}
 	if len(o.args) > 0 {
-		if d.site, err = url.Parse(o.args[0]); err != nil || d.site.Hostname() == "" || d.site.Scheme != "http" && d.site.Scheme != "https" {
+		if d.site, err = url.Parse(o.args[0]); err != nil || d.site.Hostname() == "" ||
+			d.site.Scheme != "http" && d.site.Scheme != "https" {
 			return exit.Usagef("URL must begin with http:// or https://")
 		}
 	}
+
 	if err := d.provider.check(o.given, d.site != nil); err != nil {
 		return err
 	}
@@ -108,7 +112,8 @@ func (d *doctor) checkLinks(ctx context.Context) error {
 		run  func(context.Context) (string, error)
 	}{
 		{"api", d.checkAPI}, {"token", d.checkToken}, {"storage", d.checkStorage}, {"providers", d.checkProviders},
-		{"selector", d.checkSelector}, {"health", d.checkHealth}, {"cooldowns", d.checkCooldowns}, {"gateway", d.checkGateway}, {"site", d.checkSite},
+		{"selector", d.checkSelector}, {"health", d.checkHealth},
+		{"cooldowns", d.checkCooldowns}, {"gateway", d.checkGateway}, {"site", d.checkSite},
 	} {
 		limited, cancel := context.WithTimeout(ctx, checkTimeout)
 		message, err := "not checked while the pool is scaled to zero", error(nil)
@@ -119,12 +124,14 @@ func (d *doctor) checkLinks(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+
 		f := finding{check.name, "ok", message}
 		if errors.As(err, &warningError{}) {
 			f.Result, f.Message = "warning", err.Error()
 		} else if err != nil {
 			f.Result, f.Message, result = "failed", err.Error(), exit.Silent(exit.Failed)
 		}
+
 		if findings = append(findings, f); d.Format == output.Text {
 			fmt.Fprintf(d.Out, "%-8s %-10s %s\n", f.Result, f.Check, output.Printable(f.Message, ""))
 		}

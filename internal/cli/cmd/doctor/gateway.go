@@ -37,12 +37,14 @@ func (d *doctor) reachGateway(ctx context.Context, more ...string) (_ string, er
 	if d.dial, err = d.gateway.Dialer(ctx); err != nil {
 		return "", err
 	}
+
 	var rejected *through.RejectedError
 	switch err := through.Check(ctx, d.dial, d.gateway.Access.Credentials); {
 	case err == nil:
 		return d.gateway.Access.URL + " accepts the credentials", nil
 	case !errors.As(err, &rejected):
-		return "", fmt.Errorf("the gateway at %s is not reachable: %w%s", d.gateway.Access.URL, err, d.logOf("egress-gateway"))
+		return "", fmt.Errorf("the gateway at %s is not reachable: %w%s",
+			d.gateway.Access.URL, err, d.logOf("egress-gateway"))
 	default:
 		return "", fmt.Errorf("%w; check that its --api leads to this operator, and that both have the same GATEWAY_TOKEN", err)
 	}
@@ -52,6 +54,7 @@ func (d *doctor) checkSite(ctx context.Context) (string, error) {
 	if d.site == nil {
 		return "not checked; pass a URL", nil
 	}
+
 	var answer route.Response
 	transport := answer.Transport(d.gateway.URL.User, d.dial)
 	transport.TLSClientConfig = &tls.Config{RootCAs: d.siteRoots()}
@@ -62,7 +65,9 @@ func (d *doctor) checkSite(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", output.RedactedURL(d.site), err)
 	}
-	message := fmt.Sprintf("%s responded with %d through %s", output.RedactedURL(d.site), res.StatusCode, d.label(answer.Proxy))
+
+	message := fmt.Sprintf("%s responded with %d through %s",
+		output.RedactedURL(d.site), res.StatusCode, d.label(answer.Proxy))
 	switch {
 	case res.Header.Get("Proxy-Status") != "" && res.StatusCode >= 400 || res.StatusCode >= 500:
 		return "", fmt.Errorf("%s; the site is down, or the proxy cannot or may not connect to it", message)
@@ -79,6 +84,7 @@ func fetch(ctx context.Context, u *url.URL, transport *http.Transport) (*http.Re
 	if err != nil {
 		return nil, errors.New("the URL is invalid")
 	}
+
 	res, err := transport.RoundTrip(req)
 	if err == nil {
 		_ = res.Body.Close()

@@ -32,14 +32,17 @@ func (d *doctor) checkHealth(ctx context.Context) (string, error) {
 			if d.site == nil {
 				d.site, _ = url.Parse(p.Spec.Probe().URL)
 			}
-			if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy); c != nil && c.Reason == v1alpha1.ReasonTrafficSucceeded {
+			if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy); c != nil &&
+				c.Reason == v1alpha1.ReasonTrafficSucceeded {
 				return "", warningError{fmt.Errorf("%s; %s: %s", message, d.label(p.Namespace+"/"+p.Name), c.Message)}
 			}
 		}
 	}
+
 	if len(others) == 0 {
 		return message, nil
 	}
+
 	example := slices.MaxFunc(others, func(x, y client.Proxy) int { return telling(x) - telling(y) })
 	err := fmt.Errorf("%s; %s", message, d.diagnose(ctx, example))
 	if len(d.proxies) > 0 {
@@ -48,7 +51,8 @@ func (d *doctor) checkHealth(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// telling ranks how much an unavailable proxy says about the cause. One that fails says more than one that is starting or cordoned.
+// telling ranks how much an unavailable proxy says about the cause. One that fails says more than
+// one that is starting or cordoned.
 func telling(p client.Proxy) int {
 	switch p.Phase {
 	case string(v1alpha1.PhaseUnhealthy), string(v1alpha1.PhaseFailed):
@@ -72,21 +76,24 @@ func (d *doctor) label(key string) string {
 // object returns nil if the user cannot read the Proxy.
 func (d *doctor) object(ctx context.Context, p client.Proxy) *v1alpha1.Proxy {
 	var object v1alpha1.Proxy
-	if c, _, err := d.client.Kube(ctx); err != nil || c.Get(ctx, kube.ObjectKey{Namespace: p.Namespace, Name: p.Name}, &object) != nil {
+	if c, _, err := d.client.Kube(ctx); err != nil ||
+		c.Get(ctx, kube.ObjectKey{Namespace: p.Namespace, Name: p.Name}, &object) != nil {
 		return nil
 	}
 	return &object
 }
 
-// diagnose says why a proxy is not available. If its probe got as far as the site, it fetches the probe URL without the proxy, to
-// tell a dead URL from a dead proxy.
+// diagnose says why a proxy is not available. If its probe got as far as the site, it fetches the
+// probe URL without the proxy, to tell a dead URL from a dead proxy.
 func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
 	// A pool deletes a member that failed, and keeps the reason.
 	for _, pool := range d.pools {
-		if problem := objects.PoolProblem(&pool); problem != "" && telling(p) == 0 && pool.Namespace == p.Namespace && pool.Name == p.Attributes[v1alpha1.AttributePool] {
+		if problem := objects.PoolProblem(&pool); problem != "" && telling(p) == 0 &&
+			pool.Namespace == p.Namespace && pool.Name == p.Attributes[v1alpha1.AttributePool] {
 			return fmt.Sprintf("pool %s: %s", d.Installation.DisplayName(pool.Namespace, pool.Name), problem)
 		}
 	}
+
 	name, object := diagnosis.ProxyLabel(&p, d.Installation.Shorten), d.object(ctx, p)
 	switch {
 	case p.Cordoned:
@@ -102,25 +109,35 @@ func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
 	case object == nil:
 		return fmt.Sprintf("%s is %s, and kubectl describe proxy %s says why", name, cmp.Or(p.Phase, "Pending"), p.Name)
 	}
+
 	message := fmt.Sprintf("%s is not Ready: %s", name, objects.WhyNotReady(object))
 	healthy := meta.FindStatusCondition(object.Status.Conditions, v1alpha1.ConditionHealthy)
 	if healthy == nil || !meta.IsStatusConditionTrue(object.Status.Conditions, v1alpha1.ConditionProvisioned) ||
-		slices.Contains([]string{v1alpha1.ReasonProbeSucceeded, v1alpha1.ReasonDialFailed, v1alpha1.ReasonProxyAuthFailed, v1alpha1.ReasonAccountExhausted}, healthy.Reason) {
+		slices.Contains([]string{
+			v1alpha1.ReasonProbeSucceeded, v1alpha1.ReasonDialFailed,
+			v1alpha1.ReasonProxyAuthFailed, v1alpha1.ReasonAccountExhausted,
+		}, healthy.Reason) {
 		return message
 	}
+
 	probe := object.Spec.Probe()
 	u, err := url.Parse(probe.URL)
 	if err != nil {
 		return message
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+
 	res, err := fetch(ctx, u, &http.Transport{}) //nolint:bodyclose // fetch closes it
-	if err == nil && (res.StatusCode >= 400 && probe.ExpectedStatus == 0 || probe.ExpectedStatus != 0 && res.StatusCode != probe.ExpectedStatus) {
+	if err == nil && (res.StatusCode >= 400 && probe.ExpectedStatus == 0 ||
+		probe.ExpectedStatus != 0 && res.StatusCode != probe.ExpectedStatus) {
 		err = errors.New(res.Status)
 	}
+
 	if err != nil {
-		return fmt.Sprintf("the probe URL %s also fails from this host without a proxy (%v), so choose another with --probe-url or spec.healthCheck.url; %s", output.RedactedURL(u), err, message)
+		return fmt.Sprintf("the probe URL %s also fails from this host without a proxy (%v), so choose another with --probe-url or spec.healthCheck.url; %s",
+			output.RedactedURL(u), err, message)
 	}
 	return fmt.Sprintf("%s; the probe URL %s works from this host without a proxy", message, output.RedactedURL(u))
 }

@@ -38,7 +38,8 @@ func (d *doctor) checkAPI(ctx context.Context) (_ string, err error) {
 }
 
 func (d *doctor) checkToken(ctx context.Context) (_ string, err error) {
-	if d.proxies, err = factory.Collect(d.client.Proxies(ctx, client.ListOptions{PageSize: 1000})); errors.Is(err, client.ErrUnauthorized) {
+	if d.proxies, err = factory.Collect(d.client.Proxies(ctx, client.ListOptions{PageSize: 1000})); errors.Is(err,
+		client.ErrUnauthorized) {
 		return "", exit.ErrWrongToken
 	}
 	return "accepted, and it can see " + output.Counted(len(d.proxies), "proxy", "proxies"), err
@@ -59,7 +60,8 @@ func (d *doctor) checkStorage(ctx context.Context) (string, error) {
 }
 
 func (d *doctor) checkProviders(ctx context.Context) (string, error) {
-	// A leader that is cut off checks no provider. checkStorage has reported a status that cannot be read.
+	// A leader that is cut off checks no provider. checkStorage has reported a status that cannot
+	// be read.
 	status, _ := d.client.Status(ctx)
 	if err := report.CheckCutOff(status); err != nil {
 		return "", warningError{err}
@@ -73,12 +75,14 @@ func (d *doctor) checkProviders(ctx context.Context) (string, error) {
 	if !d.client.HasKube {
 		return "not checked without access to Kubernetes", nil
 	}
+
 	var problems []string
 	pool := d.selection.Attributes[v1alpha1.AttributePool]
 	d.pools, problems = report.ObjectProblems(ctx, d.Installation, pool)
 	switch {
 	case len(problems) > maxProblems:
-		return "", warningError{fmt.Errorf("%s; and %d more, see %s status", strings.Join(problems[:maxProblems], "; "), len(problems)-maxProblems, d.Installation.Self())}
+		return "", warningError{fmt.Errorf("%s; and %d more, see %s status",
+			strings.Join(problems[:maxProblems], "; "), len(problems)-maxProblems, d.Installation.Self())}
 	case len(problems) > 0:
 		return "", warningError{errors.New(strings.Join(problems, "; "))}
 	case pool != "":

@@ -37,14 +37,16 @@ type providerCheckFlags struct {
 func (p *providerCheckFlags) register(f *factory.Factory, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&p.name, "provider", "", "check the provider `NAME` instead")
-	flags.StringVar(&p.placement.Region, "region", "", "`REGION` to check, as in create pool (default: the placements of the provider's pools)")
+	flags.StringVar(&p.placement.Region, "region", "",
+		"`REGION` to check, as in create pool (default: the placements of the provider's pools)")
 	flags.StringVar(&p.placement.Zone, "zone", "", "`ZONE` to check")
 	flags.StringVar(&p.placement.MachineType, "machine-type", "", "machine `TYPE` to check")
 	flags.StringVar(&p.placement.Image, "image", "", "`IMAGE` to check")
 	flags.Int32Var(&p.port, "port", 0, "`PORT` that the firewall must open (default 3128)")
 	flags.BoolVar(&p.create, "create", false, "also rent one VM from the provider, test it and delete it")
 	flags.BoolVarP(&p.yes, "yes", "y", false, "rent the VM without asking")
-	flags.StringVar(&p.probeURL, "probe-url", "", "`URL` that health checks fetch through the VM (default "+v1alpha1.DefaultProbeURL+")")
+	flags.StringVar(&p.probeURL, "probe-url", "",
+		"`URL` that health checks fetch through the VM (default "+v1alpha1.DefaultProbeURL+")")
 	flags.DurationVar(&p.timeout, "timeout", 10*time.Minute, "how long to wait for the VM to become ready")
 	_ = cmd.RegisterFlagCompletionFunc("provider", f.CompleteNames(&v1alpha1.ProviderHealthList{}))
 }
@@ -58,7 +60,11 @@ func (p *providerCheckFlags) check(given cmdline.Given, hasURL bool) error {
 	}{
 		{[]string{"region", "zone", "machine-type", "image", "port", "create"}, given("provider"), "needs --provider"},
 		{[]string{"yes", "probe-url", "timeout"}, p.create, "needs --provider and --create"},
-		{[]string{"compare", "attr", "pool", "header", "inspect-allow-http"}, !given("provider"), "cannot be combined with --provider"},
+		{
+			[]string{"compare", "attr", "pool", "header", "inspect-allow-http"},
+			!given("provider"),
+			"cannot be combined with --provider",
+		},
 	} {
 		for _, flag := range rule.flags {
 			if given(flag) && !rule.allowed {
@@ -66,6 +72,7 @@ func (p *providerCheckFlags) check(given cmdline.Given, hasURL bool) error {
 			}
 		}
 	}
+
 	switch {
 	case !given("provider"):
 	case len(validation.IsDNS1123Subdomain(p.name)) > 0:
@@ -85,18 +92,21 @@ func (d *doctor) checkProvider(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	report, err := cloudcheck.Run(ctx, o)
 	rejection, rejected := errors.AsType[*client.APIError](err)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
 		return exit.Unreachablef("the operator is older than epx and cannot check a provider; upgrade the installation, or restart epx up")
 	case rejected && rejection.Code == "forbidden":
-		return exit.Unreachablef("%s; set DISCOVERY_TOKEN to it, or unset it to use that of epx up or of the cluster", rejection.Message)
+		return exit.Unreachablef("%s; set DISCOVERY_TOKEN to it, or unset it to use that of epx up or of the cluster",
+			rejection.Message)
 	case rejected && rejection.Code == "unknown_provider":
 		return exit.NotFoundf("the operator has no provider %s", o.Provider)
 	case report == nil:
 		return err
 	}
+
 	w := d.Out
 	if err := cmp.Or(d.Print(report, func() { report.Print(w) }), err); err != nil || report.Passed {
 		return err
@@ -109,28 +119,34 @@ func (d *doctor) providerOptions(ctx context.Context) (o cloudcheck.Options, err
 	if d.client, err = d.Installation.API(ctx); err != nil {
 		return o, err
 	}
+
 	c, namespace, err := d.client.Kube(ctx)
 	if errors.Is(err, factory.ErrNoCluster) {
-		return o, exit.Usagef("--provider also needs the cluster in which the operator at %s runs; pass --context or --kubeconfig", d.client.Where)
+		return o, exit.Usagef("--provider also needs the cluster in which the operator at %s runs; pass --context or --kubeconfig",
+			d.client.Where)
 	}
 	if err != nil {
 		return o, err
 	}
+
 	o = cloudcheck.Options{Operator: d.client, Notes: d.Notes}
 	if o.Provider, err = objects.ChooseProvider(ctx, c, p.name); err != nil {
 		return o, err
 	}
+
 	d.warnOfTrials(ctx, c)
 	cloudcheck.SweepSecrets(ctx, c, namespace)
 	placed, portGiven := p.placement != v1alpha1.Placement{}, p.port != 0
 	providerType := objects.ProviderType(ctx, d.Installation, p.name)
 	if !objects.IsCloud(providerType) && providerType != "" {
 		if placed || portGiven || p.create {
-			return o, exit.Usagef("a provider of the type %s has only a health check; --create and the placement flags are for cloud providers", providerType)
+			return o, exit.Usagef("a provider of the type %s has only a health check; --create and the placement flags are for cloud providers",
+				providerType)
 		}
 		o.Targets = []cloudcheck.Target{{}}
 		return o, nil
 	}
+
 	if !placed && !p.create {
 		var pools v1alpha1.ProxyPoolList
 		if err := d.Installation.Objects().List(ctx, &pools); err != nil {
@@ -138,20 +154,29 @@ func (d *doctor) providerOptions(ctx context.Context) (o cloudcheck.Options, err
 		}
 		o.Targets = cloudcheck.PoolTargets(pools.Items, p.name)
 	}
+
 	for i := range o.Targets {
 		if portGiven {
 			o.Targets[i].Port = p.port
 		}
 	}
+
 	if len(o.Targets) > 0 {
 		return o, nil
 	}
-	spec := v1alpha1.ProxyTemplateSpec{Provider: p.name, Placement: objects.UnlessZero(p.placement), TLS: &v1alpha1.ProxyTLS{}}
+
+	spec := v1alpha1.ProxyTemplateSpec{
+		Provider:  p.name,
+		Placement: objects.UnlessZero(p.placement),
+		TLS:       &v1alpha1.ProxyTLS{},
+	}
 	if placed || p.create {
-		if err := objects.CompleteVM(ctx, d.Factory, objects.VMOptions{CloudInit: objects.CloudInitDefault}, &spec); err != nil {
+		if err := objects.CompleteVM(ctx, d.Factory,
+			objects.VMOptions{CloudInit: objects.CloudInitDefault}, &spec); err != nil {
 			return o, err
 		}
 	}
+
 	o.Targets = []cloudcheck.Target{{Placement: ptr.Deref(spec.Placement, v1alpha1.Placement{}), Port: p.port}}
 	if p.create {
 		o.Trial = d.trial(c, namespace, spec)
@@ -165,7 +190,8 @@ func (d *doctor) trial(c kube.Client, namespace string, from v1alpha1.ProxyTempl
 		Kube: c, Namespace: namespace, Timeout: p.timeout,
 		DeleteCommand: func(proxy kube.Object) string { return d.Installation.DeleteCommandLine("proxy", proxy) },
 		Spec: v1alpha1.ProxySpec{
-			Mode: v1alpha1.ModeManaged, Provider: p.name, Placement: from.Placement, CloudInit: from.CloudInit, Port: objects.UnlessZero(p.port),
+			Mode: v1alpha1.ModeManaged, Provider: p.name, Placement: from.Placement,
+			CloudInit: from.CloudInit, Port: objects.UnlessZero(p.port),
 			HealthCheck: &v1alpha1.HealthCheck{URL: p.probeURL, Interval: v1alpha1.NewDuration(trialProbeInterval)},
 		},
 	}
@@ -178,7 +204,8 @@ func (d *doctor) trial(c kube.Client, namespace string, from v1alpha1.ProxyTempl
 	return t
 }
 
-// warnOfTrials names the Proxies of other runs of --create. It says nothing to a user who may not list them.
+// warnOfTrials names the Proxies of other runs of --create. It says nothing to a user who may not
+// list them.
 func (d *doctor) warnOfTrials(ctx context.Context, c kube.Client) {
 	var list v1alpha1.ProxyList
 	_ = c.List(ctx, &list, kube.InNamespace(d.Namespace()), kube.HasLabels{v1alpha1.LabelLifetime})
@@ -187,6 +214,7 @@ func (d *doctor) warnOfTrials(ctx context.Context, c kube.Client) {
 		if p.DeletionTimestamp != nil {
 			state = "it is being deleted (" + objects.WhyNotReady(&p) + ")"
 		}
-		fmt.Fprintf(d.Notes, "Warning: the Proxy %s of another run still exists; %s.\n", d.Installation.DisplayName(p.Namespace, p.Name), output.Printable(state, ""))
+		fmt.Fprintf(d.Notes, "Warning: the Proxy %s of another run still exists; %s.\n",
+			d.Installation.DisplayName(p.Namespace, p.Name), output.Printable(state, ""))
 	}
 }

@@ -25,10 +25,12 @@ func (d *doctor) checkSelector(context.Context) (string, error) {
 	if err == nil {
 		return message, nil
 	}
+
 	for _, p := range d.pools {
 		if d.selects(&p) && p.Spec.Autoscaling != nil && p.Status.DesiredReplicas == 0 {
 			d.asleep = p.Name
-			return fmt.Sprintf("matches the pool %s, which is scaled to zero and starts with the first request", p.Name), nil
+			return fmt.Sprintf("matches the pool %s, which is scaled to zero and starts with the first request",
+				p.Name), nil
 		}
 	}
 	return "", cmp.Or(d.emptyPool(), err)
@@ -44,17 +46,20 @@ func (d *doctor) selects(p *v1alpha1.ProxyPool) bool {
 	return true
 }
 
-// emptyPool says why a pool that the selector means has no ready member. It returns nil if there is no such pool.
+// emptyPool says why a pool that the selector means has no ready member. It returns nil if there is
+// no such pool.
 func (d *doctor) emptyPool() error {
 	for _, p := range d.pools {
 		if !d.selects(&p) || p.Status.ReadyReplicas > 0 {
 			continue
 		}
+
 		why := objects.PoolProblem(&p)
 		if why == "" && p.Status.ObservedGeneration == p.Generation && p.Status.DesiredReplicas == 0 {
 			why = "it is scaled to zero"
 		}
-		return fmt.Errorf("the pool %s has no ready member: %s", d.Installation.DisplayName(p.Namespace, p.Name), cmp.Or(why, await.PoolProgress(&p).Text))
+		return fmt.Errorf("the pool %s has no ready member: %s",
+			d.Installation.DisplayName(p.Namespace, p.Name), cmp.Or(why, await.PoolProgress(&p).Text))
 	}
 	return nil
 }
@@ -64,6 +69,7 @@ func (d *doctor) selectProxies() (string, error) {
 	if len(d.proxies) == 0 {
 		return "", errors.New("there are no proxies that this token may use; add some with epx create pool, epx create vendor or epx import")
 	}
+
 	// of returns the values that a proxy has or admits for key.
 	narrow := func(key, want string, of func(client.Proxy) []string) error {
 		values := map[string]bool{}
@@ -74,10 +80,12 @@ func (d *doctor) selectProxies() (string, error) {
 			}
 			return !policy.Choices{key: own}.Admits(key, want)
 		})
+
 		if values[policy.AnyValue] {
 			delete(values, policy.AnyValue)
 			values["any of letters and digits"] = true
 		}
+
 		known := slices.Sorted(maps.Keys(values))
 		switch {
 		case len(d.proxies) > 0:
@@ -87,15 +95,23 @@ func (d *doctor) selectProxies() (string, error) {
 		case len(known) == 0:
 			return fmt.Errorf("the selector matches no proxy: none has the attribute %s; epx get proxies shows the attributes", key)
 		}
-		return fmt.Errorf("the selector matches no proxy: none has %s=%s; the values are %s", key, want, strings.Join(known[:min(10, len(known))], ", "))
+
+		return fmt.Errorf("the selector matches no proxy: none has %s=%s; the values are %s",
+			key, want, strings.Join(known[:min(10, len(known))], ", "))
 	}
+
 	if d.Namespace() != "" {
-		if err := narrow("namespace", d.Namespace(), func(p client.Proxy) []string { return []string{p.Namespace} }); err != nil {
+		if err := narrow("namespace", d.Namespace(), func(p client.Proxy) []string {
+			return []string{p.Namespace}
+		}); err != nil {
 			return "", err
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(d.selection.Attributes)) {
-		if err := narrow(key, d.selection.Attributes[key], func(p client.Proxy) []string { return selectableValues(p, key) }); err != nil {
+		if err := narrow(key, d.selection.Attributes[key], func(p client.Proxy) []string {
+			return selectableValues(p, key)
+		}); err != nil {
 			return "", err
 		}
 	}
@@ -119,29 +135,42 @@ func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
 	if d.site == nil {
 		return "not checked without a URL", nil
 	}
+
 	host, err := client.CanonicalTarget(d.site.Hostname())
 	if err != nil {
 		return "", errors.New("the URL's host name is invalid")
 	}
+
 	cooldowns, err := d.client.CooldownsFor(ctx, host)
 	if err != nil {
 		return "", err
 	}
+
 	cooling := map[[2]string]bool{}
 	for _, cd := range cooldowns {
 		cooling[[2]string{cd.Namespace, cd.Name}] = true
 	}
-	outOfCooldown := slices.DeleteFunc(slices.Clone(d.proxies), func(p client.Proxy) bool { return cooling[[2]string{p.Namespace, p.Name}] })
+
+	outOfCooldown := slices.DeleteFunc(slices.Clone(d.proxies), func(p client.Proxy) bool {
+		return cooling[[2]string{p.Namespace, p.Name}]
+	})
 	if len(outOfCooldown) == 0 {
-		return "", fmt.Errorf("every available proxy is in cooldown for %s; see epx get cooldowns, and use epx unban or epx rotate", d.site.Hostname())
+		return "", fmt.Errorf("every available proxy is in cooldown for %s; see epx get cooldowns, and use epx unban or epx rotate",
+			d.site.Hostname())
 	}
+
 	setAside, err := d.countSetAside(ctx, host, outOfCooldown)
 	if err != nil {
 		return "", err
 	}
-	message := fmt.Sprintf("%d of %d available proxies can be used for %s", len(outOfCooldown)-setAside, len(d.proxies), d.site.Hostname())
+
+	message := fmt.Sprintf("%d of %d available proxies can be used for %s",
+		len(outOfCooldown)-setAside, len(d.proxies), d.site.Hostname())
 	if setAside > 0 {
-		return "", warningError{fmt.Errorf("%s; inspected requests avoid %d because of rejections, failures, a Budget or maxTier; see epx status", message, setAside)}
+		return "", warningError{
+			fmt.Errorf("%s; inspected requests avoid %d because of rejections, failures, a Budget or maxTier; see epx status",
+				message, setAside),
+		}
 	}
 	return message, nil
 }

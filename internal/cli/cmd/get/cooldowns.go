@@ -22,7 +22,8 @@ type CooldownsOptions struct {
 func NewCooldowns(f *factory.Factory) *cobra.Command {
 	o := &CooldownsOptions{Factory: f}
 	cmd := &cobra.Command{
-		Use: "cooldowns", Aliases: []string{"cooldown", "bans"}, Short: "List the exits that are in cooldown, and for which sites", Args: cobra.NoArgs,
+		Use: "cooldowns", Aliases: []string{"cooldown", "bans"},
+		Short: "List the exits that are in cooldown, and for which sites", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCooldowns(cmd.Context(), o) },
 	}
 	cmd.Flags().StringVar(&o.target, "target", "", "list only the cooldowns that apply to this `HOST`")
@@ -43,19 +44,28 @@ func runCooldowns(ctx context.Context, o *CooldownsOptions) error {
 	if err != nil {
 		return err
 	}
+
 	c, err := o.Installation.API(ctx)
 	if err != nil {
 		return err
 	}
+
 	cooldowns, err := c.CooldownsFor(ctx, target)
 	if err != nil {
 		return err
 	}
+
 	var items []cooldownItem
 	for _, cd := range cooldowns {
-		items = append(items, cooldownItem{cd.Namespace + "/" + cd.Name, cd.ExitAddress, cd.Target, string(cd.Result), cd.Until})
+		items = append(items, cooldownItem{
+			cd.Namespace + "/" + cd.Name, cd.ExitAddress, cd.Target, string(cd.Result), cd.Until,
+		})
 	}
+
 	return output.List(o.Streams, items, "There are no cooldowns.", "PROXY EXIT TARGET RESULT ENDS", func(cd cooldownItem) []any {
-		return []any{o.Installation.Shorten(cd.Proxy), cd.ExitAddress, cmp.Or(cd.Target, "*"), cd.Result, output.Remaining(cd.Until)}
+		return []any{
+			o.Installation.Shorten(cd.Proxy), cd.ExitAddress,
+			cmp.Or(cd.Target, "*"), cd.Result, output.Remaining(cd.Until),
+		}
 	})
 }

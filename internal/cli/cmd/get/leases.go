@@ -20,7 +20,8 @@ type LeasesOptions struct {
 func NewLeases(f *factory.Factory) *cobra.Command {
 	o := &LeasesOptions{Factory: f}
 	return &cobra.Command{
-		Use: "leases", Aliases: []string{"lease", "sessions"}, Short: "List the leases and sessions of your token", Args: cobra.NoArgs,
+		Use: "leases", Aliases: []string{"lease", "sessions"},
+		Short: "List the leases and sessions of your token", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runLeases(cmd.Context(), o) },
 	}
 }
@@ -41,16 +42,25 @@ func runLeases(ctx context.Context, o *LeasesOptions) error {
 	if err != nil {
 		return err
 	}
+
 	var items []leaseItem
 	for l, err := range c.Leases(ctx) {
 		if err != nil {
 			return err
 		}
+
 		if o.Namespace() == "" || o.Namespace() == l.Proxy.Namespace {
-			items = append(items, leaseItem{l.ID, l.Proxy.Namespace + "/" + l.Proxy.Name, l.Proxy.ExitAddress, l.Exit, l.Session, l.Target, l.ExpiresAt})
+			items = append(items, leaseItem{
+				l.ID, l.Proxy.Namespace + "/" + l.Proxy.Name, l.Proxy.ExitAddress,
+				l.Exit, l.Session, l.Target, l.ExpiresAt,
+			})
 		}
 	}
+
 	return output.List(o.Streams, items, "There are no leases or sessions.", "PROXY EXIT SESSION TARGET EXPIRES", func(l leaseItem) []any {
-		return []any{o.Installation.Shorten(l.Proxy), cmp.Or(l.Exit, l.ExitAddress), l.Session, l.Target, output.Remaining(l.ExpiresAt)}
+		return []any{
+			o.Installation.Shorten(l.Proxy), cmp.Or(l.Exit, l.ExitAddress),
+			l.Session, l.Target, output.Remaining(l.ExpiresAt),
+		}
 	})
 }

@@ -35,15 +35,20 @@ func runPools(ctx context.Context, o *PoolsOptions) error {
 	if err := o.Installation.Objects().List(ctx, &all); err != nil {
 		return err
 	}
-	pools, err := factory.Named(o.Installation, "pool", all.Items, o.names, func(p v1alpha1.ProxyPool) (string, string) { return p.Namespace, p.Name })
+
+	pools, err := factory.Named(o.Installation, "pool", all.Items, o.names,
+		func(p v1alpha1.ProxyPool) (string, string) { return p.Namespace, p.Name })
 	if err != nil {
 		return err
 	}
+
 	for i := range pools {
 		pools[i].SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
 		pools[i].ManagedFields = nil
 	}
-	header, row := output.WithColumns(pools, report.PoolHeader, report.PoolRow(o.Installation), priceHeader, poolPriceCells)
+
+	header, row := output.WithColumns(pools, report.PoolHeader,
+		report.PoolRow(o.Installation), priceHeader, poolPriceCells)
 	return output.List(o.Streams, pools, "There are no pools. Add one with epx create pool.", header, row)
 }
 

@@ -1,5 +1,5 @@
-// Package get implements the lists of epx get that show proxies, their origins and their use. The fields of -o json are named as in
-// the HTTP API, and scripts depend on them.
+// Package get implements the lists of epx get that show proxies, their origins and their use. The
+// fields of -o json are named as in the HTTP API, and scripts depend on them.
 package get
 
 import (
@@ -32,7 +32,8 @@ type ProxiesOptions struct {
 func NewProxies(f *factory.Factory) *cobra.Command {
 	o := &ProxiesOptions{Factory: f}
 	cmd := &cobra.Command{
-		Use: "proxies [NAME...]", Aliases: []string{"proxy"}, Short: "List proxies with their exits, load and cooldowns",
+		Use: "proxies [NAME...]", Aliases: []string{"proxy"},
+		Short: "List proxies with their exits, load and cooldowns",
 		Long: `List proxies with their exits, load and cooldowns. The attributes of a rotating
 proxy include the values that clients can choose, as in country=de|us. Tiers and
 prices are shown if a proxy has any.
@@ -45,6 +46,7 @@ for that reason is Failing, while -o json has its phase.`,
 			return runProxies(cmd.Context(), o)
 		},
 	}
+
 	o.selection.Register(f, cmd)
 	return cmd
 }
@@ -54,40 +56,61 @@ func runProxies(ctx context.Context, o *ProxiesOptions) error {
 	if err != nil {
 		return err
 	}
+
 	c, err := o.Installation.API(ctx)
 	if err != nil {
 		return err
 	}
-	proxies, err := factory.Collect(c.Proxies(ctx, client.ListOptions{Namespace: o.Namespace(), Selector: selector, PageSize: 1000}))
+
+	proxies, err := factory.Collect(c.Proxies(ctx, client.ListOptions{
+		Namespace: o.Namespace(),
+		Selector:  selector,
+		PageSize:  1000,
+	}))
 	if err != nil {
 		return err
 	}
-	if proxies, err = factory.Named(o.Installation, "proxy", proxies, o.names, func(p client.Proxy) (string, string) { return p.Namespace, p.Name }); err != nil {
+	if proxies, err = factory.Named(o.Installation, "proxy", proxies, o.names, func(p client.Proxy) (string, string) {
+		return p.Namespace, p.Name
+	}); err != nil {
 		return err
 	}
+
 	cooldowns, err := c.CooldownsFor(ctx, "")
 	if err != nil {
 		return err
 	}
+
 	cooling := map[[2]string]int{}
 	for _, cd := range cooldowns {
 		cooling[[2]string{cd.Namespace, cd.Name}]++
 	}
+
 	var items []proxyItem
 	for _, p := range proxies {
 		items = append(items, proxyItem{
-			p.Namespace, p.Name, p.Mode, p.Provider, p.Phase, p.Healthy, p.Cordoned, p.IP, p.Port, p.ExitAddress, p.Latency.Milliseconds(),
-			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}], p.Attributes, p.Rotating, p.Exhausted, p.Tier, p.Price,
+			p.Namespace, p.Name, p.Mode, p.Provider, p.Phase, p.Healthy, p.Cordoned,
+			p.IP, p.Port, p.ExitAddress, p.Latency.Milliseconds(),
+			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}],
+			p.Attributes, p.Rotating, p.Exhausted, p.Tier, p.Price,
 			p.Failure, p.FailureReason, p.ObservedCountry,
 		})
 	}
+
 	header, row := output.WithColumns(items, "NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", o.proxyRow, priceHeader, func(p proxyItem) ([]any, bool) {
 		return []any{p.Tier, p.Price.PerGB, p.Price.PerHour}, p.Tier != 0 || p.Price != client.Price{}
 	})
-	header, row = output.WithColumns(items, header, row, "PER-REQUEST", func(p proxyItem) ([]any, bool) { return []any{p.Price.PerRequest}, p.Price.PerRequest != "" })
-	header, row = output.WithColumns(items, header, row, "OBSERVED-COUNTRY", func(p proxyItem) ([]any, bool) { return []any{p.ObservedCountry}, p.ObservedCountry != "" })
+	header, row = output.WithColumns(items, header, row, "PER-REQUEST", func(p proxyItem) ([]any, bool) {
+		return []any{p.Price.PerRequest}, p.Price.PerRequest != ""
+	})
+	header, row = output.WithColumns(items, header, row, "OBSERVED-COUNTRY", func(p proxyItem) ([]any, bool) {
+		return []any{p.ObservedCountry}, p.ObservedCountry != ""
+	})
+
 	// The cause has blanks, so it comes last.
-	header, row = output.WithColumns(items, header, row, "CAUSE", func(p proxyItem) ([]any, bool) { return []any{p.Failure}, p.Failure != "" })
+	header, row = output.WithColumns(items, header, row, "CAUSE", func(p proxyItem) ([]any, bool) {
+		return []any{p.Failure}, p.Failure != ""
+	})
 	empty := ""
 	if len(items) == 0 {
 		empty = o.whyEmpty(ctx, c.Client, selector)
@@ -144,6 +167,7 @@ func (o *ProxiesOptions) proxyRow(p proxyItem) []any {
 	if p.Exhausted != "" {
 		state += ",Exhausted"
 	}
+
 	exit := p.ExitAddress
 	if p.Rotating != nil {
 		exit = "rotating"
@@ -154,10 +178,15 @@ func (o *ProxiesOptions) proxyRow(p proxyItem) []any {
 	if p.MaxConcurrentLeases > 0 {
 		leases += fmt.Sprint("/", p.MaxConcurrentLeases)
 	}
-	return []any{o.Installation.DisplayName(p.Namespace, p.Name), state, p.Provider, address, exit, latency, leases, p.Cooldowns, output.Pairs(p.selectors())}
+
+	return []any{
+		o.Installation.DisplayName(p.Namespace, p.Name), state, p.Provider, address,
+		exit, latency, leases, p.Cooldowns, output.Pairs(p.selectors()),
+	}
 }
 
-// state returns the phase, except for an External proxy whose probes fail. A Managed proxy also fails its probes while it boots.
+// state returns the phase, except for an External proxy whose probes fail. A Managed proxy also
+// fails its probes while it boots.
 func (p *proxyItem) state() string {
 	isFailing := p.Mode == string(v1alpha1.ModeExternal) && !p.Healthy && p.Failure != ""
 	if isFailing && p.Phase != string(v1alpha1.PhaseDeleting) {
@@ -174,6 +203,7 @@ func (p *proxyItem) selectors() map[string]string {
 	if p.Rotating == nil {
 		return p.Attributes
 	}
+
 	selectors := map[string]string{}
 	maps.Copy(selectors, p.Attributes)
 	for key, values := range p.Rotating.Choices {

@@ -47,6 +47,7 @@ func runSources(ctx context.Context, o *SourcesOptions) error {
 	if err := o.Installation.Objects().List(ctx, &all, kube.HasLabels{v1alpha1.LabelSource}); err != nil {
 		return err
 	}
+
 	byName := map[string]sourceItem{}
 	for _, p := range all.Items {
 		name := p.Labels[v1alpha1.LabelSource]
@@ -58,14 +59,19 @@ func runSources(ctx context.Context, o *SourcesOptions) error {
 		}
 		byName[key] = s
 	}
+
 	var sources []sourceItem
 	for _, key := range slices.Sorted(maps.Keys(byName)) {
 		sources = append(sources, byName[key])
 	}
-	sources, err := factory.Named(o.Installation, "source", sources, o.names, func(s sourceItem) (string, string) { return s.Namespace, s.Name })
+
+	sources, err := factory.Named(o.Installation, "source", sources, o.names, func(s sourceItem) (string, string) {
+		return s.Namespace, s.Name
+	})
 	if err != nil {
 		return err
 	}
+
 	return output.List(o.Streams, sources, "There are no imported lists. Add one with epx import.", "NAME READY", func(s sourceItem) []any {
 		return []any{o.Installation.DisplayName(s.Namespace, s.Name), fmt.Sprintf("%d/%d", s.Ready, s.Proxies)}
 	})

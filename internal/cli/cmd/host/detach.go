@@ -16,12 +16,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
-// startDetached runs this program with args in a session of its own, and relays its progress until it is ready or has failed.
-func startDetached(ctx context.Context, notes io.Writer, dir standalone.Dir, args []string) (*standalone.Running, error) {
+// startDetached runs this program with args in a session of its own, and relays its progress until
+// it is ready or has failed.
+func startDetached(
+	ctx context.Context, notes io.Writer, dir standalone.Dir, args []string,
+) (*standalone.Running, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
+
 	args, variables := listflags.MoveProxyToEnvironment(args)
 	process := exec.Command(self, append(args, "--"+detachedFlag, "--data-dir="+string(dir))...) //nolint:gosec,noctx // this program, which outlives the call
 	process.Env = append(os.Environ(), variables...)
@@ -34,6 +38,7 @@ func startDetached(ctx context.Context, notes io.Writer, dir standalone.Dir, arg
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = process.Process.Signal(syscall.SIGTERM) })()
+
 	_, _ = io.Copy(notes, progress)
 	if up, err := dir.Running(); err == nil && up.PID == process.Process.Pid && ctx.Err() == nil {
 		return up, nil

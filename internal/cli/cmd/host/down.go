@@ -45,8 +45,10 @@ every provider confirms that no instance is left, the data stays and the command
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runDown(cmd.Context(), o) },
 	}
+
 	cmd.Flags().BoolVar(&o.destroy, "destroy", false, "delete all instances and all data")
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 15*time.Minute, "how long --destroy waits for the instances to be deleted")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 15*time.Minute,
+		"how long --destroy waits for the instances to be deleted")
 	return cmd
 }
 
@@ -55,14 +57,17 @@ func runDown(ctx context.Context, o *DownOptions) error {
 	if err != nil {
 		return err
 	}
+
 	in := o.Installation.Pin(dir)
 	if o.destroy {
 		return destroyAll(ctx, o.With(in), dir, o.timeout)
 	}
+
 	var stays strings.Builder
 	if up, err := dir.Running(); err == nil && !up.Serves() {
 		sayWhatStays(ctx, in, &stays, false)
 	}
+
 	if err = dir.Stop(ctx); errors.Is(err, standalone.ErrNotRunning) {
 		fmt.Fprintf(o.Out, "%v.\n", err)
 		return nil
@@ -82,17 +87,20 @@ func managedProxies(ctx context.Context, c kube.Client) ([]v1alpha1.Proxy, error
 func sayWhatStays(ctx context.Context, in *factory.Installation, w io.Writer, inContainer bool) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+
 	c, _, err := in.Kube(ctx)
 	var proxies []v1alpha1.Proxy
 	if err == nil {
 		proxies, err = managedProxies(ctx, c)
 	}
+
 	instances := map[string]int{}
 	for _, p := range proxies {
 		if objects.HasInstance(&p) {
 			instances[p.Spec.Provider]++
 		}
 	}
+
 	const billed = " Cloud VMs keep costing money."
 	var parts []string
 	warning := ""
@@ -104,13 +112,17 @@ func sayWhatStays(ctx context.Context, in *factory.Installation, w io.Writer, in
 		if !providerType.Free {
 			warning = billed
 		}
-		parts = append(parts, fmt.Sprintf("%s of the provider %s", output.Counted(instances[provider], "instance", "instances"), provider))
+		parts = append(parts, fmt.Sprintf("%s of the provider %s",
+			output.Counted(instances[provider], "instance", "instances"), provider))
 	}
+
 	if err != nil {
 		parts = []string{"all instances, which could not be counted"}
 		warning = billed
 	}
+
 	if len(parts) > 0 {
-		fmt.Fprintf(w, "Not deleted: %s.%s\nTo delete them and all data, run %s down --destroy.\n", strings.Join(parts, ", "), warning, in.Self())
+		fmt.Fprintf(w, "Not deleted: %s.%s\nTo delete them and all data, run %s down --destroy.\n",
+			strings.Join(parts, ", "), warning, in.Self())
 	}
 }

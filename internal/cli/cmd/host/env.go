@@ -41,6 +41,7 @@ principal's DISCOVERY_TOKEN, and ` + factory.EnvPin + ` unless the certificate o
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runEnv(cmd.Context(), o) },
 	}
+
 	cmd.Flags().StringVar(&o.as, "as", "", "print the variables of the principal `NAME` of epx create token")
 	return cmd
 }
@@ -50,10 +51,12 @@ func runEnv(ctx context.Context, o *EnvOptions) error {
 	if err != nil {
 		return err
 	}
+
 	up, err := dir.Running()
 	if err != nil {
 		return err
 	}
+
 	in := o.Installation.Pin(dir)
 	var vars map[string]string
 	if o.as != "" {
@@ -61,9 +64,11 @@ func runEnv(ctx context.Context, o *EnvOptions) error {
 	} else {
 		vars, err = administratorVariables(ctx, in, dir, up)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	w := o.Out
 	return o.Print(vars, func() {
 		for _, name := range slices.Sorted(maps.Keys(vars)) {
@@ -72,15 +77,19 @@ func runEnv(ctx context.Context, o *EnvOptions) error {
 	})
 }
 
-func administratorVariables(ctx context.Context, in *factory.Installation, dir standalone.Dir, up *standalone.Running) (map[string]string, error) {
+func administratorVariables(
+	ctx context.Context, in *factory.Installation, dir standalone.Dir, up *standalone.Running,
+) (map[string]string, error) {
 	gateway, err := route.Find(ctx, in, &route.Flags{})
 	if err != nil {
 		return nil, err
 	}
+
 	vars := map[string]string{"EGRESS_API": up.API, "DISCOVERY_TOKEN": up.Token, "EGRESS_GATEWAY": gateway.URL.String()}
 	if !up.Serves() {
 		vars["KUBECONFIG"] = dir.Kubeconfig()
 	}
+
 	if up.Site != "" {
 		vars["ORIGIN"] = up.Site
 		vars["HTTPS_ORIGIN"] = up.HTTPSSite
@@ -95,15 +104,18 @@ func principalVariables(f *factory.Factory, up *standalone.Running, name string)
 	if err != nil {
 		return nil, err
 	}
+
 	token, err := stored.Token(name)
 	if err != nil {
 		return nil, err
 	}
+
 	vars := map[string]string{"EGRESS_API": up.API, "DISCOVERY_TOKEN": token}
 	if up.Public == nil {
 		fmt.Fprintln(f.Notes, "For another machine, start the installation with --public-host.")
 		return vars, nil
 	}
+
 	vars["EGRESS_API"] = up.Public.API
 	pin, err := up.Public.Pin()
 	if pin != "" {

@@ -13,23 +13,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
-// useRunning is a start with --detach that finds up running. It fails if that has another value for a flag of the command line.
+// useRunning is a start with --detach that finds up running. It fails if that has another value for
+// a flag of the command line.
 func (o *startOptions) useRunning(dir standalone.Dir, up *standalone.Running) error {
 	self := o.Installation.Self()
 	if up.Flags == nil {
-		fmt.Fprintf(o.Notes, "An older %s is already running in %s. To change its flags, run %s down first.\n", dir.Command(), dir, self)
+		fmt.Fprintf(o.Notes, "An older %s is already running in %s. To change its flags, run %s down first.\n",
+			dir.Command(), dir, self)
 		return nil
 	}
+
 	differing := o.differingFlags(up)
 	if len(differing) == 0 {
 		fmt.Fprintf(o.Notes, "%s is already running in %s.\n", dir.Command(), dir)
 		return o.saveFlags(dir)
 	}
+
 	message := fmt.Sprintf("%s is already running in %s, and was not started with this %s, so nothing has changed.\n"+
 		"To apply that, run %s down, and then repeat this command.", dir.Command(), dir, flagList(differing), self)
 	if lost := o.flagsLostByRestart(up); len(lost) > 0 {
 		message += fmt.Sprintf(" Also give it the running one's %s, which it would otherwise lose.", flagList(lost))
 	}
+
 	if slices.Contains(differing, savedflags.FilesFlag) {
 		if len(up.Files) > 0 {
 			message += "\nKeep -f for each of its files, or their objects are dropped: " + strings.Join(up.Files, ", ")
@@ -50,6 +55,7 @@ func (o *startOptions) differingFlags(up *standalone.Running) (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	if o.settings.Demo && up.Site == "" {
 		names = append(names, "demo")
 	}
@@ -89,7 +95,8 @@ func onAllAddresses(publicURL string) string {
 	return "0.0.0.0:" + u.Port()
 }
 
-// flagsLostByRestart returns the names of the flags of up that are neither on this command line nor saved with their values.
+// flagsLostByRestart returns the names of the flags of up that are neither on this command line nor
+// saved with their values.
 func (o *startOptions) flagsLostByRestart(up *standalone.Running) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(up.Flags)) {
 		if _, isGiven := o.given[name]; !isGiven && o.settings.Flags[name] != up.Flags[name] {

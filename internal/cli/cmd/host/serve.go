@@ -61,9 +61,11 @@ download, changes nothing, and epx status reports it.`,
 			return runServe(cmd.Context(), o)
 		},
 	}
+
 	o.inputs.Register(cmd, true)
 	flags := cmd.Flags()
-	flags.BoolVar(&o.settings.Demo, "demo", false, "give a new data directory a site to crawl, mock vendors and a list of loopback proxies")
+	flags.BoolVar(&o.settings.Demo, "demo", false,
+		"give a new data directory a site to crawl, mock vendors and a list of loopback proxies")
 	o.register(cmd)
 	return cmd
 }
@@ -72,25 +74,30 @@ func runServe(ctx context.Context, o *ServeOptions) error {
 	if runtime.GOOS == "windows" {
 		return exit.Usagef("epx serve runs on Linux and macOS; use epx run --proxies, or the all-in-one image")
 	}
+
 	dir, err := o.Installation.ServeDir()
 	if err != nil {
 		return err
 	}
+
 	if o.detached {
 		err = o.inputs.TakeProxyFromEnvironment()
 	} else {
 		err = o.inputs.List.CheckProxyArgument(o.Notes)
 	}
+
 	if err != nil {
 		return err
 	}
 	if err := o.complete(dir, standalone.ServeCommand); err != nil {
 		return err
 	}
+
 	_, notRunning := dir.Running()
 	if notRunning != nil && !o.inputs.Given() && !o.settings.Demo && !dir.IsDemo() {
 		return exit.Usagef("give a list with --proxies, one proxy with --proxy or a file with -f, or try --demo; flags last for one start, unless you add --save")
 	}
+
 	return o.start(ctx, dir, service{
 		command: standalone.ServeCommand,
 		run:     o.serve,
@@ -112,7 +119,9 @@ func (o *ServeOptions) serve(ctx context.Context, dir standalone.Dir, settings s
 }
 
 // readDemoInputs makes the demo's list the default, and lets clients reach its site.
-func (o *ServeOptions) readDemoInputs(ctx context.Context, dir standalone.Dir, demo *standalone.Running) (embedded.Inputs, error) {
+func (o *ServeOptions) readDemoInputs(
+	ctx context.Context, dir standalone.Dir, demo *standalone.Running,
+) (embedded.Inputs, error) {
 	defaults := factory.DemoOf(demo).ProbeFlags()
 	if !o.inputs.List.Given() {
 		defaults[importer.ProxiesFlag] = demo.Site + demosite.ListPath
@@ -120,20 +129,24 @@ func (o *ServeOptions) readDemoInputs(ctx context.Context, dir standalone.Dir, d
 	if err := o.inputs.SetDefaults(defaults); err != nil {
 		return embedded.Inputs{}, err
 	}
+
 	certificate, err := os.ReadFile(dir.DemoCertificate())
 	if err != nil {
 		return embedded.Inputs{}, err
 	}
+
 	read, err := o.inputs.Read(ctx, o.Streams, o.Namespace())
 	read.Destinations = append(read.Destinations, netip.MustParsePrefix("127.0.0.0/8"))
 	read.SiteCA = append(certificate, read.SiteCA...)
 	return read, err
 }
 
-// announce prints no password and no link to the console, because the output of a service is often collected.
+// announce prints no password and no link to the console, because the output of a service is often
+// collected.
 func (o *ServeOptions) announce(w io.Writer, dir standalone.Dir, up *standalone.Running, next string) {
 	self := o.Installation.Self()
-	fmt.Fprintf(w, "epx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n", up.Gateway, self, up.API, dir)
+	fmt.Fprintf(w, "epx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n",
+		up.Gateway, self, up.API, dir)
 	fmt.Fprintf(w, "  Console   %s (%s console prints a link)\n", up.Console, self)
 	o.announceOpened(w, up)
 	const examples = "\n%s\n  %s run --inspect -- curl %s/\n  %[2]s status\n"
@@ -141,6 +154,7 @@ func (o *ServeOptions) announce(w io.Writer, dir standalone.Dir, up *standalone.
 		fmt.Fprintf(w, examples, next, self, "https://example.com")
 		return
 	}
+
 	fmt.Fprintf(w, "  Demo site %s and %s\n", up.Site, up.HTTPSSite)
 	fmt.Fprintf(w, examples, next, self, up.HTTPSSite)
 	fmt.Fprintf(w, "\nTo write a file for -f with the mock of a rotating vendor, run:\n  %s=%s:%s %s create vendor acme --preset %s --endpoint %s --dry-run --show-secrets\n",

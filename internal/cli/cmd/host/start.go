@@ -1,4 +1,5 @@
-// Package host implements epx serve, epx up, epx down and epx env, which run an installation on this host.
+// Package host implements epx serve, epx up, epx down and epx env, which run an installation on
+// this host.
 package host
 
 import (
@@ -71,19 +72,30 @@ func (o *startOptions) start(ctx context.Context, dir standalone.Dir, s service)
 	return err
 }
 
-// ready saves the flags now that they have worked, starts the watcher, and tells the user or the waiting parent.
-func (o *startOptions) ready(ctx context.Context, dir standalone.Dir, s service, up *standalone.Running, alerts *alertQueue) error {
+// ready saves the flags now that they have worked, starts the watcher, and tells the user or the
+// waiting parent.
+func (o *startOptions) ready(
+	ctx context.Context, dir standalone.Dir, s service, up *standalone.Running, alerts *alertQueue,
+) error {
 	if err := o.saveFlags(dir); err != nil {
 		return err
 	}
-	w := &Watcher{Installation: o.Installation.Pin(dir).AllNamespaces(), Notes: s.events, Webhook: o.webhook, Clock: clock.RealClock{}}
+
+	w := &Watcher{
+		Installation: o.Installation.Pin(dir).AllNamespaces(),
+		Notes:        s.events,
+		Webhook:      o.webhook,
+		Clock:        clock.RealClock{},
+	}
 	if err := w.start(ctx, dir, up); err != nil {
 		return err
 	}
+
 	alerts.deliverTo(w.alert)
 	if !o.detached {
 		return s.greet(up, "Press Ctrl-C to stop. In another terminal, run:")
 	}
+
 	if s.leavesWorkingDirectory { // It would keep a file system from being unmounted.
 		if err := os.Chdir("/"); err != nil {
 			return err
@@ -100,7 +112,9 @@ func (o *startOptions) saveFlags(dir standalone.Dir) error {
 	if err := dir.SaveFlags(o.toSave); err != nil {
 		return fmt.Errorf("--save: %w", err)
 	}
-	fmt.Fprintf(output.PrintableWriter(o.Notes), "Saved the flags in %s. To drop a flag, delete it from that file.\n", dir.FlagsFile())
+
+	fmt.Fprintf(output.PrintableWriter(o.Notes), "Saved the flags in %s. To drop a flag, delete it from that file.\n",
+		dir.FlagsFile())
 	return nil
 }
 
@@ -113,6 +127,7 @@ func (o *startOptions) startInBackground(ctx context.Context, dir standalone.Dir
 	} else {
 		up, err = startDetached(ctx, o.Notes, dir, o.Program.Args)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -122,7 +137,8 @@ func (o *startOptions) startInBackground(ctx context.Context, dir standalone.Dir
 // announceOpened prints the addresses that only some installations have.
 func (o *startOptions) announceOpened(w io.Writer, up *standalone.Running) {
 	if p := up.Public; p != nil {
-		fmt.Fprintf(w, "  Public    %s and %s (%s env --as NAME prints what another machine needs)\n", p.Gateway, p.API, o.Installation.Self())
+		fmt.Fprintf(w, "  Public    %s and %s (%s env --as NAME prints what another machine needs)\n",
+			p.Gateway, p.API, o.Installation.Self())
 	}
 	if up.Metrics != "" {
 		fmt.Fprintf(w, "  Metrics   %s\n", up.Metrics)

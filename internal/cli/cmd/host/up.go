@@ -41,11 +41,15 @@ to this run, unless you add --save.`,
 			return runUp(cmd.Context(), o)
 		},
 	}
+
 	flags := cmd.Flags()
-	flags.BoolVar(&o.settings.Demo, "demo", false, "give a new data directory loopback exits, mock vendors and a site to crawl")
+	flags.BoolVar(&o.settings.Demo, "demo", false,
+		"give a new data directory loopback exits, mock vendors and a site to crawl")
 	o.register(cmd)
-	flags.StringArrayVar(&o.settings.OperatorArgs, "operator-arg", nil, "pass `ARGUMENT` to the operator; can be repeated")
+	flags.StringArrayVar(&o.settings.OperatorArgs, "operator-arg", nil,
+		"pass `ARGUMENT` to the operator; can be repeated")
 	flags.StringArrayVar(&o.settings.GatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway; can be repeated")
+
 	for name, value := range map[string]*bool{containerFlag: &o.container, containedFlag: &o.contained} {
 		flags.BoolVar(value, name, false, "")
 		_ = flags.MarkHidden(name)
@@ -57,6 +61,7 @@ func runUp(ctx context.Context, o *UpOptions) error {
 	if o.Program.ClientOnly {
 		return factory.ErrClientOnly
 	}
+
 	dir, err := o.Installation.Dir()
 	if err != nil {
 		return err
@@ -64,6 +69,7 @@ func runUp(ctx context.Context, o *UpOptions) error {
 	if err := o.complete(dir, standalone.UpCommand); err != nil {
 		return err
 	}
+
 	switch {
 	case o.contained:
 		return o.upContained(ctx, dir)
@@ -82,24 +88,33 @@ func (o *UpOptions) service(dir standalone.Dir) service {
 		greet:                  func(up *standalone.Running, next string) error { return o.announce(dir, up, next) },
 		events:                 o.Notes,
 		leavesWorkingDirectory: true,
-		stopping:               func(ctx context.Context) { sayWhatStays(ctx, o.Installation.Pin(dir), o.Notes, o.contained) },
+		stopping: func(ctx context.Context) {
+			sayWhatStays(ctx, o.Installation.Pin(dir), o.Notes, o.contained)
+		},
 	}
 }
 
-// announce prints where everything is and what to type next. The gateway's password is left out, because this often goes to a log.
+// announce prints where everything is and what to type next. The gateway's password is left out,
+// because this often goes to a log.
 func (o *UpOptions) announce(dir standalone.Dir, up *standalone.Running, next string) error {
 	w, self := o.Out, o.Installation.Self()
 	return o.Print(up, func() {
-		fmt.Fprintf(w, "\nepx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n", up.Gateway, self, up.API, dir)
+		fmt.Fprintf(w,
+			"\nepx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n",
+			up.Gateway, self, up.API, dir)
 		fmt.Fprintf(w, "  Console   %s (works once; %s console prints another)\n", up.ConsoleLink(), self)
 		o.announceOpened(w, up)
 		if up.Site == "" {
-			fmt.Fprintf(w, "\n%s\n  %s create pool first --provider local\n  %[2]s run -- curl https://example.com/\n", next, self)
-			fmt.Fprintf(w, "\nTo use a list of proxies instead of this host, run:\n  %s import FILE --source NAME\n", self)
+			fmt.Fprintf(w, "\n%s\n  %s create pool first --provider local\n  %[2]s run -- curl https://example.com/\n",
+				next, self)
+			fmt.Fprintf(w, "\nTo use a list of proxies instead of this host, run:\n  %s import FILE --source NAME\n",
+				self)
 			return
 		}
+
 		fmt.Fprintf(w, "  Demo site %s (a vendor's list is at %s)\n", up.Site, demosite.ListPath)
-		fmt.Fprintf(w, "\n%s\n  %s create pool first --replicas 3\n  curl --noproxy '' -x \"$(%[2]s url)\" %s/\n", next, self, up.Site)
+		fmt.Fprintf(w, "\n%s\n  %s create pool first --replicas 3\n  curl --noproxy '' -x \"$(%[2]s url)\" %s/\n",
+			next, self, up.Site)
 		fmt.Fprintf(w, "\nTo add the mock of a rotating vendor, run:\n  %s=%s:%s %s create vendor acme --preset %s --endpoint %s\n",
 			preset.EnvCredentials, demovendor.Username, demovendor.Password, self, demovendor.Preset, up.RotatingVendor)
 	})

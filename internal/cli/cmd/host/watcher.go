@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// The watcher pauses for watchPause, or for watchFactor times as long as its last sample took, up to longestWatchPause. A large
-	// fleet is thus read less often, but before the last 30 seconds of a site's traffic are forgotten.
+	// The watcher pauses for watchPause, or for watchFactor times as long as its last sample took,
+	// up to longestWatchPause. A large fleet is thus read less often, but before the last 30
+	// seconds of a site's traffic are forgotten.
 	watchPause, longestWatchPause = 5 * time.Second, 25 * time.Second
 	watchFactor                   = 20
 )
@@ -46,6 +47,7 @@ func (w *Watcher) start(ctx context.Context, dir standalone.Dir, up *standalone.
 	if err != nil {
 		return err
 	}
+
 	w.Events = events
 	w.log(attention.Event{At: w.Clock.Now(), Text: dir.Command() + " has started"})
 	if dir.Receiver().Failure != "" { // It is from an earlier run, which may have had another URL.
@@ -54,16 +56,19 @@ func (w *Watcher) start(ctx context.Context, dir standalone.Dir, up *standalone.
 	if w.Webhook != nil {
 		w.startWebhook(ctx, dir, up)
 	}
+
 	go w.run(ctx)
 	return nil
 }
 
-// startWebhook tests a URL that has not accepted the last message, so that a mistake shows before the first real alert.
+// startWebhook tests a URL that has not accepted the last message, so that a mistake shows before
+// the first real alert.
 func (w *Watcher) startWebhook(ctx context.Context, dir standalone.Dir, up *standalone.Running) {
 	sender, _ := os.Hostname() // A message is still of use without it.
 	if up.Public != nil {
 		sender = up.Public.Host
 	}
+
 	working := standalone.Receiver{Accepted: w.Webhook.Digest()}
 	if dir.Receiver() != working {
 		w.post(attention.Greeting)
@@ -80,7 +85,10 @@ func (w *Watcher) startWebhook(ctx context.Context, dir standalone.Dir, up *stan
 
 func (w *Watcher) saveReceiver(dir standalone.Dir, r standalone.Receiver) {
 	if err := dir.SaveReceiver(r); err != nil {
-		w.tell(attention.Event{At: w.Clock.Now(), Text: "epx status may be out of date about --notify-url: " + err.Error()})
+		w.tell(attention.Event{
+			At:   w.Clock.Now(),
+			Text: "epx status may be out of date about --notify-url: " + err.Error(),
+		})
 	}
 }
 
@@ -92,6 +100,7 @@ func (w *Watcher) run(ctx context.Context) {
 			return
 		case <-w.Clock.After(pause):
 		}
+
 		began := w.Clock.Now()
 		w.Sample(ctx)
 		pause = min(max(watchPause, watchFactor*w.Clock.Since(began)), longestWatchPause)
@@ -104,6 +113,7 @@ func (w *Watcher) Sample(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	now := w.Clock.Now()
 	var failure []attention.Item
 	if err == nil {
@@ -114,6 +124,7 @@ func (w *Watcher) Sample(ctx context.Context) {
 	} else { // Nothing is known to have ended.
 		failure = []attention.Item{attention.Unreadable(report.WithDiskProblem(w.Installation, err))}
 	}
+
 	for _, change := range w.tracker.Update(now, append(failure, w.items...)) {
 		w.tell(attention.Event{At: now, Host: change.Host(), Text: change.String()})
 		if change.Subject != report.ReceiverSubject { // It could only arrive when it is no longer true.

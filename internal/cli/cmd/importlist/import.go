@@ -72,6 +72,7 @@ These environment variables keep secrets off the command line:
 			return run(cmd.Context(), o)
 		},
 	}
+
 	o.list.Register(cmd.Flags())
 	listflags.RegisterCompletions(cmd)
 	return cmd

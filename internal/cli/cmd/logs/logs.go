@@ -55,6 +55,7 @@ list Pods and get pods/log in --operator-namespace.`,
 			return run(cmd.Context(), o)
 		},
 	}
+
 	cmd.Flags().BoolVarP(&o.reading.Follow, "follow", "f", false, "keep printing new lines, also after a restart")
 	cmd.Flags().IntVar(&o.reading.Tail, "tail", 100, "begin with the last `N` lines of each log, or with all for -1")
 	return cmd
@@ -68,15 +69,20 @@ func run(ctx context.Context, o *Options) error {
 		return exit.Usagef("use --operator-namespace to say where the operator runs")
 	case o.reading.Tail < -1:
 		return exit.Usagef("--tail must be a number of lines, or -1 for all")
-	case o.Program.ClientOnly && len(o.args) == 1 && slices.Contains(standalonePrograms, o.args[0]) && !slices.Contains(clusterPrograms, o.args[0]):
+	case o.Program.ClientOnly && len(o.args) == 1 && slices.Contains(standalonePrograms, o.args[0]) &&
+		!slices.Contains(clusterPrograms, o.args[0]):
 		return factory.ErrClientOnly
 	}
+
 	dir, err := o.Installation.LogsDir()
 	if err != nil {
 		return err
 	}
+
 	o.reading.Line = logs.LinePrinter(o.Out, dir == "" || len(o.args) == 0)
-	o.reading.Trouble = func(err error) { fmt.Fprintf(o.Notes, "epx: %s; retrying\n", output.Printable(err.Error(), "")) }
+	o.reading.Trouble = func(err error) {
+		fmt.Fprintf(o.Notes, "epx: %s; retrying\n", output.Printable(err.Error(), ""))
+	}
 	if dir == "" {
 		return podLogs(ctx, o.Installation, o.args, o.reading)
 	}
@@ -103,6 +109,7 @@ func fileLogs(ctx context.Context, dir standalone.Dir, args []string, o logs.Opt
 	if len(args) == 0 {
 		programs = append(slices.Clone(programs), standalone.EventsLog)
 	}
+
 	files := logs.FilesIn(dir.Logs(), programs...)
 	found := slices.ContainsFunc(files, func(f logs.File) bool {
 		_, err := os.Stat(f.Path)
@@ -119,17 +126,21 @@ func podLogs(ctx context.Context, in *factory.Installation, args []string, o log
 	if err != nil {
 		return err
 	}
+
 	config, _, err := in.KubeConfig()
 	if err != nil {
 		return err
 	}
+
 	core, err := typedcorev1.NewForConfig(config)
 	if err != nil {
 		return err
 	}
+
 	err = logs.ReadPods(ctx, core.Pods(in.OperatorNamespace()), programs, o)
 	if errors.Is(err, logs.ErrNoPods) {
-		return exit.NotFoundf("the namespace %s at %s has no %s Pod; check --operator-namespace", in.OperatorNamespace(), config.Host, output.Either(programs))
+		return exit.NotFoundf("the namespace %s at %s has no %s Pod; check --operator-namespace",
+			in.OperatorNamespace(), config.Host, output.Either(programs))
 	}
 	return err
 }

@@ -63,6 +63,7 @@ Secrets that exist.`,
 			return runCreate(cmd.Context(), o)
 		},
 	}
+
 	o.size.register(cmd, 1)
 	o.waiting.Register(cmd)
 	flags := cmd.Flags()
@@ -71,22 +72,32 @@ Secrets that exist.`,
 	flags.StringVar(&o.placement.Region, "region", "", "the provider's `REGION`")
 	flags.StringVar(&o.placement.Zone, "zone", "", "the provider's `ZONE` or host")
 	flags.StringVar(&o.placement.MachineType, "machine-type", "", "the provider's machine `TYPE`")
-	flags.StringVar(&o.fallbackType, "fallback-machine-type", "", "machine `TYPE` for new proxies while the first type cannot be created, for example because it is sold out")
+	flags.StringVar(&o.fallbackType, "fallback-machine-type", "",
+		"machine `TYPE` for new proxies while the first type cannot be created, for example because it is sold out")
 	flags.StringVar(&o.placement.Image, "image", "", "the provider's `IMAGE`")
-	flags.StringVar(&o.cloudInit, "cloud-init", "", "cloud-init `FILE` that installs the proxy on a VM, or none (default on VMs: the built-in Squid template, also named default)")
+	flags.StringVar(&o.cloudInit, "cloud-init", "",
+		"cloud-init `FILE` that installs the proxy on a VM, or none (default on VMs: the built-in Squid template, also named default)")
 	flags.Int32Var(&o.port, "port", 0, "`PORT` on which the proxies listen (default 3128)")
-	flags.StringVar(&o.authSecret, "auth-secret", "", "take the credentials from the Secret `NAME` instead of generating them")
-	flags.BoolVar(&o.noAuth, "no-auth", false, "give the proxies no credentials; the provider must restrict their clients")
-	flags.BoolVar(&o.tls, "tls", false, "encrypt the connections to the proxies, with a certificate that is generated into the Secret NAME-tls")
-	flags.Int32Var(&o.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
+	flags.StringVar(&o.authSecret, "auth-secret", "",
+		"take the credentials from the Secret `NAME` instead of generating them")
+	flags.BoolVar(&o.noAuth, "no-auth", false,
+		"give the proxies no credentials; the provider must restrict their clients")
+	flags.BoolVar(&o.tls, "tls", false,
+		"encrypt the connections to the proxies, with a certificate that is generated into the Secret NAME-tls")
+	flags.Int32Var(&o.maxLeases, "max-concurrent-leases", 0,
+		"maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
 	o.prices.Register(flags)
 	flags.Int32Var(&o.afterBans, "rotate-after-bans", 0, "replace a proxy after this `NUMBER` of reported bans")
 	flags.DurationVar(&o.maxAge, "rotate-after", 0, "replace a proxy at this age")
-	flags.Int32Var(&o.maxPerHour, "rotate-max-per-hour", 0, "maximum `NUMBER` of replacements per hour (default: the pool's size, and at least 10)")
-	flags.StringVar(&o.probeURL, "probe-url", "", "`URL` that health checks fetch through each proxy (default "+v1alpha1.DefaultProbeURL+")")
+	flags.Int32Var(&o.maxPerHour, "rotate-max-per-hour", 0,
+		"maximum `NUMBER` of replacements per hour (default: the pool's size, and at least 10)")
+	flags.StringVar(&o.probeURL, "probe-url", "",
+		"`URL` that health checks fetch through each proxy (default "+v1alpha1.DefaultProbeURL+")")
 	flags.DurationVar(&o.probeInterval, "probe-interval", 0, "time between health checks (default 30s)")
-	flags.BoolVar(&o.observeExit, "observe-exit", false, "learn each exit address and country from --probe-url, which must return the caller's address")
-	flags.BoolVar(&o.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
+	flags.BoolVar(&o.observeExit, "observe-exit", false,
+		"learn each exit address and country from --probe-url, which must return the caller's address")
+	flags.BoolVar(&o.dryRun, "dry-run", false,
+		"print the objects instead of creating them; epx apply --dry-run checks them")
 	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
 	_ = cmd.RegisterFlagCompletionFunc("provider", f.CompleteNames(&v1alpha1.ProviderHealthList{}))
 	return cmd
@@ -96,21 +107,27 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 	if len(validation.IsDNS1123Label(o.name)) > 0 {
 		return exit.Usagef("NAME must be lowercase letters, digits and hyphens, and begin and end with a letter or digit")
 	}
+
 	pool, err := o.pool()
 	if err != nil {
 		return err
 	}
+
 	certificate, err := o.encryption(pool)
 	if err != nil {
 		return err
 	}
-	secrets := slices.DeleteFunc([]*corev1.Secret{o.credentials(pool), certificate}, func(s *corev1.Secret) bool { return s == nil })
+
+	secrets := slices.DeleteFunc([]*corev1.Secret{o.credentials(pool), certificate}, func(s *corev1.Secret) bool {
+		return s == nil
+	})
 	if o.dryRun && o.provider != "" {
 		if err := o.completeTemplate(ctx, &pool.Spec.Template.Spec); err != nil {
 			return err
 		}
 		return o.printObjects(ctx, pool, secrets)
 	}
+
 	c, namespace, err := o.Installation.Kube(ctx)
 	if err != nil {
 		return err
@@ -124,12 +141,15 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 	if o.dryRun {
 		return o.printObjects(ctx, pool, secrets)
 	}
+
 	pool.Namespace = namespace
 	if err := c.Create(ctx, pool.DeepCopy(), kube.DryRunAll, objects.StrictFields); apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("the pool %s already exists; change it with epx scale or epx edit, or choose another name", o.name)
+		return fmt.Errorf("the pool %s already exists; change it with epx scale or epx edit, or choose another name",
+			o.name)
 	} else if err != nil {
 		return err
 	}
+
 	advice.WarnAboutProvider(ctx, o.Notes, c, pool)
 	for _, secret := range secrets {
 		secret.Namespace = namespace
@@ -137,6 +157,7 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 			return err
 		}
 	}
+
 	if err := c.Create(ctx, pool); err != nil {
 		return billing.WriteFailed(ctx, o.Installation, c, pool, err)
 	}
@@ -144,23 +165,36 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 	return awaitPool(ctx, o.Factory, c, pool, o.waiting, "Created")
 }
 
-// printObjects leaves out the Secrets that exist, because new values would replace the instances that use them.
+// printObjects leaves out the Secrets that exist, because new values would replace the instances
+// that use them.
 func (o *CreateOptions) printObjects(ctx context.Context, pool *v1alpha1.ProxyPool, secrets []*corev1.Secret) error {
 	var items []any
 	for _, secret := range secrets {
 		c, namespace, err := o.Installation.Kube(ctx)
 		if err == nil {
-			err = c.Get(ctx, kube.ObjectKey{Namespace: namespace, Name: secret.Name}, &metav1.PartialObjectMetadata{TypeMeta: secret.TypeMeta})
+			err = c.Get(ctx, kube.ObjectKey{Namespace: namespace, Name: secret.Name},
+				&metav1.PartialObjectMetadata{TypeMeta: secret.TypeMeta})
 		}
+
 		if err == nil {
-			fmt.Fprintf(o.Notes, "Leaving out the Secret %s, which exists in the namespace %s and keeps its values.\n", secret.Name, namespace)
+			fmt.Fprintf(o.Notes, "Leaving out the Secret %s, which exists in the namespace %s and keeps its values.\n",
+				secret.Name, namespace)
 			continue
 		}
+
 		if !apierrors.IsNotFound(err) {
-			fmt.Fprintf(o.Notes, "Cannot tell whether the Secret %s exists. If it does, remove it from the output, because new values can replace the proxies.\n", secret.Name)
+			fmt.Fprintf(o.Notes,
+				"Cannot tell whether the Secret %s exists. If it does, remove it from the output, because new values can replace the proxies.\n",
+				secret.Name)
 		}
 		items = append(items, secret)
 	}
-	items = append(items, map[string]any{"apiVersion": pool.APIVersion, "kind": pool.Kind, "metadata": pool.ObjectMeta, "spec": pool.Spec})
+
+	items = append(items, map[string]any{
+		"apiVersion": pool.APIVersion,
+		"kind":       pool.Kind,
+		"metadata":   pool.ObjectMeta,
+		"spec":       pool.Spec,
+	})
 	return o.PrintManifests(items...)
 }

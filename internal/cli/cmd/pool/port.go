@@ -11,19 +11,23 @@ import (
 )
 
 const (
-	// unusedLoopback is in no generated pool, so only a program that listens on all addresses has a port of it.
+	// unusedLoopback is in no generated pool, so only a program that listens on all addresses has a
+	// port of it.
 	unusedLoopback = "127.80.255.254"
 	portsTried     = 50
 )
 
-// avoidTakenPort gives a pool on this host another port if a program such as Squid has the default port on all addresses.
+// avoidTakenPort gives a pool on this host another port if a program such as Squid has the default
+// port on all addresses.
 func (o *CreateOptions) avoidTakenPort(ctx context.Context, spec *v1alpha1.ProxyTemplateSpec) {
 	if spec.Port != nil || !isTaken(ctx, v1alpha1.DefaultPort) {
 		return
 	}
+
 	for port := v1alpha1.DefaultPort + 1; port < v1alpha1.DefaultPort+portsTried; port++ {
 		if !isTaken(ctx, port) {
-			fmt.Fprintf(o.Notes, "Another program has port %d, so the proxies listen on port %d.\n", v1alpha1.DefaultPort, port)
+			fmt.Fprintf(o.Notes, "Another program has port %d, so the proxies listen on port %d.\n",
+				v1alpha1.DefaultPort, port)
 			spec.Port = &port
 			return
 		}

@@ -40,6 +40,7 @@ func NewRotate(f *factory.Factory) *cobra.Command {
 			return runRotatePool(cmd.Context(), o)
 		},
 	}
+
 	proxy := &cobra.Command{
 		Use:   "proxy NAME",
 		Short: "Replace one Managed proxy",
@@ -50,6 +51,7 @@ func NewRotate(f *factory.Factory) *cobra.Command {
 			return runRotateProxy(cmd.Context(), o)
 		},
 	}
+
 	o.waiting.Register(pool)
 	o.waiting.Register(proxy)
 	return cmdline.Parent("rotate", "Replace proxies to get new exits", pool, proxy)
@@ -60,10 +62,12 @@ func runRotatePool(ctx context.Context, o *RotateOptions) error {
 	if err != nil {
 		return err
 	}
+
 	var pool v1alpha1.ProxyPool
 	if err := objects.Get(ctx, c, namespace, o.name, &pool); err != nil {
 		return err
 	}
+
 	patch, template := kube.MergeFrom(pool.DeepCopy()), &pool.Spec.Template.Metadata
 	if template.Annotations == nil {
 		template.Annotations = map[string]v1alpha1.AnnotationValue{}
@@ -81,6 +85,7 @@ func runRotateProxy(ctx context.Context, o *RotateOptions) error {
 	if err != nil {
 		return err
 	}
+
 	var proxy v1alpha1.Proxy
 	if err := objects.Get(ctx, c, namespace, o.name, &proxy); err != nil {
 		return err
@@ -89,8 +94,10 @@ func runRotateProxy(ctx context.Context, o *RotateOptions) error {
 		return exit.Usagef("%s rotates and has no single exit to replace; epx ban --session moves a session to another exit", o.name)
 	}
 	if !proxy.Managed() {
-		return exit.Usagef("%s is an External proxy, which only its vendor can replace; epx ban takes it out of use", o.name)
+		return exit.Usagef("%s is an External proxy, which only its vendor can replace; epx ban takes it out of use",
+			o.name)
 	}
+
 	patch, request := kube.MergeFrom(proxy.DeepCopy()), replaceRequest()
 	metav1.SetMetaDataAnnotation(&proxy.ObjectMeta, v1alpha1.AnnotationReplace, request)
 	if err := c.Patch(ctx, &proxy, patch); err != nil {
@@ -100,6 +107,7 @@ func runRotateProxy(ctx context.Context, o *RotateOptions) error {
 		fmt.Fprintf(o.Out, "Started to replace the proxy %s.\n", o.name)
 		return nil
 	}
+
 	err = await.Until(ctx, o.Factory, o.waiting.Timeout, func(ctx context.Context) (await.Progress, error) {
 		var now v1alpha1.Proxy
 		err := c.Get(ctx, kube.ObjectKeyFromObject(&proxy), &now)
@@ -108,10 +116,17 @@ func runRotateProxy(ctx context.Context, o *RotateOptions) error {
 			return await.Progress{Done: true}, nil
 		case proxy.PoolRef() != nil:
 			wait := await.Progress{Done: now.DeletionTimestamp != nil, Text: awaitedMember(ctx, c, &proxy)}
-			return await.ExplainProxies(ctx, c, wait, namespace, kube.MatchingLabels{v1alpha1.LabelPool: proxy.PoolRef().Name}), err
+			return await.ExplainProxies(ctx, c, wait, namespace, kube.MatchingLabels{
+				v1alpha1.LabelPool: proxy.PoolRef().Name,
+			}), err
 		}
-		replaced := now.Status.Instance != nil && (proxy.Status.Instance == nil || now.Status.Instance.Attempt > proxy.Status.Instance.Attempt)
-		wait := await.Progress{Done: replaced && now.Status.Phase == v1alpha1.PhaseReady, Text: objects.WhyNotReady(&now)}
+
+		replaced := now.Status.Instance != nil &&
+			(proxy.Status.Instance == nil || now.Status.Instance.Attempt > proxy.Status.Instance.Attempt)
+		wait := await.Progress{
+			Done: replaced && now.Status.Phase == v1alpha1.PhaseReady,
+			Text: objects.WhyNotReady(&now),
+		}
 		return await.ExplainProxies(ctx, c, wait, namespace, kube.MatchingFields{"metadata.name": o.name}), err
 	})
 	if err != nil {
@@ -137,7 +152,8 @@ func awaitedMember(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) string
 	return text
 }
 
-// billedAs returns what must be deleted to be rid of the instance of p. A pool would replace a deleted member.
+// billedAs returns what must be deleted to be rid of the instance of p. A pool would replace a
+// deleted member.
 func billedAs(p *v1alpha1.Proxy) kube.Object {
 	if ref := p.PoolRef(); ref != nil {
 		return &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: ref.Name}}

@@ -43,6 +43,7 @@ func NewScale(f *factory.Factory) *cobra.Command {
 			return runScale(cmd.Context(), o)
 		},
 	}
+
 	o.size.register(cmd, 0)
 	o.waiting.Register(cmd)
 	cmd.MarkFlagsOneRequired("replicas", "min", "max")
@@ -54,14 +55,17 @@ func runScale(ctx context.Context, o *ScaleOptions) error {
 	if err != nil {
 		return err
 	}
+
 	var pool v1alpha1.ProxyPool
 	if err := objects.Get(ctx, c, namespace, o.name, &pool); err != nil {
 		return err
 	}
+
 	before := pool.DeepCopy()
 	if err := o.size.apply(o.given, &pool.Spec); err != nil {
 		return err
 	}
+
 	advice.WarnAboutProvider(ctx, o.Notes, c, &pool)
 	if err := c.Patch(ctx, &pool, kube.MergeFrom(before)); err != nil {
 		return billing.WriteFailed(ctx, o.Installation, c, &pool, err)
@@ -91,12 +95,14 @@ func (s *size) apply(given cmdline.Given, spec *v1alpha1.ProxyPoolSpec) error {
 		spec.Replicas, spec.Autoscaling = &s.replicas, nil
 		return nil
 	}
+
 	if spec.Autoscaling == nil {
 		if !hasMax {
 			return exit.Usagef("--min needs --max")
 		}
 		spec.Replicas, spec.Autoscaling = nil, &v1alpha1.Autoscaling{}
 	}
+
 	if hasMin {
 		spec.Autoscaling.MinReplicas = s.least
 	}

@@ -22,10 +22,12 @@ func (o *CreateOptions) credentials(pool *v1alpha1.ProxyPool) *corev1.Secret {
 	if o.noAuth {
 		return nil
 	}
+
 	auth := &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: o.authSecret}}
 	if pool.Spec.Template.Spec.Auth = auth; o.authSecret != "" {
 		return nil
 	}
+
 	auth.SecretRef.Name = pool.Name + "-auth"
 	return &corev1.Secret{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
@@ -37,11 +39,13 @@ func (o *CreateOptions) credentials(pool *v1alpha1.ProxyPool) *corev1.Secret {
 	}
 }
 
-// ensureSecret keeps the Secret of an earlier pool with this name, whose orphaned members may still use it.
+// ensureSecret keeps the Secret of an earlier pool with this name, whose orphaned members may still
+// use it.
 func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) error {
 	if err := c.Create(ctx, secret); !apierrors.IsAlreadyExists(err) {
 		return err
 	}
+
 	var existing corev1.Secret
 	err := c.Get(ctx, kube.ObjectKeyFromObject(secret), &existing)
 	switch {
@@ -50,7 +54,9 @@ func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) err
 	case secret.Type == corev1.SecretTypeTLS:
 		return fmt.Errorf("the Secret %s already exists; choose another name for the pool", secret.Name)
 	}
-	return fmt.Errorf("the Secret %s already exists; pass --auth-secret %[1]s to use it, or choose another name for the pool", secret.Name)
+
+	return fmt.Errorf("the Secret %s already exists; pass --auth-secret %[1]s to use it, or choose another name for the pool",
+		secret.Name)
 }
 
 // encryption makes pool refer to a new certificate if --tls is set, and returns its Secret or nil.
@@ -58,22 +64,26 @@ func (o *CreateOptions) encryption(pool *v1alpha1.ProxyPool) (*corev1.Secret, er
 	if !o.tls {
 		return nil, nil
 	}
+
 	secret, err := proxytls.NewSecret(pool.Name + "-tls")
 	if err != nil {
 		return nil, err
 	}
+
 	secret.Labels[v1alpha1.LabelPool] = pool.Name
 	pool.Spec.Template.Spec.TLS = &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: secret.Name}}
 	return secret, nil
 }
 
-// checkEncryption rejects --tls where the certificate cannot reach the proxies, and warns of cloud VMs without it.
+// checkEncryption rejects --tls where the certificate cannot reach the proxies, and warns of cloud
+// VMs without it.
 func (o *CreateOptions) checkEncryption(ctx context.Context, spec *v1alpha1.ProxyTemplateSpec) error {
 	providerType := catalog.Lookup(objects.ProviderType(ctx, o.Installation, spec.Provider))
 	switch {
 	case spec.TLS == nil:
 		if providerType.Cloud != nil {
-			fmt.Fprintln(o.Notes, "Warning: without --tls, the proxies' password and the names of the sites cross the network unencrypted.")
+			fmt.Fprintln(o.Notes,
+				"Warning: without --tls, the proxies' password and the names of the sites cross the network unencrypted.")
 		}
 	case providerType.Instance == catalog.Pod:
 		return exit.Usagef("--tls is not supported for Pods")

@@ -26,18 +26,21 @@ func (o *CreateOptions) pool() (*v1alpha1.ProxyPool, error) {
 			URL: o.probeURL, Interval: o.given.Duration("probe-interval", o.probeInterval), ObserveExit: o.observeExit,
 		}),
 	}
+
 	for key, value := range o.attributes {
 		spec.Attributes[key] = v1alpha1.AttributeValue(value)
 	}
 	pool := &v1alpha1.ProxyPool{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion().String(), Kind: v1alpha1.KindProxyPool},
 		ObjectMeta: metav1.ObjectMeta{Name: o.name},
-		Spec: v1alpha1.ProxyPoolSpec{Template: v1alpha1.ProxyTemplate{Spec: spec}, Rotation: objects.UnlessZero(v1alpha1.Rotation{
-			AfterBans:  o.given.Number("rotate-after-bans", o.afterBans),
-			MaxPerHour: o.given.Number("rotate-max-per-hour", o.maxPerHour),
-			MaxAge:     o.given.Duration("rotate-after", o.maxAge),
-		})},
+		Spec: v1alpha1.ProxyPoolSpec{Template: v1alpha1.ProxyTemplate{Spec: spec},
+			Rotation: objects.UnlessZero(v1alpha1.Rotation{
+				AfterBans:  o.given.Number("rotate-after-bans", o.afterBans),
+				MaxPerHour: o.given.Number("rotate-max-per-hour", o.maxPerHour),
+				MaxAge:     o.given.Duration("rotate-after", o.maxAge),
+			})},
 	}
+
 	if o.given("fallback-machine-type") {
 		if o.fallbackType == "" {
 			return nil, exit.Usagef("--fallback-machine-type is empty")
@@ -56,6 +59,7 @@ func (o *CreateOptions) completeTemplate(ctx context.Context, spec *v1alpha1.Pro
 		o.applyDemoDefaults(spec)
 		o.avoidTakenPort(ctx, spec)
 	}
+
 	vm := objects.VMOptions{CloudInit: o.cloudInit, NoAuth: o.noAuth, DryRun: o.dryRun, Pool: o.name}
 	if err := objects.CompleteVM(ctx, o.Factory, vm, spec); err != nil {
 		return err
@@ -63,14 +67,16 @@ func (o *CreateOptions) completeTemplate(ctx context.Context, spec *v1alpha1.Pro
 	return o.checkEncryption(ctx, spec)
 }
 
-// runsOnThisHost reports whether a provider of epx up is of the type local. The instances of other types cannot reach a demo's site.
+// runsOnThisHost reports whether a provider of epx up is of the type local. The instances of other
+// types cannot reach a demo's site.
 func (o *CreateOptions) runsOnThisHost(ctx context.Context, provider string) bool {
 	dir, up, _ := o.Installation.Local()
 	if up == nil {
 		return false
 	}
 	// A provider has no ProviderHealth until its first check ends.
-	providerType := cmp.Or(objects.ProviderType(ctx, o.Installation, provider), objects.ConfiguredProviderTypes(ctx, dir)[provider])
+	providerType := cmp.Or(objects.ProviderType(ctx, o.Installation, provider),
+		objects.ConfiguredProviderTypes(ctx, dir)[provider])
 	return catalog.Lookup(providerType).Instance == catalog.Process
 }
 
@@ -80,6 +86,7 @@ func (o *CreateOptions) applyDemoDefaults(spec *v1alpha1.ProxyTemplateSpec) {
 	if demo == nil {
 		return
 	}
+
 	check := ptr.Deref(spec.HealthCheck, v1alpha1.HealthCheck{})
 	if !o.given("probe-url") {
 		check.URL = demo.ProbeURL

@@ -87,6 +87,7 @@ func readCloudFlags(set *pflag.FlagSet) (map[string][]string, error) {
 		if parsed.Changed && flag.Form != nil && !flag.Form.MatchString(text) {
 			return nil, exit.Usagef("--%s must be %s", flag.Name, flag.Want)
 		}
+
 		if list, ok := parsed.Value.(pflag.SliceValue); ok {
 			values[flag.Name] = list.GetSlice()
 		} else if text != parsed.DefValue {
@@ -99,8 +100,10 @@ func readCloudFlags(set *pflag.FlagSet) (map[string][]string, error) {
 // checkCloudFlags rejects the flags that the cloud t does not take.
 func checkCloudFlags(t catalog.Type, values map[string][]string) error {
 	if len(values["region"]) > 0 && t.Cloud.Setup.Region == catalog.AllRegions {
-		return exit.Usagef("a provider of the type %s covers all regions; pass --region to epx create pool instead", t.Name)
+		return exit.Usagef("a provider of the type %s covers all regions; pass --region to epx create pool instead",
+			t.Name)
 	}
+
 	given := func(flag catalog.Flag) bool { return len(values[flag.Name]) > 0 }
 	for _, other := range clouds() {
 		for _, group := range other.Cloud.Setup.Flags {
@@ -117,6 +120,7 @@ func onlyForType(typeName string, group []catalog.Flag) error {
 	for _, flag := range group {
 		names = append(names, "--"+flag.Name)
 	}
+
 	verb := "is"
 	if len(group) > 1 {
 		verb = "are"

@@ -1,7 +1,9 @@
-// Package provider implements epx create provider, which adds a cloud to the providers file of epx up or updates it.
+// Package provider implements epx create provider, which adds a cloud to the providers file of epx
+// up or updates it.
 //
-// A run completes the provider from the cloud's responses and checks it there before it touches the file. New credentials get a new
-// file, so replacing the providers file is the only step that the operator sees, and the only one to undo.
+// A run completes the provider from the cloud's responses and checks it there before it touches the
+// file. New credentials get a new file, so replacing the providers file is the only step that the
+// operator sees, and the only one to undo.
 package provider
 
 import (
@@ -43,6 +45,7 @@ Moving it to another account, project, region or endpoint needs --type.`,
 			return runCreate(cmd.Context(), o)
 		},
 	}
+
 	o.register(cmd)
 	return cmd
 }

@@ -31,6 +31,7 @@ func readDocument(data []byte, name string) (d document, err error) {
 	if d.values, err = yamledit.Decode(data); err != nil {
 		return d, err
 	}
+
 	providers, _ := d.values["providers"].([]any)
 	for _, item := range providers {
 		if e, _ := item.(map[string]any); d.old == nil && entry(e).Text("name") == name {
@@ -58,8 +59,10 @@ func (o *CreateOptions) typeOf(old entry) (catalog.Type, error) {
 	case t.Cloud == nil || o.kind != "" && o.kind != t.Name:
 		return t, exit.Usagef("the provider %s exists and has the type %q; choose another name", o.name, t.Name)
 	case old == nil && len(o.networks) == 0:
-		return t, exit.Usagef("--source-range is required, because the firewall admits only those addresses; %s", whichAddress)
+		return t, exit.Usagef("--source-range is required, because the firewall admits only those addresses; %s",
+			whichAddress)
 	}
+
 	if err := checkCloudFlags(t, o.cloudFlags); err != nil {
 		return t, err
 	}
@@ -78,16 +81,19 @@ func (o *CreateOptions) draft(old entry, t catalog.Type, in catalog.Input, a cat
 	if o.setsMax {
 		e["maxInstances"] = o.maxInstances
 	}
+
 	block := e.Edit(t.Name)
 	setup := t.Cloud.Setup
 	if endpoint := in.Variable(setup.EndpointVariable); endpoint != "" {
 		block["endpoint"] = endpoint
 	}
+
 	if setup.Configure != nil {
 		if err := setup.Configure(block, in, a); err != nil {
 			return nil, exit.WithCode(exit.Invalid, err)
 		}
 	}
+
 	if len(o.networks) > 0 {
 		var ranges []any
 		for _, network := range o.networks {

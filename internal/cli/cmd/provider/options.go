@@ -48,10 +48,12 @@ func (o *CreateOptions) register(cmd *cobra.Command) {
 	f.IntVar(&o.maxInstances, "max-instances", 0, "maximum `NUMBER` of VMs, or 0 for no limit (default 20)")
 	f.DurationVar(&o.timeout, "timeout", time.Minute, "how long to wait for the cloud, and then for the operator")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print the provider instead of saving it; this only reads from the cloud")
-	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(slices.Sorted(slices.Values(cloudNames())), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("type",
+		cobra.FixedCompletions(slices.Sorted(slices.Values(cloudNames())), cobra.ShellCompDirectiveNoFileComp))
 }
 
-// complete checks what does not depend on the file. It quotes no value that could be a token in the wrong place.
+// complete checks what does not depend on the file. It quotes no value that could be a token in the
+// wrong place.
 func (o *CreateOptions) complete() (err error) {
 	o.setsMax = o.flags.Changed("max-instances")
 	switch {
@@ -66,6 +68,7 @@ func (o *CreateOptions) complete() (err error) {
 	case o.timeout <= 0:
 		return exit.Usagef("--timeout must be positive")
 	}
+
 	if o.cloudFlags, err = readCloudFlags(o.flags); err != nil {
 		return err
 	}
@@ -88,11 +91,14 @@ func parseNetworks(texts []string) (networks []netip.Prefix, err error) {
 		if err := provider.CheckClients(network); err != nil {
 			return nil, exit.Usagef("--source-range: %w", err)
 		}
+
 		if !slices.Contains(networks, network) {
 			networks = append(networks, network)
 		}
 	}
-	// Private networks can be right on gcp, with addressType: internal. The command knows that only from the file.
+
+	// Private networks can be right on gcp, with addressType: internal. The command knows that only
+	// from the file.
 	if err := provider.CheckPublicClients(networks); errors.Is(err, provider.ErrDocumentationRange) {
 		return nil, exit.Usagef("--source-range: %w; %s", err, whichAddress)
 	}

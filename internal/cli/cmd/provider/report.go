@@ -33,6 +33,7 @@ func (r *creation) report(c change, changed bool, check *metav1.Condition) error
 			r.note("provider %s: %s", r.name, setting)
 		}
 	}
+
 	self := r.Installation.Self()
 	failed := check != nil && check.Status != metav1.ConditionTrue
 	err := r.Print(res, func() {
@@ -40,18 +41,22 @@ func (r *creation) report(c change, changed bool, check *metav1.Condition) error
 		if failed {
 			return
 		}
+
 		start := "  " + self + " up --detach\n"
 		if check != nil {
 			start = ""
 			fmt.Fprintf(r.Out, "The operator uses it, and its check passed: %s.\n", output.Printable(check.Message, ""))
 		}
+
 		fmt.Fprintf(r.Out, "\nNext, run:\n%s  %s doctor --provider %s\n", start, self, r.name)
 		if c.old == nil {
-			fmt.Fprintf(r.Out, "  %s create pool %s --provider %[2]s %s --tls\n", self, r.name, output.Printable(c.placement(), ""))
+			fmt.Fprintf(r.Out, "  %s create pool %s --provider %[2]s %s --tls\n",
+				self, r.name, output.Printable(c.placement(), ""))
 		}
 	})
 	if err == nil && failed {
-		return fmt.Errorf("the operator uses the provider, but its check failed: %s\nRun %s doctor --provider %s.", check.Message, self, r.name)
+		return fmt.Errorf("the operator uses the provider, but its check failed: %s\nRun %s doctor --provider %s.",
+			check.Message, self, r.name)
 	}
 	return err
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// reloadTime is how long a rejection from before the change may still be shown. The operator reloads after one second.
+// reloadTime is how long a rejection from before the change may still be shown. The operator
+// reloads after one second.
 const reloadTime = 10 * time.Second
 
 // watch follows the ProviderHealth objects until the operator has decided on a change.
@@ -37,13 +38,17 @@ func (w watch) read(ctx context.Context) (h health, err error) {
 	if err := w.kube.List(ctx, &list); err != nil {
 		return h, err
 	}
+
 	for _, p := range list.Items {
 		if p.Name == w.name {
-			h.revision, h.ready = p.Status.Revision, meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionReady)
+			h.revision, h.ready = p.Status.Revision, meta.FindStatusCondition(p.Status.Conditions,
+				v1alpha1.ConditionReady)
 		}
+
 		// A new provider has no object yet, but the rejection of the whole file is shown on all others.
 		c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionConfigurationAccepted)
-		if c != nil && c.Status == metav1.ConditionFalse && (p.Name == w.name || c.Reason == v1alpha1.ReasonInvalidConfiguration) {
+		if c != nil && c.Status == metav1.ConditionFalse &&
+			(p.Name == w.name || c.Reason == v1alpha1.ReasonInvalidConfiguration) {
 			h.rejection = c.Message
 		}
 	}
@@ -59,21 +64,26 @@ func (w watch) accepted(ctx context.Context, timeout time.Duration) (*metav1.Con
 		if err != nil {
 			return false, nil //nolint:nilerr // epx up restarts its API server
 		}
+
 		now = h
 		settled := time.Since(began) > reloadTime
 		if now.rejection != "" {
 			return now.rejection != w.before.rejection || settled, nil
 		}
+
 		// The revision stays if the change withdraws one that the operator had rejected.
-		return now.ready != nil && (!w.changed || now.revision != w.before.revision || w.before.rejection != "" && settled), nil
+		return now.ready != nil &&
+			(!w.changed || now.revision != w.before.revision || w.before.rejection != "" && settled), nil
 	})
+
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case now.rejection != "":
 		return nil, fmt.Errorf("the operator rejected the change: %s", now.rejection)
 	case err != nil:
-		return nil, fmt.Errorf("the operator did not load the provider within %s; epx logs operator may say why", timeout)
+		return nil, fmt.Errorf("the operator did not load the provider within %s; epx logs operator may say why",
+			timeout)
 	}
 	return now.ready, nil
 }

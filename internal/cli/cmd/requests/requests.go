@@ -21,7 +21,8 @@ import (
 )
 
 var requestResults = []string{
-	string(gatewayapi.OK), string(gatewayapi.Banned), string(gatewayapi.RateLimited), string(gatewayapi.Relayed), string(gatewayapi.Failed),
+	string(gatewayapi.OK), string(gatewayapi.Banned), string(gatewayapi.RateLimited),
+	string(gatewayapi.Relayed), string(gatewayapi.Failed),
 }
 
 // Options are the inputs of epx requests.
@@ -65,13 +66,16 @@ requests. With --follow, -o json prints one object per line.`,
 			return run(cmd.Context(), o)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.BoolVarP(&o.follow, "follow", "f", false, "keep printing requests as they end")
 	flags.StringVar(&o.query.Site, "site", "", "only requests for this `HOST` and its subdomains")
-	flags.StringVar(&o.query.Result, "result", "", "only requests that had this `RESULT` in the end or in a try: "+output.Either(requestResults))
+	flags.StringVar(&o.query.Result, "result", "",
+		"only requests that had this `RESULT` in the end or in a try: "+output.Either(requestResults))
 	flags.StringVar(&o.query.Session, "session", "", "only requests of the session with this `ID`")
 	flags.IntVar(&o.query.Limit, "limit", 20, "begin with the last `N` requests, at most 1000")
-	_ = cmd.RegisterFlagCompletionFunc("result", cobra.FixedCompletions(requestResults, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("result",
+		cobra.FixedCompletions(requestResults, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -82,10 +86,12 @@ func run(ctx context.Context, o *Options) error {
 	if err := checkQuery(o.query, o.given); err != nil {
 		return err
 	}
+
 	c, err := o.Installation.API(ctx)
 	if err != nil {
 		return err
 	}
+
 	out := listing.NewPrinter(o.Out, o.Notes, o.Format, time.Now())
 	sites := siteNotes{
 		w: o.Notes, site: o.query.Site, installation: c.Advice(),
@@ -96,6 +102,7 @@ func run(ctx context.Context, o *Options) error {
 			return report.ReadHeadlines(ctx, o.Installation, c)
 		},
 	}
+
 	page, err := c.Requests(ctx, o.query)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
@@ -105,10 +112,12 @@ func run(ctx context.Context, o *Options) error {
 	case o.follow:
 		return followRequests(ctx, c.Client, o.query, page, out, sites)
 	}
+
 	out.NoteGateways(page)
 	if len(page.Requests) == 0 && page.Gateways > page.SilentGateways {
 		fmt.Fprintln(o.Notes, "No recent request matches.")
 	}
+
 	requests := listing.Escape(page.Requests)
 	return o.Print(requests, func() {
 		fmt.Fprint(o.Out, out.Text(requests))

@@ -30,6 +30,7 @@ operator and its gateways can impersonate any site to a client that trusts them.
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCA(cmd.Context(), o) },
 	}
+
 	o.source.Register(cmd)
 	return cmd
 }

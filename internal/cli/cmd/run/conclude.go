@@ -14,7 +14,9 @@ import (
 )
 
 // conclude judges a run whose command has ended with commandErr, and prints the notes for people.
-func (o *Options) conclude(ctx context.Context, notes *strings.Builder, d *summary.Document, w *watch, from source, commandErr error) {
+func (o *Options) conclude(
+	ctx context.Context, notes *strings.Builder, d *summary.Document, w *watch, from source, commandErr error,
+) {
 	turnedAway := w.monitor.TurnedAway()
 	w.losses.AddUnlisted(turnedAway.AtLogin + turnedAway.Unserved)
 	d.Lost = w.losses.Report()
@@ -32,7 +34,8 @@ func (o *Options) conclude(ctx context.Context, notes *strings.Builder, d *summa
 	}
 }
 
-// judge completes the summary of a run whose command has ended with commandErr, and says why the exit code is not the command's.
+// judge completes the summary of a run whose command has ended with commandErr, and says why the
+// exit code is not the command's.
 func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Document, w *watch, commandErr error) {
 	if commandErr != nil {
 		d.ExitCode, _ = exit.Explain(ctx, commandErr)
@@ -90,8 +93,8 @@ func (j *jobFlags) shortfall(d *summary.Document, uncounted int64) (_ summary.Ou
 	return "", ""
 }
 
-// publish writes and prints the summary for scripts, and returns the error with which epx ends. failure is nil unless the command could
-// not be started.
+// publish writes and prints the summary for scripts, and returns the error with which epx ends.
+// failure is nil unless the command could not be started.
 func (o *Options) publish(ctx context.Context, d *summary.Document, failure error) error {
 	note := func(message string) {
 		d.AddMessages(message)
@@ -99,18 +102,21 @@ func (o *Options) publish(ctx context.Context, d *summary.Document, failure erro
 			fmt.Fprintln(o.Notes, "epx:", message)
 		}
 	}
+
 	d.EndedAt = time.Now().UTC()
 	if failure != nil {
 		var message string
 		d.ExitCode, message = exit.Explain(ctx, failure)
 		note(message)
 	}
+
 	if o.job.summaryFile != "" {
 		if err := d.WriteFile(o.job.summaryFile); err != nil {
 			d.ExitCode = cmp.Or(d.ExitCode, exit.Failed)
 			note("could not write the summary: " + output.Printable(err.Error(), ""))
 		}
 	}
+
 	// Standard output is the command's. An error of standard error cannot be reported.
 	switch o.Format {
 	case output.Text:
@@ -120,6 +126,7 @@ func (o *Options) publish(ctx context.Context, d *summary.Document, failure erro
 	default:
 		_ = output.Streams{Out: o.Notes, Format: o.Format}.Print(d, nil)
 	}
+
 	if d.ExitCode == 0 {
 		return nil
 	}

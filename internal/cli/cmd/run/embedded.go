@@ -27,13 +27,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
-// runEmbedded runs a command behind a gateway in this process, and says afterwards how the crawl has gone.
+// runEmbedded runs a command behind a gateway in this process, and says afterwards how the crawl
+// has gone.
 func runEmbedded(ctx context.Context, o *Options) error {
 	for _, name := range []string{"as", "pool", "api", "kubeconfig", "context", "data-dir"} {
 		if o.given(name) {
 			return exit.Usagef("--%s does not apply with --proxies, --proxy or -f, which run a gateway of their own; use epx serve or epx up", name)
 		}
 	}
+
 	if _, err := o.route.Parameters(""); err != nil {
 		return err
 	}
@@ -46,33 +48,49 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	if err := o.checkJobFlags(); err != nil {
 		return err
 	}
-	// A run that cannot start has a summary too, so that a script does not take that of an earlier run for it.
+
+	// A run that cannot start has a summary too, so that a script does not take that of an earlier
+	// run for it.
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
 	return o.publish(ctx, d, o.crawl(ctx, d))
 }
 
-// crawl runs the gateway and the command, and fills d. It returns an error only if the command could not be started.
+// crawl runs the gateway and the command, and fills d. It returns an error only if the command
+// could not be started.
 func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if err := child.Find(o.command[0]); err != nil {
 		return err
 	}
+
 	w := newWatch()
 	run := runs.New(w.losses)
-	instance, in, err := o.startEmbedded(ctx, egressgateway.Hooks{OnEvent: w.monitor.Observe, ClientStopping: w.stopping, Run: run})
+	instance, in, err := o.startEmbedded(ctx, egressgateway.Hooks{
+		OnEvent:        w.monitor.Observe,
+		ClientStopping: w.stopping,
+		Run:            run,
+	})
 	if err != nil {
 		return err
 	}
 	defer instance.Stop()
+
 	if err := explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route); err != nil {
 		return err
 	}
+
 	l := launch{Options: o, stays: true, orders: w.orders}
 	if l.trustDir, err = os.MkdirTemp("", "epx-"); err != nil {
 		return fmt.Errorf("storing the CA bundle: %w", err)
 	}
 	defer os.RemoveAll(l.trustDir) //nolint:errcheck // it holds no secret
+
 	countProxies := func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) }
-	from := source{api: instance.Client, scope: wholeGateway{run}, advice: diagnosis.Installation{Kind: diagnosis.Run}, countProxies: countProxies}
+	from := source{
+		api:          instance.Client,
+		scope:        wholeGateway{run},
+		advice:       diagnosis.Installation{Kind: diagnosis.Run},
+		countProxies: countProxies,
+	}
 	stopWatching := w.start(ctx, o, in, from)
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
 	stopVia := instance.ReportVia(ctx)
@@ -83,6 +101,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if err != nil && !exit.IsSilent(err) { // A silent error is only the command's exit code.
 		return err
 	}
+
 	var notes strings.Builder
 	if failure := o.summarize(context.WithoutCancel(ctx), &notes, d, in, instance, w); failure != nil {
 		fmt.Fprintln(&notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
@@ -92,23 +111,29 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 }
 
 // startEmbedded starts a gateway that keeps nothing, and directs the command's variables to it.
-func (o *Options) startEmbedded(ctx context.Context, hooks egressgateway.Hooks) (*embedded.Instance, *factory.Installation, error) {
+func (o *Options) startEmbedded(
+	ctx context.Context, hooks egressgateway.Hooks,
+) (*embedded.Instance, *factory.Installation, error) {
 	read, err := o.inputs.Read(ctx, o.Streams, o.Namespace())
 	if err != nil {
 		return nil, nil, err
 	}
+
 	certificate, key, err := authority.Generate(time.Now())
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ca, err := authority.Parse(certificate, key)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var gatewayLog io.Writer
 	if read.Gateway.AccessLog { // A run has no log files.
 		gatewayLog = output.PrintableWriter(o.Notes)
 	}
+
 	anyPort, token := netip.MustParseAddrPort("127.0.0.1:0"), rand.Text()
 	instance, err := embedded.Start(ctx, embedded.Options{
 		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
@@ -121,7 +146,9 @@ func (o *Options) startEmbedded(ctx context.Context, hooks egressgateway.Hooks) 
 	if err != nil {
 		return nil, nil, err
 	}
-	err = errors.Join(importer.HideVariables(), os.Unsetenv("EPX_DATA_DIR"), os.Setenv("EGRESS_API", instance.API), os.Setenv("DISCOVERY_TOKEN", token))
+
+	err = errors.Join(importer.HideVariables(), os.Unsetenv("EPX_DATA_DIR"),
+		os.Setenv("EGRESS_API", instance.API), os.Setenv("DISCOVERY_TOKEN", token))
 	if err != nil {
 		instance.Stop()
 		return nil, nil, err

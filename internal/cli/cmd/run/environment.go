@@ -45,8 +45,8 @@ func (l launch) setChromiumArgs() error {
 	return os.Setenv("EGRESS_CHROMIUM_ARGS", args)
 }
 
-// setJavaOptions gives Java what NO_PROXY and SSL_CERT_FILE give to other clients, so those must be set first. The caller
-// removes the file trustStore, unless that is empty.
+// setJavaOptions gives Java what NO_PROXY and SSL_CERT_FILE give to other clients, so those must be
+// set first. The caller removes the file trustStore, unless that is empty.
 func (l launch) setJavaOptions(port *through.Port) (trustStore string, _ error) {
 	java := through.Java{Proxy: port.Address, NoProxy: os.Getenv("NO_PROXY"), Inherited: os.Getenv("JAVA_TOOL_OPTIONS")}
 	if l.route.Inspected() {
@@ -65,8 +65,10 @@ func (l launch) setTrustVariables() error {
 	if err != nil {
 		return err
 	}
+
 	const failure = "--inspect: storing the CA bundle: %w; set %s to a writable directory"
-	setting := cmp.Or(map[string]string{"darwin": "HOME", "windows": "LocalAppData"}[runtime.GOOS], "XDG_CACHE_HOME or HOME")
+	setting := cmp.Or(map[string]string{"darwin": "HOME", "windows": "LocalAppData"}[runtime.GOOS],
+		"XDG_CACHE_HOME or HOME")
 	dir := l.trustDir
 	if dir == "" {
 		cache, err := os.UserCacheDir()
@@ -75,6 +77,7 @@ func (l launch) setTrustVariables() error {
 		}
 		dir = filepath.Join(cache, "epx", "trust")
 	}
+
 	trust := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: dir}
 	variables, notices, err := trust.Variables()
 	if err != nil {
@@ -93,7 +96,8 @@ func (l launch) setProxyVariables(direct ...string) error {
 	}.Variables())
 }
 
-// export prints the notices, and sets the variables in this process, from which the command inherits them.
+// export prints the notices, and sets the variables in this process, from which the command
+// inherits them.
 func (l launch) export(variables map[string]string, notices []string) error {
 	for _, notice := range notices {
 		fmt.Fprintln(l.Notes, "epx:", notice)
@@ -107,7 +111,9 @@ func (l launch) export(variables map[string]string, notices []string) error {
 }
 
 // administratorVariables give a command more than the principal of --as may do.
-var administratorVariables = []string{"DISCOVERY_TOKEN", "GATEWAY_TOKEN", "GATEWAY_TOKEN_PREVIOUS", "KUBECONFIG", "EPX_DATA_DIR"}
+var administratorVariables = []string{
+	"DISCOVERY_TOKEN", "GATEWAY_TOKEN", "GATEWAY_TOKEN_PREVIOUS", "KUBECONFIG", "EPX_DATA_DIR",
+}
 
 // unsetAdministratorVariables prepares the environment of a command that runs as another principal.
 func unsetAdministratorVariables() error {

@@ -25,7 +25,8 @@ const (
 	lastMessageWait = 15 * time.Second
 )
 
-// follower passes what a shared gateway says about a run on to the ledger and the monitor. It implements scope.
+// follower passes what a shared gateway says about a run on to the ledger and the monitor. It
+// implements scope.
 type follower struct {
 	run    through.Run
 	stream *through.RunStream
@@ -49,23 +50,34 @@ func follow(ctx context.Context, run through.Run, w *watch) (*follower, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &follower{run: run, stream: stream, w: w, ended: make(chan struct{}), seed: maphash.MakeSeed(), hosts: map[uint64]struct{}{}}, nil
+
+	return &follower{
+		run:    run,
+		stream: stream,
+		w:      w,
+		ended:  make(chan struct{}),
+		seed:   maphash.MakeSeed(),
+		hosts:  map[uint64]struct{}{},
+	}, nil
 }
 
 // read blocks until the stream ends, and calls broke if that is too early.
 func (f *follower) read(broke func(error)) {
 	defer close(f.ended)
 	defer f.stream.Close()
+
 	for {
 		m, err := f.stream.Next()
 		if err == nil && m.Broken != "" {
 			err = errors.New(m.Broken)
 		}
+
 		if err != nil {
 			f.noteBreak(err)
 			broke(err)
 			return
 		}
+
 		f.apply(&m)
 		if m.Complete {
 			return
@@ -84,6 +96,7 @@ func (f *follower) noteBreak(err error) {
 func (f *follower) apply(m *runs.Message) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if o := m.Outcome; o != nil {
 		f.w.losses.Add(*o)
 		f.failures.Add(o)
@@ -92,12 +105,14 @@ func (f *follower) apply(m *runs.Message) {
 			f.w.noteRejection()
 		}
 	}
+
 	if m.Revoked != nil {
 		f.w.losses.Revoke(*m.Revoked)
 	}
 	if m.State == nil {
 		return
 	}
+
 	for e := range forwardproxy.NumEvents {
 		f.w.monitor.Add(e, m.State.Events[e]-f.state.Events[e])
 	}
@@ -123,6 +138,7 @@ func (f *follower) relayStops(ctx context.Context) {
 			return
 		case <-tick:
 		}
+
 		switch {
 		case !f.w.stopping():
 			told = false
@@ -157,7 +173,8 @@ func (f *follower) HasHost(host string) bool {
 	return has
 }
 
-// HasFinding implements scope. The API shows an administrator the findings of every principal, and a principal those of all its runs.
+// HasFinding implements scope. The API shows an administrator the findings of every principal, and
+// a principal those of all its runs.
 func (f *follower) HasFinding(found *client.SiteFinding) bool {
 	conclusion := gatewayapi.Conclusion(found.Conclusion)
 	switch {

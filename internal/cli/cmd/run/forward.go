@@ -19,7 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
-// endSessionTimeout is short because the gateway of epx run may have ended with the script. A session that is left ends at its TTL.
+// endSessionTimeout is short because the gateway of epx run may have ended with the script. A
+// session that is left ends at its TTL.
 const endSessionTimeout = 2 * time.Second
 
 // ForwardOptions are the inputs of epx forward.
@@ -50,9 +51,11 @@ session, which frees the session's slot on a capped proxy.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runForward(cmd.Context(), o) },
 	}
+
 	o.route.Register(f, cmd)
 	cmd.Flags().Var(&o.listen, "listen", "loopback address of the port; port 0 picks one")
-	cmd.Flags().BoolVar(&o.ephemeral, "ephemeral", false, "stop when standard input closes, and end the session when stopping")
+	cmd.Flags().BoolVar(&o.ephemeral, "ephemeral", false,
+		"stop when standard input closes, and end the session when stopping")
 	return cmd
 }
 
@@ -60,18 +63,22 @@ func runForward(ctx context.Context, o *ForwardOptions) error {
 	if !o.listen.Addr().IsLoopback() {
 		return exit.Usagef("--listen must be a loopback address, because the port has no password")
 	}
+
 	g, err := route.Find(ctx, o.Installation, &o.route)
 	if err != nil {
 		return err
 	}
+
 	dial, err := g.Dialer(ctx)
 	if err != nil {
 		return err
 	}
+
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", o.listen.String())
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
+
 	if o.ephemeral {
 		defer o.endSession(ctx, g)
 		var stop context.CancelFunc
@@ -82,6 +89,7 @@ func runForward(ctx context.Context, o *ForwardOptions) error {
 			stop()
 		}()
 	}
+
 	dial = through.SharingUse(through.AwaitRestart(dial, g.Access.Credentials), os.Getenv("EGRESS_GATEWAY"))
 	fmt.Fprintf(o.Out, "http://%s\n", l.Addr())
 	return through.Forward(ctx, l, dial, g.URL.User, noteUnreachable(o.Notes))
@@ -92,9 +100,11 @@ func (o *ForwardOptions) endSession(ctx context.Context, g *route.Gateway) {
 	if o.route.Session == "" {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endSessionTimeout)
 	defer cancel()
 	if err := g.API.EndSession(ctx, o.route.Session); err != nil {
-		fmt.Fprintf(o.Notes, "epx: could not end the session %s: %s\n", o.route.Session, output.Printable(err.Error(), ""))
+		fmt.Fprintf(o.Notes, "epx: could not end the session %s: %s\n",
+			o.route.Session, output.Printable(err.Error(), ""))
 	}
 }

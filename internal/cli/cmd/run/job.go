@@ -28,7 +28,8 @@ type jobFlags struct {
 }
 
 func (j *jobFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&j.summaryFile, "summary-file", "", "write the summary with the lost URLs to this `FILE`, as JSON with mode 0600")
+	flags.StringVar(&j.summaryFile, "summary-file", "",
+		"write the summary with the lost URLs to this `FILE`, as JSON with mode 0600")
 	flags.Var(&j.maxLost, "max-lost", "exit with 5 if more than this `NUMBER` of URLs is lost, such as 0 or 1%")
 	flags.Func("min-pages", "exit with 5 if the command gets fewer than this `NUMBER` of pages", j.setMinPages)
 	flags.Func("give-up-after", "stop and exit with 6 once requests have got no page for this `DURATION`", j.setGiveUp)
@@ -58,6 +59,7 @@ func (o *Options) checkJobFlags() error {
 			return exit.Usagef("--%s needs --inspect or --mirror, because the gateway cannot tell a page from a block inside a tunnel", name)
 		}
 	}
+
 	if !o.given("summary-file") {
 		return nil
 	}

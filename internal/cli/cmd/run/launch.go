@@ -45,11 +45,13 @@ func (l launch) start(ctx context.Context, in *factory.Installation) (err error)
 	if err := errors.Join(os.Unsetenv(importer.EnvProxy), os.Unsetenv(upstream.EnvViaCredentials)); err != nil {
 		return err
 	}
+
 	if l.gateway == nil {
 		if l.gateway, err = route.Find(ctx, in, &l.route); err != nil {
 			return err
 		}
 	}
+
 	if l.route.Inspected() {
 		if err := l.setTrustVariables(); err != nil {
 			return err
@@ -63,6 +65,7 @@ func (l launch) run(ctx context.Context) error {
 	if notice := through.NodeNotice(ctx, l.command[0]); notice != "" {
 		fmt.Fprintln(l.Notes, "epx:", notice)
 	}
+
 	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
 	if !l.forward && l.logins == nil && !l.gateway.InCluster() && l.gateway.URL.Scheme != "https" {
 		if err := l.setVariables(); err != nil {
@@ -73,9 +76,11 @@ func (l launch) run(ctx context.Context) error {
 		}
 		return child.Run(l.Streams, l.command, false)
 	}
+
 	// The command may need the proxy while it handles a signal.
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
+
 	port, err := l.openPort(ctx)
 	if err != nil {
 		return err
@@ -83,6 +88,7 @@ func (l launch) run(ctx context.Context) error {
 	if err := l.setVariables(); err != nil {
 		return err
 	}
+
 	if l.forward {
 		trustStore, err := l.setJavaOptions(port)
 		if trustStore != "" {
@@ -92,6 +98,7 @@ func (l launch) run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if !l.stays { // Otherwise the run has a monitor.
 		defer time.AfterFunc(monitor.SilenceNotice, func() {
 			if !port.Used() {
@@ -99,10 +106,12 @@ func (l launch) run(ctx context.Context) error {
 			}
 		}).Stop()
 	}
+
 	err = child.Supervise(l.Streams, l.command, l.orders)
 	if l.logins != nil {
 		l.logins.AwaitDials()
 	}
+
 	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)
 	summarySaysSo := l.logins != nil
 	if !port.Used() && !failedToStart && !summarySaysSo {
@@ -117,19 +126,23 @@ func (l launch) openPort(ctx context.Context) (*through.Port, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	local := &url.URL{Scheme: "http", User: l.gateway.URL.User}
 	var added *url.Userinfo
 	if l.forward {
 		added, local.User = local.User, nil
 	}
+
 	dial = through.AwaitRestart(dial, l.gateway.Access.Credentials)
 	if l.logins != nil {
 		dial = l.logins.Watch(dial)
 	}
+
 	port, err := through.OpenPort(ctx, dial, added, noteUnreachable(l.Notes))
 	if err != nil {
 		return nil, err
 	}
+
 	local.Host = port.Address.String()
 	l.gateway.URL = local
 	return port, nil

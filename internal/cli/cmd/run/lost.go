@@ -26,7 +26,9 @@ import (
 const mostNamedLosses, longestNamedURL = 3, 200
 
 // describeLosses returns the lines about the losses of a job.
-func (o *Options) describeLosses(lost *losses.Report, turnedAway monitor.TurnedAway, unknown []losses.Copies) (lines []string) {
+func (o *Options) describeLosses(
+	lost *losses.Report, turnedAway monitor.TurnedAway, unknown []losses.Copies,
+) (lines []string) {
 	if lost.Count > 0 {
 		lines = append(lines, o.countLosses(lost))
 	}
@@ -36,19 +38,23 @@ func (o *Options) describeLosses(lost *losses.Report, turnedAway monitor.TurnedA
 
 	connections := func(count int64, what string) {
 		if count > 0 {
-			lines = append(lines, "the losses include "+output.Counted(int(count), "connection", "connections")+" that "+what)
+			lines = append(lines,
+				"the losses include "+output.Counted(int(count), "connection", "connections")+" that "+what)
 		}
 	}
 	connections(turnedAway.AtLogin, "failed at the gateway's login or TLS handshake")
 	connections(turnedAway.Unserved, "could not reach the gateway, or found it full or not ready")
 
 	for _, copies := range unknown[:min(len(unknown), mostSummarizedSites)] {
-		lines = append(lines, fmt.Sprintf("the losses include %s of %s that are probably one block page; if it is a real page, add the rule %s to a Site for that host",
-			output.Counted(int(copies.Responses), "response", "responses"), copies.Host, acceptingRule(&copies.UnknownPage)))
+		lines = append(lines,
+			fmt.Sprintf("the losses include %s of %s that are probably one block page; if it is a real page, add the rule %s to a Site for that host",
+				output.Counted(int(copies.Responses), "response",
+					"responses"), copies.Host, acceptingRule(&copies.UnknownPage)))
 	}
 	if other := lost.Other.Count; other > 0 {
-		lines = append(lines, output.Counted(int(other), "other request of a browser has", "other requests of a browser have")+
-			" failed or been cancelled, which is no loss; see lost.other in --summary-file")
+		lines = append(lines,
+			output.Counted(int(other), "other request of a browser has", "other requests of a browser have")+
+				" failed or been cancelled, which is no loss; see lost.other in --summary-file")
 	}
 	return lines
 }
@@ -77,6 +83,7 @@ func nameFirstLosses(lost []losses.Loss) string {
 		if name != loss.URL {
 			name += "…"
 		}
+
 		why := loss.Error
 		if why == "" {
 			why = fmt.Sprint(loss.Cause, ", ", loss.Status)
@@ -149,7 +156,11 @@ func firstUnauthorized(lost []losses.Loss) (host string, paths []string) {
 // siteOf names the namespace of the run's proxies, and the Site that applies to host there.
 func (o *Options) siteOf(ctx context.Context, c *client.Client, host string) (client.SiteFinding, error) {
 	where := client.SiteFinding{Target: host, Namespace: o.Installation.HomeNamespace()}
-	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: o.Namespace(), Selector: o.route.Attributes, PageSize: 1}) {
+	for p, err := range c.Proxies(ctx, client.ListOptions{
+		Namespace: o.Namespace(),
+		Selector:  o.route.Attributes,
+		PageSize:  1,
+	}) {
 		if err != nil {
 			return where, err
 		}

@@ -43,6 +43,7 @@ func watchRevocation(ctx context.Context, run through.Run, rejected <-chan struc
 			}
 		}
 	}()
+
 	return func() {
 		close(ending)
 		<-ended

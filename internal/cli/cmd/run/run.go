@@ -1,4 +1,5 @@
-// Package run implements the commands that lead a client through the gateway: epx run, epx url, epx forward and epx ca.
+// Package run implements the commands that lead a client through the gateway: epx run, epx url, epx
+// forward and epx ca.
 package run
 
 import (
@@ -30,17 +31,25 @@ type Options struct {
 	metricsListen cmdline.Address
 }
 
-// flagGroups are the sections of the help. The list's section takes the rest, because other packages register those flags.
+// flagGroups are the sections of the help. The list's section takes the rest, because other
+// packages register those flags.
 var flagGroups = []cmdline.FlagGroup{
 	{Title: "Common flags", Flags: []string{
-		"proxies", "proxy", "inspect", "filename", "attr", "session", "forward", "max-lost", "min-pages", "give-up-after",
+		"proxies", "proxy", "inspect", "filename", "attr", "session", "forward",
+		"max-lost", "min-pages", "give-up-after",
 	}},
 	{Title: "Proxies for this run", Flags: []string{"format", "columns", "skip-invalid"}, TakesRest: true},
 	{Title: "Retries and browsers", Flags: []string{"mirror", "cache", "no-learning", "wait"}},
 	{Title: "Choice of exits", Flags: []string{"pool", "ttl", "strict", "target"}},
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
-	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases"}},
-	{Title: "Gateway and access", Flags: []string{"via", "via-credentials-file", "allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
+	{
+		Title: "Prices and limits",
+		Flags: []string{"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases"},
+	},
+	{Title: "Gateway and access", Flags: []string{
+		"via", "via-credentials-file", "allow-destinations", "site-ca-file",
+		"gateway-arg", "metrics-listen", "as", "inspect-allow-http",
+	}},
 	{Title: "Output", Flags: []string{"summary-file", "quiet", "help"}},
 }
 
@@ -77,6 +86,7 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
 			return run(cmd.Context(), o)
 		},
 	}
+
 	cmd.Flags().SetInterspersed(false)
 	o.route.Register(f, cmd)
 	o.source.Register(cmd)

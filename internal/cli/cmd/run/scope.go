@@ -28,7 +28,8 @@ func findingsIn(s scope, findings []client.SiteFinding) []client.SiteFinding {
 	return slices.DeleteFunc(findings, func(f client.SiteFinding) bool { return !s.HasFinding(&f) })
 }
 
-// activityIn returns the recent activity of the run's sites. It returns none if the API fails, because its callers ask again.
+// activityIn returns the recent activity of the run's sites. It returns none if the API fails,
+// because its callers ask again.
 func activityIn(ctx context.Context, s scope, c *client.Client) []client.ActivityRow {
 	const mostRows = 1000
 	activity, _ := c.Activity(ctx, client.ActivityQuery{Limit: mostRows})

@@ -35,7 +35,8 @@ var (
 	errOldGateway = errors.New("the gateway is too old to tell one run's requests from another's; upgrade it, and restart epx serve or epx up")
 )
 
-// runShared runs a job through the gateway of epx serve or epx up, and says afterwards how its crawl has gone.
+// runShared runs a job through the gateway of epx serve or epx up, and says afterwards how its
+// crawl has gone.
 func runShared(ctx context.Context, o *Options) error {
 	if _, err := o.route.Parameters(""); err != nil {
 		return err
@@ -43,6 +44,7 @@ func runShared(ctx context.Context, o *Options) error {
 	if err := o.checkJobFlags(); err != nil {
 		return err
 	}
+
 	d := summary.NewDocument(time.Now(), o.route.Inspected())
 	err := o.crawlShared(ctx, d)
 	if !errors.Is(err, errCluster) && !errors.Is(err, errOldGateway) {
@@ -51,6 +53,7 @@ func runShared(ctx context.Context, o *Options) error {
 	if i := slices.IndexFunc(jobFlagNames, o.given); i >= 0 {
 		return o.publish(ctx, d, exit.Usagef("--%s does not work here, because %w", jobFlagNames[i], err))
 	}
+
 	if !o.quiet {
 		fmt.Fprintln(o.Notes, "epx: -o has no effect, because", err)
 	}
@@ -86,12 +89,20 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 	go f.relayStops(lasting)
 	go f.read(func(err error) {
 		if !w.revoked.Load() { // Otherwise the user has been told the cause.
-			fmt.Fprintln(o.Notes, "epx: the gateway no longer reports on this run, so further losses are unknown:", output.Printable(err.Error(), ""))
+			fmt.Fprintln(o.Notes,
+				"epx: the gateway no longer reports on this run, so further losses are unknown:",
+				output.Printable(err.Error(), ""))
 		}
 	})
 
 	logins := portLogins{w: w}
-	err = launch{Options: o, gateway: g, stays: true, orders: w.orders, logins: &through.LoginWatcher{Observe: logins.observe}}.start(ctx, o.Installation)
+	err = launch{
+		Options: o,
+		gateway: g,
+		stays:   true,
+		orders:  w.orders,
+		logins:  &through.LoginWatcher{Observe: logins.observe},
+	}.start(ctx, o.Installation)
 	stopWatching()
 	incomplete := f.finish(lasting)
 	stopChecking()
@@ -104,7 +115,8 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 		incomplete = errRevoked
 	}
 	if incomplete == nil && logins.accepted.Load() > state.Events[forwardproxy.Authenticated] {
-		incomplete = errors.New("the command has used a user name without the word " + runs.MemberWord + "… that EGRESS_GATEWAY has")
+		incomplete = errors.New("the command has used a user name without the word " +
+			runs.MemberWord + "… that EGRESS_GATEWAY has")
 	}
 	var notes strings.Builder
 	if incomplete != nil {
@@ -122,10 +134,12 @@ func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*foll
 	if _, _, isService := cluster.ServiceOf(g.URL.Hostname()); isService || g.API.Forwarded != nil {
 		return nil, errCluster
 	}
+
 	dial, err := g.Dialer(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	credentials := g.Access.Credentials
 	f, err := follow(ctx, through.Run{Dial: dial, Credentials: credentials, ID: id}, w)
 	rejected, isRejected := errors.AsType[*through.RejectedError](err)
@@ -140,7 +154,8 @@ func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*foll
 	return f, nil
 }
 
-// portLogins takes the logins that the run's local port has seen. The gateway reports the accepted ones too, if they name the run.
+// portLogins takes the logins that the run's local port has seen. The gateway reports the accepted
+// ones too, if they name the run.
 type portLogins struct {
 	w        *watch
 	accepted atomic.Int64
@@ -158,8 +173,11 @@ func (p *portLogins) observe(e forwardproxy.Event) {
 	}
 }
 
-// summarizeShared is like summarize. It leaves out what the API has only for all runs together. The stream must have ended.
-func (o *Options) summarizeShared(ctx context.Context, notes io.Writer, d *summary.Document, g *route.Gateway, f *follower) {
+// summarizeShared is like summarize. It leaves out what the API has only for all runs together. The
+// stream must have ended.
+func (o *Options) summarizeShared(
+	ctx context.Context, notes io.Writer, d *summary.Document, g *route.Gateway, f *follower,
+) {
 	mistaken := f.w.monitor.Finish()
 	total := summary.TotalsOfRun(f.State().Usage, f.w.losses)
 	d.SetTotals(&total)
@@ -169,20 +187,26 @@ func (o *Options) summarizeShared(ctx context.Context, notes io.Writer, d *summa
 		}
 		return
 	}
-	if total.Connections > 0 || !d.Incomplete { // The stream may have broken between the first page and the first totals.
+
+	if total.Connections > 0 || !d.Incomplete {
+		// The stream may have broken between the first page and the first totals.
 		o.summarizeTotals(notes, &total, mistaken)
 	}
+
 	status, err := g.API.SiteStatus(ctx)
 	if err != nil {
 		fmt.Fprintln(notes, "epx: the summary has no findings:", output.Printable(err.Error(), ""))
 	}
 	status.Findings = findingsIn(f, status.Findings)
 	d.SetFindings(&client.SiteStatus{}, &status)
-	for _, line := range append(f.failures.Trouble().Lines(status.ProxyFindings), diagnosis.NeverServed(status.Findings), diagnosis.NeedsSession(status.Findings)) {
+
+	for _, line := range append(f.failures.Trouble().Lines(status.ProxyFindings),
+		diagnosis.NeverServed(status.Findings), diagnosis.NeedsSession(status.Findings)) {
 		if line != "" {
 			fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
 		}
 	}
+
 	installation := g.API.Advice()
 	summarizeWarnings(notes, diagnosis.Warnings(status.Findings), installation)
 	report.WriteSharedLimits(notes, "epx: ", status.Findings, installation)

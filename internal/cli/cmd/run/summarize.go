@@ -31,19 +31,30 @@ func failingProxies(f embedded.Failures) []string {
 	if f.Failing == 0 {
 		return nil
 	}
-	line := fmt.Sprintf("%d of %s failed the last health check", f.Failing, output.Counted(f.Proxies, "proxy", "proxies"))
+
+	line := fmt.Sprintf("%d of %s failed the last health check",
+		f.Failing, output.Counted(f.Proxies, "proxy", "proxies"))
 	if f.Failing > 1 {
 		line += fmt.Sprintf(", %d of them like this", f.Alike)
 	}
 	return []string{line + ": " + f.Message}
 }
 
-// summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual proxies and what troubled sites have done.
-// It puts the figures and the findings into d. A local port has said already if it was not used.
-func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Document, in *factory.Installation, instance *embedded.Instance, w *watch) error {
+// summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual
+// proxies and what troubled sites have done. It puts the figures and the findings into d. A local
+// port has said already if it was not used.
+func (o *Options) summarize(
+	ctx context.Context,
+	notes io.Writer,
+	d *summary.Document,
+	in *factory.Installation,
+	instance *embedded.Instance,
+	w *watch,
+) error {
 	c := instance.Client
-	// A gateway takes its requests and its findings about sites with it. Its usage, its moves of sessions and its findings about proxies,
-	// pages, browsers, shared limits and given-up hosts are complete only once it has stopped.
+	// A gateway takes its requests and its findings about sites with it. Its usage, its moves of
+	// sessions and its findings about proxies, pages, browsers, shared limits and given-up hosts
+	// are complete only once it has stopped.
 	recent := summary.ReadTrouble(ctx, c)
 	sites, err := report.ReadTroubledSites(ctx, c, "", in.Shorten)
 	running, statusErr := c.SiteStatus(ctx)
@@ -51,22 +62,29 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 	if err := cmp.Or(err, statusErr); err != nil {
 		return err
 	}
+
 	mistaken := w.monitor.Finish()
 	used, err := c.UsageReport(ctx, client.UsageByPrincipal, d.StartedAt, time.Time{})
 	if err != nil {
 		return err
 	}
+
 	found, err := c.SiteStatus(ctx)
 	if err != nil {
 		return err
 	}
+
 	trouble := recent.Lines(found.ProxyFindings)
-	needsSession := cmp.Or(w.monitor.SessionAdvice(), diagnosis.NeedsSession(found.Findings)) // The finding of a long run may have expired.
-	for _, line := range []string{diagnosis.NeverServed(found.Findings), diagnosis.SessionMoves(found.SessionMoves), needsSession} {
+	// The finding of a long run may have expired.
+	needsSession := cmp.Or(w.monitor.SessionAdvice(), diagnosis.NeedsSession(found.Findings))
+	for _, line := range []string{
+		diagnosis.NeverServed(found.Findings), diagnosis.SessionMoves(found.SessionMoves), needsSession,
+	} {
 		if line != "" {
 			trouble = append(trouble, line)
 		}
 	}
+
 	total := summary.NewTotals(w.losses)
 	for _, u := range used.Usage {
 		total.Add(u)
@@ -79,21 +97,27 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 		}
 		return nil
 	}
+
 	o.summarizeTotals(notes, &total, mistaken)
 	if total.Failures > 0 && !o.route.Inspected() && hasPricePerRequest(ctx, c) {
 		fmt.Fprintln(notes, "epx: without --inspect, https:// URLs cannot use a proxy with a price per request")
 	}
+
 	if total.Failures > 0 && w.stopping() {
-		fmt.Fprintln(notes, "epx: any request that stayed queued after the signal has failed, so that the command could stop")
+		fmt.Fprintln(notes,
+			"epx: any request that stayed queued after the signal has failed, so that the command could stop")
 	}
+
 	failing := failingProxies(instance.Failures(o.route.Attributes))
 	for _, line := range slices.Concat(failing, diagnosis.Proxies(found.ProxyFindings, in.Shorten), trouble) {
 		fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
 	}
+
 	ownGateway := diagnosis.Installation{Kind: diagnosis.Run}
 	summarizeWarnings(notes, diagnosis.Warnings(found.Findings), ownGateway)
 	report.WriteSharedLimits(notes, "epx: ", found.Findings, ownGateway) // It can explain the lines of single hosts.
 	summarizeSites(notes, sites)
+
 	switch slowdown := sites.Slowdown(); {
 	case slowdown == nil:
 	case slowdown.ForbiddenPath != "":
@@ -136,6 +160,7 @@ func summarizeSites(w io.Writer, sites report.TroubledSites) {
 			sentences = append(sentences, sentence)
 		}
 	}
+
 	for _, sentence := range sentences[:min(len(sentences), mostSummarizedSites)] {
 		fmt.Fprintln(w, "epx:", output.Printable(sentence, ""))
 	}
@@ -160,9 +185,11 @@ func summarizeBudgets(ctx context.Context, in *factory.Installation, c *client.C
 		b := &budgets[i]
 		spent, share := report.Spending(b)
 		limit := pricing.LimitOf(&b.Spec)
-		fmt.Fprintf(w, "epx: the budget %s has spent %s of %s (%s). It covers only this run; epx serve keeps the spending.\n",
+		fmt.Fprintf(w,
+			"epx: the budget %s has spent %s of %s (%s). It covers only this run; epx serve keeps the spending.\n",
 			in.DisplayName(b.Namespace, b.Name), spent, &limit, share)
-		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionEffective); c != nil && c.Status == metav1.ConditionFalse {
+		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionEffective); c != nil &&
+			c.Status == metav1.ConditionFalse {
 			fmt.Fprintf(w, "epx: budget %s: %s\n", in.DisplayName(b.Namespace, b.Name), output.Printable(c.Message, ""))
 		}
 	}

@@ -43,16 +43,25 @@ func runURL(ctx context.Context, o *URLOptions) error {
 	if g.InCluster() {
 		fmt.Fprintln(o.Notes, "This URL works only inside the cluster. From here, use epx run or epx forward.")
 	}
+
 	if g.API.LocalGateway != "" && !o.socks {
 		g.URL = g.Public
-		fmt.Fprintln(o.Notes, "This URL needs a client that can use TLS to a proxy, and that trusts its certificate. epx run and epx forward need neither.")
+		fmt.Fprintln(o.Notes,
+			"This URL needs a client that can use TLS to a proxy, and that trusts its certificate. epx run and epx forward need neither.")
 	}
+
 	if o.socks && g.URL.Scheme == "https" {
 		return exit.Usagef("--socks5 does not work with a gateway that uses TLS")
 	} else if o.socks {
 		g.URL.Scheme = "socks5h"
 	}
+
 	password, _ := g.URL.User.Password()
-	parts := map[string]string{"url": g.URL.String(), "server": g.URL.Scheme + "://" + g.URL.Host, "username": g.URL.User.Username(), "password": password}
+	parts := map[string]string{
+		"url":      g.URL.String(),
+		"server":   g.URL.Scheme + "://" + g.URL.Host,
+		"username": g.URL.User.Username(),
+		"password": password,
+	}
 	return o.Print(parts, func() { fmt.Fprintln(o.Out, g.URL) })
 }

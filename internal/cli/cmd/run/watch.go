@@ -56,7 +56,8 @@ type source struct {
 	countProxies func() (all, working, unchecked int)
 }
 
-// stopping begins only once the command has the signal, because a crawler would otherwise spend its retries on the failing requests.
+// stopping begins only once the command has the signal, because a crawler would otherwise spend its
+// retries on the failing requests.
 func (w *watch) stopping() bool {
 	signaled := w.signaled.Load()
 	if signaled == nil {
@@ -86,7 +87,9 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 		WasSignaled:    func() bool { return w.signaled.Load() != nil },
 		WorkingProxies: func(ctx context.Context) int { return countWorking(ctx, from.api, o.route.Attributes) },
 		IsPaced: func(ctx context.Context) bool {
-			return slices.ContainsFunc(activityIn(ctx, from.scope, from.api), func(row client.ActivityRow) bool { return len(row.Pacing)+len(row.Waiting) > 0 })
+			return slices.ContainsFunc(activityIn(ctx, from.scope, from.api), func(row client.ActivityRow) bool {
+				return len(row.Pacing)+len(row.Waiting) > 0
+			})
 		},
 		WhyWaiting: func(ctx context.Context) string {
 			return diagnosis.WhyWaiting(activityIn(ctx, from.scope, from.api), in.Shorten)
@@ -101,6 +104,7 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 		GiveUp: monitor.GiveUp{After: o.job.giveUpAfter, Progress: progress, Stop: func() { go w.giveUp(ctx) }},
 		Say:    func(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) },
 	})
+
 	return func() {
 		cancel()
 		stopMonitor()
@@ -117,7 +121,8 @@ func countWorking(ctx context.Context, c *client.Client, selector map[string]str
 	return working
 }
 
-// giveUp ends the command with SIGTERM, and kills it if it has not ended after runs.StoppingTime. It returns early when ctx ends.
+// giveUp ends the command with SIGTERM, and kills it if it has not ended after runs.StoppingTime.
+// It returns early when ctx ends.
 func (w *watch) giveUp(ctx context.Context) {
 	send := func(s os.Signal) {
 		w.gaveUp.Store(true)
@@ -126,11 +131,13 @@ func (w *watch) giveUp(ctx context.Context) {
 		case w.orders <- s:
 		}
 	}
+
 	// Many crawlers lose their output on a second signal.
 	if signaled := w.signaled.Load(); signaled == nil || time.Since(*signaled) >= runs.StoppingTime {
 		w.signaled.Store(new(time.Now()))
 		send(syscall.SIGTERM)
 	}
+
 	select {
 	case <-ctx.Done():
 	case <-time.After(runs.StoppingTime):
@@ -142,6 +149,7 @@ func (w *watch) noteSignals(ctx context.Context) {
 	signals := make(chan os.Signal, 1)
 	child.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
+
 	for {
 		select {
 		case <-ctx.Done():

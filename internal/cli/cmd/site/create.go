@@ -71,45 +71,68 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 			return runCreate(cmd.Context(), o)
 		},
 	}
+
 	o.waiting.Register(cmd)
 	flags := cmd.Flags()
-	flags.StringSliceVar(&o.hosts, "host", nil, "`HOST` with its subdomains, an address, or * for every other host; can be repeated (default: NAME, if it has a dot)")
-	flags.StringVar(&o.from, "from", "", "start with the settings of this `SITE`, except its hosts and insecureSkipVerify; new rules come first")
-	flags.Func("hosts-with-header", "instead of --host: the hosts that send this header, as `NAME[:TEXT]`, may share one limit; allows no other setting", o.setHostsWithHeader)
+	flags.StringSliceVar(&o.hosts, "host", nil,
+		"`HOST` with its subdomains, an address, or * for every other host; can be repeated (default: NAME, if it has a dot)")
+	flags.StringVar(&o.from, "from", "",
+		"start with the settings of this `SITE`, except its hosts and insecureSkipVerify; new rules come first")
+	flags.Func("hosts-with-header",
+		"instead of --host: the hosts that send this header, as `NAME[:TEXT]`, may share one limit; allows no other setting",
+		o.setHostsWithHeader)
 	registerRuleFlags(flags, &o.spec.Rules)
-	flags.StringArrayVar(&o.expect, "expect", nil, "`TEXT` that every good HTML page has; a page without it is retried and marked; can be repeated")
-	flags.StringArrayVar(&o.expectPaths, "expect-path", nil, "path `PREFIX` of the pages to which --expect applies (default: every page)")
-	flags.DurationVar(&o.cooldown, "cooldown", 0, "how long a banned exit is not used for the site (default: the operator's --cooldown-window)")
-	flags.Int32Var(&o.maxTries, "max-tries", site.DefaultMaxTries, "maximum `NUMBER` of tries for a request; 1 turns retries and control requests off")
-	flags.StringVar(&o.spec.ControlPath, "control-path", "", "`PATH` of a page that shows whether an exit is banned (default: one that was fetched recently)")
+	flags.StringArrayVar(&o.expect, "expect", nil,
+		"`TEXT` that every good HTML page has; a page without it is retried and marked; can be repeated")
+	flags.StringArrayVar(&o.expectPaths, "expect-path", nil,
+		"path `PREFIX` of the pages to which --expect applies (default: every page)")
+	flags.DurationVar(&o.cooldown, "cooldown", 0,
+		"how long a banned exit is not used for the site (default: the operator's --cooldown-window)")
+	flags.Int32Var(&o.maxTries, "max-tries", site.DefaultMaxTries,
+		"maximum `NUMBER` of tries for a request; 1 turns retries and control requests off")
+	flags.StringVar(&o.spec.ControlPath, "control-path", "",
+		"`PATH` of a page that shows whether an exit is banned (default: one that was fetched recently)")
 	flags.Func("repeat-posts", "path `PREFIX` of POSTs that only read and may be sent again, such as /graphql; can be repeated", func(list string) error {
 		for _, prefix := range splitPaths(list) {
 			o.spec.RepeatablePosts = append(o.spec.RepeatablePosts, v1alpha1.PathPrefix(prefix))
 		}
 		return nil
 	})
+
 	flags.Func("refuse", "`KINDS` of request that get 403 instead of an exit: image, font, media, style, script, or all", func(kinds string) error {
 		for kind := range strings.SplitSeq(kinds, ",") {
 			kind = strings.ToLower(strings.TrimSpace(kind))
-			if !slices.Contains([]site.Resource{site.Image, site.Font, site.Media, site.Style, site.Script, site.Everything}, site.Resource(kind)) {
+			if !slices.Contains([]site.Resource{
+				site.Image, site.Font, site.Media, site.Style, site.Script, site.Everything,
+			}, site.Resource(kind)) {
 				return errors.New("each kind must be image, font, media, style, script or all")
 			}
 			o.spec.Refuse = append(o.spec.Refuse, v1alpha1.ResourceKind(kind))
 		}
 		return nil
 	})
+
 	flags.Func("robots", "obey robots.txt as the crawler with this `NAME`, such as examplebot", func(name string) error {
 		o.spec.Robots = &v1alpha1.SiteRobots{UserAgent: name}
 		return nil
 	})
-	flags.BoolVar(&o.spec.Mirror, "mirror", false, "show the site the client's own TLS handshake and HTTP/2 under inspection")
-	flags.BoolVar(&o.spec.Streaming, "streaming", false, "pass bodies on as they arrive, resume none, and start no second try beside a silent one")
+
+	flags.BoolVar(&o.spec.Mirror, "mirror", false,
+		"show the site the client's own TLS handshake and HTTP/2 under inspection")
+	flags.BoolVar(&o.spec.Streaming, "streaming", false,
+		"pass bodies on as they arrive, resume none, and start no second try beside a silent one")
 	flags.BoolVar(&o.spec.Passthrough, "passthrough", false, "never inspect TLS connections to the site")
-	flags.BoolVar(&o.spec.InsecureSkipVerify, "insecure-skip-verify", false, "accept any certificate of the site under inspection, if the operator allows that")
-	flags.Func("rate", "highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s", setRate(&o.spec.RateLimit.Total))
+	flags.BoolVar(&o.spec.InsecureSkipVerify, "insecure-skip-verify", false,
+		"accept any certificate of the site under inspection, if the operator allows that")
+	flags.Func("rate",
+		"highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s",
+		setRate(&o.spec.RateLimit.Total))
 	flags.Func("rate-per-exit", "highest `RATE` of requests through each exit", setRate(&o.spec.RateLimit.PerExit))
-	flags.BoolVar(&o.noLearning, "no-learning", false, "learn no rate, and pause or ban no exit on suspicion; retries, stated rates and Retry-After still apply")
-	flags.Func("max-tier", "highest `TIER` of the proxies that the site may use, from 0 to 9 (default: every tier)", pricing.SetTier(&o.spec.MaxTier))
+	flags.BoolVar(&o.noLearning, "no-learning", false,
+		"learn no rate, and pause or ban no exit on suspicion; retries, stated rates and Retry-After still apply")
+	flags.Func("max-tier",
+		"highest `TIER` of the proxies that the site may use, from 0 to 9 (default: every tier)",
+		pricing.SetTier(&o.spec.MaxTier))
 	flags.BoolVar(&o.dryRun, "dry-run", false, "print the Site instead of creating it; epx apply --dry-run checks it")
 	return cmd
 }
@@ -119,15 +142,18 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 	if err != nil {
 		return err
 	}
+
 	if o.given("from") {
 		if object.Spec, err = o.withCopiedSettings(ctx, object.Spec); err != nil {
 			return err
 		}
 	}
+
 	output.Warn(o.Notes, advice.SiteWarnings(object)...)
 	if o.dryRun {
 		return o.PrintManifest(object)
 	}
+
 	store, err := served.Open(o.Installation)
 	if err != nil {
 		return err
@@ -155,6 +181,7 @@ func (o *CreateOptions) createOnServe(ctx context.Context, store *served.Store, 
 	if err != nil {
 		return err
 	}
+
 	if err := store.ReadStatus(ctx, s); err != nil {
 		return err
 	}
@@ -166,16 +193,21 @@ func (o *CreateOptions) create(ctx context.Context, s *v1alpha1.Site) error {
 	if err != nil {
 		return err
 	}
+
 	s.Namespace = namespace
 	if err := c.Create(ctx, s, objects.StrictFields); apierrors.IsAlreadyExists(err) {
 		return alreadyExists(s)
 	} else if err != nil {
 		return err
 	}
+
 	if !o.waiting.NoWait {
 		err := await.Until(ctx, o.Factory, o.waiting.Timeout, func(ctx context.Context) (await.Progress, error) {
 			err := c.Get(ctx, kube.ObjectKeyFromObject(s), s)
-			return await.Progress{Done: s.Status.ObservedGeneration >= s.Generation, Text: "the operator has not seen the Site yet"}, err
+			return await.Progress{
+				Done: s.Status.ObservedGeneration >= s.Generation,
+				Text: "the operator has not seen the Site yet",
+			}, err
 		})
 		if err != nil {
 			return err
@@ -187,7 +219,8 @@ func (o *CreateOptions) create(ctx context.Context, s *v1alpha1.Site) error {
 // announce prints the new Site s, after warnings about what it does to others.
 func (o *CreateOptions) announce(ctx context.Context, c change.Lister, s *v1alpha1.Site) error {
 	for _, shadowed := range s.Status.Shadowed {
-		fmt.Fprintf(o.Notes, "Warning: the site %s governs %s, because its name sorts first.\n", output.Printable(shadowed.By, ""), output.Printable(shadowed.Host, ""))
+		fmt.Fprintf(o.Notes, "Warning: the site %s governs %s, because its name sorts first.\n",
+			output.Printable(shadowed.By, ""), output.Printable(shadowed.Host, ""))
 	}
 	output.Warn(o.Notes, overridden(ctx, c, s)...)
 	output.Warn(o.Notes, objects.NotApplied(s.Status.Conditions)...)

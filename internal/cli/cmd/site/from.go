@@ -15,22 +15,27 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
-// withCopiedSettings completes own, which is what the other flags say, with the settings of the Site of --from.
+// withCopiedSettings completes own, which is what the other flags say, with the settings of the
+// Site of --from.
 func (o *CreateOptions) withCopiedSettings(ctx context.Context, own v1alpha1.SiteSpec) (v1alpha1.SiteSpec, error) {
 	if own.HostsWithHeader != nil {
 		return own, exit.Usagef("--hosts-with-header cannot be combined with --from")
 	}
+
 	c, namespace, err := o.lister(ctx)
 	if err != nil {
 		return own, err
 	}
+
 	var all v1alpha1.SiteList
 	if err := c.List(ctx, &all, kube.InNamespace(namespace)); err != nil {
 		return own, fmt.Errorf("--from: %w", err)
 	}
+
 	i := slices.IndexFunc(all.Items, func(s v1alpha1.Site) bool { return s.Name == o.from })
 	if i < 0 {
-		return own, exit.NotFoundf("--from: there is no site %q in the namespace %s; epx get sites lists them", o.from, namespace)
+		return own, exit.NotFoundf("--from: there is no site %q in the namespace %s; epx get sites lists them",
+			o.from, namespace)
 	}
 	return overlay(all.Items[i].Spec, own, o.given)
 }
@@ -47,9 +52,11 @@ func (o *CreateOptions) lister(ctx context.Context) (change.Lister, string, erro
 	return o.Installation.Kube(ctx)
 }
 
-// overlay returns base for the hosts of own. A single value of own replaces that of base, and a list of own precedes that of base.
+// overlay returns base for the hosts of own. A single value of own replaces that of base, and a
+// list of own precedes that of base.
 func overlay(base, own v1alpha1.SiteSpec, given cmdline.Given) (v1alpha1.SiteSpec, error) {
-	// The fields are merged as JSON, which omits those that no flag has set, so that a new field needs no code here.
+	// The fields are merged as JSON, which omits those that no flag has set, so that a new field
+	// needs no code here.
 	values, err := json.Marshal(own)
 	if err != nil {
 		return own, err

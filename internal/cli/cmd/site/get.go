@@ -44,17 +44,25 @@ func runGet(ctx context.Context, o *GetOptions) error {
 	if err := o.Installation.Objects().List(ctx, &all); err != nil {
 		return err
 	}
-	sites, err := factory.Named(o.Installation, "site", all.Items, o.names, func(s v1alpha1.Site) (string, string) { return s.Namespace, s.Name })
+
+	sites, err := factory.Named(o.Installation, "site", all.Items, o.names, func(s v1alpha1.Site) (string, string) {
+		return s.Namespace, s.Name
+	})
 	if err != nil {
 		return err
 	}
+
 	for i := range sites {
 		printableSite(&sites[i])
 	}
-	header, row := output.WithColumns(sites, "NAME HOSTS RULES COOLDOWN RATE PER-EXIT LEARNED WAITING STATE SHADOWED-BY AGE", o.siteRow, "MAX-TIER", maxTierCell)
+	header, row := output.WithColumns(sites,
+		"NAME HOSTS RULES COOLDOWN RATE PER-EXIT LEARNED WAITING STATE SHADOWED-BY AGE",
+		o.siteRow, "MAX-TIER", maxTierCell)
 	header, row = output.WithColumns(sites, header, row, "REFUSE", refuseCell)
 	header, row = output.WithColumns(sites, header, row, "ROBOTS", robotsCell)
-	return output.List(o.Streams, sites, "There are no sites, so the built-in rules apply. "+o.Installation.Objects().HowToAdd(ctx, "site"), header, row)
+	return output.List(o.Streams, sites,
+		"There are no sites, so the built-in rules apply. "+o.Installation.Objects().HowToAdd(ctx, "site"),
+		header, row)
 }
 
 func hostsCell(spec *v1alpha1.SiteSpec) string {
@@ -95,10 +103,13 @@ func (o *GetOptions) siteRow(s v1alpha1.Site) []any {
 	if s.Spec.Cooldown != nil {
 		cooldown = duration.HumanDuration(s.Spec.Cooldown.Duration.Duration)
 	}
+
 	state := "Pending"
-	if c := meta.FindStatusCondition(s.Status.Conditions, v1alpha1.ConditionReady); c != nil && c.ObservedGeneration == s.Generation {
+	if c := meta.FindStatusCondition(s.Status.Conditions, v1alpha1.ConditionReady); c != nil &&
+		c.ObservedGeneration == s.Generation {
 		state = c.Reason
 	}
+
 	if c := meta.FindStatusCondition(s.Status.Conditions, v1alpha1.ConditionApplied); c != nil {
 		state += "," + c.Reason
 	}
@@ -114,21 +125,27 @@ func (o *GetOptions) siteRow(s v1alpha1.Site) []any {
 	if s.Spec.Passthrough {
 		state += ",Passthrough"
 	}
+
 	shadowedBy := map[string]string{}
 	for _, shadowed := range s.Status.Shadowed {
 		shadowedBy[shadowed.Host] = shadowed.By
 	}
+
 	age := ""
 	if !s.CreationTimestamp.IsZero() { // the HTTP API does not have it
 		age = duration.HumanDuration(time.Since(s.CreationTimestamp.Time))
 	}
+
 	learned, waiting := "", ""
 	if p := s.Status.Pacing; p != nil {
 		learned = diagnosis.PerSecond(string(p.LearnedPerExit))
 		waiting = report.QueueText(p.Waiting, float64(p.WaitSeconds))
 	}
+
 	return []any{
-		o.Installation.DisplayName(s.Namespace, s.Name), hostsCell(&s.Spec), len(s.Spec.Rules) + len(s.Spec.Expect), cooldown,
-		string(s.Spec.RateLimit.Total), string(s.Spec.RateLimit.PerExit), learned, waiting, state, output.Pairs(shadowedBy), age,
+		o.Installation.DisplayName(s.Namespace, s.Name), hostsCell(&s.Spec),
+		len(s.Spec.Rules) + len(s.Spec.Expect), cooldown,
+		string(s.Spec.RateLimit.Total), string(s.Spec.RateLimit.PerExit), learned,
+		waiting, state, output.Pairs(shadowedBy), age,
 	}
 }

@@ -15,18 +15,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
-// overridden warns of each host that the new Site s takes from one with a protection that s lacks. Only one Site governs a host.
+// overridden warns of each host that the new Site s takes from one with a protection that s lacks.
+// Only one Site governs a host.
 func overridden(ctx context.Context, c change.Lister, s *v1alpha1.Site) (warnings []string) {
 	var all v1alpha1.SiteList
 	if c.List(ctx, &all, kube.InNamespace(s.Namespace)) != nil { // the user may only be allowed to create
 		return nil
 	}
+
 	var others []*site.Spec
 	for i := range all.Items {
 		if all.Items[i].Name != s.Name {
 			others = append(others, siteobject.Spec(&all.Items[i]))
 		}
 	}
+
 	own := siteobject.Spec(s)
 	before, after := site.NewIndex(others), site.NewIndex(append(slices.Clone(others), own))
 	for _, host := range own.Hosts {

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// registerRuleFlags adds flags that append rules, so that the rules are in the order of the command line.
+// registerRuleFlags adds flags that append rules, so that the rules are in the order of the command
+// line.
 func registerRuleFlags(f *pflag.FlagSet, rules *[]v1alpha1.SiteRule) {
 	add := func(name string, result v1alpha1.SiteResult, parse func(string) (v1alpha1.ResponseMatch, error), usage string) {
 		f.Func(name, usage, func(value string) error {
@@ -26,17 +27,24 @@ func registerRuleFlags(f *pflag.FlagSet, rules *[]v1alpha1.SiteRule) {
 	}
 	add("banned-text", v1alpha1.SiteResultBanned, matchText, "a response whose body contains this `TEXT` is a ban")
 	add("banned-status", v1alpha1.SiteResultBanned, matchStatus, "a response with one of these `CODES` is a ban")
-	add("banned-header", v1alpha1.SiteResultBanned, matchHeader, "a response with this header is a ban; `NAME[:TEXT]` can give a part of its value")
-	add("rate-limited-text", v1alpha1.SiteResultRateLimited, matchText, "a response whose body contains this `TEXT` is a rate limit")
-	add("rate-limited-status", v1alpha1.SiteResultRateLimited, matchStatus, "a response with one of these `CODES` is a rate limit")
+	add("banned-header", v1alpha1.SiteResultBanned, matchHeader,
+		"a response with this header is a ban; `NAME[:TEXT]` can give a part of its value")
+	add("rate-limited-text", v1alpha1.SiteResultRateLimited, matchText,
+		"a response whose body contains this `TEXT` is a rate limit")
+	add("rate-limited-status", v1alpha1.SiteResultRateLimited, matchStatus,
+		"a response with one of these `CODES` is a rate limit")
 
 	accept := func(name string, status int32, usage string) {
 		f.Func(name, usage, func(list string) error {
 			if list == "" {
 				return errEmptyValue
 			}
+
 			for _, prefix := range splitPaths(list) {
-				*rules = append(*rules, v1alpha1.SiteRule{Match: matchPath(status, prefix), Result: v1alpha1.SiteResultOK})
+				*rules = append(*rules, v1alpha1.SiteRule{
+					Match:  matchPath(status, prefix),
+					Result: v1alpha1.SiteResultOK,
+				})
 			}
 			return nil
 		})

@@ -20,16 +20,19 @@ import (
 // site leaves the validation of most values to the API server, whose messages name the field.
 func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 	if len(validation.IsDNS1123Subdomain(o.name)) > 0 {
-		return nil, exit.Usagef("NAME must be lowercase letters, digits, hyphens and dots, such as shop or shop.example")
+		return nil,
+			exit.Usagef("NAME must be lowercase letters, digits, hyphens and dots, such as shop or shop.example")
 	}
 	if o.spec.Mirror && o.spec.Passthrough {
 		return nil, exit.Usagef("--mirror cannot be combined with --passthrough, which turns inspection off")
 	}
+
 	object := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Name: o.name}, Spec: o.spec}
 	expected, err := o.expectedTexts()
 	if err != nil {
 		return nil, err
 	}
+
 	object.Spec.Expect = expected
 	hosts := o.hosts
 	if len(hosts) == 0 && o.spec.HostsWithHeader == nil {
@@ -38,6 +41,7 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 		}
 		hosts = []string{o.name}
 	}
+
 	for _, given := range hosts {
 		host, err := siteHost(strings.TrimSpace(given))
 		if err != nil {
@@ -45,6 +49,7 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 		}
 		object.Spec.Hosts = append(object.Spec.Hosts, host)
 	}
+
 	if o.given("cooldown") {
 		object.Spec.Cooldown = v1alpha1.NewDuration(o.cooldown)
 	}
@@ -54,6 +59,7 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 	if o.noLearning {
 		object.Spec.Learning = v1alpha1.LearningDisabled
 	}
+
 	if err := checkPlatform(object.Spec); err != nil {
 		return nil, err
 	}
@@ -64,16 +70,20 @@ func (o *CreateOptions) setHostsWithHeader(field string) error {
 	if o.spec.HostsWithHeader != nil {
 		return errors.New("a Site takes one header; create another Site for the second")
 	}
+
 	o.spec.HostsWithHeader = parseHeader(field)
-	if !httpguts.ValidHeaderFieldName(o.spec.HostsWithHeader.Name) || !httpguts.ValidHeaderFieldValue(o.spec.HostsWithHeader.Contains) {
+	if !httpguts.ValidHeaderFieldName(o.spec.HostsWithHeader.Name) ||
+		!httpguts.ValidHeaderFieldValue(o.spec.HostsWithHeader.Contains) {
 		return errors.New("it must be the name of a header, or the name, a colon and a part of its value")
 	}
 	return nil
 }
 
-// checkPlatform rejects other settings beside hostsWithHeader, so that --dry-run prints no Site that is certain to be rejected.
+// checkPlatform rejects other settings beside hostsWithHeader, so that --dry-run prints no Site
+// that is certain to be rejected.
 func checkPlatform(spec v1alpha1.SiteSpec) error {
-	if spec.HostsWithHeader == nil || reflect.DeepEqual(spec, v1alpha1.SiteSpec{HostsWithHeader: spec.HostsWithHeader}) {
+	if spec.HostsWithHeader == nil ||
+		reflect.DeepEqual(spec, v1alpha1.SiteSpec{HostsWithHeader: spec.HostsWithHeader}) {
 		return nil
 	}
 	return exit.Usagef("--hosts-with-header cannot be combined with --host or any other setting; put those in a separate Site, for the hosts by name or for *")
@@ -94,6 +104,7 @@ func (o *CreateOptions) expectedTexts() (all []v1alpha1.ExpectedText, _ error) {
 	default:
 		prefix = v1alpha1.PathPrefix(o.expectPaths[0])
 	}
+
 	for _, text := range o.expect {
 		all = append(all, v1alpha1.ExpectedText{Text: text, PathPrefix: prefix})
 	}

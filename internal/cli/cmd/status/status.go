@@ -44,6 +44,7 @@ that cannot apply without inspection.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
+
 	cmd.Flags().BoolVar(&o.check, "check", false, "exit with 1 if anything needs attention")
 	return cmd
 }
@@ -53,6 +54,7 @@ func run(ctx context.Context, o *Options) error {
 	if err != nil {
 		return report.WithDiskProblem(o.Installation, err)
 	}
+
 	s.Probes = report.ReadProbeTraffic(ctx, o.Installation)
 	err = o.Print(s, func() { report.PrintStatus(o.Installation, o.Out, s) })
 	if err == nil && o.check && len(s.Problems) > 0 {

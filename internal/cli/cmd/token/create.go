@@ -49,9 +49,11 @@ of one namespace.`,
 			return runCreate(cmd.Context(), o)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringArrayVar(&o.allow, "allow-host", nil, "allow only this `HOST` and its subdomains; can be repeated")
-	flags.StringArrayVar(&o.deny, "deny-host", nil, "deny this `HOST` and its subdomains, even if they are allowed; can be repeated")
+	flags.StringArrayVar(&o.deny, "deny-host", nil,
+		"deny this `HOST` and its subdomains, even if they are allowed; can be repeated")
 	flags.Var(&o.selector, "attr", "allow only proxies with this attribute; can be repeated")
 	flags.BoolVar(&o.observer, "observer", false, "also show it the usage and the requests of other principals")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "only print the entry for a cluster's token file")
@@ -63,6 +65,7 @@ func runCreate(ctx context.Context, o *CreateOptions) error {
 	if err != nil {
 		return err
 	}
+
 	entry := tokenlist.Entry{Principal: principal, Token: rand.Text()}
 	file, err := tokenlist.Format([]tokenlist.Entry{entry})
 	switch {
@@ -78,6 +81,7 @@ func (o *CreateOptions) principal(name, namespace string) (p tokenlist.Principal
 	if !principals.ValidName(name) {
 		return p, principals.ErrName
 	}
+
 	p = tokenlist.Principal{Name: name, Selector: o.selector, Observer: o.observer}
 	if namespace != "" {
 		p.Namespaces = []string{namespace}
@@ -85,10 +89,12 @@ func (o *CreateOptions) principal(name, namespace string) (p tokenlist.Principal
 	if len(o.allow)+len(o.deny) == 0 {
 		return p, nil
 	}
+
 	allow, err := hostsOfFlag("--allow-host", o.allow)
 	if err != nil {
 		return p, err
 	}
+
 	deny, err := hostsOfFlag("--deny-host", o.deny)
 	if err != nil {
 		return p, err
@@ -99,7 +105,8 @@ func (o *CreateOptions) principal(name, namespace string) (p tokenlist.Principal
 	return p, nil
 }
 
-// hostsOfFlag also takes several hosts in one value. An empty value is an error, because it may be an unset shell variable.
+// hostsOfFlag also takes several hosts in one value. An empty value is an error, because it may be
+// an unset shell variable.
 func hostsOfFlag(flag string, values []string) (hosts []string, _ error) {
 	for _, value := range values {
 		for entry := range strings.SplitSeq(value, ",") {
@@ -118,6 +125,7 @@ func (o *CreateOptions) createToken(ctx context.Context, entry tokenlist.Entry) 
 	if err != nil {
 		return err
 	}
+
 	existed := false
 	err = stored.ChangeTokens(ctx, func(entries []tokenlist.Entry) ([]tokenlist.Entry, error) {
 		existed = slices.ContainsFunc(entries, principals.HasName(entry.Name))
@@ -129,16 +137,24 @@ func (o *CreateOptions) createToken(ctx context.Context, entry tokenlist.Entry) 
 	if err != nil {
 		return err
 	}
+
 	w := o.Out
 	if existed {
-		fmt.Fprintf(o.Notes, "Kept the token of %s, and replaced its limits. They apply within two seconds.\n", entry.Name)
-		return o.Print(entry.Principal, func() { output.Table(w, tokenColumns, []tokenlist.Principal{entry.Principal}, tokenRow) })
+		fmt.Fprintf(o.Notes, "Kept the token of %s, and replaced its limits. They apply within two seconds.\n",
+			entry.Name)
+		return o.Print(entry.Principal, func() {
+			output.Table(w, tokenColumns, []tokenlist.Principal{entry.Principal}, tokenRow)
+		})
 	}
+
 	// The token comes before the wait, which can fail.
 	if err := o.Print(entry, func() { fmt.Fprintln(w, entry.Token) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(o.Notes, "Created the token %s. Use it with --as %[1]s, or on another machine as epx env --as %[1]s prints.\n", entry.Name)
+
+	fmt.Fprintf(o.Notes,
+		"Created the token %s. Use it with --as %[1]s, or on another machine as epx env --as %[1]s prints.\n",
+		entry.Name)
 	return stored.Await(ctx, entry.Token, true)
 }
 
@@ -149,7 +165,8 @@ func replaceLimits(entries []tokenlist.Entry, p tokenlist.Principal) error {
 			continue
 		}
 		if flag := missingFlag(entries[i].Principal, p); flag != "" {
-			return exit.Usagef("the token %s has a limit that this command would remove; pass %s, or delete the token first", p.Name, flag)
+			return exit.Usagef("the token %s has a limit that this command would remove; pass %s, or delete the token first",
+				p.Name, flag)
 		}
 		entries[i].Principal = p
 	}
@@ -164,6 +181,7 @@ func missingFlag(before, after tokenlist.Principal) string {
 	if after.Hosts != nil {
 		wanted = *after.Hosts
 	}
+
 	switch {
 	case len(old.Allow) > 0 && len(wanted.Allow) == 0:
 		return "--allow-host"

@@ -22,7 +22,8 @@ type DeleteOptions struct {
 func NewDelete(f *factory.Factory) *cobra.Command {
 	o := &DeleteOptions{Factory: f}
 	return &cobra.Command{
-		Use: "token NAME...", Short: "Revoke tokens of epx up", Long: "Revoke tokens of epx up, which closes their connections.",
+		Use: "token NAME...", Short: "Revoke tokens of epx up",
+		Long: "Revoke tokens of epx up, which closes their connections.",
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.names = args
@@ -36,6 +37,7 @@ func runDelete(ctx context.Context, o *DeleteOptions) error {
 	if err != nil {
 		return err
 	}
+
 	var revoked string
 	err = stored.ChangeTokens(ctx, func(entries []tokenlist.Entry) ([]tokenlist.Entry, error) {
 		for _, name := range o.names { // A misspelled name deletes nothing.
@@ -50,9 +52,11 @@ func runDelete(ctx context.Context, o *DeleteOptions) error {
 	if err != nil {
 		return err
 	}
+
 	if err := stored.Await(ctx, revoked, false); err != nil {
 		return err
 	}
+
 	for _, name := range o.names {
 		fmt.Fprintf(o.Out, "Deleted the token %s.\n", name)
 	}

@@ -21,7 +21,8 @@ type GetOptions struct {
 func NewGet(f *factory.Factory) *cobra.Command {
 	o := &GetOptions{Factory: f}
 	return &cobra.Command{
-		Use: "tokens", Aliases: []string{"token"}, Short: "List the principals of epx up and their limits, without their tokens", Args: cobra.NoArgs,
+		Use: "tokens", Aliases: []string{"token"},
+		Short: "List the principals of epx up and their limits, without their tokens", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runGet(cmd.Context(), o) },
 	}
 }
@@ -31,10 +32,12 @@ func runGet(_ context.Context, o *GetOptions) error {
 	if err != nil {
 		return err
 	}
+
 	entries, err := stored.Tokens()
 	if err != nil {
 		return err
 	}
+
 	var items []tokenlist.Principal
 	for _, e := range entries {
 		items = append(items, e.Principal)
@@ -50,5 +53,9 @@ func tokenRow(p tokenlist.Principal) []any {
 		allow = p.Hosts.Allow
 		deny = p.Hosts.Deny
 	}
-	return []any{p.Name, strings.Join(allow, ","), strings.Join(deny, ","), output.Pairs(p.Selector), strings.Join(p.Namespaces, ","), p.Observer}
+
+	return []any{
+		p.Name, strings.Join(allow, ","), strings.Join(deny, ","),
+		output.Pairs(p.Selector), strings.Join(p.Namespaces, ","), p.Observer,
+	}
 }

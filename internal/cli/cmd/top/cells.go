@@ -14,7 +14,8 @@ import (
 
 func onlyTunnels(r *client.ActivityRow) bool { return r.Inspected == nil && r.PerSecond > 0 }
 
-// keyCell names a listed proxy by its address. It adds the name if another row has that address, as the entries of one vendor can.
+// keyCell names a listed proxy by its address. It adds the name if another row has that address, as
+// the entries of one vendor can.
 func (t table) keyCell(r *client.ActivityRow) string {
 	sharesAddress := func(other client.ActivityRow) bool { return other.Address == r.Address && other.Key != r.Key }
 	switch {
@@ -110,9 +111,11 @@ func tierCell(r *client.ActivityRow) string {
 	for _, g := range r.Groups {
 		tiers = append(tiers, g.Tier)
 	}
+
 	if len(tiers) == 0 {
 		return ""
 	}
+
 	lowest, highest := slices.Min(tiers), slices.Max(tiers)
 	if lowest == highest {
 		return strconv.Itoa(lowest)
@@ -137,6 +140,7 @@ func costCell(r *client.ActivityRow) string {
 		n := (cost + thousandth/2) / thousandth
 		return fmt.Sprintf("%d.%03d", n/1000, n%1000)
 	}
+
 	n := cost.Plus(5*thousandth) / (10 * thousandth)
 	return fmt.Sprintf("%d.%02d", n/100, n%100)
 }
@@ -148,6 +152,7 @@ func (t table) viaCell(r *client.ActivityRow) string {
 		_, name := diagnosis.GroupName(g.Group, t.shorten)
 		names = append(names, name)
 	}
+
 	if len(r.Groups) > mostNamed {
 		names = append(names, "...")
 	}

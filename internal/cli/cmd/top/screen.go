@@ -21,13 +21,15 @@ const (
 
 var errNoScreen = errors.New("cannot show a live view in this terminal")
 
-// dataSource is where the live view gets its data. The client retries each call for ten seconds, and backs off meanwhile.
+// dataSource is where the live view gets its data. The client retries each call for ten seconds,
+// and backs off meanwhile.
 type dataSource struct {
 	activity func(context.Context, client.ActivityQuery) (client.Activity, error)
 	problems func(context.Context) (report.Headlines, error)
 }
 
-// fetcher is one request. It returns the change that its result makes, which only the drawing goroutine may apply.
+// fetcher is one request. It returns the change that its result makes, which only the drawing
+// goroutine may apply.
 type fetcher func(context.Context) func(*viewState)
 
 func (source dataSource) fetchActivity(q client.ActivityQuery) fetcher {
@@ -38,6 +40,7 @@ func (source dataSource) fetchActivity(q client.ActivityQuery) fetcher {
 			if q != s.query {
 				return
 			}
+
 			s.failure = err
 			if errors.Is(err, client.ErrUnauthorized) {
 				s.failure = exit.ErrWrongToken
@@ -59,14 +62,15 @@ func (source dataSource) fetchProblems(ctx context.Context) func(*viewState) {
 	}
 }
 
-// poll repeats fetch, with a pause between two calls, until ctx ends. It runs apart from the drawing, so that a slow operator does not
-// hold up a key.
+// poll repeats fetch, with a pause between two calls, until ctx ends. It runs apart from the
+// drawing, so that a slow operator does not hold up a key.
 func poll(ctx context.Context, pause time.Duration, fetch fetcher, changes chan<- func(*viewState)) {
 	for change := fetch(ctx); ctx.Err() == nil; change = fetch(ctx) {
 		select {
 		case changes <- change:
 		case <-ctx.Done():
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -75,7 +79,8 @@ func poll(ctx context.Context, pause time.Duration, fetch fetcher, changes chan<
 	}
 }
 
-// watch shows state until the user quits or ctx ends. It returns errNoScreen if the terminal cannot be used.
+// watch shows state until the user quits or ctx ends. It returns errNoScreen if the terminal cannot
+// be used.
 func watch(ctx context.Context, source dataSource, state *viewState) error {
 	screen, err := tcell.NewScreen()
 	if err == nil {
@@ -104,11 +109,19 @@ func watch(ctx context.Context, source dataSource, state *viewState) error {
 	return nil
 }
 
-// showView draws state after each event and change. It returns when the user switches the view or quits, or ctx ends.
-func showView(ctx context.Context, screen tcell.Screen, state *viewState, events <-chan tcell.Event, changes <-chan func(*viewState)) (quit bool) {
+// showView draws state after each event and change. It returns when the user switches the view or
+// quits, or ctx ends.
+func showView(
+	ctx context.Context,
+	screen tcell.Screen,
+	state *viewState,
+	events <-chan tcell.Event,
+	changes <-chan func(*viewState),
+) (quit bool) {
 	// The age of a sample grows without an event.
 	tick := time.NewTicker(activityInterval)
 	defer tick.Stop()
+
 	for query := state.query; query == state.query; {
 		draw(screen, state)
 		select {

@@ -31,7 +31,8 @@ type viewState struct {
 	problems []string
 	budgets  string
 
-	// selected is the key of the selected row. Until a key moves it, it is empty, and the first row is selected.
+	// selected is the key of the selected row. Until a key moves it, it is empty, and the first row
+	// is selected.
 	selected string
 	// first is the first visible line of the table, and pageRows is how many rows were visible.
 	first, pageRows int
@@ -59,7 +60,12 @@ var (
 
 func newViewState(q client.ActivityQuery, first client.Activity, shorten func(string) string) *viewState {
 	q.Limit = liveRows
-	return &viewState{query: q, site: q.Site, shorten: shorten, samples: map[client.ActivityQuery]takenSample{q: {first, time.Now()}}}
+	return &viewState{
+		query:   q,
+		site:    q.Site,
+		shorten: shorten,
+		samples: map[client.ActivityQuery]takenSample{q: {first, time.Now()}},
+	}
 }
 
 // press applies a key, and reports whether it ends the program.
@@ -107,7 +113,8 @@ func (s *viewState) show(by client.ActivityBy, site string) {
 
 // position returns the index of the selected row.
 func (s *viewState) position() int {
-	return max(0, slices.IndexFunc(s.samples[s.query].Rows, func(r client.ActivityRow) bool { return r.Key == s.selected }))
+	return max(0,
+		slices.IndexFunc(s.samples[s.query].Rows, func(r client.ActivityRow) bool { return r.Key == s.selected }))
 }
 
 func (s *viewState) move(by int) {
@@ -124,6 +131,7 @@ func (s *viewState) screen(width, height int, now time.Time) []screenLine {
 	if sampled {
 		summary = t.summary()
 	}
+
 	lines := styledLines(wrapText(summary, "", width), styleHeading)
 	lines = append(lines, styledLines(wrapText(s.budgets, "", width), stylePlain)...)
 	lines = append(lines, styledLines(s.alarms(width, height/3, now), styleAlarm)...)
@@ -137,20 +145,25 @@ func (s *viewState) screen(width, height int, now time.Time) []screenLine {
 	return slices.Concat(lines, make([]screenLine, max(0, height-len(lines)-len(footer))), footer)
 }
 
-// alarms returns the lines about an outage and about the problems, of which there are at most about most.
+// alarms returns the lines about an outage and about the problems, of which there are at most about
+// most.
 func (s *viewState) alarms(width, most int, now time.Time) (lines []string) {
 	sample, sampled := s.samples[s.query]
 	if age := now.Sub(sample.at); sampled && (s.failure != nil || age > staleAfter) {
-		lines = wrapText(fmt.Sprintf("This sample is %s old; waiting for the operator.", age.Round(time.Second)), "! ", width)
+		lines = wrapText(fmt.Sprintf("This sample is %s old; waiting for the operator.", age.Round(time.Second)),
+			"! ", width)
 	}
+
 	if s.failure != nil {
 		reason := wrapText(s.failure.Error(), "! ", width)
 		lines = append(lines, reason[:min(len(reason), 2)]...)
 	}
+
 	for i, problem := range s.problems {
 		more := wrapText(problem, "! ", width)
 		if len(lines)+len(more) > most {
-			return append(lines, "! "+output.Counted(len(s.problems)-i, "more problem is", "more problems are")+" listed by epx status")
+			return append(lines,
+				"! "+output.Counted(len(s.problems)-i, "more problem is", "more problems are")+" listed by epx status")
 		}
 		lines = append(lines, more...)
 	}
@@ -180,6 +193,7 @@ func (s *viewState) visible(rows [][]string, room int) []screenLine {
 		all = append(all, screenLine{lines[0], style})
 		all = append(all, styledLines(lines[1:], styleFinding)...)
 	}
+
 	s.first = min(s.first, max(0, len(all)-room))
 	s.pageRows = max(1, room*len(rows)/len(all))
 	return all[s.first:min(len(all), s.first+room)]

@@ -34,8 +34,11 @@ type column struct {
 // narrowestKey is the width below which a key is shortened only once no other column can be dropped.
 const narrowestKey = 16
 
-// dropOrder names the columns that a narrow terminal loses first. A site's findings repeat the first two.
-var dropOrder = []string{"VIA", "PACE", "LATENCY", "FETCH", "TRIES", "QUEUE", "BANS", "TIER", "COST/H", "FAILED", "LIMITED"}
+// dropOrder names the columns that a narrow terminal loses first. A site's findings repeat the
+// first two.
+var dropOrder = []string{
+	"VIA", "PACE", "LATENCY", "FETCH", "TRIES", "QUEUE", "BANS", "TIER", "COST/H", "FAILED", "LIMITED",
+}
 
 func (t table) columns() []*column {
 	inspected := func(cell func(*client.InspectedActivity) string) func(*client.ActivityRow) string {
@@ -50,24 +53,41 @@ func (t table) columns() []*column {
 		{title: strings.ToUpper(string(t.query.By)), cell: t.keyCell, text: true},
 		{title: "PAGES/S", cell: rateCell},
 		{title: "FAILED", cell: func(r *client.ActivityRow) string { return strconv.FormatInt(r.Failures, 10) }},
-		{title: "BANNED", cell: func(r *client.ActivityRow) string { return triesShareCell(r, diagnosis.SharesOf(r).Banned) }},
-		{title: "LIMITED", cell: func(r *client.ActivityRow) string { return triesShareCell(r, diagnosis.SharesOf(r).Limited) }},
+		{
+			title: "BANNED",
+			cell:  func(r *client.ActivityRow) string { return triesShareCell(r, diagnosis.SharesOf(r).Banned) },
+		},
+		{
+			title: "LIMITED",
+			cell:  func(r *client.ActivityRow) string { return triesShareCell(r, diagnosis.SharesOf(r).Limited) },
+		},
 		{title: "TRIES", cell: inspected(triesCell)},
 	}
+
 	if t.query.By == client.ActivityByExit { // An exit is not to blame for a queue or for earlier tries.
 		columns = append(columns, &column{title: "FETCH", cell: inspected(fetchCell)})
 	} else {
 		columns = append(columns, &column{title: "LATENCY", cell: inspected(latencyCell)})
 	}
+
 	if t.query.By == client.ActivityBySite {
 		columns = append(columns, &column{title: "PACE", cell: paceCell}, &column{title: "QUEUE", cell: queueCell})
 	} else {
-		columns = append(columns, &column{title: "BANS", cell: func(r *client.ActivityRow) string { return strconv.FormatInt(r.Bans, 10) }})
+		columns = append(columns, &column{
+			title: "BANS",
+			cell:  func(r *client.ActivityRow) string { return strconv.FormatInt(r.Bans, 10) },
+		})
 	}
-	return append(columns, &column{title: "TIER", cell: tierCell}, &column{title: "COST/H", cell: costCell}, &column{title: "VIA", cell: t.viaCell, text: true})
+
+	return append(columns, &column{title: "TIER", cell: tierCell}, &column{title: "COST/H", cell: costCell}, &column{
+		title: "VIA",
+		cell:  t.viaCell,
+		text:  true,
+	})
 }
 
-// lines returns the header, and for each row its line and those of its findings. None is wider than width, unless that is tiny.
+// lines returns the header, and for each row its line and those of its findings. None is wider than
+// width, unless that is tiny.
 func (t table) lines(width int) (header string, rows [][]string) {
 	columns := t.columns()
 	for _, c := range columns {
@@ -81,6 +101,7 @@ func (t table) lines(width int) (header string, rows [][]string) {
 			c.width = max(c.width, utf8.RuneCountInString(cell))
 		}
 	}
+
 	columns, gap := fitColumns(columns, width)
 	line := func(cell func(*column) string) string {
 		cells := make([]string, len(columns))
@@ -89,10 +110,12 @@ func (t table) lines(width int) (header string, rows [][]string) {
 		}
 		return strings.TrimRight(strings.Join(cells, strings.Repeat(" ", gap)), " ")
 	}
+
 	for i := range t.activity.Rows {
 		own := line(func(c *column) string { return c.cells[i] })
 		row := &t.activity.Rows[i]
-		rows = append(rows, slices.Concat([]string{own}, wrapText(t.findings(row), "  ", width), wrapText(diagnosis.Evidence(row), "  ", width)))
+		rows = append(rows, slices.Concat([]string{own}, wrapText(t.findings(row), "  ", width),
+			wrapText(diagnosis.Evidence(row), "  ", width)))
 	}
 	return line(func(c *column) string { return c.title }), rows
 }
@@ -118,7 +141,8 @@ func usableProxies(exits *client.SiteExits) string {
 	return fmt.Sprintf("%d of %s can be used", exits.Usable, output.Counted(exits.Available, "proxy", "proxies"))
 }
 
-// fitColumns drops columns and narrows the first until they fit into width, and returns the gap between two.
+// fitColumns drops columns and narrows the first until they fit into width, and returns the gap
+// between two.
 func fitColumns(columns []*column, width int) (_ []*column, gap int) {
 	key := columns[0]
 	roomForKey := func(gap int) int {
@@ -128,11 +152,13 @@ func fitColumns(columns []*column, width int) (_ []*column, gap int) {
 		}
 		return room
 	}
+
 	for _, title := range dropOrder {
 		if roomForKey(1) < min(key.width, narrowestKey) {
 			columns = slices.DeleteFunc(columns, func(c *column) bool { return c.title == title })
 		}
 	}
+
 	if roomForKey(2) >= key.width {
 		return columns, 2
 	}
@@ -140,7 +166,8 @@ func fitColumns(columns []*column, width int) (_ []*column, gap int) {
 	return columns, 1
 }
 
-// pad gives cell the column's width. It keeps the end of a long one, because that tells both hosts and a pool's members apart.
+// pad gives cell the column's width. It keeps the end of a long one, because that tells both hosts
+// and a pool's members apart.
 func (c *column) pad(cell string) string {
 	if runes := []rune(cell); len(runes) > c.width {
 		return ".." + string(runes[len(runes)-c.width+2:])
@@ -151,7 +178,8 @@ func (c *column) pad(cell string) string {
 	return fmt.Sprintf("%*s", c.width, cell)
 }
 
-// wrapText breaks printable text between words. The first line begins with prefix, and the others with as many blanks.
+// wrapText breaks printable text between words. The first line begins with prefix, and the others
+// with as many blanks.
 func wrapText(text, prefix string, width int) (lines []string) {
 	for word := range strings.FieldsSeq(output.Printable(text, "")) {
 		last := len(lines) - 1
@@ -178,15 +206,19 @@ func (t table) summary() string {
 	if a.Total.Requests+a.Total.Bans+a.Total.BytesDown == 0 {
 		return "No request" + scope + " has ended in the last 30 seconds."
 	}
+
 	rows := output.Counted(len(a.Rows)+a.Omitted, string(t.query.By), string(t.query.By)+"s")
 	if a.Omitted > 0 {
 		rows = fmt.Sprintf("The busiest %d of %s", len(a.Rows), rows)
 	}
-	return fmt.Sprintf("%s%s in the last %.0fs: %s pages/s, %d failed, %s, hourly cost %s", rows, scope, a.WindowSeconds,
-		rateText(a.Total.PerSecond), a.Total.Failures, output.Counted(int(a.Total.Bans), "ban", "bans"), costCell(&a.Total))
+	return fmt.Sprintf("%s%s in the last %.0fs: %s pages/s, %d failed, %s, hourly cost %s",
+		rows, scope, a.WindowSeconds,
+		rateText(a.Total.PerSecond), a.Total.Failures,
+		output.Counted(int(a.Total.Bans), "ban", "bans"), costCell(&a.Total))
 }
 
-// legend explains the mark of rateCell if a row has it, counts the hosts that broad crawls have given up, and says how to overrule a slowdown.
+// legend explains the mark of rateCell if a row has it, counts the hosts that broad crawls have
+// given up, and says how to overrule a slowdown.
 func (t table) legend() string {
 	var sentences []string
 	if slices.ContainsFunc(t.activity.Rows, func(r client.ActivityRow) bool { return onlyTunnels(&r) }) {
@@ -195,7 +227,10 @@ func (t table) legend() string {
 	if line := diagnosis.NeverServed(t.activity.Total.Findings); line != "" {
 		sentences = append(sentences, output.Printable(line, "")+".")
 	}
-	if slices.ContainsFunc(t.activity.Rows, func(r client.ActivityRow) bool { return diagnosis.Describe(&r, t.shorten).Slowdown != nil }) {
+
+	if slices.ContainsFunc(t.activity.Rows, func(r client.ActivityRow) bool {
+		return diagnosis.Describe(&r, t.shorten).Slowdown != nil
+	}) {
 		sentences = append(sentences, diagnosis.OverruleInBrief)
 	}
 	return strings.Join(sentences, " ")

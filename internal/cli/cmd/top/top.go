@@ -76,6 +76,7 @@ last sample stays on the screen with its age.`,
 			return run(cmd.Context(), o)
 		},
 	}
+
 	cmd.Flags().StringVar(&o.by, "by", views[0], "show a row for each `KIND`: site, exit or principal")
 	cmd.Flags().StringVar(&o.site, "site", "", "count only the requests for this `HOST`")
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(views, cobra.ShellCompDirectiveNoFileComp))
@@ -98,7 +99,9 @@ func (o *Options) show(ctx context.Context, q client.ActivityQuery) error {
 	if err != nil {
 		return err
 	}
-	// The first sample precedes the screen, so that a wrong token or an old operator gives an ordinary error and exit code.
+
+	// The first sample precedes the screen, so that a wrong token or an old operator gives an
+	// ordinary error and exit code.
 	q.Limit = sampleRows
 	var s snapshot
 	if s.Activity, err = c.Activity(ctx, q); errors.Is(err, client.ErrNotFound) {
@@ -106,6 +109,7 @@ func (o *Options) show(ctx context.Context, q client.ActivityQuery) error {
 	} else if err != nil {
 		return err
 	}
+
 	if o.Format == output.Text && isScreen(o.In, o.Out) {
 		source := dataSource{activity: c.Activity, problems: func(ctx context.Context) (report.Headlines, error) {
 			return report.ReadHeadlines(ctx, o.Installation, c)
@@ -116,6 +120,7 @@ func (o *Options) show(ctx context.Context, q client.ActivityQuery) error {
 		}
 		fmt.Fprintf(o.Notes, "Warning: %s.\n", output.Printable(err.Error(), ""))
 	}
+
 	if s.Headlines, err = report.ReadHeadlines(ctx, o.Installation, c); err != nil {
 		return err
 	}
@@ -127,17 +132,20 @@ func printSnapshot(w io.Writer, t table, notes report.Headlines) {
 	if notes.Budgets != "" {
 		fmt.Fprintln(w, output.Printable(notes.Budgets, ""))
 	}
+
 	for _, problem := range notes.Problems {
 		fmt.Fprintln(w, "!", output.Printable(problem, ""))
 	}
 	if len(t.activity.Rows) == 0 {
 		return
 	}
+
 	header, rows := t.lines(math.MaxInt32)
 	fmt.Fprintf(w, "\n%s\n", header)
 	for _, lines := range rows {
 		fmt.Fprintln(w, strings.Join(lines, "\n"))
 	}
+
 	if legend := t.legend(); legend != "" {
 		fmt.Fprintf(w, "\n%s\n", legend)
 	}

@@ -35,7 +35,8 @@ type billRow struct {
 	Name     string `json:"name"`
 	Requests int64  `json:"requests"`
 	Pages    int64  `json:"pages"`
-	// Blocked counts inspected requests, and BlockedTries also those responses that a retry has hidden from the client.
+	// Blocked counts inspected requests, and BlockedTries also those responses that a retry has
+	// hidden from the client.
 	Blocked       int64        `json:"blocked"`
 	Tries         int64        `json:"tries"`
 	BlockedTries  int64        `json:"blockedTries"`
@@ -55,7 +56,8 @@ type billRow struct {
 	Cache gatewayapi.CacheUse `json:"cache,omitzero"`
 }
 
-// unpricedGroups returns the groups that have carried bytes at no cost. The operator does not tell a price of 0 from none.
+// unpricedGroups returns the groups that have carried bytes at no cost. The operator does not tell
+// a price of 0 from none.
 func unpricedGroups(byGroup client.UsageReport) []string {
 	groups := []string{}
 	for _, u := range byGroup.Usage {
@@ -68,28 +70,36 @@ func unpricedGroups(byGroup client.UsageReport) []string {
 
 func billOf(report client.UsageReport, by client.UsageBy, unpriced []string) (*bill, error) {
 	b := &bill{
-		Since: report.Since, Until: report.Until, By: by, Rows: make([]billRow, len(report.Usage)), Total: billRow{Name: "(total)"}, UnpricedGroups: unpriced,
+		Since: report.Since, Until: report.Until, By: by, Rows: make([]billRow, len(report.Usage)),
+		Total: billRow{Name: "(total)"}, UnpricedGroups: unpriced,
 	}
 	for i, u := range report.Usage {
 		r := &b.Rows[i]
 		*r = billRow{
-			Name: u.Key, Requests: u.Connections, Pages: u.Results.OK, Blocked: u.Results.Blocked(), Tries: u.Results.Tries,
-			BlockedTries: u.Results.BlockedTries, Failures: u.Failures, Refused: u.Refused, Bytes: u.BytesUp + u.BytesDown, LatencyMillis: u.LatencyMillis,
+			Name: u.Key, Requests: u.Connections, Pages: u.Results.OK,
+			Blocked: u.Results.Blocked(), Tries: u.Results.Tries,
+			BlockedTries: u.Results.BlockedTries, Failures: u.Failures, Refused: u.Refused,
+			Bytes: u.BytesUp + u.BytesDown, LatencyMillis: u.LatencyMillis,
 		}
+
 		var cacheErr error
 		r.Cache, cacheErr = diagnosis.CacheUseOf(u.Cache)
-		if err := cmp.Or(cacheErr, r.TrafficCost.UnmarshalText([]byte(u.TrafficCost)), r.HourlyCost.UnmarshalText([]byte(u.HourlyCost))); err != nil {
+		if err := cmp.Or(cacheErr, r.TrafficCost.UnmarshalText([]byte(u.TrafficCost)),
+			r.HourlyCost.UnmarshalText([]byte(u.HourlyCost))); err != nil {
 			return nil, fmt.Errorf("%w: a cost %w", client.ErrBadAnswer, err)
 		}
 		b.derive(r)
 		b.Total.add(r)
 	}
+
 	b.derive(&b.Total)
 	if isByTime(by) { // the report is sorted by key
 		return b, nil
 	}
+
 	slices.SortFunc(b.Rows, func(x, y billRow) int {
-		return cmp.Or(cmp.Compare(y.Cost, x.Cost), cmp.Compare(y.Bytes, x.Bytes), cmp.Compare(y.Refused, x.Refused), strings.Compare(x.Name, y.Name))
+		return cmp.Or(cmp.Compare(y.Cost, x.Cost), cmp.Compare(y.Bytes, x.Bytes),
+			cmp.Compare(y.Refused, x.Refused), strings.Compare(x.Name, y.Name))
 	})
 	return b, nil
 }
@@ -99,6 +109,7 @@ func (b *bill) keep(limit int) {
 	if limit == 0 || len(b.Rows) <= limit {
 		return
 	}
+
 	b.Omitted = len(b.Rows) - limit
 	if isByTime(b.By) {
 		b.Rows = b.Rows[b.Omitted:]
@@ -107,7 +118,8 @@ func (b *bill) keep(limit int) {
 	}
 }
 
-// beginsAfter reports whether the operator keeps nothing of a range that ends at until, which is zero for now.
+// beginsAfter reports whether the operator keeps nothing of a range that ends at until, which is
+// zero for now.
 func (b *bill) beginsAfter(until time.Time) bool { return !until.IsZero() && !b.Since.Before(until) }
 
 // noteGaps says what the bill leaves out of the requested range.
@@ -116,16 +128,20 @@ func (b *bill) noteGaps(notes io.Writer, since, until time.Time) {
 	if b.By == client.UsageByHour && b.Since.After(since) {
 		fmt.Fprintln(notes, "Warning: the operator keeps hours for only two days; use --by day for earlier ones.")
 	} else if b.beginsAfter(until) {
-		fmt.Fprintf(notes, "Warning: nothing of that range is kept, because the operator keeps no usage from before %s.\n", firstDay)
+		fmt.Fprintf(notes,
+			"Warning: nothing of that range is kept, because the operator keeps no usage from before %s.\n",
+			firstDay)
 	} else if b.Since.After(since) {
 		fmt.Fprintf(notes, "Warning: the range begins on %s, because the operator keeps no earlier usage.\n", firstDay)
 	}
+
 	if b.Omitted > 0 {
 		fmt.Fprintln(notes, output.Counted(b.Omitted, "more row is", "more rows are"), "listed with --limit 0.")
 	}
 	if len(b.UnpricedGroups) == 0 {
 		return
 	}
+
 	named := b.UnpricedGroups[:min(len(b.UnpricedGroups), mostNamed)]
 	groups := output.Printable(strings.Join(named, ", "), "")
 	if more := len(b.UnpricedGroups) - len(named); more > 0 {

@@ -22,6 +22,7 @@ func (b *bill) writeTable(w, notes io.Writer) {
 			pages = fmt.Sprint(r.Pages)
 			blocked = fmt.Sprintf("%.1f%%", 100**r.BlockedShare)
 		}
+
 		if r.CostPer1000 != nil {
 			per1000 = roundedCost(*r.CostPer1000)
 		}
@@ -31,16 +32,22 @@ func (b *bill) writeTable(w, notes io.Writer) {
 		}
 		return []any{r.Name, r.Requests, pages, blocked, roundedBytes(r.Bytes), cost, per1000}
 	}
+
 	rows := append(slices.Clip(b.Rows), b.Total)
-	header, row = output.WithColumns(rows, header, row, "REFUSED", func(r billRow) ([]any, bool) { return []any{r.Refused}, r.Refused > 0 })
+	header, row = output.WithColumns(rows, header, row, "REFUSED", func(r billRow) ([]any, bool) {
+		return []any{r.Refused}, r.Refused > 0
+	})
 	header, row = output.WithColumns(rows, header, row, "BLOCKED-TRIES LATENCY", billRow.tryCells)
-	header, row = output.WithColumns(rows, header, row, "FAILED", func(r billRow) ([]any, bool) { return []any{r.Failures}, r.Failures > 0 })
+	header, row = output.WithColumns(rows, header, row, "FAILED", func(r billRow) ([]any, bool) {
+		return []any{r.Failures}, r.Failures > 0
+	})
 	header, row = output.WithColumns(rows, header, row, "CACHE-HITS SAVED-BYTES SAVED-COST", func(r billRow) ([]any, bool) {
 		return []any{r.Cache.Hits, roundedBytes(r.Cache.SavedBytes), roundedCost(r.Cache.SavedCost)}, r.Cache.Hits > 0
 	})
 	output.Table(w, header, rows, row)
 	if slices.ContainsFunc(b.Rows, func(r billRow) bool { return r.BlockedShare == nil && r.Requests > r.Failures }) {
-		fmt.Fprintln(notes, "Pages and blocks are known only for inspected requests. A tunnel without inspection counts as one request.")
+		fmt.Fprintln(notes,
+			"Pages and blocks are known only for inspected requests. A tunnel without inspection counts as one request.")
 	}
 }
 
@@ -66,11 +73,13 @@ func roundedCost(a money.Amount) string {
 	return fmt.Sprintf("%d.%04d", steps/10_000, steps%10_000)
 }
 
-// roundedBytes uses the decimal units by which vendors bill. It has no blank, so that scripts can split rows.
+// roundedBytes uses the decimal units by which vendors bill. It has no blank, so that scripts can
+// split rows.
 func roundedBytes(n int64) string {
 	if n < 1000 {
 		return fmt.Sprintf("%dB", n)
 	}
+
 	value := float64(n) / 1000
 	units := "kMGTPE"
 	for ; value >= 999.95; units = units[1:] {
@@ -82,7 +91,8 @@ func roundedBytes(n int64) string {
 // writeCSV leaves out the total, so that a spreadsheet can add up the columns.
 func (b *bill) writeCSV(w io.Writer) error {
 	records := [][]string{{
-		string(b.By), "requests", "pages", "blocked", "blockedShare", "tries", "blockedTries", "failures", "bytes", "latencyMillis",
+		string(b.By), "requests", "pages", "blocked", "blockedShare", "tries",
+		"blockedTries", "failures", "bytes", "latencyMillis",
 		"trafficCost", "hourlyCost", "cost", "costPer1000Pages", "refused", "cacheHits", "savedBytes", "savedCost",
 	}}
 	for _, r := range b.Rows {
@@ -96,9 +106,11 @@ func (b *bill) writeCSV(w io.Writer) error {
 		if r.CostPer1000 != nil {
 			per1000 = r.CostPer1000.String()
 		}
+
 		record := []string{csvText(r.Name)}
 		for _, value := range []any{
-			r.Requests, r.Pages, r.Blocked, share, r.Tries, r.BlockedTries, r.Failures, r.Bytes, r.LatencyMillis, r.TrafficCost, r.HourlyCost, cost, per1000,
+			r.Requests, r.Pages, r.Blocked, share, r.Tries, r.BlockedTries, r.Failures,
+			r.Bytes, r.LatencyMillis, r.TrafficCost, r.HourlyCost, cost, per1000,
 			r.Refused, r.Cache.Hits, r.Cache.SavedBytes, r.Cache.SavedCost,
 		} {
 			record = append(record, fmt.Sprint(value))
@@ -108,7 +120,8 @@ func (b *bill) writeCSV(w io.Writer) error {
 	return csv.NewWriter(w).WriteAll(records)
 }
 
-// csvText keeps a spreadsheet from reading a name as a formula. In some locales a semicolon begins a new cell, so it is replaced.
+// csvText keeps a spreadsheet from reading a name as a formula. In some locales a semicolon begins
+// a new cell, so it is replaced.
 func csvText(name string) string {
 	name = strings.ReplaceAll(output.Printable(name, ""), ";", " ")
 	if strings.IndexAny(name, `=+-@ "`) == 0 {

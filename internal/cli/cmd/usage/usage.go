@@ -18,7 +18,8 @@ import (
 )
 
 var groupings = []string{
-	string(client.UsageBySite), string(client.UsageByGroup), string(client.UsageByPrincipal), string(client.UsageByDay), string(client.UsageByHour),
+	string(client.UsageBySite), string(client.UsageByGroup), string(client.UsageByPrincipal),
+	string(client.UsageByDay), string(client.UsageByHour),
 }
 
 // isByTime reports whether the rows of a report are in the order of time, and not of cost.
@@ -72,11 +73,15 @@ amounts.`,
 			return run(cmd.Context(), o)
 		},
 	}
-	cmd.Flags().StringVar(&o.since, "since", "24h", "begin at this `TIME`: an age such as 12h or 7d, a date in UTC, or RFC 3339")
+
+	cmd.Flags().StringVar(&o.since, "since", "24h",
+		"begin at this `TIME`: an age such as 12h or 7d, a date in UTC, or RFC 3339")
 	cmd.Flags().StringVar(&o.until, "until", "", "end before this `TIME` (default now)")
 	cmd.Flags().StringVar(&o.by, "by", groupings[0], "print a row for each `KIND`: "+output.Either(groupings))
 	cmd.Flags().StringVar(&o.site, "site", "", "count only the requests for this `HOST`")
-	cmd.Flags().IntVar(&o.limit, "limit", 0, fmt.Sprintf("print only this `NUMBER` of the costliest rows or latest times; 0 prints all (default %d in a table, except by time)", tableRows))
+	cmd.Flags().IntVar(&o.limit, "limit", 0,
+		fmt.Sprintf("print only this `NUMBER` of the costliest rows or latest times; 0 prints all (default %d in a table, except by time)",
+			tableRows))
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(groupings, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -85,6 +90,7 @@ func run(ctx context.Context, o *Options) error {
 	if o.Namespace() != "" {
 		return exit.Usagef("usage is not kept by namespace; use --by group, whose names begin with it")
 	}
+
 	q, err := o.resolve(time.Now())
 	if err != nil {
 		return err
@@ -116,6 +122,7 @@ func (o *Options) resolve(now time.Time) (q query, err error) {
 	if q.site != "" && q.by == client.UsageByGroup {
 		return q, exit.Usagef("--site cannot be combined with --by group, because a site's usage is not kept by group")
 	}
+
 	q.limit = o.limit
 	if q.limit < 0 {
 		return q, exit.Usagef("--limit must be 0 or more")
@@ -129,6 +136,7 @@ func (o *Options) resolve(now time.Time) (q query, err error) {
 	if o.until == "" {
 		return q, nil
 	}
+
 	if q.until, err = cmdline.PastTime("--until", o.until, now); err != nil {
 		return q, err
 	}
@@ -143,6 +151,7 @@ func (o *Options) printBill(ctx context.Context, q query) error {
 	if err != nil {
 		return err
 	}
+
 	report, err := c.SiteUsageReport(ctx, q.site, q.by, q.since, q.until)
 	if errors.Is(err, client.ErrInvalidRequest) { // the flags have been checked
 		return fmt.Errorf("this operator cannot report a time range by %s, so upgrade it: %w", q.by, err)
@@ -150,24 +159,29 @@ func (o *Options) printBill(ctx context.Context, q query) error {
 	if err != nil {
 		return err
 	}
+
 	groups := report
 	if q.by != client.UsageByGroup {
 		if groups, err = c.UsageReport(ctx, client.UsageByGroup, q.since, q.until); err != nil {
 			return err
 		}
 	}
+
 	bill, err := billOf(report, q.by, unpricedGroups(groups))
 	if err != nil {
 		return err
 	}
+
 	bill.keep(q.limit)
 	w := o.Out
 	switch {
 	case o.Format == output.CSV:
 		err = bill.writeCSV(w)
-	case o.Format != output.Text || !bill.beginsAfter(q.until): // A total of 0 would read as if there had been no traffic.
+	case o.Format != output.Text || !bill.beginsAfter(q.until):
+		// A total of 0 would read as if there had been no traffic.
 		err = o.Print(bill, func() { bill.writeTable(w, o.Notes) })
 	}
+
 	bill.noteGaps(o.Notes, q.since, q.until)
 	return err
 }

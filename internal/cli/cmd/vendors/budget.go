@@ -26,14 +26,16 @@ func (o *CreateOptions) budget(name string) (*v1alpha1.Budget, error) {
 	case o.limit.MaxCost != "" && !o.prices.Metered():
 		return nil, exit.Usagef("--budget %s is a cost, so it needs --price-per-gb or --price-per-request; to limit the volume instead, use a size, as in 50G/month", &o.limit)
 	}
+
 	b := objects.NewBudget(name, map[string]string{attributeSource: name}, o.limit)
 	b.Labels = map[string]string{v1alpha1.LabelVendor: name}
 	b.Annotations = map[string]string{change.AnnotationVendorBudget: o.limit.String()}
 	return b, nil
 }
 
-// existingVendorBudget returns the Budget of an earlier run, or nil. That Budget stays without --budget, so that a forgotten flag lifts
-// no limit, and for the same reason a limit on the cost must not lose its price.
+// existingVendorBudget returns the Budget of an earlier run, or nil. That Budget stays without
+// --budget, so that a forgotten flag lifts no limit, and for the same reason a limit on the cost
+// must not lose its price.
 func existingVendorBudget(ctx context.Context, c kube.Client, wanted *vendor) (*v1alpha1.Budget, error) {
 	b, err := objects.ExistingBudget(ctx, c, kube.ObjectKeyFromObject(wanted.proxy))
 	switch {
@@ -52,14 +54,16 @@ func existingVendorBudget(ctx context.Context, c kube.Client, wanted *vendor) (*
 	return nil, nil
 }
 
-// limitStays reports whether the Budget of an earlier run keeps its limit. It does without --budget, when wanted is nil, and also if the
-// same --budget as last time would undo a stricter limit that the user has set since.
+// limitStays reports whether the Budget of an earlier run keeps its limit. It does without
+// --budget, when wanted is nil, and also if the same --budget as last time would undo a stricter
+// limit that the user has set since.
 func limitStays(earlier, wanted *v1alpha1.Budget) bool {
 	if earlier == nil || wanted == nil {
 		return earlier != nil
 	}
 	given := pricing.LimitOf(&wanted.Spec)
-	return earlier.Annotations[change.AnnotationVendorBudget] == given.String() && !given.Within(pricing.LimitOf(&earlier.Spec))
+	return earlier.Annotations[change.AnnotationVendorBudget] == given.String() &&
+		!given.Within(pricing.LimitOf(&earlier.Spec))
 }
 
 func noteKeptLimit(w io.Writer, earlier, wanted *v1alpha1.Budget) {
@@ -68,8 +72,11 @@ func noteKeptLimit(w io.Writer, earlier, wanted *v1alpha1.Budget) {
 		fmt.Fprintf(w, "The budget of %s stays. Remove it with epx delete budget %s.\n", &limit, earlier.Name)
 		return
 	}
+
 	given := pricing.LimitOf(&wanted.Spec)
-	fmt.Fprintf(w, "The budget of %s stays, because it was set after --budget %s. To go back, run epx create budget %s --limit %[2]s.\n", &limit, &given, earlier.Name)
+	fmt.Fprintf(w,
+		"The budget of %s stays, because it was set after --budget %s. To go back, run epx create budget %s --limit %[2]s.\n",
+		&limit, &given, earlier.Name)
 }
 
 // budgetsCovering returns the Budgets that cover p. A user who may not list Budgets gets none.
@@ -83,11 +90,17 @@ func budgetsCovering(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) []v1
 func vendorWarnings(wanted *vendor, before, after *v1alpha1.Proxy, budgets []v1alpha1.Budget) (warnings []string) {
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	if before != nil && after.Spec.Tier < before.Spec.Tier {
-		add("%s has moved from tier %d to tier %d, so it can get more traffic", after.Name, before.Spec.Tier, after.Spec.Tier)
+		add("%s has moved from tier %d to tier %d, so it can get more traffic",
+			after.Name, before.Spec.Tier, after.Spec.Tier)
 	}
-	if slices.ContainsFunc(change.Of(before, after).Settings(), func(s change.Setting) bool { return s.New == change.Unset }) {
-		add("the settings that are now %s had no flag in this command; to change only some settings, use epx edit vendor %s", change.Unset, after.Name)
+
+	if slices.ContainsFunc(change.Of(before, after).Settings(), func(s change.Setting) bool {
+		return s.New == change.Unset
+	}) {
+		add("the settings that are now %s had no flag in this command; to change only some settings, use epx edit vendor %s",
+			change.Unset, after.Name)
 	}
+
 	if after.Spec.Tier == 0 && wanted.prices.Tier == nil && wanted.prices.PerGB == "" {
 		add("%s has no price per GB and no tier, so it shares all traffic with your other proxies; "+
 			"pass --price-per-gb or --tier 1 to use it only where those are blocked", after.Name)
@@ -98,28 +111,40 @@ func vendorWarnings(wanted *vendor, before, after *v1alpha1.Proxy, budgets []v1a
 // unlimitedWarnings says whose traffic through a vendor is not limited by the Budgets that cover it.
 func unlimitedWarnings(vendor string, budgets []v1alpha1.Budget) (warnings []string) {
 	if len(budgets) == 0 {
-		return []string{fmt.Sprintf("no budget limits the traffic of %s; set one with --budget, as in 50G/month", vendor)}
+		return []string{
+			fmt.Sprintf("no budget limits the traffic of %s; set one with --budget, as in 50G/month", vendor),
+		}
 	}
+
 	for _, b := range budgets {
 		if len(b.Spec.Principals) == 0 {
 			return nil
 		}
+
 		remedy := "set one with --budget"
 		if b.Name == vendor {
 			remedy = "remove spec.principals with epx edit budget " + b.Name
 		}
-		warnings = append(warnings, fmt.Sprintf("the budget %s covers only the traffic of %s, and no budget limits all traffic of %s; %s",
-			b.Name, strings.Join(b.Spec.Principals, ", "), vendor, remedy))
+
+		warnings = append(warnings,
+			fmt.Sprintf("the budget %s covers only the traffic of %s, and no budget limits all traffic of %s; %s",
+				b.Name, strings.Join(b.Spec.Principals, ", "), vendor, remedy))
 	}
 	return warnings
 }
 
-// awaitCoverage waits until the operator says that a Budget, which was created before its proxy, covers one.
-func (o *CreateOptions) awaitCoverage(ctx context.Context, c kube.Client, wanted *v1alpha1.Budget, timeout time.Duration) error {
+// awaitCoverage waits until the operator says that a Budget, which was created before its proxy,
+// covers one.
+func (o *CreateOptions) awaitCoverage(
+	ctx context.Context, c kube.Client, wanted *v1alpha1.Budget, timeout time.Duration,
+) error {
 	return await.Until(ctx, o.Factory, timeout, func(ctx context.Context) (await.Progress, error) {
 		var b v1alpha1.Budget
 		err := c.Get(ctx, kube.ObjectKeyFromObject(wanted), &b)
 		effective := objects.BudgetCondition(&b, v1alpha1.BudgetConditionEffective)
-		return await.Progress{Done: effective != nil && effective.Reason != v1alpha1.BudgetReasonNoProxies, Text: "the Budget does not cover the vendor yet"}, err
+		return await.Progress{
+			Done: effective != nil && effective.Reason != v1alpha1.BudgetReasonNoProxies,
+			Text: "the Budget does not cover the vendor yet",
+		}, err
 	})
 }

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// otherExits is how many further exits must equal the first to fail the check. Two IDs can get the same address by chance.
+	// otherExits is how many further exits must equal the first to fail the check. Two IDs can get
+	// the same address by chance.
 	otherExits = 3
 	// maxAddressPage bounds the response of --check-url.
 	maxAddressPage = 64 << 10
@@ -44,11 +45,13 @@ func (o *CreateOptions) checkVendor(ctx context.Context, p *v1alpha1.Proxy, page
 	if c.dial, err = c.gateway.Dialer(ctx); err != nil {
 		return err
 	}
+
 	sessions := fleet.RotatingSpec(p.Spec.Rotating).KeepsSessions()
 	first, err := c.newExit(ctx, sessions, sessions)
 	if err != nil {
 		return err
 	}
+
 	for range otherExits {
 		other, err := c.newExit(ctx, sessions, false)
 		switch {
@@ -63,10 +66,13 @@ func (o *CreateOptions) checkVendor(ctx context.Context, p *v1alpha1.Proxy, page
 		}
 		return nil
 	}
-	return fmt.Errorf("%d exits in a row had the address %s; compare the endpoint and the templates with the vendor's documentation", otherExits+1, first)
+
+	return fmt.Errorf("%d exits in a row had the address %s; compare the endpoint and the templates with the vendor's documentation",
+		otherExits+1, first)
 }
 
-// newExit returns the address of a new session, or of a connection without one. With twice, it also checks that the session keeps it.
+// newExit returns the address of a new session, or of a connection without one. With twice, it also
+// checks that the session keeps it.
 func (c *vendorCheck) newExit(ctx context.Context, inSession, twice bool) (string, error) {
 	parameters := []string{"namespace=" + c.proxy.Namespace, attributeSource + "=" + c.proxy.Name}
 	if inSession {
@@ -74,10 +80,12 @@ func (c *vendorCheck) newExit(ctx context.Context, inSession, twice bool) (strin
 		parameters = append(parameters, "session="+session, "ttl=60")
 		defer c.gateway.API.EndSession(ctx, session) //nolint:errcheck // its ttl ends it otherwise
 	}
+
 	address, name, err := c.fetch(ctx, parameters)
 	if err != nil || !twice {
 		return address, err
 	}
+
 	again, nameAgain, err := c.fetch(ctx, parameters)
 	switch {
 	case err != nil:
@@ -85,7 +93,8 @@ func (c *vendorCheck) newExit(ctx context.Context, inSession, twice bool) (strin
 	case nameAgain != name:
 		return "", errors.New("the vendor could not serve an ID twice, so the gateway replaced it; try again")
 	case again != address:
-		return "", fmt.Errorf("one ID got the exits %s and %s, so the vendor does not keep sessions; compare the templates with its documentation", address, again)
+		return "", fmt.Errorf("one ID got the exits %s and %s, so the vendor does not keep sessions; compare the templates with its documentation",
+			address, again)
 	}
 	return address, nil
 }
@@ -96,34 +105,43 @@ func (c *vendorCheck) fetch(ctx context.Context, parameters []string) (address, 
 	if err != nil {
 		return "", "", err
 	}
+
 	var answer route.Response
 	transport := answer.Transport(via.User, c.dial)
 	defer transport.CloseIdleConnections()
+
 	roots, err := new(upstream.Roots).Pool([]byte(c.proxy.Spec.Endpoint.SiteCA))
 	if err != nil {
 		return "", "", fmt.Errorf("spec.endpoint.siteCA: %w", err)
 	}
+
 	transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.page.String(), nil)
 	if err != nil {
 		return "", "", errors.New("the URL is invalid")
 	}
+
 	res, err := transport.RoundTrip(req)
 	if err != nil {
 		return "", "", err
 	}
 	defer res.Body.Close() //nolint:errcheck // only read
+
 	if err := answer.Read(res); err != nil {
 		return "", "", err
 	}
 	if answer.Proxy != c.proxy.Namespace+"/"+c.proxy.Name {
-		return "", "", fmt.Errorf("the proxy %s also has %s=%s, and got the request", answer.Proxy, attributeSource, c.proxy.Name)
+		return "", "", fmt.Errorf("the proxy %s also has %s=%s, and got the request",
+			answer.Proxy, attributeSource, c.proxy.Name)
 	}
+
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxAddressPage))
 	if address = health.ExitIn(body); err == nil && (address == "" || res.StatusCode != http.StatusOK) {
-		err = fmt.Errorf("the response has the status %d, but must have 200 and the address as plain text, as the JSON field ip or origin, or as a line ip=ADDRESS", res.StatusCode)
+		err = fmt.Errorf("the response has the status %d, but must have 200 and the address as plain text, as the JSON field ip or origin, or as a line ip=ADDRESS",
+			res.StatusCode)
 	}
 	return address, answer.Exit, err
 }

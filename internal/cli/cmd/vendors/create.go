@@ -81,6 +81,7 @@ Without --endpoint, the command replaces only the credentials.`,
 			return runCreate(cmd.Context(), o)
 		},
 	}
+
 	o.register(cmd)
 	return cmd
 }
@@ -89,6 +90,7 @@ func runCreate(ctx context.Context, o *CreateOptions) (err error) {
 	if !o.given("endpoint") {
 		return renew(ctx, o)
 	}
+
 	wanted := &vendor{prices: o.prices, preset: o.preset}
 	if wanted.proxy, err = o.proxy(o.name); err != nil {
 		return err
@@ -99,6 +101,7 @@ func runCreate(ctx context.Context, o *CreateOptions) (err error) {
 	if wanted.budget, err = o.budget(o.name); err != nil {
 		return err
 	}
+
 	if wanted.budget != nil {
 		output.Warn(o.Notes, advice.SmallVolumeWarnings(wanted.budget)...)
 	}
@@ -111,6 +114,7 @@ func runCreate(ctx context.Context, o *CreateOptions) (err error) {
 	if o.showSecrets {
 		return exit.Usagef("--show-secrets needs --dry-run")
 	}
+
 	if wanted.credentials, err = o.credentials(&wanted.proxy.Spec); err != nil {
 		return err
 	}
@@ -130,6 +134,7 @@ func (o *CreateOptions) printObjects(wanted *vendor) error {
 		}
 		items = append(items, vendorSecretManifest(wanted.proxy, data))
 	}
+
 	if wanted.budget != nil {
 		items = append(items, wanted.budget)
 	}

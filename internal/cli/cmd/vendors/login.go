@@ -14,12 +14,14 @@ import (
 )
 
 var (
-	// templateParameter finds the names of the parameters in a template without brackets, such as "sessid-".
+	// templateParameter finds the names of the parameters in a template without brackets, such as
+	// "sessid-".
 	templateParameter = regexp.MustCompile(`[-_,;]([A-Za-z]{2,}[-_.=])[{0-9]`)
 	optionalPart      = regexp.MustCompile(`\[[^]]*]`)
 )
 
-// limits returns what the preset's vendor forbids. A template from a flag may be for another of its products, so it lifts them.
+// limits returns what the preset's vendor forbids. A template from a flag may be for another of its
+// products, so it lifts them.
 func (o *CreateOptions) limits() *preset.Limits {
 	p, err := presetNamed(o.preset)
 	if err != nil || o.rotating.Username != "" || o.rotating.Password != "" {
@@ -37,11 +39,13 @@ func (o *CreateOptions) checkPlaceholders(r *v1alpha1.Rotating) error {
 	if templates == "" && r.ID != nil {
 		return exit.Usagef("--id-length and --id-letters cannot be used, because the preset %s sends no ID", o.preset)
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(r.Choices)) {
 		switch {
 		case strings.Contains(templates, "{"+key+"}"), strings.Contains(templates, "{"+key+":"):
 		case o.rotating.Username+o.rotating.Password == "":
-			return exit.Usagef("--choice: the preset %s has no choice %q; epx get presets %[1]s shows its templates", o.preset, key)
+			return exit.Usagef("--choice: the preset %s has no choice %q; epx get presets %[1]s shows its templates",
+				o.preset, key)
 		default:
 			return exit.Usagef("--choice: no template has the placeholder %q", "{"+key+"}")
 		}
@@ -49,15 +53,19 @@ func (o *CreateOptions) checkPlaceholders(r *v1alpha1.Rotating) error {
 	return nil
 }
 
-// checkParameters rejects credentials that have a parameter which the templates always add. It warns of one that they add only if a
-// client selects it, because such credentials work until then.
+// checkParameters rejects credentials that have a parameter which the templates always add. It
+// warns of one that they add only if a client selects it, because such credentials work until then.
 func (o *CreateOptions) checkParameters(notes io.Writer, username, password string, r *v1alpha1.Rotating) error {
 	for _, part := range []struct{ value, template string }{{username, r.Username}, {password, r.Password}} {
 		if name := repeatedParameter(part.value, optionalPart.ReplaceAllString(part.template, "")); name != "" {
 			return fmt.Errorf("the credentials have the parameter %q, which the template adds; give those of the account, without parameters", name)
 		}
-		if name := repeatedParameter(part.value, strings.NewReplacer("[", "", "]", "").Replace(part.template)); name != "" {
-			fmt.Fprintf(notes, "Warning: the credentials have the parameter %q, which the template adds again if a client selects it.\n", name)
+
+		if name := repeatedParameter(part.value,
+			strings.NewReplacer("[", "", "]", "").Replace(part.template)); name != "" {
+			fmt.Fprintf(notes,
+				"Warning: the credentials have the parameter %q, which the template adds again if a client selects it.\n",
+				name)
 		}
 	}
 	return o.limits().CheckUsername(username)

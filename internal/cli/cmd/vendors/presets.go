@@ -46,6 +46,7 @@ func runPresets(_ context.Context, o *PresetsOptions) error {
 	if len(o.names) > 0 {
 		presets = nil
 	}
+
 	for _, name := range o.names {
 		p, err := presetNamed(name)
 		if err != nil {
@@ -54,6 +55,7 @@ func runPresets(_ context.Context, o *PresetsOptions) error {
 		warnIfDeprecated(o.Notes, p)
 		presets = append(presets, p)
 	}
+
 	for i := range presets {
 		presets[i].Rotating = *presets[i].Spec(nil)
 	}
@@ -65,7 +67,8 @@ func runPresets(_ context.Context, o *PresetsOptions) error {
 			template := cmp.Or(p.Rotating.Username, "{username}") + ":" + cmp.Or(p.Rotating.Password, "{password}")
 			return []any{p.Name, p.Login, template, p.Sources[0], p.Checked}
 		})
-		fmt.Fprintln(o.Notes, "No preset has run against the real vendor. Check yours with epx create vendor --check-url.")
+		fmt.Fprintln(o.Notes,
+			"No preset has run against the real vendor. Check yours with epx create vendor --check-url.")
 	})
 }
 
@@ -74,9 +77,11 @@ func presetNamed(name string) (preset.Preset, error) {
 	if err != nil {
 		return preset.Preset{}, err
 	}
+
 	i := slices.IndexFunc(presets, func(p preset.Preset) bool { return p.Name == name })
 	if i < 0 {
-		return preset.Preset{}, fmt.Errorf("there is no preset %q; choose %s", name, output.Either(presetNames(presets)))
+		return preset.Preset{}, fmt.Errorf("there is no preset %q; choose %s",
+			name, output.Either(presetNames(presets)))
 	}
 	return presets[i], nil
 }

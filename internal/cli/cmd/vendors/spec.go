@@ -18,14 +18,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
-// attributeSource is also set by epx import, so that a crawler selects a vendor in the same way whatever it sells.
+// attributeSource is also set by epx import, so that a crawler selects a vendor in the same way
+// whatever it sells.
 const attributeSource = "source"
 
 // proxy leaves the validation of most values to the API server, whose messages name the field.
 func (o *CreateOptions) proxy(name string) (*v1alpha1.Proxy, error) {
 	if len(validation.IsDNS1123Label(name)) > 0 {
-		return nil, exit.Usagef("NAME must be lowercase letters, digits and hyphens, and begin and end with a letter or digit")
+		return nil,
+			exit.Usagef("NAME must be lowercase letters, digits and hyphens, and begin and end with a letter or digit")
 	}
+
 	endpoint, err := o.readEndpoint()
 	if err != nil {
 		return nil, err
@@ -33,6 +36,7 @@ func (o *CreateOptions) proxy(name string) (*v1alpha1.Proxy, error) {
 	if _, set := o.attributes[attributeSource]; set {
 		return nil, exit.Usagef("--attr cannot set %s, which is NAME", attributeSource)
 	}
+
 	spec := v1alpha1.ProxySpec{
 		Mode:       v1alpha1.ModeExternal,
 		Endpoint:   endpoint,
@@ -43,19 +47,26 @@ func (o *CreateOptions) proxy(name string) (*v1alpha1.Proxy, error) {
 	if spec.Rotating, err = o.rotatingSpec(); err != nil {
 		return nil, err
 	}
+
 	for key, value := range o.attributes {
 		if _, isChoice := spec.Rotating.Choices[key]; isChoice {
-			return nil, exit.Usagef("--attr cannot set %s, which clients choose; to limit it, use --choice %[1]s=%s", key, value)
+			return nil, exit.Usagef("--attr cannot set %s, which clients choose; to limit it, use --choice %[1]s=%s",
+				key, value)
 		}
 		spec.Attributes[key] = v1alpha1.AttributeValue(value)
 	}
+
 	if !o.noAuth {
 		spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: vendorSecretName(name)}}
 	}
 	if o.given("max-concurrent-leases") {
 		spec.MaxConcurrentLeases = &o.maxLeases
 	}
-	spec.HealthCheck = objects.UnlessZero(v1alpha1.HealthCheck{URL: o.probeURL, Interval: o.given.Duration("probe-interval", o.probeInterval)})
+	spec.HealthCheck = objects.UnlessZero(v1alpha1.HealthCheck{
+		URL:      o.probeURL,
+		Interval: o.given.Duration("probe-interval", o.probeInterval),
+	})
+
 	return &v1alpha1.Proxy{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy"},
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1alpha1.LabelVendor: name}},
@@ -74,6 +85,7 @@ func (o *CreateOptions) readEndpoint() (*v1alpha1.Endpoint, error) {
 	case e.Username != "" && o.given("credentials-file"):
 		return nil, exit.Usagef("--credentials-file cannot be combined with credentials in --endpoint")
 	}
+
 	o.address = e
 	return &v1alpha1.Endpoint{Scheme: cmp.Or(e.Scheme, "http"), Host: e.Host, Port: e.Port, SiteCA: o.siteCA}, nil
 }
@@ -87,9 +99,11 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 		}
 		warnIfDeprecated(o.Notes, base)
 		if base.BillsRequests && o.prices.PerRequest == "" {
-			output.Warn(o.Notes, base.Name+" bills each request; pass --price-per-request, so that budgets count those and the gateway sends none of its own")
+			output.Warn(o.Notes,
+				base.Name+" bills each request; pass --price-per-request, so that budgets count those and the gateway sends none of its own")
 		}
 	}
+
 	r := base.Spec(o.given.Duration("max-age", o.maxAge))
 	r.Username = cmp.Or(o.rotating.Username, r.Username)
 	r.Password = cmp.Or(o.rotating.Password, r.Password)
@@ -98,11 +112,15 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 	if o.given("free-errors") {
 		r.FreeErrors = o.rotating.FreeErrors
 	}
+
 	r.ResponseTimeout = cmp.Or(o.given.Duration("response-timeout", o.responseTimeout), r.ResponseTimeout)
 	for _, given := range o.rotating.Headers {
-		r.Headers = slices.DeleteFunc(r.Headers, func(h v1alpha1.VendorHeader) bool { return strings.EqualFold(h.Name, given.Name) })
+		r.Headers = slices.DeleteFunc(r.Headers, func(h v1alpha1.VendorHeader) bool {
+			return strings.EqualFold(h.Name, given.Name)
+		})
 		r.Headers = append(r.Headers, given)
 	}
+
 	choices := map[string]v1alpha1.ChoiceValues{}
 	for key, values := range r.Choices {
 		// A template from a flag need not use the preset's choices.
@@ -110,6 +128,7 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 			choices[key] = values
 		}
 	}
+
 	maps.Copy(choices, o.rotating.Choices)
 	r.Choices = choices
 	var id v1alpha1.RotatingID
@@ -119,6 +138,7 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 	if o.alphanumeric {
 		id.Alphabet = v1alpha1.AlphabetAlphanumeric
 	}
+
 	r.ID = cmp.Or(objects.UnlessZero(id), r.ID)
 	if err := o.checkPlaceholders(r); err != nil {
 		return nil, err
@@ -134,6 +154,7 @@ func (o *CreateOptions) check() (*url.URL, error) {
 	if !o.given("check-url") {
 		return nil, nil
 	}
+
 	u, err := url.Parse(o.checkURL)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, exit.Usagef("--check-url must begin with http:// or https://")

@@ -38,27 +38,33 @@ func (o *CreateOptions) create(ctx context.Context, wanted *vendor) error {
 	if err != nil {
 		return err
 	}
+
 	wanted.proxy.Namespace = namespace
 	before, err := existingVendor(ctx, c, wanted.proxy)
 	if err != nil {
 		return err
 	}
+
 	p, secret, err := writeVendor(ctx, c, o.Notes, wanted, before)
 	if err != nil {
 		return err
 	}
+
 	o.noteAboutVendor(ctx, c, p)
 	output.Warn(o.Notes, vendorWarnings(wanted, before, p, budgetsCovering(ctx, c, p))...)
 	return o.finish(ctx, c, wanted, before, p, secret)
 }
 
 // finish waits for the stored vendor p, checks it and prints the result. before is nil for a new vendor.
-func (o *CreateOptions) finish(ctx context.Context, c kube.Client, wanted *vendor, before, p *v1alpha1.Proxy, secret *corev1.Secret) error {
+func (o *CreateOptions) finish(
+	ctx context.Context, c kube.Client, wanted *vendor, before, p *v1alpha1.Proxy, secret *corev1.Secret,
+) error {
 	existed := before != nil
 	result := "Created the vendor " + p.Name + "."
 	if existed {
 		result = "Updated the vendor " + p.Name + "."
 	}
+
 	if !o.waiting.NoWait {
 		fmt.Fprintln(o.Notes, result, "Waiting for its health check.")
 		err := await.Until(ctx, o.Factory, o.waiting.Timeout, func(ctx context.Context) (await.Progress, error) {
@@ -68,26 +74,32 @@ func (o *CreateOptions) finish(ctx context.Context, c kube.Client, wanted *vendo
 		if err == nil && wanted.budget != nil {
 			err = o.awaitCoverage(ctx, c, wanted.budget, o.waiting.Timeout)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		if wanted.check == nil && keepsOldVerdict(before, p) {
 			result += " Its last health check can be older than the change, so test it with --check-url or epx doctor."
 		} else {
 			result = fmt.Sprintf("The vendor %s is ready. Select it with %s=%[1]s.", p.Name, attributeSource)
 		}
 	}
+
 	if wanted.check != nil {
 		if err := o.checkVendor(ctx, p, wanted.check); err != nil {
-			return fmt.Errorf("the vendor %s exists, but failed the check with %s: %w", p.Name, output.RedactedURL(wanted.check), err)
+			return fmt.Errorf("the vendor %s exists, but failed the check with %s: %w",
+				p.Name, output.RedactedURL(wanted.check), err)
 		}
 	}
+
 	p.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	p.ManagedFields = nil
 	return o.Print(p, func() { fmt.Fprintln(o.Out, result) })
 }
 
-// existingVendor returns the stored Proxy with the name of p, or nil. One that this command must not change is an error.
+// existingVendor returns the stored Proxy with the name of p, or nil. One that this command must
+// not change is an error.
 func existingVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) (*v1alpha1.Proxy, error) {
 	var existing v1alpha1.Proxy
 	if err := c.Get(ctx, kube.ObjectKeyFromObject(p), &existing); err != nil {
@@ -99,7 +111,8 @@ func existingVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) (*v1a
 	return &existing, nil
 }
 
-// keepsOldVerdict reports whether after can be Healthy without a probe of its templates, because a change of them resets no verdict.
+// keepsOldVerdict reports whether after can be Healthy without a probe of its templates, because a
+// change of them resets no verdict.
 func keepsOldVerdict(before, after *v1alpha1.Proxy) bool {
 	return before != nil && meta.IsStatusConditionTrue(before.Status.Conditions, v1alpha1.ConditionHealthy) &&
 		!equality.Semantic.DeepEqual(before.Spec.Rotating, after.Spec.Rotating)
@@ -108,11 +121,17 @@ func keepsOldVerdict(before, after *v1alpha1.Proxy) bool {
 // noteAboutVendor names what is valid but may not be what the user meant.
 func (o *CreateOptions) noteAboutVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) {
 	if !fleet.RotatingSpec(p.Spec.Rotating).KeepsSessions() {
-		fmt.Fprintf(o.Notes, "Without {id} in a template or --ports, sessions do not use %s, because the vendor chooses each exit.\n", p.Name)
+		fmt.Fprintf(o.Notes,
+			"Without {id} in a template or --ports, sessions do not use %s, because the vendor chooses each exit.\n",
+			p.Name)
 	}
+
 	var imported v1alpha1.ProxyList
-	err := c.List(ctx, &imported, kube.InNamespace(p.Namespace), kube.MatchingLabels{v1alpha1.LabelSource: p.Name}, kube.Limit(1))
+	err := c.List(ctx, &imported, kube.InNamespace(p.Namespace),
+		kube.MatchingLabels{v1alpha1.LabelSource: p.Name}, kube.Limit(1))
 	if err == nil && len(imported.Items) > 0 {
-		fmt.Fprintf(o.Notes, "Warning: %s=%s also selects an imported list. Delete that with epx delete source %[2]s.\n", attributeSource, p.Name)
+		fmt.Fprintf(o.Notes,
+			"Warning: %s=%s also selects an imported list. Delete that with epx delete source %[2]s.\n",
+			attributeSource, p.Name)
 	}
 }

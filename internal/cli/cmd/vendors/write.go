@@ -16,22 +16,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
-// writeVendor stores the Secret, the Budget and the Proxy, and prints what has changed. before is nil for a new vendor.
-func writeVendor(ctx context.Context, c kube.Client, notes io.Writer, wanted *vendor, before *v1alpha1.Proxy) (p *v1alpha1.Proxy, secret *corev1.Secret, err error) {
+// writeVendor stores the Secret, the Budget and the Proxy, and prints what has changed. before is
+// nil for a new vendor.
+func writeVendor(
+	ctx context.Context, c kube.Client, notes io.Writer, wanted *vendor, before *v1alpha1.Proxy,
+) (p *v1alpha1.Proxy, secret *corev1.Secret, err error) {
 	if before != nil && wanted.preset == "" {
 		if err := checkRepeatedVendor(before, wanted.proxy); err != nil {
 			return nil, nil, err
 		}
 	}
+
 	if _, err := applyVendor(ctx, c, wanted.proxy, kube.DryRunAll); err != nil {
 		return nil, nil, err
 	}
+
 	earlier, err := existingVendorBudget(ctx, c, wanted)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var edits []change.Edit
 	defer func() { change.Report(ctx, c, notes, edits...) }()
+
 	if wanted.proxy.Spec.Auth != nil {
 		var old *corev1.Secret
 		if old, secret, err = writeVendorSecret(ctx, c, wanted.proxy, wanted.credentials); err != nil {
@@ -39,6 +46,7 @@ func writeVendor(ctx context.Context, c kube.Client, notes io.Writer, wanted *ve
 		}
 		edits = append(edits, change.Of(old, secret))
 	}
+
 	// The Budget comes first, so that no traffic goes uncounted.
 	if limitStays(earlier, wanted.budget) {
 		noteKeptLimit(notes, earlier, wanted.budget)
@@ -50,6 +58,7 @@ func writeVendor(ctx context.Context, c kube.Client, notes io.Writer, wanted *ve
 		}
 		edits = append(edits, change.Of(earlier, b))
 	}
+
 	if p, err = applyVendor(ctx, c, wanted.proxy); err != nil {
 		return nil, nil, err
 	}
@@ -57,9 +66,12 @@ func writeVendor(ctx context.Context, c kube.Client, notes io.Writer, wanted *ve
 	return p, secret, nil
 }
 
-// checkRepeatedVendor rejects a command that no longer says how the vendor selects exits, as when --preset is forgotten.
+// checkRepeatedVendor rejects a command that no longer says how the vendor selects exits, as when
+// --preset is forgotten.
 func checkRepeatedVendor(before, wanted *v1alpha1.Proxy) error {
-	selectsExits := func(r *v1alpha1.Rotating) bool { return r != nil && (r.Username+r.Password != "" || r.Ports != nil) }
+	selectsExits := func(r *v1alpha1.Rotating) bool {
+		return r != nil && (r.Username+r.Password != "" || r.Ports != nil)
+	}
 	if selectsExits(before.Spec.Rotating) && !selectsExits(wanted.Spec.Rotating) {
 		return exit.Usagef("the vendor %s has templates or ports, so repeat its --preset, --username-template, --password-template or --ports; "+
 			"to change only some settings, use epx edit vendor %[1]s", before.Name)
@@ -67,22 +79,29 @@ func checkRepeatedVendor(before, wanted *v1alpha1.Proxy) error {
 	return nil
 }
 
-// applyVendor returns the stored Proxy. A server-side apply under its own name removes the fields of flags that are no longer given, and
-// keeps those that others have set.
-func applyVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, options ...kube.ApplyOption) (*v1alpha1.Proxy, error) {
+// applyVendor returns the stored Proxy. A server-side apply under its own name removes the fields
+// of flags that are no longer given, and keeps those that others have set.
+func applyVendor(
+	ctx context.Context, c kube.Client, p *v1alpha1.Proxy, options ...kube.ApplyOption,
+) (*v1alpha1.Proxy, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(p)
 	if err != nil {
 		return nil, err
 	}
+
 	delete(fields, "status")
 	object := &unstructured.Unstructured{Object: fields}
 	options = append(options, kube.FieldOwner("epx-vendor"), kube.ForceOwnership)
 	err = c.Apply(ctx, kube.ApplyConfigurationFromUnstructured(object), options...)
-	// The API server turns an object into null when an apply removes its last field, so an empty list has to take that field's place.
-	if rotating, _, _ := unstructured.NestedMap(fields, "spec", "rotating"); apierrors.IsInvalid(err) && len(rotating) == 0 {
+
+	// The API server turns an object into null when an apply removes its last field, so an empty
+	// list has to take that field's place.
+	if rotating, _, _ := unstructured.NestedMap(fields, "spec", "rotating"); apierrors.IsInvalid(err) &&
+		len(rotating) == 0 {
 		_ = unstructured.SetNestedSlice(fields, []any{}, "spec", "rotating", "errors") // The path has only objects.
 		err = c.Apply(ctx, kube.ApplyConfigurationFromUnstructured(object), options...)
 	}
+
 	if err != nil {
 		return nil, err
 	}

@@ -21,5 +21,7 @@ func New(f *factory.Factory) *cobra.Command {
 }
 
 func run(f *factory.Factory) error {
-	return f.Print(map[string]string{"version": version.Text(), "commit": version.Commit()}, func() { fmt.Fprintln(f.Out, version.Line("epx")) })
+	return f.Print(map[string]string{"version": version.Text(), "commit": version.Commit()}, func() {
+		fmt.Fprintln(f.Out, version.Line("epx"))
+	})
 }

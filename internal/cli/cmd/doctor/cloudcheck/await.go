@@ -16,7 +16,8 @@ import (
 
 const (
 	pollInterval = 250 * time.Millisecond
-	// stuckFor is how long a fault must last to end a wait. A Secret that was just created can be missing for a moment.
+	// stuckFor is how long a fault must last to end a wait. A Secret that was just created can be
+	// missing for a moment.
 	stuckFor = 10 * time.Second
 	// unreachableFor is how long the deletion waits for an API server that does not respond.
 	unreachableFor = 30 * time.Second
@@ -24,8 +25,10 @@ const (
 
 // faults are the reasons of the Provisioned condition that time is unlikely to fix.
 var faults = []string{
-	v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict, v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonCloudInitError,
-	v1alpha1.ReasonAuthError, v1alpha1.ReasonOpenProxyRefused, v1alpha1.ReasonProviderNotConfigured, v1alpha1.ReasonProviderUnavailable,
+	v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict,
+	v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonCloudInitError,
+	v1alpha1.ReasonAuthError, v1alpha1.ReasonOpenProxyRefused,
+	v1alpha1.ReasonProviderNotConfigured, v1alpha1.ReasonProviderUnavailable,
 }
 
 // state is the result of one poll.
@@ -41,12 +44,14 @@ type state struct {
 func (t *trial) poll(ctx context.Context, patience time.Duration, look func() state) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
+
 	said, lastFine := "the operator has not seen the Proxy yet", time.Now()
 	for {
 		s := look()
 		if !s.stuck {
 			lastFine = time.Now()
 		}
+
 		switch {
 		case s.done:
 			return nil
@@ -58,6 +63,7 @@ func (t *trial) poll(ctx context.Context, patience time.Duration, look func() st
 			said = s.text
 			t.note("  %s", said)
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
@@ -75,12 +81,14 @@ func (t *trial) await(ctx context.Context, condition string) error {
 		case err != nil:
 			return state{text: err.Error()} // The API server may be restarting.
 		}
+
 		before := t.proxy.Status.Instance
 		t.proxy = &p
 		provisioned := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
 		if before != nil && before.Ran && (p.Status.Instance == nil || p.Status.Instance.Attempt != before.Attempt) {
 			return state{text: "the VM ended, and the operator began to replace it: " + whyNotReady(&p), final: true}
 		}
+
 		return state{
 			done: meta.IsStatusConditionTrue(p.Status.Conditions, condition), text: whyNotReady(&p),
 			stuck: provisioned != nil && slices.Contains(faults, provisioned.Reason),
@@ -88,7 +96,8 @@ func (t *trial) await(ctx context.Context, condition string) error {
 	})
 }
 
-// awaitDeletion deletes the Proxy and blocks until the operator has removed its finalizer, or the user leaves.
+// awaitDeletion deletes the Proxy and blocks until the operator has removed its finalizer, or the
+// user leaves.
 func (t *trial) awaitDeletion(ctx context.Context) error {
 	accepted := false
 	return t.poll(ctx, unreachableFor, func() state {
@@ -101,12 +110,18 @@ func (t *trial) awaitDeletion(ctx context.Context) error {
 				t.note("Waiting for the cloud to confirm the deletion, which can take six minutes. The operator finishes it if you interrupt epx.")
 			}
 		}
+
 		t.left = accepted && !apierrors.IsNotFound(err) && t.leaves()
 		switch {
 		case t.left:
 			return state{done: true}
 		case err != nil:
-			return state{done: apierrors.IsNotFound(err), text: err.Error(), stuck: true, final: apierrors.IsForbidden(err)}
+			return state{
+				done:  apierrors.IsNotFound(err),
+				text:  err.Error(),
+				stuck: true,
+				final: apierrors.IsForbidden(err),
+			}
 		case p.Status.Phase != v1alpha1.PhaseDeleting:
 			return state{text: "the operator has not seen the deletion yet"}
 		}

@@ -1,4 +1,5 @@
-// Package cloudcheck is epx doctor --provider. The operator checks the provider, and a trial rents one VM through an ordinary Proxy.
+// Package cloudcheck is epx doctor --provider. The operator checks the provider, and a trial rents
+// one VM through an ordinary Proxy.
 package cloudcheck
 
 import (
@@ -64,13 +65,16 @@ type Trial struct {
 	DeleteCommand func(kube.Object) string
 }
 
-// Run returns the report, which is nil if there is nothing to show. A check that fails is not an error. After an interrupt, Run
-// returns both the report and the error of ctx. It first waits until the VM is deleted, unless that wait is what was interrupted.
+// Run returns the report, which is nil if there is nothing to show. A check that fails is not an
+// error. After an interrupt, Run returns both the report and the error of ctx. It first waits until
+// the VM is deleted, unless that wait is what was interrupted.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	r := &Report{EpxVersion: version.Line("epx"), Date: time.Now().UTC().Format(time.DateOnly)}
 	if len(o.Targets) > maxTargets {
-		o.note("Only %d of %d placements are checked. Name the others with --region or --zone.", maxTargets, len(o.Targets))
+		o.note("Only %d of %d placements are checked. Name the others with --region or --zone.",
+			maxTargets, len(o.Targets))
 	}
+
 	account := ""
 	for _, t := range o.Targets[:min(len(o.Targets), maxTargets)] {
 		check, err := o.Operator.CheckProvider(ctx, o.Provider, client.ProviderCheckOptions{
@@ -79,16 +83,19 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		r.Type, r.OperatorVersion, account = check.Type, check.OperatorVersion, check.Account
 		r.Placements = append(r.Placements, Checked{t, check.Findings})
 		if first := check.Findings[0]; first.Check == "credentials" && first.Result != resultOK {
 			break // The other placements would show the same.
 		}
 	}
+
 	r.Passed = r.passed()
 	if o.Trial == nil {
 		return r, nil
 	}
+
 	r.printChecks(o.Notes)
 	var err error
 	if r.Passed {
@@ -100,6 +107,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	} else {
 		o.note("Nothing was rented, because a check failed.")
 	}
+
 	r.redact(account)
 	o.note("\nThe report leaves out account IDs and addresses. Read it before you attach it to an issue.\n")
 	return r, err
@@ -117,8 +125,10 @@ func PoolTargets(pools []v1alpha1.ProxyPool, provider string) (targets []Target)
 		if len(placements) == 0 {
 			placements = []v1alpha1.PoolPlacement{{}}
 		}
+
 		for _, p := range placements {
-			base, over := ptr.Deref(template.Placement, v1alpha1.Placement{}), ptr.Deref(p.Placement, v1alpha1.Placement{})
+			base, over := ptr.Deref(template.Placement,
+				v1alpha1.Placement{}), ptr.Deref(p.Placement, v1alpha1.Placement{})
 			t := Target{Port: ptr.Deref(template.Port, 0), Placement: v1alpha1.Placement{
 				Region: cmp.Or(over.Region, base.Region), Zone: cmp.Or(over.Zone, base.Zone),
 				MachineType: cmp.Or(over.MachineType, base.MachineType), Image: cmp.Or(over.Image, base.Image),

@@ -24,7 +24,8 @@ const (
 
 // fetch goes to the VM directly, because a gateway does not use a cordoned proxy.
 func (t *trial) fetch(ctx context.Context) (string, error) {
-	status, err := t.get(ctx, url.UserPassword(string(t.login.Data[corev1.BasicAuthUsernameKey]), string(t.login.Data[corev1.BasicAuthPasswordKey])))
+	status, err := t.get(ctx, url.UserPassword(string(t.login.Data[corev1.BasicAuthUsernameKey]),
+		string(t.login.Data[corev1.BasicAuthPasswordKey])))
 	switch {
 	case err != nil:
 		return "", err
@@ -46,10 +47,12 @@ func (t *trial) fetchWithoutPassword(ctx context.Context) (string, error) {
 func (t *trial) get(ctx context.Context, user *url.Userinfo) (status int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, t.Trial.URL, nil)
 	if err != nil {
 		return 0, errors.New("the URL is invalid")
 	}
+
 	address := net.JoinHostPort(t.proxy.Status.IP, strconv.Itoa(int(t.proxy.Status.Port)))
 	transport := &http.Transport{
 		DisableKeepAlives: true,
@@ -62,6 +65,7 @@ func (t *trial) get(ctx context.Context, user *url.Userinfo) (status int, err er
 			return nil
 		},
 	}
+
 	res, err := transport.RoundTrip(req)
 	if refused, ok := errors.AsType[*upstream.RefusedError](err); ok {
 		return refused.Status, nil
@@ -75,8 +79,11 @@ func (t *trial) get(ctx context.Context, user *url.Userinfo) (status int, err er
 func (t *trial) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
 	if err != nil {
-		return nil, uncheckedError{fmt.Errorf("the operator reaches the VM but this host does not, so the firewall may not admit it: %w", err)}
+		return nil, uncheckedError{
+			fmt.Errorf("the operator reaches the VM but this host does not, so the firewall may not admit it: %w", err),
+		}
 	}
+
 	own, _ := pem.Decode(t.cert.Data[corev1.TLSCertKey])
 	return tls.Client(conn, &tls.Config{
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection compares the whole certificate

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// identifying lists what can identify a user by its form, in the order of replacement. The operator has already removed secrets.
+// identifying lists what can identify a user by its form, in the order of replacement. The operator
+// has already removed secrets.
 var identifying = []struct {
 	pattern *regexp.Regexp
 	with    string
@@ -64,6 +65,9 @@ func redacted(text, account string) string {
 	if account == "" {
 		return text
 	}
+
 	// Quoting makes every valid string a valid pattern.
-	return regexp.MustCompile(`\b`+regexp.QuoteMeta(strings.ToValidUTF8(account, ""))+`\b`).ReplaceAllLiteralString(text, "<account>")
+	return regexp.MustCompile(`\b`+regexp.QuoteMeta(strings.ToValidUTF8(account, ""))+
+		`\b`).ReplaceAllLiteralString(text,
+		"<account>")
 }

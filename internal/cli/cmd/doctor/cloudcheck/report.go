@@ -51,6 +51,7 @@ func (r *Report) findings() (all []*client.Finding) {
 			all = append(all, &p.Findings[i])
 		}
 	}
+
 	for i := range r.Steps {
 		all = append(all, &r.Steps[i].Finding)
 	}
@@ -66,9 +67,12 @@ func (r *Report) passed() bool {
 
 // Print writes the report as text.
 func (r *Report) Print(w io.Writer) {
-	for _, line := range []string{"Provider type " + r.Type + ", checked on " + r.Date, r.EpxVersion, r.OperatorVersion} {
+	for _, line := range []string{
+		"Provider type " + r.Type + ", checked on " + r.Date, r.EpxVersion, r.OperatorVersion,
+	} {
 		fmt.Fprintln(w, printable(line, ""))
 	}
+
 	r.printChecks(w)
 	if len(r.Steps) > 0 {
 		fmt.Fprintln(w, "Trial with one VM")
@@ -77,17 +81,20 @@ func (r *Report) Print(w io.Writer) {
 		}
 		fmt.Fprintln(w)
 	}
+
 	counts := map[string]int{}
 	for _, f := range r.findings() {
 		counts[f.Result]++
 	}
+
 	verdict := "Failed"
 	if r.Passed {
 		verdict = "Passed"
 	} else if r.Interrupted {
 		verdict = "Interrupted"
 	}
-	fmt.Fprintf(w, "%s: %d ok, %d failed, %d with a warning, %d not checked.\n", verdict, counts[resultOK], counts[resultFailed], counts[resultWarning], counts[resultUnchecked])
+	fmt.Fprintf(w, "%s: %d ok, %d failed, %d with a warning, %d not checked.\n",
+		verdict, counts[resultOK], counts[resultFailed], counts[resultWarning], counts[resultUnchecked])
 }
 
 func (r *Report) printChecks(w io.Writer) {
@@ -115,7 +122,12 @@ func printFinding(w io.Writer, f client.Finding, took string) {
 // flags returns the placement as the flags of epx.
 func (t Target) flags() string {
 	var words []string
-	for _, flag := range [][2]string{{"--region", t.Region}, {"--zone", t.Zone}, {"--machine-type", t.MachineType}, {"--image", t.Image}} {
+	for _, flag := range [][2]string{
+		{"--region", t.Region},
+		{"--zone", t.Zone},
+		{"--machine-type", t.MachineType},
+		{"--image", t.Image},
+	} {
 		if flag[1] != "" {
 			words = append(words, flag[0], flag[1])
 		}

@@ -25,7 +25,8 @@ const (
 	namePrefix = "epx-doctor-"
 	// grace is how much longer than the timeout the operator lets the Proxy live.
 	grace = 5 * time.Minute
-	// cleanupTimeout is longer than any cloud's visibility window, for which a young Proxy can keep its finalizer.
+	// cleanupTimeout is longer than any cloud's visibility window, for which a young Proxy can keep
+	// its finalizer.
 	cleanupTimeout = 10 * time.Minute
 )
 
@@ -36,7 +37,8 @@ type trial struct {
 	login, cert *corev1.Secret
 	// sent says that the Proxy may exist.
 	sent bool
-	// leaves reports whether the user has interrupted the deletion, and left that this has ended the wait for it.
+	// leaves reports whether the user has interrupted the deletion, and left that this has ended
+	// the wait for it.
 	leaves func() bool
 	left   bool
 	steps  []Step
@@ -52,16 +54,20 @@ func (o Options) confirm(ctx context.Context, at Checked) error {
 			price = f.Message
 		}
 	}
-	o.note("This rents one VM for a few minutes. If epx is killed, the operator deletes the VM after %s.\nPrice: %s.", o.Trial.lifetime(), price)
+
+	o.note("This rents one VM for a few minutes. If epx is killed, the operator deletes the VM after %s.\nPrice: %s.",
+		o.Trial.lifetime(), price)
 	if o.Trial.Answers == nil {
 		return nil
 	}
+
 	fmt.Fprint(o.Notes, "Rent it? [y/N] ")
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(io.LimitReader(o.Trial.Answers, 64)).ReadString('\n') // No answer means no.
 		answer <- strings.ToLower(strings.TrimSpace(line))
 	}()
+
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -79,9 +85,12 @@ func (o Options) try(ctx context.Context) ([]Step, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o.note("Creating the Proxy %s. To delete it yourself, run: %s", t.proxy.Name, o.Trial.DeleteCommand(t.proxy))
-	waiting, cancel := context.WithTimeoutCause(ctx, o.Trial.Timeout, fmt.Errorf("not finished after %s (--timeout)", o.Trial.Timeout))
+	waiting, cancel := context.WithTimeoutCause(ctx, o.Trial.Timeout,
+		fmt.Errorf("not finished after %s (--timeout)", o.Trial.Timeout))
 	defer cancel()
+
 	if t.step(waiting, "create", t.create) && t.step(waiting, "probe", t.awaitReady) && t.step(ctx, "fetch", t.fetch) {
 		t.step(ctx, "password", t.fetchWithoutPassword)
 	}
@@ -89,16 +98,20 @@ func (o Options) try(ctx context.Context) ([]Step, error) {
 	if interrupted {
 		o.note("Interrupted. Deleting the VM first.")
 	}
+
 	t.leaves = func() bool { return !interrupted && ctx.Err() != nil }
-	cleanup, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), cleanupTimeout, fmt.Errorf("not finished after %s", cleanupTimeout))
+	cleanup, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx),
+		cleanupTimeout, fmt.Errorf("not finished after %s", cleanupTimeout))
 	defer cancel()
+
 	switch deleted := t.step(cleanup, "delete", t.remove); {
 	case t.left:
 	case !deleted:
 		o.note("The Proxy %s, its Secrets and its VM may be left, and the VM is billed until it is deleted. To delete it, run: %s",
 			t.proxy.Name, o.Trial.DeleteCommand(t.proxy))
 	case t.proxy.UID != "" && !t.step(cleanup, "leftovers", t.confirmGone):
-		o.note("A VM may be left and billed. Garbage collection deletes it, or look for the label proxy-operator-uid=%s in the cloud's console.", t.proxy.UID)
+		o.note("A VM may be left and billed. Garbage collection deletes it, or look for the label proxy-operator-uid=%s in the cloud's console.",
+			t.proxy.UID)
 	}
 	return t.steps, ctx.Err()
 }
@@ -109,15 +122,24 @@ func newTrial(o Options) (*trial, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	login := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: name + "-auth", Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue}},
-		Type:       corev1.SecretTypeBasicAuth,
-		Data:       map[string][]byte{corev1.BasicAuthUsernameKey: []byte("doctor"), corev1.BasicAuthPasswordKey: []byte(rand.Text())},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:   name + "-auth",
+			Labels: map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue},
+		},
+		Type: corev1.SecretTypeBasicAuth,
+		Data: map[string][]byte{
+			corev1.BasicAuthUsernameKey: []byte("doctor"),
+			corev1.BasicAuthPasswordKey: []byte(rand.Text()),
+		},
 	}
+
 	proxy := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{}}, Spec: o.Trial.Spec}
 	proxy.Spec.Cordoned = true // No crawler can select it.
 	proxy.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: login.Name}}
 	proxy.Spec.TLS = &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: cert.Name}}
+
 	for _, object := range []kube.Object{login, cert, proxy} {
 		object.SetNamespace(o.Trial.Namespace)
 		object.GetLabels()[v1alpha1.LabelLifetime] = o.Trial.lifetime().String()
@@ -141,31 +163,38 @@ func (t *trial) step(ctx context.Context, name string, run func(context.Context)
 	case err != nil:
 		s.Result, s.Message = resultFailed, err.Error()
 	}
+
 	t.steps = append(t.steps, s)
 	s.print(t.Notes)
 	return err == nil
 }
 
 func (t *trial) create(ctx context.Context) (string, error) {
-	// An interrupt must not leave a request in flight, which could arrive after the deletion. The client has a timeout of its own.
+	// An interrupt must not leave a request in flight, which could arrive after the deletion. The
+	// client has a timeout of its own.
 	writing := context.WithoutCancel(ctx)
 	for _, secret := range []*corev1.Secret{t.login, t.cert} {
 		if err := t.Trial.Kube.Create(writing, secret); err != nil {
 			return "", err
 		}
 	}
+
 	if err := context.Cause(ctx); err != nil {
 		return "", err
 	}
+
 	err := t.Trial.Kube.Create(writing, t.proxy, kube.FieldValidation(metav1.FieldValidationStrict))
 	var rejection apierrors.APIStatus
 	t.sent = !errors.As(err, &rejection) || rejection.Status().Code >= http.StatusInternalServerError
 	if err != nil {
 		return "", err
 	}
+
 	for _, secret := range []*corev1.Secret{t.login, t.cert} {
 		owned := secret.DeepCopy()
-		owned.OwnerReferences = []metav1.OwnerReference{{APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy", Name: t.proxy.Name, UID: t.proxy.UID}}
+		owned.OwnerReferences = []metav1.OwnerReference{
+			{APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy", Name: t.proxy.Name, UID: t.proxy.UID},
+		}
 		_ = t.Trial.Kube.Patch(ctx, owned, kube.MergeFrom(secret)) // Without an owner, it is swept after its lifetime.
 	}
 	return "the VM is running and has an address", t.await(ctx, v1alpha1.ConditionProvisioned)
@@ -183,11 +212,13 @@ func (t *trial) remove(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
+
 	for _, secret := range []*corev1.Secret{t.login, t.cert} {
 		if err := t.Trial.Kube.Delete(ctx, secret); kube.IgnoreNotFound(err) != nil && secret.UID != "" {
 			t.note("The Secret %s is left, and costs nothing: %v", secret.Name, err)
 		}
 	}
+
 	if t.left {
 		return "", uncheckedError{errors.New("interrupted; the operator finishes the deletion")}
 	}
@@ -205,13 +236,17 @@ func (t *trial) confirmGone(ctx context.Context) (string, error) {
 	return check.Findings[0].Message, nil
 }
 
-// SweepSecrets deletes the Secrets of trials that were killed, because epx up has no garbage collector. They cost nothing, so errors
-// are ignored.
+// SweepSecrets deletes the Secrets of trials that were killed, because epx up has no garbage
+// collector. They cost nothing, so errors are ignored.
 func SweepSecrets(ctx context.Context, c kube.Client, namespace string) {
 	var secrets corev1.SecretList
 	_ = c.List(ctx, &secrets, kube.InNamespace(namespace), kube.HasLabels{v1alpha1.LabelLifetime})
 	for _, s := range secrets.Items {
-		owner := kube.ObjectKey{Namespace: s.Namespace, Name: strings.TrimSuffix(strings.TrimSuffix(s.Name, "-auth"), "-tls")}
+		owner := kube.ObjectKey{
+			Namespace: s.Namespace,
+			Name:      strings.TrimSuffix(strings.TrimSuffix(s.Name, "-auth"), "-tls"),
+		}
+
 		// A young Secret without an owner may belong to a trial that is about to create its Proxy.
 		due := len(s.OwnerReferences) > 0 || v1alpha1.Expired(&s, time.Now())
 		if due && strings.HasPrefix(s.Name, namePrefix) && apierrors.IsNotFound(c.Get(ctx, owner, &v1alpha1.Proxy{})) {

@@ -1,5 +1,5 @@
-// Package compare is epx doctor --compare. Sample chooses a few exits of each group, a Fetcher asks for one URL through each of them, and
-// Decide says how the site blocks.
+// Package compare is epx doctor --compare. Sample chooses a few exits of each group, a Fetcher asks
+// for one URL through each of them, and Decide says how the site blocks.
 package compare
 
 import (
@@ -20,7 +20,8 @@ const (
 	BlocksHandshake Finding = "blocks_handshake"
 	// NoPage means a redirect or an error status that no rule recognizes, which may be a block.
 	NoPage Finding = "no_page"
-	// InCooldown means that the URL is served, but that the crawl cannot use some of the exits because of earlier bans.
+	// InCooldown means that the URL is served, but that the crawl cannot use some of the exits
+	// because of earlier bans.
 	InCooldown Finding = "in_cooldown"
 	// NoResponse means that no request got a response that says anything about blocks.
 	NoResponse Finding = "no_response"
@@ -28,7 +29,8 @@ const (
 
 // The results that a Response can have besides those of a Site's rules.
 const (
-	// Failed is an error of the gateway, a proxy or the connection, or a server error that no rule matches.
+	// Failed is an error of the gateway, a proxy or the connection, or a server error that no rule
+	// matches.
 	Failed site.Result = "failed"
 	// Unknown is an uninspected response to which a rule may apply that epx cannot read.
 	Unknown site.Result = "unknown"
@@ -68,10 +70,12 @@ type Group struct {
 	Site string `json:"site,omitempty"`
 	// Blocked says that a gateway had already found that the site blocks the group.
 	Blocked bool `json:"blockedInGateway"`
-	// LearnedRate is the rate per exit that the operator has learned from the site's rate limits, if any.
+	// LearnedRate is the rate per exit that the operator has learned from the site's rate limits,
+	// if any.
 	LearnedRate string  `json:"learnedPerExit,omitempty"`
 	Finding     Finding `json:"finding"`
-	// Burst is nil unless one was sent, and Scope is what it has shown about the rate limit, if anything.
+	// Burst is nil unless one was sent, and Scope is what it has shown about the rate limit, if
+	// anything.
 	Burst *Burst `json:"burst,omitempty"`
 	Scope Scope  `json:"limitScope,omitempty"`
 	// Reason explains NoResponse.
@@ -95,7 +99,8 @@ type Exit struct {
 	Inspected   Response `json:"inspected,omitzero"`
 	Uninspected Response `json:"uninspected,omitzero"`
 	Control     Response `json:"control,omitzero"`
-	// Mirrored is inspected, but with epx's own handshake and HTTP/2. It is sent only if inspection alone seems to be refused.
+	// Mirrored is inspected, but with epx's own handshake and HTTP/2. It is sent only if inspection
+	// alone seems to be refused.
 	Mirrored Response `json:"mirrored,omitzero"`
 }
 
@@ -105,7 +110,8 @@ type Response struct {
 	// Status is the site's, and 0 without a response from it.
 	Status int    `json:"status,omitempty"`
 	Rule   string `json:"rule,omitempty"`
-	// Bytes is the size of the body after decoding, as far as it was read. Partial says that the body has more.
+	// Bytes is the size of the body after decoding, as far as it was read. Partial says that the
+	// body has more.
 	Bytes   int    `json:"bytes,omitempty"`
 	Partial bool   `json:"partial,omitempty"`
 	Title   string `json:"title,omitempty"`

@@ -15,9 +15,11 @@ type Question struct {
 	TLS       bool
 	// Partial says that the principal has proxies that were left out.
 	Partial bool
-	// Served says that the site has served inspected requests of the principal, so it accepts their handshake.
+	// Served says that the site has served inspected requests of the principal, so it accepts their
+	// handshake.
 	Served bool
-	// RefusesExits says that the site is also refusing pages which have worked, according to the gateway.
+	// RefusesExits says that the site is also refusing pages which have worked, according to the
+	// gateway.
 	RefusesExits bool
 	// Installation says how the user changes a Site.
 	Installation diagnosis.Installation
@@ -25,7 +27,8 @@ type Question struct {
 	Home string
 }
 
-// Decide returns what the responses of the groups mean. It does no I/O and does not change its arguments.
+// Decide returns what the responses of the groups mean. It does no I/O and does not change its
+// arguments.
 func Decide(q Question, groups []Group) Report {
 	r := Report{URL: q.URL, Groups: slices.Clone(groups)}
 	served := false
@@ -35,6 +38,7 @@ func Decide(q Question, groups []Group) Report {
 		g.Scope = scopeOf(g)
 		served = served || g.serves()
 	}
+
 	dependsOnAddress := served || q.RefusesExits
 	for i := range r.Groups {
 		g := &r.Groups[i]
@@ -45,14 +49,18 @@ func Decide(q Question, groups []Group) Report {
 			g.Reason = g.failure().Message
 		}
 	}
+
 	r.Finding = NoResponse
 	// The first is the one that costs the most pages or money if it is overlooked.
-	for _, f := range []Finding{BlocksHandshake, ForbidsURL, BlocksGroup, BlocksSomeExits, RateLimited, NoPage, InCooldown, Works} {
+	for _, f := range []Finding{
+		BlocksHandshake, ForbidsURL, BlocksGroup, BlocksSomeExits, RateLimited, NoPage, InCooldown, Works,
+	} {
 		if len(r.having(f)) > 0 {
 			r.Finding = f
 			break
 		}
 	}
+
 	if len(r.having(BlocksGroup)) == len(r.Groups) && r.Finding == BlocksGroup && !q.Partial {
 		r.Finding = BlocksEveryone
 	}
@@ -74,11 +82,14 @@ func findingOf(g *Group, overTLS bool) Finding {
 		if e.refusesInspection() {
 			refusedHandshakes++
 		}
-		// The gateway's own controls are pages that have worked, which is better evidence than the home page.
+
+		// The gateway's own controls are pages that have worked, which is better evidence than the
+		// home page.
 		if e.Control.Result == site.OK && !e.Banned && !g.Blocked {
 			normalControls++
 		}
 	}
+
 	switch {
 	case g.needsInspection():
 		return g.withoutBlock()
@@ -101,19 +112,21 @@ func findingOf(g *Group, overTLS bool) Finding {
 	return NoResponse
 }
 
-// needsInspection reports whether the site serves only inspected requests. One exit cannot show that, because its ban may just have begun.
+// needsInspection reports whether the site serves only inspected requests. One exit cannot show
+// that, because its ban may just have begun.
 func (g *Group) needsInspection() bool {
 	differs := func(e Exit) bool { return e.Inspected.Result != site.OK || e.Uninspected.Result != site.Banned }
 	return len(g.Exits) > 1 && !slices.ContainsFunc(g.Exits, differs)
 }
 
-// usedUp reports whether every exit of the group is banned, although the gateway has not found that the site blocks its new addresses.
-// Sample chooses an exit without a ban if there is one.
+// usedUp reports whether every exit of the group is banned, although the gateway has not found that
+// the site blocks its new addresses. Sample chooses an exit without a ban if there is one.
 func (g *Group) usedUp() bool {
 	return !g.Blocked && !slices.ContainsFunc(g.Exits, func(e Exit) bool { return !e.Banned })
 }
 
-// refusesInspection reports whether the site has served the URL through a tunnel, and turned the inspected request away.
+// refusesInspection reports whether the site has served the URL through a tunnel, and turned the
+// inspected request away.
 func (e Exit) refusesInspection() bool {
 	return e.Uninspected.Result == site.OK && e.Inspected.refused()
 }
@@ -123,9 +136,11 @@ func (r Response) needsHTTP2() bool {
 	return r.Error == "http2_required" || r.Status == http.StatusHTTPVersionNotSupported
 }
 
-// refused reports whether the site has turned a request away. Some sites end a handshake that they dislike, or never respond after it.
+// refused reports whether the site has turned a request away. Some sites end a handshake that they
+// dislike, or never respond after it.
 func (r Response) refused() bool {
-	return r.Result == site.Banned || r.needsHTTP2() || slices.Contains([]string{"tls_protocol_error", "connection_terminated", "http_response_timeout"}, r.Error)
+	return r.Result == site.Banned || r.needsHTTP2() ||
+		slices.Contains([]string{"tls_protocol_error", "connection_terminated", "http_response_timeout"}, r.Error)
 }
 
 // serves reports whether the site serves the URL to some exits of the group, at some rate.
@@ -136,7 +151,8 @@ func (g *Group) serves() bool {
 	return slices.Contains([]Finding{Works, InCooldown, BlocksSomeExits, RateLimited, BlocksHandshake}, g.Finding)
 }
 
-// failure returns the first failure of the group. It prefers one with a code, because the gateway explains those.
+// failure returns the first failure of the group. It prefers one with a code, because the gateway
+// explains those.
 func (g *Group) failure() Response {
 	first := Response{Message: g.unavailable}
 	for _, r := range g.responses() {

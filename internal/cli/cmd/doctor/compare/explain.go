@@ -20,17 +20,21 @@ func (r *Report) explain(q Question) {
 	requests := []string{"epx", "requests", "--site", q.Host}
 	switch r.Finding {
 	case Works:
-		r.Message = fmt.Sprintf("%s works through %s, with the status %s.", q.URL, q.names(found), statuses(found, Response.isPage))
-		r.Next = step("A few requests do not provoke a limit or a ban, and a captcha counts as a page without a rule. See how the crawl fares", requests...)
+		r.Message = fmt.Sprintf("%s works through %s, with the status %s.",
+			q.URL, q.names(found), statuses(found, Response.isPage))
+		r.Next = step("A few requests do not provoke a limit or a ban, and a captcha counts as a page without a rule. See how the crawl fares",
+			requests...)
 	case NoPage:
 		r.explainNoPage(q, found)
 	case InCooldown:
 		r.Message = fmt.Sprintf("%s is served now, but exits of %s are in cooldown after a ban, so the crawl cannot use them. "+
 			"The ban has ended, or applies only to other pages.", q.URL, q.names(found))
-		r.Next = step("Compare a URL that was blocked. If that is served too, end the cooldowns", "epx", "unban", "--target", q.Host)
+		r.Next = step("Compare a URL that was blocked. If that is served too, end the cooldowns",
+			"epx", "unban", "--target", q.Host)
 	case BlocksSomeExits:
 		r.Message = fmt.Sprintf("%s bans by address: it blocks some exits of %s, but not all.", q.Host, q.names(found))
-		r.Next = step("With inspection, the gateway retries through the other exits and bans the blocked ones. Check that the crawl's requests end well", requests...)
+		r.Next = step("With inspection, the gateway retries through the other exits and bans the blocked ones. Check that the crawl's requests end well",
+			requests...)
 	case BlocksGroup:
 		r.explainBlockedGroups(q, found)
 	case BlocksEveryone:
@@ -39,12 +43,14 @@ func (r *Report) explain(q Question) {
 		g := &found[0]
 		r.Message = fmt.Sprintf("%s probably forbids only this URL: no exit gets it, but %s works through the same exits. "+
 			"If it serves that page to banned addresses too, these may be banned instead.", q.Host, g.controlPath())
-		r.Next = q.setInSite(g, "Leave the URL out of the crawl, or save its retries", "a rule with the result ok", "--forbidden-path", pathOf(q.URL))
+		r.Next = q.setInSite(g, "Leave the URL out of the crawl, or save its retries",
+			"a rule with the result ok", "--forbidden-path", pathOf(q.URL))
 		if !slices.ContainsFunc(g.responses(), func(r Response) bool { return r.Rule == "status 403" }) {
 			r.Next = step("Leave the URL out of the crawl, and check whether other pages are blocked", requests...)
 		}
 	case RateLimited:
-		r.Message = fmt.Sprintf("%s limits the rate of requests through %s. It has banned no exit that was tried.", q.Host, q.names(found))
+		r.Message = fmt.Sprintf("%s limits the rate of requests through %s. It has banned no exit that was tried.",
+			q.Host, q.names(found))
 		r.Message += explainScope(found)
 		r.Next = q.stateRate(&found[0])
 	case BlocksHandshake:
@@ -61,11 +67,14 @@ func (r *Report) explainHandshake(q Question, found []Group) {
 	if slices.ContainsFunc(g.responses(), Response.needsHTTP2) {
 		cause = "speaks only HTTP/2"
 	}
-	r.Message = fmt.Sprintf("%s %s: through %s, it serves the URL without inspection, and not with it.", q.Host, cause, q.names(found))
+	r.Message = fmt.Sprintf("%s %s: through %s, it serves the URL without inspection, and not with it.",
+		q.Host, cause, q.names(found))
+
 	mirrored := func(matches func(Response) bool) bool {
 		return slices.ContainsFunc(g.Exits, func(e Exit) bool { return matches(e.Mirrored) })
 	}
 	r.Next = q.setInSite(g, "Leave the handshake to the crawler", "spec.passthrough", "--passthrough")
+
 	switch {
 	case g.mirrors():
 		r.Message += " The mirror of its Site does not help."
@@ -80,17 +89,23 @@ func (r *Report) explainHandshake(q Question, found []Group) {
 	}
 }
 
-// stateRate suggests a rate a little below the learned one, or a cautious total if none has been learned.
+// stateRate suggests a rate a little below the learned one, or a cautious total if none has been
+// learned.
 func (q Question) stateRate(g *Group) Step {
 	if g.learned() == 0 {
-		return q.setInSite(g, "With inspection, the gateway learns the rate and epx top shows it. To stay below it, state your own", "spec.rateLimit", "--rate", "1/s")
+		return q.setInSite(g,
+			"With inspection, the gateway learns the rate and epx top shows it. To stay below it, state your own",
+			"spec.rateLimit", "--rate", "1/s")
 	}
 	if g.Scope == InTotal {
-		return step("The gateway keeps to the limit by itself. To stay below it, give the Site a total rate that is lower than PAGES/S in", "epx", "top")
+		return step("The gateway keeps to the limit by itself. To stay below it, give the Site a total rate that is lower than PAGES/S in",
+			"epx", "top")
 	}
+
 	const margin = 0.9
 	rate := site.RateOf(margin * g.learned()).String()
-	return q.setInSite(g, "The gateway keeps to the limit by itself. To stay below it, state a rate of "+rate, "spec.rateLimit.perExit", "--rate-per-exit", rate)
+	return q.setInSite(g, "The gateway keeps to the limit by itself. To stay below it, state a rate of "+rate,
+		"spec.rateLimit.perExit", "--rate-per-exit", rate)
 }
 
 // explainScope returns a further sentence if a Burst has shown what the limit counts.
@@ -98,7 +113,8 @@ func explainScope(limited []Group) string {
 	for _, g := range limited {
 		switch g.Scope {
 		case PerAddress:
-			return fmt.Sprintf(" The limit is per address, so more exits help: one exit alone had %d of %d quick requests limited.", g.Burst.RateLimited, burstRequests)
+			return fmt.Sprintf(" The limit is per address, so more exits help: one exit alone had %d of %d quick requests limited.",
+				g.Burst.RateLimited, burstRequests)
 		case InTotal:
 			return fmt.Sprintf(" The limit seems to be for all addresses together, so more exits are unlikely to help: one exit alone got %d quick requests through, at %.0f a second.",
 				g.Burst.OK, g.Burst.PerSecond)
@@ -116,12 +132,14 @@ func (r *Report) explainTotalBlock(q Question) {
 		r.Next = step("See how many pages the exits got before their bans", "epx", "usage", "--by", "site")
 		return
 	}
+
 	r.Message += " It may have banned these addresses earlier, and then new addresses help. " +
 		"It may also refuse these networks or the request itself, and then they do not."
 	if q.TLS && !q.Served && slices.ContainsFunc(r.Groups, func(g Group) bool { return !g.mirrors() }) {
 		r.Message += " If it serves your crawler through a tunnel, it checks the handshake, and inspection needs --mirror."
 	}
-	r.Next = step("Try your crawler's own client and headers. If that is blocked too, try an unused address, and then another network", "epx", "run", "--", "curl", "-i", q.URL)
+	r.Next = step("Try your crawler's own client and headers. If that is blocked too, try an unused address, and then another network",
+		"epx", "run", "--", "curl", "-i", q.URL)
 }
 
 func (r *Report) explainBlockedGroups(q Question, blocked []Group) {
@@ -131,13 +149,15 @@ func (r *Report) explainBlockedGroups(q Question, blocked []Group) {
 	switch {
 	case len(serving) > 0:
 		r.Message += fmt.Sprintf(", but not %s.", q.names(serving))
-		r.Next = step("With inspection, the gateway moves the site to the other groups that the crawl's selector allows. See what that costs", "epx", "usage", "--by", "site")
+		r.Next = step("With inspection, the gateway moves the site to the other groups that the crawl's selector allows. See what that costs",
+			"epx", "usage", "--by", "site")
 	case len(untested) > 0:
 		r.Message += ". No other group could be tested."
 		r.Next = q.afterFailure(untested)
 	default:
 		r.Message += ". The other proxies were not tried."
-		r.Next = step("Compare other groups, without a selector or with another one", "epx", "doctor", "--compare", q.URL)
+		r.Next = step("Compare other groups, without a selector or with another one",
+			"epx", "doctor", "--compare", q.URL)
 	}
 }
 
@@ -155,12 +175,14 @@ func (q Question) afterFailure(groups []Group) Step {
 	return step("Check each link from the API to the site", "epx", "doctor", q.URL)
 }
 
-// setInSite returns the step that gives the host a setting, which is field in a manifest and flag for epx create site.
+// setInSite returns the step that gives the host a setting, which is field in a manifest and flag
+// for epx create site.
 func (q Question) setInSite(g *Group, purpose, field string, flag ...string) Step {
 	// The Site for every other host would apply the setting to all of them.
 	if g.spec != nil && !slices.Contains(g.spec.Hosts, site.AnyHost) {
 		return q.editSite(g, purpose, field)
 	}
+
 	name := []string{q.Host}
 	if !strings.Contains(q.Host, ".") || strings.ContainsAny(q.Host, ":_") {
 		name = []string{"NAME", "--host", q.Host}
@@ -171,9 +193,11 @@ func (q Question) setInSite(g *Group, purpose, field string, flag ...string) Ste
 
 func (q Question) editSite(g *Group, purpose, field string) Step {
 	if file := q.Installation.File(v1alpha1.KindSite, g.Namespace, g.Site); file != "" {
-		return step(fmt.Sprintf("%s: set %s in the Site %s in %s. Then check that it applies", purpose, field, g.Site, file), "epx", "get", "sites")
+		return step(fmt.Sprintf("%s: set %s in the Site %s in %s. Then check that it applies",
+			purpose, field, g.Site, file), "epx", "get", "sites")
 	}
-	return q.change(fmt.Sprintf("%s: set %s in the Site", purpose, field), append([]string{"epx", "edit", "site", g.Site}, q.namespaceFlag(g)...))
+	return q.change(fmt.Sprintf("%s: set %s in the Site", purpose, field),
+		append([]string{"epx", "edit", "site", g.Site}, q.namespaceFlag(g)...))
 }
 
 // change returns the step for a command that changes a Site.
@@ -203,6 +227,7 @@ func (r *Report) matchedRules() []string {
 			}
 		}
 	}
+
 	slices.Sort(rules)
 	return slices.Compact(rules)
 }
@@ -217,22 +242,32 @@ func (r *Report) notes(q Question) []string {
 		} else if failure := g.failure(); failure.Result == Failed {
 			notes = append(notes, fmt.Sprintf("A request through %s failed: %s.", name, failure.Message))
 		}
+
 		if g.Blocked && g.serves() {
-			notes = append(notes, fmt.Sprintf("The gateway skips %s until its next trial, or until epx unban --target %s.", name, q.Host))
+			notes = append(notes,
+				fmt.Sprintf("The gateway skips %s until its next trial, or until epx unban --target %s.", name, q.Host))
 		} else if g.Blocked {
-			notes = append(notes, fmt.Sprintf("The gateway has found that the site blocks %s on other pages too.", name))
+			notes = append(notes,
+				fmt.Sprintf("The gateway has found that the site blocks %s on other pages too.", name))
 		}
+
 		if g.LearnedRate != "" {
-			notes = append(notes, fmt.Sprintf("After the site's rate limits, the gateway paces %s at a learned %s per exit.", name, g.LearnedRate))
+			notes = append(notes,
+				fmt.Sprintf("After the site's rate limits, the gateway paces %s at a learned %s per exit.",
+					name, g.LearnedRate))
 		}
+
 		if g.spec != nil && g.spec.RateLimit != (site.RateLimit{}) {
 			notes = append(notes, fmt.Sprintf("The rateLimit of the Site %s paces %s.", g.Site, name))
 		}
 		if g.needsInspection() {
-			notes = append(notes, fmt.Sprintf("Through %s, the site blocks epx's own connections, but not those of the gateway.", name))
+			notes = append(notes,
+				fmt.Sprintf("Through %s, the site blocks epx's own connections, but not those of the gateway.", name))
 		}
+
 		if g.spec != nil && g.spec.Passthrough && q.TLS {
-			notes = append(notes, fmt.Sprintf("The Site %s has passthrough, so nothing was inspected through %s.", g.Site, name))
+			notes = append(notes,
+				fmt.Sprintf("The Site %s has passthrough, so nothing was inspected through %s.", g.Site, name))
 		}
 	}
 	return notes
@@ -248,6 +283,7 @@ func (q Question) names(groups []Group) string {
 		}
 		names = append(names, "the "+kind+" "+name)
 	}
+
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
 	}

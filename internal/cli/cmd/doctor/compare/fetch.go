@@ -53,8 +53,8 @@ type Fetcher struct {
 	ReadsSites bool
 }
 
-// Fetch fills in the responses of the groups. It blocks for at most three minutes, and has one request under way for each group, apart
-// from one Burst. Errors: ErrNoPin, ctx's.
+// Fetch fills in the responses of the groups. It blocks for at most three minutes, and has one
+// request under way for each group, apart from one Burst. Errors: ErrNoPin, ctx's.
 func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
 	var running sync.WaitGroup
 	began := time.Now()
@@ -66,6 +66,7 @@ func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
 			}
 		})
 	}
+
 	running.Wait()
 	for _, g := range groups {
 		// The gateway has accepted the rest of the user name before.
@@ -73,13 +74,15 @@ func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
 			return ErrNoPin
 		}
 	}
+
 	if i := slices.IndexFunc(groups, func(g Group) bool { return g.wantsBurst() }); i >= 0 {
 		groups[i].Burst = f.burst(ctx, &groups[i])
 	}
 	return ctx.Err()
 }
 
-// try sends the inspected request first. A ban that begins between the two then cannot look like a block of the handshake.
+// try sends the inspected request first. A ban that begins between the two then cannot look like a
+// block of the handshake.
 func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
 	pin := pinTo(g, e)
 	passthrough := g.spec != nil && g.spec.Passthrough && f.URL.Scheme == "https"
@@ -92,6 +95,7 @@ func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
 		e.Uninspected.Rule = ""
 		e.Uninspected.Message = ""
 	}
+
 	if e.refusesInspection() && f.URL.Scheme == "https" && !g.mirrors() {
 		e.Mirrored = f.get(ctx, g, f.URL, pin, client.Inspect, client.Mirror)
 	}
@@ -112,13 +116,16 @@ func pinTo(g *Group, e *Exit) string { return "pin/" + g.Namespace + "/" + e.Pro
 func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string) Response {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return Response{Result: Failed, Message: "the URL is invalid"}
 	}
+
 	req.Header = f.Header
 	transport := f.transport(words)
 	defer transport.CloseIdleConnections()
+
 	res, err := transport.RoundTrip(req)
 	var rejected *rejectedError
 	switch {
@@ -127,15 +134,20 @@ func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string
 	case errors.Is(err, context.DeadlineExceeded):
 		return Response{Result: Failed, Message: fmt.Sprintf("there was no response within %s", requestTimeout)}
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return Response{Result: Failed, Message: "epx does not trust the site's certificate; if it has a private CA, name that in SSL_CERT_FILE"}
+		return Response{
+			Result:  Failed,
+			Message: "epx does not trust the site's certificate; if it has a private CA, name that in SSL_CERT_FILE",
+		}
 	case err != nil:
 		return Response{Result: Failed, Message: brief(err.Error())}
 	}
 	defer res.Body.Close() //nolint:errcheck // only read
 	defer time.AfterFunc(bodyTimeout, cancel).Stop()
+
 	if errorCode(res) != "" {
 		return rejection(res)
 	}
+
 	head := headOf(res)
 	body, err := io.ReadAll(io.LimitReader(res.Body, site.BodyLimit)) // The rules read what has arrived.
 	content := site.Content(head, body)
@@ -145,10 +157,12 @@ func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string
 		r.Result = cmp.Or(site.Result(res.Header.Get("X-Egress-Result")), site.OK)
 		r.Rule = brief(res.Header.Get("X-Egress-Rule"))
 	} else {
-		verdict := classify(site.Site{Spec: g.spec}, u.RequestURI(), head, message.Prefix{Content: body, Err: err}, res.Body)
+		verdict := classify(site.Site{Spec: g.spec}, u.RequestURI(), head,
+			message.Prefix{Content: body, Err: err}, res.Body)
 		r.Result = verdict.Result
 		r.Rule = verdict.Rule
 	}
+
 	if r.Result == site.OK && r.Rule == "" && r.Status >= http.StatusInternalServerError {
 		r.Result = Failed
 		r.Message = fmt.Sprintf("the site responded with %d", r.Status)
@@ -180,7 +194,8 @@ type rejectedError struct{ Response }
 
 func (e *rejectedError) Error() string { return e.Message }
 
-// errorCode returns the code of a response that comes from the gateway or a proxy, and not from the site.
+// errorCode returns the code of a response that comes from the gateway or a proxy, and not from the
+// site.
 func errorCode(res *http.Response) string {
 	_, code, found := strings.Cut(res.Header.Get("Proxy-Status"), "error=")
 	if !found || res.StatusCode < http.StatusBadRequest {
@@ -201,13 +216,17 @@ func brief(text string) string {
 	return strings.ToValidUTF8(strings.TrimSpace(text), "")
 }
 
-// classify applies the rules and the expected texts as the gateway would. Only the texts need the rest of the body.
+// classify applies the rules and the expected texts as the gateway would. Only the texts need the
+// rest of the body.
 func classify(s site.Site, path string, head *message.Head, start message.Prefix, rest io.Reader) site.Classification {
 	verdict := s.Classify(path, head, func() []byte { return start.Content })
 	req := &message.Request{Head: message.Head{Method: http.MethodGet}, Path: path}
 	return s.CheckExpected(site.Summary{Classification: verdict}, req, head, func() message.Prefix {
 		more, err := io.ReadAll(io.LimitReader(rest, maxPageBytes))
-		return message.Prefix{Content: slices.Concat(start.Content, more), Complete: start.Err == nil && err == nil && len(more) < maxPageBytes}
+		return message.Prefix{
+			Content:  slices.Concat(start.Content, more),
+			Complete: start.Err == nil && err == nil && len(more) < maxPageBytes,
+		}
 	}).Classification
 }
 

@@ -22,8 +22,9 @@ const (
 // A Burst has so many requests, of which burstWidth are under way at a time.
 const burstRequests, burstWidth = 24, 8
 
-// Burst is the result of sending many requests through one exit. The gateway lets pinned requests exceed the learned rate of an exit, but
-// takes their turns from the others. The site therefore gets no more than before, and only a limit per address objects.
+// Burst is the result of sending many requests through one exit. The gateway lets pinned requests
+// exceed the learned rate of an exit, but takes their turns from the others. The site therefore
+// gets no more than before, and only a limit per address objects.
 type Burst struct {
 	OK          int     `json:"ok"`
 	RateLimited int     `json:"rateLimited"`
@@ -39,7 +40,8 @@ func (g *Group) learned() float64 {
 	return float64(time.Second) / float64(rate.Interval())
 }
 
-// wantsBurst reports whether a Burst through the first exit could tell the scope of a limit, in a few seconds and at no cost.
+// wantsBurst reports whether a Burst through the first exit could tell the scope of a limit, in a
+// few seconds and at no cost.
 func (g *Group) wantsBurst() bool {
 	another := func(e Exit) bool { return e.Proxy != g.Exits[0].Proxy }
 	return g.learned() >= 1 && 2*g.learned() <= burstRequests && !g.Metered && slices.ContainsFunc(g.Exits, another) &&
@@ -57,11 +59,13 @@ func (f *Fetcher) burst(ctx context.Context, g *Group) *Burst {
 			}
 		})
 	}
+
 	running.Wait()
 	return burstOf(responses, time.Since(began))
 }
 
-// burstOf counts every rejection by the site as its limit, because the exit has just worked, and many limits show as 503, 403 or a reset.
+// burstOf counts every rejection by the site as its limit, because the exit has just worked, and
+// many limits show as 503, 403 or a reset.
 func burstOf(responses []Response, took time.Duration) *Burst {
 	b := &Burst{}
 	for _, r := range responses {
@@ -72,11 +76,13 @@ func burstOf(responses []Response, took time.Duration) *Burst {
 			b.RateLimited++
 		}
 	}
+
 	b.PerSecond = float64(b.OK+b.RateLimited) / took.Seconds()
 	return b
 }
 
-// scopeOf returns "" unless the Burst of g is clear. A crawl at the limit meets it now and then, so a few limited requests show nothing.
+// scopeOf returns "" unless the Burst of g is clear. A crawl at the limit meets it now and then, so
+// a few limited requests show nothing.
 func scopeOf(g *Group) Scope {
 	switch b := g.Burst; {
 	case b == nil:

@@ -21,7 +21,10 @@ func TestDecide_TellsALimitPerAddressFromOneOnTheTotal(t *testing.T) {
 		"a few are limited":      {&Burst{OK: 20, RateLimited: 4, PerSecond: 12}, "", "limits the rate"},
 		"most have failed":       {&Burst{OK: 5, PerSecond: 12}, "", "limits the rate"},
 	} {
-		g := Group{ID: "pool/own", LearnedRate: "3/s", Exits: []Exit{{Proxy: "a", Inspected: Response{Result: site.OK}}}, Burst: c.burst}
+		g := Group{
+			ID: "pool/own", LearnedRate: "3/s",
+			Exits: []Exit{{Proxy: "a", Inspected: Response{Result: site.OK}}}, Burst: c.burst,
+		}
 		r := Decide(Question{Host: "shop.test"}, []Group{g})
 		if r.Finding != RateLimited || r.Groups[0].Scope != c.want || !strings.Contains(r.Message, c.says) {
 			t.Errorf("%s: %s, %q: %s", name, r.Finding, r.Groups[0].Scope, r.Message)

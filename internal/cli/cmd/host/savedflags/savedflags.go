@@ -1,4 +1,5 @@
-// Package savedflags converts between a command line and the flags that --save keeps in the data directory.
+// Package savedflags converts between a command line and the flags that --save keeps in the data
+// directory.
 package savedflags
 
 import (
@@ -36,10 +37,12 @@ func Of(cmd *cobra.Command) Set {
 // canSave reports whether a flag describes the installation, and not one start of it.
 func (s Set) canSave(name string) bool {
 	f := s.local.Lookup(name)
-	return name == "namespace" || f != nil && !f.Hidden && !slices.Contains([]string{"save", "detach", "demo", "help"}, name)
+	return name == "namespace" ||
+		f != nil && !f.Hidden && !slices.Contains([]string{"save", "detach", "demo", "help"}, name)
 }
 
-// Given returns the given flags that can be saved, with absolute paths. After Take, they include the taken ones.
+// Given returns the given flags that can be saved, with absolute paths. After Take, they include
+// the taken ones.
 func (s Set) Given() (given standalone.Flags, err error) {
 	given = standalone.Flags{}
 	s.all.VisitAll(func(f *pflag.Flag) {
@@ -51,6 +54,7 @@ func (s Set) Given() (given standalone.Flags, err error) {
 			given[f.Name] = slices.Clone(list.GetSlice())
 		}
 	})
+
 	for name, values := range given {
 		for i, value := range values {
 			if !namesFile(name, value) {
@@ -75,7 +79,8 @@ func Digest(name string, values []string) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", values)))
 }
 
-// DroppedFiles returns a warning for each saved file that a start lacks, because a given flag replaces all saved values of its name.
+// DroppedFiles returns a warning for each saved file that a start lacks, because a given flag
+// replaces all saved values of its name.
 func DroppedFiles(saved, given standalone.Flags) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		for _, path := range saved[name] {
@@ -83,9 +88,11 @@ func DroppedFiles(saved, given standalone.Flags) (warnings []string) {
 			switch {
 			case !namesFile(name, path) || inDirectory || slices.Contains(given[name], path):
 			case name == FilesFlag:
-				warnings = append(warnings, fmt.Sprintf("-f replaces the saved files, so this start lacks %s; to keep it, start again with -f for that file too", path))
+				warnings = append(warnings,
+					fmt.Sprintf("-f replaces the saved files, so this start lacks %s; to keep it, start again with -f for that file too", path))
 			default:
-				warnings = append(warnings, fmt.Sprintf("--%s replaces the saved value, so this start lacks %s", name, path))
+				warnings = append(warnings,
+					fmt.Sprintf("--%s replaces the saved value, so this start lacks %s", name, path))
 			}
 		}
 	}
@@ -99,7 +106,8 @@ func namesFile(flag, value string) bool {
 	return value != "" && value != "-" && (flag == FilesFlag || strings.HasSuffix(flag, "-file"))
 }
 
-// Take sets the saved flags that the command line does not have, and describes them without their secrets.
+// Take sets the saved flags that the command line does not have, and describes them without their
+// secrets.
 func (s Set) Take(saved standalone.Flags) (taken []string, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(saved)) {
 		if !s.canSave(name) {
@@ -108,6 +116,7 @@ func (s Set) Take(saved standalone.Flags) (taken []string, _ error) {
 		if s.all.Changed(name) {
 			continue
 		}
+
 		f := s.all.Lookup(name)
 		for _, value := range saved[name] {
 			if err := f.Value.Set(value); err != nil {
@@ -125,10 +134,12 @@ func withoutSecrets(flag, value string) string {
 	if flag == importer.ProxyFlag && value != "env" { // A proxy's password need not be where a URL has it.
 		return "..."
 	}
+
 	before, rest, isURL := strings.Cut(value, "://")
 	if !isURL {
 		return value
 	}
+
 	u, err := url.Parse("//" + rest)
 	switch {
 	case err != nil:

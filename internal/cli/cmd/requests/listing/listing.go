@@ -22,7 +22,8 @@ import (
 
 const (
 	requestRow = "%-8s  %-16s %6s %6s  %s\n"
-	// requestWidth is where the details of a request wrap. Its URL stays on one line, so that it can be searched for and copied.
+	// requestWidth is where the details of a request wrap. Its URL stays on one line, so that it
+	// can be searched for and copied.
 	requestWidth = 80
 )
 
@@ -100,6 +101,7 @@ func (p *Printer) Stream(requests []client.RecentRequest) error {
 			p.describe(&b, r)
 		}
 	}
+
 	_, err := io.WriteString(p.w, b.String())
 	return err
 }
@@ -118,12 +120,14 @@ func (p *Printer) describe(b *strings.Builder, r client.RecentRequest) {
 		fmt.Fprintf(b, requestRow, "TIME", "RESULT", "WAIT", "FETCH", "REQUEST")
 		p.headed = true
 	}
+
 	r = diagnosis.MarkForbidden(r)
 	ended := r.Time.In(p.zone)
 	if day := ended.Format(time.DateOnly); day != p.day {
 		fmt.Fprintln(b, day)
 		p.day = day
 	}
+
 	fmt.Fprintf(b, requestRow, ended.Format(time.TimeOnly), output.Printable(resultText(r.RequestEnding), ""),
 		tookText(r.WaitMillis), tookText(r.DurationMillis-r.WaitMillis), r.Method+" "+r.Host+r.Path)
 	writePhrases(b, "  ", requestPhrases(r))
@@ -152,12 +156,15 @@ func requestPhrases(r client.RecentRequest) (phrases []string) {
 	return phrases
 }
 
-// proxyName names a listed proxy by its address. It adds the name if another proxy of the request has that address too.
+// proxyName names a listed proxy by its address. It adds the name if another proxy of the request
+// has that address too.
 func proxyName(t client.RecentTry, all []client.RecentTry) string {
 	switch {
 	case t.Address == "":
 		return t.Proxy
-	case slices.ContainsFunc(all, func(other client.RecentTry) bool { return other.Address == t.Address && other.Proxy != t.Proxy }):
+	case slices.ContainsFunc(all, func(other client.RecentTry) bool {
+		return other.Address == t.Address && other.Proxy != t.Proxy
+	}):
 		return t.Address + " (" + t.Proxy + ")"
 	}
 	return t.Address
@@ -171,6 +178,7 @@ func tryPhrases(t client.RecentTry, all []client.RecentTry) []string {
 	if t.Tier > 0 {
 		exit += fmt.Sprintf(" (tier %d)", t.Tier)
 	}
+
 	phrases := append([]string{exit + ": " + resultText(t.RequestEnding)}, causePhrases(t.RequestEnding)...)
 	if t.Kind != "" {
 		phrases = append(phrases, diagnosis.TryKind(t.Kind))
@@ -187,6 +195,7 @@ func causePhrases(e client.RequestEnding) (phrases []string) {
 	} else if e.Error != "" {
 		phrases = append(phrases, "error "+e.Error)
 	}
+
 	if e.Rule != "" {
 		phrases = append(phrases, "rule "+e.Rule)
 	}
@@ -218,6 +227,7 @@ func writePhrases(b *strings.Builder, lead string, phrases []string) {
 	if len(phrases) == 0 {
 		return
 	}
+
 	line := lead + output.Printable(phrases[0], "")
 	for _, phrase := range phrases[1:] {
 		phrase = output.Printable(phrase, "")
@@ -231,7 +241,8 @@ func writePhrases(b *strings.Builder, lead string, phrases []string) {
 	b.WriteString(line + "\n")
 }
 
-// Escape percent-encodes what a client could use to control the terminal. JSON would let some of those characters through.
+// Escape percent-encodes what a client could use to control the terminal. JSON would let some of
+// those characters through.
 func Escape(requests []client.RecentRequest) []client.RecentRequest {
 	escaped := make([]client.RecentRequest, len(requests))
 	for i, r := range requests {

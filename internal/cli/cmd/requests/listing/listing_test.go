@@ -15,19 +15,26 @@ func TestRequests_Text(t *testing.T) {
 	refused := client.RequestEnding{Result: "banned", Status: 403}
 	requests := []client.RecentRequest{
 		{
-			Time: now.Add(-4 * time.Hour), DurationMillis: 30_000, WaitMillis: 30_000, Principal: "default", Method: "CONNECT", Host: "shop.example",
+			Time: now.Add(-4 * time.Hour), DurationMillis: 30_000, WaitMillis: 30_000,
+			Principal: "default", Method: "CONNECT", Host: "shop.example",
 			RequestEnding: client.RequestEnding{Result: "failed", Status: 503, Error: "no_proxy"},
 		},
 		{
-			Time: now, DurationMillis: 1487, WaitMillis: 1400, Principal: "team", Session: "cart", Moved: "rejected", Method: "GET", Host: "shop.example", Path: "/é\x1b[2J\u009b\u202e",
+			Time: now, DurationMillis: 1487, WaitMillis: 1400, Principal: "team", Session: "cart",
+			Moved: "rejected", Method: "GET", Host: "shop.example", Path: "/é\x1b[2J\u009b\u202e",
 			RequestEnding: ok, OmittedTries: 1,
 			Tries: []client.RecentTry{
-				{Proxy: "default/own-x7k2p", RequestEnding: client.RequestEnding{Result: "banned", Status: 200, Rule: "default/shop\x1b#1"}, Verdict: "refused"},
+				{
+					Proxy:         "default/own-x7k2p",
+					RequestEnding: client.RequestEnding{Result: "banned", Status: 200, Rule: "default/shop\x1b#1"},
+					Verdict:       "refused",
+				},
 				{Proxy: "default/acme", Exit: "k3j2", Tier: 1, RequestEnding: ok},
 			},
 		},
 		{
-			Time: now, DurationMillis: 9, Principal: "default", Method: "GET", Host: "shop.example", Path: "/admin", RequestEnding: refused,
+			Time: now, DurationMillis: 9, Principal: "default", Method: "GET",
+			Host: "shop.example", Path: "/admin", RequestEnding: refused,
 			Tries: []client.RecentTry{
 				{Proxy: "default/a", RequestEnding: refused, Verdict: "paused"},
 				{Proxy: "default/b", RequestEnding: refused, Verdict: "forbidden"},
@@ -35,6 +42,7 @@ func TestRequests_Text(t *testing.T) {
 			},
 		},
 	}
+
 	const want = `TIME      RESULT             WAIT  FETCH  REQUEST
 2030-01-01
 23:04:05  failed 503        30.0s    0ms  CONNECT shop.example
@@ -66,9 +74,17 @@ func TestRequests_NotesEachTroubleOnce(t *testing.T) {
 	p.NoteGateways(&client.RecentRequests{Gateways: 2})
 	p.NoteOutage(errors.New("reset"))
 	p.NoteOutage(errors.New("refused"))
-	for _, page := range []client.RecentRequests{{}, {}, {Gateways: 2, SilentGateways: 1}, {Gateways: 2}, {Gateways: 2}} {
+
+	for _, page := range []client.RecentRequests{
+		{},
+		{},
+		{Gateways: 2, SilentGateways: 1},
+		{Gateways: 2},
+		{Gateways: 2},
+	} {
 		p.NoteGateways(&page)
 	}
+
 	const want = `The operator is not available; retrying. The error was: reset
 No gateway is connected to the operator.
 No response from 1 of 2 gateways, which may be busy or of an older release.
@@ -89,6 +105,7 @@ func TestRequests_ExplainsKindsOfTriesAndEndingsWithoutAStatus(t *testing.T) {
 			{Proxy: "ns/c", RequestEnding: client.RequestEnding{Result: "ok", Status: 206}, Kind: "resumed"},
 		},
 	}})
+
 	const want = `
   the client stopped waiting (client_left)
   1. ns/a: canceled, another try was quicker (overtaken)

@@ -36,6 +36,7 @@ func adviceFor(t *testing.T, c crawler) string {
 			WasSignaled:    func() bool { return c.signaled },
 			NeedsSession:   func(context.Context) string { return "" },
 		})
+
 		<-time.After(pollInterval / 2)
 		for second := range 600 {
 			m.Add(forwardproxy.BeganRequest, int64(c.requestsAt(second)))
@@ -66,19 +67,31 @@ func TestMonitor_AdvisesOnTheCrawlersSettingsOnceAndEarly(t *testing.T) {
 		crawler
 		want string
 	}{
-		"direct connections":           {crawler{requestsAt: between(0, 0, 0), quiet: true}, direct},
-		"a late and slow start":        {crawler{requestsAt: between(60, 600, 1), proxies: 20}, direct},
-		"a new Scrapy project":         {crawler{requestsAt: slow, proxies: 20}, `18s .* only 15 requests in 15s.* 20 proxies .*DOWNLOAD_DELAY=0 .*CONCURRENT_REQUESTS_PER_DOMAIN=16`},
-		"a slow crawler with --quiet":  {crawler{requestsAt: slow, proxies: 20, quiet: true}, ""},
-		"a slow crawler with 2 exits":  {crawler{requestsAt: slow, proxies: 2}, ""},
-		"a stated rate":                {crawler{requestsAt: slow, proxies: 20, paced: true}, ""},
-		"slow pages at the same time":  {crawler{requestsAt: slow, proxies: 20, state: runs.State{Waiting: 1, Receiving: 7}}, ""},
+		"direct connections":    {crawler{requestsAt: between(0, 0, 0), quiet: true}, direct},
+		"a late and slow start": {crawler{requestsAt: between(60, 600, 1), proxies: 20}, direct},
+		"a new Scrapy project": {
+			crawler{requestsAt: slow, proxies: 20},
+			`18s .* only 15 requests in 15s.* 20 proxies .*DOWNLOAD_DELAY=0 .*CONCURRENT_REQUESTS_PER_DOMAIN=16`,
+		},
+		"a slow crawler with --quiet": {crawler{requestsAt: slow, proxies: 20, quiet: true}, ""},
+		"a slow crawler with 2 exits": {crawler{requestsAt: slow, proxies: 2}, ""},
+		"a stated rate":               {crawler{requestsAt: slow, proxies: 20, paced: true}, ""},
+		"slow pages at the same time": {
+			crawler{requestsAt: slow, proxies: 20, state: runs.State{Waiting: 1, Receiving: 7}},
+			"",
+		},
 		"a fast crawler that rests":    {crawler{requestsAt: between(0, 5, 20), proxies: 20}, ""},
 		"a login and then a long rest": {crawler{requestsAt: between(0, 2, 2), proxies: 20}, ""},
-		"a short timeout":              {crawler{requestsAt: fast, state: impatient}, `1s .* after about 10s.* 180 seconds .*SetRequestTimeout.*`},
-		"a crawler that is stopped":    {crawler{requestsAt: fast, state: impatient, signaled: true}, ""},
-		"a name without a dot":         {crawler{requestsAt: fast, state: runs.State{BareHost: "splash"}}, `1s .* splash, .*NO_PROXY`},
-		"two cancelled requests":       {crawler{requestsAt: fast, state: runs.State{LeftQueue: 2}}, ""},
+		"a short timeout": {
+			crawler{requestsAt: fast, state: impatient},
+			`1s .* after about 10s.* 180 seconds .*SetRequestTimeout.*`,
+		},
+		"a crawler that is stopped": {crawler{requestsAt: fast, state: impatient, signaled: true}, ""},
+		"a name without a dot": {
+			crawler{requestsAt: fast, state: runs.State{BareHost: "splash"}},
+			`1s .* splash, .*NO_PROXY`,
+		},
+		"two cancelled requests": {crawler{requestsAt: fast, state: runs.State{LeftQueue: 2}}, ""},
 	} {
 		if got := adviceFor(t, c.crawler); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
 			t.Errorf("%s: the lines are\n%s\nwant %s", name, got, c.want)

@@ -28,7 +28,8 @@ func always(p losses.Progress, row client.ActivityRow) world {
 	return func(int64) (losses.Progress, client.ActivityRow) { return p, row }
 }
 
-// follow returns what a quiet run of two hours prints, with the line "stop" where it ends its command. One request is pending throughout.
+// follow returns what a quiet run of two hours prints, with the line "stop" where it ends its
+// command. One request is pending throughout.
 func follow(t *testing.T, giveUpAfter time.Duration, w world) string {
 	var lines []string
 	synctest.Test(t, func(t *testing.T) {
@@ -39,15 +40,18 @@ func follow(t *testing.T, giveUpAfter time.Duration, w world) string {
 			p, _ := now()
 			return p
 		}
+
 		var m Monitor
 		stop := m.Start(t.Context(), Options{
-			Inspected: true, Quiet: true, State: noRequests, Say: say, WhyWaiting: func(context.Context) string { return "" },
-			GiveUp: GiveUp{After: giveUpAfter, Progress: progress, Stop: func() { say("stop") }},
+			Inspected: true, Quiet: true, State: noRequests, Say: say,
+			WhyWaiting: func(context.Context) string { return "" },
+			GiveUp:     GiveUp{After: giveUpAfter, Progress: progress, Stop: func() { say("stop") }},
 			Obstacles: func(context.Context) Obstacles {
 				_, row := now()
 				return ObstaclesOf([]client.ActivityRow{row})
 			},
 		})
+
 		m.Observe(forwardproxy.BeganRequest)
 		<-time.After(2 * time.Hour)
 		stop()
@@ -67,7 +71,9 @@ func TestMonitor_GivesUpOnlyAHopelessCrawl(t *testing.T) {
 		"requests that fail at once": {func(s int64) (losses.Progress, client.ActivityRow) {
 			return losses.Progress{Failures: s}, client.ActivityRow{}
 		}, gaveUp},
-		"a stated pause that is always renewed": {always(waits, shop("limits", 60)), `not giving up yet.* 1m0s\ngiving up after 2m0s.*\nstop`},
+		"a stated pause that is always renewed": {
+			always(waits, shop("limits", 60)), `not giving up yet.* 1m0s\ngiving up after 2m0s.*\nstop`,
+		},
 		"a stated pause that ends": {func(s int64) (losses.Progress, client.ActivityRow) {
 			return losses.Progress{Waiting: 1, Pages: max(s-605, 0)}, shop("limits", max(600-s, 0))
 		}, `not giving up yet.* 9m30s`},
@@ -75,13 +81,17 @@ func TestMonitor_GivesUpOnlyAHopelessCrawl(t *testing.T) {
 			return losses.Progress{Waiting: 1, Pages: s / 150, Failures: s / 100}, client.ActivityRow{}
 		}, ""},
 		"a stated rate": {func(s int64) (losses.Progress, client.ActivityRow) {
-			return losses.Progress{Waiting: 8, Pages: s / 120}, client.ActivityRow{Pacing: []client.PacedTarget{{Total: "30/h", Waiting: 8}}}
+			return losses.Progress{Waiting: 8, Pages: s / 120}, client.ActivityRow{
+				Pacing: []client.PacedTarget{{Total: "30/h", Waiting: 8}},
+			}
 		}, ""},
 		"pages from another site": {func(s int64) (losses.Progress, client.ActivityRow) {
 			return losses.Progress{Waiting: 1, Pages: s / 20}, shop("down", 0)
 		}, ""},
 		"a crawler that is idle after failures": {always(losses.Progress{Failures: 9}, client.ActivityRow{}), ""},
-		"a tunnel or a long download":           {always(losses.Progress{Waiting: 1, Receiving: 1}, shop("down", 0)), ""},
+		"a tunnel or a long download": {
+			always(losses.Progress{Waiting: 1, Receiving: 1}, shop("down", 0)), "",
+		},
 	} {
 		if got := follow(t, 30*time.Second, c.world); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
 			t.Errorf("%s: the lines are\n%s\nwant %s", name, got, c.want)
@@ -96,6 +106,7 @@ func TestMonitor_CallsRefusalsABanOnceAndOnlyAfterAMinute(t *testing.T) {
 	finished.Waiting = nil
 	allLimited := shop("limits", 0)
 	allLimited.Findings[0].PausedExits = 4
+
 	for name, c := range map[string]struct {
 		row   client.ActivityRow
 		until int64

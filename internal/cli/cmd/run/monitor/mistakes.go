@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// pollsToConfirm gives a client one to two seconds to send its credentials after a 407, or to use another connection.
+// pollsToConfirm gives a client one to two seconds to send its credentials after a 407, or to use
+// another connection.
 const pollsToConfirm = 2
 
 // mistake is something in the client's setup that the user can fix.
@@ -26,14 +27,28 @@ func mistakesOf(o Options) mistakes {
 	if o.Forwarded {
 		trust = "pass EGRESS_CHROMIUM_ARGS to Chromium, or make another client trust the file that EGRESS_CA_FILE names"
 	}
+
 	possible := mistakes{
 		{shows: rejectsCA, advice: "the client seems to reject the gateway's certificate; " + trust},
-		{shows: lacksPassword, advice: "the client sends no proxy password, so the gateway rejects its requests; browsers and Java need --forward"},
-		{shows: hasWrongPassword, advice: "the gateway rejects the client's proxy user name or password; use the URL in EGRESS_GATEWAY"},
-		{shows: exceedsLimit, advice: "the gateway has turned connections away, which are losses; use fewer, or raise --gateway-arg=--max-connections"},
+		{
+			shows:  lacksPassword,
+			advice: "the client sends no proxy password, so the gateway rejects its requests; browsers and Java need --forward",
+		},
+		{
+			shows:  hasWrongPassword,
+			advice: "the gateway rejects the client's proxy user name or password; use the URL in EGRESS_GATEWAY",
+		},
+		{
+			shows:  exceedsLimit,
+			advice: "the gateway has turned connections away, which are losses; use fewer, or raise --gateway-arg=--max-connections",
+		},
 	}
+
 	if !o.Inspected {
-		possible = append(possible, &mistake{shows: usesHTTPS, advice: "the command uses HTTPS without --inspect, so blocked pages are neither counted nor retried"})
+		possible = append(possible, &mistake{
+			shows:  usesHTTPS,
+			advice: "the command uses HTTPS without --inspect, so blocked pages are neither counted nor retried",
+		})
 	}
 	return possible
 }
@@ -43,7 +58,8 @@ func rejectsCA(c *counts) bool {
 }
 
 func lacksPassword(c *counts) bool {
-	return c[forwardproxy.SentNoCredentials] > 0 && c[forwardproxy.SentWrongCredentials]+c[forwardproxy.Authenticated] == 0
+	return c[forwardproxy.SentNoCredentials] > 0 &&
+		c[forwardproxy.SentWrongCredentials]+c[forwardproxy.Authenticated] == 0
 }
 
 func hasWrongPassword(c *counts) bool {
@@ -55,8 +71,9 @@ func (c *counts) unserved() int64 {
 	return c[forwardproxy.MetConnectionLimit] + c[forwardproxy.FoundUnavailable]
 }
 
-// failedLogins counts the failed logins if none has succeeded, and likewise the failed handshakes. Otherwise they are harmless: many
-// clients send their password only after a 407, and browsers open connections that they never use.
+// failedLogins counts the failed logins if none has succeeded, and likewise the failed handshakes.
+// Otherwise they are harmless: many clients send their password only after a 407, and browsers open
+// connections that they never use.
 func (c *counts) failedLogins() (connections int64) {
 	if c[forwardproxy.Authenticated] == 0 {
 		connections += c[forwardproxy.SentNoCredentials] + c[forwardproxy.SentWrongCredentials]

@@ -1,5 +1,5 @@
-// Package monitor tells the user during a run how many proxies work, what the crawl waits for, and what is wrong with the client's setup.
-// It also decides when a crawl is given up.
+// Package monitor tells the user during a run how many proxies work, what the crawl waits for, and
+// what is wrong with the client's setup. It also decides when a crawl is given up.
 package monitor
 
 import (
@@ -18,13 +18,15 @@ const pollInterval = time.Second
 
 // Options describe a run.
 type Options struct {
-	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about mistakes, bans and giving up.
+	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about
+	// mistakes, bans and giving up.
 	Inspected, Forwarded, Quiet bool
 	// CountProxies is nil unless the run has checked the proxies itself.
 	CountProxies   func() (all, working, unchecked int)
 	WorkingProxies func(context.Context) int
 	State          func() runs.State
-	// IsPaced reports whether the gateway limits the rate of the run's sites, or holds their requests back.
+	// IsPaced reports whether the gateway limits the rate of the run's sites, or holds their
+	// requests back.
 	IsPaced func(context.Context) bool
 	// WasSignaled reports whether the command has ever been told to stop.
 	WasSignaled func() bool
@@ -71,8 +73,9 @@ func (m *Monitor) Observe(e forwardproxy.Event) { m.events[e].Add(1) }
 // Add is Observe for a number of events.
 func (m *Monitor) Add(e forwardproxy.Event, count int64) { m.events[e].Add(count) }
 
-// MarkIncomplete says that further events will be missing. The monitor then gives no more advice and never gives up, because a crawl
-// would seem to stand still, or never to have logged in. It is safe for concurrent use.
+// MarkIncomplete says that further events will be missing. The monitor then gives no more advice
+// and never gives up, because a crawl would seem to stand still, or never to have logged in. It is
+// safe for concurrent use.
 func (m *Monitor) MarkIncomplete() { m.incomplete.Store(true) }
 
 // MarkRevoked says that rejected logins are losses, whatever has succeeded before. It is safe for
@@ -87,7 +90,8 @@ func (m *Monitor) counts() *counts {
 	return &c
 }
 
-// Start prints lines until ctx ends or stop returns. It forgets earlier events, which come from epx's own check of the gateway.
+// Start prints lines until ctx ends or stop returns. It forgets earlier events, which come from
+// epx's own check of the gateway.
 func (m *Monitor) Start(ctx context.Context, o Options) (stop func()) {
 	for e := range m.events {
 		m.events[e].Store(0)
@@ -97,6 +101,7 @@ func (m *Monitor) Start(ctx context.Context, o Options) (stop func()) {
 	if !o.Quiet && o.CountProxies != nil {
 		m.reportProxies()
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -109,13 +114,15 @@ func (m *Monitor) Start(ctx context.Context, o Options) (stop func()) {
 			}
 		}
 	})
+
 	return func() {
 		cancel()
 		running.Wait()
 	}
 }
 
-// Finish names the mistakes of the last moments, and reports whether the run has had any. The monitor and the gateway must have stopped.
+// Finish names the mistakes of the last moments, and reports whether the run has had any. The
+// monitor and the gateway must have stopped.
 func (m *Monitor) Finish() (mistaken bool) {
 	if !m.incomplete.Load() {
 		m.mistakes.name(m.counts(), 0, m.o.Say)
@@ -149,6 +156,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	if m.incomplete.Load() {
 		return
 	}
+
 	c := m.counts()
 	m.mistakes.name(c, pollsToConfirm, m.o.Say)
 	m.requests.poll(&m.o)
@@ -156,11 +164,13 @@ func (m *Monitor) poll(ctx context.Context) {
 	if m.checking {
 		m.reportProxies()
 	}
+
 	news, waited := m.stall.advance(c)
 	if !m.o.Quiet {
 		m.sessions.poll(ctx, c, &m.o)
 		m.reportStall(ctx, c, news, waited)
 	}
+
 	if m.o.Inspected {
 		m.bans.poll(ctx, m.stall.waited, &m.o)
 	}
@@ -174,6 +184,7 @@ func (m *Monitor) reportProxies() {
 	if healthy == 1 {
 		verb = "is"
 	}
+
 	line := fmt.Sprintf("%d of %s %s healthy", healthy, output.Counted(all, "proxy", "proxies"), verb)
 	switch {
 	case unchecked == 0:
@@ -196,7 +207,8 @@ func (m *Monitor) reportStall(ctx context.Context, c *counts, news news, waited 
 		}
 		why := m.o.WhyWaiting(ctx)
 		if why == "" {
-			why = output.Counted(int(c.pending()), "request waits", "requests wait") + " for a proxy or the site to respond"
+			why = output.Counted(int(c.pending()), "request waits", "requests wait") +
+				" for a proxy or the site to respond"
 		}
 		if failed := c[forwardproxy.GotError] - m.stall.errors; failed > 0 {
 			why += "; meanwhile " + output.Counted(int(failed), "request has", "requests have") + " ended with an error"

@@ -20,7 +20,8 @@ type step struct {
 	seconds int
 }
 
-// linesOf returns what a run prints, with the line "end" where its command ends. Two of its four proxies take three seconds to check.
+// linesOf returns what a run prints, with the line "end" where its command ends. Two of its four
+// proxies take three seconds to check.
 func linesOf(t *testing.T, o Options, steps []step) string {
 	var lines []string
 	synctest.Test(t, func(t *testing.T) {
@@ -36,14 +37,17 @@ func linesOf(t *testing.T, o Options, steps []step) string {
 			}
 			return 4, 3, 0
 		}
+
 		var m Monitor
 		m.Observe(forwardproxy.Authenticated)
 		stop := m.Start(t.Context(), o)
 		<-time.After(pollInterval / 2)
+
 		for _, s := range steps {
 			m.Observe(s.event)
 			<-time.After(time.Duration(s.seconds) * time.Second)
 		}
+
 		stop()
 		o.Say("end")
 		m.Finish()
@@ -70,6 +74,7 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 				},
 				Say: func(line string) { said += strings.TrimPrefix(line, "1 of 1 proxy is healthy") },
 			})
+
 			<-time.After(pollInterval / 2)
 			m.Observe(forwardproxy.GotPage)
 			<-time.After(time.Minute)
@@ -77,10 +82,12 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 			if asked > pollsAfterTraffic {
 				t.Errorf("the monitor has asked %d times for an idle client", asked)
 			}
+
 			for range 2 {
 				m.Observe(forwardproxy.GotPage)
 				<-time.After(time.Minute)
 			}
+
 			stop()
 			if said != want || m.SessionAdvice() != want {
 				t.Errorf("with quiet=%t, the monitor has said %q and remembers %q", quiet, said, m.SessionAdvice())
@@ -102,6 +109,7 @@ func TestMonitor_ConcludesNothingFromMissingEvents(t *testing.T) {
 				State: noRequests,
 				Say:   func(line string) { t.Errorf("%s: the monitor has said %q", name, line) },
 			})
+
 			for e := range forwardproxy.NumEvents {
 				m.Add(e, seen[e])
 			}
@@ -125,6 +133,7 @@ func TestMonitor(t *testing.T) {
 	for range 240 {
 		slowHour = append(slowHour, step{request, 15}, step{page, 0})
 	}
+
 	for name, c := range map[string]struct {
 		o     Options
 		steps []step
@@ -135,18 +144,33 @@ func TestMonitor(t *testing.T) {
 			inspected, []step{{request, 170}, {page, 1}},
 			start + `no page for 10s: 1 request waits .*\nno page for 30s.*\nno page for 1m30s.*\nthe crawl goes on after 2m50s\nend`,
 		},
-		"errors are no pages":     {inspected, []step{{request, 6}, {failure, 1}, {request, 6}, {failure, 5}}, start + `no page for 10s.*1 request has ended with an error\nend`},
-		"an hour of slow pages":   {inspected, slowHour, start + `(no page for 10s.*\nthe crawl goes on.*\n){6}end`},
-		"a waiting tunnel":        {Options{}, []step{{request, 10}}, start + `no new connection for 10s.*\nend`},
-		"quiet":                   {quiet, []step{{request, 170}, {page, 1}}, `end`},
-		"HTTPS":                   {Options{Quiet: true}, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `.*without --inspect.*\nend`},
+		"errors are no pages": {
+			inspected, []step{{request, 6}, {failure, 1}, {request, 6}, {failure, 5}},
+			start + `no page for 10s.*1 request has ended with an error\nend`,
+		},
+		"an hour of slow pages": {inspected, slowHour, start + `(no page for 10s.*\nthe crawl goes on.*\n){6}end`},
+		"a waiting tunnel":      {Options{}, []step{{request, 10}}, start + `no new connection for 10s.*\nend`},
+		"quiet":                 {quiet, []step{{request, 170}, {page, 1}}, `end`},
+		"HTTPS": {
+			Options{Quiet: true},
+			[]step{{forwardproxy.OpenedOpaqueTunnel, 60}},
+			`.*without --inspect.*\nend`,
+		},
 		"a Site with passthrough": {quiet, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `end`},
 		"no password":             {quiet, []step{{forwardproxy.SentNoCredentials, 2}}, `.*no proxy password.*\nend`},
-		"a wrong password":        {quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.SentWrongCredentials, 2}}, `.*user name or password.*\nend`},
-		"a password after a 407":  {quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.Authenticated, 60}}, `end`},
-		"too many connections":    {quiet, []step{{forwardproxy.MetConnectionLimit, 2}}, `.*--max-connections\nend`},
-		"a rejected CA":           {quiet, []step{{forwardproxy.LeftAfterCertificate, 0}}, `end\n.*EGRESS_CA_FILE.*`},
-		"an unused connection":    {quiet, []step{{forwardproxy.LeftAfterCertificate, 1}, {forwardproxy.AcceptedCertificate, 60}}, `end`},
+		"a wrong password": {
+			quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.SentWrongCredentials, 2}},
+			`.*user name or password.*\nend`,
+		},
+		"a password after a 407": {
+			quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.Authenticated, 60}}, `end`,
+		},
+		"too many connections": {quiet, []step{{forwardproxy.MetConnectionLimit, 2}}, `.*--max-connections\nend`},
+		"a rejected CA":        {quiet, []step{{forwardproxy.LeftAfterCertificate, 0}}, `end\n.*EGRESS_CA_FILE.*`},
+		"an unused connection": {
+			quiet, []step{{forwardproxy.LeftAfterCertificate, 1}, {forwardproxy.AcceptedCertificate, 60}},
+			`end`,
+		},
 	} {
 		if got := linesOf(t, c.o, c.steps); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
 			t.Errorf("%s: the lines are\n%s\nwant %s", name, got, c.want)

@@ -10,14 +10,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// banNotice is how long a site must have refused every request before its refusals are called a probable ban. Most limits are shorter.
+// banNotice is how long a site must have refused every request before its refusals are called a
+// probable ban. Most limits are shorter.
 const banNotice = time.Minute
 
 // Obstacles are the gateway's reasons for a crawl without pages.
 type Obstacles struct {
-	// HoldsBack says that requests wait for a pause, an exit or a Budget, and not only for their turn or for the site.
+	// HoldsBack says that requests wait for a pause, an exit or a Budget, and not only for their
+	// turn or for the site.
 	HoldsBack bool
-	// StatedPause is how long it is until the last end that a site has stated for its limit. It is 0 if no site has stated one.
+	// StatedPause is how long it is until the last end that a site has stated for its limit. It is
+	// 0 if no site has stated one.
 	StatedPause time.Duration
 	// BanningHost is a host that seems to have banned the addresses, or "".
 	BanningHost string
@@ -38,17 +41,20 @@ func ObstaclesOf(sites []client.ActivityRow) (o Obstacles) {
 	return o
 }
 
-// seemsToBan reports whether requests wait for a site that refuses their exits, and no finding has another explanation.
+// seemsToBan reports whether requests wait for a site that refuses their exits, and no finding has
+// another explanation.
 func seemsToBan(row *client.ActivityRow) bool {
 	has := func(conclusions ...gatewayapi.Conclusion) bool {
 		return slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool {
 			return slices.Contains(conclusions, gatewayapi.Conclusion(f.Conclusion))
 		})
 	}
+
 	statesEnd := slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool { return f.EndsInSeconds > 0 })
 	if len(row.Waiting) == 0 || statesEnd || has(gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.RuleMatchesAll) {
 		return false
 	}
+
 	// Some sites ban with the status of a limit.
 	limitsExits := slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool {
 		return f.Conclusion == string(gatewayapi.Limits) && f.PausedExits > 0 && !f.Login
@@ -64,10 +70,12 @@ func (b *banAdvice) poll(ctx context.Context, waited time.Duration, o *Options) 
 	if b.given || waited < banNotice {
 		return
 	}
+
 	host := o.Obstacles(ctx).BanningHost
 	if host == "" {
 		return
 	}
+
 	b.given = true
 	line := host + " still refuses requests after a minute without a page, so it has probably banned these addresses, unless its limit lasts that long. " +
 		"Other addresses would help, and a lower rate (epx create site --rate-per-exit) may keep them from being banned. " +

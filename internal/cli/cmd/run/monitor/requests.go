@@ -19,6 +19,7 @@ func (a *requestAdvice) poll(o *Options) {
 		o.Say(fmt.Sprintf("the client gives up requests after about %s, while they are still queued in the gateway; "+
 			"raise its timeout to 180 seconds (in Colly with SetRequestTimeout), or to ten seconds above a shorter --wait", state.LeftAfter.Duration().Round(time.Second)))
 	}
+
 	if !a.namedHost && state.BareHost != "" {
 		a.namedHost = true
 		o.Say(fmt.Sprintf("the command asks the proxies for %s, a name without a dot, which they probably cannot resolve; "+

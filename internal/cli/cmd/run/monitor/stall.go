@@ -9,7 +9,8 @@ import (
 const (
 	// firstNotice is how long requests wait without a page before the user is told.
 	firstNotice = 10 * time.Second
-	// Each further line needs a wait that is noticeFactor times as long, so that a slow crawl does not print two lines for each page.
+	// Each further line needs a wait that is noticeFactor times as long, so that a slow crawl does
+	// not print two lines for each page.
 	noticeFactor = 3
 	// resetAfter is the time after a line from which a new wait is reported as early as the first.
 	resetAfter = 10 * time.Minute
@@ -24,11 +25,13 @@ const (
 	resumed
 )
 
-// stall decides when a crawl without pages is worth a line. It counts polls, so time in which the process is suspended does not count.
+// stall decides when a crawl without pages is worth a line. It counts polls, so time in which the
+// process is suspended does not count.
 type stall struct {
 	// pages and errors are the counts at the last page.
 	pages, errors int64
-	// waited is for how long requests have been pending since the last page. reported says that the user knows of this wait.
+	// waited is for how long requests have been pending since the last page. reported says that the
+	// user knows of this wait.
 	waited   time.Duration
 	reported bool
 	// lastNotice is the wait that the last line has named, and sinceNotice is the age of that line.
@@ -43,13 +46,16 @@ func (s *stall) advance(c *counts) (_ news, waited time.Duration) {
 		s.errors = c[forwardproxy.GotError]
 		return s.end()
 	}
+
 	if c.pending() <= 0 {
 		return noNews, 0
 	}
+
 	s.waited += pollInterval
 	if s.waited < max(firstNotice, noticeFactor*s.lastNotice) {
 		return noNews, 0
 	}
+
 	s.reported = true
 	s.lastNotice = s.waited
 	s.sinceNotice = 0
@@ -63,6 +69,7 @@ func (s *stall) end() (result news, waited time.Duration) {
 	if s.sinceNotice >= resetAfter {
 		s.lastNotice = 0
 	}
+
 	waited = s.waited
 	s.waited = 0
 	s.reported = false

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Version changes only if a script that was written for an earlier version would misread a Document. New fields do not change it.
+// Version changes only if a script that was written for an earlier version would misread a
+// Document. New fields do not change it.
 const Version = 1
 
 // Outcome says how a run has ended.
@@ -51,7 +52,8 @@ type Document struct {
 	Lost     losses.Report `json:"lost"`
 }
 
-// Counts are the figures of the summary's first line. They count each of the client's own retries as a request.
+// Counts are the figures of the summary's first line. They count each of the client's own retries
+// as a request.
 type Counts struct {
 	Requests     int64 `json:"requests"`
 	Pages        int64 `json:"pages"`
@@ -66,11 +68,13 @@ type Counts struct {
 	BytesDown    int64 `json:"bytesDown"`
 }
 
-// NewDocument returns the summary of a run that has not started its command. Its lists are not nil, so that they are [] in JSON.
+// NewDocument returns the summary of a run that has not started its command. Its lists are not nil,
+// so that they are [] in JSON.
 func NewDocument(began time.Time, inspected bool) *Document {
 	return &Document{
 		Version: Version, Outcome: NotStarted, StartedAt: began.UTC(), Inspected: inspected, Cost: "0",
-		Findings: []client.SiteFinding{}, ProxyFindings: []client.ProxyFinding{}, Messages: []string{}, Lost: losses.NewLedger().Report(),
+		Findings: []client.SiteFinding{}, ProxyFindings: []client.ProxyFinding{},
+		Messages: []string{}, Lost: losses.NewLedger().Report(),
 	}
 }
 
@@ -79,20 +83,25 @@ func (d *Document) SetTotals(t *Totals) {
 	d.Cost = t.cost.String()
 	d.Cache = t.cache
 	d.Counts = Counts{
-		Requests: t.Connections, Pages: t.Pages, Other: t.other(), Blocked: t.Results.Blocked(), Failed: t.Failures, Refused: t.Refused,
+		Requests: t.Connections, Pages: t.Pages, Other: t.other(),
+		Blocked: t.Results.Blocked(), Failed: t.Failures, Refused: t.Refused,
 		Tries: t.Results.Tries, BlockedTries: t.Results.BlockedTries, BytesUp: t.BytesUp, BytesDown: t.BytesDown,
 	}
 }
 
-// SetFindings takes the status from before and after the gateway has stopped, because each has findings that the other lacks.
+// SetFindings takes the status from before and after the gateway has stopped, because each has
+// findings that the other lacks.
 func (d *Document) SetFindings(before, after *client.SiteStatus) {
 	compare := func(a, b client.SiteFinding) int {
-		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Conclusion, b.Conclusion), cmp.Compare(a.Namespace, b.Namespace),
+		return cmp.Or(cmp.Compare(a.Target, b.Target),
+			cmp.Compare(a.Conclusion, b.Conclusion), cmp.Compare(a.Namespace, b.Namespace),
 			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign))
 	}
+
 	all := slices.Concat(after.Findings, before.Findings)
 	slices.SortStableFunc(all, compare)
-	d.Findings = append(d.Findings, slices.CompactFunc(all, func(a, b client.SiteFinding) bool { return compare(a, b) == 0 })...)
+	d.Findings = append(d.Findings,
+		slices.CompactFunc(all, func(a, b client.SiteFinding) bool { return compare(a, b) == 0 })...)
 	d.ProxyFindings = append(d.ProxyFindings, after.ProxyFindings...)
 }
 

@@ -32,7 +32,8 @@ func CheckFile(path string) error {
 // summaryStart matches the beginning of a Document, even if a tool such as jq has indented it.
 var summaryStart = regexp.MustCompile(`^\s*\{\s*"version":\s*\d+,\s*"outcome":`)
 
-// checkReplaceable accepts a writable file that is empty or a summary, so that a mistyped name does not cost the user a list or a spider.
+// checkReplaceable accepts a writable file that is empty or a summary, so that a mistyped name does
+// not cost the user a list or a spider.
 func checkReplaceable(path string) error {
 	const longestStart = 128
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -40,6 +41,7 @@ func checkReplaceable(path string) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	start, err := io.ReadAll(io.LimitReader(f, longestStart))
 	if err != nil {
 		return err
@@ -50,7 +52,8 @@ func checkReplaceable(path string) error {
 	return nil
 }
 
-// WriteFile replaces the file in one step, so that a script never reads half of it, and an earlier mode does not stay.
+// WriteFile replaces the file in one step, so that a script never reads half of it, and an earlier
+// mode does not stay.
 func (d *Document) WriteFile(path string) error {
 	var line bytes.Buffer
 	if err := d.Encode(&line); err != nil {

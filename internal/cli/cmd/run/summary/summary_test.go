@@ -10,15 +10,24 @@ import (
 
 func TestSummary_ExplainsTheCommonestFailure(t *testing.T) {
 	const badCertificate = "got the error tls_certificate_error, such as one for shop.example"
-	findings := []client.ProxyFinding{{Namespace: "ns", Name: "forger", Trait: "forging"}, {Namespace: "ns", Name: "a", Trait: "slow"}}
+	findings := []client.ProxyFinding{
+		{Namespace: "ns", Name: "forger", Trait: "forging"},
+		{Namespace: "ns", Name: "a", Trait: "slow"},
+	}
 	for _, c := range []struct{ code, proxy, want string }{
 		{"client_left", "ns/a", "failed because the client stopped waiting, such as one for shop.example" +
 			"; inspection holds a slow page back for about 8 seconds, unless its Site has streaming"},
 		{"http_response_incomplete", "ns/a", "failed because the body broke off, such as one for shop.example"},
-		{"tls_certificate_error", "ns/a", badCertificate + "; a certificate from a private authority needs --site-ca-file"},
+		{
+			"tls_certificate_error", "ns/a",
+			badCertificate + "; a certificate from a private authority needs --site-ca-file",
+		},
 		{"tls_certificate_error", "ns/forger", badCertificate},
 	} {
-		r := client.RecentRequest{Host: "shop.example", RequestEnding: client.RequestEnding{Error: c.code}, Tries: []client.RecentTry{{Proxy: c.proxy}}}
+		r := client.RecentRequest{
+			Host: "shop.example", RequestEnding: client.RequestEnding{Error: c.code},
+			Tries: []client.RecentTry{{Proxy: c.proxy}},
+		}
 		r.Tries[0].Error = c.code
 		trouble := Trouble{failed: requestGroup{example: r, count: 8}}
 		if got := trouble.Lines(findings); !slices.Equal(got, []string{"8 recent requests " + c.want}) {
@@ -29,8 +38,11 @@ func TestSummary_ExplainsTheCommonestFailure(t *testing.T) {
 
 func TestSummary_CountsBrokenBodiesAsFailed(t *testing.T) {
 	var total Totals
-	total.Add(client.UsageCost{Usage: client.Usage{Connections: 8, Failures: 8, BytesDown: 800, Results: client.UsageResults{Tries: 32}}})
-	if got := total.String(); got != "0 pages, 0 blocked, 8 failed; 0 of 32 tries were blocked; "+output.Volume(800)+"B" {
+	total.Add(client.UsageCost{
+		Usage: client.Usage{Connections: 8, Failures: 8, BytesDown: 800, Results: client.UsageResults{Tries: 32}},
+	})
+	if got := total.String(); got != "0 pages, 0 blocked, 8 failed; 0 of 32 tries were blocked; "+
+		output.Volume(800)+"B" {
 		t.Error(got)
 	}
 }
@@ -42,7 +54,9 @@ func TestSummary_SaysWhatTheCacheHasSavedOrThatItWouldSaveMuch(t *testing.T) {
 		{Hits: 9, SavedBytes: 2e6, SavedCost: "0.5"}: "the cache served 9 requests, which saved 2MB and a cost of 0.5",
 		{AvoidableBytes: 2e6, AvoidableCost: "0.1"}:  "",
 		{AvoidableBytes: 2e3, AvoidableCost: "0.5"}:  "",
-		{AvoidableBytes: 2e6, AvoidableCost: "0.5"}:  "the same scripts, styles and fonts were fetched repeatedly; --cache would have saved about 2MB and a cost of 0.5",
+		{
+			AvoidableBytes: 2e6, AvoidableCost: "0.5",
+		}: "the same scripts, styles and fonts were fetched repeatedly; --cache would have saved about 2MB and a cost of 0.5",
 	} {
 		var total Totals
 		total.Add(client.UsageCost{Cost: "1", Cache: use})

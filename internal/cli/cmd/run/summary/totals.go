@@ -1,4 +1,5 @@
-// Package summary puts the traffic and the commonest failures of a finished crawl into words, and into a document for scripts.
+// Package summary puts the traffic and the commonest failures of a finished crawl into words, and
+// into a document for scripts.
 package summary
 
 import (
@@ -39,8 +40,15 @@ func TotalsOfRun(u gatewayapi.Usage, l *losses.Ledger) Totals {
 	t.cost = u.Cost
 	t.cache = u.Cache
 	t.Usage = client.Usage{
-		Connections: u.Connections, Failures: u.Failures, Refused: u.Refused, BytesUp: u.BytesUp, BytesDown: u.BytesDown,
-		Results: client.UsageResults{OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, BlockedTries: r.BlockedTries},
+		Connections: u.Connections, Failures: u.Failures, Refused: u.Refused,
+		BytesUp: u.BytesUp, BytesDown: u.BytesDown,
+		Results: client.UsageResults{
+			OK:           r.OK,
+			Banned:       r.Banned,
+			RateLimited:  r.RateLimited,
+			Tries:        r.Tries,
+			BlockedTries: r.BlockedTries,
+		},
 	}
 	return t
 }
@@ -53,6 +61,7 @@ func (t *Totals) Add(u client.UsageCost) {
 	t.BytesDown += u.BytesDown
 	t.BytesUp += u.BytesUp
 	diagnosis.AddResults(&t.Results, u.Results)
+
 	cost, _ := money.Parse(cmp.Or(u.Cost, "0")) // it is the number that the engine has just written
 	t.cost += cost
 	cached, _ := diagnosis.CacheUseOf(u.Cache) // so are these
@@ -67,13 +76,16 @@ func (t *Totals) String() string {
 	if t.Connections == 0 {
 		text = "no request has reached a proxy"
 	}
+
 	if r := t.Results; r != (client.UsageResults{}) {
-		text = fmt.Sprintf("%s, %d blocked, %d failed", output.Counted(int(t.Pages), "page", "pages"), r.Blocked(), t.Failures)
+		text = fmt.Sprintf("%s, %d blocked, %d failed",
+			output.Counted(int(t.Pages), "page", "pages"), r.Blocked(), t.Failures)
 		if other := t.other(); other > 0 {
 			text += ", " + output.Counted(int(other), "other response", "other responses")
 		}
 		text += fmt.Sprintf("; %d of %d tries were blocked", r.BlockedTries, r.Tries)
 	}
+
 	if t.Refused > 0 {
 		text += fmt.Sprintf("; %d refused by a Site", t.Refused)
 	}
@@ -88,9 +100,11 @@ func (t *Totals) String() string {
 func (t *Totals) CacheLine() string {
 	switch c := t.cache; {
 	case c.Hits > 0:
-		return fmt.Sprintf("the cache served %s, which saved %s", output.Counted(int(c.Hits), "request", "requests"), saving(c.SavedBytes, c.SavedCost))
+		return fmt.Sprintf("the cache served %s, which saved %s",
+			output.Counted(int(c.Hits), "request", "requests"), saving(c.SavedBytes, c.SavedCost))
 	case c.AvoidableBytes >= leastAvoidableBytes && c.AvoidableCost >= t.cost/avoidableParts:
-		return "the same scripts, styles and fonts were fetched repeatedly; --cache would have saved about " + saving(c.AvoidableBytes, c.AvoidableCost)
+		return "the same scripts, styles and fonts were fetched repeatedly; --cache would have saved about " +
+			saving(c.AvoidableBytes, c.AvoidableCost)
 	}
 	return ""
 }

@@ -18,18 +18,22 @@ import (
 // fewestSuspect is how many pages must have the same error status to be mentioned. A few are normal.
 const fewestSuspect = 10
 
-// The summary reads this many recent requests. It needs more of the failures, because a query for them also returns the pages that
-// have had a failed or overtaken try.
+// The summary reads this many recent requests. It needs more of the failures, because a query for
+// them also returns the pages that have had a failed or overtaken try.
 const sampledPages, sampledFailures = 100, gatewayapi.MaxRecent
 
-// Trouble has the recent requests with the commonest error code, and the pages with the commonest unrecognized error status.
+// Trouble has the recent requests with the commonest error code, and the pages with the commonest
+// unrecognized error status.
 type Trouble struct{ failed, passed requestGroup }
 
-// ReadTrouble samples the recent requests, so the gateway must still be running. It finds no trouble if the API fails.
+// ReadTrouble samples the recent requests, so the gateway must still be running. It finds no
+// trouble if the API fails.
 func ReadTrouble(ctx context.Context, c *client.Client) *Trouble {
 	return &Trouble{
 		failed: commonest(ctx, c, "failed", sampledFailures, func(r client.RecentRequest) string { return r.Error }),
-		passed: commonest(ctx, c, "ok", sampledPages, func(r client.RecentRequest) string { return suspectStatus(r.Status, r.Rule) }),
+		passed: commonest(ctx, c, "ok", sampledPages, func(r client.RecentRequest) string {
+			return suspectStatus(r.Status, r.Rule)
+		}),
 	}
 }
 
@@ -41,8 +45,8 @@ func suspectStatus(status int, rule string) string {
 	return fmt.Sprint(status)
 }
 
-// Failures counts the requests of one run by their error codes and suspect statuses, because the recent requests of a shared gateway
-// are those of all runs. Its zero value is ready for Add.
+// Failures counts the requests of one run by their error codes and suspect statuses, because the
+// recent requests of a shared gateway are those of all runs. Its zero value is ready for Add.
 type Failures struct{ byCode, byStatus requestGroups }
 
 // Add counts o if it has an error code or a suspect status.
@@ -54,7 +58,8 @@ func (f *Failures) Add(o *losses.Outcome) {
 	}
 }
 
-// Trouble returns the requests with the commonest error code, and those with the commonest suspect status.
+// Trouble returns the requests with the commonest error code, and those with the commonest suspect
+// status.
 func (f *Failures) Trouble() *Trouble {
 	return &Trouble{failed: f.byCode.largest(), passed: f.byStatus.largest()}
 }
@@ -96,6 +101,7 @@ func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s %s, such as one for %s%s",
 			t.failed.counted("recent request", "recent requests"), ending, r.Host, failureAdvice(r, proxies)))
 	}
+
 	if t.passed.count >= fewestSuspect {
 		r := &t.passed.example
 		advice := "if that is a block, describe it with " + diagnosis.BanStatusCommand(r.Host, fmt.Sprint(r.Status))
@@ -108,7 +114,8 @@ func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 	return lines
 }
 
-// failureAdvice returns a clause with its semicolon, or nothing. It does not advise trusting the authority of a forging proxy.
+// failureAdvice returns a clause with its semicolon, or nothing. It does not advise trusting the
+// authority of a forging proxy.
 func failureAdvice(r *client.RecentRequest, proxies []client.ProxyFinding) string {
 	switch {
 	case r.Error == "destination_prohibited":
@@ -121,10 +128,12 @@ func failureAdvice(r *client.RecentRequest, proxies []client.ProxyFinding) strin
 	return ""
 }
 
-// leftDuringHold reports whether the client has left while a try was under way, and sooner than a held body is passed on.
+// leftDuringHold reports whether the client has left while a try was under way, and sooner than a
+// held body is passed on.
 func leftDuringHold(r *client.RecentRequest) bool {
 	const longestHoldMillis = 10_000
-	return r.DurationMillis < longestHoldMillis && len(r.Tries) > 0 && r.Tries[len(r.Tries)-1].Error == gatewayapi.CodeClientLeft
+	return r.DurationMillis < longestHoldMillis && len(r.Tries) > 0 &&
+		r.Tries[len(r.Tries)-1].Error == gatewayapi.CodeClientLeft
 }
 
 func endedAtForger(r *client.RecentRequest, proxies []client.ProxyFinding) bool {
@@ -152,12 +161,16 @@ func (g *requestGroup) counted(one, many string) string {
 	return output.Counted(g.count, one, many)
 }
 
-// commonest returns the largest group among the recent requests of that result. Requests with the key "" belong to no group.
-func commonest(ctx context.Context, c *client.Client, result string, limit int, keyOf func(client.RecentRequest) string) requestGroup {
+// commonest returns the largest group among the recent requests of that result. Requests with the
+// key "" belong to no group.
+func commonest(
+	ctx context.Context, c *client.Client, result string, limit int, keyOf func(client.RecentRequest) string,
+) requestGroup {
 	recent, err := c.Requests(ctx, client.RequestsQuery{Result: result, Limit: limit})
 	if err != nil {
 		return requestGroup{}
 	}
+
 	largest := requestGroup{partial: len(recent.Requests) == limit}
 	counts := map[string]int{}
 	for _, r := range recent.Requests {
@@ -165,6 +178,7 @@ func commonest(ctx context.Context, c *client.Client, result string, limit int, 
 		if key == "" || r.Result != result {
 			continue
 		}
+
 		counts[key]++
 		if counts[key] > largest.count {
 			largest.example = r
