@@ -11,9 +11,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// ControllerManager runs Kubernetes' garbage collector and namespace controller against the package's control plane until the test
-// ends. It skips the test outside of make test-full, and does not wait for the controllers to start. They act on the whole cluster,
-// so the test must not be parallel.
+// ControllerManager runs Kubernetes' garbage collector and namespace controller against the package's
+// control plane until the test ends. It skips the test outside of make test-full, and does not wait for
+// the controllers to start. They act on the whole cluster, so the test must not be parallel.
 func ControllerManager(t testing.TB) {
 	t.Helper()
 	tier.Full(t, "needs kube-controller-manager")
@@ -21,6 +21,7 @@ func ControllerManager(t testing.TB) {
 	if err != nil {
 		t.Fatalf("preparing kube-controller-manager: %v", err)
 	}
+
 	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "kube-controller-manager"),
 		"--kubeconfig="+Kubeconfig(t),
 		"--controllers=garbage-collector-controller,namespace-controller",

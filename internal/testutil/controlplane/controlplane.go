@@ -22,10 +22,12 @@ func New(ctx context.Context) (*envtest.Environment, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	root, err := assets.Repository(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	return &envtest.Environment{
 		BinaryAssetsDirectory: dir,
 		CRDDirectoryPaths:     []string{filepath.Join(root, "config", "crd")},
@@ -37,8 +39,8 @@ func New(ctx context.Context) (*envtest.Environment, error) {
 	}, nil
 }
 
-// Start starts env for a test binary. Call stop even after an error. If the binary is interrupted, Start stops env and exits: the
-// servers run in process groups of their own, so Ctrl-C does not reach them.
+// Start starts env for a test binary. Call stop even after an error. If the binary is interrupted, Start
+// stops env and exits: the servers run in process groups of their own, so Ctrl-C does not reach them.
 func Start(env *envtest.Environment) (config *rest.Config, stop func() error, err error) {
 	interrupted := make(chan os.Signal, 1)
 	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)

@@ -11,18 +11,22 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// HurryDefinitions writes every ten seconds to the CustomResourceDefinitions that are being deleted, until stop is called, which
-// waits for its end. The API server's clean-up drops one after a conflict, and comes back to it with its next change or the resync
-// five minutes later; others have met that, too: https://github.com/projectcalico/calico/pull/13677.
+// HurryDefinitions writes every ten seconds to the CustomResourceDefinitions that are being
+// deleted, until stop is called, which waits for its end. The API server's clean-up drops one after
+// a conflict, and comes back to it with its next change or the resync five minutes later; others
+// have met that, too: https://github.com/projectcalico/calico/pull/13677.
 func HurryDefinitions(ctx context.Context, c client.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var g wait.Group
 	g.Start(func() {
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
-			list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinitionList"}}
+			list := &metav1.PartialObjectMetadataList{
+				TypeMeta: metav1.TypeMeta{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinitionList"},
+			}
 			if c.List(ctx, list) != nil {
 				return // until the next time
 			}
+
 			patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"hurried":"%d"}}}`, time.Now().Unix())
 			for i := range list.Items {
 				if d := &list.Items[i]; d.DeletionTimestamp != nil {

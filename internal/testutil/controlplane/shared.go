@@ -20,8 +20,8 @@ type T interface {
 	Fatalf(format string, args ...any)
 }
 
-// shared is the control plane of this test binary. Packages do not share one, because their tests list and change objects across
-// the cluster.
+// shared is the control plane of this test binary. Packages do not share one, because their tests
+// list and change objects across the cluster.
 var shared struct {
 	once   sync.Once
 	env    *envtest.Environment
@@ -30,8 +30,8 @@ var shared struct {
 	err    error
 }
 
-// Config returns an administrator's access to the package's control plane, which starts on first use. In make test-quick it skips
-// the test. The package's TestMain must call Main or run a Suite.
+// Config returns an administrator's access to the package's control plane, which starts on first
+// use. In make test-quick it skips the test. The package's TestMain must call Main or run a Suite.
 func Config(t T) *rest.Config {
 	t.Helper()
 	tier.Standard(t)
@@ -40,9 +40,11 @@ func Config(t T) *rest.Config {
 			shared.config, shared.stop, shared.err = Start(shared.env)
 		}
 	})
+
 	if shared.err != nil {
 		t.Fatalf("starting the control plane: %v", shared.err)
 	}
+
 	config := rest.CopyConfig(shared.config)
 	config.QPS, config.Burst = 1000, 2000 // the defaults would throttle a test that writes a thousand objects
 	return config
@@ -59,7 +61,8 @@ func Kubeconfig(t testing.TB) string {
 	return path
 }
 
-// Suite runs the tests of a package and then stops the control plane, if a test has started it. It fits goleak.VerifyTestMain.
+// Suite runs the tests of a package and then stops the control plane, if a test has started it. It
+// fits goleak.VerifyTestMain.
 type Suite struct{ M *testing.M }
 
 // Run returns the exit code.

@@ -44,9 +44,10 @@ func TestMain(m *testing.M) {
 	controlplane.Main(m)
 }
 
-// relics are specs that an API server may hold from before a rule was tightened, and what the reconciler says of each. What
-// Go cannot decode (a duration of "1 week", a caBundle that is not base64) is not among them: one such object keeps every
-// informer from syncing, so no version of the rules may ever admit it.
+// relics are specs that an API server may hold from before a rule was tightened, and what the
+// reconciler says of each. What Go cannot decode (a duration of "1 week", a caBundle that is not
+// base64) is not among them: one such object keeps every informer from syncing, so no version of
+// the rules may ever admit it.
 var relics = []struct {
 	name, reason string
 	spec         map[string]any
@@ -55,19 +56,41 @@ var relics = []struct {
 	{"no provider", v1alpha1.ReasonProviderNotConfigured, map[string]any{}},
 	{"port too low", v1alpha1.ReasonPermanentError, map[string]any{"provider": entry, "port": int64(0)}},
 	{"port too high", v1alpha1.ReasonPermanentError, map[string]any{"provider": entry, "port": int64(70000)}},
-	{"zone", v1alpha1.ReasonPermanentError, map[string]any{"provider": entry, "placement": map[string]any{"zone": "../x"}}},
-	{"attribute", v1alpha1.ReasonCreated, map[string]any{"provider": entry, "attributes": map[string]any{"a b": "c d"}}},
+	{
+		"zone", v1alpha1.ReasonPermanentError,
+		map[string]any{"provider": entry, "placement": map[string]any{"zone": "../x"}},
+	},
+	{
+		"attribute", v1alpha1.ReasonCreated,
+		map[string]any{"provider": entry, "attributes": map[string]any{"a b": "c d"}},
+	},
 	{"cap", v1alpha1.ReasonCreated, map[string]any{"provider": entry, "maxConcurrentLeases": int64(0)}},
-	{"endpoint of a Managed one", v1alpha1.ReasonCreated, map[string]any{"provider": entry, "endpoint": map[string]any{"host": "010.0.0.1", "port": int64(0)}}},
-	{"cloud-init of both kinds", v1alpha1.ReasonCloudInitError, map[string]any{"provider": entry, "cloudInit": map[string]any{"inline": "x", "secretRef": map[string]any{"name": "Bad_Name"}}}},
-	{"credentials", v1alpha1.ReasonAuthError, map[string]any{"provider": entry, "auth": map[string]any{"secretRef": map[string]any{"name": "absent"}}}},
-	{"time-out above interval", v1alpha1.ReasonCreated, map[string]any{"provider": entry, "healthCheck": map[string]any{"interval": "5s", "timeout": "10s"}}},
-	{"url", v1alpha1.ReasonCreated, map[string]any{"provider": entry, "healthCheck": map[string]any{"url": "http://[::1:9/%zz"}}},
+	{
+		"endpoint of a Managed one", v1alpha1.ReasonCreated,
+		map[string]any{"provider": entry, "endpoint": map[string]any{"host": "010.0.0.1", "port": int64(0)}},
+	},
+	{"cloud-init of both kinds", v1alpha1.ReasonCloudInitError, map[string]any{
+		"provider":  entry,
+		"cloudInit": map[string]any{"inline": "x", "secretRef": map[string]any{"name": "Bad_Name"}},
+	}},
+	{
+		"credentials", v1alpha1.ReasonAuthError,
+		map[string]any{"provider": entry, "auth": map[string]any{"secretRef": map[string]any{"name": "absent"}}},
+	},
+	{
+		"time-out above interval", v1alpha1.ReasonCreated,
+		map[string]any{"provider": entry, "healthCheck": map[string]any{"interval": "5s", "timeout": "10s"}},
+	},
+	{
+		"url", v1alpha1.ReasonCreated,
+		map[string]any{"provider": entry, "healthCheck": map[string]any{"url": "http://[::1:9/%zz"}},
+	},
 }
 
-// TestReconcilerFinalisesWhatOlderRulesAdmitted stores objects under a definition without rules, brings the rules back and
-// lets the reconciler bring each object up, or say what is wrong, and then to its end: its patches of finalizers and status
-// have to get through although the API server would refuse the whole object today.
+// TestReconcilerFinalisesWhatOlderRulesAdmitted stores objects under a definition without rules,
+// brings the rules back and lets the reconciler bring each object up, or say what is wrong, and
+// then to its end: its patches of finalizers and status have to get through although the API server
+// would refuse the whole object today.
 func TestReconcilerFinalisesWhatOlderRulesAdmitted(t *testing.T) {
 	kube := newClient(t)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "tightened-"}}
@@ -92,14 +115,17 @@ func TestReconcilerFinalisesWhatOlderRulesAdmitted(t *testing.T) {
 	for i, r := range relics {
 		t.Run(r.name, func(t *testing.T) {
 			u := relic(ns.Name, i)
-			if err := kube.Create(t.Context(), relic(ns.Name, i), client.DryRunAll); r.name != "credentials" && !apierrors.IsInvalid(err) {
+			if err := kube.Create(t.Context(), relic(ns.Name, i), client.DryRunAll); r.name != "credentials" &&
+				!apierrors.IsInvalid(err) {
 				t.Fatalf("today's rules do not refuse it: %v", err)
 			}
+
 			key := client.ObjectKeyFromObject(u)
 			p := op.until(t, key, func(p *v1alpha1.Proxy) bool { return reason(p) == r.reason })
 			if p == nil {
 				t.Fatal("it is gone before anybody deleted it")
 			}
+
 			must(t, kube.Delete(t.Context(), p))
 			if p := op.until(t, key, func(p *v1alpha1.Proxy) bool { return p == nil }); p != nil {
 				t.Errorf("it stays: %+v", p.Status)
@@ -114,7 +140,8 @@ func TestReconcilerFinalisesWhatOlderRulesAdmitted(t *testing.T) {
 func newClient(t *testing.T) client.Client {
 	t.Helper()
 	scheme := runtime.NewScheme()
-	must(t, errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme), apiextensionsv1.AddToScheme(scheme)))
+	must(t, errors.Join(clientgoscheme.AddToScheme(scheme),
+		v1alpha1.AddToScheme(scheme), apiextensionsv1.AddToScheme(scheme)))
 	c, err := client.New(controlplane.Config(t), client.Options{Scheme: scheme})
 	must(t, err)
 	return c
@@ -169,6 +196,7 @@ func stripAll(p *apiextensionsv1.JSONSchemaProps) {
 	for name := range p.Properties {
 		strip(p, name)
 	}
+
 	if p.AdditionalProperties != nil && p.AdditionalProperties.Schema != nil {
 		stripAll(p.AdditionalProperties.Schema)
 	}
@@ -193,19 +221,25 @@ func newOperator(t *testing.T, kube client.Client) *operator {
 	share, err := proxy.ParseShare("10%")
 	must(t, err)
 	const callTimeout = 30 * time.Second
-	p := backend.Provider(entry, provider.Owner{Installation: "mine", Cluster: "here"}, provider.Window{Clock: clk, CallTimeout: callTimeout})
+	p := backend.Provider(entry, provider.Owner{Installation: "mine", Cluster: "here"}, provider.Window{
+		Clock: clk, CallTimeout: callTimeout,
+	})
 	return &operator{kube: kube, clock: clk, backend: backend, r: &proxy.Reconciler{
-		Client: kube, Live: kube, CloudInit: kube, Auth: kube, Providers: one{registry.Handle{Name: entry, Revision: "1", Provider: p}},
-		Health: blind{}, Observations: blind{}, Fleet: blind{}, Leases: blind{}, Events: events.NewFakeRecorder(1000), Clock: clk,
+		Client: kube, Live: kube, CloudInit: kube, Auth: kube,
+		Providers: one{registry.Handle{Name: entry, Revision: "1", Provider: p}},
+		Health:    blind{}, Observations: blind{}, Fleet: blind{}, Leases: blind{},
+		Events: events.NewFakeRecorder(1000), Clock: clk,
 		CallTimeout: callTimeout, MaxReplacing: share, Random: jitter.For(t),
 		Intervals: proxy.Intervals{
-			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
+			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second,
+			DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
 			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
 		},
 	}}
 }
 
-// until runs passes, one a second, and returns the object once done says so, or as it is after a hundred; nil when gone.
+// until runs passes, one a second, and returns the object once done says so, or as it is after a
+// hundred; nil when gone.
 func (o *operator) until(t *testing.T, key types.NamespacedName, done func(*v1alpha1.Proxy) bool) *v1alpha1.Proxy {
 	t.Helper()
 	var last *v1alpha1.Proxy
@@ -219,11 +253,13 @@ func (o *operator) until(t *testing.T, key types.NamespacedName, done func(*v1al
 		case err != nil:
 			t.Fatal(err)
 		}
+
 		if done(last) || last == nil {
 			return last
 		}
 		o.clock.Step(time.Second)
 	}
+
 	t.Fatalf("not within 100 passes; status now: %+v", last.Status)
 	return last
 }

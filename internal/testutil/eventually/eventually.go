@@ -1,7 +1,8 @@
 // Package eventually is how tests wait in real time.
 //
-// Its time limit only detects a hang, and is generous enough for a busy machine. A test that must show that something happens
-// without a timer sets that timer far beyond the limit. Tests that control a clock step the clock instead.
+// Its time limit only detects a hang, and is generous enough for a busy machine. A test that must
+// show that something happens without a timer sets that timer far beyond the limit. Tests that
+// control a clock step the clock instead.
 package eventually
 
 import (
@@ -9,11 +10,12 @@ import (
 	"time"
 )
 
-// DefaultLimit is how long the functions of this package wait. It is below the operator's default poll intervals of a minute, so
-// that a poll cannot stand in for a missing notification.
+// DefaultLimit is how long the functions of this package wait. It is below the operator's default
+// poll intervals of a minute, so that a poll cannot stand in for a missing notification.
 const DefaultLimit = 40 * time.Second
 
-// The pause between two checks doubles from minPause to maxPause, so a quick result is seen quickly and a slow one costs little CPU.
+// The pause between two checks doubles from minPause to maxPause, so a quick result is seen quickly
+// and a slow one costs little CPU.
 const (
 	minPause = time.Millisecond
 	maxPause = 50 * time.Millisecond
@@ -28,8 +30,8 @@ type T interface {
 // Within waits with a limit of its own: Within(5*time.Minute).True(…).
 type Within time.Duration
 
-// Poll calls check until it returns nil or the limit has passed, and returns its last result. The last call begins after the limit,
-// so a machine that was suspended for the whole time still gets one check.
+// Poll calls check until it returns nil or the limit has passed, and returns its last result. The last
+// call begins after the limit, so a machine that was suspended for the whole time still gets one check.
 func (w Within) Poll(check func() error) error {
 	deadline := time.Now().Add(time.Duration(w))
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
@@ -84,7 +86,8 @@ func True(t T, what string, condition func() bool) {
 	Within(DefaultLimit).True(t, what, condition)
 }
 
-// Receive returns the next value from c, or the zero value once c is closed. At the default limit it fails the test.
+// Receive returns the next value from c, or the zero value once c is closed. At the default limit
+// it fails the test.
 func Receive[V any](t T, what string, c <-chan V) (v V) {
 	t.Helper()
 	select {

@@ -30,9 +30,13 @@ func TestWaits_FailOnlyAfterTheLimit(t *testing.T) {
 			})
 		},
 		"Receive": func(r eventually.T, done <-chan time.Time) { eventually.Receive(r, "the result", done) },
-		"Returns": func(r eventually.T, done <-chan time.Time) { eventually.Returns(r, "the result", func() { <-done }) },
+		"Returns": func(r eventually.T, done <-chan time.Time) {
+			eventually.Returns(r, "the result", func() { <-done })
+		},
 	} {
-		for after, fails := range map[time.Duration]bool{eventually.DefaultLimit - time.Second: false, eventually.DefaultLimit + time.Second: true} {
+		for after, fails := range map[time.Duration]bool{
+			eventually.DefaultLimit - time.Second: false, eventually.DefaultLimit + time.Second: true,
+		} {
 			synctest.Test(t, func(t *testing.T) {
 				done := make(chan time.Time, 1)
 				time.AfterFunc(after, func() { done <- time.Now() })

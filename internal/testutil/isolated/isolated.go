@@ -1,5 +1,6 @@
-// Package isolated runs a test in Linux namespaces of its own. Its network has only loopback, so a test can ask a proxy for metadata
-// and public addresses and reach none of them, even if the proxy's guard is broken. Its mounts and host name are private too.
+// Package isolated runs a test in Linux namespaces of its own. Its network has only loopback, so a
+// test can ask a proxy for metadata and public addresses and reach none of them, even if the
+// proxy's guard is broken. Its mounts and host name are private too.
 //
 //	if !isolated.Inside() {
 //		isolated.Rerun(t)
@@ -32,8 +33,9 @@ func Inside() bool {
 	return err == nil && outer != "" && own != outer
 }
 
-// Rerun runs the top-level test t in a child process in new namespaces, and blocks until it has that result. The child gets this
-// process's flags and environment. The test is skipped if the namespaces cannot be created, which needs root, unshare and ip.
+// Rerun runs the top-level test t in a child process in new namespaces, and blocks until it has
+// that result. The child gets this process's flags and environment. The test is skipped if the
+// namespaces cannot be created, which needs root, unshare and ip.
 func Rerun(t *testing.T) {
 	t.Helper()
 	tier.Standard(t)
@@ -42,14 +44,18 @@ func Rerun(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		cmd := exec.CommandContext(t.Context(), "unshare", append([]string{"--net", "--mount", "--uts", "sh", "-c", setUp, "sh"}, args...)...)
+
+		cmd := exec.CommandContext(t.Context(), "unshare",
+			append([]string{"--net", "--mount", "--uts", "sh", "-c", setUp, "sh"}, args...)...)
 		cmd.Env = append(os.Environ(), outerNetwork+"="+outer)
 		cmd.WaitDelay = time.Second
 		return cmd.CombinedOutput()
 	}
+
 	if out, err := run("true"); err != nil {
 		t.Skipf("cannot create namespaces, which needs root, unshare and ip: %v: %s", err, out)
 	}
+
 	var args []string
 	for _, arg := range os.Args {
 		// The other flags of go test name files that only this process may write.
@@ -57,6 +63,7 @@ func Rerun(t *testing.T) {
 			args = append(args, arg)
 		}
 	}
+
 	out, err := run(append(args, "-test.v", "-test.run=^"+regexp.QuoteMeta(t.Name())+"$")...)
 	// The indentation keeps go test from taking the child's results for this process's.
 	text := bytes.ReplaceAll(out, []byte("\n"), []byte("\n| "))

@@ -1,4 +1,5 @@
-// Package listtest serves the proxies of a list on loopback. Each kind of entry works or fails in its own way.
+// Package listtest serves the proxies of a list on loopback. Each kind of entry works or fails in
+// its own way.
 package listtest
 
 import (
@@ -24,7 +25,8 @@ const Password = "zzz-secret"
 // Kind is a way in which an entry behaves.
 type Kind struct {
 	address string
-	// reason and a part of the cause are what a check must report. Both are empty for an entry that works.
+	// reason and a part of the cause are what a check must report. Both are empty for an entry that
+	// works.
 	reason, cause string
 }
 
@@ -36,7 +38,8 @@ type Item struct{ Address, Result, Reason, Cause string }
 
 // Matches reports whether it is the right result for an entry of this kind.
 func (k Kind) Matches(it Item) bool {
-	return it.Address == k.address && it.Reason == k.reason && strings.Contains(it.Cause, k.cause) && (it.Result == "Working") == (k.reason == "")
+	return it.Address == k.address && it.Reason == k.reason &&
+		strings.Contains(it.Cause, k.cause) && (it.Result == "Working") == (k.reason == "")
 }
 
 // World has a server for each kind.
@@ -46,13 +49,15 @@ type World struct {
 	Flags []string
 }
 
-// Start serves a World until ctx ends, and writes the site's certificate to caFile. Nothing must listen at the address closed.
+// Start serves a World until ctx ends, and writes the site's certificate to caFile. Nothing must
+// listen at the address closed.
 func Start(ctx context.Context, closed, caFile string) (*World, error) {
 	policy := forwardproxy.DestinationPolicy{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
 	proxy, err := forwardproxy.New(forwardproxy.Config{Dial: forwardproxy.NewDialer(policy, netip.Addr{}, time.Minute)})
 	if err != nil {
 		return nil, err
 	}
+
 	site := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	context.AfterFunc(ctx, site.Close)
 	w := &World{
@@ -62,6 +67,7 @@ func Start(ctx context.Context, closed, caFile string) (*World, error) {
 		OtherProtocol: Kind{reason: v1alpha1.ReasonBadResponse, cause: "use the scheme socks5"},
 		Flags:         []string{"--probe-url=" + site.URL, "--site-ca-file=" + caFile},
 	}
+
 	for kind, serve := range map[*Kind]func(net.Listener) error{
 		&w.Working:       proxy.Serve,
 		&w.Silent:        replying(""),
@@ -76,10 +82,13 @@ func Start(ctx context.Context, closed, caFile string) (*World, error) {
 		kind.address = l.Addr().String()
 		go serve(l) //nolint:errcheck // it ends with its listener
 	}
-	return w, os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: site.Certificate().Raw}), 0o600)
+
+	return w, os.WriteFile(caFile,
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: site.Certificate().Raw}), 0o600)
 }
 
-// replying returns a server that sends reply and hangs up. Without a reply, it waits for the client to leave.
+// replying returns a server that sends reply and hangs up. Without a reply, it waits for the client
+// to leave.
 func replying(reply string) func(net.Listener) error {
 	return func(l net.Listener) error {
 		for {
@@ -87,6 +96,7 @@ func replying(reply string) func(net.Listener) error {
 			if err != nil {
 				return err
 			}
+
 			go func() {
 				defer func() { _ = conn.Close() }()
 				if reply == "" {

@@ -14,11 +14,14 @@ const (
 
 func TestALineIsReadStrictly(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{good, "{" + head + "}", `{"level":"error","ts":"2026-11-30T20:59:42.123Z","msg":"m","error":"e"}`} {
+	for _, text := range []string{
+		good, "{" + head + "}", `{"level":"error","ts":"2026-11-30T20:59:42.123Z","msg":"m","error":"e"}`,
+	} {
 		if l, err := logtest.Parse(text); err != nil || l.Message == "" || l.Time.IsZero() {
 			t.Errorf("%s: %v, %+v", text, err, l)
 		}
 	}
+
 	for reason, text := range map[string]string{
 		"a key twice":                       `{` + head + `,"name":"a","name":"a"}`,
 		"the message twice":                 `{` + head + `,"msg":"a"}`,
@@ -58,7 +61,8 @@ func TestALogIsReadToItsLastWholeLine(t *testing.T) {
 	if len(lines) != 2 || len(problems) != 1 || !strings.Contains(problems[0].Error(), "what is that") {
 		t.Errorf("%d lines, problems %v", len(lines), problems)
 	}
-	if l := lines[0]; l.Level != "debug" || l.Verbosity != 2 || l.Logger != "a.b" || l.Message != "call" || l.Values["n"] != 1.0 || len(l.Values) != 2 {
+	if l := lines[0]; l.Level != "debug" || l.Verbosity != 2 || l.Logger != "a.b" ||
+		l.Message != "call" || l.Values["n"] != 1.0 || len(l.Values) != 2 {
 		t.Errorf("%+v", l)
 	}
 }

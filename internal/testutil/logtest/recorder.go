@@ -13,7 +13,8 @@ import (
 	"github.com/go-logr/logr/funcr"
 )
 
-// Recorder collects the log lines of provider calls. It fails the test if a line repeats a key or shows a secret.
+// Recorder collects the log lines of provider calls. It fails the test if a line repeats a key or
+// shows a secret.
 type Recorder struct {
 	// Verbosity is the highest level that Into records.
 	Verbosity int
@@ -33,7 +34,8 @@ func NewRecorder(t testing.TB, secret *regexp.Regexp) *Recorder {
 // Into returns ctx with a logger that has the reconciler's keys and writes to r.
 func (r *Recorder) Into(ctx context.Context) context.Context {
 	log := funcr.NewJSON(r.Add, funcr.Options{Verbosity: r.Verbosity})
-	return logr.NewContext(ctx, log.WithValues("controller", "proxy", "namespace", "ns", "name", "exit", "reconcileID", "r"))
+	return logr.NewContext(ctx,
+		log.WithValues("controller", "proxy", "namespace", "ns", "name", "exit", "reconcileID", "r"))
 }
 
 // Add checks and records one line of JSON. It is safe for concurrent use.
@@ -43,12 +45,14 @@ func (r *Recorder) Add(line string) {
 	if _, err := d.Token(); err != nil {
 		r.t.Error(err)
 	}
+
 	for d.More() {
 		var value any
 		key, err := d.Token()
 		if err == nil {
 			err = d.Decode(&value)
 		}
+
 		if err != nil {
 			r.t.Errorf("%v in %s", err, line)
 			return
@@ -58,20 +62,24 @@ func (r *Recorder) Add(line string) {
 		}
 		got[fmt.Sprint(key)] = value
 	}
+
 	if r.secret.MatchString(line) {
 		r.t.Errorf("the line shows a secret: %s", line)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Lines = append(r.Lines, got)
 }
 
-// At returns the lines of one level, each as the values of keys that are neither empty nor false, joined by spaces.
+// At returns the lines of one level, each as the values of keys that are neither empty nor false,
+// joined by spaces.
 func (r *Recorder) At(level int, keys ...string) (out []string) {
 	for _, line := range r.Lines {
 		if line["level"] != float64(level) {
 			continue
 		}
+
 		var values []string
 		for _, key := range keys {
 			if v := fmt.Sprint(line[key]); line[key] != nil && v != "" && line[key] != false {

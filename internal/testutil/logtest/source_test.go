@@ -22,7 +22,8 @@ func sources(t *testing.T) map[string][]*ast.File {
 	out := map[string][]*ast.File{}
 	for _, top := range []string{"cmd/operator", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, top), func(path string, e fs.DirEntry, err error) error {
-			if err != nil || e.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/egressproxy/") {
+			if err != nil || e.IsDir() || !strings.HasSuffix(path, ".go") ||
+				strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/egressproxy/") {
 				return err
 			}
 			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
@@ -33,6 +34,7 @@ func sources(t *testing.T) map[string][]*ast.File {
 			t.Fatal(err)
 		}
 	}
+
 	if len(out) < 20 {
 		t.Fatalf("only %d packages", len(out))
 	}
@@ -79,7 +81,8 @@ func documentation(t *testing.T) string {
 	return string(data)
 }
 
-// TestEveryLevelIsDocumented: the code uses the levels of docs/reference/logs.md, all of them and no others.
+// TestEveryLevelIsDocumented: the code uses the levels of docs/reference/logs.md, all of them and
+// no others.
 func TestEveryLevelIsDocumented(t *testing.T) {
 	t.Parallel()
 	documented, used := map[int]bool{}, map[int]bool{}
@@ -90,6 +93,7 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 		}
 		documented[v] = true
 	}
+
 	for dir, files := range sources(t) {
 		named := constants(files)
 		for _, f := range files {
@@ -101,6 +105,7 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 				if s, ok := call.Fun.(*ast.SelectorExpr); !ok || s.Sel.Name != "V" {
 					return true
 				}
+
 				v, ok := integer(call.Args[0], named)
 				if used[v] = true; !ok || !documented[v] {
 					t.Errorf("%s: V(%d), constant %t, is in no row of docs/reference/logs.md", dir, v, ok)
@@ -109,6 +114,7 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 			})
 		}
 	}
+
 	used[0] = true // Info without V
 	for v := range documented {
 		if !used[v] {
@@ -117,19 +123,22 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 	}
 }
 
-// TestPromisedMessagesAreInTheCode: people alert on the messages that logs.md lists, and on those that a release has listed.
+// TestPromisedMessagesAreInTheCode: people alert on the messages that logs.md lists, and on those
+// that a release has listed.
 func TestPromisedMessagesAreInTheCode(t *testing.T) {
 	t.Parallel()
 	released, err := os.ReadFile("testdata/released.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	promised := strings.Split(strings.TrimSpace(string(released)), "\n")
 	_, section, _ := strings.Cut(documentation(t), "\n## Warnings and errors\n")
 	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1)
 	if len(rows) == 0 {
 		t.Error("docs/reference/logs.md lists no messages")
 	}
+
 	for _, row := range rows {
 		promised = append(promised, row[1])
 	}
@@ -137,7 +146,9 @@ func TestPromisedMessagesAreInTheCode(t *testing.T) {
 	for _, message := range promised {
 		// Some callers add the prefix to a text that they also use elsewhere.
 		bare := strings.TrimPrefix(message, "WARNING: ")
-		if !slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(text, message) || strings.HasPrefix(text, bare) }) {
+		if !slices.ContainsFunc(texts, func(text string) bool {
+			return strings.HasPrefix(text, message) || strings.HasPrefix(text, bare)
+		}) {
 			t.Errorf("no text in the code begins with %q", message)
 		}
 	}

@@ -99,7 +99,9 @@ func (c counting) Accept() (net.Conn, error) {
 }
 
 // Export implements the service over gRPC.
-func (r *Receiver) Export(_ context.Context, req *collector.ExportTraceServiceRequest) (*collector.ExportTraceServiceResponse, error) {
+func (r *Receiver) Export(
+	_ context.Context, req *collector.ExportTraceServiceRequest,
+) (*collector.ExportTraceServiceResponse, error) {
 	// As it came, but for the order of fields: what is not known of a message is kept in it.
 	data, err := proto.Marshal(req)
 	if err != nil {
@@ -119,6 +121,7 @@ func (r *Receiver) take(w http.ResponseWriter, q *http.Request) {
 		}
 		body = io.LimitReader(z, maxBody)
 	}
+
 	data, err := io.ReadAll(body)
 	req := &collector.ExportTraceServiceRequest{}
 	if err == nil {
@@ -128,6 +131,7 @@ func (r *Receiver) take(w http.ResponseWriter, q *http.Request) {
 			err = proto.Unmarshal(data, req)
 		}
 	}
+
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -139,10 +143,12 @@ func (r *Receiver) take(w http.ResponseWriter, q *http.Request) {
 func (r *Receiver) add(req *collector.ExportTraceServiceRequest, data []byte, by *Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.payloads = append(r.payloads, data)
 	if by != nil {
 		r.requests = append(r.requests, *by)
 	}
+
 	for _, rs := range req.GetResourceSpans() {
 		for _, ss := range rs.GetScopeSpans() {
 			for _, s := range ss.GetSpans() {
@@ -186,6 +192,7 @@ func (r *Receiver) Connections() int {
 func (r *Receiver) Until(ctx context.Context, ok func([]Span) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	for {
 		r.mu.Lock()
 		changed, spans := r.changed, append([]Span(nil), r.spans...)
@@ -193,6 +200,7 @@ func (r *Receiver) Until(ctx context.Context, ok func([]Span) bool) bool {
 		if ok(spans) {
 			return true
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -1,8 +1,8 @@
-// Package ports reserves ports for tests: for a program that is to listen there later, or as an address at which
-// nobody does.
+// Package ports reserves ports for tests: for a program that is to listen there later, or as an
+// address at which nobody does.
 //
-// A port that is merely found free and closed again is given to the next listener or connection of any process, and tests
-// open thousands of them side by side.
+// A port that is merely found free and closed again is given to the next listener or connection of
+// any process, and tests open thousands of them side by side.
 package ports
 
 import (
@@ -19,8 +19,9 @@ type T interface {
 	Cleanup(func())
 }
 
-// Reserve returns a port at which, on every address, connections are refused until somebody listens there, by its number and with
-// SO_REUSEADDR, as Go, Squid and sshd do. On Linux nobody is given it by chance until the test ends; elsewhere it was just free.
+// Reserve returns a port at which, on every address, connections are refused until somebody listens
+// there, by its number and with SO_REUSEADDR, as Go, Squid and sshd do. On Linux nobody is given it
+// by chance until the test ends; elsewhere it was just free.
 func Reserve(t T) int {
 	t.Helper()
 	port, release, err := freeport.Reserve()

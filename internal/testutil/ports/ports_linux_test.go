@@ -16,10 +16,12 @@ func TestAPortRefusesUntilSomebodyListens(t *testing.T) {
 		if _, err := net.Dial("tcp", address); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Fatalf("nobody listens: %v", err)
 		}
+
 		l, err := net.Listen("tcp", address)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c, err := net.Dial("tcp", address)
 		if err != nil {
 			t.Fatal(err)
@@ -52,6 +54,7 @@ func TestReserve_CoversEveryLoopbackAddress(t *testing.T) {
 		defer l.Close()
 		taken[l.Addr().(*net.TCPAddr).Port] = true
 	}
+
 	for range 400 {
 		if port := ports.Reserve(t); taken[port] {
 			t.Fatalf("port %d is in use on 127.0.0.2", port)

@@ -32,8 +32,8 @@ func Listen(t testing.TB, address string) net.Listener {
 // Port returns the port of a TCP listener.
 func Port(l net.Listener) int32 { return int32(netip.MustParseAddrPort(l.Addr().String()).Port()) }
 
-// Accept runs handle in a goroutine for each connection, and closes the connection afterwards. At its end, the test closes l and all
-// connections, and waits for those goroutines.
+// Accept runs handle in a goroutine for each connection, and closes the connection afterwards. At
+// its end, the test closes l and all connections, and waits for those goroutines.
 func Accept(t testing.TB, l net.Listener, handle func(net.Conn)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -62,7 +62,8 @@ func TCP(t testing.TB, handle func(net.Conn)) net.Listener {
 	return l
 }
 
-// Relay joins c with a new connection to address, and closes both when either ends. read is what the caller has already read from c.
+// Relay joins c with a new connection to address, and closes both when either ends. read is what
+// the caller has already read from c.
 func Relay(c net.Conn, address string, read []byte) {
 	defer func() { _ = c.Close() }()
 	far, err := net.Dial("tcp", address)
@@ -70,6 +71,7 @@ func Relay(c net.Conn, address string, read []byte) {
 		return
 	}
 	defer func() { _ = far.Close() }()
+
 	go func() {
 		_, _ = io.Copy(c, far)
 		_ = c.Close()

@@ -1,4 +1,5 @@
-// Package tier assigns tests to the three test commands. A test that calls nothing here runs in all of them.
+// Package tier assigns tests to the three test commands. A test that calls nothing here runs in all
+// of them.
 //
 //	make test-quick   go test -short
 //	make test         go test
@@ -25,11 +26,12 @@ func Quick() bool {
 	return testing.Short()
 }
 
-// All reports whether this run is part of make test-full. Suites use it to choose between a sample and every case.
+// All reports whether this run is part of make test-full. Suites use it to choose between a sample
+// and every case.
 func All() bool { return os.Getenv("TEST_ALL") != "" }
 
-// Standard keeps a test out of make test-quick. It is for tests that need a control plane or a child process, or that wait out a
-// real timeout.
+// Standard keeps a test out of make test-quick. It is for tests that need a control plane or a
+// child process, or that wait out a real timeout.
 func Standard(t T) {
 	t.Helper()
 	if Quick() {

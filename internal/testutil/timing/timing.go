@@ -1,5 +1,6 @@
-// Package timing holds promises about real time as benchmarks. On a busy machine anything can take long, so a test run ignores
-// them. make bench finds the tests that call AtMost and runs them one at a time with BENCH=1.
+// Package timing holds promises about real time as benchmarks. On a busy machine anything can take
+// long, so a test run ignores them. make bench finds the tests that call AtMost and runs them one
+// at a time with BENCH=1.
 package timing
 
 import (
@@ -12,8 +13,8 @@ import (
 // Benchmarking reports whether make bench runs the test.
 func Benchmarking() bool { return os.Getenv("BENCH") != "" }
 
-// AtMost prints `bench <name>_ratio <took/bound>` and fails the test if took exceeds bound. It does nothing outside make bench. Call
-// it directly in a test function, where make bench looks for it.
+// AtMost prints `bench <name>_ratio <took/bound>` and fails the test if took exceeds bound. It does
+// nothing outside make bench. Call it directly in a test function, where make bench looks for it.
 func AtMost(t testing.TB, name string, took, bound time.Duration) {
 	t.Helper()
 	if !Benchmarking() {

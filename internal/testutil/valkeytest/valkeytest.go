@@ -35,7 +35,8 @@ type Server struct {
 	cmd  *exec.Cmd
 }
 
-// New starts a server that is stopped when the test ends. Without one on PATH it skips the test, or fails if REQUIRE_VALKEY is set.
+// New starts a server that is stopped when the test ends. Without one on PATH it skips the test, or
+// fails if REQUIRE_VALKEY is set.
 func New(t testing.TB, config string, args ...string) *Server {
 	t.Helper()
 	tier.Standard(t)
@@ -59,16 +60,21 @@ func NewCluster(t testing.TB) *Server {
 	return New(t, fmt.Sprintf("cluster-enabled yes\ncluster-port %d", ports.Reserve(t)))
 }
 
-// Start starts a server with its files in dir and further lines of configuration, and waits until it responds.
+// Start starts a server with its files in dir and further lines of configuration, and waits until
+// it responds.
 func Start(dir, address, config string, args ...string) (*Server, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
+
 	file := filepath.Join(dir, "server.conf")
-	if err := os.WriteFile(file, fmt.Appendf(nil, "bind %s\nport %s\ndir %q\nsave \"\"\nlogfile server.log\n%s\n", host, port, dir, config), 0o600); err != nil {
+	if err := os.WriteFile(file,
+		fmt.Appendf(nil, "bind %s\nport %s\ndir %q\nsave \"\"\nlogfile server.log\n%s\n", host, port, dir, config),
+		0o600); err != nil {
 		return nil, err
 	}
+
 	s := &Server{Address: address, dir: dir, args: append([]string{file}, args...)}
 	s.Client = redis.NewClient(&redis.Options{Addr: address, ReadTimeout: time.Minute, DialerRetries: 1})
 	return s, s.Restart()
@@ -82,18 +88,22 @@ func (s *Server) Restart() error {
 			return ErrNotInstalled
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 	defer cancel()
+
 	s.cmd = exec.CommandContext(context.WithoutCancel(ctx), program, s.args...)
 	if err := s.cmd.Start(); err != nil {
 		return err
 	}
+
 	s.Process = s.cmd.Process
 	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
 		if err = s.Client.Ping(ctx).Err(); err == nil || strings.HasPrefix(err.Error(), "NOAUTH") {
 			return nil
 		}
 	}
+
 	s.Kill()
 	log, _ := os.ReadFile(filepath.Join(s.dir, "server.log"))
 	return fmt.Errorf("%s does not respond: %w\n%s", program, err, log)

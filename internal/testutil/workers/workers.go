@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Each calls do for 0 to n-1 in so many goroutines, which are numbered from 0. It stops at the first error or when ctx ends, and returns
-// the reason.
+// Each calls do for 0 to n-1 in so many goroutines, which are numbered from 0. It stops at the
+// first error or when ctx ends, and returns the reason.
 func Each(ctx context.Context, n, count int, do func(worker, i int) error) error {
 	var next atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
@@ -29,7 +29,8 @@ func Each(ctx context.Context, n, count int, do func(worker, i int) error) error
 	return group.Wait()
 }
 
-// Count is Each for pages that may be lost. It returns for how many fetch has reported true before ctx ended.
+// Count is Each for pages that may be lost. It returns for how many fetch has reported true before
+// ctx ended.
 func Count(ctx context.Context, n, count int, fetch func(worker, i int) bool) int {
 	var arrived atomic.Int64
 	_ = Each(ctx, n, count, func(worker, i int) error { // Only ctx can end it early.

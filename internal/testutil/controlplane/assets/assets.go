@@ -1,5 +1,5 @@
-// Package assets finds, downloads or builds the binaries of a control plane (etcd and kube-apiserver) and, for tests on a
-// real cluster, those of a node.
+// Package assets finds, downloads or builds the binaries of a control plane (etcd and
+// kube-apiserver) and, for tests on a real cluster, those of a node.
 package assets
 
 import (
@@ -10,28 +10,31 @@ import (
 	"runtime"
 )
 
-// EnvDir names the variable that, when set, points at ready binaries of the control plane; nothing is downloaded or built
-// then.
+// EnvDir names the variable that, when set, points at ready binaries of the control plane; nothing
+// is downloaded or built then.
 const EnvDir = "KUBEBUILDER_ASSETS"
 
-// Ensure returns a directory that holds etcd and kube-apiserver for data that is thrown away. It is EnsurePinned, except that it installs
-// conda-forge's programs before it compiles any. Those are older, so they must never open a data directory that a user keeps.
+// Ensure returns a directory that holds etcd and kube-apiserver for data that is thrown away. It is
+// EnsurePinned, except that it installs conda-forge's programs before it compiles any. Those are
+// older, so they must never open a data directory that a user keeps.
 func Ensure(ctx context.Context, progress io.Writer) (string, error) {
 	return ensure(ctx, progress, func(m buildModule) []source {
 		return []source{m.downloaded(), condaForge(), m.compiled()}
 	})
 }
 
-// EnsurePinned returns a directory that holds etcd and kube-apiserver in the versions of hack/controlplane/build, where epx up finds them.
-// It takes the first of these: the directory that KUBEBUILDER_ASSETS names, this user's cache, a download, and a build, which takes five to
-// fifteen minutes on two cores. If several processes call it at once, one does the work and the others wait.
+// EnsurePinned returns a directory that holds etcd and kube-apiserver in the versions of
+// hack/controlplane/build, where epx up finds them. It takes the first of these: the directory that
+// KUBEBUILDER_ASSETS names, this user's cache, a download, and a build, which takes five to fifteen
+// minutes on two cores. If several processes call it at once, one does the work and the others wait.
 func EnsurePinned(ctx context.Context, progress io.Writer) (string, error) {
 	return ensure(ctx, progress, func(m buildModule) []source {
 		return []source{m.downloaded(), m.compiled()}
 	})
 }
 
-// EnsureOlder returns a directory that holds conda-forge's etcd and kube-apiserver. The pinned etcd cannot open the data of that one.
+// EnsureOlder returns a directory that holds conda-forge's etcd and kube-apiserver. The pinned etcd
+// cannot open the data of that one.
 func EnsureOlder(ctx context.Context, progress io.Writer) (string, error) {
 	return firstAvailable(ctx, []source{condaForge()}, progress)
 }
@@ -43,6 +46,7 @@ func ensure(ctx context.Context, progress io.Writer, sources func(buildModule) [
 		}
 		return dir, nil
 	}
+
 	m, err := findBuildModule(ctx)
 	if err != nil {
 		return "", err
@@ -50,9 +54,10 @@ func ensure(ctx context.Context, progress io.Writer, sources func(buildModule) [
 	return firstAvailable(ctx, sources(m), progress)
 }
 
-// EnsureNode returns a folder that holds kubelet, kube-controller-manager, kube-scheduler and kube-proxy, of the version of
-// EnsurePinned's kube-apiserver. They come from this user's cache or from Go modules alone: setup-envtest has none of them. On two
-// cores and after EnsurePinned has built, they take five to ten minutes, once. Otherwise as Ensure.
+// EnsureNode returns a folder that holds kubelet, kube-controller-manager, kube-scheduler and
+// kube-proxy, of the version of EnsurePinned's kube-apiserver. They come from this user's cache or
+// from Go modules alone: setup-envtest has none of them. On two cores and after EnsurePinned has
+// built, they take five to ten minutes, once. Otherwise as Ensure.
 func EnsureNode(ctx context.Context, progress io.Writer) (string, error) {
 	m, err := findBuildModule(ctx)
 	if err != nil {
@@ -64,8 +69,9 @@ func EnsureNode(ctx context.Context, progress io.Writer) (string, error) {
 	})
 }
 
-// EnsureControllerManager returns a directory that holds kube-controller-manager: that of Ensure if it has
-// that program, or else one in this user's cache. The first build takes a few minutes. Otherwise as Ensure.
+// EnsureControllerManager returns a directory that holds kube-controller-manager: that of Ensure if
+// it has that program, or else one in this user's cache. The first build takes a few minutes.
+// Otherwise as Ensure.
 func EnsureControllerManager(ctx context.Context, progress io.Writer) (string, error) {
 	dir, err := Ensure(ctx, progress)
 	if err != nil {
@@ -74,19 +80,21 @@ func EnsureControllerManager(ctx context.Context, progress io.Writer) (string, e
 	if missingIn(dir, controllerManager) == "" {
 		return dir, nil
 	}
+
 	m, err := findBuildModule(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	folder := fmt.Sprintf("controller-manager-%s-%s-%s", m.kubernetes, runtime.GOOS, runtime.GOARCH)
 	return prepare(ctx, folder, controllerManager, progress, func(dir string) error {
 		return m.run(ctx, controllerManager, dir, progress)
 	})
 }
 
-// EnsureKubectl returns a folder that holds kubectl, of the version of EnsurePinned's kube-apiserver: what distributions package can be
-// too old to talk to it. It comes from this user's cache or from Go modules alone, which takes about a minute, once. Otherwise
-// as Ensure.
+// EnsureKubectl returns a folder that holds kubectl, of the version of EnsurePinned's
+// kube-apiserver: what distributions package can be too old to talk to it. It comes from this
+// user's cache or from Go modules alone, which takes about a minute, once. Otherwise as Ensure.
 func EnsureKubectl(ctx context.Context, progress io.Writer) (string, error) {
 	m, err := findBuildModule(ctx)
 	if err != nil {
@@ -98,8 +106,8 @@ func EnsureKubectl(ctx context.Context, progress io.Writer) (string, error) {
 	})
 }
 
-// Build compiles etcd and kube-apiserver for Linux on arch into dir, which must be an absolute path. A release uses it instead of
-// Ensure, so that what it ships is reproducible and never a download.
+// Build compiles etcd and kube-apiserver for Linux on arch into dir, which must be an absolute path. A
+// release uses it instead of Ensure, so that what it ships is reproducible and never a download.
 func Build(ctx context.Context, arch, dir string, progress io.Writer) error {
 	m, err := findBuildModule(ctx)
 	if err != nil {

@@ -23,11 +23,13 @@ func findBuildModule(ctx context.Context) (buildModule, error) {
 	if err != nil {
 		return buildModule{}, err
 	}
+
 	m := buildModule{dir: filepath.Join(repo, "hack", "controlplane", "build"), repo: repo}
 	out, err := goOutput(ctx, m.dir, "list", "-m", "-f", "{{.Version}}", kubernetesModule, etcdModule)
 	if err != nil {
 		return buildModule{}, err
 	}
+
 	versions := strings.Fields(out)
 	if len(versions) != 2 {
 		return buildModule{}, fmt.Errorf("versions of %s and %s: got %q", kubernetesModule, etcdModule, out)
@@ -46,8 +48,8 @@ func (m buildModule) run(ctx context.Context, wanted []binary, dir string, progr
 	return nil
 }
 
-// ldflags stamps the version into what is part of Kubernetes: without it an API server calls itself v0.0.0 and its feature
-// gates start from the wrong baseline.
+// ldflags stamps the version into what is part of Kubernetes: without it an API server calls itself
+// v0.0.0 and its feature gates start from the wrong baseline.
 func (m buildModule) ldflags(pkg string) string {
 	if !strings.HasPrefix(pkg, kubernetesModule+"/") {
 		return "-s -w"
@@ -57,19 +59,22 @@ func (m buildModule) ldflags(pkg string) string {
 		m.kubernetes, parts[0], parts[1])
 }
 
-// build compiles one binary and tells every few seconds how far it is: the compiler prints each package it finishes.
+// build compiles one binary and tells every few seconds how far it is: the compiler prints each
+// package it finishes.
 func (m buildModule) build(ctx context.Context, pkg, out, ldflags string, progress io.Writer) error {
 	name := filepath.Base(out)
 	deps, err := goOutput(ctx, m.dir, "list", "-deps", pkg)
 	if err != nil {
 		return err
 	}
+
 	total := strings.Count(deps, "\n") + 1
 	fmt.Fprintf(progress, "controlplane: building %s (%d packages)\n", name, total)
 	cmd := goCommand(ctx, m.dir, "build", "-v", "-trimpath", "-buildvcs=false", "-ldflags", ldflags, "-o", out, pkg)
 	if m.arch != "" {
 		cmd.Env = append(cmd.Env, "GOOS=linux", "GOARCH="+m.arch)
 	}
+
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		return err
@@ -77,6 +82,7 @@ func (m buildModule) build(ctx context.Context, pkg, out, ldflags string, progre
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	start, last, done := time.Now(), time.Now(), 0
 	var other []string
 	lines := bufio.NewScanner(stderr)
@@ -86,11 +92,14 @@ func (m buildModule) build(ctx context.Context, pkg, out, ldflags string, progre
 		} else {
 			done++
 		}
+
 		if time.Since(last) >= 5*time.Second {
 			last = time.Now()
-			fmt.Fprintf(progress, "controlplane: %s %3d%% (%d of %d packages, %s)\n", name, 100*done/total, done, total, time.Since(start).Round(time.Second))
+			fmt.Fprintf(progress, "controlplane: %s %3d%% (%d of %d packages, %s)\n",
+				name, 100*done/total, done, total, time.Since(start).Round(time.Second))
 		}
 	}
+
 	if err := cmd.Wait(); err != nil {
 		return fmt.Errorf("building %s: %w\n%s", name, err, strings.Join(other, "\n"))
 	}

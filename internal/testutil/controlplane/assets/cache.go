@@ -11,9 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prepare returns a folder of this user's cache that holds all of wanted. When it lacks one, get puts them into a folder
-// beside it, which then takes its place: whoever looks sees all or nothing.
-func prepare(ctx context.Context, folder string, wanted []binary, progress io.Writer, get func(dir string) error) (string, error) {
+// prepare returns a folder of this user's cache that holds all of wanted. When it lacks one, get
+// puts them into a folder beside it, which then takes its place: whoever looks sees all or nothing.
+func prepare(
+	ctx context.Context, folder string, wanted []binary, progress io.Writer, get func(dir string) error,
+) (string, error) {
 	dir, err := cacheDir(folder)
 	if err != nil {
 		return "", err
@@ -24,17 +26,20 @@ func prepare(ctx context.Context, folder string, wanted []binary, progress io.Wr
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return "", err
 	}
+
 	unlock, err := lock(dir + ".lock")
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
+
 	if missingIn(dir, wanted) == "" { // another process was faster
 		return dir, nil
 	}
 	if err := ctx.Err(); err != nil { // waiting for the lock may have taken minutes
 		return "", err
 	}
+
 	tmp := dir + ".partial"
 	if err := os.MkdirAll(tmp, 0o755); err != nil {
 		return "", err

@@ -31,6 +31,7 @@ func TestPrepareWorksOnce(t *testing.T) {
 		got++
 		return put(dir, "a", "b")
 	}
+
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
@@ -40,6 +41,7 @@ func TestPrepareWorksOnce(t *testing.T) {
 			}
 		})
 	}
+
 	all.Wait()
 	if got != 1 {
 		t.Errorf("four who asked at once made it %d times, want once", got)
@@ -54,17 +56,24 @@ func TestPrepareShowsNothingUnfinished(t *testing.T) {
 		reason, want string
 		get          func(dir string) error
 	}{
-		{"a build that fails half-way", "no compiler", func(dir string) error { return errors.Join(put(dir, "a"), errors.New("no compiler")) }},
+		{
+			"a build that fails half-way", "no compiler",
+			func(dir string) error { return errors.Join(put(dir, "a"), errors.New("no compiler")) },
+		},
 		{"a build that forgets one", "b is missing", func(dir string) error { return put(dir, "a") }},
 	} {
-		if _, err := prepare(t.Context(), "folder", wanted, io.Discard, c.get); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := prepare(t.Context(), "folder", wanted, io.Discard, c.get); err == nil ||
+			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.reason, err, c.want)
 		}
 		if _, err := os.Stat(folder); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: %s is there: %v", c.reason, folder, err)
 		}
 	}
-	if _, err := prepare(t.Context(), "folder", wanted, io.Discard, func(dir string) error { return put(dir, "b") }); err != nil {
+
+	if _, err := prepare(t.Context(), "folder", wanted, io.Discard, func(dir string) error {
+		return put(dir, "b")
+	}); err != nil {
 		t.Errorf("the next goes on where that one stopped: %v", err)
 	}
 }
@@ -72,7 +81,8 @@ func TestPrepareShowsNothingUnfinished(t *testing.T) {
 func TestOnlyKubernetesIsStamped(t *testing.T) {
 	m := buildModule{kubernetes: "v1.37.2", etcd: "v3.7.0"}
 	for _, b := range append(controlPlane, node...) {
-		stamped := strings.Contains(m.ldflags(b.pkg), "gitVersion=v1.37.2") && strings.Contains(m.ldflags(b.pkg), "gitMinor=37")
+		stamped := strings.Contains(m.ldflags(b.pkg), "gitVersion=v1.37.2") &&
+			strings.Contains(m.ldflags(b.pkg), "gitMinor=37")
 		if want := b.name != "etcd"; stamped != want {
 			t.Errorf("%s: stamped %v, want %v: %s", b.name, stamped, want, m.ldflags(b.pkg))
 		}

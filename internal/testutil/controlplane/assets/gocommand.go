@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// Repository returns the root of this repository, and an error when the working folder is outside of every Go module. It asks
-// the go command: programs that are built with -trimpath do not know where their sources are.
+// Repository returns the root of this repository, and an error when the working folder is outside
+// of every Go module. It asks the go command: programs that are built with -trimpath do not know
+// where their sources are.
 func Repository(ctx context.Context) (string, error) {
 	gomod, err := goOutput(ctx, "", "env", "GOMOD")
 	if err != nil {

@@ -12,7 +12,8 @@ const platform = runtime.GOOS + "-" + runtime.GOARCH
 // source is one way to get etcd and kube-apiserver.
 type source struct {
 	name string
-	// folder is their directory in the cache. Every release of epx up looks in those whose names begin with "v".
+	// folder is their directory in the cache. Every release of epx up looks in those whose names
+	// begin with "v".
 	folder string
 	get    func(ctx context.Context, dir string, progress io.Writer) error
 }
@@ -22,18 +23,21 @@ func (m buildModule) pinnedFolder() string {
 }
 
 func (m buildModule) downloaded() source {
-	return source{name: "the download", folder: m.pinnedFolder(), get: func(ctx context.Context, dir string, progress io.Writer) error {
-		return download(ctx, m, dir, progress)
-	}}
+	return source{name: "the download", folder: m.pinnedFolder(),
+		get: func(ctx context.Context, dir string, progress io.Writer) error {
+			return download(ctx, m, dir, progress)
+		}}
 }
 
 func (m buildModule) compiled() source {
-	return source{name: "a build from Go modules", folder: m.pinnedFolder(), get: func(ctx context.Context, dir string, progress io.Writer) error {
-		return m.run(ctx, controlPlane, dir, progress)
-	}}
+	return source{name: "a build from Go modules", folder: m.pinnedFolder(),
+		get: func(ctx context.Context, dir string, progress io.Writer) error {
+			return m.run(ctx, controlPlane, dir, progress)
+		}}
 }
 
-// firstAvailable returns the directory of the first source that is in the cache, or else of the first that works.
+// firstAvailable returns the directory of the first source that is in the cache, or else of the
+// first that works.
 func firstAvailable(ctx context.Context, sources []source, progress io.Writer) (string, error) {
 	for _, s := range sources {
 		dir, err := cacheDir(s.folder)
@@ -44,12 +48,15 @@ func firstAvailable(ctx context.Context, sources []source, progress io.Writer) (
 			return dir, nil
 		}
 	}
+
 	var failure error
 	for _, s := range sources {
 		if failure != nil {
 			fmt.Fprintf(progress, "controlplane: %v; trying %s\n", failure, s.name)
 		}
-		dir, err := prepare(ctx, s.folder, controlPlane, progress, func(dir string) error { return s.get(ctx, dir, progress) })
+		dir, err := prepare(ctx, s.folder, controlPlane, progress, func(dir string) error {
+			return s.get(ctx, dir, progress)
+		})
 		if err == nil || ctx.Err() != nil {
 			return dir, err
 		}

@@ -22,6 +22,7 @@ func TestFirstAvailable_PrefersTheCacheAndThenTheOrderOfTheSources(t *testing.T)
 	offline := fake("download", "pinned", errors.New("no network"))
 	conda := fake("conda", "older", nil)
 	build := fake("build", "pinned", nil)
+
 	for _, step := range []struct {
 		name                  string
 		sources               []source
@@ -35,7 +36,8 @@ func TestFirstAvailable_PrefersTheCacheAndThenTheOrderOfTheSources(t *testing.T)
 		tried = nil
 		dir, err := firstAvailable(t.Context(), step.sources, io.Discard)
 		if err != nil || filepath.Base(dir) != step.wantFolder || strings.Join(tried, " ") != step.wantTried {
-			t.Fatalf("%s: got %s and %v after trying %q, want %s after trying %q", step.name, dir, err, tried, step.wantFolder, step.wantTried)
+			t.Fatalf("%s: got %s and %v after trying %q, want %s after trying %q",
+				step.name, dir, err, tried, step.wantFolder, step.wantTried)
 		}
 	}
 }
@@ -43,10 +45,15 @@ func TestFirstAvailable_PrefersTheCacheAndThenTheOrderOfTheSources(t *testing.T)
 func TestFirstAvailable_NamesEachFailure(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("PATH", t.TempDir())
-	build := source{name: "a build", folder: "pinned", get: func(context.Context, string, io.Writer) error { return errors.New("no compiler") }}
+	build := source{
+		name: "a build", folder: "pinned",
+		get: func(context.Context, string, io.Writer) error { return errors.New("no compiler") },
+	}
+
 	var progress strings.Builder
 	_, err := firstAvailable(t.Context(), []source{condaForge(), build}, &progress)
-	if !strings.Contains(progress.String(), "are not in PATH; trying a build") || fmt.Sprint(err) != "a build failed: no compiler" {
+	if !strings.Contains(progress.String(), "are not in PATH; trying a build") ||
+		fmt.Sprint(err) != "a build failed: no compiler" {
 		t.Errorf("got %q and %v, want both causes", progress.String(), err)
 	}
 }
