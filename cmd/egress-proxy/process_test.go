@@ -42,11 +42,13 @@ func TestMain(m *testing.M) {
 	if tier.Quick() {
 		return // every test here runs the built program
 	}
+
 	dir, err := os.MkdirTemp("", "egress-proxy-test")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+
 	binaryDir = dir
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		_ = os.RemoveAll(dir)
@@ -80,14 +82,17 @@ func start(t *testing.T, args ...string) *running {
 	readReport, writeReport, err := os.Pipe()
 	must(t, err)
 	defer readReport.Close()
+
 	cmd := exec.Command(path, append([]string{"--listen=127.0.0.1:0", "--ready-fd=3"}, args...)...)
 	cmd.ExtraFiles = []*os.File{writeReport}
 	stderr, err := cmd.StderrPipe()
 	must(t, err)
 	must(t, cmd.Start())
 	must(t, writeReport.Close())
+
 	r := &running{t: t, cmd: cmd, stderr: stderr, lines: bufio.NewReader(stderr)}
 	t.Cleanup(func() { r.signal(syscall.SIGKILL); r.wait() })
+
 	must(t, readReport.SetReadDeadline(time.Now().Add(patience)))
 	// To the end: it is closed after the one message.
 	report, err := io.ReadAll(readReport)
@@ -173,6 +178,7 @@ func TestProcessDoesNotStartWithoutItsStateFile(t *testing.T) {
 	if _, err := os.Stat(path + ".absent"); !errors.Is(err, os.ErrNotExist) {
 		t.Fatal("it created the record that it lacked")
 	}
+
 	release, err := instancelock.TryTake(f)
 	must(t, err)
 	defer func() { _ = release() }()
@@ -195,6 +201,7 @@ func TestProcessEndsWhenItsRecordIsGone(t *testing.T) {
 			return os.Rename(path+".new", path)
 		}},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			path, _ := stateFile(t)
@@ -210,9 +217,11 @@ func TestProcessEndsWhenItsRecordIsGone(t *testing.T) {
 func TestProcessReportsWhyItCannotListen(t *testing.T) {
 	l := servers.Listen(t, servers.AnyPort)
 	r := start(t, "--listen="+l.Addr().String())
-	if code := r.wait(); code != exitFailure || !strings.HasPrefix(r.report, "error: --listen") || strings.Count(r.report, "\n") != 1 {
+	if code := r.wait(); code != exitFailure || !strings.HasPrefix(r.report, "error: --listen") ||
+		strings.Count(r.report, "\n") != 1 {
 		t.Fatalf("exit code %d, report %q", code, r.report)
 	}
+
 	bad := start(t, "--idle-timeout=100h")
 	if code := bad.wait(); code != exitUsage || !strings.HasPrefix(bad.report, "error: --idle-timeout") {
 		t.Fatalf("exit code %d, report %q", code, bad.report)
@@ -230,7 +239,9 @@ func TestProcessProxiesAndStopsGracefully(t *testing.T) {
 	// Rotation needs no restart.
 	write(t, auth+".new", "user:two", 0o600)
 	rename(t, auth+".new", auth)
-	eventually.True(t, "the new credentials are in force", func() bool { return status(t, proxy, "user:two") == http.StatusBadRequest })
+	eventually.True(t, "the new credentials are in force", func() bool {
+		return status(t, proxy, "user:two") == http.StatusBadRequest
+	})
 	if got := status(t, proxy, "user:one"); got != http.StatusProxyAuthRequired {
 		t.Fatalf("old credentials get %d", got)
 	}
@@ -269,6 +280,7 @@ func TestProcessCutsAtTheEndOfTheGrace(t *testing.T) {
 		if second {
 			grace = "--shutdown-grace=10m" // ended early by a second signal
 		}
+
 		r := start(t, "--allow-destinations=127.0.0.0/8", grace)
 		client, _ := open(t, r.address(), origin, "")
 		r.signal(syscall.SIGINT)
@@ -278,6 +290,7 @@ func TestProcessCutsAtTheEndOfTheGrace(t *testing.T) {
 			must(t, err)
 			r.signal(syscall.SIGINT)
 		}
+
 		if _, err := io.ReadAll(client); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatal("the tunnel is still open")
 		}
@@ -293,13 +306,16 @@ func open(t *testing.T, proxy string, origin net.Listener, pair string) (client,
 	client, err := net.Dial("tcp", proxy)
 	must(t, err)
 	t.Cleanup(func() { _ = client.Close() })
+
 	must(t, client.SetDeadline(time.Now().Add(patience)))
 	fmt.Fprintf(client, "CONNECT %s HTTP/1.1\r\nHost: x\r\n%s\r\n", origin.Addr(), proxyAuth(pair))
-	line, err := bufio.NewReaderSize(io.LimitReader(client, int64(len("HTTP/1.1 200 Connection established\r\n\r\n"))), 64).ReadString('\n')
+	line, err := bufio.NewReaderSize(io.LimitReader(client, int64(len("HTTP/1.1 200 Connection established\r\n\r\n"))),
+		64).ReadString('\n')
 	must(t, err)
 	if !strings.HasPrefix(line, "HTTP/1.1 200 ") {
 		t.Fatalf("CONNECT got %q", line)
 	}
+
 	must(t, origin.(*net.TCPListener).SetDeadline(time.Now().Add(patience)))
 	upstream, err = origin.Accept()
 	must(t, err)
@@ -313,6 +329,7 @@ func status(t *testing.T, proxy, pair string) int {
 	c, err := net.Dial("tcp", proxy)
 	must(t, err)
 	defer c.Close()
+
 	must(t, c.SetDeadline(time.Now().Add(patience)))
 	fmt.Fprintf(c, "GET / HTTP/1.1\r\nHost: x\r\n%s\r\n", proxyAuth(pair))
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)

@@ -26,8 +26,12 @@ func TestServe_AdviceWorksAndKeepsABudgetSpent(t *testing.T) {
 	file := u.write("crawl.yaml", siteWithRule("418")+budgetOf("2k"))
 	u.serveDemo("-f", "crawl.yaml", "--save")
 	followAdvice(u, func() { u.serveDemo() })
-	status := u.statusAbout(gatewayapi.Finding{Host: "127.0.0.2", Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]"})
-	if err := hasAll(status, []string{"correct rules[0] in the Site shop in " + file, "resume it sooner; to change it, edit " + file}); err != nil {
+	status := u.statusAbout(gatewayapi.Finding{
+		Host: "127.0.0.2", Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]",
+	})
+	if err := hasAll(status, []string{
+		"correct rules[0] in the Site shop in " + file, "resume it sooner; to change it, edit " + file,
+	}); err != nil {
 		t.Errorf("the advice does not name the file: %v", err)
 	}
 }
@@ -41,8 +45,8 @@ func TestUp_AdviceWorksAndKeepsABudgetSpent(t *testing.T) {
 	followAdvice(u, func() { u.up() })
 }
 
-// followAdvice spends the Budget traffic, and runs the command that epx status prints for each kind of finding. It then stops the
-// installation and calls start.
+// followAdvice spends the Budget traffic, and runs the command that epx status prints for each kind
+// of finding. It then stops the installation and calls start.
 func followAdvice(u *user, start func()) {
 	t := u.t
 	u.epx("create", "token", "team")
@@ -51,7 +55,9 @@ func followAdvice(u *user, start func()) {
 		_, err := u.exit(team)
 		return err != nil && strings.Contains(err.Error(), "budget_exhausted")
 	}
-	eventually.True(t, "the Budget being spent", func() bool { return isRefused() && strings.Contains(u.epx("get", "budgets"), " Spent ") })
+	eventually.True(t, "the Budget being spent", func() bool {
+		return isRefused() && strings.Contains(u.epx("get", "budgets"), " Spent ")
+	})
 	spent := u.budget("traffic").Status.SpentBytes
 	staysSpent := func(after string) {
 		if !isRefused() || u.budget("traffic").Status.SpentBytes < spent {
@@ -66,15 +72,36 @@ func followAdvice(u *user, start func()) {
 		finding gatewayapi.Finding
 		want    string
 	}{
-		{gatewayapi.Finding{Host: "a.example", Conclusion: unknown, Page: gatewayapi.Page{RuleText: "<title>Hold on</title>"}}, "Created the site a.example."},
-		{gatewayapi.Finding{Host: "intranet", Conclusion: unknown, Page: gatewayapi.Page{Redirect: true, RuleText: "/verify"}}, "Created the site intranet."},
-		{gatewayapi.Finding{Host: "b.example", Conclusion: unknown, Sign: "302", Page: gatewayapi.Page{Redirect: true}}, "Created the site b.example."},
+		{gatewayapi.Finding{
+			Host: "a.example", Conclusion: unknown, Page: gatewayapi.Page{RuleText: "<title>Hold on</title>"},
+		}, "Created the site a.example."},
+		{gatewayapi.Finding{
+			Host: "intranet", Conclusion: unknown, Page: gatewayapi.Page{Redirect: true, RuleText: "/verify"},
+		}, "Created the site intranet."},
+		{gatewayapi.Finding{
+			Host: "b.example", Conclusion: unknown, Sign: "302", Page: gatewayapi.Page{Redirect: true},
+		}, "Created the site b.example."},
 		{gatewayapi.Finding{Host: "c.example", Conclusion: unknown}, "Created the site c.example."},
-		{gatewayapi.Finding{Host: "d.example", Conclusion: gatewayapi.Failing, Exits: 1}, "Created the site d.example."},
-		{gatewayapi.Finding{Host: "e.example", Conclusion: gatewayapi.Forbids, ForbiddenPath: "/admin/"}, "Created the site e.example."},
-		{gatewayapi.Finding{Host: "f.example", Conclusion: gatewayapi.SharedLimit, Hosts: 12, Header: "X-Shop:a b"}, "Created the site platform-x-shop-a-b."},
-		{gatewayapi.Finding{Host: "known.example", Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]"}, "Updated the site known.example."},
-		{gatewayapi.Finding{Host: "www.known.example", Conclusion: gatewayapi.Failing, Exits: 1}, "Updated the site known.example."},
+		{
+			gatewayapi.Finding{Host: "d.example", Conclusion: gatewayapi.Failing, Exits: 1},
+			"Created the site d.example.",
+		},
+		{
+			gatewayapi.Finding{Host: "e.example", Conclusion: gatewayapi.Forbids, ForbiddenPath: "/admin/"},
+			"Created the site e.example.",
+		},
+		{
+			gatewayapi.Finding{Host: "f.example", Conclusion: gatewayapi.SharedLimit, Hosts: 12, Header: "X-Shop:a b"},
+			"Created the site platform-x-shop-a-b.",
+		},
+		{
+			gatewayapi.Finding{Host: "known.example", Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]"},
+			"Updated the site known.example.",
+		},
+		{
+			gatewayapi.Finding{Host: "www.known.example", Conclusion: gatewayapi.Failing, Exits: 1},
+			"Updated the site known.example.",
+		},
 	} {
 		status := u.statusAbout(c.finding)
 		if got := editor.runAdvice(status); !strings.Contains(got, c.want) || strings.Contains(status, "for *") {
@@ -83,9 +110,12 @@ func followAdvice(u *user, start func()) {
 		staysSpent(status)
 	}
 
-	u.epx("create", "site", "polite", "--host=*", "--max-tries=2", "--max-tier=0", "--rate=50/s", "--robots=examplebot", "--refuse=image",
+	u.epx("create", "site", "polite", "--host=*", "--max-tries=2", "--max-tier=0",
+		"--rate=50/s", "--robots=examplebot", "--refuse=image",
 		"--banned-status=418", "--cooldown=7m")
-	status := u.statusAbout(gatewayapi.Finding{Host: "g.example", Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]"})
+	status := u.statusAbout(gatewayapi.Finding{
+		Host: "g.example", Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]",
+	})
 	if got := editor.runAdvice(status); !strings.Contains(got, "Updated the site polite.") {
 		t.Errorf("the advice in\n%s\nprints %q", status, got)
 	}
@@ -110,16 +140,22 @@ func followAdvice(u *user, start func()) {
 	}
 }
 
-// followAdviceBesidePolite follows the advice for hosts that the Site polite governs, which must keep all of its settings.
+// followAdviceBesidePolite follows the advice for hosts that the Site polite governs, which must
+// keep all of its settings.
 func followAdviceBesidePolite(u *user) {
 	for _, c := range []struct {
 		finding gatewayapi.Finding
 		change  func(*v1alpha1.SiteSpec)
 	}{
 		{
-			gatewayapi.Finding{Host: "g.example", Conclusion: gatewayapi.UnknownPage, Page: gatewayapi.Page{RuleText: "Hold on"}},
+			gatewayapi.Finding{
+				Host: "g.example", Conclusion: gatewayapi.UnknownPage,
+				Page: gatewayapi.Page{RuleText: "Hold on"},
+			},
 			func(s *v1alpha1.SiteSpec) {
-				rule := v1alpha1.SiteRule{Match: v1alpha1.ResponseMatch{BodyContains: "Hold on"}, Result: v1alpha1.SiteResultBanned}
+				rule := v1alpha1.SiteRule{
+					Match: v1alpha1.ResponseMatch{BodyContains: "Hold on"}, Result: v1alpha1.SiteResultBanned,
+				}
 				s.Rules = slices.Insert(s.Rules, 0, rule)
 			},
 		},
@@ -132,7 +168,8 @@ func followAdviceBesidePolite(u *user) {
 		want := u.siteSpec("polite")
 		want.Hosts = []v1alpha1.SiteHost{v1alpha1.SiteHost(c.finding.Host)}
 		c.change(&want)
-		if got := u.siteSpec(c.finding.Host); !reflect.DeepEqual(got, want) || got.Robots == nil || strings.Contains(printed, "loses") {
+		if got := u.siteSpec(c.finding.Host); !reflect.DeepEqual(got, want) ||
+			got.Robots == nil || strings.Contains(printed, "loses") {
 			u.t.Errorf("the advice prints %q and creates\n%+v, want\n%+v", printed, got, want)
 		}
 	}
@@ -159,11 +196,14 @@ func (u *user) statusAbout(f gatewayapi.Finding) string {
 			u.t.Fatal(err)
 		}
 	}
+
 	f.Namespace = "default"
 	f.Principal = "default"
 	report, _ := json.Marshal(gatewayapi.Report{Findings: []gatewayapi.Finding{f}})
-	req, _ := http.NewRequestWithContext(u.t.Context(), http.MethodPost, state.API+gatewayapi.ReportPath+"?id=second", bytes.NewReader(report))
+	req, _ := http.NewRequestWithContext(u.t.Context(), http.MethodPost,
+		state.API+gatewayapi.ReportPath+"?id=second", bytes.NewReader(report))
 	req.Header.Set("Authorization", "Bearer "+state.GatewayToken)
+
 	res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
 		u.t.Fatal(err)
@@ -181,9 +221,11 @@ func (u *user) runAdvice(status string) string {
 			commands = append(commands, line)
 		}
 	}
+
 	if len(commands) != 1 {
 		u.t.Fatalf("there are %d commands in\n%s", len(commands), status)
 	}
+
 	shell := exec.CommandContext(u.t.Context(), "sh", "-c", commands[0])
 	shell.Env = u.env
 	shell.Dir = u.home

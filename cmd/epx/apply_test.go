@@ -32,7 +32,9 @@ func applySaysWhatItCannotCheck(u *user) {
 	writer := metav1.ObjectMeta{Namespace: "default", Name: "secret-writer"}
 	check(c.Create(u.t.Context(), &rbacv1.Role{
 		ObjectMeta: writer,
-		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"*"}}},
+		Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"*"}},
+		},
 	}))
 	check(c.Create(u.t.Context(), &rbacv1.RoleBinding{
 		ObjectMeta: writer,
@@ -51,7 +53,8 @@ func applySaysWhatItCannotCheck(u *user) {
 	// The API server learns of the role a moment after it is created.
 	eventually.Succeeds(u.t, "the warning", func() error {
 		r := u.run(secret, "apply", "--dry-run", "--kubeconfig", path, "-f", "-")
-		if r.code != 0 || !strings.Contains(r.stderr, "may replace running proxies, and those in default cannot be listed") {
+		if r.code != 0 ||
+			!strings.Contains(r.stderr, "may replace running proxies, and those in default cannot be listed") {
 			return fmt.Errorf("epx apply ended with %+v", r)
 		}
 		return nil
@@ -67,6 +70,7 @@ func applyRemovesSecretKeys(u *user) {
 	if err != nil {
 		u.t.Fatal(err)
 	}
+
 	stored := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: n.namespace, Name: "login"}}
 	wantKeys := func(want ...string) {
 		u.t.Helper()
@@ -76,11 +80,13 @@ func applyRemovesSecretKeys(u *user) {
 			u.t.Errorf("the keys are %q (%v), want %q", got, err, want)
 		}
 	}
+
 	n.do(secret("stringData: {kept: a, moved: a, removed: a, taken: a}"), "apply -f -").reads(u.t, 0)
 	byHelm := kube.RawPatch(types.MergePatchType, []byte(`{"stringData": {"added": "b", "taken": "b"}}`))
 	if err := c.Patch(u.t.Context(), stored, byHelm, kube.FieldOwner("helm")); err != nil {
 		u.t.Fatal(err)
 	}
+
 	shorter := secret("stringData: {kept: a}, data: {moved: YQ==}")
 	n.do(shorter, "apply --dry-run -f -").reads(u.t, 0, "data.removed: (hidden) -> (unset)")
 	wantKeys("added", "kept", "moved", "removed", "taken")

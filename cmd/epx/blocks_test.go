@@ -16,10 +16,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// crawlerOf starts a site on host. The result fetches a path through the pool de with inspection and further parameters, and returns the status.
+// crawlerOf starts a site on host. The result fetches a path through the pool de with inspection
+// and further parameters, and returns the status.
 func (u *user) crawlerOf(host, parameters string, handler http.HandlerFunc) (get func(path string) int) {
 	site := servers.Site(u.t, host+":0", handler)
-	via, _ := url.Parse(strings.Replace(u.epx("url", "--inspect", "--pool", "de"), ",inspect", ",inspect"+parameters, 1))
+	via, _ := url.Parse(strings.Replace(u.epx("url", "--inspect", "--pool", "de"),
+		",inspect", ",inspect"+parameters, 1))
 	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
 	u.t.Cleanup(crawler.CloseIdleConnections)
 	return func(path string) int {
@@ -32,12 +34,16 @@ func (u *user) crawlerOf(host, parameters string, handler http.HandlerFunc) (get
 	}
 }
 
-// statusShowsABlockedCrawl crawls a site that refuses every address, so the pool is blocked and nothing is in cooldown.
+// statusShowsABlockedCrawl crawls a site that refuses every address, so the pool is blocked and
+// nothing is in cooldown.
 func statusShowsABlockedCrawl(u *user) {
 	// The site has its own address, so that the block does not affect the other tests.
 	const host, pages = "127.0.82.2", 40
-	get := u.crawlerOf(host, ",wait=0", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
-	// Once the pool is blocked, the gateway sends only a few more requests to the site, and fails the others itself.
+	get := u.crawlerOf(host, ",wait=0", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+	})
+	// Once the pool is blocked, the gateway sends only a few more requests to the site, and fails
+	// the others itself.
 	var refused int64
 	for page := range pages {
 		switch status := get(fmt.Sprint("/", page)); status {
@@ -62,12 +68,15 @@ func statusShowsABlockedCrawl(u *user) {
 		if u.decode(&s, "status"); s.LastHour.Results.Banned < refused || len(s.BlockedGroups) != 1 {
 			return fmt.Errorf("%+v", s)
 		}
-		if text := u.epx("status"); !strings.Contains(text, fmt.Sprintf("%s has blocked %d of %d recent requests", host, refused, refused)) {
+		if text := u.epx("status"); !strings.Contains(text,
+			fmt.Sprintf("%s has blocked %d of %d recent requests", host, refused, refused)) {
 			return errors.New(text)
 		}
 		return nil
 	})
-	for _, text := range []string{" banned or forbidden, 0 rate limited", host + " blocks the pool de; the next trial is at"} {
+	for _, text := range []string{
+		" banned or forbidden, 0 rate limited", host + " blocks the pool de; the next trial is at",
+	} {
 		u.expect(0, text, "status")
 	}
 	for _, text := range []string{"! " + host + " blocks the pool de", "blocks every address of the pool de"} {
@@ -81,7 +90,8 @@ func statusShowsABlockedCrawl(u *user) {
 	})
 }
 
-// statusShowsALearnedRate crawls a host without a Site, which limits one request after it has accepted many.
+// statusShowsALearnedRate crawls a host without a Site, which limits one request after it has
+// accepted many.
 func statusShowsALearnedRate(u *user) {
 	const host = "127.0.82.9"
 	var requests atomic.Int32
@@ -131,7 +141,8 @@ func statusShowsALearnedRate(u *user) {
 	}
 }
 
-// topNamesForbiddenURLsAndBans crawls a site with one forbidden URL, which then starts to ban an address.
+// topNamesForbiddenURLsAndBans crawls a site with one forbidden URL, which then starts to ban an
+// address.
 func topNamesForbiddenURLsAndBans(u *user) {
 	const host = "127.0.82.17"
 	var banned, latest atomic.Value
@@ -154,6 +165,7 @@ func topNamesForbiddenURLsAndBans(u *user) {
 			return nil
 		})
 	}
+
 	crawlUntil(" forbidden", "/1", "/2", "/3", "/private")
 	banned.Store(latest.Load())
 	crawlUntil("; 1 exit is in cooldown", "/1", "/2", "/3")

@@ -23,7 +23,8 @@ func vendorBudget(u *user) {
 	priced := slices.Concat(create, []string{"--price-per-gb", "4"})
 	customer.expect(0, "One ID kept the exit", append(priced, "--budget", "20/day", "--check-url", u.origin)...)
 	u.expect(0, "responded with 200 through paid", "doctor", "--attr", "source=paid")
-	if row := strings.Fields(u.epx("get", "proxies", "paid")); !slices.Equal(row[len(row)-3:], []string{"1", "4", "-"}) {
+	if row := strings.Fields(u.epx("get", "proxies", "paid")); !slices.Equal(row[len(row)-3:],
+		[]string{"1", "4", "-"}) {
 		u.t.Errorf("got %q, want tier 1 and a price of 4 per GB", row)
 	}
 	first := u.budget("paid")
@@ -50,7 +51,8 @@ func vendorBudget(u *user) {
 }
 
 func budgetLifecycle(u *user) {
-	u.run("", "create", "budget", "team", "--attr", "source=nobody", "--principal", "shop", "--limit", "50GB/month").reads(u.t, 0,
+	u.run("", "create", "budget", "team", "--attr", "source=nobody", "--principal",
+		"shop", "--limit", "50GB/month").reads(u.t, 0,
 		"Warning: the principal shop has no token", "Warning: budget team: no proxy")
 	row := strings.Fields(u.epx("get", "budgets", "team"))
 	row = slices.Delete(row[len(row)-8:], 4, 5) // when it refills

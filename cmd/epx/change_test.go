@@ -33,7 +33,8 @@ func (n tenant) do(stdin, line string) result {
 }
 
 func (n tenant) apply(kind, name, spec string) result {
-	return n.do("{apiVersion: crawl.example.com/v1alpha1, kind: "+kind+", metadata: {name: "+name+"}, spec: "+spec+"}", "apply -f -")
+	return n.do("{apiVersion: crawl.example.com/v1alpha1, kind: "+kind+", metadata: {name: "+name+"}, spec: "+spec+"}",
+		"apply -f -")
 }
 
 // wantSpec compares the stored spec with JSON whose keys are sorted.
@@ -49,8 +50,11 @@ func (n tenant) wantSpec(resource, name, want string) {
 // patchAsHelm makes another tool the manager of some fields.
 func (n tenant) patchAsHelm(resource, name, patch string) {
 	n.t.Helper()
-	objects := dynamic.NewForConfigOrDie(n.kubeConfig()).Resource(schema.GroupVersionResource{Group: v1alpha1.Group, Version: "v1alpha1", Resource: resource})
-	_, err := objects.Namespace(n.namespace).Patch(n.t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{FieldManager: "helm"})
+	objects := dynamic.NewForConfigOrDie(n.kubeConfig()).Resource(schema.GroupVersionResource{
+		Group: v1alpha1.Group, Version: "v1alpha1", Resource: resource,
+	})
+	_, err := objects.Namespace(n.namespace).Patch(n.t.Context(), name,
+		types.MergePatchType, []byte(patch), metav1.PatchOptions{FieldManager: "helm"})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -60,18 +64,22 @@ func applyReplacesTheSpec(u *user) {
 	n := u.newTenant("replace")
 	n.do("", "create pool own --replicas 0 --no-auth --no-wait").reads(u.t, 0)
 	n.do("", "rotate pool own --no-wait").reads(u.t, 0)
-	r := n.apply("ProxyPool", "own", "{autoscaling: {maxReplicas: 1}, template: {spec: {provider: local, healthCheck: {url: '"+u.origin+"'}}}}")
+	r := n.apply("ProxyPool", "own",
+		"{autoscaling: {maxReplicas: 1}, template: {spec: {provider: local, healthCheck: {url: '"+u.origin+"'}}}}")
 	r.reads(u.t, 0, "pool own: spec.replicas: 0 -> (unset)")
 	if strings.Contains(r.stderr, v1alpha1.AnnotationReplace) {
 		u.t.Errorf("the request of epx rotate has changed, which replaces every member: %+v", r)
 	}
 	n.do("", "scale pool own --replicas 0 --no-wait").reads(u.t, 0)
 
-	n.do("", "create budget b --attr source=acme --limit 1G/day --no-wait").reads(u.t, 0, "the budget b covers no proxy")
-	n.apply("Budget", "b", "{selector: {pool: own}, period: Day, maxCost: '5'}").reads(u.t, 0, "budget b: spec.selector.source: acme -> (unset)")
+	n.do("", "create budget b --attr source=acme --limit 1G/day --no-wait").reads(u.t,
+		0, "the budget b covers no proxy")
+	n.apply("Budget", "b", "{selector: {pool: own}, period: Day, maxCost: '5'}").reads(u.t,
+		0, "budget b: spec.selector.source: acme -> (unset)")
 	n.wantSpec("budgets", "b", `{"maxCost":"5","period":"Day","selector":{"pool":"own"}}`)
 	n.patchAsHelm("budgets", "b", `{"spec": {"principals": ["default"], "maxCost": "6"}}`)
-	n.apply("Budget", "b", "{period: Day, maxBytes: 1G}").reads(u.t, 2, "keeps spec.maxCost, which helm manages", "nothing was applied")
+	n.apply("Budget", "b", "{period: Day, maxBytes: 1G}").reads(u.t, 2,
+		"keeps spec.maxCost, which helm manages", "nothing was applied")
 	n.apply("Budget", "b", "{period: Day, maxBytes: 1G, maxCost: null, principals: [shop]}").reads(u.t, 0,
 		"keeps spec.principals[default], which helm manages", "the principal shop has no token")
 	n.wantSpec("budgets", "b", `{"maxBytes":"1G","period":"Day","principals":["shop","default"]}`)
@@ -93,12 +101,17 @@ func applyTakesTheOutputOfGet(u *user) {
 	} {
 		n.do("", line+" --no-wait").reads(u.t, 0)
 	}
+
 	eventually.True(u.t, "the operator listing the vendor", func() bool { return n.do("", "get proxies v").code == 0 })
-	for _, line := range []string{"pools -o yaml", "sites -o yaml", "budgets -o json", "vendors -o yaml", "proxies -o yaml"} {
-		if r := n.do(n.do("", "get "+line).stdout, "apply -f -"); r.code != 0 || !strings.Contains(r.stdout, " applied") || strings.Contains(r.stderr, "->") {
+	for _, line := range []string{
+		"pools -o yaml", "sites -o yaml", "budgets -o json", "vendors -o yaml", "proxies -o yaml",
+	} {
+		if r := n.do(n.do("", "get "+line).stdout, "apply -f -"); r.code != 0 ||
+			!strings.Contains(r.stdout, " applied") || strings.Contains(r.stderr, "->") {
 			u.t.Errorf("applying the output of epx get %s: %+v, want no change", line, r)
 		}
 	}
+
 	row := strings.Replace(n.do("", "get proxies v -o yaml").stdout, "tier: 1", "tier: 2", 1)
 	n.do(row, "apply -f -").reads(u.t, 0, "proxy v: spec.tier: 1 -> 2")
 	n.do("", "delete vendor v").reads(u.t, 0)
@@ -141,8 +154,10 @@ func repeatedVendorNamesItsChanges(u *user) {
 		u.t.Errorf("got %+v, want no warning", first)
 	}
 	n.do("", "create budget resi --attr kind=resi --limit 1G/day --no-wait").reads(u.t, 0)
-	n.do("", "create budget meter --limit 10/day --principal nobody --no-wait").reads(u.t, 0, "still covers only the proxies with source=meter")
-	n.do("", vendor+"--price-per-gb 4 --budget 21/day"+settings).reads(u.t, 0, "budget meter: spec.principals", "nobody")
+	n.do("", "create budget meter --limit 10/day --principal nobody --no-wait").reads(u.t,
+		0, "still covers only the proxies with source=meter")
+	n.do("", vendor+"--price-per-gb 4 --budget 21/day"+settings).reads(u.t, 0,
+		"budget meter: spec.principals", "nobody")
 	n.wantSpec("budgets", "meter", `{"maxCost":"21","period":"Day","selector":{"source":"meter"}}`)
 	n.do("", vendor+"--price-per-gb 4 --budget 20/day"+settings).reads(u.t, 0)
 	unquoted := "{apiVersion: crawl.example.com/v1alpha1, kind: Budget, metadata: {name: meter}, spec: {selector: {source: meter}, period: day, maxCost: 12.5}}"
@@ -152,8 +167,10 @@ func repeatedVendorNamesItsChanges(u *user) {
 	n.do("", bare+"--price-per-gb 5").reads(u.t, 2, "repeat its --preset")
 	again := n.do("other:zzz", vendor+"--price-per-gb 5 --budget 20/day --credentials-file -")
 	again.reads(u.t, 0, "The budget of 0/day stays", "Secret meter-auth: data.password: (hidden) -> (hidden)",
-		"proxy meter: spec.attributes.kind: resi -> (unset)", "spec.maxConcurrentLeases: 5 -> (unset)", "spec.price.perGB: 4 -> 5",
-		`spec.rotating.errors[]: {"match":{"status":[503]},"meaning":"NoExit"} -> (unset)`, "spec.rotating.maxAge: 5m0s ->",
+		"proxy meter: spec.attributes.kind: resi -> (unset)",
+		"spec.maxConcurrentLeases: 5 -> (unset)", "spec.price.perGB: 4 -> 5",
+		`spec.rotating.errors[]: {"match":{"status":[503]},"meaning":"NoExit"} -> (unset)`,
+		"spec.rotating.maxAge: 5m0s ->",
 		"the budget resi no longer covers proxy meter")
 	if strings.Contains(again.stderr, "zzz") {
 		u.t.Errorf("the password was printed: %+v", again)

@@ -30,7 +30,8 @@ func TestDown_SaysWhatStaysAtACloud(t *testing.T) {
 	c.addProvider("small", 0, publicRange)
 	u.epx(c.createPool("small", "--replicas=5", "--no-wait")...)
 	eventually.True(t, "three members being refused", func() bool {
-		return strings.Contains(u.run("", "scale", "pool", "small", "--replicas=5", "--timeout=1ms").stderr, "has 2 running instances. Each is billed")
+		return strings.Contains(u.run("", "scale", "pool", "small", "--replicas=5", "--timeout=1ms").stderr,
+			"has 2 running instances. Each is billed")
 	})
 
 	// Four pools have a problem now.
@@ -49,7 +50,10 @@ func TestDown_SaysWhatStaysAtACloud(t *testing.T) {
 	waiting.Stderr = &stderr
 	c.check(waiting.Start())
 	eventually.True(t, "the VM being rented", func() bool { return len(slow.Machines()) == 1 })
-	u.expect(0, fmt.Sprintf(", %d instances of the provider small. Cloud VMs keep costing money.", len(c.Machines())), "down")
+	u.expect(0,
+		fmt.Sprintf(", %d instances of the provider small. Cloud VMs keep costing money.", len(c.Machines())),
+		"down")
 	_ = waiting.Wait() // The exit code tells.
-	result{stderr: stderr.String(), code: waiting.ProcessState.ExitCode()}.reads(t, 3, "epx: epx up has stopped", "billed")
+	result{stderr: stderr.String(), code: waiting.ProcessState.ExitCode()}.reads(t,
+		3, "epx: epx up has stopped", "billed")
 }

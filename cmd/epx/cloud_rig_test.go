@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// cloudAddresses is far more than a test rents, because the emulator continues with addresses that are not loopback.
+	// cloudAddresses is far more than a test rents, because the emulator continues with addresses
+	// that are not loopback.
 	cloudAddresses = 250
 	// cloudGuests is how many of those addresses can have a listener.
 	cloudGuests = 8
@@ -33,8 +34,8 @@ const (
 // cloudSubnets counts the /24 networks of 127.82.0.0/16 that clouds have taken.
 var cloudSubnets atomic.Int32
 
-// emulatedCloud is a cloud account for the user of a demo. Its machines have loopback addresses, and refuse connections until a test
-// calls serve or dropPackets.
+// emulatedCloud is a cloud account for the user of a demo. Its machines have loopback addresses,
+// and refuse connections until a test calls serve or dropPackets.
 type emulatedCloud struct {
 	*fakecloud.Cloud
 	u *user
@@ -53,6 +54,7 @@ func (u *user) newCloud(kind fakecloud.Kind, o fakecloud.Options) *emulatedCloud
 	for i := range cloudAddresses {
 		o.Addresses = append(o.Addresses, fmt.Sprintf("127.82.%d.%d", subnet, i+1))
 	}
+
 	c := &emulatedCloud{
 		Cloud: fakecloud.New(kind, o), u: u, addresses: o.Addresses,
 		credentials: filepath.Join(u.t.TempDir(), "credentials"), port: u.origin[strings.LastIndex(u.origin, ":")+1:],
@@ -71,17 +73,21 @@ func (c *emulatedCloud) check(err error) {
 	}
 }
 
-// addProvider appends the cloud to the providers file, and waits for its ProviderHealth. A maxInstances of 0 is no limit.
+// addProvider appends the cloud to the providers file, and waits for its ProviderHealth. A
+// maxInstances of 0 is no limit.
 func (c *emulatedCloud) addProvider(name string, maxInstances int, sourceRange string) {
 	c.u.t.Helper()
-	block := c.Kind.Config(c.endpoint, c.credentials, fmt.Sprintf("firewall: {manage: true, sourceRanges: [%s], ports: [%s]}", sourceRange, c.port))
+	block := c.Kind.Config(c.endpoint, c.credentials,
+		fmt.Sprintf("firewall: {manage: true, sourceRanges: [%s], ports: [%s]}", sourceRange, c.port))
 	file, err := os.OpenFile(filepath.Join(c.u.dir, "providers.yaml"), os.O_WRONLY|os.O_APPEND, 0)
 	c.check(err)
-	_, err = fmt.Fprintf(file, "\n- {name: %s, type: %s, maxInstances: %d, %[2]s: %[4]s}\n", name, c.Kind, maxInstances, block)
+	_, err = fmt.Fprintf(file, "\n- {name: %s, type: %s, maxInstances: %d, %[2]s: %[4]s}\n",
+		name, c.Kind, maxInstances, block)
 	c.check(err)
 	c.check(file.Close())
 	eventually.True(c.u.t, "the provider reporting its type", func() bool {
-		return strings.Contains(c.u.kubeGet("/apis/crawl.example.com/v1alpha1/providerhealths/"+name), `"type":"`+string(c.Kind)+`"`)
+		return strings.Contains(c.u.kubeGet("/apis/crawl.example.com/v1alpha1/providerhealths/"+name),
+			`"type":"`+string(c.Kind)+`"`)
 	})
 }
 
@@ -135,13 +141,15 @@ func (c *emulatedCloud) dropPackets() {
 	c.listen(config)
 }
 
-// workingProxy returns a proxy for plain HTTP that accepts any credentials, and sends every request to the demo's site.
+// workingProxy returns a proxy for plain HTTP that accepts any credentials, and sends every request
+// to the demo's site.
 func workingProxy(t *testing.T, origin string) http.Handler {
 	t.Helper()
 	site, err := url.Parse(origin)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(site) },
 		Transport: &http.Transport{DisableKeepAlives: true},

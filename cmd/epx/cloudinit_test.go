@@ -37,7 +37,9 @@ func TestCreatePool_CloudInit(t *testing.T) {
 	providers := filepath.Join(u.dir, "providers.yaml")
 	text, err := os.ReadFile(providers)
 	check(err)
-	check(os.WriteFile(providers, fmt.Appendf(text, "\n- {name: cloud, type: gcp, gcp: {project: project-a, endpoint: %q, anonymous: true}}\n", server.URL), 0o600))
+	check(os.WriteFile(providers, fmt.Appendf(text,
+		"\n- {name: cloud, type: gcp, gcp: {project: project-a, endpoint: %q, anonymous: true}}\n",
+		server.URL), 0o600))
 	eventually.True(t, "the providers reporting their types", func() bool {
 		all := u.kubeGet("/apis/crawl.example.com/v1alpha1/providerhealths")
 		return strings.Contains(all, `"type":"gcp"`) && strings.Contains(all, `"type":"local"`)
@@ -60,8 +62,14 @@ func TestCreatePool_CloudInit(t *testing.T) {
 		warns                               bool
 	}{
 		{flags: "--provider cloud", template: config.CloudInit, machineType: "e2-micro", image: ubuntu},
-		{flags: "--provider cloud --machine-type e2-small --image own", template: config.CloudInit, machineType: "e2-small", image: "own"},
-		{flags: "--provider cloud --cloud-init own.yaml --no-auth", template: "#cloud-config\n", machineType: "e2-micro", image: ubuntu},
+		{
+			flags:    "--provider cloud --machine-type e2-small --image own",
+			template: config.CloudInit, machineType: "e2-small", image: "own",
+		},
+		{
+			flags:    "--provider cloud --cloud-init own.yaml --no-auth",
+			template: "#cloud-config\n", machineType: "e2-micro", image: ubuntu,
+		},
 		{flags: "--provider cloud --cloud-init none", machineType: "e2-micro"},
 		{flags: "--provider local --no-auth"},
 		{flags: "--provider cloud --kubeconfig missing", warns: true},
@@ -75,22 +83,27 @@ func TestCreatePool_CloudInit(t *testing.T) {
 		if json.Unmarshal([]byte(r.stdout), &list) != nil || len(list.Items) == 0 {
 			t.Fatalf("%s: %+v", c.flags, r)
 		}
+
 		spec := list.Items[len(list.Items)-1].Spec.Template.Spec
 		if got := ptr.Deref(spec.CloudInit, v1alpha1.CloudInit{}).Inline; got != c.template {
 			t.Errorf("%s: the template is %.40q, want %.40q", c.flags, got, c.template)
 		}
-		if at := ptr.Deref(spec.Placement, v1alpha1.Placement{}); at.MachineType != c.machineType || at.Image != c.image {
-			t.Errorf("%s: the placement is %+v, want the machine type %q and the image %q", c.flags, at, c.machineType, c.image)
+		if at := ptr.Deref(spec.Placement, v1alpha1.Placement{}); at.MachineType != c.machineType ||
+			at.Image != c.image {
+			t.Errorf("%s: the placement is %+v, want the machine type %q and the image %q",
+				c.flags, at, c.machineType, c.image)
 		}
 		if local := spec.Provider == "local"; (spec.Port != nil) != local || (spec.HealthCheck != nil) != local {
-			t.Errorf("%s: the port is %v and the health check %+v, want the demo's only for its own exits", c.flags, spec.Port, spec.HealthCheck)
+			t.Errorf("%s: the port is %v and the health check %+v, want the demo's only for its own exits",
+				c.flags, spec.Port, spec.HealthCheck)
 		}
 		if strings.Contains(r.stderr, "--cloud-init default") != c.warns {
 			t.Errorf("%s: printed %q, want a warning to be %t", c.flags, r.stderr, c.warns)
 		}
 	}
 
-	// A script that applies the output of --dry-run changes no pool of an earlier epx, in whichever namespace.
+	// A script that applies the output of --dry-run changes no pool of an earlier epx, in whichever
+	// namespace.
 	old, err := json.Marshal(config.CloudInitV1)
 	check(err)
 	check(os.WriteFile(filepath.Join(u.home, "old.yaml"), fmt.Appendf(nil, `{apiVersion: v1, kind: Namespace, metadata: {name: team}}
@@ -101,19 +114,26 @@ metadata: {name: old, namespace: team}
 spec: {replicas: 0, template: {spec: {provider: cloud, cloudInit: {inline: %s}}}}
 `, old), 0o600))
 	u.epx("apply", "-f", "old.yaml")
-	for flags, keeps := range map[string]bool{"old --namespace team": true, "old": true, "new --namespace team": false} {
+	for flags, keeps := range map[string]bool{
+		"old --namespace team": true, "old": true, "new --namespace team": false,
+	} {
 		r := u.run("", strings.Fields("create pool --provider cloud --dry-run -o json "+flags)...)
 		var list struct{ Items []v1alpha1.ProxyPool }
 		check(json.Unmarshal([]byte(r.stdout), &list))
 		got := list.Items[len(list.Items)-1].Spec.Template.Spec.CloudInit.Inline
 		if (got == config.CloudInitV1) != keeps || strings.Contains(r.stderr, "version 1") != keeps {
-			t.Errorf("%s: printed %q and a template of %d bytes, want version 1 to be %t", flags, r.stderr, len(got), keeps)
+			t.Errorf("%s: printed %q and a template of %d bytes, want version 1 to be %t",
+				flags, r.stderr, len(got), keeps)
 		}
 	}
-	u.expect(1, "already exists", "create", "pool", "old", "--namespace", "team", "--provider", "cloud", "--zone", "us-central1-a")
+	u.expect(1, "already exists", "create", "pool", "old", "--namespace", "team",
+		"--provider", "cloud", "--zone", "us-central1-a")
 	u.epx("delete", "pool", "old", "--namespace", "team")
 
-	create := []string{"create", "pool", "de", "--provider", "cloud", "--zone", "us-central1-a", "--no-wait", "--probe-url", u.origin, "--port", u.origin[strings.LastIndex(u.origin, ":")+1:]}
+	create := []string{
+		"create", "pool", "de", "--provider", "cloud", "--zone", "us-central1-a", "--no-wait",
+		"--probe-url", u.origin, "--port", u.origin[strings.LastIndex(u.origin, ":")+1:],
+	}
 	u.expect(2, "--no-auth needs --cloud-init", append(create, "--no-auth")...)
 	u.expect(2, "the file is empty", append(create, "--cloud-init", "-")...)
 	u.expect(2, "pass --cloud-init default", append(create, "--kubeconfig", "tenant")...)
@@ -136,7 +156,8 @@ spec: {replicas: 0, template: {spec: {provider: cloud, cloudInit: {inline: %s}}}
 
 	// A rejected file and a renamed provider are both named.
 	u.epx("create", "pool", "here", "--provider", "local")
-	check(os.WriteFile(providers, fmt.Appendf(text, "\n- {name: fsn, type: hetzner, hetzner: {tokenfile: /x}}\n"), 0o600))
+	check(os.WriteFile(providers,
+		fmt.Appendf(text, "\n- {name: fsn, type: hetzner, hetzner: {tokenfile: /x}}\n"), 0o600))
 	eventually.True(t, "the file's error being shown", func() bool {
 		return strings.Contains(u.run("", "create", "pool", "de", "--provider", "fsn").stderr, "tokenfile")
 	})

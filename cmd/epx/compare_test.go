@@ -39,7 +39,8 @@ func (b *blocker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	io.WriteString(w, body)
 }
 
-// gives makes the site respond with status and body to the requests that blocks selects, and with a page to the others.
+// gives makes the site respond with status and body to the requests that blocks selects, and with a
+// page to the others.
 func (b *blocker) gives(status int, body string, blocks func(*http.Request) bool) {
 	respond := func(r *http.Request) (int, string) {
 		if blocks(r) {
@@ -57,7 +58,8 @@ func everyRequest(*http.Request) bool { return true }
 func (u *user) compare(args ...string) (report compare.Report, r result) {
 	u.t.Helper()
 	r = u.run("", append([]string{"doctor", "--compare", "-o", "json"}, args...)...)
-	if err := json.Unmarshal([]byte(r.stdout), &report); err != nil || (r.code == 0) != (report.Finding == compare.Works) {
+	if err := json.Unmarshal([]byte(r.stdout), &report); err != nil ||
+		(r.code == 0) != (report.Finding == compare.Works) {
 		u.t.Fatalf("%v: %+v", err, r)
 	}
 	return report, r
@@ -68,14 +70,16 @@ func (u *user) finds(want compare.Finding, text string, args ...string) {
 	u.t.Helper()
 	eventually.Succeeds(u.t, "the finding "+string(want), func() error {
 		report, _ := u.compare(args...)
-		if report.Finding != want || !strings.Contains(fmt.Sprint(report.Message, report.Rules, report.Notes, report.Next), text) {
+		if report.Finding != want ||
+			!strings.Contains(fmt.Sprint(report.Message, report.Rules, report.Notes, report.Next), text) {
 			return fmt.Errorf("want %q in %+v", text, report)
 		}
 		return nil
 	})
 }
 
-// withAccess returns a user who has only the API, which changes a field of /v1/access and is too old to list Sites.
+// withAccess returns a user who has only the API, which changes a field of /v1/access and is too
+// old to list Sites.
 func (u *user) withAccess(field, value string) *user {
 	var env map[string]string
 	u.decode(&env, "env")
@@ -85,6 +89,7 @@ func (u *user) withAccess(field, value string) *user {
 		if res.Request.URL.Path != "/v1/access" {
 			return nil
 		}
+
 		var access map[string]any
 		err := json.NewDecoder(res.Body).Decode(&access)
 		res.Body.Close()
@@ -94,16 +99,19 @@ func (u *user) withAccess(field, value string) *user {
 		res.Header.Del("Content-Length")
 		return err
 	}
+
 	relay.Rewrite = func(r *httputil.ProxyRequest) {
 		r.SetURL(api)
 		r.Out.URL.Path = strings.Replace(r.Out.URL.Path, "/v1/sites", "/v1/unknown", 1)
 	}
+
 	server := httptest.NewServer(relay)
 	u.t.Cleanup(server.Close)
 	return u.in(u.t, "EGRESS_API="+server.URL, "DISCOVERY_TOKEN="+env["DISCOVERY_TOKEN"])
 }
 
-// TestCompare changes one site step by step, so each finding also shows that the earlier comparisons have taught the gateway nothing.
+// TestCompare changes one site step by step, so each finding also shows that the earlier
+// comparisons have taught the gateway nothing.
 func TestCompare(t *testing.T) {
 	t.Parallel()
 	const host = "127.0.82.20"
@@ -136,7 +144,8 @@ func TestCompare(t *testing.T) {
 	if got := site.requests.Load(); report.Finding != compare.BlocksEveryone || got != 3*(3+5) {
 		t.Errorf("%d requests have led to %+v", got, report)
 	}
-	if !strings.Contains(r.stderr, "up to 15 requests through proxy/acme") || strings.Contains(r.stdout+r.stderr, "secret") {
+	if !strings.Contains(r.stderr, "up to 15 requests through proxy/acme") ||
+		strings.Contains(r.stdout+r.stderr, "secret") {
 		t.Errorf("the output lacks the notice of the price, or has the query: %+v", r)
 	}
 
@@ -151,7 +160,10 @@ func TestCompare(t *testing.T) {
 	site.gives(http.StatusHTTPVersionNotSupported, "", func(r *http.Request) bool { return r.ProtoMajor == 1 })
 	u.expect(1, "CONTROL   MIRRORED", "doctor", "--compare", page)
 	u.finds(compare.BlocksHandshake, "speaks only HTTP/2", page)
-	curl := []string{"--pool", "own", "--", "curl", "-sS", "--noproxy", "", "-w", " %{http_code} %{http_version} %header{x-egress-tries}", page}
+	curl := []string{
+		"--pool", "own", "--", "curl", "-sS", "--noproxy", "", "-w",
+		" %{http_code} %{http_version} %header{x-egress-tries}", page,
+	}
 	u.expect(0, "a page 200 2 1", append([]string{"run", "--mirror"}, curl...)...)
 	u.expect(0, ",mirror:", "url", "--mirror", "--inspect")
 	site.gives(http.StatusForbidden, "", fromPool)
@@ -161,9 +173,11 @@ func TestCompare(t *testing.T) {
 	if !slices.ContainsFunc(vendor.Usernames(), func(name string) bool { return strings.Contains(name, "-cc-DE") }) {
 		t.Error("the selector has not reached the vendor")
 	}
-	u.withAccess("caCertificate", "").finds(compare.BlocksGroup, "Nothing was inspected, because the operator has no CA", page)
+	u.withAccess("caCertificate", "").finds(compare.BlocksGroup,
+		"Nothing was inspected, because the operator has no CA", page)
 
-	u.epx("create", "site", "shop", "--host", host, "--banned-text", "captcha", "--control-path", "/start", "--max-tier", "0")
+	u.epx("create", "site", "shop", "--host", host, "--banned-text", "captcha",
+		"--control-path", "/start", "--max-tier", "0")
 	site.gives(http.StatusOK, "a captcha", fromPool)
 	u.finds(compare.BlocksGroup, "higher tier than the maxTier", page)
 	site.gives(http.StatusOK, "a captcha", func(r *http.Request) bool { return r.URL.Path != "/start" })
@@ -179,7 +193,8 @@ func TestCompare(t *testing.T) {
 
 	var status struct{ BlockedGroups, PacedSites []any }
 	u.decode(&status, "status")
-	if now := u.ready(3, "--pool", "own"); !slices.Equal(now, members) || len(status.BlockedGroups)+len(status.PacedSites) > 0 {
+	if now := u.ready(3, "--pool", "own"); !slices.Equal(now, members) ||
+		len(status.BlockedGroups)+len(status.PacedSites) > 0 {
 		t.Errorf("the pool had %v and has %v, and the status is %+v", members, now, status)
 	}
 	if cooldowns := u.epx("get", "cooldowns", "-o", "json"); cooldowns != "[]" {
@@ -202,5 +217,6 @@ func rejectPins(w http.ResponseWriter, r *http.Request) {
 	}
 	conn, _, _ := http.NewResponseController(w).Hijack()
 	defer conn.Close()
-	fmt.Fprintf(conn, "HTTP/1.1 %d %s\r\nProxy-Status: egress-gateway; error=%[2]s\r\nContent-Length: 0\r\n\r\n", status, code)
+	fmt.Fprintf(conn, "HTTP/1.1 %d %s\r\nProxy-Status: egress-gateway; error=%[2]s\r\nContent-Length: 0\r\n\r\n",
+		status, code)
 }

@@ -27,8 +27,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// steadyCrawl asks for new pages until the test ends, and fails the test for each that it does not get. One of its two clients keeps its
-// connection, and the other needs a certificate for every page.
+// steadyCrawl asks for new pages until the test ends, and fails the test for each that it does not get.
+// One of its two clients keeps its connection, and the other needs a certificate for every page.
 type steadyCrawl struct {
 	t *testing.T
 	// roots are what the clients trust, and root is the CA of the latest new connection.
@@ -45,14 +45,18 @@ func startCrawl(t *testing.T, proxyURL, site, trusted string) *steadyCrawl {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	t.Cleanup(func() { stop(); running.Wait() })
+
 	for i := range c.pages {
 		running.Go(func() {
 			kept := c.transport(via)
-			// On a busy machine net/http can drop a connection. The next one must be checked against the roots of that time.
+			// On a busy machine net/http can drop a connection. The next one must be checked
+			// against the roots of that time.
 			kept.TLSClientConfig = &tls.Config{InsecureSkipVerify: true, VerifyConnection: c.verify}
 			defer kept.CloseIdleConnections()
+
 			tick := time.NewTicker(50 * time.Millisecond)
 			defer tick.Stop()
+
 			for ; ctx.Err() == nil && !t.Failed(); <-tick.C {
 				page := fmt.Sprintf("%s/%d/%d", site, i, c.pages[i].Load())
 				if i == 0 {
@@ -84,7 +88,9 @@ func (c *steadyCrawl) verify(s tls.ConnectionState) error {
 	for _, certificate := range s.PeerCertificates[1:] {
 		intermediates.AddCert(certificate)
 	}
-	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{DNSName: "127.0.0.1", Roots: c.roots.Load(), Intermediates: intermediates})
+	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{
+		DNSName: "127.0.0.1", Roots: c.roots.Load(), Intermediates: intermediates,
+	})
 	return err
 }
 
@@ -96,6 +102,7 @@ func (c *steadyCrawl) fetch(via *http.Transport, page string) *x509.Certificate 
 		return nil
 	}
 	defer resp.Body.Close()
+
 	if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
 		c.t.Errorf("%s: %s, %q, %v", page, resp.Status, body, err)
 	}
@@ -111,8 +118,11 @@ func (c *steadyCrawl) goesOn(when string) {
 	c.t.Helper()
 	for i := range c.pages {
 		want := c.pages[i].Load() + 10
-		eventually.True(c.t, "the crawl going on "+when, func() bool { return c.pages[i].Load() >= want || c.t.Failed() })
+		eventually.True(c.t, "the crawl going on "+when, func() bool {
+			return c.pages[i].Load() >= want || c.t.Failed()
+		})
 	}
+
 	if c.t.Failed() {
 		c.t.Fatalf("the crawl lost a page %s", when)
 	}
@@ -122,11 +132,12 @@ func TestInspection_ACrawlOutlastsTheOperatorAndItsCA(t *testing.T) {
 	tier.Full(t, "stops the operator for a minute")
 	t.Parallel()
 	var banned atomic.Value
-	site, err := demosite.ServeHTTPS(t.Context(), netip.MustParseAddr("127.0.0.1"), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if exit, _, _ := net.SplitHostPort(r.RemoteAddr); banned.Load() == exit {
-			w.WriteHeader(http.StatusForbidden)
-		}
-	}))
+	site, err := demosite.ServeHTTPS(t.Context(), netip.MustParseAddr("127.0.0.1"),
+		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if exit, _, _ := net.SplitHostPort(r.RemoteAddr); banned.Load() == exit {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,17 +178,22 @@ func (u *user) changeCA(crawl *steadyCrawl) {
 	if err != nil {
 		u.t.Fatal(err)
 	}
+
 	publish := func(certificates string) {
 		replaceFile(u.t, certificateFile, certificates)
-		eventually.True(u.t, "epx ca printing the file", func() bool { return u.epx("ca") == strings.TrimSpace(certificates) })
+		eventually.True(u.t, "epx ca printing the file", func() bool {
+			return u.epx("ca") == strings.TrimSpace(certificates)
+		})
 		crawl.trust(u.epx("ca"))
 	}
+
 	first := crawl.root.Load()
 	publish(u.epx("ca") + "\n" + string(certificate))
 	crawl.goesOn("with two published CAs")
 	if !crawl.root.Load().Equal(first) {
 		u.t.Error("the second CA signs before the operator has its key")
 	}
+
 	replaceFile(u.t, keyFile, string(key))
 	eventually.True(u.t, "the second CA signing", func() bool { return !crawl.root.Load().Equal(first) })
 	crawl.goesOn("with the new key")

@@ -14,18 +14,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// withInstancesOfAnEarlierRun returns a stopped user whose three instances have another installation ID than the next run, and a state
-// directory that is not deleted with the data directory.
+// withInstancesOfAnEarlierRun returns a stopped user whose three instances have another installation ID
+// than the next run, and a state directory that is not deleted with the data directory.
 func withInstancesOfAnEarlierRun(t *testing.T, subnet int) *user {
 	u := newUser(t)
 	providers := fmt.Sprintf("providers:\n- name: local\n  type: local\n  local:\n    host: localhost\n    stateDir: %s\n"+
-		"    allowDestinations: [127.0.0.0/8]\n    pool: [{listen: 127.0.%d.0/29}]\n", strconv.Quote(u.dir+"-state"), subnet)
+		"    allowDestinations: [127.0.0.0/8]\n    pool: [{listen: 127.0.%d.0/29}]\n", strconv.Quote(u.dir+"-state"),
+		subnet)
 	if err := os.MkdirAll(u.dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(u.dir+"/providers.yaml", []byte(providers), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	u.up("--demo", "--operator-arg=--installation-id=earlier")
 	u.epx("create", "pool", "de", "--replicas", "3")
 	u.epx("down")
@@ -77,10 +79,13 @@ func TestDestroy_KeepsTheDataIfAProvidersFileOfAnEarlierRunIsMissing(t *testing.
 	if err := os.Remove(other); err != nil {
 		t.Fatal(err)
 	}
+
 	r := u.run("", "down", "--destroy")
-	if _, err := os.Stat(u.dir + "/etcd"); err != nil || r.code != 1 || !strings.Contains(r.stderr, other) || strings.Contains(r.stdout, "Deleted") {
+	if _, err := os.Stat(u.dir + "/etcd"); err != nil || r.code != 1 ||
+		!strings.Contains(r.stderr, other) || strings.Contains(r.stdout, "Deleted") {
 		t.Errorf("epx down --destroy: %+v; the data: %v", r, err)
 	}
+
 	write()
 	u.expect(0, "Deleted all instances and data.", "down", "--destroy")
 	u.noInstanceIsLeft()

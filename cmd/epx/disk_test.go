@@ -20,6 +20,7 @@ func withDisk(t *testing.T, options string) *user {
 	if err := os.MkdirAll(u.dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := syscall.Mount("tmpfs", u.dir, "tmpfs", 0, options); errors.Is(err, syscall.EPERM) {
 		t.Skip("mounting a file system needs root")
 	} else if err != nil {
@@ -49,7 +50,8 @@ func TestServe_NeedsNoSpaceForEtcd(t *testing.T) {
 	t.Parallel()
 	u := withDisk(t, "size=30m")
 	u.epx(append([]string{"serve", "--demo", "--detach"}, u.listen...)...)
-	if r := u.run("", "status"); !strings.Contains(r.stdout, "Proxies") || strings.Contains(r.stdout+r.stderr, "free space") {
+	if r := u.run("", "status"); !strings.Contains(r.stdout, "Proxies") ||
+		strings.Contains(r.stdout+r.stderr, "free space") {
 		t.Errorf("epx status says: %+v", r)
 	}
 }
@@ -73,7 +75,8 @@ func TestStatusAndDoctor_ReportAFullDisk(t *testing.T) {
 	eventually.Succeeds(t, "epx status reporting the lease store", func() error {
 		bans++
 		u.run("", "ban", name, "--target", fmt.Sprintf("%s.site%d.example", strings.Repeat("long", 15), bans))
-		if r := u.run("", "status"); !strings.Contains(r.stdout, "the lease store is failing") || !strings.Contains(r.stdout, "has 0 MiB of free space") {
+		if r := u.run("", "status"); !strings.Contains(r.stdout, "the lease store is failing") ||
+			!strings.Contains(r.stdout, "has 0 MiB of free space") {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil

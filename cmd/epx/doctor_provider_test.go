@@ -56,10 +56,12 @@ func (c *emulatedCloud) boot() {
 		pair, err := tls.X509KeyPair(cert, key)
 		return &pair, err
 	}}
+
 	proxy := workingProxy(c.u.t, c.u.origin)
 	guarded := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		login := http.Request{Header: http.Header{"Authorization": r.Header["Proxy-Authorization"]}}
-		if _, password, _ := login.BasicAuth(); password == "" || !strings.Contains(userData(r.Context().Value(http.LocalAddrContextKey).(net.Addr)), password) {
+		if _, password, _ := login.BasicAuth(); password == "" ||
+			!strings.Contains(userData(r.Context().Value(http.LocalAddrContextKey).(net.Addr)), password) {
 			w.WriteHeader(http.StatusProxyAuthRequired)
 			return
 		}
@@ -123,7 +125,8 @@ func TestDoctorProvider(t *testing.T) {
 	nothingLeft := func(t *testing.T, c *emulatedCloud, r result) {
 		t.Helper()
 		name := trialName.FindStringSubmatch(r.stderr)
-		if objects := demo.kubeGet(trialsPath) + demo.kubeGet("/api/v1/secrets"+withLifetime); name == nil || len(c.Machines()) > 0 || strings.Contains(objects, name[1]) {
+		if objects := demo.kubeGet(trialsPath) + demo.kubeGet("/api/v1/secrets"+withLifetime); name == nil ||
+			len(c.Machines()) > 0 || strings.Contains(objects, name[1]) {
 			t.Errorf("left: %d machines, and %.2000s", len(c.Machines()), objects)
 		}
 	}
@@ -147,21 +150,29 @@ func TestDoctorProvider(t *testing.T) {
 		u.expect(2, "needs --region", check("--create")...)
 		u.expect(2, "--yes needs", check("--yes")...)
 		u.expect(2, "cannot be combined", check("--pool=a")...)
-		if r := u.run("no\n", c.trial("checked")...); r.code != 1 || !strings.Contains(r.stderr, "0.0088 EUR an hour") || !strings.Contains(r.stderr, "nothing was rented") {
+		if r := u.run("no\n", c.trial("checked")...); r.code != 1 ||
+			!strings.Contains(r.stderr, "0.0088 EUR an hour") ||
+			!strings.Contains(r.stderr, "nothing was rented") {
 			t.Errorf("declined: %+v", r)
 		}
 		u.expect(1, "pass --yes", c.trial("checked")...)
 
-		u.epx(append([]string{"create", "pool", "idle", "--provider=checked", "--region=nbg1", "--machine-type=cax11", "--replicas=0"}, c.loopback()...)...)
+		u.epx(append([]string{
+			"create", "pool", "idle", "--provider=checked", "--region=nbg1",
+			"--machine-type=cax11", "--replicas=0",
+		}, c.loopback()...)...)
 		u.expect(1, "the pool idle has no ready member: it is scaled to zero", "doctor", "--pool=idle", u.origin)
 		var report providerReport
-		if u.decode(&report, check()...); !report.Passed || len(report.Placements) != 1 || report.Placements[0].MachineType != "cax11" {
+		if u.decode(&report, check()...); !report.Passed || len(report.Placements) != 1 ||
+			report.Placements[0].MachineType != "cax11" {
 			t.Errorf("with a pool: %+v", report)
 		}
 		c.SetAccount(fakecloud.Account{SoldOut: []string{"cx23 fsn1"}})
-		u.expect(0, "warning      stock         cx23 is not listed as available in fsn1, but in nbg1", check(c.place())...)
+		u.expect(0, "warning      stock         cx23 is not listed as available in fsn1, but in nbg1",
+			check(c.place())...)
 		u.expect(1, "pass --yes", c.trial("checked")...)
-		u.expect(1, "Nothing was rented, because a check failed", c.trial("checked", "--yes", "--image="+fakecloud.MissingImage)...)
+		u.expect(1, "Nothing was rented, because a check failed",
+			c.trial("checked", "--yes", "--image="+fakecloud.MissingImage)...)
 		for _, r := range c.Requests() {
 			if r.Op == fakecloud.OpCreate {
 				t.Error("a VM was requested")
@@ -182,9 +193,11 @@ func TestDoctorProvider(t *testing.T) {
 		u, c := newCloud(t, "working")
 		c.boot()
 		r := u.run("y\n", c.trial("working", "-o", "json")...)
-		if report, steps := readReport(t, r); r.code != 0 || !report.Passed || steps != "create=ok probe=ok fetch=ok password=ok delete=ok leftovers=ok" {
+		if report, steps := readReport(t, r); r.code != 0 || !report.Passed ||
+			steps != "create=ok probe=ok fetch=ok password=ok delete=ok leftovers=ok" {
 			t.Errorf("%+v", r)
 		}
+
 		for _, private := range []string{"198.18.", "127.", fakecloud.Secret, c.Kind.Target()} {
 			if strings.Contains(r.stdout, private) {
 				t.Errorf("the report contains %s:\n%s", private, r.stdout)
@@ -196,7 +209,9 @@ func TestDoctorProvider(t *testing.T) {
 	run("a VM that never serves", func(t *testing.T) {
 		u, c := newCloud(t, "silent")
 		r := u.run("", c.trial("silent", "--yes", "--timeout=1m")...)
-		if r.code != 1 || !regexp.MustCompile(`failed +probe .*DialFailed.*likely cause: .*cloud-init-output.log.*\nok +delete .*\nok +leftovers `).MatchString(r.stdout) || strings.Contains(r.stdout, "127.") {
+		if r.code != 1 ||
+			!regexp.MustCompile(`failed +probe .*DialFailed.*likely cause: .*cloud-init-output.log.*\nok +delete .*\nok +leftovers `).MatchString(r.stdout) ||
+			strings.Contains(r.stdout, "127.") {
 			t.Errorf("%+v", r)
 		}
 		nothingLeft(t, c, r)
@@ -208,7 +223,8 @@ func TestDoctorProvider(t *testing.T) {
 		c.check(cmd.Process.Signal(os.Interrupt))
 		_ = cmd.Wait()
 		r := result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
-		if report, steps := readReport(t, r); r.code != 130 || report.Passed || !strings.HasSuffix(steps, "=unchecked delete=ok leftovers=ok") {
+		if report, steps := readReport(t, r); r.code != 130 || report.Passed ||
+			!strings.HasSuffix(steps, "=unchecked delete=ok leftovers=ok") {
 			t.Errorf("%+v", r)
 		}
 		nothingLeft(t, c, r)
@@ -220,16 +236,23 @@ func TestDoctorProvider(t *testing.T) {
 		c.check(cmd.Process.Kill())
 		_ = cmd.Wait()
 		name := trialName.FindStringSubmatch(stderr.String())
-		if trials := u.kubeGet(trialsPath); name == nil || !strings.Contains(trials, `lifetime":"15m0s"`) || !strings.Contains(trials, `"cordoned":true`) {
+		if trials := u.kubeGet(trialsPath); name == nil || !strings.Contains(trials, `lifetime":"15m0s"`) ||
+			!strings.Contains(trials, `"cordoned":true`) {
 			t.Fatalf("%s\n%.2000s", stderr, trials)
 		}
-		u.expect(0, "the Proxy "+name[1]+" of another run still exists", "doctor", "--provider=killed", "--port="+c.port)
+
+		u.expect(0, "the Proxy "+name[1]+" of another run still exists", "doctor",
+			"--provider=killed", "--port="+c.port)
 		proxies := dynamic.NewForConfigOrDie(u.kubeConfig()).Resource(v1alpha1.GroupVersion().WithResource("proxies")).Namespace("default")
 		shorten := []byte(`{"metadata":{"labels":{"` + v1alpha1.LabelLifetime + `":"1s"}}}`)
 		_, err := proxies.Patch(t.Context(), name[1], types.MergePatchType, shorten, metav1.PatchOptions{})
 		c.check(err)
-		eventually.Within(2*time.Minute).True(t, "the operator deleting the VM", func() bool { return len(c.Machines()) == 0 })
-		eventually.Within(3*time.Minute).True(t, "the Proxy being gone", func() bool { return !strings.Contains(u.kubeGet(trialsPath), name[1]) })
+		eventually.Within(2*time.Minute).True(t, "the operator deleting the VM", func() bool {
+			return len(c.Machines()) == 0
+		})
+		eventually.Within(3*time.Minute).True(t, "the Proxy being gone", func() bool {
+			return !strings.Contains(u.kubeGet(trialsPath), name[1])
+		})
 		u.epx("doctor", "--provider=killed", "--port="+c.port)
 		nothingLeft(t, c, result{stderr: stderr.String()})
 	})

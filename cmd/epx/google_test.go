@@ -55,6 +55,7 @@ func TestGoogle_DestroyNeedsOnlyANewLogin(t *testing.T) {
 	if err := os.Remove(filepath.Join(u.home, cloudaccount.SessionFile)); err != nil {
 		t.Fatal(err)
 	}
+
 	const remedy = "run gcloud auth application-default login"
 	u.expect(1, remedy, "doctor", "--provider=cloud")
 	eventually.Succeeds(t, "the deletion naming the remedy", func() error {
@@ -64,6 +65,7 @@ func TestGoogle_DestroyNeedsOnlyANewLogin(t *testing.T) {
 	if u.account.Billed() == 0 {
 		t.Fatal("the VM was deleted without a login")
 	}
+
 	u.logIn()
 	u.expect(0, "Deleted all instances", "down", "--destroy")
 	if n := u.account.Billed(); n > 0 {
@@ -77,12 +79,14 @@ func TestGoogle_ACopiedLoginStaysUntilTheVariableNamesAnother(t *testing.T) {
 	u := newGoogleUser(t)
 	u.logIn()
 	u.createProvider(nil, 0, "Added", newGoogleProvider)
+
 	// Earlier releases stored a copy.
 	const copied = ".local/share/epx/credentials/cloud-abcdefgh.secret"
 	login, err := os.ReadFile(filepath.Join(u.home, gcloudLogin))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	u.save(copied, string(login))
 	u.save(".local/share/epx/epx.lock", "")
 	text, _ := u.providers()
@@ -104,7 +108,10 @@ func TestGoogle_AWorkforceLoginIsNotCopied(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u.save(gcloudLogin, strings.NewReplacer("authorized_user", "external_account_authorized_user", "token_uri", "token_url").Replace(string(login)))
+
+	u.save(gcloudLogin,
+		strings.NewReplacer("authorized_user", "external_account_authorized_user",
+			"token_uri", "token_url").Replace(string(login)))
 	u.createProvider(nil, 0, "Warning: this login can expire", newGoogleProvider)
 	if text, credentials := u.providers(); !strings.Contains(text, gcloudLogin) || len(credentials) > 0 {
 		t.Errorf("there are %d copies of credentials for\n%s", len(credentials), text)
@@ -120,7 +127,9 @@ func TestGoogle_AnAttachedAccountNeedsNoFile(t *testing.T) {
 	if text, credentials := u.providers(); strings.Contains(text, "credentialsFile") || len(credentials) > 0 {
 		t.Errorf("the credentials are %q for\n%s", credentials, text)
 	}
-	u.createProvider([]string{"GOOGLE_APPLICATION_CREDENTIALS=key.json"}, 2, "unset GOOGLE_APPLICATION_CREDENTIALS", "cloud --attached-account")
+
+	u.createProvider([]string{"GOOGLE_APPLICATION_CREDENTIALS=key.json"}, 2,
+		"unset GOOGLE_APPLICATION_CREDENTIALS", "cloud --attached-account")
 	u.logIn()
 	u.createProvider(nil, 2, "that login takes precedence", "cloud --attached-account")
 }
@@ -132,10 +141,14 @@ func TestGoogle_NetworkFlagsTakeNamesAndURLs(t *testing.T) {
 	u.logIn()
 	u.createProvider(nil, 2, "--subnetwork needs --region", newGoogleProvider+" --subnetwork de")
 	u.createProvider(nil, 2, "only for the type gcp", "other --type hetzner --source-range 198.18.0.7 --network own")
+
 	for flags, want := range map[string][]string{
-		"--region europe-west3 --network own --subnetwork de": {"network: global/networks/own", "europe-west3: regions/europe-west3/subnetworks/de"},
+		"--region europe-west3 --network own --subnetwork de": {
+			"network: global/networks/own", "europe-west3: regions/europe-west3/subnetworks/de",
+		},
 		"--region us-east1 --network projects/project-a/global/networks/own --subnetwork projects/project-a/regions/us-east1/subnetworks/us": {
-			"network: projects/project-a/global/networks/own", "us-east1: projects/project-a/regions/us-east1/subnetworks/us",
+			"network: projects/project-a/global/networks/own",
+			"us-east1: projects/project-a/regions/us-east1/subnetworks/us",
 		},
 	} {
 		u.createProvider(nil, 0, "the provider cloud", newGoogleProvider+" "+flags)

@@ -20,17 +20,20 @@ func TestCreatePool_AvoidsOrNamesAPortThatAnotherProgramHas(t *testing.T) {
 		isolated.Rerun(t)
 		return
 	}
+
 	servers.Listen(t, ":3128") // as Squid would
 	u := newUser(t)
 	if err := os.MkdirAll(u.dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	u.write(".local/share/epx/providers.yaml", `providers:
 - {name: local, type: local, local: {stateDir: "`+u.dir+`/proxies", allowDestinations: [127.0.0.0/8], pool: [{listen: 127.80.0.0/29}]}}
 - {name: moved, type: local, local: {stateDir: "`+u.dir+`/moved", pool: [{listen: 127.81.0.1, exit: 192.0.2.1}]}}`)
 	u.up()
 	create := "create pool --timeout=1m --probe-url=" + startSite(t)
 	u.run("", strings.Fields(create+" --provider=local free")...).reads(t, 0, "listen on port 3129")
+
 	for flags, cause := range map[string]string{
 		" --provider=local taken --port=3128": "address already in use",
 		" --provider=moved elsewhere":         "cannot assign requested address",
@@ -62,6 +65,7 @@ func TestUp_WorksAtAnotherPath(t *testing.T) {
 		_, err := u.exit(u.epx("url"))
 		return err
 	})
+
 	u.epx("down", "--destroy")
 	if _, err := os.Stat(old); !os.IsNotExist(err) {
 		t.Errorf("the old path is in use again: %v", err)

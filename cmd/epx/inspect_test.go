@@ -18,9 +18,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
-// inspectTrustsTheCA checks the trust variables alone: the clients connect directly to a site whose certificate is like a gateway's.
+// inspectTrustsTheCA checks the trust variables alone: the clients connect directly to a site whose
+// certificate is like a gateway's.
 func inspectTrustsTheCA(u *user) {
-	if got := u.epx("url", "--inspect", "--attr", "country=de"); !strings.Contains(got, "//default,inspect,country=de:") {
+	if got := u.epx("url", "--inspect", "--attr",
+		"country=de"); !strings.Contains(got, "//default,inspect,country=de:") {
 		u.t.Errorf("the URL is %s", got)
 	}
 	key, _ := os.ReadFile(filepath.Join(u.dir, "keys/inspect-ca.key"))
@@ -28,7 +30,9 @@ func inspectTrustsTheCA(u *user) {
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	certificates := issuer.New(issuer.Options{Sign: func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, time.Now()) }})
+	certificates := issuer.New(issuer.Options{
+		Sign: func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, time.Now()) },
+	})
 	certificates.SetAuthority(ca.ID())
 	go certificates.Run(u.t.Context())
 	_ = certificates.Await(u.t.Context())

@@ -35,11 +35,13 @@ func TestCheck_GivesTheCauseForEachOf200Entries(t *testing.T) {
 	for n := range 200 {
 		list.WriteString(kinds[n%len(kinds)].Line(n))
 	}
+
 	var items []listtest.Item
 	u.decode(&items, append([]string{"check", u.write("list.txt", list.String())}, w.Flags...)...)
 	if len(items) != 200 {
 		t.Fatalf("got %d results", len(items))
 	}
+
 	for n, it := range items {
 		if kind := kinds[n%len(kinds)]; !kind.Matches(it) {
 			t.Errorf("line %d: got %+v, want %+v", n+1, it, kind)
@@ -54,8 +56,11 @@ func TestCheck_PacesTheSiteShowsProgressAndReportsAfterCtrlC(t *testing.T) {
 	var requests atomic.Int32
 	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
 	defer site.Close()
+
 	list := u.write("list.txt", w.Working.Line(1)+w.Working.Line(2)+w.Working.Line(3))
-	term := u.inTerminal(100, 30, append([]string{"check", list, site.URL, "--rate=1/h", "--timeout=2m", "--write-working=good.txt"}, w.Flags...)...)
+	term := u.inTerminal(100, 30, append([]string{
+		"check", list, site.URL, "--rate=1/h", "--timeout=2m", "--write-working=good.txt",
+	}, w.Flags...)...)
 	term.shows(`Probing \[=+\] 3 of 3`, `Asking the site \[=+ +\] 1 of 3`)
 	term.press("\x03")
 	term.shows(`At the site: 1 served`)
@@ -75,7 +80,8 @@ func TestServe_StartsFromTheLastGoodListAndShowsItsDeadEntry(t *testing.T) {
 		io.WriteString(out, w.Working.Line(1)+w.Closed.Line(2)+"socks4://"+w.Closed.Line(3))
 	}))
 	defer vendor.Close()
-	serve := append(append([]string{"serve", "--detach", "--skip-invalid", "--proxies", vendor.URL + "/list"}, w.Flags...), u.listen...)
+	serve := append(append([]string{"serve", "--detach", "--skip-invalid", "--proxies", vendor.URL + "/list"},
+		w.Flags...), u.listen...)
 	status.Store(http.StatusOK)
 	u.expect(0, "line 3: the scheme", serve...)
 	u.epx("down")
@@ -88,8 +94,13 @@ func TestServe_StartsFromTheLastGoodListAndShowsItsDeadEntry(t *testing.T) {
 
 	status.Store(http.StatusServiceUnavailable)
 	u.epx(serve...)
-	for text, command := range map[string]string{"503 Service": "status", " Ready ": "get proxies", " Failing ": "get proxies", "connection refused": "get proxies"} {
-		eventually.True(t, "epx "+command+" with "+text, func() bool { return strings.Contains(u.run("", strings.Fields(command)...).stdout, text) })
+	for text, command := range map[string]string{
+		"503 Service": "status", " Ready ": "get proxies",
+		" Failing ": "get proxies", "connection refused": "get proxies",
+	} {
+		eventually.True(t, "epx "+command+" with "+text, func() bool {
+			return strings.Contains(u.run("", strings.Fields(command)...).stdout, text)
+		})
 	}
 	u.epx("down", "--destroy")
 	if _, err := os.Stat(saved); err == nil {

@@ -24,6 +24,7 @@ func logsOfAStoppedUp(u *user) {
 	os.WriteFile(filepath.Join(u.dir, "logs/egress-gateway.log"), []byte("first\nlast\x1b[2J\n"), 0o600)
 	u.expect(0, "[operator] ", "logs")
 	u.expect(0, "[gateway] first\n", "logs")
+
 	for _, user := range []*user{u, u.in(u.t, "KUBECONFIG="+env["KUBECONFIG"], "EGRESS_API="+env["EGRESS_API"])} {
 		if got := user.epx("logs", "egress-gateway", "--tail=1"); got != "last [2J" {
 			u.t.Errorf("got %q", got)
@@ -32,7 +33,8 @@ func logsOfAStoppedUp(u *user) {
 	u.expect(4, "has no log of operator, gateway or events", "logs", "--data-dir", u.t.TempDir())
 }
 
-// kubelet serves logs whose streams end at once, as they do when a container exits. Each has one line more than the one before.
+// kubelet serves logs whose streams end at once, as they do when a container exits. Each has one
+// line more than the one before.
 type kubelet struct {
 	mu    sync.Mutex
 	reads map[string]int
@@ -58,13 +60,20 @@ func logsOfPods(u *user) {
 	if _, err := core.Nodes().Create(ctx, node, metav1.CreateOptions{}); err != nil {
 		u.t.Fatal(err)
 	}
-	if _, err := core.ServiceAccounts("default").Create(ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{}); err != nil {
+	if _, err := core.ServiceAccounts("default").Create(ctx,
+		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+		metav1.CreateOptions{}); err != nil {
 		u.t.Fatal(err)
 	}
 	createPod := func(name, program string) {
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/name": "egress-proxies-" + program}},
-			Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "sidecar", Image: "none"}, {Name: program, Image: "none"}}},
+			ObjectMeta: metav1.ObjectMeta{
+				Name: name, Labels: map[string]string{"app.kubernetes.io/name": "egress-proxies-" + program},
+			},
+			Spec: corev1.PodSpec{
+				NodeName:   node.Name,
+				Containers: []corev1.Container{{Name: "sidecar", Image: "none"}, {Name: program, Image: "none"}},
+			},
 		}
 		if _, err := core.Pods("default").Create(ctx, pod, metav1.CreateOptions{}); err != nil {
 			u.t.Fatal(err)

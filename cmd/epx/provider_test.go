@@ -31,7 +31,9 @@ type account struct {
 }
 
 func newAccount(t *testing.T, kind fakecloud.Kind, a fakecloud.Account) account {
-	cloud := fakecloud.New(kind, fakecloud.Options{Addresses: []string{"127.83.0.1", "127.83.0.2", "127.83.0.3", "127.83.0.4"}})
+	cloud := fakecloud.New(kind, fakecloud.Options{
+		Addresses: []string{"127.83.0.1", "127.83.0.2", "127.83.0.3", "127.83.0.4"},
+	})
 	cloud.SetAccount(a)
 	server := httptest.NewServer(cloud)
 	t.Cleanup(server.Close)
@@ -42,18 +44,24 @@ func (a account) env(secret string) []string {
 	return map[fakecloud.Kind][]string{
 		fakecloud.Hetzner:      {"HCLOUD_ENDPOINT=" + a.url, "HCLOUD_TOKEN=" + secret + "\r\n"},
 		fakecloud.DigitalOcean: {"DIGITALOCEAN_API_URL=" + a.url, "DIGITALOCEAN_TOKEN=" + secret},
-		fakecloud.AWS:          {"AWS_ENDPOINT_URL=" + a.url, "AWS_REGION=eu-central-1", "AWS_ACCESS_KEY_ID=" + secret, "AWS_SECRET_ACCESS_KEY=" + secret},
+		fakecloud.AWS: {
+			"AWS_ENDPOINT_URL=" + a.url, "AWS_REGION=eu-central-1",
+			"AWS_ACCESS_KEY_ID=" + secret, "AWS_SECRET_ACCESS_KEY=" + secret,
+		},
 	}[a.Kind]
 }
 
 func (a account) admits(ranges ...string) (ok bool) {
 	a.Firewalls(func(f *fakecloud.Firewall) {
-		ok = ok || slices.EqualFunc(slices.Sorted(slices.Values(f.Inbound)), ranges, func(rule, r string) bool { return rule == "tcp 3128 "+r })
+		ok = ok || slices.EqualFunc(slices.Sorted(slices.Values(f.Inbound)), ranges, func(rule, r string) bool {
+			return rule == "tcp 3128 "+r
+		})
 	})
 	return ok
 }
 
-// newGoogleAccount returns an emulator that requires a token, and the variables with a key that gets one.
+// newGoogleAccount returns an emulator that requires a token, and the variables with a key that
+// gets one.
 func newGoogleAccount(u *user) (*gcpemulator.Emulator, []string) {
 	emulator := gcpemulator.New(gcpemulator.Options{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -66,17 +74,24 @@ func newGoogleAccount(u *user) (*gcpemulator.Emulator, []string) {
 			emulator.ServeHTTP(w, r)
 		}
 	}))
+
 	u.t.Cleanup(server.Close)
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		u.t.Fatal(err)
 	}
+
 	key, _ := json.Marshal(map[string]string{
-		"type": "service_account", "project_id": "project-a", "client_email": "proxies@project-a.example", "token_uri": server.URL + "/token",
-		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(private)})),
+		"type": "service_account", "project_id": "project-a",
+		"client_email": "proxies@project-a.example", "token_uri": server.URL + "/token",
+		"private_key": string(pem.EncodeToMemory(&pem.Block{
+			Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(private),
+		})),
 	})
 	u.save("key.json", string(key))
-	return emulator, []string{"GOOGLE_APPLICATION_CREDENTIALS=key.json", "CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE=" + server.URL}
+	return emulator, []string{
+		"GOOGLE_APPLICATION_CREDENTIALS=key.json", "CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE=" + server.URL,
+	}
 }
 
 // save writes a file below the home directory.
@@ -96,13 +111,15 @@ func (u *user) providers() (text string, credentials []string) {
 	return string(data), credentials
 }
 
-// createProvider checks the exit code and a part of the output, that no secret is shown, and that a failure changes nothing.
+// createProvider checks the exit code and a part of the output, that no secret is shown, and that a
+// failure changes nothing.
 func (u *user) createProvider(env []string, code int, text, args string) result {
 	u.t.Helper()
 	before := fmt.Sprint(u.providers())
 	r := u.in(u.t, env...).run("", strings.Fields("create provider "+args)...)
 	after := fmt.Sprint(u.providers())
-	if r.code != code || !strings.Contains(r.stdout+r.stderr, text) || strings.Contains(r.stdout+r.stderr+after, "sentinel") {
+	if r.code != code || !strings.Contains(r.stdout+r.stderr, text) ||
+		strings.Contains(r.stdout+r.stderr+after, "sentinel") {
 		u.t.Fatalf("%s: %+v, want the exit code %d, %q and no secret; the file is\n%s", args, r, code, text, after)
 	}
 	if (code != 0 || strings.Contains(args, "--dry-run")) && after != before {
@@ -116,23 +133,31 @@ func TestCreateProvider_FromATokenToAVM(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
 	hetzner := newAccount(t, fakecloud.Hetzner, fakecloud.Account{NoSSHKey: true})
-	aws, ocean := newAccount(t, fakecloud.AWS, fakecloud.Account{}), newAccount(t, fakecloud.DigitalOcean, fakecloud.Account{})
+	aws, ocean := newAccount(t, fakecloud.AWS,
+		fakecloud.Account{}), newAccount(t, fakecloud.DigitalOcean, fakecloud.Account{})
 	google, googleEnv := newGoogleAccount(u)
 	const home = " --source-range 198.18.0.7"
 	up := func() { u.up("--operator-arg=--drift-poll=1s") }
 
-	// One provider precedes the first start, and the others meet a running operator. It never has their variables.
-	results := []result{u.createProvider(hetzner.env(fakecloud.Secret), 0, "up --detach", "hetzner --type hetzner"+home)}
+	// One provider precedes the first start, and the others meet a running operator. It never has
+	// their variables.
+	results := []result{
+		u.createProvider(hetzner.env(fakecloud.Secret), 0, "up --detach", "hetzner --type hetzner"+home),
+	}
 	// The file is a link from here on. The timeout below ends before the operator's first poll of it.
 	file, target := filepath.Join(u.dir, "providers.yaml"), filepath.Join(u.home, "providers.yaml")
 	if os.Rename(file, target) != nil || os.Symlink(target, file) != nil {
 		t.Fatal("cannot link the file")
 	}
 	up()
-	u.save(".aws/config", "[profile crawl]\nregion = eu-central-1\ncredential_process = sh -c 'cat \"$HOME/login.json\"'\n")
-	u.save("login.json", fmt.Sprintf(`{"Version": 1, "AccessKeyId": %q, "SecretAccessKey": %[1]q, "Expiration": "2999-01-01T00:00:00Z"}`, fakecloud.Secret))
+	u.save(".aws/config",
+		"[profile crawl]\nregion = eu-central-1\ncredential_process = sh -c 'cat \"$HOME/login.json\"'\n")
+	u.save("login.json",
+		fmt.Sprintf(`{"Version": 1, "AccessKeyId": %q, "SecretAccessKey": %[1]q, "Expiration": "2999-01-01T00:00:00Z"}`,
+			fakecloud.Secret))
 	results = append(results,
-		u.createProvider([]string{"AWS_ENDPOINT_URL=" + aws.url, "AWS_PROFILE=crawl"}, 0, "uses the profile itself", "aws --type aws --timeout 40s"+home),
+		u.createProvider([]string{"AWS_ENDPOINT_URL=" + aws.url, "AWS_PROFILE=crawl"},
+			0, "uses the profile itself", "aws --type aws --timeout 40s"+home),
 		u.createProvider(ocean.env(fakecloud.Secret), 0, "its check passed", "ocean --type digitalocean"+home),
 		u.createProvider(googleEnv, 0, "its check passed", "google --type gcp --region us-central1"+home))
 	_, credentials := u.providers()
@@ -154,7 +179,8 @@ func TestCreateProvider_FromATokenToAVM(t *testing.T) {
 		u.epx(strings.Fields("create pool " + next + " --no-wait --probe-url " + hetzner.url)...)
 	}
 	eventually.Succeeds(t, "the VMs getting addresses", func() error {
-		if all := u.kubeGet("/apis/crawl.example.com/v1alpha1/proxies"); strings.Count(all, `"exitAddress":"`) < len(results) {
+		if all := u.kubeGet("/apis/crawl.example.com/v1alpha1/proxies"); strings.Count(all,
+			`"exitAddress":"`) < len(results) {
 			return fmt.Errorf("the Proxies are %s", all)
 		}
 		return nil
@@ -168,19 +194,25 @@ func TestCreateProvider_FromATokenToAVM(t *testing.T) {
 		if !a.admits("198.18.0.7/32") {
 			t.Errorf("the firewall of %s does not admit the address", name)
 		}
+
 		u.createProvider(nil, 0, "Updated the provider", name+" --source-range 198.18.0.9 --source-range 198.19.0.0/24")
 		u.createProvider(a.env("mistyped"), 1, "401", name)
 		u.createProvider(a.env(fakecloud.RotatedSecret), 0, "Updated the provider", name)
 		u.createProvider(a.env(fakecloud.RotatedSecret), 0, `"result": "unchanged"`, name+" -o json")
-		eventually.True(t, "the firewall of "+name+" following", func() bool { return a.admits("198.18.0.9/32", "198.19.0.0/24") })
+		eventually.True(t, "the firewall of "+name+" following", func() bool {
+			return a.admits("198.18.0.9/32", "198.19.0.0/24")
+		})
 	}
 	if text, credentials := u.providers(); len(credentials) != 4 || len(hetzner.Projects()) != 1 {
 		t.Errorf("the credentials are %q and the SSH keys %q for\n%s", credentials, hetzner.Projects(), text)
 	}
 
-	// The operator rejects another account while a VM exists, and a file in which another provider is wrong.
-	u.createProvider(ocean.env(fakecloud.OtherSecret), 1, "is in use", "ocean --type digitalocean").reads(t, 1, "epx: with DIGITALOCEAN_TOKEN, the provider ocean moves")
-	u.createProvider(nil, 0, "its check passed", "ocean --max-instances 5").reads(t, 0, "provider ocean: maxInstances: ", " -> 5")
+	// The operator rejects another account while a VM exists, and a file in which another provider
+	// is wrong.
+	u.createProvider(ocean.env(fakecloud.OtherSecret), 1, "is in use", "ocean --type digitalocean").reads(t,
+		1, "epx: with DIGITALOCEAN_TOKEN, the provider ocean moves")
+	u.createProvider(nil, 0, "its check passed", "ocean --max-instances 5").reads(t,
+		0, "provider ocean: maxInstances: ", " -> 5")
 	text, _ := u.providers()
 	u.save(".local/share/epx/providers.yaml", text+"- {name: broken, type: hetzner}\n")
 	u.createProvider(hetzner.env(fakecloud.Secret), 1, `provider "broken"`, "second --type hetzner"+home)
@@ -248,16 +280,19 @@ func TestCreateProvider_WithoutARunningOperator(t *testing.T) {
 	}
 	u.createProvider(token, 2, `has the type "local"`, "local --type hetzner"+home)
 	u.save(".aws/credentials", string(fakecloud.AWS.Credentials(fakecloud.Secret)))
-	u.createProvider(keys[:2], 0, "--zone eu-central-1b", "aws --type aws --subnet subnet-1000000b --subnet subnet-1000000c"+home)
+	u.createProvider(keys[:2], 0, "--zone eu-central-1b",
+		"aws --type aws --subnet subnet-1000000b --subnet subnet-1000000c"+home)
 	var all sync.WaitGroup
 	for i := range 4 {
 		all.Go(func() {
-			u.in(t, token...).expect(0, "Added the provider", strings.Fields(fmt.Sprintf("create provider p%d --type hetzner%s", i, home))...)
+			u.in(t, token...).expect(0, "Added the provider",
+				strings.Fields(fmt.Sprintf("create provider p%d --type hetzner%s", i, home))...)
 		})
 	}
 	all.Wait()
 	text, credentials := u.providers()
-	if !strings.HasPrefix(text, own+"\r\n") || strings.Count(text, "\r\n    - name: ") != 5 || len(credentials) != 5 || len(hetzner.Projects()) != 1 {
+	if !strings.HasPrefix(text, own+"\r\n") || strings.Count(text, "\r\n    - name: ") != 5 ||
+		len(credentials) != 5 || len(hetzner.Projects()) != 1 {
 		t.Errorf("the credentials are %q and the SSH keys %q for\n%q", credentials, hetzner.Projects(), text)
 	}
 	if info, err := os.Stat(target); err != nil || info.Mode() != 0o640 || info.Size() != int64(len(text)) {
@@ -266,7 +301,8 @@ func TestCreateProvider_WithoutARunningOperator(t *testing.T) {
 
 	// A token that is left in the shell neither moves a provider nor writes to its project.
 	other := newAccount(t, fakecloud.Hetzner, fakecloud.Account{NoSSHKey: true})
-	u.createProvider(other.env(fakecloud.Secret), 2, "with HCLOUD_TOKEN and HCLOUD_ENDPOINT, the provider p0 moves", "p0"+home)
+	u.createProvider(other.env(fakecloud.Secret), 2,
+		"with HCLOUD_TOKEN and HCLOUD_ENDPOINT, the provider p0 moves", "p0"+home)
 	if keys := other.Projects(); len(keys) > 0 {
 		t.Errorf("the other project got the SSH keys %q", keys)
 	}

@@ -42,11 +42,13 @@ func TestRun_CrawlsThroughOneProxyAndHidesItsPassword(t *testing.T) {
 		{proxy: address, variable: "EGRESS_LIST_CREDENTIALS=" + rotatingLogin},
 	} {
 		u := newUser(t).in(t, c.variable)
-		r := u.run("", "run", "--proxy", c.proxy, "--probe-url", site, allowLoopback, "--", "sh", "-c", `env; curl -fsS "$0"`, site)
+		r := u.run("", "run", "--proxy", c.proxy, "--probe-url", site,
+			allowLoopback, "--", "sh", "-c", `env; curl -fsS "$0"`, site)
 		if r.code != 0 || !strings.Contains(r.stdout, "127.128.0.") {
 			t.Errorf("--proxy %s: %+v, want a page through an exit of the vendor", c.proxy, r)
 		}
-		if strings.Contains(r.stdout+r.stderr, demovendor.Password) || strings.Contains(r.stderr, "ps shows") != c.warns {
+		if strings.Contains(r.stdout+r.stderr, demovendor.Password) ||
+			strings.Contains(r.stderr, "ps shows") != c.warns {
 			t.Errorf("--proxy %s: %+v, want no password, and a warning only if the argument has one", c.proxy, r)
 		}
 	}
@@ -57,7 +59,9 @@ func TestServe_KeepsThePasswordOfOneProxyOnlyInTheSavedFlags(t *testing.T) {
 	u := newUser(t)
 	u.origin = startSite(t)
 	line := startRotatingEndpoint(t) + ":" + rotatingLogin
-	first := u.run("", append([]string{"serve", "--detach", "--save", "--proxy", line, "--rotating", "--probe-url", u.origin, allowLoopback}, u.listen...)...)
+	first := u.run("", append([]string{
+		"serve", "--detach", "--save", "--proxy", line, "--rotating", "--probe-url", u.origin, allowLoopback,
+	}, u.listen...)...)
 	if first.code != 0 {
 		t.Fatalf("epx serve: %+v", first)
 	}
@@ -106,7 +110,10 @@ func TestGatewayArg_TurnsOnTheAccessLogOfRunAndOfALaterServe(t *testing.T) {
 	u := newUser(t).in(t, "EGRESS_LIST_CREDENTIALS="+rotatingLogin)
 	u.origin = startSite(t)
 	site := strings.Trim(strings.TrimPrefix(u.origin, "http:"), "/")
-	flags := []string{"--proxy", startRotatingEndpoint(t), "--probe-url", u.origin, allowLoopback, "--gateway-arg=--access-log"}
+	flags := []string{
+		"--proxy", startRotatingEndpoint(t), "--probe-url", u.origin, allowLoopback,
+		"--gateway-arg=--access-log",
+	}
 	logsTheRequest := regexp.MustCompile(`"level":1.*` + regexp.QuoteMeta(site)).MatchString
 
 	r := u.run("", slices.Concat([]string{"run"}, flags, []string{"curl", "-fsS", u.origin})...)
@@ -132,7 +139,8 @@ func TestRun_ServesTheMetricsOfItsGatewayOrNamesTheBusyAddress(t *testing.T) {
 	run := []string{"run", "--inspect", "--proxy", startRotatingEndpoint(t), "--probe-url", site, allowLoopback}
 	const script = `curl -fsS "$0" && curl -fsS --noproxy '*' "http://$1/metrics"`
 
-	r := u.run("", slices.Concat(run, []string{"--metrics-listen", metrics, "--", "sh", "-c", script, site, metrics})...)
+	r := u.run("",
+		slices.Concat(run, []string{"--metrics-listen", metrics, "--", "sh", "-c", script, site, metrics})...)
 	if r.code != 0 || !strings.Contains(r.stdout, `egress_gateway_sent_requests_total{reason="first"} 1`) {
 		t.Errorf("epx run: %+v, want one request in the metrics", r)
 	}

@@ -39,7 +39,9 @@ func TestRequestsAndLogs(t *testing.T) {
 	second := *first
 	second.Host = u.startSecondGateway()
 	for _, gateway := range []*url.URL{first, &second} {
-		eventually.True(t, "the gateway having a proxy", func() bool { return u.sendRaw(gateway, "/ready") == http.StatusOK })
+		eventually.True(t, "the gateway having a proxy", func() bool {
+			return u.sendRaw(gateway, "/ready") == http.StatusOK
+		})
 	}
 
 	requestsOfAllGateways(u, first, &second)
@@ -48,7 +50,8 @@ func TestRequestsAndLogs(t *testing.T) {
 	logsOfAStoppedUp(u)
 }
 
-// startSecondGateway returns its address. It runs outside the data directory, so that u.signal spares it.
+// startSecondGateway returns its address. It runs outside the data directory, so that u.signal
+// spares it.
 func (u *user) startSecondGateway() string {
 	var state struct{ GatewayToken string }
 	data, _ := os.ReadFile(filepath.Join(u.dir, "epx.json"))
@@ -64,18 +67,22 @@ func (u *user) startSecondGateway() string {
 	return address
 }
 
-// sendRaw asks for a page of the demo's site without encoding the path. It returns the status, or 0 without a response.
+// sendRaw asks for a page of the demo's site without encoding the path. It returns the status, or 0
+// without a response.
 func (u *user) sendRaw(gateway *url.URL, path string) int {
 	conn, err := net.Dial("tcp", gateway.Host)
 	if err != nil {
 		return 0
 	}
 	defer conn.Close()
+
 	login := &http.Request{Header: http.Header{}}
 	password, _ := gateway.User.Password()
 	login.SetBasicAuth(gateway.User.Username(), password)
-	fmt.Fprintf(conn, "GET %s%s HTTP/1.1\r\nHost: %s\r\nProxy-Authorization: %s\r\nCookie: id=SECRET\r\nAuthorization: Bearer SECRET\r\n\r\n",
+	fmt.Fprintf(conn,
+		"GET %s%s HTTP/1.1\r\nHost: %s\r\nProxy-Authorization: %s\r\nCookie: id=SECRET\r\nAuthorization: Bearer SECRET\r\n\r\n",
 		u.origin, path, strings.TrimPrefix(u.origin, "http://"), login.Header.Get("Authorization"))
+
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		return 0
@@ -115,24 +122,31 @@ func requestsOfAllGateways(u *user, first, second *url.URL) {
 		args := []string{"requests", "--output=" + format}
 		all := u.awaitOutput(args, "/private", "/archive/7", "/odd%C2%9B2J", "/basket")
 		password, _ := first.User.Password()
-		if strings.Contains(all, "SECRET") || strings.Contains(all, password) || strings.ContainsAny(all, "\x1b\u009b\u202e") {
+		if strings.Contains(all, "SECRET") || strings.Contains(all, password) ||
+			strings.ContainsAny(all, "\x1b\u009b\u202e") {
 			u.t.Errorf("the output has a secret or a control character: %q", all)
 		}
-		if own := team.awaitOutput(args, "/basket"); strings.Contains(own, "/private") || strings.Contains(own, "/archive") {
+		if own := team.awaitOutput(args, "/basket"); strings.Contains(own, "/private") ||
+			strings.Contains(own, "/archive") {
 			u.t.Errorf("the team sees other requests:\n%s", own)
 		}
 	}
-	text := u.awaitOutput([]string{"requests"}, "principal team, session cart", "1. default/own-", ": forbidden 403, rule ", "the site forbids this URL")
+	text := u.awaitOutput([]string{"requests"}, "principal team, session cart",
+		"1. default/own-", ": forbidden 403, rule ", "the site forbids this URL")
 	for line := range strings.SplitSeq(text, "\n") {
 		if len(line) > 80 {
 			u.t.Errorf("this line is too long: %s", line)
 		}
 	}
-	for flag, want := range map[string][]string{"--result=banned": {"/archive/7"}, "--session=cart": {"/basket"}, "--site=shop.example": nil} {
+	for flag, want := range map[string][]string{
+		"--result=banned": {"/archive/7"}, "--session=cart": {"/basket"}, "--site=shop.example": nil,
+	} {
 		eventually.Succeeds(u.t, flag, func() error {
 			var requests []client.RecentRequest
 			u.decode(&requests, "requests", flag)
-			if !slices.EqualFunc(requests, want, func(r client.RecentRequest, path string) bool { return r.Path == path }) {
+			if !slices.EqualFunc(requests, want, func(r client.RecentRequest, path string) bool {
+				return r.Path == path
+			}) {
 				return fmt.Errorf("%+v", requests)
 			}
 			return nil
@@ -154,6 +168,7 @@ func (u *user) follow(args ...string) *follower {
 		u.t.Fatal(err)
 	}
 	defer out.Close()
+
 	f.cmd.Stdout = out
 	if err := f.cmd.Start(); err != nil {
 		u.t.Fatal(err)
@@ -211,6 +226,8 @@ func followingSurvivesRestarts(u *user, first, second *url.URL) {
 	if slices.Sort(paths); !slices.Equal(paths, []string{"/follow/1", "/follow/2", "/follow/3", "/follow/4"}) {
 		u.t.Errorf("the paths are %q", paths)
 	}
-	eventually.True(u.t, "the log having both starts", func() bool { return strings.Count(log.output(), "\tstarting\t") == 2 })
+	eventually.True(u.t, "the log having both starts", func() bool {
+		return strings.Count(log.output(), "\tstarting\t") == 2
+	})
 	log.interrupt()
 }

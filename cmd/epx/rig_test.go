@@ -37,6 +37,7 @@ func TestMain(m *testing.M) {
 	if tier.Quick() {
 		return // Every test here runs the built programs.
 	}
+
 	code, err := withBinaries(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -50,7 +51,9 @@ func withBinaries(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(binaries)) }()
-	if err := programs.Install(context.Background(), binaries, "epx", "operator", "egress-proxy", "egress-gateway"); err != nil {
+
+	if err := programs.Install(context.Background(), binaries, "epx", "operator",
+		"egress-proxy", "egress-gateway"); err != nil {
 		return 1, err
 	}
 	if controlPlane, err = assets.Ensure(context.Background(), os.Stderr); err != nil {
@@ -59,7 +62,8 @@ func withBinaries(m *testing.M) (code int, err error) {
 	return m.Run(), nil
 }
 
-// user runs epx with a home directory of its own, and so with its own default data directory and no kubeconfig.
+// user runs epx with a home directory of its own, and so with its own default data directory and no
+// kubeconfig.
 type user struct {
 	t         *testing.T
 	home, dir string
@@ -76,6 +80,7 @@ func newUser(t *testing.T) *user {
 	if err := os.MkdirAll(home, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	u := &user{
 		t: t, home: home, dir: filepath.Join(home, ".local/share/epx"),
 		env:    []string{"HOME=" + home, "PATH=" + os.Getenv("PATH"), "KUBEBUILDER_ASSETS=" + controlPlane, "GOGC=300"},
@@ -176,7 +181,8 @@ func (u *user) ready(n int, flags ...string) (proxies []proxy) {
 	eventually.Succeeds(u.t, "the proxies being Ready", func() error {
 		proxies = nil
 		r := u.run("", append([]string{"get", "proxies", "-o", "json"}, flags...)...)
-		if json.Unmarshal([]byte(r.stdout), &proxies) != nil || len(proxies) != n || strings.Count(r.stdout, `"healthy": true`) != n || strings.Count(r.stdout, `"Ready"`) != n {
+		if json.Unmarshal([]byte(r.stdout), &proxies) != nil || len(proxies) != n ||
+			strings.Count(r.stdout, `"healthy": true`) != n || strings.Count(r.stdout, `"Ready"`) != n {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil
@@ -190,12 +196,16 @@ func (u *user) exit(proxyURL string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c := http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via), DisableKeepAlives: true}, Timeout: time.Minute}
+
+	c := http.Client{
+		Transport: &http.Transport{Proxy: http.ProxyURL(via), DisableKeepAlives: true}, Timeout: time.Minute,
+	}
 	res, err := c.Get(u.origin)
 	if err != nil {
 		return "", err
 	}
 	defer res.Body.Close()
+
 	body, err := io.ReadAll(res.Body)
 	if res.StatusCode != http.StatusOK {
 		return "", fmt.Errorf("%s: %s", res.Status, body)
@@ -212,14 +222,16 @@ func (u *user) mustExit(proxyURL string) string {
 	return exit
 }
 
-// processes returns the IDs of this user's processes by program. Each names the data directory or runs in it.
+// processes returns the IDs of this user's processes by program. Each names the data directory or
+// runs in it.
 func (u *user) processes() map[string][]int {
 	found := map[string][]int{}
 	all, _ := filepath.Glob("/proc/[0-9]*")
 	for _, p := range all {
 		cmdline, _ := os.ReadFile(p + "/cmdline")
 		cwd, _ := os.Readlink(p + "/cwd")
-		if program, _, ok := bytes.Cut(cmdline, []byte{0}); ok && (bytes.Contains(cmdline, []byte(u.dir)) || strings.HasPrefix(cwd, u.dir)) {
+		if program, _, ok := bytes.Cut(cmdline, []byte{0}); ok &&
+			(bytes.Contains(cmdline, []byte(u.dir)) || strings.HasPrefix(cwd, u.dir)) {
 			pid, _ := strconv.Atoi(filepath.Base(p))
 			name := filepath.Base(string(program))
 			found[name] = append(found[name], pid)
@@ -234,7 +246,8 @@ func (u *user) signal(program string, sig syscall.Signal) {
 	}
 }
 
-// awaitExit waits until processes have released their locks and ports. They lose their command lines before that.
+// awaitExit waits until processes have released their locks and ports. They lose their command
+// lines before that.
 func (u *user) awaitExit(processes map[string][]int) {
 	u.t.Helper()
 	for program, pids := range processes {
@@ -283,6 +296,7 @@ func get(t *testing.T, config *rest.Config, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	res, err := c.Get(config.Host + path)
 	if err != nil {
 		t.Fatal(err)

@@ -28,6 +28,7 @@ func (u *user) serveDemo(flags ...string) result {
 	if r.code != 0 {
 		u.t.Fatalf("epx serve %q: %+v", flags, r)
 	}
+
 	var env map[string]string
 	u.decode(&env, "env")
 	u.origin = env["ORIGIN"]
@@ -54,14 +55,18 @@ func keepTunnel(t *testing.T, proxyURL, site string) (fetch func() error) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
+
 	responses, address := bufio.NewReader(conn), strings.TrimPrefix(site, "http://")
 	login := &http.Request{Header: http.Header{}}
 	password, _ := via.User.Password()
 	login.SetBasicAuth(via.User.Username(), password)
-	fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\nProxy-Authorization: %s\r\n\r\n", address, login.Header.Get("Authorization"))
-	if res, err := http.ReadResponse(responses, &http.Request{Method: http.MethodConnect}); err != nil || res.StatusCode != http.StatusOK {
+	fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\nProxy-Authorization: %s\r\n\r\n",
+		address, login.Header.Get("Authorization"))
+	if res, err := http.ReadResponse(responses, &http.Request{Method: http.MethodConnect}); err != nil ||
+		res.StatusCode != http.StatusOK {
 		t.Fatalf("opening a tunnel: %v, %v", res, err)
 	}
+
 	return func() error {
 		fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", address)
 		res, err := http.ReadResponse(responses, nil)
@@ -88,7 +93,8 @@ func TestServe_ACreatedSiteAppliesAtOnceClosesNoConnectionAndSurvivesARestart(t 
 		}
 	}
 	for range 3 {
-		u.expect(0, "Created the site shop.", "create", "site", "shop", "--host=127.0.0.2", "--refuse=image", "--rate=100/s", "--cooldown=1m", "--banned-text=captcha")
+		u.expect(0, "Created the site shop.", "create", "site", "shop", "--host=127.0.0.2",
+			"--refuse=image", "--rate=100/s", "--cooldown=1m", "--banned-text=captcha")
 		expectRefused(true)
 		u.expect(0, "Deleted the site shop.", "delete", "site", "shop")
 		expectRefused(false)
@@ -124,7 +130,10 @@ func TestServe_CommandsChangeOnlyValidObjectsThatNoFileHas(t *testing.T) {
 	u.epx("create", "token", "team")
 
 	editor := u.in(t, "EDITOR=true")
-	for _, command := range []string{"create budget traffic --limit=9G/day", "edit budget traffic", "delete budget traffic", "apply -f served"} {
+	for _, command := range []string{
+		"create budget traffic --limit=9G/day", "edit budget traffic",
+		"delete budget traffic", "apply -f served",
+	} {
 		editor.expect(2, "edit "+file, strings.Fields(command)...)
 	}
 
@@ -135,11 +144,13 @@ func TestServe_CommandsChangeOnlyValidObjectsThatNoFileHas(t *testing.T) {
 	u.expect(0, "Site shop is valid\nBudget own is valid", "apply", "-f", "applied", "--dry-run")
 	u.expect(0, "Site shop is valid", "apply", "-f", "applied", "-f", "applied/a.yaml", "--dry-run")
 	u.write("other.yaml", siteWithRule("419"))
-	u.expect(2, "other.yaml: Site shop: metadata.name: another Site in applied/a.yaml has the same name", "apply", "-f", "applied", "-f", "other.yaml")
+	u.expect(2, "other.yaml: Site shop: metadata.name: another Site in applied/a.yaml has the same name",
+		"apply", "-f", "applied", "-f", "other.yaml")
 	u.write("other.yaml", strings.Replace(siteWithRule("419"), "rules:", "rulez:", 1))
 	u.expect(2, "other.yaml: Site shop: spec.rulez: ", "apply", "-f", "other.yaml")
 	u.expect(2, "Site bad.example: spec.controlPath: ", "create", "site", "bad.example", "--control-path=index.html")
-	u.expect(2, "stores only Sites and Budgets", "apply", "-f", "applied", "-f", u.write("secret.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: s}}"))
+	u.expect(2, "stores only Sites and Budgets", "apply", "-f", "applied", "-f",
+		u.write("secret.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: s}}"))
 	u.epx("create", "token", "alice")
 	var env map[string]string
 	u.decode(&env, "env", "--as=alice")
@@ -156,8 +167,10 @@ func TestServe_CommandsChangeOnlyValidObjectsThatNoFileHas(t *testing.T) {
 	u.expect(0, "Site shop applied\nBudget own applied", "apply", "-f", "applied")
 	u.expect(0, "crawl/shop", "get", "sites")
 	u.expect(1, "already exists", "create", "site", "shop", "--host=shop.example")
-	u.run("", "create", "budget", "own", "--limit=3G/month").reads(t, 0, "spec.maxBytes: 2G -> 3G", "still covers only the traffic of team")
-	u.run("", "create", "budget", "own", "--limit=3G/month", "--attr=source=none").reads(t, 0, "Warning: the budget own no longer covers proxy")
+	u.run("", "create", "budget", "own", "--limit=3G/month").reads(t, 0,
+		"spec.maxBytes: 2G -> 3G", "still covers only the traffic of team")
+	u.run("", "create", "budget", "own", "--limit=3G/month", "--attr=source=none").reads(t,
+		0, "Warning: the budget own no longer covers proxy")
 	u.expect(4, "there is no budget other", "delete", "budget", "own", "other")
 	u.expect(0, "typo.yaml:7", "status")
 
@@ -176,7 +189,8 @@ func TestServe_CommandsChangeOnlyValidObjectsThatNoFileHas(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	u.awaitFile(filepath.Join(u.dir, "logs/epx.log"), "the budget crawl/traffic no longer limits anything, because it has gone from "+file)
+	u.awaitFile(filepath.Join(u.dir, "logs/epx.log"),
+		"the budget crawl/traffic no longer limits anything, because it has gone from "+file)
 
 	// The stored object returns when that file goes.
 	if err := os.Remove(taken); err != nil {
@@ -185,7 +199,8 @@ func TestServe_CommandsChangeOnlyValidObjectsThatNoFileHas(t *testing.T) {
 	u.awaitFile(filepath.Join(u.dir, "logs/epx.log"), "the budget crawl/own no longer comes from "+taken)
 
 	// The next list would come from another gateway.
-	u.expect(2, "leave one of them out", "create", "budget", "own", "--limit=1G/month", "--data-dir", u.dir, "--api=http://127.0.0.1:1")
+	u.expect(2, "leave one of them out", "create", "budget", "own",
+		"--limit=1G/month", "--data-dir", u.dir, "--api=http://127.0.0.1:1")
 }
 
 func TestServe_ADroppedBudgetReachesTheEventLogAndTheWebhook(t *testing.T) {
@@ -198,7 +213,9 @@ func TestServe_ADroppedBudgetReachesTheEventLogAndTheWebhook(t *testing.T) {
 		t.Fatal(err)
 	}
 	budget := func(name string) string {
-		return u.write("served/"+name+".yaml", "{apiVersion: crawl.example.com/v1alpha1, kind: Budget, metadata: {name: "+name+"}, spec: {maxBytes: 1G, period: Day}}")
+		return u.write("served/"+name+".yaml",
+			"{apiVersion: crawl.example.com/v1alpha1, kind: Budget, metadata: {name: "+
+				name+"}, spec: {maxBytes: 1G, period: Day}}")
 	}
 	first, second := budget("first"), budget("second")
 	u.serveDemo("-f", "served", "--notify-url", server.URL)
@@ -225,6 +242,7 @@ func TestServe_ChangesAtOnceLoseNone(t *testing.T) {
 	for _, name := range strings.Fields("a b c d e f") {
 		commands.Go(func() { u.expect(0, "Created", "create", "budget", name, "--limit=1G/day") })
 	}
+
 	commands.Wait()
 	if got := u.names("budgets"); got != "a b c d e f" {
 		t.Errorf("the budgets are %q", got)
@@ -240,7 +258,8 @@ func TestServe_AKillDuringAChangeLeavesTheOldOrTheNewObject(t *testing.T) {
 
 	// The command is killed after its write, while it holds the lock and waits for epx serve.
 	u.signal("epx", syscall.SIGSTOP)
-	u.expect(1, "the change is saved, but epx serve has not confirmed it", "create", "budget", "all", "--limit=2G/day", "--timeout=10ms")
+	u.expect(1, "the change is saved, but epx serve has not confirmed it", "create",
+		"budget", "all", "--limit=2G/day", "--timeout=10ms")
 	command := u.command("create", "budget", "all", "--limit=3G/day", "--data-dir", u.dir)
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
@@ -249,7 +268,8 @@ func TestServe_AKillDuringAChangeLeavesTheOldOrTheNewObject(t *testing.T) {
 	u.killAll()
 	_ = command.Wait() // It was killed.
 	// A command that is killed during its write leaves this.
-	if err := os.WriteFile(filepath.Join(u.dir, "manifests/objects.partial"), []byte(`{"apiVersion": "v1", "it`), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(u.dir, "manifests/objects.partial"),
+		[]byte(`{"apiVersion": "v1", "it`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	u.serveDemo()
@@ -271,6 +291,7 @@ func TestServe_AFullDiskKeepsTheOldObject(t *testing.T) {
 	if err := os.WriteFile(filler, make([]byte, 30<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("filling the disk: %v", err)
 	}
+
 	u.expect(1, "no space left on device; nothing was changed", "create", "budget", "all", "--limit=2G/day")
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
@@ -284,16 +305,20 @@ func TestServe_AStartNamesWhatItDropsAndASecondOneWhatDiffers(t *testing.T) {
 	budget, site := u.write("budget.yaml", budgetOf("1G")), u.write("site.yaml", siteWithRule("418"))
 	u.serveDemo("-f", "budget.yaml", "--save")
 	u.epx("down")
-	u.serveDemo("-f", "site.yaml", "--tier=1").reads(t, 0, "Warning: -f replaces the saved files, so this start lacks "+budget,
+	u.serveDemo("-f", "site.yaml", "--tier=1").reads(t, 0,
+		"Warning: -f replaces the saved files, so this start lacks "+budget,
 		"Warning: the budget default/traffic no longer limits anything. The last start had it from "+budget)
 
-	for _, flags := range []string{"", "--demo", "-f ./site.yaml --tier 1", "--no-learning=false --namespace=default", strings.Join(u.listen, " "),
+	for _, flags := range []string{"", "--demo", "-f ./site.yaml --tier 1",
+		"--no-learning=false --namespace=default", strings.Join(u.listen, " "),
 		"--probe-interval=30s"} {
 		u.expect(0, "is already running", strings.Fields("serve --detach "+flags)...)
 	}
-	u.run("", "serve", "--detach", "--tier=2", "--no-learning").reads(t, 1, "was not started with this --no-learning, --tier, so nothing has changed",
+	u.run("", "serve", "--detach", "--tier=2", "--no-learning").reads(t, 1,
+		"was not started with this --no-learning, --tier, so nothing has changed",
 		"down, and then repeat this command", "Also give it the running one's --filename,")
-	u.run("", "serve", "--detach", "-f", "budget.yaml").reads(t, 1, "this --filename", "running one's --tier,", site, "apply -f FILE")
+	u.run("", "serve", "--detach", "-f", "budget.yaml").reads(t, 1,
+		"this --filename", "running one's --tier,", site, "apply -f FILE")
 	u.expect(1, "this --probe-interval", "serve", "--detach", "--probe-interval=5m")
 	u.expect(0, "Saved the flags", "serve", "--detach", "--tier=1", "--save")
 

@@ -91,6 +91,7 @@ func linkShows(t *testing.T, link, path string, texts ...string) {
 		return string(page)
 	}
 	fetch(link)
+
 	origin := link[:len("http://")+strings.Index(link[len("http://"):], "/")]
 	eventually.Succeeds(t, fmt.Sprint("the console showing ", texts), func() error {
 		if page := fetch(origin + path); hasAll(page, texts) != nil || strings.Contains(page, "Out of date") {
@@ -105,7 +106,8 @@ func TestServe_WarnsBeforeItDetachesIfNoProxyWorks(t *testing.T) {
 	tier.Full(t, "it waits for 20 seconds")
 	u, vendor := newUser(t), newListVendor(t, "127.0.75.3")
 	list := u.write("list.txt", strings.ReplaceAll(vendor.list(), "first-password", "wrong"))
-	r := u.run("", append([]string{"serve", "--detach", "--proxies", list, "--probe-url", startSite(t)}, u.listen...)...)
+	r := u.run("",
+		append([]string{"serve", "--detach", "--proxies", list, "--probe-url", startSite(t)}, u.listen...)...)
 	r.reads(t, 0, "Warning: no proxy has become healthy", "rejected the credentials (407)")
 	u.write("list.txt", vendor.list())
 	u.ready(1)
@@ -121,25 +123,31 @@ func TestServe_TheDemoTakesAVendorFromAFile(t *testing.T) {
 	u.origin = env["ORIGIN"]
 	u.ready(3)
 	u.write("crawl.yaml", u.in(t, "EGRESS_VENDOR_CREDENTIALS=demo:demo-password").epx(
-		"create", "vendor", "acme", "--preset=oxylabs", "--endpoint", env["ROTATING_VENDOR"], "--price-per-gb=4", "--budget=5/day", "--dry-run", "--show-secrets"))
+		"create", "vendor", "acme", "--preset=oxylabs", "--endpoint", env["ROTATING_VENDOR"],
+		"--price-per-gb=4", "--budget=5/day", "--dry-run", "--show-secrets"))
 	u.ready(4)
 	u.mustExit(u.epx("url", "--attr=source=acme"))
 	u.expect(0, "5/day", "get", "budgets")
 	u.expect(0, "127.0.81.1", "run", "--inspect", "--attr=source=list", "--", "curl", "-sS", env["HTTPS_ORIGIN"]+"/")
 }
 
-// startLimitingNginx serves HTTPS on 127.0.0.2 with limit_req, and returns its URL and the paths of its certificate and its access log.
+// startLimitingNginx serves HTTPS on 127.0.0.2 with limit_req, and returns its URL and the paths of
+// its certificate and its access log.
 func startLimitingNginx(u *user) (url, certificate, log string) {
 	t, dir := u.t, u.t.TempDir()
 	nginx, err := exec.LookPath("/usr/sbin/nginx")
 	if err != nil {
 		t.Skip("nginx is not installed")
 	}
-	certificate, key, log := filepath.Join(dir, "site.crt"), filepath.Join(dir, "site.key"), filepath.Join(dir, "access.log")
-	if out, err := exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", key, "-out", certificate,
+
+	certificate, key, log := filepath.Join(dir,
+		"site.crt"), filepath.Join(dir, "site.key"), filepath.Join(dir, "access.log")
+	if out, err := exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+		"ec_paramgen_curve:P-256", "-nodes", "-keyout", key, "-out", certificate,
 		"-subj", "/CN=site", "-addext", "subjectAltName=IP:127.0.0.2").CombinedOutput(); err != nil {
 		t.Fatalf("openssl: %v\n%s", err, out)
 	}
+
 	address := strings.Replace(ports.Address(t), "127.0.0.1", "127.0.0.2", 1)
 	config := fmt.Sprintf(`daemon off; master_process off; pid %[1]s/pid; events {}
 http {
@@ -151,9 +159,11 @@ http {
     location / { limit_req zone=pages burst=3 nodelay; empty_gif; }
   }
 }`, dir, log, address, certificate, key)
+
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	cmd := exec.CommandContext(t.Context(), nginx, "-p", dir, "-e", "error.log", "-c", "nginx.conf")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -172,19 +182,29 @@ func TestRunWithAList_GetsEveryPageFromNginxWithNothingButEpx(t *testing.T) {
 	if err := os.WriteFile(list, []byte(vendor.list()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := u.run("", "run", "--proxies", list, "--inspect", "--probe-url", site, allowLoopback, "--site-ca-file", certificate, "--",
-		"curl", "-sS", "--parallel", "--parallel-immediate", "--parallel-max", "8", "-o", "/dev/null", "-w", "%{http_code}\n", site+"/[1-80]")
-	if r.code != 0 || strings.Count(r.stdout, "200\n") != 80 || !strings.Contains(r.stderr, "epx: 80 pages, 0 blocked, 0 failed; ") {
+
+	r := u.run("", "run", "--proxies", list, "--inspect", "--probe-url", site,
+		allowLoopback, "--site-ca-file", certificate, "--",
+		"curl", "-sS", "--parallel", "--parallel-immediate", "--parallel-max", "8",
+		"-o", "/dev/null", "-w", "%{http_code}\n", site+"/[1-80]")
+	if r.code != 0 || strings.Count(r.stdout, "200\n") != 80 ||
+		!strings.Contains(r.stderr, "epx: 80 pages, 0 blocked, 0 failed; ") {
 		t.Errorf("%+v", r)
 	}
+
 	r.reads(t, 0, "epx: 127.0.0.2 ", "(503)")
-	u.expect(0, "rejects the client's proxy user name or password", "run", "--proxies", list, "--probe-url", startSite(t), "--",
+	u.expect(0, "rejects the client's proxy user name or password", "run",
+		"--proxies", list, "--probe-url", startSite(t), "--",
 		"sh", "-c", `curl -s -x "http://any:wrong@${https_proxy##*@}" "$0" || true`, site)
-	u.expect(0, "a certificate from a private authority needs --site-ca-file", "run", "--proxies", list, "--inspect", "--probe-url", startSite(t), allowLoopback, "--", "curl", "-s", site)
+	u.expect(0, "a certificate from a private authority needs --site-ca-file", "run", "--proxies",
+		list, "--inspect", "--probe-url", startSite(t), allowLoopback, "--", "curl", "-s", site)
+
 	seen, _ := os.ReadFile(log)
-	if strings.Count(string(seen), "127.0.76.") != strings.Count(string(seen), "\n") || !strings.Contains(string(seen), " 503\n") {
+	if strings.Count(string(seen), "127.0.76.") != strings.Count(string(seen), "\n") ||
+		!strings.Contains(string(seen), " 503\n") {
 		t.Errorf("nginx has seen another address than those of the proxies, or has limited nothing:\n%s", seen)
 	}
+
 	for _, dir := range []string{u.home, temporary} {
 		if left, _ := os.ReadDir(dir); len(left) > 0 {
 			t.Errorf("%v is left in %s", left, dir)
@@ -200,15 +220,21 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	file := u.write("budget.yaml", strings.Replace(budgetOf("1G"), "principals: [team], ", "", 1))
 	const script = `env; curl -s "$0"; echo; curl -s -o /dev/null -w '%{http_code} ' -x "${http_proxy##*@}" "$0"; curl -s -o /dev/null -w '%{http_code}' "$EGRESS_API/v1/proxies"; exit 7`
 	r := u.run("", append(run, "-f", file, "--price-per-gb=4", "--", "sh", "-c", script, site)...)
-	if r.code != 7 || strings.Contains(r.stdout+r.stderr, listToken) || !strings.HasSuffix(r.stdout, "127.0.77.1\n407 401") {
+	if r.code != 7 || strings.Contains(r.stdout+r.stderr, listToken) ||
+		!strings.HasSuffix(r.stdout, "127.0.77.1\n407 401") {
 		t.Errorf("%+v", r)
 	}
-	for _, want := range []string{"epx: 1 connection, 0 failed; ", " at a cost of 0.0000", "It covers only this run", "without --inspect"} {
+
+	for _, want := range []string{
+		"epx: 1 connection, 0 failed; ", " at a cost of 0.0000", "It covers only this run", "without --inspect",
+	} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("the summary %q lacks %q", r.stderr, want)
 		}
 	}
-	u.expect(0, "127.0.77.1", append(run, "--forward", "--", "sh", "-c", `case $http_proxy in *@*) exit 1; esac; curl -s "$0"`, site)...)
+
+	u.expect(0, "127.0.77.1",
+		append(run, "--forward", "--", "sh", "-c", `case $http_proxy in *@*) exit 1; esac; curl -s "$0"`, site)...)
 	byName := u.write("local.txt", strings.ReplaceAll(newListVendor(t, "127.0.0.1").list(), "127.0.0.1", "localhost"))
 	u.expect(0, "127.0.0.1", "run", "--proxies", byName, "--probe-url="+site, allowLoopback, "--", "curl", "-fsS", site)
 	u.expect(0, "ended without using the gateway", append(run, "--", "true")...)
@@ -218,13 +244,16 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	u.expect(2, "the command to run is missing", run...)
 	u.expect(2, "--proxies can be given only once", append(run, "--proxies=other.txt", "--", "true")...)
 	u.expect(2, "belongs after --proxies", "run", "-f", u.write("list.txt", vendor.list()), "--", "true")
-	u.expect(0, "epx: 12 recent responses had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-12]")...)
-	u.expect(0, "epx: at least 100 recent responses had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-130]")...)
+	u.expect(0, "epx: 12 recent responses had the status 418",
+		append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-12]")...)
+	u.expect(0, "epx: at least 100 recent responses had the status 418",
+		append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-130]")...)
 	u.expect(127, "not found", append(run, "--", "no-such-crawler")...)
 	u.expect(2, "--as does not apply", append(run, "--as=team", "--", "true")...)
 	u.expect(2, "no proxy has the attributes", append(run, "--attr=plan=gold", "--", "true")...)
 	u.expect(2, "--probe-url applies only together with --proxies", "run", "--probe-url="+site, "--", "true")
-	u.expect(2, "list.txt: line 2", "run", "--proxies", u.write("list.txt", vendor.list()+"not a proxy\n"), "--", "true")
+	u.expect(2, "list.txt: line 2", "run", "--proxies",
+		u.write("list.txt", vendor.list()+"not a proxy\n"), "--", "true")
 }
 
 func TestRunWithAList_ExitsWith3IfNoProxyWorks(t *testing.T) {
@@ -233,7 +262,8 @@ func TestRunWithAList_ExitsWith3IfNoProxyWorks(t *testing.T) {
 	u, vendor := newUser(t), newListVendor(t, "127.0.78.1", "127.0.78.2")
 	list := u.write("list.txt", strings.ReplaceAll(vendor.list(), "first-password", "wrong"))
 	r := u.run("", "run", "--proxies", list, "--probe-url", startSite(t), "--", "echo", "started")
-	if r.code != 3 || r.stdout != "" || !strings.Contains(r.stderr, "2 of 2 failed like this") || !strings.Contains(r.stderr, "407") || strings.Contains(r.stderr, "--probe-url") {
+	if r.code != 3 || r.stdout != "" || !strings.Contains(r.stderr, "2 of 2 failed like this") ||
+		!strings.Contains(r.stderr, "407") || strings.Contains(r.stderr, "--probe-url") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -242,7 +272,8 @@ func TestRunWithAList_AdvisesAnotherProbeURLIfThatFails(t *testing.T) {
 	t.Parallel()
 	tier.Full(t, "it waits for 20 seconds")
 	u, vendor := newUser(t), newListVendor(t, "127.0.78.3")
-	u.expect(3, "choose another with --probe-url", "run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url=http://127.0.0.2:1/", "--", "true")
+	u.expect(3, "choose another with --probe-url", "run", "--proxies",
+		u.write("list.txt", vendor.list()), "--probe-url=http://127.0.0.2:1/", "--", "true")
 }
 
 func TestRunWithAList_AdvisesACAFileForAPrivateProbeURL(t *testing.T) {
@@ -250,7 +281,8 @@ func TestRunWithAList_AdvisesACAFileForAPrivateProbeURL(t *testing.T) {
 	tier.Full(t, "it waits for 20 seconds")
 	u, vendor := newUser(t), newListVendor(t, "127.0.78.8")
 	site, _, _ := startLimitingNginx(u)
-	u.expect(3, "pass --site-ca-file", "run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url", site, "--", "true")
+	u.expect(3, "pass --site-ca-file", "run", "--proxies",
+		u.write("list.txt", vendor.list()), "--probe-url", site, "--", "true")
 }
 
 func TestRunWithAList_NamesTheFailingProxiesInItsSummary(t *testing.T) {
@@ -259,7 +291,8 @@ func TestRunWithAList_NamesTheFailingProxiesInItsSummary(t *testing.T) {
 	site := startSite(t)
 	list := u.write("list.txt", strings.Replace(vendor.list(), "first-password", "wrong", 2))
 	r := u.run("", "run", "--proxies", list, "--probe-url", site, allowLoopback, "--", "curl", "-fsS", site)
-	r.reads(t, 0, "epx: 2 of 3 proxies failed the last health check, 2 of them like this: 127.0.", "rejected the credentials (407)")
+	r.reads(t, 0, "epx: 2 of 3 proxies failed the last health check, 2 of them like this: 127.0.",
+		"rejected the credentials (407)")
 }
 
 func TestRunWithAList_WarnsWhileAllProxiesFail(t *testing.T) {
@@ -271,7 +304,9 @@ func TestRunWithAList_WarnsWhileAllProxiesFail(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer output.Close()
-	cmd := u.command("run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url", startSite(t), "--probe-interval=5s", "--", "sh", "-c", "echo crawling; cat")
+
+	cmd := u.command("run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url",
+		startSite(t), "--probe-interval=5s", "--", "sh", "-c", "echo crawling; cat")
 	cmd.Stdout, cmd.Stderr = output, output
 	input, err := cmd.StdinPipe()
 	if err != nil {
@@ -282,6 +317,7 @@ func TestRunWithAList_WarnsWhileAllProxiesFail(t *testing.T) {
 	}
 	defer cmd.Wait()
 	defer input.Close()
+
 	u.awaitFile(output.Name(), "crawling")
 	vendor.change(func() { vendor.password = "second-password" })
 	u.awaitFile(output.Name(), "epx: no proxy passes its health check")
@@ -292,20 +328,25 @@ func TestRunWithAList_WarnsWhileAllProxiesFail(t *testing.T) {
 func TestRunWithAList_TerminatesItsCommandOnceIfItIsKilled(t *testing.T) {
 	t.Parallel()
 	u, vendor := newUser(t), newListVendor(t, "127.0.78.7")
-	// epx relays SIGUSR1 only once it has finished starting the command. The shell never blocks, so that it can tell two quick signals apart.
+
+	// epx relays SIGUSR1 only once it has finished starting the command. The shell never blocks, so
+	// that it can tell two quick signals apart.
 	const script = `trap 'echo ready' USR1; trap 'echo terminated; ending=1' TERM; kill -s USR1 $PPID
 while [ -e "$0" ] && { [ -z "$ending" ] || kill -0 $PPID; }; do :; done`
 	list := u.write("list.txt", vendor.list())
-	cmd := u.in(t, "TMPDIR="+t.TempDir()).command("run", "--proxies", list, "--probe-url", startSite(t), "--", "sh", "-c", script, list)
+	cmd := u.in(t, "TMPDIR="+t.TempDir()).command("run", "--proxies", list,
+		"--probe-url", startSite(t), "--", "sh", "-c", script, list)
 	stdout, commandsEnd, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer stdout.Close()
+
 	cmd.Stdout = commandsEnd
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	commandsEnd.Close()
 	_ = stdout.SetReadDeadline(time.Now().Add(2 * time.Minute))
 	output := bufio.NewReader(stdout)
@@ -321,7 +362,8 @@ func TestServe_DoctorTrustsTheSiteCAOfTheInstallation(t *testing.T) {
 	t.Parallel()
 	u, vendor := newUser(t), newListVendor(t, "127.0.76.5")
 	site, certificate, _ := startLimitingNginx(u)
-	u.serve("--proxies", u.write("list.txt", vendor.list()), "--probe-url", startSite(t), allowLoopback, "--site-ca-file", certificate)
+	u.serve("--proxies", u.write("list.txt", vendor.list()), "--probe-url",
+		startSite(t), allowLoopback, "--site-ca-file", certificate)
 	eventually.True(t, "doctor gets a response from the site", func() bool {
 		return strings.Contains(u.run("", "doctor", site).stdout, " responded with ")
 	})

@@ -25,13 +25,18 @@ type listUser struct {
 func newListUser(t *testing.T) listUser {
 	tier.Full(t, "it starts epx and waits in real time")
 	t.Parallel()
+
 	// In a background job, the commands would inherit an ignored SIGINT, unless this process handles it.
 	if signal.Ignored(os.Interrupt) {
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 	}
+
 	u := newUser(t).in(t, "TMPDIR="+t.TempDir())
 	u.origin = startSite(t)
-	return listUser{u, []string{"--proxies", u.write("list.txt", newListVendor(t, "127.0.79.41").list()), "--probe-url", u.origin, allowLoopback}}
+	return listUser{u, []string{
+		"--proxies", u.write("list.txt", newListVendor(t, "127.0.79.41").list()),
+		"--probe-url", u.origin, allowLoopback,
+	}}
 }
 
 // crawl starts epx run in a terminal.
@@ -76,7 +81,8 @@ func TestRun_ASignalArrivesOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		script string
 		signal func(*terminal)
-		// holds stops epx until the command has the signal, because the system merges signals that arrive together.
+		// holds stops epx until the command has the signal, because the system merges signals that
+		// arrive together.
 		holds bool
 	}{
 		"from timeout":             {script: `exec timeout 1h "$@"`, signal: send(syscall.SIGALRM)},
@@ -97,6 +103,7 @@ func TestRun_ASignalArrivesOnce(t *testing.T) {
 			if c.holds {
 				syscall.Kill(epx, syscall.SIGSTOP)
 			}
+
 			c.signal(term)
 			term.prints("signaled")
 			syscall.Kill(epx, syscall.SIGCONT)
@@ -104,6 +111,7 @@ func TestRun_ASignalArrivesOnce(t *testing.T) {
 			if output := term.prints("ended"); strings.Count(output, "signaled") != 1 {
 				t.Errorf("want one signal:\n%s", output)
 			}
+
 			if strings.Contains(c.script, "timeout") {
 				term.endsWith("exit status 124")
 			} else {

@@ -34,7 +34,9 @@ const (
 )
 
 func newInstallation(t *testing.T) (_ *installation, listFlags []string) {
-	in := &installation{user: newUser(t), vendor: newListVendor(t, "127.0.74.1", "127.0.74.2", "127.0.74.3", "127.0.74.4")}
+	in := &installation{
+		user: newUser(t), vendor: newListVendor(t, "127.0.74.1", "127.0.74.2", "127.0.74.3", "127.0.74.4"),
+	}
 	in.origin = startSite(t)
 	in.env = append(in.env, "EGRESS_LIST_URL="+in.vendor.url)
 	return in, []string{"--refresh=1s", "--probe-url=" + in.origin, "--probe-interval=10s", "--price-per-gb=4"}
@@ -68,7 +70,9 @@ func installWithUp(t *testing.T) *installation {
 func installWithServe(t *testing.T) *installation {
 	in, listFlags := newInstallation(t)
 	in.apply = func(objects string) { in.write("crawl.yaml", objects) }
-	// The crawl of the first step needs retries for the requests that are under way when the vendor stops its old proxies.
+
+	// The crawl of the first step needs retries for the requests that are under way when the vendor
+	// stops its old proxies.
 	in.apply(strings.Replace(siteWithRule("417"), "maxTries: 1", "maxTries: 4", 1))
 	flags := append([]string{"--proxies=env", "-f", "crawl.yaml", allowLoopback}, listFlags...)
 	in.serve(flags...)
@@ -87,11 +91,13 @@ func (u *user) serve(flags ...string) (output string) {
 		u.t.Fatal(err)
 	}
 	defer log.Close()
+
 	cmd := u.command(append(append([]string{"serve", "--data-dir", u.dir}, u.listen...), flags...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		u.t.Fatal(err)
 	}
+
 	go cmd.Wait()
 	u.awaitFile(log.Name(), "epx is ready.")
 	return log.Name()
@@ -124,13 +130,16 @@ func siteWithRule(status string) string {
 }
 
 func budgetOf(limit string) string {
-	return "---\napiVersion: crawl.example.com/v1alpha1\nkind: Budget\nmetadata: {name: traffic}\nspec: {period: Month, principals: [team], maxBytes: " + limit + "}\n"
+	return "---\napiVersion: crawl.example.com/v1alpha1\nkind: Budget\nmetadata: {name: traffic}\nspec: {period: Month, principals: [team], maxBytes: " +
+		limit + "}\n"
 }
 
 // fetch returns the response to an inspected or plain request for a path of the site, with its body.
 func (in *installation) fetch(proxyURL, path string) (*http.Response, string) {
 	via, _ := url.Parse(proxyURL)
-	res, err := (&http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via), DisableKeepAlives: true}}).Get(in.origin + path)
+	res, err := (&http.Client{
+		Transport: &http.Transport{Proxy: http.ProxyURL(via), DisableKeepAlives: true},
+	}).Get(in.origin + path)
 	if err != nil {
 		return &http.Response{Status: err.Error()}, ""
 	}
@@ -149,16 +158,20 @@ func (in *installation) awaitStatus(status int, proxyURL string) {
 	})
 }
 
-// TestBothSources runs the same steps against objects from a cluster and from files. Each step builds on the one before.
+// TestBothSources runs the same steps against objects from a cluster and from files. Each step
+// builds on the one before.
 func TestBothSources(t *testing.T) {
 	t.Parallel()
-	for source, install := range map[string]func(*testing.T) *installation{"up": installWithUp, "serve": installWithServe} {
+	for source, install := range map[string]func(*testing.T) *installation{
+		"up": installWithUp, "serve": installWithServe,
+	} {
 		t.Run(source, func(t *testing.T) {
 			t.Parallel()
 			in := install(t)
 			in.ready(4)
 			for _, step := range []func(*installation){
-				crawlOutlastsTheVendorsChanges, aSiteClassifiesResponses, aBudgetKeepsItsSpendingThroughAnEdit, stateOutlastsAKill, secretsStayHidden,
+				crawlOutlastsTheVendorsChanges, aSiteClassifiesResponses,
+				aBudgetKeepsItsSpendingThroughAnEdit, stateOutlastsAKill, secretsStayHidden,
 			} {
 				if step(in); t.Failed() {
 					return
@@ -175,6 +188,7 @@ func crawlOutlastsTheVendorsChanges(in *installation) {
 	var done atomic.Bool
 	defer crawlers.Wait()
 	defer done.Store(true)
+
 	for range 3 {
 		crawlers.Go(func() {
 			for !done.Load() {
@@ -187,20 +201,29 @@ func crawlOutlastsTheVendorsChanges(in *installation) {
 			}
 		})
 	}
+
 	goesOn := func(what string) {
 		before := pages.Load()
-		eventually.True(in.t, "the crawl going on after "+what, func() bool { return pages.Load() > before+10 || in.t.Failed() })
+		eventually.True(in.t, "the crawl going on after "+what, func() bool {
+			return pages.Load() > before+10 || in.t.Failed()
+		})
 	}
 	goesOn("its start")
+
 	for what, fault := range map[string]http.HandlerFunc{
-		"429 Too Many Requests": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) },
-		"HTML":                  func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "<html>No such list: ", r.URL) },
+		"429 Too Many Requests": func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusTooManyRequests)
+		},
+		"HTML": func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, "<html>No such list: ", r.URL)
+		},
 	} {
 		in.vendor.change(func() { in.vendor.fault = fault })
 		in.awaitText(true, what, "status")
 		in.expect(0, "the list has not been refreshed since", "status")
 		goesOn(what)
 	}
+
 	in.vendor.change(func() { in.vendor.fault = nil })
 	in.awaitText(false, "has not been refreshed", "status")
 	in.vendor.change(func() { in.vendor.password = "second-password" })
@@ -236,6 +259,7 @@ func stateOutlastsAKill(in *installation) {
 	exit := in.mustExit(session)
 	banned := in.ready(3)[0].Name
 	in.epx("ban", banned, "--target=other.example")
+
 	// Spending is saved every two seconds, and an orderly stop would save it too.
 	usage := filepath.Join(in.dir, "leases.db.usage")
 	for range 2 {
@@ -246,11 +270,13 @@ func stateOutlastsAKill(in *installation) {
 			return string(now) != string(before)
 		})
 	}
+
 	in.restart()
 	in.ready(3)
 	if got := in.mustExit(session); got != exit || in.epx("ca") != ca {
 		in.t.Errorf("the session has moved from %s to %s, or the CA has changed", exit, got)
 	}
+
 	in.expect(0, banned, "get", "cooldowns")
 	in.expect(0, "all of 900 is spent", "get", "budgets")
 	in.awaitStatus(http.StatusServiceUnavailable, team)
@@ -265,6 +291,7 @@ func secretsStayHidden(in *installation) {
 		content, _ := os.ReadFile(path)
 		shown += string(content)
 	}
+
 	if strings.Contains(shown, listToken) || strings.Contains(shown, "second-password") {
 		in.t.Error("a log or a command shows the list's token or the proxies' password")
 	}

@@ -41,7 +41,8 @@ func TestASharedHost(t *testing.T) {
 			chat := httptest.NewServer(&receiver{})
 			defer chat.Close()
 			flags := append([]string{
-				command, "--demo", "--detach", "--save", "--public-host=localhost", "--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t),
+				command, "--demo", "--detach", "--save", "--public-host=localhost",
+				"--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t),
 				"--metrics-listen", metrics, "--notify-url=" + chat.URL + "/hook-secret",
 			}, host.listen...)
 			host.write("budget.yaml", budgetOf("1G"))
@@ -90,7 +91,10 @@ func teammateOf(host *user) *user {
 	for name, value := range host.variables("--as=team") {
 		laptop.env = append(laptop.env, name+"="+value)
 	}
-	for pin, want := range map[string]string{"": "is not trusted", "sha256//" + strings.Repeat("A", 43) + "=": "does not have the pinned key"} {
+
+	for pin, want := range map[string]string{
+		"": "is not trusted", "sha256//" + strings.Repeat("A", 43) + "=": "does not have the pinned key",
+	} {
 		stranger := laptop.in(host.t)
 		stranger.env = append(stranger.env, "EGRESS_PINNED_KEY="+pin)
 		stranger.expect(3, want, "status")
@@ -99,10 +103,12 @@ func teammateOf(host *user) *user {
 	return laptop
 }
 
-// crawlsALimitedSite checks that the client gets a plain proxy URL, because many cannot use TLS to a proxy.
+// crawlsALimitedSite checks that the client gets a plain proxy URL, because many cannot use TLS to
+// a proxy.
 func crawlsALimitedSite(laptop, host *user) {
 	const script = `case $https_proxy in http://*) curl -sS --parallel --parallel-immediate --parallel-max 8 -o /dev/null -w '%{http_code}\n' "$0/search/[1-40]"; esac`
-	if r := laptop.run("", "run", "--inspect", "--", "sh", "-c", script, host.variables()["HTTPS_ORIGIN"]); strings.Count(r.stdout, "200\n") != 40 {
+	if r := laptop.run("", "run", "--inspect", "--", "sh", "-c", script,
+		host.variables()["HTTPS_ORIGIN"]); strings.Count(r.stdout, "200\n") != 40 {
 		laptop.t.Errorf("%+v", r)
 	}
 }
@@ -116,6 +122,7 @@ func aTeammateSeesTheBudget(laptop *user) {
 		laptop.t.Fatal(err)
 	}
 	defer file.Close()
+
 	console := laptop.command("console")
 	console.Stdout = file
 	if err := console.Start(); err != nil {
@@ -134,6 +141,7 @@ func metricsCoverBothPrograms(t *testing.T, address string) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
+
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(res.Body) // It rejects a family that comes twice.
 	for _, name := range []string{"egress_gateway_blocked_tries_total", "proxy_operator_proxies", "process_open_fds"} {
@@ -143,7 +151,8 @@ func metricsCoverBothPrograms(t *testing.T, address string) {
 	}
 }
 
-// awaitSavedUsage returns when the store has the blocked tries of the crawl. It reads a copy, because the operator locks the file.
+// awaitSavedUsage returns when the store has the blocked tries of the crawl. It reads a copy,
+// because the operator locks the file.
 func awaitSavedUsage(host *user) {
 	copied := filepath.Join(host.t.TempDir(), "usage")
 	eventually.True(host.t, "the usage being saved", func() bool {
@@ -151,9 +160,11 @@ func awaitSavedUsage(host *user) {
 		os.WriteFile(copied, content, 0o600)
 		saved, archive := file.New(copied), usage.NewArchive(clock.RealClock{}, logr.Discard())
 		defer saved.Close()
+
 		if _, err := saved.Load(host.t.Context(), archive.Restore); err != nil { // the copy can have half of a write
 			return false
 		}
+
 		archive.Loaded()
 		report, _ := archive.Report(usage.Query{By: usage.BySite})
 		site := report.Sums["127.0.81.200"]
@@ -166,7 +177,11 @@ func TestAWrongCertificateOrHostStopsTheStartAndIsNotSaved(t *testing.T) {
 	u := newUser(t)
 	key, _ := publictls.NewKey()
 	expired, _ := publictls.SelfSign("localhost", key, time.Now().AddDate(-11, 0, 0))
-	files := []string{"--tls-cert-file", u.write("old.crt", string(expired)), "--tls-key-file", u.write("old.key", string(key))}
+	files := []string{
+		"--tls-cert-file", u.write("old.crt", string(expired)), "--tls-key-file",
+		u.write("old.key", string(key)),
+	}
+
 	up := append([]string{"up", "--save", "--detach"}, u.listen...)
 	u.expect(1, "old.crt expired at", slices.Concat(up, files, []string{"--public-host=localhost"})...)
 	u.expect(2, "need --public-host", slices.Concat(up, files)...)
@@ -188,9 +203,11 @@ func TestAReplacedCertificateGivesItsOwnPinOrNeedsAttention(t *testing.T) {
 		u.write("host.key", string(key))
 	}
 	issue(time.Now())
-	u.serve("--demo", "--public-host=localhost", "--tls-cert-file=host.crt", "--tls-key-file=host.key", "--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t))
+	u.serve("--demo", "--public-host=localhost", "--tls-cert-file=host.crt", "--tls-key-file=host.key",
+		"--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t))
 	u.epx("create", "token", "team")
 	issue(time.Now())
+
 	laptop := newUser(t)
 	for name, value := range u.variables("--as=team") {
 		laptop.env = append(laptop.env, name+"="+value)
@@ -223,7 +240,8 @@ func (r *receiver) await(t *testing.T, prefixes ...string) {
 	eventually.Within(3*time.Minute).Succeeds(t, "the messages", func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if !slices.EqualFunc(slices.Sorted(slices.Values(r.texts)), slices.Sorted(slices.Values(prefixes)), strings.HasPrefix) {
+		if !slices.EqualFunc(slices.Sorted(slices.Values(r.texts)),
+			slices.Sorted(slices.Values(prefixes)), strings.HasPrefix) {
 			return fmt.Errorf("got %q, want %q", r.texts, prefixes)
 		}
 		return nil
@@ -239,7 +257,8 @@ func TestAReceiverIsToldWhenABudgetIsSpentAndACrawlStandsStillAndWhenEachEnds(t 
 	in := &installation{user: newUser(t), vendor: newListVendor(t, "127.0.79.1", "127.0.79.2")}
 	in.origin = startSite(t)
 	in.write("crawl.yaml", budgetOf("100"))
-	in.serve("--proxies", in.write("list.txt", in.vendor.list()), "-f", "crawl.yaml", "--probe-url", in.origin, allowLoopback, "--notify-url", server.URL)
+	in.serve("--proxies", in.write("list.txt", in.vendor.list()), "-f", "crawl.yaml",
+		"--probe-url", in.origin, allowLoopback, "--notify-url", server.URL)
 	in.ready(2)
 	in.epx("create", "token", "team")
 	in.awaitStatus(http.StatusServiceUnavailable, in.epx("url", "--as=team"))
@@ -278,7 +297,8 @@ func TestAReceiverIsTestedOnceAndIsToldWhenAllProxiesDieAfterOne(t *testing.T) {
 	in.origin = startSite(t)
 	restart := func(list, hook string) {
 		in.run("", "down")
-		in.serve("--proxies", in.write("list.txt", list), "--probe-url", in.origin, "--probe-interval=3s", "--notify-url", server.URL+hook)
+		in.serve("--proxies", in.write("list.txt", list), "--probe-url", in.origin,
+			"--probe-interval=3s", "--notify-url", server.URL+hook)
 	}
 
 	restart(in.vendor.list(), "/wrong")
@@ -296,5 +316,6 @@ func TestAReceiverIsTestedOnceAndIsToldWhenAllProxiesDieAfterOne(t *testing.T) {
 	const one = "Needs attention: 1 proxy is unhealthy"
 	chat.await(t, greeting, one)
 	in.vendor.renew()
-	chat.await(t, greeting, one, "Needs attention: 2 proxies are unhealthy", "Needs attention: no proxy is available; one has failed like this: ")
+	chat.await(t, greeting, one, "Needs attention: 2 proxies are unhealthy",
+		"Needs attention: no proxy is available; one has failed like this: ")
 }

@@ -37,6 +37,7 @@ func startInTerminal(t *testing.T, width, height uint16, cmd *exec.Cmd) *termina
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { master.Close() })
+
 	term := &terminal{t: t, master: master, cmd: cmd}
 	var number int
 	term.control(func(fd int) error { return unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0) })
@@ -44,12 +45,14 @@ func startInTerminal(t *testing.T, width, height uint16, cmd *exec.Cmd) *termina
 		number, err = unix.IoctlGetInt(fd, unix.TIOCGPTN)
 		return err
 	})
+
 	term.resize(width, height)
 	slave, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer slave.Close()
+
 	term.cmd.Stdin, term.cmd.Stdout, term.cmd.Stderr = slave, slave, slave
 	term.cmd.Env = append([]string{"TERM=xterm-256color", "LANG=C.UTF-8"}, term.cmd.Env...)
 	term.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
@@ -93,10 +96,12 @@ func (term *terminal) written() string {
 
 func (term *terminal) press(keys string) { term.master.WriteString(keys) }
 
-// terminalToken is a control sequence, an operating system command, another escape sequence or a run of text.
+// terminalToken is a control sequence, an operating system command, another escape sequence or a
+// run of text.
 var terminalToken = regexp.MustCompile(`(?s)\x1b\[([0-?]*)[ -/]*([@-~])|\x1b\][^\a\x1b]*(?:\a|\x1b\\)|\x1b[ -/]*[0-~]|[^\x1b]+|.`)
 
-// screen returns the text on the screen. It knows what tcell uses to place text: moving the cursor to a position, and clearing.
+// screen returns the text on the screen. It knows what tcell uses to place text: moving the cursor
+// to a position, and clearing.
 func (term *terminal) screen() string {
 	var rows [][]rune
 	x, y := 0, 0
@@ -117,6 +122,7 @@ func (term *terminal) screen() string {
 			}
 		}
 	}
+
 	lines := make([]string, len(rows))
 	for i, row := range rows {
 		lines[i] = strings.TrimRight(string(row), " ")
@@ -135,7 +141,8 @@ func put(rows [][]rune, x, y int, r rune) [][]rune {
 	return rows
 }
 
-// shows waits until the screen matches each pattern, in which ^ and $ are the ends of a line, and returns it.
+// shows waits until the screen matches each pattern, in which ^ and $ are the ends of a line, and
+// returns it.
 func (term *terminal) shows(patterns ...string) (screen string) {
 	term.t.Helper()
 	eventually.Succeeds(term.t, "the screen", func() error {
@@ -156,7 +163,10 @@ func (term *terminal) ends() {
 	if err := term.cmd.Wait(); err != nil {
 		term.t.Fatalf("%v:\n%s", err, term.screen())
 	}
-	eventually.True(term.t, "leaving the alternate screen", func() bool { return strings.Contains(term.written(), "\x1b[?1049l") })
+
+	eventually.True(term.t, "leaving the alternate screen", func() bool {
+		return strings.Contains(term.written(), "\x1b[?1049l")
+	})
 	term.control(func(fd int) error {
 		modes, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 		if err == nil && modes.Lflag&unix.ECHO == 0 {

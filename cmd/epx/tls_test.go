@@ -28,7 +28,9 @@ func TestEncryptedPool_ServesThroughAChangeOfItsCertificate(t *testing.T) {
 	u.epx("create", "pool", "safe", "--replicas", "2", "--tls")
 	members := func() []v1alpha1.Proxy {
 		var list v1alpha1.ProxyList
-		if err := json.Unmarshal([]byte(u.kubeGet("/apis/crawl.example.com/v1alpha1/proxies?labelSelector="+v1alpha1.LabelPool+"%3Dsafe")), &list); err != nil {
+		if err := json.Unmarshal([]byte(u.kubeGet("/apis/crawl.example.com/v1alpha1/proxies?labelSelector="+
+			v1alpha1.LabelPool+"%3Dsafe")),
+			&list); err != nil {
 			t.Fatal(err)
 		}
 		return list.Items
@@ -37,7 +39,8 @@ func TestEncryptedPool_ServesThroughAChangeOfItsCertificate(t *testing.T) {
 	if first.Scheme != "https" {
 		t.Errorf("the scheme is %q", first.Scheme)
 	}
-	if exit, err := u.exit("http://" + net.JoinHostPort(first.IP, fmt.Sprint(first.Port))); err == nil || strings.Contains(err.Error(), http.StatusText(http.StatusProxyAuthRequired)) {
+	if exit, err := u.exit("http://" + net.JoinHostPort(first.IP, fmt.Sprint(first.Port))); err == nil ||
+		strings.Contains(err.Error(), http.StatusText(http.StatusProxyAuthRequired)) {
 		t.Errorf("plain HTTP got %q and %v", exit, err)
 	}
 
@@ -52,7 +55,8 @@ func TestEncryptedPool_ServesThroughAChangeOfItsCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.decode(&generated, "create", "pool", "safe", "--tls", "--dry-run")
-	u.run(string(generated.Items[0]), "apply", "-f", "-").reads(t, 0, "applying the Secret safe-tls replaces 2 running proxies")
+	u.run(string(generated.Items[0]), "apply", "-f", "-").reads(t, 0,
+		"applying the Secret safe-tls replaces 2 running proxies")
 	eventually.True(t, "all members have the new certificate", func() bool {
 		u.mustExit(gateway)
 		now := members()

@@ -22,7 +22,8 @@ func tokenLifecycle(u *user) {
 		u.t.Errorf("the token gives the URL %s, and --as gives %s", own, proxy)
 	}
 	for _, format := range []string{"", "json", "yaml"} {
-		if listed := u.epx("get", "tokens", "--output="+format); !strings.Contains(listed, "shop.example") || strings.Contains(listed, token) {
+		if listed := u.epx("get", "tokens", "--output="+format); !strings.Contains(listed, "shop.example") ||
+			strings.Contains(listed, token) {
 			u.t.Errorf("the list is %s", listed)
 		}
 	}
@@ -40,14 +41,17 @@ func tokenLifecycle(u *user) {
 		}
 	}
 
-	if changed := u.epx("create", "token", "agent", "--allow-host", "shop.example", "--attr", "country=de"); strings.Contains(changed, token) {
+	if changed := u.epx("create", "token", "agent", "--allow-host", "shop.example",
+		"--attr", "country=de"); strings.Contains(changed, token) {
 		u.t.Errorf("the token was shown again: %s", changed)
 	}
 	eventually.True(u.t, "the changed list applies", func() bool {
 		_, err := u.exit(proxy)
 		return err != nil && strings.Contains(err.Error(), "403 host_not_allowed")
 	})
-	eventually.True(u.t, "the refusal is listed", func() bool { return strings.Contains(u.epx("requests", "--result", "failed"), "host_not_allowed") })
+	eventually.True(u.t, "the refusal is listed", func() bool {
+		return strings.Contains(u.epx("requests", "--result", "failed"), "host_not_allowed")
+	})
 	u.epx("delete", "token", "agent")
 	u.in(u.t, "DISCOVERY_TOKEN="+token).expect(3, "rejected the token", "url")
 	u.expect(4, "there is no token agent", "run", "--as", "agent", "--", "true")
@@ -57,7 +61,8 @@ func tokenLifecycle(u *user) {
 func withTokens(t *testing.T, file string) *user {
 	u := newUser(t)
 	os.MkdirAll(filepath.Join(u.dir, "keys"), 0o700)
-	os.WriteFile(filepath.Join(u.dir, "epx.json"), []byte(`{"version": 1, "discoveryToken": "the-administrators-token"}`), 0o600)
+	os.WriteFile(filepath.Join(u.dir, "epx.json"),
+		[]byte(`{"version": 1, "discoveryToken": "the-administrators-token"}`), 0o600)
 	os.WriteFile(filepath.Join(u.dir, "keys/tokens.yaml"), []byte(file), 0o600)
 	return u
 }
@@ -65,27 +70,32 @@ func withTokens(t *testing.T, file string) *user {
 func TestTokens_ConcurrentAndKilledCommandsLoseNothing(t *testing.T) {
 	t.Parallel()
 	u := withTokens(t, `tokens: [{name: "no", token: ABCDEFGHIJKLMNOPQRSTUVWXYZ}]`)
+
 	// This is what a command leaves that is killed while it writes.
 	os.WriteFile(filepath.Join(u.dir, "keys/tokens.partial"), []byte(strings.Repeat("tokens: [", 1000)), 0o600)
 	var commands []*exec.Cmd
 	for i := range 16 {
-		commands = append(commands, u.command("create", "token", fmt.Sprint("agent-", i), "--allow-host", "shop.example"))
+		commands = append(commands,
+			u.command("create", "token", fmt.Sprint("agent-", i), "--allow-host", "shop.example"))
 		if err := commands[i].Start(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	created := []string{"no"}
 	for i, cmd := range commands {
 		killed := i%4 == 1
 		if killed {
 			cmd.Process.Kill()
 		}
+
 		if err := cmd.Wait(); err == nil {
 			created = append(created, fmt.Sprint("agent-", i))
 		} else if !killed {
 			t.Errorf("command %d: %v", i, err)
 		}
 	}
+
 	var listed []struct{ Name string }
 	u.decode(&listed, "get", "tokens")
 	for _, name := range created {

@@ -38,19 +38,29 @@ type activityAPI struct {
 func newActivityAPI(t *testing.T) (*activityAPI, *user) {
 	clock := clocktesting.NewFakeClock(time.Unix(0, 0))
 	a := &activityAPI{t: t, address: ports.Address(t), clock: clock, activity: usage.NewActivity(clock)}
-	a.add("shop.example", "own-a", usage.Totals{Connections: 300, Bans: 10, Results: usage.Results{OK: 300, Tries: 400, BlockedTries: 100}})
+	a.add("shop.example", "own-a", usage.Totals{
+		Connections: 300, Bans: 10, Results: usage.Results{OK: 300, Tries: 400, BlockedTries: 100},
+	})
 	a.add(hostileHost, "own-b", usage.Totals{Connections: 200})
+
 	for i := range 40 {
-		a.add(fmt.Sprintf("www.a-site-with-a-long-name-%02d.example", i), "own-b", usage.Totals{Connections: 1, Results: usage.Results{OK: 1, Tries: 1}})
+		a.add(fmt.Sprintf("www.a-site-with-a-long-name-%02d.example", i), "own-b", usage.Totals{
+			Connections: 1, Results: usage.Results{OK: 1, Tries: 1},
+		})
 	}
+
 	clock.Step(9500 * time.Millisecond)
 	a.start()
 	return a, newUser(t).in(t, "EGRESS_API=http://"+a.address, "DISCOVERY_TOKEN=token")
 }
 
 func (a *activityAPI) add(host, proxy string, totals usage.Totals) {
-	recent := usage.Recent{Figures: usage.Figures{Totals: totals, LatencyMillis: 120 * totals.Results.OK}, Rule: "status 403"}
-	a.activity.Add(&usage.Traffic{Principal: "team", Host: host, Proxy: "default/" + proxy, Group: "default/pool/own", Recent: recent})
+	recent := usage.Recent{
+		Figures: usage.Figures{Totals: totals, LatencyMillis: 120 * totals.Results.OK}, Rule: "status 403",
+	}
+	a.activity.Add(&usage.Traffic{
+		Principal: "team", Host: host, Proxy: "default/" + proxy, Group: "default/pool/own", Recent: recent,
+	})
 }
 
 func (a *activityAPI) start() {
@@ -59,10 +69,14 @@ func (a *activityAPI) start() {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	api, err := server.New(server.Options{Token: "token", Fleet: proxies, Ledger: ledger, Clock: a.clock, Activity: a.activity})
+
+	api, err := server.New(server.Options{
+		Token: "token", Fleet: proxies, Ledger: ledger, Clock: a.clock, Activity: a.activity,
+	})
 	if err != nil {
 		a.t.Fatal(err)
 	}
+
 	listener := api.Listener(a.address, nil)
 	ctx, cancel := context.WithCancel(a.t.Context())
 	ended := make(chan error)
@@ -71,6 +85,7 @@ func (a *activityAPI) start() {
 		cancel()
 		<-ended
 	})
+
 	a.t.Cleanup(a.stop)
 	if _, err := listener.Addr(ctx); err != nil {
 		a.t.Fatal(err)
@@ -109,7 +124,8 @@ func TestTop_InATerminal(t *testing.T) {
 	term.press("s")
 
 	term.resize(140, 12)
-	term.shows(`PACE  QUEUE  TIER  COST/H  VIA$`, `^www.a-site-with-a-long-name-00.example .* own$`, `\A(.*\n){11}q quit.*\z`)
+	term.shows(`PACE  QUEUE  TIER  COST/H  VIA$`,
+		`^www.a-site-with-a-long-name-00.example .* own$`, `\A(.*\n){11}q quit.*\z`)
 	term.resize(3, 2)
 	term.shows(`\A42\nsit\z`)
 	term.resize(50, 24)
@@ -147,13 +163,17 @@ func TestTop_PrintsOneSampleWithoutAScreen(t *testing.T) {
 	t.Parallel()
 	api, u := newActivityAPI(t)
 	text := u.epx("top")
-	if strings.Count(text, ".example") != 42 || !strings.Contains(text, "about every 300 pages") || strings.ContainsAny(text, "\x1b\a\u202e\u009b") {
+	if strings.Count(text, ".example") != 42 || !strings.Contains(text, "about every 300 pages") ||
+		strings.ContainsAny(text, "\x1b\a\u202e\u009b") {
 		t.Errorf("epx top has printed %q", text)
 	}
+
 	var sample client.Activity
-	if u.decode(&sample, "top", "--by", "exit", "--site", "https://Shop.example/"); len(sample.Rows) != 1 || sample.Rows[0].Key != "default/own-a" {
+	if u.decode(&sample, "top", "--by", "exit", "--site", "https://Shop.example/"); len(sample.Rows) != 1 ||
+		sample.Rows[0].Key != "default/own-a" {
 		t.Errorf("the site's exits are %+v", sample)
 	}
+
 	for want, term := range map[string]*terminal{
 		`"windowSeconds": 10`: u.inTerminal(80, 24, "top", "-o", "json"),
 		"42 sites":            u.in(t, "TERM=dumb").inTerminal(80, 24, "top"),
@@ -163,6 +183,7 @@ func TestTop_PrintsOneSampleWithoutAScreen(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	api.stop()
 	u.expect(3, "is not reachable", "top")
 }

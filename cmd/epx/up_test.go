@@ -36,13 +36,14 @@ func (u *user) nothingIsLeft() {
 	}
 }
 
-// residentAtMost prints the sum of VmRSS over the user's processes in MiB, and fails the test if it exceeds bound. It does nothing
-// outside make bench, because the sum depends on the machine.
+// residentAtMost prints the sum of VmRSS over the user's processes in MiB, and fails the test if it
+// exceeds bound. It does nothing outside make bench, because the sum depends on the machine.
 func (u *user) residentAtMost(name string, bound int) {
 	u.t.Helper()
 	if !timing.Benchmarking() {
 		return
 	}
+
 	total, byProgram := 0, map[string]int{}
 	for program, pids := range u.processes() {
 		for _, pid := range pids {
@@ -50,6 +51,7 @@ func (u *user) residentAtMost(name string, bound int) {
 			if err != nil {
 				u.t.Fatal(err)
 			}
+
 			_, line, _ := strings.Cut(string(status), "VmRSS:")
 			var kib int
 			if _, err := fmt.Sscan(line, &kib); err != nil {
@@ -59,9 +61,11 @@ func (u *user) residentAtMost(name string, bound int) {
 			byProgram[program] += kib
 		}
 	}
+
 	if len(byProgram) != 6 {
 		u.t.Fatalf("found %v, want epx, etcd, kube-apiserver, the operator, the gateway and the proxies", byProgram)
 	}
+
 	fmt.Printf("bench %s %d\n", name, total>>10)
 	if total > bound<<10 {
 		u.t.Errorf("%d MiB are resident, and the bound is %d MiB; in KiB by program: %v", total>>10, bound, byProgram)
@@ -106,21 +110,26 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 		t.Errorf("the session moved from %s to %s", exit, got)
 	}
 	if got := u.ready(3); !slices.Equal(u.processes()["egress-proxy"], instances) || got[0].Cooldowns != 1 {
-		t.Errorf("the proxies are %v in the processes %v, want the processes %v and a cooldown", got, u.processes(), instances)
+		t.Errorf("the proxies are %v in the processes %v, want the processes %v and a cooldown",
+			got, u.processes(), instances)
 	}
 	// The store rounds times up to a millisecond.
 	u.decode(&after, "get", "cooldowns")
-	if len(after) != 1 || after[0].Proxy != before[0].Proxy || after[0].Target != "shop.example" || after[0].Until.Sub(before[0].Until).Abs() > time.Millisecond {
+	if len(after) != 1 || after[0].Proxy != before[0].Proxy || after[0].Target != "shop.example" ||
+		after[0].Until.Sub(before[0].Until).Abs() > time.Millisecond {
 		t.Errorf("the cooldowns are %v, want %v", after, before)
 	}
 
-	// As after a reboot, the instances are gone too. They are replaced. The drain timeout must not delay the final deletion.
+	// As after a reboot, the instances are gone too. They are replaced. The drain timeout must not
+	// delay the final deletion.
 	u.killAll()
 	u.up("--operator-arg=--drain-timeout=1h")
 	eventually.True(t, "three new instances running", func() bool { return len(u.processes()["egress-proxy"]) == 3 })
 	u.ready(3)
 	// The pool's status and the gateway follow the proxies.
-	eventually.True(t, "the pool being Ready", func() bool { return strings.Contains(u.epx("get", "pools", "de"), "3/3") })
+	eventually.True(t, "the pool being Ready", func() bool {
+		return strings.Contains(u.epx("get", "pools", "de"), "3/3")
+	})
 	eventually.Succeeds(t, "the session working", func() error { _, err := u.exit(session); return err })
 	u.expect(0, "cart", "get", "leases")
 	if records, _ := filepath.Glob(u.dir + "/proxies/*.json"); len(records) != 3 {
@@ -140,21 +149,27 @@ func TestUp_RecreatesEightKilledProxiesWithinTenSeconds(t *testing.T) {
 	start := time.Now()
 	u.signal("egress-proxy", syscall.SIGKILL)
 	eventually.True(t, "eight new instances running", func() bool {
-		return len(slices.DeleteFunc(u.processes()["egress-proxy"], func(pid int) bool { return slices.Contains(killed, pid) })) == 8
+		return len(slices.DeleteFunc(u.processes()["egress-proxy"], func(pid int) bool {
+			return slices.Contains(killed, pid)
+		})) == 8
 	})
+
 	u.ready(8)
 	timing.AtMost(t, "epx_recover_8", time.Since(start), 10*time.Second)
 }
 
-// holdLease takes a lease that nothing releases. A gateway gives up those of its sessions when their proxy drains.
+// holdLease takes a lease that nothing releases. A gateway gives up those of its sessions when
+// their proxy drains.
 func (u *user) holdLease() {
 	u.t.Helper()
 	var env map[string]string
 	u.decode(&env, "env")
-	req, err := http.NewRequestWithContext(u.t.Context(), http.MethodPost, env["EGRESS_API"]+"/v1/leases", strings.NewReader(`{"ttlSeconds": 3600}`))
+	req, err := http.NewRequestWithContext(u.t.Context(), http.MethodPost,
+		env["EGRESS_API"]+"/v1/leases", strings.NewReader(`{"ttlSeconds": 3600}`))
 	if err != nil {
 		u.t.Fatal(err)
 	}
+
 	req.Header.Set("Authorization", "Bearer "+env["DISCOVERY_TOKEN"])
 	req.Header.Set("Content-Type", "application/json")
 	res, err := http.DefaultClient.Do(req)
@@ -183,7 +198,8 @@ func TestUp_RestartsEachChild(t *testing.T) {
 	eventually.True(t, "the gateway ending", func() bool { return u.processes()["egress-gateway"] == nil })
 	r := u.run("", "doctor")
 	u.signal("epx", syscall.SIGCONT)
-	if r.code != 1 || !strings.Contains(r.stdout, "failed   gateway    the gateway at http://"+u.listen[1]+" is not reachable") {
+	if r.code != 1 ||
+		!strings.Contains(r.stdout, "failed   gateway    the gateway at http://"+u.listen[1]+" is not reachable") {
 		t.Errorf("epx doctor: %+v", r)
 	}
 
@@ -221,7 +237,8 @@ func TestUp_InTheForegroundStopsAtCtrlCAndDestroyStartsItAgain(t *testing.T) {
 		t.Errorf("%q printed %q", suggested, got)
 	}
 	_ = cmd.Process.Signal(os.Interrupt)
-	if err := cmd.Wait(); err != nil || !strings.Contains(stderr.String(), "Not deleted: 3 instances of the provider local.\n") {
+	if err := cmd.Wait(); err != nil ||
+		!strings.Contains(stderr.String(), "Not deleted: 3 instances of the provider local.\n") {
 		t.Errorf("after Ctrl-C: %v\n%s", err, &stderr)
 	}
 	if left := u.processes(); len(left) != 1 || len(left["egress-proxy"]) != 3 {
@@ -235,7 +252,8 @@ func TestUp_InTheForegroundStopsAtCtrlCAndDestroyStartsItAgain(t *testing.T) {
 	fmt.Fprintln(edited, "# mine")
 	edited.Close()
 	u.expect(0, ": providers.yaml.", "down", "--destroy")
-	if left, _ := filepath.Glob(u.dir + "/*"); len(u.processes()) > 0 || !reflect.DeepEqual(left, []string{u.dir + "/epx.lock", u.dir + "/providers.yaml"}) {
+	if left, _ := filepath.Glob(u.dir + "/*"); len(u.processes()) > 0 ||
+		!reflect.DeepEqual(left, []string{u.dir + "/epx.lock", u.dir + "/providers.yaml"}) {
 		t.Errorf("left are %v and %v", u.processes(), left)
 	}
 }
@@ -253,6 +271,7 @@ func TestUp_FirstStartWritesAProvidersFileThatLoadsAndABadOneIsExplained(t *test
 	if err := os.WriteFile(u.dir+"/providers.yaml", []byte("providers: [{name: a, typ: local}]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	u.expect(1, "typ", append([]string{"up", "--detach"}, u.listen...)...)
 	if left := u.processes(); len(left) > 0 {
 		t.Errorf("a failed start left %v", left)
@@ -264,7 +283,8 @@ func TestUp_RefusesWhatItCannotUse(t *testing.T) {
 	u := newUser(t)
 	write := func(name, text string) string {
 		path := filepath.Join(u.home, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700),
+			os.WriteFile(path, []byte(text), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		return filepath.Dir(path)
@@ -279,7 +299,8 @@ func TestUp_RefusesWhatItCannotUse(t *testing.T) {
 	u.expect(1, "belongs to epx serve", "up", "--data-dir", write("served/epx.json", `{"version":2}`))
 	u.expect(1, "is damaged", "up", "--data-dir", write("damaged/epx.json", `{"version":1,"discoveryTok`))
 	if os.Geteuid() == 0 {
-		// Outside a container, root may open another user's directory, so it gets as far as reading the version.
+		// Outside a container, root may open another user's directory, so it gets as far as reading
+		// the version.
 		foreign := write("foreign/epx.json", `{"version":3}`)
 		if err := os.Chown(filepath.Join(foreign, "epx.json"), 65532, 65532); err != nil {
 			t.Fatal(err)

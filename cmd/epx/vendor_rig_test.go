@@ -79,6 +79,7 @@ func (v *listVendor) renew(exits ...string) {
 			v.listed = append(v.listed, v.start(exit))
 		}
 	})
+
 	now, cancel := context.WithCancel(context.WithoutCancel(v.t.Context()))
 	cancel()
 	for _, proxy := range old {
@@ -99,7 +100,8 @@ func (v *listVendor) start(exit string) (address string) {
 	return l.Addr().String()
 }
 
-// startSite serves the caller's address on 127.0.0.2. It closes each connection, so that every request needs a working proxy.
+// startSite serves the caller's address on 127.0.0.2. It closes each connection, so that every
+// request needs a working proxy.
 func startSite(t *testing.T) (url string) {
 	return servers.Site(t, "127.0.0.2:0", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")

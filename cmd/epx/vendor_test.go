@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// withVendor starts a mock vendor, and returns a user who has its credentials and the start of a command that adds it.
+// withVendor starts a mock vendor, and returns a user who has its credentials and the start of a
+// command that adds it.
 func (u *user) withVendor(name string) (*demovendor.Vendor, *user, []string) {
 	vendor, err := demovendor.Start(u.t.Context(), demovendor.Options{})
 	if err != nil {
@@ -50,26 +51,34 @@ func vendorLifecycle(u *user) {
 
 	vendor.SetFaults(demovendor.Faults{Exhausted: true})
 	u.expect(0, "Updated the vendor resi.", append(create, "--max-age", "5m", "--no-wait")...)
-	eventually.True(u.t, "the status naming the reason", func() bool { return strings.Contains(u.epx("status"), "traffic limit") })
+	eventually.True(u.t, "the status naming the reason", func() bool {
+		return strings.Contains(u.epx("status"), "traffic limit")
+	})
 	u.expect(0, ",Exhausted", "get", "proxies", "resi")
 	u.expect(1, "traffic limit", "doctor", "--attr", "source=resi")
 
 	u.expect(0, "Deleted the vendor resi.", "delete", "vendor", "resi")
-	if secrets := u.kubeGet("/api/v1/secrets?labelSelector=crawl.example.com/vendor=resi"); !strings.Contains(secrets, `"items":[]`) {
+	if secrets := u.kubeGet("/api/v1/secrets?labelSelector=crawl.example.com/vendor=resi"); !strings.Contains(secrets,
+		`"items":[]`) {
 		u.t.Errorf("Secrets are left: %s", secrets)
 	}
 }
 
 func vendorMistakes(u *user) {
 	_, customer, create := u.withVendor("typo")
-	customer.expect(2, "unknown placeholder {session}", append(create, "--username-template", "{username}-{session}")...)
-	if secrets := u.kubeGet("/api/v1/secrets?labelSelector=crawl.example.com/vendor=typo"); !strings.Contains(secrets, `"items":[]`) {
+	customer.expect(2, "unknown placeholder {session}",
+		append(create, "--username-template", "{username}-{session}")...)
+	if secrets := u.kubeGet("/api/v1/secrets?labelSelector=crawl.example.com/vendor=typo"); !strings.Contains(secrets,
+		`"items":[]`) {
 		u.t.Errorf("a rejected vendor has left a Secret: %s", secrets)
 	}
-	customer.expect(2, "must have PEM certificates", append(create, "--ca-file", filepath.Join(u.dir, "keys/inspect-ca.key"))...)
-	customer.expect(0, "siteCA: |", append(create, "--ca-file", filepath.Join(u.dir, "keys/inspect-ca.crt"), "--dry-run")...)
+	customer.expect(2, "must have PEM certificates",
+		append(create, "--ca-file", filepath.Join(u.dir, "keys/inspect-ca.key"))...)
+	customer.expect(0, "siteCA: |",
+		append(create, "--ca-file", filepath.Join(u.dir, "keys/inspect-ca.crt"), "--dry-run")...)
 	// The vendor accepts this user name, but reads no ID from it.
-	customer.expect(1, "does not keep sessions", append(create, "--username-template", "customer-{username}-sesstime-{id}", "--id-length", "4", "--check-url", u.origin)...)
+	customer.expect(1, "does not keep sessions", append(create, "--username-template",
+		"customer-{username}-sesstime-{id}", "--id-length", "4", "--check-url", u.origin)...)
 	u.expect(0, "can be older than the change", append(create, "--username-template", "user-{username}")...)
 	u.expect(2, "epx ban --session", "rotate", "proxy", "typo")
 	u.epx("delete", "vendor", "typo")
@@ -84,9 +93,12 @@ func presetsAreAdmitted(u *user) {
 	u.decode(&presets, "get", "presets")
 	var manifests []string
 	for _, p := range presets {
-		manifests = append(manifests, u.epx("create", "vendor", p.Name, "--preset", p.Name, "--endpoint", "127.0.0.1:7777", "--dry-run"))
+		manifests = append(manifests,
+			u.epx("create", "vendor", p.Name, "--preset", p.Name, "--endpoint", "127.0.0.1:7777", "--dry-run"))
 	}
-	if r := u.run(strings.Join(manifests, "\n---\n"), "apply", "--dry-run", "-f", "-"); r.code != 0 || len(presets) == 0 {
+
+	if r := u.run(strings.Join(manifests, "\n---\n"), "apply", "--dry-run", "-f", "-"); r.code != 0 ||
+		len(presets) == 0 {
 		u.t.Errorf("applying %d presets: %+v", len(presets), r)
 	}
 }
@@ -95,14 +107,18 @@ func vendorTakesOnlyANewPassword(u *user) {
 	_, _, create := u.withVendor("renewed")
 	n := u.newTenant("password")
 	const renew = "create vendor renewed --credentials-file -"
+
 	// The stored template has this prefix, so it must be cut again.
 	const login = "customer-" + demovendor.Username + ":" + demovendor.Password
 	n.do(login, renew).reads(u.t, 2, "--endpoint is required")
+
 	// Other subtests expect de to be the only country.
-	n.do("other:zzz", strings.Join(create, " ")+" --preset oxylabs --choice country=de --price-per-gb 4 --credentials-file - --no-wait").reads(u.t, 0)
+	n.do("other:zzz", strings.Join(create, " ")+
+		" --preset oxylabs --choice country=de --price-per-gb 4 --credentials-file - --no-wait").reads(u.t, 0)
 	spec := func() string {
 		var p struct{ Spec json.RawMessage }
-		_ = json.Unmarshal([]byte(u.kubeGet("/apis/crawl.example.com/v1alpha1/namespaces/password/proxies/renewed")), &p)
+		_ = json.Unmarshal([]byte(u.kubeGet("/apis/crawl.example.com/v1alpha1/namespaces/password/proxies/renewed")),
+			&p)
 		return string(p.Spec)
 	}
 	before := spec()

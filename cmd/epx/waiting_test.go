@@ -34,7 +34,8 @@ func TestRun_SaysWhatTheCrawlWaitsFor(t *testing.T) {
 		}
 	})
 	term := u.crawl("--inspect", "curl", "-fsS", site)
-	term.prints("epx: 1 of 1 proxy is healthy\r\n", "s: 127.0.0.2 ", "(429)", "epx: no page for 10s: ", "1 request waits for a pause to end")
+	term.prints("epx: 1 of 1 proxy is healthy\r\n", "s: 127.0.0.2 ", "(429)",
+		"epx: no page for 10s: ", "1 request waits for a pause to end")
 	open.Store(true)
 	term.endsWith("exit status 0")
 	if output := term.prints("epx: 1 page, 0 blocked", "epx: 127.0.0.2"); strings.Contains(output, "stands still") {
@@ -65,7 +66,9 @@ func TestRun_CtrlCEndsTheWaitOfQueuedRequests(t *testing.T) {
 					w.WriteHeader(c.status)
 				}
 			})
-			// Like a crawler, the command finishes its requests after Ctrl-C. It then uploads its results to another host.
+
+			// Like a crawler, the command finishes its requests after Ctrl-C. It then uploads its
+			// results to another host.
 			const script = `trap '' INT; curl -s "$0/[1-8]"; curl -fsS "$1" && echo " saved"`
 			store := servers.Site(t, "127.0.0.3:0", func(http.ResponseWriter, *http.Request) {})
 			term := u.crawl("--inspect", "--wait=5m", c.flag, "sh", "-c", script, site, store)
@@ -87,10 +90,12 @@ func TestRun_NamesAMistakeWhileTheCommandRuns(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			u := newListUser(t)
 			site := u.startHTTPS(http.NotFound)
-			term := u.inShell(`"$@"; echo finished`, "run", c.flag, "sh", "-c", "curl -s "+c.options+` "$0"; read -r _`, site)
+			term := u.inShell(`"$@"; echo finished`, "run", c.flag, "sh", "-c",
+				"curl -s "+c.options+` "$0"; read -r _`, site)
 			term.prints(want)
 			term.press("\n")
-			if output := term.prints("finished"); strings.Count(output, want) != 1 || strings.Contains(output, unusedGateway) {
+			if output := term.prints("finished"); strings.Count(output, want) != 1 ||
+				strings.Contains(output, unusedGateway) {
 				t.Errorf("want the mistake once, and nothing about direct requests:\n%s", output)
 			}
 			term.endsWith("exit status 0")
@@ -101,7 +106,9 @@ func TestRun_NamesAMistakeWhileTheCommandRuns(t *testing.T) {
 func TestRunForward_WaitsForAHostThatRestarts(t *testing.T) {
 	u := newListUser(t)
 	u.serve(u.flags...)
-	// Only a timeout of curl is repeated, so a slow machine does not fail the test, and an error of the port does.
+
+	// Only a timeout of curl is repeated, so a slow machine does not fail the test, and an error of
+	// the port does.
 	const script = `echo ready; read -r _; while curl -fsS -m 2 "$0"; [ $? = 28 ]; do :; done`
 	term := u.inTerminal(80, 24, "run", "--forward", "sh", "-c", script, u.origin)
 	term.prints("ready")

@@ -1,6 +1,8 @@
-// Command operator runs the egress proxies operator: it reconciles Proxy objects, probes proxies and leases them.
+// Command operator runs the egress proxies operator: it reconciles Proxy objects, probes proxies
+// and leases them.
 //
-// It ends with 0 after SIGTERM or SIGINT, 1 when it could not work (a lost election included), 2 for wrong usage.
+// It ends with 0 after SIGTERM or SIGINT, 1 when it could not work (a lost election included), 2
+// for wrong usage.
 package main
 
 import (
