@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// abandonTime is the timeout of a background cleanup. A lease that is not released in that time expires after its TTL.
+// abandonTime is the timeout of a background cleanup. A lease that is not released in that time
+// expires after its TTL.
 const abandonTime = 5 * time.Second
 
-// inBackground runs f in a goroutine that Close waits for. The caller must itself be counted in c.wg, so that Add cannot race with
-// Wait.
+// inBackground runs f in a goroutine that Close waits for. The caller must itself be counted in
+// c.wg, so that Add cannot race with Wait.
 func (c *Client) inBackground(f func(ctx context.Context)) {
 	c.wg.Add(1)
 	go func() {
@@ -24,24 +25,29 @@ func (c *Client) inBackground(f func(ctx context.Context)) {
 	}()
 }
 
-// abandon releases a lease that the server may have granted to a, but whose response was lost. The only way to learn the lease ID is to
-// repeat the request with the same idempotency key, so abandon repeats it with no wait time and releases any lease that it gets. An
-// idempotency mismatch means that a lease exists for the original body. Resending that body then returns the lease at once.
+// abandon releases a lease that the server may have granted to a, but whose response was lost. The
+// only way to learn the lease ID is to repeat the request with the same idempotency key, so abandon
+// repeats it with no wait time and releases any lease that it gets. An idempotency mismatch means
+// that a lease exists for the original body. Resending that body then returns the lease at once.
 func (c *Client) abandon(ctx context.Context, a *acquisition) {
 	if a.req.Session != "" {
 		return // a session's lease is shared, so other clients may be using it
 	}
+
 	r := call{method: http.MethodPost, path: leasesPath, body: a.req.body(0), key: a.key}
 	answer, err := c.do(ctx, r, http.StatusCreated)
 	if errors.Is(err, ErrIdempotencyMismatch) {
 		r.body = a.body
 		answer, err = c.do(ctx, r, http.StatusCreated)
 	}
+
 	if err != nil {
 		c.o.Logger.DebugContext(ctx, "no lease found to clean up", "error", err)
 		return
 	}
-	// Decode only the lease ID, so that the lease is released even if the rest of the response is invalid.
+
+	// Decode only the lease ID, so that the lease is released even if the rest of the response is
+	// invalid.
 	var w struct {
 		LeaseID string `json:"leaseID"`
 	}

@@ -11,15 +11,18 @@ import (
 
 const leasesPath = "/v1/leases"
 
-// Acquire leases a proxy and renews the lease until it is released or lost. It blocks while it waits for a free proxy (up to
-// Request.Wait) and while it retries. A response from a standby replica, overload and lost connections are retried for 10 s, or for
-// Wait if that is longer. Acquire honors the server's Retry-After, and gives up at once if that delay exceeds the remaining time.
+// Acquire leases a proxy and renews the lease until it is released or lost. It blocks while it waits for
+// a free proxy (up to Request.Wait) and while it retries. A response from a standby replica, overload
+// and lost connections are retried for 10 s, or for Wait if that is longer. Acquire honors the server's
+// Retry-After, and gives up at once if that delay exceeds the remaining time.
 //
-// All requests of one call share an idempotency key, so a lost response never creates a second lease. If Acquire gives up without
-// knowing the outcome of its last request, any lease that this request created is released in the background.
+// All requests of one call share an idempotency key, so a lost response never creates a second
+// lease. If Acquire gives up without knowing the outcome of its last request, any lease that this
+// request created is released in the background.
 //
-// It returns *NoMatchError if no proxy is free (without waiting if no proxy matches at all), *APIError for other rejections, the
-// context's error, ErrClosed, ErrBadAnswer, or an error that names the invalid field of req.
+// It returns *NoMatchError if no proxy is free (without waiting if no proxy matches at all),
+// *APIError for other rejections, the context's error, ErrClosed, ErrBadAnswer, or an error that
+// names the invalid field of req.
 func (c *Client) Acquire(ctx context.Context, req Request) (*Lease, error) {
 	req, err := req.checked()
 	if err != nil {
@@ -29,11 +32,14 @@ func (c *Client) Acquire(ctx context.Context, req Request) (*Lease, error) {
 		return nil, ErrClosed
 	}
 	defer c.leave()
+
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := during(ctx, c.open)
 	defer cancel()
+
 	a := &acquisition{c: c, req: req, key: rand.Text(), start: c.o.clock.Now()}
 	l, err := a.run(ctx)
 	if err != nil && a.unsure {
@@ -49,13 +55,16 @@ type acquisition struct {
 	key   string
 	start time.Time
 
-	// body is the body of the last request, and slice is how long that body asks the server to wait for a free proxy.
+	// body is the body of the last request, and slice is how long that body asks the server to wait
+	// for a free proxy.
 	body  []byte
 	slice time.Duration
-	// unsure is true if the server may have granted a lease under key without the client seeing the response. The server ties the
-	// idempotency key to the request body, so body must not change while unsure is true.
+	// unsure is true if the server may have granted a lease under key without the client seeing the
+	// response. The server ties the idempotency key to the request body, so body must not change
+	// while unsure is true.
 	unsure bool
-	// since is the earliest time at which the server can have granted the lease. The lease's expiry is counted from it.
+	// since is the earliest time at which the server can have granted the lease. The lease's expiry
+	// is counted from it.
 	since time.Time
 }
 
@@ -69,6 +78,7 @@ func (a *acquisition) run(ctx context.Context) (*Lease, error) {
 		if ctx.Err() != nil {
 			return nil, a.interrupted(ctx, err)
 		}
+
 		limit := a.start.Add(a.req.Wait)
 		var none *NoMatchError
 		switch {
@@ -81,6 +91,7 @@ func (a *acquisition) run(ctx context.Context) (*Lease, error) {
 		default:
 			return nil, err
 		}
+
 		pause := b.next(err)
 		if a.c.o.clock.Now().Add(pause).After(limit) {
 			return nil, err
@@ -100,7 +111,8 @@ func (a *acquisition) interrupted(ctx context.Context, last error) error {
 	return fmt.Errorf("%w (the last try: %w)", why, last)
 }
 
-// try sends one lease request, and records in a.unsure whether the server may have granted a lease that the client has not seen.
+// try sends one lease request, and records in a.unsure whether the server may have granted a lease
+// that the client has not seen.
 func (a *acquisition) try(ctx context.Context) (*Lease, error) {
 	now := a.c.o.clock.Now()
 	left := max(0, a.req.Wait-now.Sub(a.start))
@@ -108,6 +120,7 @@ func (a *acquisition) try(ctx context.Context) (*Lease, error) {
 		a.slice = min(left, maxSlice).Round(time.Second)
 		a.body, a.since = a.req.body(a.slice), now
 	}
+
 	before := a.unsure
 	a.unsure = true
 	answer, err := a.c.try(ctx, call{
@@ -120,11 +133,13 @@ func (a *acquisition) try(ctx context.Context) (*Lease, error) {
 	if answer.status == http.StatusCreated {
 		return a.take(ctx, answer)
 	}
+
 	err = answer.failure()
 	var api *APIError
 	switch {
 	case errors.Is(err, ErrNoMatch):
-		// The server looks up the idempotency key before it looks for a proxy, so no lease exists under this key.
+		// The server looks up the idempotency key before it looks for a proxy, so no lease exists
+		// under this key.
 		a.unsure = false
 	case errors.As(err, &api) && api.Code != "":
 		// This request created no lease, but it says nothing about the outcome of earlier requests.
@@ -148,12 +163,14 @@ func (a *acquisition) take(ctx context.Context, answer *answer) (*Lease, error) 
 	if g.ttl == 0 {
 		return nil, wrong("ttlSeconds", "is 0")
 	}
+
 	a.unsure = false
 	a.c.observe(g.epoch, answer.number)
 	l := newLease(a.c, g, a.req, a.since)
 	if err = l.confirm(ctx); err == nil {
 		err = a.c.register(l)
 	}
+
 	if err != nil {
 		a.c.inBackground(func(ctx context.Context) { a.c.discard(ctx, g.id) })
 		return nil, err

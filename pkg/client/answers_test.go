@@ -13,7 +13,8 @@ import (
 
 const goodLease = `{"leaseID":"L","proxy":{"namespace":"ns","name":"a","url":"http://h.test:1"},"expiresAt":"2030-01-02T03:04:05Z","ttlSeconds":60,"epoch":"E"}`
 
-// nonsense maps invalid bodies of a 201 response to the text that the error must contain, usually the name of the invalid field.
+// nonsense maps invalid bodies of a 201 response to the text that the error must contain, usually
+// the name of the invalid field.
 var nonsense = map[string]string{
 	``:                           "not JSON",
 	`<html>`:                     "not JSON",
@@ -22,29 +23,51 @@ var nonsense = map[string]string{
 	`{}`:                         "leaseID",
 	goodLease + `{}`:             "not JSON",
 	strings.Repeat(`[`, 100_000): "JSON",
-	strings.Replace(goodLease, `"L"`, `7`, 1):                                                                 "leaseID",
-	strings.Replace(goodLease, `"L"`, `"a\nb"`, 1):                                                            "leaseID",
-	strings.Replace(goodLease, `"L"`, `"`+strings.Repeat("x", 300)+`"`, 1):                                    "leaseID",
-	strings.Replace(goodLease, `"E"`, `""`, 1):                                                                "epoch",
-	strings.Replace(goodLease, `60`, `-1`, 1):                                                                 "ttlSeconds",
-	strings.Replace(goodLease, `60`, `0`, 1):                                                                  "ttlSeconds",
-	strings.Replace(goodLease, `60`, `1.5`, 1):                                                                "ttlSeconds",
-	strings.Replace(goodLease, `60`, `9223372036854775807`, 1):                                                "ttlSeconds",
-	strings.Replace(goodLease, `60`, `99999999999999999999`, 1):                                               "ttlSeconds",
-	strings.Replace(goodLease, `60`, `null`, 1):                                                               "ttlSeconds",
-	strings.Replace(goodLease, `2030-01-02T03:04:05Z`, `tomorrow`, 1):                                         "expiresAt",
-	strings.Replace(goodLease, `http://h.test:1`, ``, 1):                                                      "proxy.url",
-	strings.Replace(goodLease, `http://h.test:1`, `h.test:1`, 1):                                              "proxy.url",
-	strings.Replace(goodLease, `http://h.test:1`, `http://h.test`, 1):                                         "proxy.url",
-	strings.Replace(goodLease, `http://h.test:1`, `http://u:p@h.test:1`, 1):                                   "proxy.url",
-	strings.Replace(goodLease, `http://h.test:1`, `http://h.test:1/x`, 1):                                     "proxy.url",
-	strings.Replace(goodLease, `http://h.test:1`, `file:///etc/passwd`, 1):                                    "proxy.url",
-	strings.Replace(goodLease, `"name":"a"`, `"name":"a/b"`, 1):                                               "proxy.name",
-	strings.Replace(goodLease, `"name":"a"`, `"name":"a","port":70000`, 1):                                    "proxy.port",
-	strings.Replace(goodLease, `"name":"a"`, `"name":"a","latencyMillis":-1`, 1):                              "proxy.latencyMillis",
-	strings.Replace(goodLease, `"name":"a"`, `"name":"a","activeLeases":-1`, 1):                               "proxy.activeLeases",
-	strings.Replace(goodLease, `"name":"a"`, `"name":"a","attributes":{"k":1}`, 1):                            "proxy.attributes",
-	strings.Replace(goodLease, `"name":"a"`, `"name":"a","auth":{"username":"a:b","password":"SENTINEL"}`, 1): "proxy.auth.username",
+	strings.Replace(goodLease, `"L"`, `7`,
+		1): "leaseID",
+	strings.Replace(goodLease, `"L"`, `"a\nb"`,
+		1): "leaseID",
+	strings.Replace(goodLease, `"L"`, `"`+strings.Repeat("x", 300)+`"`,
+		1): "leaseID",
+	strings.Replace(goodLease, `"E"`, `""`, 1): "epoch",
+	strings.Replace(goodLease, `60`, `-1`,
+		1): "ttlSeconds",
+	strings.Replace(goodLease, `60`, `0`,
+		1): "ttlSeconds",
+	strings.Replace(goodLease, `60`, `1.5`,
+		1): "ttlSeconds",
+	strings.Replace(goodLease, `60`, `9223372036854775807`,
+		1): "ttlSeconds",
+	strings.Replace(goodLease, `60`, `99999999999999999999`,
+		1): "ttlSeconds",
+	strings.Replace(goodLease, `60`, `null`,
+		1): "ttlSeconds",
+	strings.Replace(goodLease, `2030-01-02T03:04:05Z`, `tomorrow`,
+		1): "expiresAt",
+	strings.Replace(goodLease, `http://h.test:1`, ``,
+		1): "proxy.url",
+	strings.Replace(goodLease, `http://h.test:1`, `h.test:1`,
+		1): "proxy.url",
+	strings.Replace(goodLease, `http://h.test:1`, `http://h.test`,
+		1): "proxy.url",
+	strings.Replace(goodLease, `http://h.test:1`, `http://u:p@h.test:1`,
+		1): "proxy.url",
+	strings.Replace(goodLease, `http://h.test:1`, `http://h.test:1/x`,
+		1): "proxy.url",
+	strings.Replace(goodLease, `http://h.test:1`, `file:///etc/passwd`,
+		1): "proxy.url",
+	strings.Replace(goodLease, `"name":"a"`, `"name":"a/b"`,
+		1): "proxy.name",
+	strings.Replace(goodLease, `"name":"a"`, `"name":"a","port":70000`,
+		1): "proxy.port",
+	strings.Replace(goodLease, `"name":"a"`, `"name":"a","latencyMillis":-1`,
+		1): "proxy.latencyMillis",
+	strings.Replace(goodLease, `"name":"a"`, `"name":"a","activeLeases":-1`,
+		1): "proxy.activeLeases",
+	strings.Replace(goodLease, `"name":"a"`, `"name":"a","attributes":{"k":1}`,
+		1): "proxy.attributes",
+	strings.Replace(goodLease, `"name":"a"`,
+		`"name":"a","auth":{"username":"a:b","password":"SENTINEL"}`, 1): "proxy.auth.username",
 }
 
 func TestNonsenseNamesTheMember(t *testing.T) {
@@ -58,11 +81,13 @@ func TestNonsenseNamesTheMember(t *testing.T) {
 			_, _ = io.WriteString(w, body)
 		}))
 		t.Cleanup(server.Close)
+
 		c, err := New(Options{BaseURL: server.URL})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = c.Close(context.Background()) })
+
 		_, err = c.Acquire(t.Context(), Request{})
 		shown := body[:min(len(body), 200)]
 		if !errors.Is(err, ErrBadAnswer) || !strings.Contains(err.Error(), member) {
@@ -78,6 +103,7 @@ func FuzzAnswers(f *testing.F) {
 		f.Add([]byte(body), 201)
 		f.Add([]byte(body), 409)
 	}
+
 	f.Add([]byte(goodLease), 200)
 	f.Add([]byte(`{"error":"no_match","considered":3,"freeAt":"2030-01-02T03:04:05Z"}`), 409)
 	f.Fuzz(func(t *testing.T, body []byte, status int) {
@@ -89,6 +115,7 @@ func FuzzAnswers(f *testing.F) {
 		} else if !errors.Is(err, ErrBadAnswer) {
 			t.Errorf("%v", err)
 		}
+
 		if err := a.failure(); err == nil || len(err.Error()) > 1000 {
 			t.Errorf("%v", err)
 		} else if d := retryAfterOf(err); d < 0 || d > maxRetryAfter {

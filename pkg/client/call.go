@@ -16,7 +16,8 @@ import (
 // maxAnswerBytes is the size limit of a response body, unless call.maxBytes overrides it.
 const maxAnswerBytes = 1 << 20
 
-// errAnswerTooLarge means that a response body exceeded its limit. send completes the message with the limit of the call.
+// errAnswerTooLarge means that a response body exceeded its limit. send completes the message with
+// the limit of the call.
 var errAnswerTooLarge = fmt.Errorf("%w: it is larger", ErrBadAnswer)
 
 // call is one request to the API.
@@ -28,8 +29,8 @@ type call struct {
 	body  []byte
 	// key is the idempotency key, empty for none.
 	key string
-	// extra is added to RequestTimeout for a request that the server may take longer to serve. within, if set, caps the resulting
-	// timeout.
+	// extra is added to RequestTimeout for a request that the server may take longer to serve.
+	// within, if set, caps the resulting timeout.
 	extra, within time.Duration
 	// maxBytes replaces maxAnswerBytes if it is set.
 	maxBytes int
@@ -45,20 +46,23 @@ type answer struct {
 	number uint64
 }
 
-// transportError means that a request got no response, so the client cannot know whether the server processed it.
+// transportError means that a request got no response, so the client cannot know whether the server
+// processed it.
 type transportError struct{ err error }
 
 func (e *transportError) Error() string { return "no response from the server: " + e.err.Error() }
 
 func (e *transportError) Unwrap() error { return e.err }
 
-// try sends one request and reads the response, whatever its status. After a 401 it fetches the token again, and repeats the request
-// once if the token has changed. It returns *transportError, errAnswerTooLarge, the TokenSource's error or the context's error.
+// try sends one request and reads the response, whatever its status. After a 401 it fetches the
+// token again, and repeats the request once if the token has changed. It returns *transportError,
+// errAnswerTooLarge, the TokenSource's error or the context's error.
 func (c *Client) try(ctx context.Context, r call) (*answer, error) {
 	token, err := c.token(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	a, err := c.send(ctx, r, token)
 	if err != nil || a.status != http.StatusUnauthorized {
 		return a, err
@@ -72,6 +76,7 @@ func (c *Client) try(ctx context.Context, r call) (*answer, error) {
 func (c *Client) token(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
 	defer cancel()
+
 	token, err := c.o.TokenSource(ctx)
 	if err == nil {
 		err = checkToken(token)
@@ -88,18 +93,22 @@ func (c *Client) send(ctx context.Context, r call, token string) (*answer, error
 	if r.within > 0 {
 		limit = min(limit, r.within)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	req, err := c.request(ctx, r, token)
 	if err != nil {
 		return nil, err
 	}
+
 	a := &answer{at: c.o.clock.Now(), number: c.next()}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, gaveUp(whole, err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // an error from closing the body does not affect the response
+
 	a.status, a.header = resp.StatusCode, resp.Header
 	maxBytes := cmp.Or(r.maxBytes, maxAnswerBytes)
 	a.body, err = io.ReadAll(io.LimitReader(resp.Body, int64(maxBytes)+1))
@@ -117,10 +126,12 @@ func (c *Client) request(ctx context.Context, r call, token string) (*http.Reque
 	if len(r.query) > 0 {
 		target += "?" + r.query.Encode()
 	}
+
 	var body io.Reader
 	if r.body != nil {
 		body = bytes.NewReader(r.body)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, r.method, target, body)
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", bare(err))
@@ -128,6 +139,7 @@ func (c *Client) request(ctx context.Context, r call, token string) (*http.Reque
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
+
 	req.Header.Set("Accept", "application/json")
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -138,8 +150,9 @@ func (c *Client) request(ctx context.Context, r call, token string) (*http.Reque
 	return req, nil
 }
 
-// gaveUp wraps the error of a failed request in a transportError. If the caller's context has ended, the context's error is used
-// instead, except after a dial error, which shows that the request was never sent.
+// gaveUp wraps the error of a failed request in a transportError. If the caller's context has
+// ended, the context's error is used instead, except after a dial error, which shows that the
+// request was never sent.
 func gaveUp(whole context.Context, err error) error {
 	if whole.Err() != nil && !dialling(err) {
 		return &transportError{ended(whole)}
@@ -147,7 +160,8 @@ func gaveUp(whole context.Context, err error) error {
 	return &transportError{bare(err)}
 }
 
-// bare strips the *url.Error that net/http wraps around an error, because the URL may contain a lease ID.
+// bare strips the *url.Error that net/http wraps around an error, because the URL may contain a
+// lease ID.
 func bare(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {

@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// DefaultClassify is the classifier that Transport uses if TransportOptions.Classify is nil. A response from the target is
-// ResultRateLimited for status 429, ResultBanned for 403 (but not for 401, which only asks for a login), and ResultOK otherwise. An
-// error or a response from the proxy itself is ResultNone, because it does not show how the target treats the exit address.
+// DefaultClassify is the classifier that Transport uses if TransportOptions.Classify is nil. A
+// response from the target is ResultRateLimited for status 429, ResultBanned for 403 (but not for
+// 401, which only asks for a login), and ResultOK otherwise. An error or a response from the proxy
+// itself is ResultNone, because it does not show how the target treats the exit address.
 func DefaultClassify(resp *http.Response, err error) Result {
 	switch {
 	case err != nil, resp == nil, byProxy(resp):
@@ -20,16 +21,19 @@ func DefaultClassify(resp *http.Response, err error) Result {
 	return ResultOK
 }
 
-// byProxy reports whether the leased proxy generated resp itself. The operator's own proxies signal this with Proxy-Status (RFC 9209),
-// and Squid with X-Squid-Error. A response that came through a CONNECT tunnel is always the target's.
+// byProxy reports whether the leased proxy generated resp itself. The operator's own proxies signal
+// this with Proxy-Status (RFC 9209), and Squid with X-Squid-Error. A response that came through a
+// CONNECT tunnel is always the target's.
 func byProxy(resp *http.Response) bool {
 	if tunnelled(resp) {
 		return false
 	}
-	return resp.StatusCode == http.StatusProxyAuthRequired || resp.Header.Get("X-Squid-Error") != "" || ownProxyError(resp)
+	return resp.StatusCode == http.StatusProxyAuthRequired ||
+		resp.Header.Get("X-Squid-Error") != "" || ownProxyError(resp)
 }
 
-// tunnelled reports whether resp came through a tunnel. With an https proxy, resp.TLS is set for plain requests too.
+// tunnelled reports whether resp came through a tunnel. With an https proxy, resp.TLS is set for
+// plain requests too.
 func tunnelled(resp *http.Response) bool {
 	return resp.TLS != nil && (resp.Request == nil || resp.Request.URL == nil || resp.Request.URL.Scheme != "http")
 }

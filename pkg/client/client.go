@@ -16,8 +16,8 @@ const (
 	closeWorkers = 16
 )
 
-// Client calls the operator's API as one principal, the identity that its token authenticates. Create it with New and shut it down with
-// Close. All methods are safe for concurrent use.
+// Client calls the operator's API as one principal, the identity that its token authenticates.
+// Create it with New and shut it down with Close. All methods are safe for concurrent use.
 type Client struct {
 	o    Options
 	base *url.URL
@@ -25,8 +25,8 @@ type Client struct {
 	// own is true if the client created the HTTP client itself, so that Close may close its connections.
 	own bool
 
-	// open is canceled when Close begins. alive is canceled when Close returns or times out, which aborts the remaining background
-	// work.
+	// open is canceled when Close begins. alive is canceled when Close returns or times out, which
+	// aborts the remaining background work.
 	open, alive   context.Context //nolint:containedctx // they last as long as the client, not one call
 	shut, kill    context.CancelFunc
 	closed        chan struct{}
@@ -35,18 +35,20 @@ type Client struct {
 	closing       bool
 	leases        map[*Lease]struct{}
 	epoch, before string
-	// sent counts the requests sent so far, and epochSince is its value at the last epoch change. Together they distinguish a new epoch
-	// from a delayed response that still carries the previous epoch.
+	// sent counts the requests sent so far, and epochSince is its value at the last epoch change.
+	// Together they distinguish a new epoch from a delayed response that still carries the previous
+	// epoch.
 	sent, epochSince uint64
 }
 
-// New returns a client. It opens no connection yet and does not block. It returns an error that names the option if an option is
-// missing, conflicts with another option or is out of range.
+// New returns a client. It opens no connection yet and does not block. It returns an error that
+// names the option if an option is missing, conflicts with another option or is out of range.
 func New(o Options) (*Client, error) {
 	base, err := o.complete()
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Client{o: o, base: base, closed: make(chan struct{}), leases: map[*Lease]struct{}{}}
 	c.http, c.own = httpClient(o.HTTPClient)
 	c.open, c.shut = context.WithCancel(context.Background())
@@ -54,10 +56,11 @@ func New(o Options) (*Client, error) {
 	return c, nil
 }
 
-// Close makes running Acquire calls return ErrClosed, stops all renewals, releases every lease and closes idle connections. It blocks
-// until that is done or ctx ends, or for at most 10 s if ctx has no deadline. No goroutine of the client is left afterwards. A lease
-// that could not be released expires after its TTL, and the error says why the release failed. A second call waits for the first call
-// and returns nil.
+// Close makes running Acquire calls return ErrClosed, stops all renewals, releases every lease and
+// closes idle connections. It blocks until that is done or ctx ends, or for at most 10 s if ctx has
+// no deadline. No goroutine of the client is left afterwards. A lease that could not be released
+// expires after its TTL, and the error says why the release failed. A second call waits for the
+// first call and returns nil.
 func (c *Client) Close(ctx context.Context) error {
 	if !c.beginClose() {
 		select {
@@ -68,6 +71,7 @@ func (c *Client) Close(ctx context.Context) error {
 		}
 	}
 	defer close(c.closed)
+
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, closeTime)
@@ -75,11 +79,13 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	defer context.AfterFunc(ctx, c.kill)()
 	defer c.kill()
+
 	c.shut()
 	err := c.releaseAll(ctx)
 	c.wg.Wait()
-	// An Acquire call that was still running may have been granted a lease. That lease was not registered and has already been
-	// released.
+
+	// An Acquire call that was still running may have been granted a lease. That lease was not
+	// registered and has already been released.
 	if c.own {
 		c.http.CloseIdleConnections()
 	}
@@ -102,6 +108,7 @@ func (c *Client) releaseAll(ctx context.Context) error {
 	}
 	c.mu.Unlock()
 	close(queue)
+
 	var wg sync.WaitGroup
 	errs := make([]error, closeWorkers)
 	for i := range errs {
@@ -113,6 +120,7 @@ func (c *Client) releaseAll(ctx context.Context) error {
 			}
 		})
 	}
+
 	wg.Wait()
 	for _, err := range errs {
 		if err != nil {
@@ -122,7 +130,8 @@ func (c *Client) releaseAll(ctx context.Context) error {
 	return nil
 }
 
-// enter registers a goroutine or call that Close must wait for, and leave unregisters it. enter returns false once Close has begun.
+// enter registers a goroutine or call that Close must wait for, and leave unregisters it. enter
+// returns false once Close has begun.
 func (c *Client) enter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -135,7 +144,8 @@ func (c *Client) enter() bool {
 
 func (c *Client) leave() { c.wg.Done() }
 
-// during returns a child of ctx that is also canceled, with the cause ErrClosed, when life ends. life is c.open or c.alive.
+// during returns a child of ctx that is also canceled, with the cause ErrClosed, when life ends.
+// life is c.open or c.alive.
 func during(ctx, life context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(life, func() { cancel(ErrClosed) })
@@ -145,7 +155,8 @@ func during(ctx, life context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// ended returns ErrClosed if Close canceled ctx, and ctx.Err() otherwise. It is meant for contexts returned by during.
+// ended returns ErrClosed if Close canceled ctx, and ctx.Err() otherwise. It is meant for contexts
+// returned by during.
 func ended(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) {
 		return ErrClosed

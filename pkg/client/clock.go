@@ -2,8 +2,8 @@ package client
 
 import "time"
 
-// clock abstracts time, so that tests need not wait. The timeouts of individual HTTP requests do not use it, because network I/O always
-// runs in real time.
+// clock abstracts time, so that tests need not wait. The timeouts of individual HTTP requests do
+// not use it, because network I/O always runs in real time.
 type clock interface {
 	Now() time.Time
 	NewTimer(d time.Duration) timer

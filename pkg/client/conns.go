@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// dialTimeout is the timeout for connecting to a proxy, unless TransportOptions.Base has its own DialContext.
+// dialTimeout is the timeout for connecting to a proxy, unless TransportOptions.Base has its own
+// DialContext.
 const dialTimeout = 10 * time.Second
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
-// conns tracks the connections of one lease, so that all of them can be closed when the lease ends. CloseIdleConnections alone would
-// miss a connection whose request is just finishing.
+// conns tracks the connections of one lease, so that all of them can be closed when the lease ends.
+// CloseIdleConnections alone would miss a connection whose request is just finishing.
 type conns struct {
 	dial dialFunc
 
@@ -32,12 +33,14 @@ func newConns(base *http.Transport) *conns {
 	return &conns{dial: dial, open: map[*trackedConn]struct{}{}}
 }
 
-// DialContext dials and tracks a connection, for use as http.Transport.DialContext. It fails once close has been called.
+// DialContext dials and tracks a connection, for use as http.Transport.DialContext. It fails once
+// close has been called.
 func (cs *conns) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := cs.dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
+
 	tracked := &trackedConn{Conn: conn, of: cs}
 	cs.mu.Lock()
 	closed := cs.closed

@@ -20,13 +20,14 @@ const (
 	maxTTL = 10 * 365 * 24 * time.Hour
 )
 
-// wrong returns an ErrBadAnswer that names the invalid field of a response and says what is wrong with it.
+// wrong returns an ErrBadAnswer that names the invalid field of a response and says what is wrong
+// with it.
 func wrong(member, why string) error {
 	return fmt.Errorf("%w: field %s %s", ErrBadAnswer, member, why)
 }
 
-// decode unmarshals the JSON body into the struct that into points to. Unknown fields are ignored, because a newer server may send
-// more.
+// decode unmarshals the JSON body into the struct that into points to. Unknown fields are ignored,
+// because a newer server may send more.
 func decode(body []byte, into any) error {
 	err := json.Unmarshal(body, into)
 	var kind *json.UnmarshalTypeError
@@ -56,6 +57,7 @@ func (a *answer) failure() error {
 	if a.status < 300 || a.status > 599 {
 		return fmt.Errorf("%w: unexpected HTTP status %d", ErrBadAnswer, a.status)
 	}
+
 	after := parseRetryAfter(a.header, a.at)
 	var w wireError
 	if decode(a.body, &w) != nil || !errorCode(w.Error) {
@@ -64,10 +66,12 @@ func (a *answer) failure() error {
 	if w.Error != "no_match" {
 		return &APIError{Status: a.status, Code: w.Error, Message: printable(w.Message), RetryAfter: after}
 	}
+
 	e := &NoMatchError{AtCapacity: w.AtCapacity, InCooldown: w.InCooldown, Unhealthy: w.Unhealthy, RetryAfter: after}
 	if w.Considered == nil {
 		return wrong("considered", "is missing")
 	}
+
 	e.Considered = *w.Considered
 	if min(e.Considered, e.AtCapacity, e.InCooldown, e.Unhealthy) < 0 {
 		return wrong("considered", "or one of its parts is negative")
@@ -75,6 +79,7 @@ func (a *answer) failure() error {
 	if e.Considered == 0 && w.Message != nothingMatches {
 		e.Hint = printable(w.Message)
 	}
+
 	if w.FreeAt != nil {
 		at, err := time.Parse(time.RFC3339, *w.FreeAt)
 		if err != nil {
@@ -85,12 +90,16 @@ func (a *answer) failure() error {
 	return e
 }
 
-// errorCode reports whether s has the form of an API error code: 1 to 64 lowercase letters and underscores.
+// errorCode reports whether s has the form of an API error code: 1 to 64 lowercase letters and
+// underscores.
 func errorCode(s string) bool {
-	return s != "" && len(s) <= 64 && !strings.ContainsFunc(s, func(c rune) bool { return c != '_' && (c < 'a' || c > 'z') })
+	return s != "" && len(s) <= 64 && !strings.ContainsFunc(s, func(c rune) bool {
+		return c != '_' && (c < 'a' || c > 'z')
+	})
 }
 
-// printable truncates s to maxMessageBytes and replaces unprintable characters, which could be used to forge a log line.
+// printable truncates s to maxMessageBytes and replaces unprintable characters, which could be used
+// to forge a log line.
 func printable(s string) string {
 	if len(s) > maxMessageBytes {
 		s = strings.ToValidUTF8(s[:maxMessageBytes], "")
@@ -120,13 +129,14 @@ type grant struct {
 	ttl       time.Duration
 }
 
-// grant decodes and validates the response to a lease request or renewal. It accepts a TTL of 0, because a renewal just before the
-// lease's maximum lifetime grants less than a second.
+// grant decodes and validates the response to a lease request or renewal. It accepts a TTL of 0,
+// because a renewal just before the lease's maximum lifetime grants less than a second.
 func (a *answer) grant() (grant, error) {
 	var w wireLease
 	if err := decode(a.body, &w); err != nil {
 		return grant{}, err
 	}
+
 	switch {
 	case !visible(w.LeaseID, maxIDBytes):
 		return grant{}, wrong("leaseID", "must be 1 to 255 visible ASCII characters")
@@ -135,9 +145,11 @@ func (a *answer) grant() (grant, error) {
 	case w.TTLSeconds == nil || *w.TTLSeconds < 0 || *w.TTLSeconds > int64(maxTTL/time.Second):
 		return grant{}, wrong("ttlSeconds", "is missing or out of range")
 	}
+
 	if _, err := time.Parse(time.RFC3339, w.ExpiresAt); err != nil {
 		return grant{}, wrong("expiresAt", "is not a time")
 	}
+
 	p, err := w.Proxy.proxy("proxy.")
 	switch {
 	case err != nil:
@@ -145,7 +157,14 @@ func (a *answer) grant() (grant, error) {
 	case p.URL == "":
 		return grant{}, wrong("proxy.url", "is missing")
 	}
-	return grant{id: w.LeaseID, epoch: w.Epoch, proxy: p, exit: w.Exit, ttl: time.Duration(*w.TTLSeconds) * time.Second}, nil
+
+	return grant{
+		id:    w.LeaseID,
+		epoch: w.Epoch,
+		proxy: p,
+		exit:  w.Exit,
+		ttl:   time.Duration(*w.TTLSeconds) * time.Second,
+	}, nil
 }
 
 func visible(s string, most int) bool {
@@ -186,7 +205,8 @@ type wireProxy struct {
 	} `json:"auth"`
 }
 
-// proxy validates w and converts it to a Proxy. at is the path of w in the response, and prefixes the field names in errors.
+// proxy validates w and converts it to a Proxy. at is the path of w in the response, and prefixes
+// the field names in errors.
 func (w *wireProxy) proxy(at string) (Proxy, error) {
 	switch {
 	case w.Namespace == "" || strings.Contains(w.Namespace, "/"):
@@ -204,14 +224,18 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 	case w.URL != "" && !proxyURL(w.URL):
 		return Proxy{}, wrong(at+"url", "is not http://host:port")
 	}
+
 	p := Proxy{
 		Namespace: w.Namespace, Name: w.Name, URL: w.URL, IP: w.IP, Port: w.Port, Provider: w.Provider, Mode: w.Mode,
-		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress, ObservedCountry: w.ObservedCountry,
+		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy,
+		ExitAddress: w.ExitAddress, ObservedCountry: w.ObservedCountry,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
-		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted, Failure: w.Failure,
+		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections,
+		Rotating: w.Rotating, Exhausted: w.Exhausted, Failure: w.Failure,
 		FailureReason: w.FailureReason,
 		Group:         w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
 	}
+
 	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists omit SOCKS5 URLs, which older clients would reject
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))
 	}
@@ -219,6 +243,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		// Zero stands for an unknown latency.
 		p.Latency = max(time.Duration(*w.LatencyMillis)*time.Millisecond, time.Microsecond)
 	}
+
 	if a := w.Auth; a != nil {
 		if a.Username == "" || strings.Contains(a.Username, ":") {
 			return Proxy{}, wrong(at+"auth.username", "is missing or contains a colon")
@@ -230,6 +255,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 
 func proxyURL(raw string) bool {
 	u, err := url.Parse(raw)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https" || u.Scheme == "socks5") && u.Hostname() != "" && u.Port() != "" &&
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https" || u.Scheme == "socks5") &&
+		u.Hostname() != "" && u.Port() != "" &&
 		u.User == nil && u.Path == "" && u.RawQuery == "" && !u.ForceQuery && u.Fragment == ""
 }

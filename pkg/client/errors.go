@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Sentinel errors for the server's rejections, for use with errors.Is. Each corresponds to one error code of the API. The returned
-// error itself is an *APIError, or a *NoMatchError for ErrNoMatch.
+// Sentinel errors for the server's rejections, for use with errors.Is. Each corresponds to one error
+// code of the API. The returned error itself is an *APIError, or a *NoMatchError for ErrNoMatch.
 var (
 	// ErrInvalidRequest means that the server rejected the request as invalid (400).
 	ErrInvalidRequest = errors.New("invalid request")
@@ -20,14 +20,15 @@ var (
 	ErrUnauthorized = errors.New("unauthorized")
 	// ErrNotFound: there is no such proxy (404).
 	ErrNotFound = errors.New("not found")
-	// ErrUnknownLease means that the lease does not exist, was released, or belongs to another principal (404).
+	// ErrUnknownLease means that the lease does not exist, was released, or belongs to another
+	// principal (404).
 	ErrUnknownLease = errors.New("unknown lease")
 	// ErrMethodNotAllowed usually means that BaseURL points at something other than this API (405).
 	ErrMethodNotAllowed = errors.New("method not allowed")
 	// ErrNoMatch: no proxy can be leased now (409).
 	ErrNoMatch = errors.New("no match")
-	// ErrDraining means that the lease is not renewed but runs until it expires, because the proxy is about to be replaced or a Budget
-	// resource covers it (409).
+	// ErrDraining means that the lease is not renewed but runs until it expires, because the proxy
+	// is about to be replaced or a Budget resource covers it (409).
 	ErrDraining = errors.New("draining")
 	// ErrExpired: the lease ran out, on the server (410) or by the client's own clock.
 	ErrExpired = errors.New("expired")
@@ -37,11 +38,13 @@ var (
 	ErrTooLarge = errors.New("too large")
 	// ErrUnsupportedEncoding: something between client and server encoded the body (415).
 	ErrUnsupportedEncoding = errors.New("unsupported encoding")
-	// ErrIdempotencyMismatch means that the idempotency key was already used with a different request (422).
+	// ErrIdempotencyMismatch means that the idempotency key was already used with a different
+	// request (422).
 	ErrIdempotencyMismatch = errors.New("idempotency mismatch")
 	// ErrSessionMismatch: the session was started with another selector or namespace (422).
 	ErrSessionMismatch = errors.New("session mismatch")
-	// ErrNotLeader means that every try reached a standby replica of the operator instead of the leader (503).
+	// ErrNotLeader means that every try reached a standby replica of the operator instead of the
+	// leader (503).
 	ErrNotLeader = errors.New("not leader")
 	// ErrOverloaded: the server grants no more leases at the moment (503).
 	ErrOverloaded = errors.New("overloaded")
@@ -51,13 +54,15 @@ var (
 
 // Errors that the client itself produces.
 var (
-	// ErrEpochChanged means that the operator has lost its leases in a restart or a change of leader, so the lease no longer exists.
+	// ErrEpochChanged means that the operator has lost its leases in a restart or a change of
+	// leader, so the lease no longer exists.
 	ErrEpochChanged = errors.New("epoch changed: the operator restarted or changed leader, so the lease is gone")
 	// ErrReleased: the lease was released, by Lease.Release or Client.Close.
 	ErrReleased = errors.New("lease released")
 	// ErrClosed: the client or the transport was closed.
 	ErrClosed = errors.New("closed")
-	// ErrBadAnswer means that the server's response does not conform to the API. The message names the invalid field.
+	// ErrBadAnswer means that the server's response does not conform to the API. The message names
+	// the invalid field.
 	ErrBadAnswer = errors.New("invalid response")
 )
 
@@ -104,11 +109,13 @@ func sentinel(code string) error {
 	return nil
 }
 
-// APIError is an error response from the server. With errors.Is, it matches the sentinel error for its Code.
+// APIError is an error response from the server. With errors.Is, it matches the sentinel error for
+// its Code.
 type APIError struct {
 	// Status is the HTTP status, 300 to 599.
 	Status int
-	// Code is the API's error code, such as "unknown_lease". It is empty if the response came from a reverse proxy in front of the API.
+	// Code is the API's error code, such as "unknown_lease". It is empty if the response came from
+	// a reverse proxy in front of the API.
 	Code string
 	// Message is a human-readable description of at most 300 printable bytes.
 	Message string
@@ -130,24 +137,27 @@ func (e *APIError) Is(target error) bool {
 	return s != nil && s == target
 }
 
-// NoMatchError says that no proxy can be leased now, and why. It matches ErrNoMatch. Considered is the sum of the counts
-// below it. The counts may be up to 100 ms old.
+// NoMatchError says that no proxy can be leased now, and why. It matches ErrNoMatch. Considered is
+// the sum of the counts below it. The counts may be up to 100 ms old.
 type NoMatchError struct {
-	// Considered counts the proxies that match the selector and namespace. If it is 0, waiting helps only if RetryAfter is set, which
-	// means that a pool is scaling up from zero.
+	// Considered counts the proxies that match the selector and namespace. If it is 0, waiting
+	// helps only if RetryAfter is set, which means that a pool is scaling up from zero.
 	Considered int
 	// AtCapacity counts the matching proxies that have reached their limit of concurrent leases.
 	AtCapacity int
-	// InCooldown counts the matching proxies that are in cooldown for the target after a reported ban or rate limit.
+	// InCooldown counts the matching proxies that are in cooldown for the target after a reported
+	// ban or rate limit.
 	InCooldown int
-	// Unhealthy counts the matching proxies that are unavailable: unhealthy, not probed yet, cordoned or draining.
+	// Unhealthy counts the matching proxies that are unavailable: unhealthy, not probed yet,
+	// cordoned or draining.
 	Unhealthy int
-	// FreeAt is the earliest time, on the server's clock, at which a proxy could become free without any lease being released. It is
-	// zero if there is no such time.
+	// FreeAt is the earliest time, on the server's clock, at which a proxy could become free
+	// without any lease being released. It is zero if there is no such time.
 	FreeAt time.Time
 	// RetryAfter is the delay from the response's Retry-After header, or 0 if there was none.
 	RetryAfter time.Duration
-	// Hint is the server's explanation when Considered is 0 because of Schemes, MaxTier or the selector's country.
+	// Hint is the server's explanation when Considered is 0 because of Schemes, MaxTier or the
+	// selector's country.
 	Hint string
 }
 

@@ -11,8 +11,9 @@ import (
 	"sync/atomic"
 )
 
-// send sends req through the slot's leased proxy. The caller must already be counted in s.users, and the response body counts as
-// another user until it is closed. again is true if the lease is unusable and req may be retried through another lease.
+// send sends req through the slot's leased proxy. The caller must already be counted in s.users,
+// and the response body counts as another user until it is closed. again is true if the lease is
+// unusable and req may be retried through another lease.
 func (s *slot) send(req *http.Request) (resp *http.Response, again bool, err error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	stop := context.AfterFunc(s.life, func() { cancel(context.Cause(s.life)) })
@@ -27,20 +28,24 @@ func (s *slot) send(req *http.Request) (resp *http.Response, again bool, err err
 	if s.lease.Exit() != "" && exitFailed(req, resp, err) {
 		s.t.retire(s)
 	}
+
 	result := s.t.o.Classify(resp, err)
 	if s.t.note(s, result) {
-		// Wait until the ban or rate limit has been reported, so that the next request does not get the same exit address.
+		// Wait until the ban or rate limit has been reported, so that the next request does not get
+		// the same exit address.
 		select {
 		case <-s.reported:
 		case <-req.Context().Done():
 		}
 	}
+
 	if err != nil {
 		stop()
 		cancel(nil)
 		again = rewindable(req) && req.Context().Err() == nil && s.useless(req, err, sent.Load())
 		return nil, again, s.explain(req, err)
 	}
+
 	s.t.mu.Lock()
 	s.users++
 	s.t.mu.Unlock()
@@ -53,7 +58,8 @@ func (s *slot) send(req *http.Request) (resp *http.Response, again bool, err err
 	return resp, false, nil
 }
 
-// useless reports whether err shows that the slot's lease is unusable and that req may safely be retried through another lease.
+// useless reports whether err shows that the slot's lease is unusable and that req may safely be
+// retried through another lease.
 func (s *slot) useless(req *http.Request, err error, sent bool) bool {
 	answered := errors.As(err, new(*ProxyError))
 	switch {
@@ -73,11 +79,13 @@ func (s *slot) closed() bool {
 	return s.t.closed
 }
 
-// refused turns a response into a *ProxyError if the proxy itself rejected the credentials (407) or is overloaded (503).
+// refused turns a response into a *ProxyError if the proxy itself rejected the credentials (407) or
+// is overloaded (503).
 func refused(resp *http.Response) (*http.Response, error) {
 	if !byProxy(resp) {
 		return resp, nil
 	}
+
 	e := proxyError(resp)
 	if !e.useless() || (e.Status != http.StatusProxyAuthRequired && !ownProxyError(resp)) {
 		return resp, nil
@@ -86,7 +94,8 @@ func refused(resp *http.Response) (*http.Response, error) {
 	return nil, e
 }
 
-// explain adds the proxy's name to err. If the lease was lost or the Transport was closed during the request, it also gives that cause.
+// explain adds the proxy's name to err. If the lease was lost or the Transport was closed during
+// the request, it also gives that cause.
 func (s *slot) explain(req *http.Request, err error) error {
 	if why := context.Cause(s.life); why != nil && req.Context().Err() == nil {
 		err = why
@@ -102,7 +111,8 @@ type body struct {
 	io.ReadCloser
 	s    *slot
 	done func()
-	// half is true for an upgraded connection, which may still be written to after reading ends. Only Close calls done then.
+	// half is true for an upgraded connection, which may still be written to after reading ends.
+	// Only Close calls done then.
 	half bool
 }
 
@@ -143,7 +153,8 @@ func (b *body) Close() error {
 	return err
 }
 
-// over returns the reason why the slot was canceled or its lease ended, or nil while the slot is still usable.
+// over returns the reason why the slot was canceled or its lease ended, or nil while the slot is
+// still usable.
 func (s *slot) over() error {
 	if why := context.Cause(s.life); why != nil {
 		return why

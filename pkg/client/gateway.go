@@ -11,29 +11,32 @@ import (
 	"time"
 )
 
-// Access holds the address, credentials and CA certificate that the token's principal needs to use the gateway as its proxy.
+// Access holds the address, credentials and CA certificate that the token's principal needs to use
+// the gateway as its proxy.
 type Access struct {
-	// URL is the gateway's address without credentials. It is empty unless the operator has --gateway-url.
+	// URL is the gateway's address without credentials. It is empty unless the operator has
+	// --gateway-url.
 	URL string
 	Credentials
-	// CACertificate holds the PEM certificates that a client must trust in order to use Inspect. It is empty if the operator has no CA.
-	// Rely on it only if the API is reached over HTTPS or loopback.
+	// CACertificate holds the PEM certificates that a client must trust in order to use Inspect. It is
+	// empty if the operator has no CA. Rely on it only if the API is reached over HTTPS or loopback.
 	CACertificate string
 }
 
-// Inspect is the parameter of ProxyURL that makes the gateway terminate the client's TLS, so that it can retry blocked requests.
+// Inspect is the parameter of ProxyURL that makes the gateway terminate the client's TLS, so that
+// it can retry blocked requests.
 const Inspect = "inspect"
 
-// Mirror is like Inspect, but sites see the client's own TLS handshake and HTTP/2. A gateway that is too old for it responds with 400
-// invalid_parameter.
+// Mirror is like Inspect, but sites see the client's own TLS handshake and HTTP/2. A gateway that
+// is too old for it responds with 400 invalid_parameter.
 const Mirror = "mirror"
 
-// Cache implies Inspect, and makes the gateway keep a browser's scripts, styles and fonts. It can be combined with Mirror. A gateway that
-// is too old for it responds with 400 invalid_parameter.
+// Cache implies Inspect, and makes the gateway keep a browser's scripts, styles and fonts. It can
+// be combined with Mirror. A gateway that is too old for it responds with 400 invalid_parameter.
 const Cache = "cache"
 
-// RootCAs returns the system's roots and a.CACertificate, for the tls.Config of a client that uses Inspect. It fails if the operator
-// has no CA.
+// RootCAs returns the system's roots and a.CACertificate, for the tls.Config of a client that uses
+// Inspect. It fails if the operator has no CA.
 func (a Access) RootCAs() (*x509.CertPool, error) {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
@@ -45,8 +48,9 @@ func (a Access) RootCAs() (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// Access returns the credentials for the gateway. It blocks, and retries transient failures for 10 s. The error is ErrNotFound (if the
-// operator serves no gateway), *APIError, ErrBadAnswer or the context's error.
+// Access returns the credentials for the gateway. It blocks, and retries transient failures for 10
+// s. The error is ErrNotFound (if the operator serves no gateway), *APIError, ErrBadAnswer or the
+// context's error.
 func (c *Client) Access(ctx context.Context) (Access, error) {
 	var w struct{ URL, Username, Password, CACertificate string }
 	if err := c.get(ctx, "/v1/access", &w); err != nil {
@@ -55,11 +59,17 @@ func (c *Client) Access(ctx context.Context) (Access, error) {
 	if w.Username == "" || w.Password == "" {
 		return Access{}, wrong("username", "or password is missing")
 	}
-	return Access{URL: w.URL, Credentials: Credentials{Username: w.Username, Password: NewSecret(w.Password)}, CACertificate: w.CACertificate}, nil
+
+	return Access{
+		URL:           w.URL,
+		Credentials:   Credentials{Username: w.Username, Password: NewSecret(w.Password)},
+		CACertificate: w.CACertificate,
+	}, nil
 }
 
-// ProxyURL returns the gateway's URL with credentials, for http.ProxyURL. Each parameter is Inspect, Mirror, Cache or has the form key=value,
-// such as session=42 or country=de. It fails if a.URL is empty or invalid. Log the result only through its Redacted method.
+// ProxyURL returns the gateway's URL with credentials, for http.ProxyURL. Each parameter is
+// Inspect, Mirror, Cache or has the form key=value, such as session=42 or country=de. It fails if
+// a.URL is empty or invalid. Log the result only through its Redacted method.
 func (a Access) ProxyURL(parameters ...string) (*url.URL, error) {
 	if !proxyURL(a.URL) {
 		return nil, errors.New("client: the gateway's URL is unknown; set --gateway-url on the operator, or Access.URL")
@@ -81,8 +91,9 @@ func (c *Client) get(ctx context.Context, path string, into any) error {
 
 func sessionPath(id string) string { return "/v1/sessions/" + url.PathEscape(id) }
 
-// Session returns the current lease of a session. It blocks, and retries transient failures for 10 s. The error is ErrUnknownLease,
-// ErrExpired, ErrProxyGone, *APIError, ErrBadAnswer or the context's error.
+// Session returns the current lease of a session. It blocks, and retries transient failures for 10
+// s. The error is ErrUnknownLease, ErrExpired, ErrProxyGone, *APIError, ErrBadAnswer or the
+// context's error.
 func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
 	var w wireLeaseInfo
 	if err := c.get(ctx, sessionPath(id), &w); err != nil {
@@ -91,10 +102,11 @@ func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
 	return w.info()
 }
 
-// ReportSession sends a report about a session's proxy. After a ban, the session's next connection uses another proxy or exit address.
-// Set r.Proxy and r.Exit, because otherwise a repeated report of the same ban would apply to that new proxy or exit. It blocks for up
-// to three requests and their retries (10 s each). The error is ErrUnknownLease, an error that names an invalid argument, *APIError or
-// the context's error.
+// ReportSession sends a report about a session's proxy. After a ban, the session's next connection
+// uses another proxy or exit address. Set r.Proxy and r.Exit, because otherwise a repeated report
+// of the same ban would apply to that new proxy or exit. It blocks for up to three requests and
+// their retries (10 s each). The error is ErrUnknownLease, an error that names an invalid argument,
+// *APIError or the context's error.
 func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	if namespace, name, _ := strings.Cut(r.Proxy, "/"); r.Proxy != "" && objectName(namespace, name) != nil {
 		return errors.New("client: Report.Proxy must have the form namespace/name")
@@ -102,13 +114,15 @@ func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	if r.Exit != "" && r.Proxy == "" {
 		return errors.New("client: Report.Exit requires Report.Proxy")
 	}
+
 	path := sessionPath(id) + "/report"
 	err := c.report(ctx, path, r.Proxy, r)
 	if rejected, ok := errors.AsType[*APIError](err); !ok || rejected.Message != "unknown field /proxy" {
 		return err
 	}
-	// An older operator rejects the proxy field, so check here that the session is still on r.Proxy. If the session has moved to
-	// another proxy, the ban has most likely been reported already.
+
+	// An older operator rejects the proxy field, so check here that the session is still on r.Proxy. If
+	// the session has moved to another proxy, the ban has most likely been reported already.
 	current, err := c.Session(ctx, id)
 	switch {
 	case errors.Is(err, ErrProxyGone):
@@ -121,9 +135,9 @@ func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	return c.report(ctx, path, "", r)
 }
 
-// EndSession closes the connections of a session. The next use of the session ID gets a different proxy, if another proxy in the same
-// tier is free. Ending an unknown session is not an error. It blocks, and retries transient failures for 10 s. The error is *APIError
-// or the context's error.
+// EndSession closes the connections of a session. The next use of the session ID gets a different
+// proxy, if another proxy in the same tier is free. Ending an unknown session is not an error. It
+// blocks, and retries transient failures for 10 s. The error is *APIError or the context's error.
 func (c *Client) EndSession(ctx context.Context, id string) error {
 	_, err := c.do(ctx, call{method: http.MethodDelete, path: sessionPath(id)}, http.StatusNoContent)
 	return err
@@ -151,7 +165,8 @@ type Usage struct {
 	Bans        int64 `json:"bans"`
 	// Results is zero unless the gateway inspected some of the requests. See Inspect.
 	Results UsageResults `json:"results,omitzero"`
-	// Refused counts the requests that a Site resource or the token did not allow. They are not included in Connections.
+	// Refused counts the requests that a Site resource or the token did not allow. They are not
+	// included in Connections.
 	Refused int64 `json:"refused,omitempty"`
 }
 
@@ -161,9 +176,9 @@ type UsageResults struct {
 	OK          int64 `json:"ok"`
 	Banned      int64 `json:"banned"`
 	RateLimited int64 `json:"rateLimited"`
-	// Tries counts all responses from sites, including responses to retries and to the gateway's own test requests. Through a proxy
-	// with a price per request, it also counts the tries that got no response from the site. BlockedTries counts the responses that were
-	// a ban or a rate limit.
+	// Tries counts all responses from sites, including responses to retries and to the gateway's own
+	// test requests. Through a proxy with a price per request, it also counts the tries that got no
+	// response from the site. BlockedTries counts the responses that were a ban or a rate limit.
 	Tries        int64 `json:"tries"`
 	BlockedTries int64 `json:"blockedTries"`
 }
@@ -174,8 +189,9 @@ func (r UsageResults) Requests() int64 { return r.OK + r.Blocked() }
 // Blocked returns how many requests ended with a banned or rate limited response.
 func (r UsageResults) Blocked() int64 { return r.Banned + r.RateLimited }
 
-// Usage returns the totals of the last window (1 s to 24 h), sorted by key. The iterator blocks while it fetches each page, and stops
-// after the first error: *APIError, ErrBadAnswer or the context's error.
+// Usage returns the totals of the last window (1 s to 24 h), sorted by key. The iterator blocks while it
+// fetches each page, and stops after the first error: *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Usage(ctx context.Context, by UsageBy, window time.Duration) iter.Seq2[Usage, error] {
-	return entries(ctx, c, "usage", maxPageSize, url.Values{"by": {string(by)}, "window": {window.String()}}, func(u Usage) (Usage, error) { return u, nil })
+	return entries(ctx, c, "usage", maxPageSize, url.Values{"by": {string(by)}, "window": {window.String()}},
+		func(u Usage) (Usage, error) { return u, nil })
 }

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Lease is the right to use one proxy until the lease is released or lost. It is renewed in the background:
+// Lease is the right to use one proxy until the lease is released or lost. It is renewed in the
+// background:
 //
 //	         renewed when half of the remaining time has passed
 //	          ┌──────┐
@@ -19,8 +20,8 @@ import (
 //	                   ├── unknown to the server, expired, proxy gone, epoch changed ─────────▶ lost
 //	                   └── Release, Client.Close ───────────────────────────────────────────▶ released
 //
-// Once Done is closed, the proxy may be leased to another client, so send nothing more through it. All methods are safe for concurrent
-// use.
+// Once Done is closed, the proxy may be leased to another client, so send nothing more through it.
+// All methods are safe for concurrent use.
 type Lease struct {
 	c         *Client
 	id, epoch string
@@ -44,42 +45,49 @@ type Lease struct {
 	// stopExpiry stops the timer that ends the lease when it expires.
 	stopExpiry func() bool
 
-	// releasing is a mutex whose wait can be canceled. It holds one value while no Release call is running, and it guards released.
+	// releasing is a mutex whose wait can be canceled. It holds one value while no Release call is
+	// running, and it guards released.
 	releasing chan struct{}
 	released  bool
 }
 
 func newLease(c *Client, g grant, req Request, since time.Time) *Lease {
 	l := &Lease{
-		c: c, id: g.id, epoch: g.epoch, exit: g.exit, req: req, proxy: g.proxy, url: g.proxy.proxyURL(), given: g.ttl, expires: since.Add(g.ttl),
-		done: make(chan struct{}), ending: make(chan struct{}), stopped: make(chan struct{}), releasing: make(chan struct{}, 1),
+		c: c, id: g.id, epoch: g.epoch, exit: g.exit, req: req, proxy: g.proxy,
+		url: g.proxy.proxyURL(), given: g.ttl, expires: since.Add(g.ttl),
+		done: make(chan struct{}), ending: make(chan struct{}),
+		stopped: make(chan struct{}), releasing: make(chan struct{}, 1),
 		stopExpiry: func() bool { return true },
 	}
 	l.releasing <- struct{}{}
 	return l
 }
 
-// ID returns the server's identifier for the lease. Any process that has the ID and the bearer token can release the lease.
+// ID returns the server's identifier for the lease. Any process that has the ID and the bearer
+// token can release the lease.
 func (l *Lease) ID() string { return l.id }
 
-// Target returns the host name that the lease was requested for, in canonical form. It is empty if the request named no target.
+// Target returns the host name that the lease was requested for, in canonical form. It is empty if
+// the request named no target.
 func (l *Lease) Target() string { return l.req.Target }
 
-// Exit returns an opaque name for the lease's exit address on a rotating proxy (a vendor's endpoint with many exit addresses). It is
-// empty for any other proxy.
+// Exit returns an opaque name for the lease's exit address on a rotating proxy (a vendor's endpoint
+// with many exit addresses). It is empty for any other proxy.
 func (l *Lease) Exit() string { return l.exit }
 
-// Proxy returns the proxy as of the last renewal: credentials may change while the lease lasts. It does not block.
+// Proxy returns the proxy as of the last renewal: credentials may change while the lease lasts. It
+// does not block.
 func (l *Lease) Proxy() Proxy {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.proxy
 }
 
-// HTTPProxy returns the proxy's URL with user name and password, for use as http.Transport.Proxy or with Colly's SetProxyFunc. It
-// ignores its argument and does not block. Once the lease has ended it returns an error that wraps Err, so the transport opens no new
-// connection. Open connections stay open: call the transport's CloseIdleConnections when Done is closed, or use Transport. Log the URL
-// only through its Redacted method.
+// HTTPProxy returns the proxy's URL with user name and password, for use as http.Transport.Proxy or
+// with Colly's SetProxyFunc. It ignores its argument and does not block. Once the lease has ended
+// it returns an error that wraps Err, so the transport opens no new connection. Open connections
+// stay open: call the transport's CloseIdleConnections when Done is closed, or use Transport. Log
+// the URL only through its Redacted method.
 func (l *Lease) HTTPProxy(*http.Request) (*url.URL, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,8 +98,9 @@ func (l *Lease) HTTPProxy(*http.Request) (*url.URL, error) {
 	return &u, nil
 }
 
-// ExpiresAt returns when the lease expires unless it is renewed again. The time is counted on the local clock from when the request was
-// sent, so it is never later than the expiry on the server, even with clock skew.
+// ExpiresAt returns when the lease expires unless it is renewed again. The time is counted on the
+// local clock from when the request was sent, so it is never later than the expiry on the server,
+// even with clock skew.
 func (l *Lease) ExpiresAt() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,20 +110,22 @@ func (l *Lease) ExpiresAt() time.Time {
 // Done is closed when the lease is over: lost or released. Err then says which.
 func (l *Lease) Done() <-chan struct{} { return l.done }
 
-// Ending returns a channel that is closed when the lease will no longer be renewed, because its proxy is draining or the lease has
-// reached its maximum lifetime. The lease stays usable until ExpiresAt, so finish the work, release the lease and acquire a new lease.
-// The channel is also closed when the lease ends.
+// Ending returns a channel that is closed when the lease will no longer be renewed, because its
+// proxy is draining or the lease has reached its maximum lifetime. The lease stays usable until
+// ExpiresAt, so finish the work, release the lease and acquire a new lease. The channel is also
+// closed when the lease ends.
 func (l *Lease) Ending() <-chan struct{} { return l.ending }
 
-// Err returns nil until Done is closed, then what ended the lease: ErrReleased, ErrExpired, ErrProxyGone, ErrUnknownLease or
-// ErrEpochChanged.
+// Err returns nil until Done is closed, then what ended the lease: ErrReleased, ErrExpired,
+// ErrProxyGone, ErrUnknownLease or ErrEpochChanged.
 func (l *Lease) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
 }
 
-// Format implements fmt.Formatter. It prints the proxy's name and the expiry, but not the lease ID or the credentials.
+// Format implements fmt.Formatter. It prints the proxy's name and the expiry, but not the lease ID
+// or the credentials.
 func (l *Lease) Format(f fmt.State, _ rune) {
 	p := l.Proxy()
 	_, _ = io.WriteString(f, "lease on "+p.Namespace+"/"+p.Name+" until "+l.ExpiresAt().UTC().Format(time.RFC3339))

@@ -25,8 +25,9 @@ type LeaseInfo struct {
 	ExpiresAt time.Time
 }
 
-// Leases returns the active leases of the token's principal, including the leases of other processes. The iterator blocks while it
-// fetches each page, and stops after the first error: *APIError, ErrBadAnswer or the context's error.
+// Leases returns the active leases of the token's principal, including the leases of other
+// processes. The iterator blocks while it fetches each page, and stops after the first error:
+// *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Leases(ctx context.Context) iter.Seq2[LeaseInfo, error] {
 	return entries(ctx, c, "leases", defaultPageSize, nil, wireLeaseInfo.info)
 }
@@ -43,11 +44,18 @@ type wireLeaseInfo struct {
 func (w wireLeaseInfo) info() (LeaseInfo, error) {
 	w.Proxy.Auth = nil
 	p, err := w.Proxy.proxy("proxy.")
-	return LeaseInfo{ID: w.LeaseID, Proxy: p, Exit: w.Exit, Target: w.Target, Session: w.Session, ExpiresAt: w.ExpiresAt}, err
+	return LeaseInfo{
+		ID:        w.LeaseID,
+		Proxy:     p,
+		Exit:      w.Exit,
+		Target:    w.Target,
+		Session:   w.Session,
+		ExpiresAt: w.ExpiresAt,
+	}, err
 }
 
-// Cooldown is a period in which a proxy is not leased for a target. It starts when a ban or rate limit is reported for the proxy, or
-// for another proxy with the same exit address.
+// Cooldown is a period in which a proxy is not leased for a target. It starts when a ban or rate
+// limit is reported for the proxy, or for another proxy with the same exit address.
 type Cooldown struct {
 	Namespace, Name string
 	// ExitAddress is empty if it is unknown.
@@ -63,18 +71,20 @@ type Cooldown struct {
 type CooldownOptions struct {
 	// Namespace and Name select one proxy. Set both or neither.
 	Namespace, Name string
-	// Target selects the cooldowns that apply to this host name, including cooldowns that apply to every target.
+	// Target selects the cooldowns that apply to this host name, including cooldowns that apply to
+	// every target.
 	Target string
 }
 
-// Cooldowns returns the cooldowns of the proxies that the token may see, sorted by proxy and target. The iterator blocks while it
-// fetches each page, and stops after the first error: *APIError, ErrBadAnswer, the context's error, or an error that names an invalid
-// option.
+// Cooldowns returns the cooldowns of the proxies that the token may see, sorted by proxy and
+// target. The iterator blocks while it fetches each page, and stops after the first error:
+// *APIError, ErrBadAnswer, the context's error, or an error that names an invalid option.
 func (c *Client) Cooldowns(ctx context.Context, o CooldownOptions) iter.Seq2[Cooldown, error] {
 	query, err := o.query()
 	if err != nil {
 		return func(yield func(Cooldown, error) bool) { yield(Cooldown{}, err) }
 	}
+
 	type wire struct {
 		Proxy       string    `json:"proxy"`
 		ExitAddress string    `json:"exitAddress"`
@@ -82,12 +92,21 @@ func (c *Client) Cooldowns(ctx context.Context, o CooldownOptions) iter.Seq2[Coo
 		Result      Result    `json:"result"`
 		Until       time.Time `json:"until"`
 	}
+
 	return entries(ctx, c, "cooldowns", maxPageSize, query, func(w wire) (Cooldown, error) {
 		namespace, name, ok := strings.Cut(w.Proxy, "/")
 		if !ok {
 			return Cooldown{}, wrong("cooldowns[].proxy", "is not namespace/name")
 		}
-		return Cooldown{Namespace: namespace, Name: name, ExitAddress: w.ExitAddress, Target: w.Target, Result: w.Result, Until: w.Until}, nil
+
+		return Cooldown{
+			Namespace:   namespace,
+			Name:        name,
+			ExitAddress: w.ExitAddress,
+			Target:      w.Target,
+			Result:      w.Result,
+			Until:       w.Until,
+		}, nil
 	})
 }
 
@@ -99,6 +118,7 @@ func (o CooldownOptions) query() (url.Values, error) {
 		}
 		q.Set("proxy", o.Namespace+"/"+o.Name)
 	}
+
 	if o.Target != "" {
 		host, err := CanonicalTarget(o.Target)
 		if err != nil {
@@ -109,8 +129,11 @@ func (o CooldownOptions) query() (url.Values, error) {
 	return q, nil
 }
 
-// entries iterates over the paginated list at /v1/<name> and converts each item. It halves the page size if a response is too large.
-func entries[W, T any](ctx context.Context, c *Client, name string, pageSize int, query url.Values, convert func(W) (T, error)) iter.Seq2[T, error] {
+// entries iterates over the paginated list at /v1/<name> and converts each item. It halves the page
+// size if a response is too large.
+func entries[W, T any](
+	ctx context.Context, c *Client, name string, pageSize int, query url.Values, convert func(W) (T, error),
+) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		q := url.Values{}
@@ -126,11 +149,13 @@ func entries[W, T any](ctx context.Context, c *Client, name string, pageSize int
 				yield(none, err)
 				return
 			}
+
 			for _, w := range page {
 				if entry, err := convert(w); !yield(entry, err) || err != nil {
 					return
 				}
 			}
+
 			if next == "" {
 				return
 			}
@@ -144,6 +169,7 @@ func fetchPage[W any](ctx context.Context, c *Client, name string, q url.Values)
 	if err != nil {
 		return nil, "", err
 	}
+
 	var fields map[string]json.RawMessage
 	if err := decode(a.body, &fields); err != nil {
 		return nil, "", err
@@ -151,7 +177,8 @@ func fetchPage[W any](ctx context.Context, c *Client, name string, q url.Values)
 	if json.Unmarshal(fields[name], &page) != nil {
 		return nil, "", wrong(name, "is missing or malformed")
 	}
-	if raw, ok := fields["continue"]; ok && (json.Unmarshal(raw, &next) != nil || len(next) > maxContinue || next == q.Get("continue")) {
+	if raw, ok := fields["continue"]; ok &&
+		(json.Unmarshal(raw, &next) != nil || len(next) > maxContinue || next == q.Get("continue")) {
 		return nil, "", wrong("continue", "is not a new token")
 	}
 	return page, next, nil

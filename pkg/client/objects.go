@@ -6,7 +6,8 @@ import (
 	"iter"
 )
 
-// Object is a Site or a Budget. Spec and Status decode into the types of the package api/v1alpha1, which this package does not import.
+// Object is a Site or a Budget. Spec and Status decode into the types of the package api/v1alpha1,
+// which this package does not import.
 type Object struct {
 	Namespace string          `json:"namespace"`
 	Name      string          `json:"name"`
@@ -14,13 +15,15 @@ type Object struct {
 	Status    json.RawMessage `json:"status"`
 }
 
-// Sites returns the Sites of the namespaces that the token may use, sorted by namespace and name. The iterator blocks while it fetches
-// each page, and stops after the first error: *APIError, ErrBadAnswer or the context's error. It is ErrNotFound if the operator is too old.
+// Sites returns the Sites of the namespaces that the token may use, sorted by namespace and name.
+// The iterator blocks while it fetches each page, and stops after the first error: *APIError,
+// ErrBadAnswer or the context's error. It is ErrNotFound if the operator is too old.
 func (c *Client) Sites(ctx context.Context) iter.Seq2[Object, error] {
 	return entries(ctx, c, "sites", maxPageSize, nil, func(o Object) (Object, error) { return o, nil })
 }
 
-// Budgets is like Sites. It returns the Budgets that limit the token, or all if the token has the observer permission.
+// Budgets is like Sites. It returns the Budgets that limit the token, or all if the token has the
+// observer permission.
 func (c *Client) Budgets(ctx context.Context) iter.Seq2[Object, error] {
 	return entries(ctx, c, "budgets", maxPageSize, nil, func(o Object) (Object, error) { return o, nil })
 }

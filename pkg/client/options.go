@@ -22,23 +22,26 @@ const (
 
 // Options configure a Client.
 type Options struct {
-	// BaseURL is the address of the API, such as http://egress-proxies-operator.system:8090. It is required and must use http or https.
-	// A path is used as a prefix. User info, a query and a fragment are rejected.
+	// BaseURL is the address of the API, such as http://egress-proxies-operator.system:8090. It is
+	// required and must use http or https. A path is used as a prefix. User info, a query and a
+	// fragment are rejected.
 	BaseURL string
-	// Token is the bearer token. If neither Token nor TokenSource is set, no token is sent. The server must then allow anonymous
-	// access, and it returns no proxy credentials.
+	// Token is the bearer token. If neither Token nor TokenSource is set, no token is sent. The
+	// server must then allow anonymous access, and it returns no proxy credentials.
 	Token string
-	// TokenSource returns the bearer token for every request, see TokenFile. At most one of Token and TokenSource is set.
+	// TokenSource returns the bearer token for every request, see TokenFile. At most one of Token
+	// and TokenSource is set.
 	TokenSource TokenSource
-	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that connects directly and ignores HTTP_PROXY.
-	// Otherwise a copy is used that follows no redirects, because the API has none, and that has no Timeout, because a request that
-	// waits for a proxy takes up to 30 s longer than others. RequestTimeout limits all requests instead.
+	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that connects
+	// directly and ignores HTTP_PROXY. Otherwise a copy is used that follows no redirects, because
+	// the API has none, and that has no Timeout, because a request that waits for a proxy takes up
+	// to 30 s longer than others. RequestTimeout limits all requests instead.
 	HTTPClient *http.Client
-	// RequestTimeout limits each HTTP request, excluding the time that the server was asked to wait for a free proxy. It must be
-	// between 50 ms and 5 minutes, and 0 means 10 s.
+	// RequestTimeout limits each HTTP request, excluding the time that the server was asked to wait
+	// for a free proxy. It must be between 50 ms and 5 minutes, and 0 means 10 s.
 	RequestTimeout time.Duration
-	// Logger receives lost leases and failed renewals at level Warn, and retries at level Debug. No token, password or lease ID is
-	// logged. If it is nil, nothing is logged.
+	// Logger receives lost leases and failed renewals at level Warn, and retries at level Debug. No
+	// token, password or lease ID is logged. If it is nil, nothing is logged.
 	Logger *slog.Logger
 
 	clock clock
@@ -72,16 +75,20 @@ func (o *Options) complete() (*url.URL, error) {
 	if err := checkToken(o.Token); err != nil {
 		return nil, fmt.Errorf("client: Token: %w", err)
 	}
+
 	if o.TokenSource == nil {
 		token := o.Token
 		o.TokenSource = func(context.Context) (string, error) { return token, nil }
 	}
+
 	if o.RequestTimeout == 0 {
 		o.RequestTimeout = DefaultRequestTimeout
 	}
 	if o.RequestTimeout < minRequestTimeout || o.RequestTimeout > maxRequestTimeout {
-		return nil, fmt.Errorf("client: RequestTimeout %v is not within %v and %v", o.RequestTimeout, minRequestTimeout, maxRequestTimeout)
+		return nil, fmt.Errorf("client: RequestTimeout %v is not within %v and %v",
+			o.RequestTimeout, minRequestTimeout, maxRequestTimeout)
 	}
+
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -91,7 +98,8 @@ func (o *Options) complete() (*url.URL, error) {
 	return base, nil
 }
 
-// baseURL parses and validates Options.BaseURL. Its errors do not quote the value, because the value may contain a password.
+// baseURL parses and validates Options.BaseURL. Its errors do not quote the value, because the
+// value may contain a password.
 func baseURL(raw string) (*url.URL, error) {
 	base, err := url.Parse(raw)
 	switch {
@@ -108,12 +116,13 @@ func baseURL(raw string) (*url.URL, error) {
 	case base.RawQuery != "" || base.ForceQuery || base.Fragment != "":
 		return nil, errors.New("client: BaseURL must not have a query or fragment")
 	}
+
 	base.Path, base.RawPath = strings.TrimRight(base.Path, "/"), ""
 	return base, nil
 }
 
-// httpClient returns a copy of given, or a new HTTP client if given is nil. own is true for a new client, whose connections Close may
-// close.
+// httpClient returns a copy of given, or a new HTTP client if given is nil. own is true for a new
+// client, whose connections Close may close.
 func httpClient(given *http.Client) (hc *http.Client, own bool) {
 	if given != nil {
 		c := *given
@@ -131,6 +140,7 @@ func httpClient(given *http.Client) (hc *http.Client, own bool) {
 			MaxResponseHeaderBytes: 64 << 10,
 		}}
 	}
+
 	hc.Timeout = 0
 	hc.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return hc, own

@@ -26,6 +26,7 @@ func TestOptionsAreChecked(t *testing.T) {
 			t.Errorf("%s: error is %v", want, err)
 		}
 	}
+
 	c, err := New(Options{BaseURL: good + "/prefix/"})
 	if err != nil || c.base.String() != good+"/prefix" {
 		t.Errorf("%v, %v", c, err)
@@ -38,7 +39,10 @@ func TestTokenFileIsReadEveryTime(t *testing.T) {
 	if _, err := source(t.Context()); err == nil {
 		t.Error("a missing file is a token")
 	}
-	for text, want := range map[string]string{"one\n": "one", " two": "two", "\n": "", strings.Repeat("x", 70<<10): ""} {
+
+	for text, want := range map[string]string{
+		"one\n": "one", " two": "two", "\n": "", strings.Repeat("x", 70<<10): "",
+	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -51,9 +55,11 @@ func TestTokenFileIsReadEveryTime(t *testing.T) {
 
 func TestCanonicalTarget(t *testing.T) {
 	for in, want := range map[string]string{
-		"Shop.Example.": "shop.example", "bücher.example": "xn--bcher-kva.example", "192.0.2.1": "192.0.2.1", "[2001:DB8::0:1]": "2001:db8::1",
+		"Shop.Example.": "shop.example", "bücher.example": "xn--bcher-kva.example",
+		"192.0.2.1": "192.0.2.1", "[2001:DB8::0:1]": "2001:db8::1",
 		"::ffff:192.0.2.1": "192.0.2.1", "localhost": "localhost", "r3---sn-x.example": "r3---sn-x.example",
-		"": "", ".": "", "a..b": "", "a:80": "", "http://a": "", "a/b": "", "a_b.example": "a_b.example", "-a": "-a", "a_b.bücher.example": "a_b.xn--bcher-kva.example", "fe80::1%eth0": "",
+		"": "", ".": "", "a..b": "", "a:80": "", "http://a": "", "a/b": "", "a_b.example": "a_b.example",
+		"-a": "-a", "a_b.bücher.example": "a_b.xn--bcher-kva.example", "fe80::1%eth0": "",
 		strings.Repeat("a.", 200): "", strings.Repeat("a", 64): "", "[a]": "a", "a b": "", "ü\x00": "",
 	} {
 		got, err := CanonicalTarget(in)

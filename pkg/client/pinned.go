@@ -24,13 +24,16 @@ func pinned(dial dialFunc, certificate string) dialFunc {
 			return nil
 		},
 	}
+
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
+
 		secure := tls.Client(conn, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			_ = conn.Close()

@@ -22,50 +22,57 @@ type Proxy struct {
 	Attributes map[string]string
 	// Phase is the status.phase of the Proxy object, such as Ready.
 	Phase string
-	// Healthy is true if the latest health verdict is good and applies to the proxy's current instance, address and credentials.
+	// Healthy is true if the latest health verdict is good and applies to the proxy's current
+	// instance, address and credentials.
 	Healthy bool
-	// Latency is the duration of the last successful probe, with millisecond precision. It is 0 only if the latency is unknown.
+	// Latency is the duration of the last successful probe, with millisecond precision. It is 0
+	// only if the latency is unknown.
 	Latency time.Duration
 	// ExitAddress is the IP address that targets see; empty when unknown.
 	ExitAddress string
-	// ObservedCountry is the two-letter code, in lower case, of the country that probes have observed; empty when unknown. A selector
-	// matches it unless Attributes has a country.
+	// ObservedCountry is the two-letter code, in lower case, of the country that probes have
+	// observed; empty when unknown. A selector matches it unless Attributes has a country.
 	ObservedCountry string
-	// ActiveLeases counts the leases of all clients on the proxy. MaxConcurrentLeases is the limit, or 0 for no limit.
+	// ActiveLeases counts the leases of all clients on the proxy. MaxConcurrentLeases is the limit,
+	// or 0 for no limit.
 	ActiveLeases, MaxConcurrentLeases int
 	// Cordoned is true if the proxy has been cordoned, so that it gets no new leases.
 	Cordoned bool
-	// Unavailable says why the proxy accepts no new leases or connections, such as "draining". It is empty if the proxy is available,
-	// ignoring its lease limit and cooldowns. OpenConnections counts the gateways' connections to the proxy. Neither field is set in
-	// the Proxy of a lease.
+	// Unavailable says why the proxy accepts no new leases or connections, such as "draining". It
+	// is empty if the proxy is available, ignoring its lease limit and cooldowns. OpenConnections
+	// counts the gateways' connections to the proxy. Neither field is set in the Proxy of a lease.
 	Unavailable     string
 	OpenConnections int
-	// Auth holds the credentials that the proxy requires. It is set only in the Proxy of a lease, and is nil if the proxy requires no
-	// credentials or the API runs without authentication.
+	// Auth holds the credentials that the proxy requires. It is set only in the Proxy of a lease,
+	// and is nil if the proxy requires no credentials or the API runs without authentication.
 	Auth *Credentials
-	// Certificate is the pinned PEM certificate that a Managed proxy with TLS must present. Transport checks it. The certificate does
-	// not contain the proxy's address. The field is set only in the Proxy of a lease, and is empty for other kinds of proxy.
+	// Certificate is the pinned PEM certificate that a Managed proxy with TLS must present.
+	// Transport checks it. The certificate does not contain the proxy's address. The field is set
+	// only in the Proxy of a lease, and is empty for other kinds of proxy.
 	Certificate string
 	// Rotating is nil unless the proxy is a vendor's endpoint with many exits.
 	Rotating *Rotating
-	// Exhausted is the health probe's message while the account at the proxy vendor has run out of credit or quota. Otherwise it is
-	// empty.
+	// Exhausted is the health probe's message while the account at the proxy vendor has run out of
+	// credit or quota. Otherwise it is empty.
 	Exhausted string
-	// Failure says why the proxy is Unhealthy, or else why its last probe has failed. Otherwise it is empty. A proxy stays Healthy until
-	// several probes have failed.
+	// Failure says why the proxy is Unhealthy, or else why its last probe has failed. Otherwise it
+	// is empty. A proxy stays Healthy until several probes have failed.
 	Failure string
-	// FailureReason is the kind of Failure, as a reason of the Healthy condition, such as Timeout. An older operator leaves it empty.
+	// FailureReason is the kind of Failure, as a reason of the Healthy condition, such as Timeout.
+	// An older operator leaves it empty.
 	FailureReason string
-	// Group is the pool or source that the proxy belongs to, as pool/NAME or source/NAME. It is empty for a standalone proxy and in the
-	// Proxy of a lease.
+	// Group is the pool or source that the proxy belongs to, as pool/NAME or source/NAME. It is
+	// empty for a standalone proxy and in the Proxy of a lease.
 	Group string
-	// Tier is the proxy's priority class, from 0 to 9. A request gets a proxy from the lowest tier that has an available proxy.
+	// Tier is the proxy's priority class, from 0 to 9. A request gets a proxy from the lowest tier
+	// that has an available proxy.
 	Tier int
 	// Price is what the proxy costs.
 	Price Price
 }
 
-// Price holds exact decimal numbers such as "0.006", in the currency that the installation uses. An empty string means 0.
+// Price holds exact decimal numbers such as "0.006", in the currency that the installation uses. An
+// empty string means 0.
 type Price struct {
 	// PerGB is the price of 1,000,000,000 bytes, and PerHour that of one hour.
 	PerGB   string `json:"perGB,omitempty"`
@@ -76,8 +83,8 @@ type Price struct {
 
 // Rotating describes a proxy vendor's endpoint that sends traffic out through many exit addresses.
 type Rotating struct {
-	// Choices lists the selector keys that the proxy can satisfy in addition to its attributes, with the allowed values for each key.
-	// "*" allows any alphanumeric value.
+	// Choices lists the selector keys that the proxy can satisfy in addition to its attributes,
+	// with the allowed values for each key. "*" allows any alphanumeric value.
 	Choices map[string][]string `json:"choices,omitempty"`
 	// Sessions is false if the vendor chooses another exit for each connection.
 	Sessions bool `json:"sessions"`

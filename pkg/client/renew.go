@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Lower bounds for the timeout of a renewal request and for the delay between retries. They apply even if the lease is about to expire.
+// Lower bounds for the timeout of a renewal request and for the delay between retries. They apply
+// even if the lease is about to expire.
 const (
 	minRenewTime  = 250 * time.Millisecond
 	minRenewPause = 20 * time.Millisecond
@@ -23,8 +24,9 @@ func (l *Lease) keep(ctx context.Context) {
 	}
 }
 
-// untilRenewal returns the delay before the next renewal: half of the remaining time, minus a jitter of up to a tenth. The jitter
-// spreads out the renewals of leases that were granted together, and the other half of the time is left for retries.
+// untilRenewal returns the delay before the next renewal: half of the remaining time, minus a
+// jitter of up to a tenth. The jitter spreads out the renewals of leases that were granted
+// together, and the other half of the time is left for retries.
 func (l *Lease) untilRenewal() time.Duration {
 	left := l.left()
 	return left/2 - spread(left/10)
@@ -32,8 +34,8 @@ func (l *Lease) untilRenewal() time.Duration {
 
 func (l *Lease) left() time.Duration { return max(0, l.ExpiresAt().Sub(l.c.o.clock.Now())) }
 
-// renew retries one renewal until the server accepts or finally rejects it, or the lease expires and cancels ctx. It reports whether
-// the lease should be renewed again later.
+// renew retries one renewal until the server accepts or finally rejects it, or the lease expires
+// and cancels ctx. It reports whether the lease should be renewed again later.
 func (l *Lease) renew(ctx context.Context) bool {
 	var b backoff
 	for {
@@ -53,8 +55,10 @@ func (l *Lease) renew(ctx context.Context) bool {
 			l.mu.Unlock()
 			return false
 		}
+
 		l.c.o.Logger.Warn("lease renewal failed; retrying", "lease", l, "error", err)
-		// Cap the delay, even if the server's Retry-After is longer, so that there is another try before the lease expires.
+		// Cap the delay, even if the server's Retry-After is longer, so that there is another try
+		// before the lease expires.
 		pause := min(b.next(err), max(l.left()/4, minRenewPause))
 		if l.c.pause(ctx, err, pause) != nil {
 			return false
@@ -62,11 +66,12 @@ func (l *Lease) renew(ctx context.Context) bool {
 	}
 }
 
-// renewOnce sends one renewal request. more is false if the server granted a shorter TTL than at first, which means that the lease has
-// reached its maximum lifetime.
+// renewOnce sends one renewal request. more is false if the server granted a shorter TTL than at
+// first, which means that the lease has reached its maximum lifetime.
 func (l *Lease) renewOnce(ctx context.Context) (more bool, err error) {
 	a, err := l.c.try(ctx, call{
-		method: http.MethodPost, path: leasePath(l.id) + "/renew", body: encode(wireTTL{int64(l.req.TTL / time.Second)}),
+		method: http.MethodPost, path: leasePath(l.id) + "/renew",
+		body:   encode(wireTTL{int64(l.req.TTL / time.Second)}),
 		within: max(l.left()/2, minRenewTime),
 	})
 	if err != nil {
@@ -75,10 +80,12 @@ func (l *Lease) renewOnce(ctx context.Context) (more bool, err error) {
 	if a.status != http.StatusOK {
 		return false, a.failure()
 	}
+
 	g, err := a.grant()
 	if err != nil {
 		return false, err
 	}
+
 	l.c.observe(g.epoch, a.number)
 	switch {
 	case g.epoch != l.epoch:
@@ -92,17 +99,21 @@ func (l *Lease) renewOnce(ctx context.Context) (more bool, err error) {
 func (l *Lease) extend(g grant, sent time.Time) (more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.err != nil {
 		return false
 	}
+
 	l.proxy, l.url = g.proxy, g.proxy.proxyURL()
-	// Never move the expiry back. Near the lease's maximum lifetime, the server rounds the remaining time down to whole seconds.
+	// Never move the expiry back. Near the lease's maximum lifetime, the server rounds the
+	// remaining time down to whole seconds.
 	if until := sent.Add(g.ttl); until.After(l.expires) {
 		l.expires = until
 	}
 	if l.cancel != nil {
 		l.armExpiry()
 	}
+
 	if g.ttl < l.given {
 		l.closeEnding()
 		return false
@@ -110,8 +121,9 @@ func (l *Lease) extend(g grant, sent time.Time) (more bool) {
 	return true
 }
 
-// confirm renews a new lease before Acquire returns it, if more than half of its TTL may already have passed. That happens when the
-// lease was granted at an unknown time during a long wait, or to a request whose response was lost.
+// confirm renews a new lease before Acquire returns it, if more than half of its TTL may already
+// have passed. That happens when the lease was granted at an unknown time during a long wait, or to
+// a request whose response was lost.
 func (l *Lease) confirm(ctx context.Context) error {
 	var b backoff
 	for limit := l.c.o.clock.Now().Add(patience); l.left() < l.given/2; {
@@ -125,6 +137,7 @@ func (l *Lease) confirm(ctx context.Context) error {
 		case !transient(err):
 			return err
 		}
+
 		pause := b.next(err)
 		if l.c.o.clock.Now().Add(pause).After(limit) {
 			return err
@@ -148,10 +161,11 @@ func reason(err error) error {
 	return nil
 }
 
-// worthRenewing reports whether a failed renewal may succeed later. After a 401 the token may be about to be rotated, and a malformed
-// response may come from a load balancer while the server is down. Transient and internal errors are retried too. Other rejections are
-// final.
+// worthRenewing reports whether a failed renewal may succeed later. After a 401 the token may be
+// about to be rotated, and a malformed response may come from a load balancer while the server is
+// down. Transient and internal errors are retried too. Other rejections are final.
 func worthRenewing(err error) bool {
 	var api *APIError
-	return !errors.As(err, &api) || transient(err) || api.Code == "" || errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrInternal)
+	return !errors.As(err, &api) || transient(err) || api.Code == "" ||
+		errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrInternal)
 }

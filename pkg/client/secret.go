@@ -8,11 +8,13 @@ import (
 
 const redacted = "[redacted]"
 
-// Secret holds a password and keeps it out of formatted output. Every fmt verb, logger and encoder prints "[redacted]" or a pointer
-// address, even if the Secret is nested in another value. The zero value is the empty password. Two Secrets are == only if one is a
-// copy of the other, even if they hold the same password.
+// Secret holds a password and keeps it out of formatted output. Every fmt verb, logger and encoder
+// prints "[redacted]" or a pointer address, even if the Secret is nested in another value. The zero
+// value is the empty password. Two Secrets are == only if one is a copy of the other, even if they
+// hold the same password.
 type Secret struct {
-	// text is a pointer because fmt prints a Secret in an unexported field by reflection, without calling its methods.
+	// text is a pointer because fmt prints a Secret in an unexported field by reflection, without
+	// calling its methods.
 	text *string
 }
 

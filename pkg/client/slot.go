@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// finishTime is the total timeout for reporting on a lease and releasing it. Each of the two calls gets half.
+// finishTime is the total timeout for reporting on a lease and releasing it. Each of the two calls
+// gets half.
 const finishTime = 20 * time.Second
 
-// slot tracks one lease of a Transport, from before it is acquired until after it is released. Only the slot's goroutine, run,
-// acquires, reports and releases.
+// slot tracks one lease of a Transport, from before it is acquired until after it is released. Only
+// the slot's goroutine, run, acquires, reports and releases.
 type slot struct {
 	t      *Transport
 	target string
@@ -26,11 +27,12 @@ type slot struct {
 	conns *conns
 	err   error
 
-	// retiring is closed when the slot stops accepting requests, and idle when its last request has also finished. judged is closed
-	// when result becomes a ban or rate limit, and reported when the report has been sent, has failed or is not needed.
+	// retiring is closed when the slot stops accepting requests, and idle when its last request has
+	// also finished. judged is closed when result becomes a ban or rate limit, and reported when
+	// the report has been sent, has failed or is not needed.
 	retiring, idle, judged, reported chan struct{}
-	// tried is closed when the slot that this slot replaces need no longer keep its lease, which is after the first acquire request.
-	// gone is closed when the slot's own lease has been released.
+	// tried is closed when the slot that this slot replaces need no longer keep its lease, which is
+	// after the first acquire request. gone is closed when the slot's own lease has been released.
 	tried, gone chan struct{}
 
 	// Guarded by t.mu.
@@ -43,11 +45,13 @@ type slot struct {
 	counts      bool // whether the slot counts against MaxLeases
 }
 
-// newSlot creates a slot and starts its goroutine. before is the slot that it replaces, or nil. The caller must hold t.mu.
+// newSlot creates a slot and starts its goroutine. before is the slot that it replaces, or nil. The
+// caller must hold t.mu.
 func (t *Transport) newSlot(target string, before *slot) *slot {
 	s := &slot{
 		t: t, target: target, ready: make(chan struct{}), retiring: make(chan struct{}), idle: make(chan struct{}),
-		judged: make(chan struct{}), reported: make(chan struct{}), tried: make(chan struct{}), gone: make(chan struct{}), counts: true,
+		judged: make(chan struct{}), reported: make(chan struct{}),
+		tried: make(chan struct{}), gone: make(chan struct{}), counts: true,
 	}
 	s.life, s.cut = context.WithCancelCause(context.Background())
 	t.slots[s] = struct{}{}
@@ -68,6 +72,7 @@ func (s *slot) run(before *slot) {
 	defer close(s.gone)
 	defer s.t.remove(s)
 	defer s.cut(nil)
+
 	lease, err := s.acquire(before)
 	s.t.mu.Lock()
 	s.lease, s.err = lease, err
@@ -85,8 +90,9 @@ func (s *slot) run(before *slot) {
 	s.finish()
 }
 
-// acquire leases a proxy. If the slot replaces before, acquire first tries while before still holds its lease, in order to get a
-// different proxy. If no proxy is free, it tries again after that lease has been released.
+// acquire leases a proxy. If the slot replaces before, acquire first tries while before still holds
+// its lease, in order to get a different proxy. If no proxy is free, it tries again after that
+// lease has been released.
 func (s *slot) acquire(before *slot) (*Lease, error) {
 	req := s.t.o.Lease
 	req.Target = s.target
@@ -98,6 +104,7 @@ func (s *slot) acquire(before *slot) (*Lease, error) {
 		if !errors.Is(err, ErrNoMatch) {
 			return lease, err
 		}
+
 		select {
 		case <-before.gone:
 		case <-s.life.Done():
@@ -116,7 +123,9 @@ func (s *slot) connect() {
 	s.http.OnProxyConnectResponse = checkConnect
 	s.conns = newConns(s.http)
 	s.http.DialContext = s.conns.DialContext
-	// Clear the other dial functions, so that net/http cannot bypass the DialContext that tracks connections.
+
+	// Clear the other dial functions, so that net/http cannot bypass the DialContext that tracks
+	// connections.
 	s.http.Dial, s.http.DialTLS, s.http.DialTLSContext = nil, nil, nil //nolint:staticcheck // Dial and DialTLS are deprecated, but net/http still uses them
 	if certificate := s.lease.Proxy().Certificate; certificate != "" {
 		// With a proxy, net/http uses this for the first hop only, and TLSClientConfig for the target.
@@ -124,7 +133,8 @@ func (s *slot) connect() {
 	}
 }
 
-// watch blocks until the slot is retired. It retires the slot itself after IdleTimeout, or when the lease can no longer be renewed.
+// watch blocks until the slot is retired. It retires the slot itself after IdleTimeout, or when the
+// lease can no longer be renewed.
 func (s *slot) watch() {
 	next := s.t.o.IdleTimeout
 	for {
@@ -142,7 +152,8 @@ func (s *slot) watch() {
 	}
 }
 
-// finish reports the result, waits for the remaining requests, closes the connections and releases the lease.
+// finish reports the result, waits for the remaining requests, closes the connections and releases
+// the lease.
 func (s *slot) finish() {
 	// Report a ban immediately, without waiting for the last response body to be read.
 	select {
@@ -152,6 +163,7 @@ func (s *slot) finish() {
 	case <-s.lease.Done():
 		s.cut(s.lease.Err())
 	}
+
 	s.report()
 	close(s.reported)
 	select {
@@ -160,6 +172,7 @@ func (s *slot) finish() {
 	case <-s.lease.Done():
 		s.cut(s.lease.Err())
 	}
+
 	s.http.CloseIdleConnections()
 	s.conns.close()
 	s.t.mu.Lock()
@@ -171,14 +184,17 @@ func (s *slot) finish() {
 	s.bounded(s.lease.Release, "transport could not release a lease; it will expire")
 }
 
-// report sends the slot's result to the server, unless there is no result or the server no longer knows the lease.
+// report sends the slot's result to the server, unless there is no result or the server no longer
+// knows the lease.
 func (s *slot) report() {
 	s.t.mu.Lock()
 	result := s.result
 	s.t.mu.Unlock()
 	why := s.lease.Err()
 	if result != ResultNone && !errors.Is(why, ErrEpochChanged) && !errors.Is(why, ErrUnknownLease) {
-		s.bounded(func(ctx context.Context) error { return s.lease.Report(ctx, result, "") }, "transport could not send a report")
+		s.bounded(func(ctx context.Context) error {
+			return s.lease.Report(ctx, result, "")
+		}, "transport could not send a report")
 	}
 }
 

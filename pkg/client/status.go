@@ -12,12 +12,13 @@ type Status struct {
 	LeaseStore *LeaseStoreStatus `json:"leaseStore"`
 	// Gateways is nil if the installation has no gateways, or if the operator is too old.
 	Gateways *GatewayStatus `json:"gateways,omitempty"`
-	// LeadingSince is when the operator started or took over as the leader, on the server's clock. Usage covers no earlier traffic. It is
-	// the zero time if the operator is too old.
+	// LeadingSince is when the operator started or took over as the leader, on the server's clock.
+	// Usage covers no earlier traffic. It is the zero time if the operator is too old.
 	LeadingSince time.Time `json:"leadingSince,omitzero"`
-	// CutOffSince is since when the leader is cut off from the Kubernetes API server, on the server's clock, or the zero time if it is
-	// not. Meanwhile it changes no instance. With Valkey or --lease-startup-hold, proxies with a
-	// limit on concurrent leases are then neither leased nor renewed.
+	// CutOffSince is since when the leader is cut off from the Kubernetes API server, on the
+	// server's clock, or the zero time if it is not. Meanwhile it changes no instance. With Valkey
+	// or --lease-startup-hold, proxies with a limit on concurrent leases are then neither leased
+	// nor renewed.
 	CutOffSince time.Time `json:"cutOffSince,omitzero"`
 }
 
@@ -51,25 +52,25 @@ func (c *Client) UnreadableKinds(ctx context.Context) ([]UnreadableKind, error) 
 type GatewayStatus struct {
 	// Connected counts the gateways that have reported in the last ten seconds, and have not stopped.
 	Connected int `json:"connected"`
-	// Missing reports that the leader has heard from no gateway for 20 seconds. Unlike a count of zero, it does not result from a quick
-	// restart or a change of leader.
+	// Missing reports that the leader has heard from no gateway for 20 seconds. Unlike a count of
+	// zero, it does not result from a quick restart or a change of leader.
 	Missing bool `json:"missing"`
 }
 
 // LeaseStoreStatus is the state of the operator's --lease-store.
 type LeaseStoreStatus struct {
-	// Available is false while the operator cannot load or write the store. Proxies with a limit on concurrent leases are then neither
-	// leased nor renewed.
+	// Available is false while the operator cannot load or write the store. Proxies with a limit on
+	// concurrent leases are then neither leased nor renewed.
 	Available bool `json:"available"`
 	// LostAt is when the operator found the store damaged or empty, or the zero time.
 	LostAt time.Time `json:"lostAt"`
-	// EvictionPolicy is Valkey's maxmemory-policy when the operator loaded the store. It is empty if that is noeviction, or if the server
-	// does not say.
+	// EvictionPolicy is Valkey's maxmemory-policy when the operator loaded the store. It is empty
+	// if that is noeviction, or if the server does not say.
 	EvictionPolicy string `json:"evictionPolicy,omitempty"`
 }
 
-// Status returns the state of the operator. It blocks, and retries transient failures for 10 s. The error is ErrNotFound (if the
-// operator is too old), *APIError, ErrBadAnswer or the context's error.
+// Status returns the state of the operator. It blocks, and retries transient failures for 10 s. The
+// error is ErrNotFound (if the operator is too old), *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
 	err := c.get(ctx, "/v1/status", &s)
@@ -85,13 +86,15 @@ type BlockedGroup struct {
 	Target string `json:"target"`
 	// NextTrialAt is when a request may try the group again, on the server's clock.
 	NextTrialAt time.Time `json:"nextTrialAt"`
-	// NeverServed reports that Target is among the hosts that a never_served finding stands for. See SiteFinding.
+	// NeverServed reports that Target is among the hosts that a never_served finding stands for.
+	// See SiteFinding.
 	NeverServed bool `json:"neverServed,omitempty"`
 }
 
-// BlockedGroups returns at most 1,000 blocked groups, sorted by target, or an empty list if the operator is too old. Blocks that only
-// other principals have run into are included only if the token has the observer permission. It blocks, and retries transient failures
-// for 10 s. The error is *APIError, ErrBadAnswer or the context's error.
+// BlockedGroups returns at most 1,000 blocked groups, sorted by target, or an empty list if the
+// operator is too old. Blocks that only other principals have run into are included only if the
+// token has the observer permission. It blocks, and retries transient failures for 10 s. The error
+// is *APIError, ErrBadAnswer or the context's error.
 func (c *Client) BlockedGroups(ctx context.Context) ([]BlockedGroup, error) {
 	var status struct {
 		BlockedGroups []BlockedGroup `json:"blockedGroups"`

@@ -10,10 +10,11 @@ import (
 
 const maxHostBytes = 253
 
-// CanonicalTarget normalizes a host name to the form in which the server stores cooldowns: lower case, without a trailing dot,
-// internationalized names as A-labels (xn--…), and IP addresses in their shortest form without brackets. It returns an error if host is
-// empty, is longer than 253 bytes, has a scheme, port, path or zone, or has a label with characters other than letters, digits, hyphens
-// and underscores. It does not block.
+// CanonicalTarget normalizes a host name to the form in which the server stores cooldowns: lower
+// case, without a trailing dot, internationalized names as A-labels (xn--…), and IP addresses in
+// their shortest form without brackets. It returns an error if host is empty, is longer than 253
+// bytes, has a scheme, port, path or zone, or has a label with characters other than letters,
+// digits, hyphens and underscores. It does not block.
 func CanonicalTarget(host string) (string, error) {
 	if bare, ok := strings.CutPrefix(host, "["); ok && strings.HasSuffix(bare, "]") {
 		host = bare[:len(bare)-1]
@@ -24,19 +25,24 @@ func CanonicalTarget(host string) (string, error) {
 		}
 		return addr.Unmap().String(), nil
 	}
+
 	name := strings.ToLower(strings.TrimSuffix(host, "."))
 	if !ascii(name) {
 		var err error
-		if name, err = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false), idna.CheckHyphens(false)).ToASCII(name); err != nil {
+		if name, err = idna.New(idna.MapForLookup(), idna.BidiRule(),
+			idna.StrictDomainName(false), idna.CheckHyphens(false)).ToASCII(name); err != nil {
 			return "", targetError(host, "is not an internationalised domain name")
 		}
 	}
+
 	if name == "" || len(name) > maxHostBytes {
 		return "", targetError(host, "must have 1 to 253 bytes")
 	}
+
 	for label := range strings.SplitSeq(name, ".") {
 		if !hostLabel(label) {
-			return "", targetError(host, "must be a host name, without scheme and port, of letters, digits, hyphens and underscores")
+			return "", targetError(host,
+				"must be a host name, without scheme and port, of letters, digits, hyphens and underscores")
 		}
 	}
 	return name, nil
