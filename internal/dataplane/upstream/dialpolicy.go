@@ -9,9 +9,10 @@ import (
 // metadata addresses except those within allow. IPv4 addresses inside IPv6 (mapped, NAT64) are
 // judged by the IPv4 address that they embed.
 func RefuseInternal(allow []netip.Prefix) func(netip.Addr) error {
-	// Metadata services that are not link-local: Alibaba Cloud, Oracle Cloud (old), AWS over IPv6,
-	// GCP over IPv6.
+	// Metadata services that are not link-local: Azure, Alibaba Cloud, Oracle Cloud (old), AWS over
+	// IPv6, GCP over IPv6.
 	metadata := []netip.Addr{
+		netip.MustParseAddr("168.63.129.16"),
 		netip.MustParseAddr("100.100.100.200"),
 		netip.MustParseAddr("192.0.0.192"),
 		netip.MustParseAddr("fd00:ec2::254"),

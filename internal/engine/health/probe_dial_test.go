@@ -126,7 +126,7 @@ func TestRefuseInternal(t *testing.T) {
 	for _, a := range []string{
 		"127.0.0.1", "::1", "::ffff:127.0.0.1", "169.254.169.254",
 		"64:ff9b::a9fe:a9fe", "fe80::1%eth0", "0.0.0.0", "::",
-		"fd00:ec2::254", "100.100.100.200", "192.0.0.192",
+		"fd00:ec2::254", "100.100.100.200", "192.0.0.192", "168.63.129.16",
 	} {
 		if policy(netip.MustParseAddr(a)) == nil {
 			t.Errorf("%s is let through", a)
