@@ -7,7 +7,8 @@ type reach = uint32
 
 const (
 	reachedNothing reach = iota
-	// reachedSite means that what arrives is from the site, and openTunnel that the try is also the client's tunnel.
+	// reachedSite means that what arrives is from the site, and openTunnel that the try is also the
+	// client's tunnel.
 	reachedSite
 	openTunnel
 )
@@ -19,7 +20,8 @@ type activity struct {
 	received, noted atomic.Int64
 	// awaiting says that the client of a tunnel has sent the last data.
 	awaiting atomic.Bool
-	// moved is when a tunnel last carried data, and sent when it last carried the client's. Both count from Manager.started.
+	// moved is when a tunnel last carried data, and sent when it last carried the client's. Both
+	// count from Manager.started.
 	moved, sent atomic.Int64
 }
 
@@ -34,10 +36,12 @@ func (a *activity) hasNews() bool {
 // takeNews marks the data so far as seen, and reports whether it is the first data of the try.
 func (a *activity) takeNews() (first bool) { return a.noted.Swap(a.received.Load()) == 0 }
 
-// idle reports whether this is an open tunnel whose client is not waiting for a response, as far as the gateway can see.
+// idle reports whether this is an open tunnel whose client is not waiting for a response, as far as
+// the gateway can see.
 func (a *activity) idle() bool { return a.reach.Load() == openTunnel && !a.awaiting.Load() }
 
-// mute reports whether this is an open tunnel that has never answered its client. Some proxies accept every CONNECT and relay nothing.
+// mute reports whether this is an open tunnel that has never answered its client. Some proxies
+// accept every CONNECT and relay nothing.
 func (a *activity) mute() bool {
 	return a.reach.Load() == openTunnel && a.awaiting.Load() && !a.Responded()
 }

@@ -9,17 +9,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// Affinity keeps requests without a session on the exit of an earlier request, while that exit works. Requests share it by its pointer.
+// Affinity keeps requests without a session on the exit of an earlier request, while that exit
+// works. Requests share it by its pointer.
 type Affinity struct {
-	// until is how long a request may wait for the exit. It is zero for a login, which waits like a session.
+	// until is how long a request may wait for the exit. It is zero for a login, which waits like a
+	// session.
 	until time.Time
-	// exit is guarded by the Manager's mutex. If the exit stops working, the next exit that a request gets replaces it.
+	// exit is guarded by the Manager's mutex. If the exit stops working, the next exit that a
+	// request gets replaces it.
 	exit exitName
-	// cookiesInDoubt is guarded likewise. It says that exit has been replaced, and that no request with cookies has got a page since.
+	// cookiesInDoubt is guarded likewise. It says that exit has been replaced, and that no request
+	// with cookies has got a page since.
 	cookiesInDoubt bool
 }
 
-// Ref refers to an exit without keeping it in memory. Equal values are the same exit, and the zero value is none.
+// Ref refers to an exit without keeping it in memory. Equal values are the same exit, and the zero
+// value is none.
 type Ref struct {
 	name exitName
 	Tier policy.Tier
@@ -37,13 +42,15 @@ func (t *Try) Ref() Ref {
 	return Ref{name: exitName{proxy: t.spec.Name, proxyID: t.spec.ID, vendor: t.ExitName()}, Tier: t.spec.Tier}
 }
 
-// Affinity returns an Affinity for r. Its requests wait for that exit at most until then, or like a session if until is zero.
+// Affinity returns an Affinity for r. Its requests wait for that exit at most until then, or like a
+// session if until is zero.
 func (r Ref) Affinity(until time.Time) *Affinity { return &Affinity{until: until, exit: r.name} }
 
 // IsLogin reports whether a, which can be nil, is for a login.
 func (a *Affinity) IsLogin() bool { return a != nil && a.until.IsZero() }
 
-// SharesExit reports whether a and other name the same exit. Neither may have been given to a request that could move it.
+// SharesExit reports whether a and other name the same exit. Neither may have been given to a
+// request that could move it.
 func (a *Affinity) SharesExit(other *Affinity) bool { return a.exit == other.exit }
 
 // following is what the last choice has made of the request's Affinity.
@@ -54,9 +61,13 @@ type following struct {
 	lost exitName
 }
 
-// find returns the exit with that name. It reports false if the proxy is gone, or if the vendor no longer keeps the exit.
+// find returns the exit with that name. It reports false if the proxy is gone, or if the vendor no
+// longer keeps the exit.
 func (c *chooser) find(name exitName) (e inventory.Exit, found bool) {
-	e = inventory.Exit{Proxy: c.m.view.Instance(name.proxy, name.proxyID), Vendor: c.m.inventory.Vendor.Find(name.vendor)}
+	e = inventory.Exit{
+		Proxy:  c.m.view.Instance(name.proxy, name.proxyID),
+		Vendor: c.m.inventory.Vendor.Find(name.vendor),
+	}
 	hasLostID := name.vendor != "" && (e.Vendor == nil || e.Vendor.HasExpired(c.now))
 	return e, e.Proxy != nil && !hasLostID && e.IsCurrent()
 }
@@ -80,6 +91,7 @@ func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 	if !c.isEligible(e, wrongTier|tooCostly|passed|passedID) { // the exit works, and only this URL is tried elsewhere
 		return choice{}, false
 	}
+
 	closed := e.Proxy.ClosedBudget(c.client.Principal, c.now)
 	standing := c.standing(e)
 	pause := c.pauseOf(e.Proxy, standing)
@@ -100,12 +112,13 @@ func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 	case standing.Access == blocks.AwaitsTest && !standing.Unusable && standing.Until.Sub(c.now) <= c.forPause(pause):
 		return c.awaitPause(pause), true
 	}
+
 	c.lose(a)
 	return choice{}, false
 }
 
-// followWithin keeps a pinned request of the gateway's own on the exit of its Affinity, if p still has that exit. It reports false if the
-// exit is banned or paused.
+// followWithin keeps a pinned request of the gateway's own on the exit of its Affinity, if p still
+// has that exit. It reports false if the exit is banned or paused.
 func (c *chooser) followWithin(p *inventory.Proxy) bool {
 	e, found := c.find(c.request.Affinity.exit)
 	if !found {
@@ -121,7 +134,8 @@ func (c *chooser) lose(a *Affinity) {
 	}
 }
 
-// moveAffinity makes e the exit of the request's Affinity if that has lost its own exit, unless another request has been quicker.
+// moveAffinity makes e the exit of the request's Affinity if that has lost its own exit, unless
+// another request has been quicker.
 func (c *chooser) moveAffinity(e inventory.Exit) {
 	if a := c.request.Affinity; a != nil && a.exit == c.following.lost {
 		a.cookiesInDoubt = a.cookiesInDoubt || a.exit != nameOf(e)

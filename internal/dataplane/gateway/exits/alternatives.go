@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// hasUntried reports whether a proxy that has neither failed nor refused the request could serve it, now or later.
+// hasUntried reports whether a proxy that has neither failed nor refused the request could serve
+// it, now or later.
 func (c *candidates) hasUntried() bool {
 	untried := 0
 	for k, n := range c.m.view.Kinds(c.client) {
@@ -16,6 +17,7 @@ func (c *candidates) hasUntried() bool {
 			untried += n
 		}
 	}
+
 	tried := slices.Concat(c.failedProxies(), c.passedProxies())
 	slices.Sort(tried)
 	for _, name := range slices.Compact(tried) {
@@ -26,14 +28,17 @@ func (c *candidates) hasUntried() bool {
 	return untried > 0
 }
 
-// hasDearer reports whether the request could use a proxy in a higher tier than that. A session stays where it is.
+// hasDearer reports whether the request could use a proxy in a higher tier than that. A session
+// stays where it is.
 func (c *candidates) hasDearer(tier policy.Tier) bool { return !c.inSession() && c.hasExitAbove(tier) }
 
-// hasExitAbove is hasDearer without regard to a session. An exit that the site refuses does not count, not even for a tunnel.
+// hasExitAbove is hasDearer without regard to a session. An exit that the site refuses does not
+// count, not even for a tunnel.
 func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 	if c.request.Page.staysInTier() {
 		return false
 	}
+
 	// Going through the kinds first saves going through a large tier that the request cannot afford.
 	var affordable policy.Tiers
 	for k := range c.m.view.Kinds(c.client) {
@@ -41,6 +46,7 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 			affordable |= policy.Only(k.Tier)
 		}
 	}
+
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Above(tier) & affordable) {
 		if isUnrefused(c, p) {
 			return true
@@ -49,13 +55,15 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 	return false
 }
 
-// isUnrefused reports whether p, a member of the client's class, is eligible apart from a pause or a check.
+// isUnrefused reports whether p, a member of the client's class, is eligible apart from a pause or
+// a check.
 func isUnrefused(c *candidates, p *inventory.Proxy) bool {
 	e := anyExitOf(p)
 	return c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Availability(c.m.view.Describe(e), c.now))
 }
 
-// hasBetterExit reports whether the tier of t has another free exit that the site has served, or has not seen yet.
+// hasBetterExit reports whether the tier of t has another free exit that the site has served, or
+// has not seen yet.
 func (c *candidates) hasBetterExit(t *Try) bool {
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(t.spec.Tier)) {
 		isOther := p != t.exit.Proxy || t.exit.Vendor != nil
@@ -66,10 +74,12 @@ func (c *candidates) hasBetterExit(t *Try) bool {
 	return false
 }
 
-// passedExitIsAtFault reports whether an exit that has refused the request for an unknown reason has since turned out to be the cause.
+// passedExitIsAtFault reports whether an exit that has refused the request for an unknown reason
+// has since turned out to be the cause.
 func (c *candidates) passedExitIsAtFault() bool {
 	return slices.ContainsFunc(c.need.Exclusions.Unproven, func(t *Try) bool {
-		return t.exit.Proxy.Removed || c.standing(t.exit).Access > blocks.AwaitsControl || !c.isEligible(t.exit, inCooldown)
+		return t.exit.Proxy.Removed || c.standing(t.exit).Access > blocks.AwaitsControl ||
+			!c.isEligible(t.exit, inCooldown)
 	})
 }
 
@@ -82,7 +92,8 @@ func (c *candidates) passedExitMayBeAtFault() bool {
 // HasPeer reports whether the tier of t has another available proxy that matches its client.
 func (t *Try) HasPeer() bool { return t.countPeers(func(inventory.Kind) bool { return true }) > 1 }
 
-// HasPeerWithIPv4 reports whether t goes through IPv6, and its tier has an exit that is not known to do so.
+// HasPeerWithIPv4 reports whether t goes through IPv6, and its tier has an exit that is not known
+// to do so.
 func (t *Try) HasPeerWithIPv4() bool {
 	return t.spec.IPv6 && t.countPeers(func(k inventory.Kind) bool { return !k.IPv6 }) > 0
 }
@@ -90,5 +101,7 @@ func (t *Try) HasPeerWithIPv4() bool {
 func (t *Try) countPeers(matches func(inventory.Kind) bool) int {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
-	return t.m.view.ClassOf(t.client).CountIf(func(k inventory.Kind) bool { return k.Available && k.Tier == t.spec.Tier && matches(k) })
+	return t.m.view.ClassOf(t.client).CountIf(func(k inventory.Kind) bool {
+		return k.Available && k.Tier == t.spec.Tier && matches(k)
+	})
 }

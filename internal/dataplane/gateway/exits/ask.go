@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// hinderedWait bounds the time in the operator's queue while some exits are held back, because the operator cannot see them return.
+// hinderedWait bounds the time in the operator's queue while some exits are held back, because the
+// operator cannot see them return.
 const hinderedWait = time.Second
 
 // leaseCall is a request for a lease that is on its way to the operator.
@@ -25,18 +26,21 @@ type leaseCall struct {
 	budgeted bool
 }
 
-// mayQueue reports whether the request may wait in the operator's queue. Otherwise it waits in the gateway.
+// mayQueue reports whether the request may wait in the operator's queue. Otherwise it waits in the
+// gateway.
 func (c *chooser) mayQueue() bool {
 	return c.m.queued.HasRoom(c.client.Principal, operatorclient.MaxQueued, c.m.Shared())
 }
 
-// prepareCall takes a slot of the operator's queue if the request may wait and a slot is free, and makes other connections of the session
-// wait for the response. settle undoes both. avoid names further proxies to leave out.
+// prepareCall takes a slot of the operator's queue if the request may wait and a slot is free, and
+// makes other connections of the session wait for the response. settle undoes both. avoid names
+// further proxies to leave out.
 func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leaseCall {
 	client, left := c.client, c.left()
 	budgets := c.m.o.Budgets.Bars(client.Principal, c.now)
 	req := gatewayapi.LeaseRequest{
-		Principal: *login, Filter: client.Filter, Host: c.request.Host, Avoid: slices.Concat(avoid, c.failedProxies()), Bars: append(budgets, c.tierBars()...),
+		Principal: *login, Filter: client.Filter, Host: c.request.Host,
+		Avoid: slices.Concat(avoid, c.failedProxies()), Bars: append(budgets, c.tierBars()...),
 		PerRequest: asksForPerRequest(&c.candidates),
 	}
 	if !c.inSession() {
@@ -45,15 +49,18 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 	if len(avoid) > 0 || len(budgets) > 0 {
 		left = min(left, hinderedWait)
 	}
+
 	if left > 0 && client.Pin == "" && c.mayQueue() {
 		c.m.queued.Add(client.Principal, 1)
 		req.Wait = gatewayapi.MillisOf(left) + 1
 		req.WaitForOther = c.inspected()
 	}
+
 	if client.Pin != "" { // without a host, no site's cooldown applies
 		req.Host = ""
 		req.MoveTo = client.Pin
 	}
+
 	if p := c.following.exit.Proxy; p != nil {
 		req.MoveTo = p.Spec.Name
 	}
@@ -61,16 +68,23 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 		c.noteReasonToLeave()
 		req.PassOver = poorExits(&c.candidates)
 	}
+
 	if t := c.need.Successor; t != nil && c.inSession() {
 		req.MoveTo = t.spec.Name
 		if t.lease != nil {
 			req.Replaces = t.lease.ID
 		}
 	}
-	return &leaseCall{LeaseCall: c.m.inventory.Leases.BeginCall(client, &req, c.now), changed: c.m.waiting.changed, budgeted: len(budgets) > 0}
+
+	return &leaseCall{
+		LeaseCall: c.m.inventory.Leases.BeginCall(client, &req, c.now),
+		changed:   c.m.waiting.changed,
+		budgeted:  len(budgets) > 0,
+	}
 }
 
-// tierBars tells the operator about the obstacle wrongTier, apart from the maxTier of Sites, which it knows itself.
+// tierBars tells the operator about the obstacle wrongTier, apart from the maxTier of Sites, which
+// it knows itself.
 func (c *chooser) tierBars() (bars []policy.Bar) {
 	if floor := c.need.Tiers.Floor; floor > 0 {
 		bars = append(bars, policy.Bar{Tiers: policy.Below(floor)})
@@ -78,6 +92,7 @@ func (c *chooser) tierBars() (bars []policy.Bar) {
 	if dearer := c.need.Tiers.Dearer; dearer != 0 {
 		bars = append(bars, policy.Bar{Tiers: dearer})
 	}
+
 	for _, namespace := range c.request.Barred {
 		bars = append(bars, policy.Bar{Namespace: namespace, Tiers: policy.AllTiers})
 	}
@@ -98,6 +113,7 @@ func (s *Search) ask(ctx context.Context, call *leaseCall) choice {
 func (s *Search) send(ctx context.Context, call *leaseCall) (*gatewayapi.LeaseResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	m, peer, received := s.m, s.request.Peer, s.request.Received
 	queued, latest := call.Request.Wait > 0, call.Sent.Add(inventory.LongestCall)
 	go func() {
@@ -117,6 +133,7 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 		c.m.queued.Add(c.client.Principal, -1)
 	}
 	c.m.inventory.Leases.EndCall(call.LeaseCall)
+
 	switch {
 	case errors.Is(err, context.Canceled):
 		return rejectWith(because(NothingFree))
@@ -145,10 +162,12 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 		move = unseenMove(&c.candidates, l, resp.MovedFrom)
 		l.Session.HasMoved(move.Cause)
 	}
+
 	c.countMove(move, resp)
 	switch {
 	case l == nil:
-	case !c.mayUseLease(l), followed != nil && followed != l.Exit.Proxy: // in the second case, the proxy that the request follows is full
+	case !c.mayUseLease(l), followed != nil && followed != l.Exit.Proxy:
+		// in the second case, the proxy that the request follows is full
 		leases.DropIfUnused(l)
 	default:
 		surveyed := c.hindered
@@ -159,6 +178,7 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 			return again
 		}
 	}
+
 	// The ledger is ahead of the view, or behind it, and the update is on its way.
 	return waitFor(call.changed, callTimeout, because(NothingFree))
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 )
 
-// Assessment is what package retry needs to know about a try that has failed or was rejected: what its site has shown so far, and which
-// other exits its request has.
+// Assessment is what package retry needs to know about a try that has failed or was rejected: what
+// its site has shown so far, and which other exits its request has.
 type Assessment struct {
-	// SiteHasWorked says that the site has given a normal response, so that control requests can tell why it is
-	// unreachable. It is false for a session on an ID of a vendor.
+	// SiteHasWorked says that the site has given a normal response, so that control requests can
+	// tell why it is unreachable. It is false for a session on an ID of a vendor.
 	SiteHasWorked bool
 	// GroupHasWorked and Unpromising are as in blocks.GroupAvailability.
 	GroupHasWorked, Unpromising bool
@@ -21,42 +21,51 @@ type Assessment struct {
 	// Flaky says that connections through the try's group often fail by chance.
 	Flaky  bool
 	Effort breadth.Effort
-	// Guest says that the host has served no page, and waits with a platform. It is false while the request may be all that
-	// can find the platform's limit, because none is known and the crawl has no other work.
+	// Guest says that the host has served no page, and waits with a platform. It is false while the
+	// request may be all that can find the platform's limit, because none is known and the crawl
+	// has no other work.
 	Guest bool
 	// HostRejections counts the earlier rejections of all brief efforts at the host.
 	HostRejections int
-	// Unexplained counts the request's judged rejections whose exits have not been shown to be the cause.
+	// Unexplained counts the request's judged rejections whose exits have not been shown to be the
+	// cause.
 	Unexplained int
 	Renewal     evidence.Renewal
 
 	// HasDearer says that a higher tier has an exit for the request.
 	HasDearer bool
-	// CanExplore says that the site has served no exit of the group, and that the tier has an exit that the site has not rejected yet.
+	// CanExplore says that the site has served no exit of the group, and that the tier has an exit
+	// that the site has not rejected yet.
 	CanExplore bool
 	// OutsideSession says that the try is for a session, and that its host is not the session's own.
 	OutsideSession bool
-	// SessionIsNew says that neither the request's session nor the site has got anything through the exit, so that a move costs nothing.
+	// SessionIsNew says that neither the request's session nor the site has got anything through
+	// the exit, so that a move costs nothing.
 	SessionIsNew bool
-	// SessionHasBetterExit and SessionHasDearerExit say where such a session could move: within its tier, or to a higher tier.
+	// SessionHasBetterExit and SessionHasDearerExit say where such a session could move: within its
+	// tier, or to a higher tier.
 	SessionHasBetterExit, SessionHasDearerExit bool
 }
 
 func assess(t *Try, need *Need, now time.Time) Assessment {
 	c, known := t.search.candidatesLocked(need, now), t.m.evidence.Assess(&t.subject)
-	// The single exits of a vendor often fail, and a session finds a better exit sooner by a tunnel test.
+	// The single exits of a vendor often fail, and a session finds a better exit sooner by a tunnel
+	// test.
 	isSessionOnID := t.exit.Vendor != nil && t.client.Session != ""
 	a := Assessment{
-		SiteHasWorked: known.Reached && !isSessionOnID, GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
+		SiteHasWorked:  known.Reached && !isSessionOnID,
+		GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
 		Flaky: t.m.evidence.Performance.Group(&t.subject, now).IsFlaky(), Effort: c.effort(t.spec.Namespace),
 		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal, OutsideSession: isOutsideSession(t),
-		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t), SessionIsNew: isOfNewSession(t, known),
+		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t),
+		SessionIsNew: isOfNewSession(t, known),
 	}
 	a.JustReached = t.m.evidence.Destinations.WasJustReached(&t.subject, t.request().Page.Address, now)
 	a.Guest = isGuestAmongOthers(t, now)
 	if a.Effort == breadth.Brief {
 		a.HostRejections = t.request().crawled.Rejected
 	}
+
 	if a.SessionIsNew {
 		a.SessionHasBetterExit = c.hasBetterExit(t)
 		a.SessionHasDearerExit = a.Effort != breadth.Single && c.hasExitAbove(t.spec.Tier)
@@ -69,7 +78,8 @@ func isGuestAmongOthers(t *Try, now time.Time) bool {
 	if host.Platform() == nil || !host.Membership.IsGuest() {
 		return false
 	}
-	return host.Platform().IsLimiting(now) || t.m.evidence.Breadth.HasOtherWork(t.client.Principal, t.subject.PlatformKey().Site, now)
+	return host.Platform().IsLimiting(now) ||
+		t.m.evidence.Breadth.HasOtherWork(t.client.Principal, t.subject.PlatformKey().Site, now)
 }
 
 func countUnexplained(t *Try) (n int) {
@@ -78,21 +88,25 @@ func countUnexplained(t *Try) (n int) {
 			n++
 		}
 	}
+
 	if own := t.suspicion; own != nil && !own.rejection.IsExplained() {
 		n++
 	}
 	return n
 }
 
-// isUnexplored reports whether the site has served no exit of the group of t, and further exits are worth a try. A forbidden robots.txt is
-// too common for that.
+// isUnexplored reports whether the site has served no exit of the group of t, and further exits are
+// worth a try. A forbidden robots.txt is too common for that.
 func isUnexplored(t *Try, known evidence.Assessment) bool {
 	switch r := t.request(); {
 	case t.Site().StatesMaxTries(), r.isRobots():
 		return false
-	case !t.Site().Learns() && known.HasServed: // the group's record counts no files, and no control can show that this one is missing
+	case !t.Site().Learns() && known.HasServed:
+		// the group's record counts no files, and no control can show that this one is missing
 		return false
-	case t.suspicion == nil: // no record is kept of failed connections to such a site, so only one request may go through the exits
+	case t.suspicion == nil:
+		// no record is kept of failed connections to such a site, so only one request may go
+		// through the exits
 		return r.isFirstURL && t.exit.Vendor == nil && !known.Reached
 	}
 	return known.Group.Unexplored

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// verdict waits for the verdict on a rejected try, and also returns how long that took, in whole seconds.
+// verdict waits for the verdict on a rejected try, and also returns how long that took, in whole
+// seconds.
 func (r *request) verdict() (exits.Explanation, exits.Assessment, time.Duration) {
 	began := time.Now()
 	explanation, assessment := r.try.AwaitVerdict(r.g.Context(), &r.need, began.Add(time.Minute))
@@ -24,10 +25,16 @@ func TestAssessment_LetsOnlyASessionWithNothingToLoseMove(t *testing.T) {
 		before func(*gateway)
 		isNew  bool
 	}{
-		"its first page":             {inSession, nothing, true},
-		"after a rejection":          {inSession, func(g *gateway) { g.page(inSession).gets("a").receives(forbidden) }, true},
-		"after a page of a CDN":      {inSession, func(g *gateway) { g.page(inSession, at("cdn.test")).gets("a").isServed() }, false},
-		"after a tunnel":             {inSession, func(g *gateway) { g.tunnel(inSession).gets("a"); g.page(inSession).gets("a") }, false},
+		"its first page": {inSession, nothing, true},
+		"after a rejection": {
+			inSession, func(g *gateway) { g.page(inSession).gets("a").receives(forbidden) }, true,
+		},
+		"after a page of a CDN": {
+			inSession, func(g *gateway) { g.page(inSession, at("cdn.test")).gets("a").isServed() }, false,
+		},
+		"after a tunnel": {
+			inSession, func(g *gateway) { g.tunnel(inSession).gets("a"); g.page(inSession).gets("a") }, false,
+		},
 		"on an exit that has served": {inSession, func(g *gateway) { g.serves("a") }, false},
 		"a strict session":           {inStrictSession, nothing, false},
 		"on an ID of a vendor":       {inSession, func(g *gateway) { g.set("a", vendor) }, false},
@@ -41,20 +48,25 @@ func TestAssessment_LetsOnlyASessionWithNothingToLoseMove(t *testing.T) {
 			expect(g, "SessionIsNew", g.page(c.kind).gets("a").receives(forbidden).findings.SessionIsNew, c.isNew)
 		})
 	}
+
 	story(t, "but not to a higher tier for a host that has been given up", func(g *gateway) {
 		g.set("a")
 		g.operatorLeases("a")
 		g.crawlsBroadly("a")
-		expect(g, "a dearer exit without a tier", g.page(inSession).gets("a").receives(forbidden).findings.SessionHasDearerExit, false)
+		expect(g, "a dearer exit without a tier",
+			g.page(inSession).gets("a").receives(forbidden).findings.SessionHasDearerExit, false)
 		g.set("dear", tier(1))
+
 		first := g.page(inSession).gets("a").receives(forbidden).ends(exits.Conclusion{})
 		expect(g, "a dearer exit at first", first.findings.SessionHasDearerExit, true)
 		first.search.GiveUpHost(first.try, breadth.AnyExit)
-		expect(g, "a dearer exit later", g.page(inSession).gets("a").receives(forbidden).findings.SessionHasDearerExit, false)
+		expect(g, "a dearer exit later",
+			g.page(inSession).gets("a").receives(forbidden).findings.SessionHasDearerExit, false)
 	})
 }
 
-// Most entries of a bought list may be banned already, so the first request at a site looks for one that works.
+// Most entries of a bought list may be banned already, so the first request at a site looks for one
+// that works.
 func TestAssessment_AllowsASearchThroughAGroupThatHasNeverWorked(t *testing.T) {
 	nothing := func(*gateway) {}
 	for name, c := range map[string]struct {
@@ -72,9 +84,11 @@ func TestAssessment_AllowsASearchThroughAGroupThatHasNeverWorked(t *testing.T) {
 			g.set("a b")
 			g.load("b", 1)
 			c.before(g)
-			expect(g, "CanExplore", g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed}).findings.CanExplore, c.want)
+			expect(g, "CanExplore",
+				g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed}).findings.CanExplore, c.want)
 		})
 	}
+
 	for name, c := range map[string]struct {
 		before func(*gateway)
 		want   bool
@@ -127,7 +141,9 @@ func TestAssessment_SaysThatTheSiteHasWorked(t *testing.T) {
 			if c.served {
 				g.serves("a")
 			}
-			expect(g, "SiteHasWorked", g.page(c.kind).gets("a").reports(exits.Outcome{Kind: exits.Failed}).findings.SiteHasWorked, c.want)
+			expect(g, "SiteHasWorked",
+				g.page(c.kind).gets("a").reports(exits.Outcome{Kind: exits.Failed}).findings.SiteHasWorked,
+				c.want)
 		})
 	}
 }
@@ -141,13 +157,19 @@ func TestSmallHost_GetsTheFullEffort(t *testing.T) {
 		before func(*gateway)
 		want   breadth.Effort
 	}{
-		"not at first":                           {func(*gateway) {}, breadth.Brief},
-		"after a page":                           {servedWith(page, plain), breadth.Full},
-		"not after a redirect":                   {servedWith(site.Summary{Grade: site.Redirected}, plain), breadth.Brief},
-		"not after its robots.txt":               {servedWith(page, robotsFile), breadth.Brief},
-		"under a stated maxTries":                {func(g *gateway) { g.setSite(site.Spec{MaxTries: 5}) }, breadth.Full},
-		"not merely because it has a Site":       {func(g *gateway) { g.setSite(shopAndAPI) }, breadth.Brief},
-		"after a page of its Site's second host": {func(g *gateway) { g.setSite(shopAndAPI); servedWith(page, at("api.test"))(g) }, breadth.Full},
+		"not at first": {func(*gateway) {}, breadth.Brief},
+		"after a page": {servedWith(page, plain), breadth.Full},
+		"not after a redirect": {
+			servedWith(site.Summary{Grade: site.Redirected}, plain), breadth.Brief,
+		},
+		"not after its robots.txt": {servedWith(page, robotsFile), breadth.Brief},
+		"under a stated maxTries": {
+			func(g *gateway) { g.setSite(site.Spec{MaxTries: 5}) }, breadth.Full,
+		},
+		"not merely because it has a Site": {func(g *gateway) { g.setSite(shopAndAPI) }, breadth.Brief},
+		"after a page of its Site's second host": {
+			func(g *gateway) { g.setSite(shopAndAPI); servedWith(page, at("api.test"))(g) }, breadth.Full,
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -192,6 +214,7 @@ func TestSmallHost_CountsItsRejections(t *testing.T) {
 		g.page().gets("a").ends(exits.Conclusion{Passed: true})
 		expect(g, "HostRejections", g.page().gets("a").receives(forbidden).findings.HostRejections, 1)
 	})
+
 	story(t, "and waits for the page of a try that is still under way", func(g *gateway) {
 		g.set("a")
 		g.crawlsBroadly("a")
@@ -203,11 +226,13 @@ func TestSmallHost_CountsItsRejections(t *testing.T) {
 		})
 		expect(g, "served", rejected.search.AwaitFirstPage(g.Context()), true)
 	})
+
 	story(t, "but not for ever", func(g *gateway) {
 		g.set("a")
 		g.crawlsBroadly("a")
 		g.page().gets("a")
-		expect(g, "served", g.page().gets("a").ends(exits.Conclusion{Passed: true}).search.AwaitFirstPage(g.Context()), false)
+		expect(g, "served",
+			g.page().gets("a").ends(exits.Conclusion{Passed: true}).search.AwaitFirstPage(g.Context()), false)
 	})
 }
 
@@ -220,23 +245,32 @@ func TestFailedConnection_IsPutDownToChance(t *testing.T) {
 		"at a site that works":                {func(g *gateway) { g.serves("a") }, true},
 		"not at a host that is probably dead": {nothing, false},
 		"unless a further try can save money": {func(g *gateway) { g.set("dear", tier(1)) }, true},
-		"in the test of a flaky proxy":        {func(g *gateway) { g.makeFlaky("a"); g.pauses("a", time.Second); g.pass(wait) }, true},
-		"not in the test of a paused exit":    {func(g *gateway) { g.serves("a"); g.pauses("a", time.Second); g.pass(wait) }, false},
+		"in the test of a flaky proxy": {
+			func(g *gateway) { g.makeFlaky("a"); g.pauses("a", time.Second); g.pass(wait) }, true,
+		},
+		"not in the test of a paused exit": {
+			func(g *gateway) { g.serves("a"); g.pauses("a", time.Second); g.pass(wait) }, false,
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
 			c.before(g)
-			found := g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed, MayBeChance: true, Step: quality.Connecting}).findings
+			found := g.page().gets("a").reports(exits.Outcome{
+				Kind: exits.Failed, MayBeChance: true, Step: quality.Connecting,
+			}).findings
 			expect(g, "is a setback", found.Setback.Try != nil, c.want)
 			expect(g, "is ordinary", found.Setback.Ordinary, c.want)
 		})
 	}
+
 	story(t, "until that has happened too often, unless it is the body that breaks off", func(g *gateway) {
 		g.set("a")
 		g.serves("a")
 		last := func(step quality.Step) (setback exits.Setback) {
 			for range 10 {
-				setback = g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed, MayBeChance: true, Step: step}).findings.Setback
+				setback = g.page().gets("a").reports(exits.Outcome{
+					Kind: exits.Failed, MayBeChance: true, Step: step,
+				}).findings.Setback
 			}
 			return setback
 		}
@@ -252,11 +286,17 @@ func TestPossibleDeadLink_HasItsProxyProbed(t *testing.T) {
 		send func(*gateway)
 		want int
 	}{
-		"not at an unknown host while other hosts work": {func(g *gateway) { g.page(at("dead.test")).gets("a").reports(deadLink) }, 0},
-		"at a host that has worked":                     {func(g *gateway) { g.page().gets("a").reports(deadLink) }, 1},
-		"not if such proxies often fail like that":      {func(g *gateway) { g.page().gets("a").reports(byChance) }, 0},
-		"not for another kind of failure":               {func(g *gateway) { g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed}) }, 0},
-		"in a tunnel, which shows nothing of the host":  {func(g *gateway) { g.tunnel(at("dead.test")).gets("a").reports(deadLink) }, 1},
+		"not at an unknown host while other hosts work": {
+			func(g *gateway) { g.page(at("dead.test")).gets("a").reports(deadLink) }, 0,
+		},
+		"at a host that has worked":                {func(g *gateway) { g.page().gets("a").reports(deadLink) }, 1},
+		"not if such proxies often fail like that": {func(g *gateway) { g.page().gets("a").reports(byChance) }, 0},
+		"not for another kind of failure": {
+			func(g *gateway) { g.page().gets("a").reports(exits.Outcome{Kind: exits.Failed}) }, 0,
+		},
+		"in a tunnel, which shows nothing of the host": {
+			func(g *gateway) { g.tunnel(at("dead.test")).gets("a").reports(deadLink) }, 1,
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -270,11 +310,14 @@ func TestPossibleDeadLink_HasItsProxyProbed(t *testing.T) {
 func TestResponse_ThatMayBeTheProxysOwnConfirmsNoHost(t *testing.T) {
 	story(t, "until the host has worked", func(g *gateway) {
 		g.set("a")
-		notFound := exits.Outcome{Kind: exits.Inspected, Summary: &site.Summary{Grade: site.Answered}, MayBeUnknownName: true}
+		notFound := exits.Outcome{
+			Kind: exits.Inspected, Summary: &site.Summary{Grade: site.Answered}, MayBeUnknownName: true,
+		}
 		expect(g, "unconfirmed at first", g.page().gets("a").reports(notFound).findings.Unconfirmed, true)
 		g.serves("a")
 		expect(g, "unconfirmed after a page", g.page().gets("a").reports(notFound).findings.Unconfirmed, false)
 	})
+
 	story(t, "a server error confirms no session", func(g *gateway) {
 		g.set("a")
 		g.operatorLeases("a")
@@ -288,7 +331,8 @@ func TestRoute_MirrorsTheClientsHandshakeIfTheClientOrTheSiteAsks(t *testing.T) 
 		g.set("a")
 		g.setSite(site.Spec{})
 		expect(g, "by default", g.page().gets("a").try.Route().Mirrors, false)
-		expect(g, "for the client", g.page(func(q *exits.Query) { q.Client.Mirror = true }).gets("a").try.Route().Mirrors, true)
+		expect(g, "for the client",
+			g.page(func(q *exits.Query) { q.Client.Mirror = true }).gets("a").try.Route().Mirrors, true)
 		g.setSite(site.Spec{Mirror: true})
 		expect(g, "for the Site", g.page().gets("a").try.Route().Mirrors, true)
 	})
@@ -311,6 +355,7 @@ func TestRejections_OfOneURLCountAsDifferentRequests(t *testing.T) {
 				r.gets("a").isRejected(forbidden).verdict()
 				return r.try.RejectedTry().ID
 			}
+
 			r := g.page(c.kind, path("/graphql"))
 			first := idOf(r)
 			expect(g, "the second try differs", idOf(r) != first, c.eachTry)

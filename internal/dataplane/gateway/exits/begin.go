@@ -13,11 +13,13 @@ import (
 
 // admission says under which conditions an inspected try may be sent.
 type admission struct {
-	// isTest says that the exit or its group is held back, so that only one request at a time may test it.
+	// isTest says that the exit or its group is held back, so that only one request at a time may
+	// test it.
 	isTest bool
 	// isTrial says that the try goes through a group that is blocked for the site.
 	isTrial bool
-	// scopeTest is set if the try ignores a limit which only another class of requests has met, in that dimension.
+	// scopeTest is set if the try ignores a limit which only another class of requests has met, in
+	// that dimension.
 	scopeTest scopes.Dimension
 	// testsPlatform says that the exit is paused for the platform of the host.
 	testsPlatform bool
@@ -48,12 +50,17 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 		t.session = l.Session
 		t.session.Stays()
 	}
+
 	t.subject.Crawled = r.crawled
 	t.subject.Bound = r.Page.OwnExit
 	t.subject.Site = m.view.SiteOf(t.spec.Namespace, r.Host)
 	t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.classes)
 	t.earlier = earlierTries{rejections: c.need.Rejections, forbiddenBelow: c.need.Tiers.Extra.Has(p.Tier)}
-	t.earlier.renewal = evidence.Renewal{Escapes: c.escapes, RejectedNew: c.need.RejectedNew != nil && c.need.RejectedNew.exit.Proxy == p}
+	t.earlier.renewal = evidence.Renewal{
+		Escapes:     c.escapes,
+		RejectedNew: c.need.RejectedNew != nil && c.need.RejectedNew.exit.Proxy == p,
+	}
+
 	if c.inspected() {
 		c.beginInspection(t)
 	}
@@ -64,6 +71,7 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 	if t.breaksHostList() { // the list can have changed during a call to the operator
 		t.Cut()
 	}
+
 	m.register(t, c.now)
 	return t
 }
@@ -91,6 +99,7 @@ func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission
 		a.isTest = isHeldBack && !page.BestEffort
 		a.loginLimited = page.Login != 0 && known != nil && known.LimitsLogin(c.client.Principal, page.Login)
 	}
+
 	test := c.scopeTest(e, standing)
 	if a.loginLimited && c.mayTestPath(e) {
 		test.by = scopes.ByPath
@@ -101,24 +110,31 @@ func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission
 	return a
 }
 
-// beginTest counts t as the test of a paused exit or a blocked group. If another request has been quicker, it ends t and reports false.
+// beginTest counts t as the test of a paused exit or a blocked group. If another request has been
+// quicker, it ends t and reports false.
 func (t *Try) beginTest() bool {
 	m := t.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now, e := m.o.Clock.Now(), m.view.Describe(t.exit)
 	standing := t.known().Availability(e, now).For(t.client.Principal)
-	if t.admission.testsScope() && m.evidence.Sites.Scopes(t.subject.SiteKey()).BeginTest(new(t.request().inClass(t.exit, now)), t.admission.scopeTest) {
+	if t.admission.testsScope() &&
+		m.evidence.Sites.Scopes(t.subject.SiteKey()).BeginTest(new(t.request().inClass(t.exit, now)),
+			t.admission.scopeTest) {
 		return true
 	}
+
 	isOpen := !t.admission.testsScope() && standing.Access == blocks.Open
 	if isOpen && t.admission.testsPlatform {
 		isOpen = m.evidence.BeginPlatformTest(&t.subject, e, now)
 	}
+
 	if !isOpen {
 		m.unregister(t, now)
 		return false
 	}
+
 	t.admission.isTrial = standing.Trial
 	if standing.Test || standing.Trial {
 		c := &t.search.chooser
@@ -139,6 +155,7 @@ func (c *chooser) exitOf(p *inventory.Proxy, l *inventory.Lease) inventory.Exit 
 	case followed.Proxy == p && followed.Vendor != nil && followed.Vendor.IsUsable():
 		return followed
 	}
+
 	order := inventory.Order{Proxy: p, Principal: c.client.Principal, Host: c.request.Host}
 	if c.inspected() && c.client.Pin == "" {
 		order.Reuse = inventory.ReuseKeyOf(c.client, p, c.siteKey(p.Spec.Namespace).Site)
@@ -146,6 +163,7 @@ func (c *chooser) exitOf(p *inventory.Proxy, l *inventory.Lease) inventory.Exit 
 			return inventory.Exit{Proxy: p, Vendor: idle}
 		}
 	}
+
 	order.Selectors = []map[string]string{c.client.Filter.Selector}
 	if login := c.m.view.LoginOf(c.client); login != nil {
 		order.Selectors = append(order.Selectors, login.Selector)
@@ -161,7 +179,9 @@ func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
 		if idle.HasExpired(c.now) || !e.IsCurrent() || !c.isEligible(e, passedID|heldBack) {
 			continue
 		}
-		// A new ID costs little, so the request tests no paused ID. After a rejection, it takes no unreliable ID either.
+
+		// A new ID costs little, so the request tests no paused ID. After a rejection, it takes no
+		// unreliable ID either.
 		standing := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
 		isRisky := standing.Unreliable && len(c.need.Rejections) > 0
 		if standing.Access != blocks.AwaitsTest && !isRisky {
@@ -182,6 +202,7 @@ func (m *Manager) register(t *Try, now time.Time) {
 	if t.Effort == breadth.Brief {
 		t.subject.Crawled.Pending++
 	}
+
 	if t.lease != nil {
 		m.inventory.Leases.Use(t.lease)
 		t.lease.Served = t.lease.Served || t.purpose == forRelay

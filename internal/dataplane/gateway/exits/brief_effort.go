@@ -12,8 +12,9 @@ import (
 // firstPageWait bounds how long a brief effort waits for the other tries at its host.
 const firstPageWait = 3 * time.Second
 
-// AwaitFirstPage blocks while other tries at a host that has never served are under way, because the rejections of a limit on connections
-// arrive sooner than the pages. It reports whether the host is worth the full effort now, as it is after a page.
+// AwaitFirstPage blocks while other tries at a host that has never served are under way, because
+// the rejections of a limit on connections arrive sooner than the pages. It reports whether the
+// host is worth the full effort now, as it is after a page.
 func (s *Search) AwaitFirstPage(ctx context.Context) (served bool) {
 	defer s.stopWaiting()
 	until := timing.Earliest(s.m.o.Clock.Now().Add(firstPageWait), s.request.Page.Deadline)
@@ -24,10 +25,12 @@ func (s *Search) AwaitFirstPage(ctx context.Context) (served bool) {
 	return served
 }
 
-// pendingTries returns no channel if there is nothing to wait for. Otherwise the channel is closed when that may have changed.
+// pendingTries returns no channel if there is nothing to wait for. Otherwise the channel is closed
+// when that may have changed.
 func (s *Search) pendingTries() (served bool, changed <-chan struct{}) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
+
 	switch now, host := s.m.o.Clock.Now(), s.request.crawled; {
 	case host.Effort(now) == breadth.Full:
 		return true, nil
@@ -49,8 +52,8 @@ func (m *Manager) endBriefTry(t *Try) {
 	}
 }
 
-// GiveUpHost says that a brief effort has ended without a page. last is its last try. Many hosts refuse only their robots.txt, so that
-// does not count.
+// GiveUpHost says that a brief effort has ended without a page. last is its last try. Many hosts
+// refuse only their robots.txt, so that does not count.
 func (s *Search) GiveUpHost(last *Try, reach breadth.Reach) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()

@@ -21,47 +21,55 @@ type absentPeer struct{}
 
 func (absentPeer) Left() bool { return false }
 
-// Check carries the control requests of a blocks.Check to the server of the request that has caused it. Its receiver must call Next and
-// Report in turn, until Next returns nil.
+// Check carries the control requests of a blocks.Check to the server of the request that has caused
+// it. Its receiver must call Next and Report in turn, until Next returns nil.
 type Check struct {
 	m     *Manager
 	check *blocks.Check
 	// origin is the try whose exit is checked.
 	origin *Try
-	// try carries the next control request. It is nil during a pause, so that the check holds no lease and delays no drain.
+	// try carries the next control request. It is nil during a pause, so that the check holds no
+	// lease and delays no drain.
 	try *Try
 	// slowest is quality.Site.Slowest when the check began.
 	slowest time.Duration
 	// forSilence says that silent tries wait for the first result.
 	forSilence bool
-	// rotation is nil unless the check also asks whether the proxy rotates. over says that the answer has ended the check.
+	// rotation is nil unless the check also asks whether the proxy rotates. over says that the
+	// answer has ended the check.
 	rotation *evidence.RotationCheck
 	over     bool
-	// sent is the last control request, and repeated counts how often in a row that request has failed through a flaky proxy.
+	// sent is the last control request, and repeated counts how often in a row that request has
+	// failed through a flaky proxy.
 	sent     blocks.Step
 	repeated int
 }
 
-// addOwnCheck appends the check for t.check, if there is one. l is the lease for a control request that is sent at once, or nil.
+// addOwnCheck appends the check for t.check, if there is one. l is the lease for a control request
+// that is sent at once, or nil.
 func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now time.Time) []*Check {
 	if t.check == nil {
 		return checks
 	}
+
 	origin := t.forCheckOf(t.exit, t.spec)
 	origin.lease = l
 	if t.WasCut() && !t.WasSilenced() {
 		origin.Cut()
 	}
+
 	var rotation *evidence.RotationCheck
 	if t.suspicion != nil {
 		rotation = t.suspicion.rotation
 	}
+
 	checks = append(checks, m.newCheck(t.check, origin, rotation, now))
 	t.check = nil
 	return checks
 }
 
-// forCheckOf returns the origin of a check of e at the site of t. A check can last for minutes, so it must not keep the request in memory.
+// forCheckOf returns the origin of a check of e at the site of t. A check can last for minutes, so
+// it must not keep the request in memory.
 func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
 	origin := t.m.newTry(t.client, t.subject.Host, e, spec)
 	origin.purpose = forCheck
@@ -77,10 +85,12 @@ func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.Rota
 	if rotation != nil {
 		c.rotation = new(*rotation)
 	}
+
 	if c.stepLocked(now).Kind != blocks.Urgent {
 		c.rotation.StopTesting()
 		return c
 	}
+
 	c.try = origin
 	if m.view.IsStopped() || origin.overBudget(now) {
 		origin.Cut()
@@ -93,7 +103,8 @@ func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.Rota
 type ControlRequest struct {
 	Try *Try
 	blocks.Step
-	// Costly says that traffic is paid for, that the page may be large, and that its head would be enough.
+	// Costly says that traffic is paid for, that the page may be large, and that its head would be
+	// enough.
 	Costly bool
 	// Slowest is about the longest time that the site's recent responses have taken.
 	Slowest    time.Duration
@@ -105,11 +116,13 @@ type ControlRequest struct {
 // ControlResult is what a control request has shown.
 type ControlResult = evidence.ControlResult
 
-// Next blocks until the next control request is due, and returns nil if there is none. It returns soon after ctx ends.
+// Next blocks until the next control request is due, and returns nil if there is none. It returns
+// soon after ctx ends.
 func (c *Check) Next(ctx context.Context) *ControlRequest {
 	if c.repeated > 0 {
 		return c.request(c.sent)
 	}
+
 	for step := c.step(); step.Kind != blocks.Stop; step = c.step() {
 		if timing.Wait(ctx, c.m.o.Clock, nil, step.At) {
 			continue
@@ -132,10 +145,12 @@ func (c *Check) request(step blocks.Step) *ControlRequest {
 	if t.exit != c.origin.exit {
 		step = c.check.ThroughOtherExit(step)
 	}
+
 	c.sent = step
 	metered := t.spec.PerGB > 0 || t.exit.Vendor != nil || t.exit.Proxy.Coverage() != nil
 	return &ControlRequest{
-		Try: t, Step: step, Slowest: c.slowest, Costly: metered && c.check.Control.Large && !step.Full, Connection: c.rotation.Connection(),
+		Try: t, Step: step, Slowest: c.slowest, Costly: metered && c.check.Control.Large && !step.Full,
+		Connection:      c.rotation.Connection(),
 		NeedsConnection: c.rotation.IsTesting(),
 	}
 }
@@ -150,6 +165,7 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 	if c.over {
 		return blocks.Step{}
 	}
+
 	step := c.origin.known().NextStep(c.check, now)
 	if c.origin.exit.Proxy.Removed {
 		step.At = now
@@ -173,14 +189,17 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 	t.meter()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now := m.o.Clock.Now()
 	if c.mustRepeatLocked(got, now) {
 		return nil
 	}
+
 	if c.forSilence {
 		c.forSilence = false
 		m.silent.end(t, &got)
 	}
+
 	switch found := c.rotation.Take(&got, now); {
 	case c.origin.isOutdated():
 		c.over = true
@@ -190,6 +209,7 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 	default:
 		further = c.recordLocked(got, now)
 	}
+
 	if c.stepLocked(now).Kind != blocks.Urgent {
 		m.unregister(t, now)
 		c.try = nil
@@ -198,7 +218,8 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 	return further
 }
 
-// mustRepeatLocked reports whether a control request has failed in a way in which its proxy often fails, so that it shows nothing yet.
+// mustRepeatLocked reports whether a control request has failed in a way in which its proxy often
+// fails, so that it shows nothing yet.
 func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
 	performance := &c.m.evidence.Performance
 	if !got.Conclusive || got.Outcome != site.Unreachable {
@@ -206,6 +227,7 @@ func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
 		performance.ControlReached(&c.try.subject)
 		return false
 	}
+
 	c.repeated++
 	if performance.ControlFailed(&c.try.subject, got.Sign, c.repeated, now) {
 		return true
@@ -236,11 +258,15 @@ func (c *Check) recordLocked(got ControlResult, now time.Time) []*Check {
 	return m.record(t, result, now)
 }
 
-// recordClassLocked records the response to a control request for the scopes of the site. A page that no client wants is no reason to
-// separate a section.
+// recordClassLocked records the response to a control request for the scopes of the site. A page
+// that no client wants is no reason to separate a section.
 func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 	t, sites := c.try, c.m.evidence.Sites
-	control := scopes.Request{Classes: scopes.Classes{Path: scopes.ClassOf(t.subject.Host, c.sent.Path)}, Exit: t.subject.ExitID, Sent: t.sent}
+	control := scopes.Request{
+		Classes: scopes.Classes{Path: scopes.ClassOf(t.subject.Host, c.sent.Path)},
+		Exit:    t.subject.ExitID,
+		Sent:    t.sent,
+	}
 	if sites.Scopes(t.subject.SiteKey()).Knows(control.Path) {
 		response := evidence.ClassResponse{Response: scopes.Response{Request: control, URL: c.sent.Path}, Summary: s}
 		c.m.carryOut(t, sites.RecordClass(&t.subject, &response, now), now)
@@ -256,9 +282,11 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 			return t
 		}
 	}
+
 	if !c.claim(ctx) {
 		return nil
 	}
+
 	client.Pin = c.origin.spec.Name
 	t := c.acquire(ctx, &client, now.Add(MaxWait))
 	if t != nil && t.exit == c.origin.exit {
@@ -267,6 +295,7 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 	if t != nil { // the proxy has been replaced
 		t.End(Conclusion{})
 	}
+
 	c.skipTest()
 	return nil
 }
@@ -277,14 +306,26 @@ func (c *Check) skipTest() {
 	c.m.record(c.origin, blocks.TestSkipped{Check: c.check}, c.m.o.Clock.Now())
 }
 
-// acquire returns the try of a test. It goes through the pinned proxy, or else through a working proxy of the same tier or a lower tier.
+// acquire returns the try of a test. It goes through the pinned proxy, or else through a working
+// proxy of the same tier or a lower tier.
 func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
 	s, origin := &Search{}, &c.origin.subject
-	s.Begin(c.m, Query{Client: client, Host: origin.Host, Peer: nobody, Page: Page{Address: c.check.Origin.Address, Path: c.check.Control.Path, Deadline: deadline}})
-	t, _ := s.Acquire(ctx, &Need{Responded: true, LastResort: client.Pin != "", Tiers: Tiers{Dearer: policy.Above(origin.Spec.Tier)}})
+	s.Begin(c.m, Query{
+		Client: client,
+		Host:   origin.Host,
+		Peer:   nobody,
+		Page:   Page{Address: c.check.Origin.Address, Path: c.check.Control.Path, Deadline: deadline},
+	})
+
+	t, _ := s.Acquire(ctx, &Need{
+		Responded:  true,
+		LastResort: client.Pin != "",
+		Tiers:      Tiers{Dearer: policy.Above(origin.Spec.Tier)},
+	})
 	if t == nil {
 		return nil
 	}
+
 	t.subject.Crawled = origin.Crawled
 	if t.subject.SiteKey() == origin.SiteKey() { // the control may belong to another scope
 		t.subject.Scope = origin.Scope
@@ -292,11 +333,13 @@ func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time)
 	return t
 }
 
-// claim reports whether the test is still due and should be sent, and then counts it. A test that is not wanted is skipped.
+// claim reports whether the test is still due and should be sent, and then counts it. A test that
+// is not wanted is skipped.
 func (c *Check) claim(ctx context.Context) bool {
 	m, o := c.m, c.origin
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now := m.o.Clock.Now()
 	step := c.stepLocked(now)
 	hasOwnCooldown := o.Site().Spec != nil && o.Site().Spec.Cooldown() > 0

@@ -18,7 +18,8 @@ const (
 	use
 	// reject gives up with choice.refusal.
 	reject
-	// wait chooses again when choice.changed is closed. If the time runs out first, it gives up with choice.refusal.
+	// wait chooses again when choice.changed is closed. If the time runs out first, it gives up
+	// with choice.refusal.
 	wait
 )
 
@@ -27,12 +28,14 @@ type choice struct {
 	try     *Try
 	refusal *Refusal
 	changed <-chan struct{}
-	// overtime is how long the request waits beyond its own limit, for something that is already on its way.
+	// overtime is how long the request waits beyond its own limit, for something that is already on
+	// its way.
 	overtime time.Duration
 	call     *leaseCall
 	// forCheck says that the wait is for a control request.
 	forCheck bool
-	// sleeps says that the request sleeps in a waitQueue, and that changed delivers when it becomes active.
+	// sleeps says that the request sleeps in a waitQueue, and that changed delivers when it becomes
+	// active.
 	sleeps bool
 }
 
@@ -123,9 +126,11 @@ func (c *chooser) decide() choice {
 	default:
 		local = c.unbound()
 	}
+
 	if local.action != ask {
 		return local
 	}
+
 	var avoid []string
 	meetsCooldown := c.request.Page.BestEffort && c.cooldowns.Any()
 	if c.inspected() && (c.hindered || meetsCooldown) && c.following.exit.Proxy == nil {
@@ -135,6 +140,7 @@ func (c *chooser) decide() choice {
 		}
 		avoid = found.avoid
 	}
+
 	if !v.IsConnected() {
 		return c.alone(c.m.waiting.changed)
 	}
@@ -149,6 +155,7 @@ func (c *chooser) pinned() choice {
 	if p == nil {
 		return rejectWith(because(PinUnknown))
 	}
+
 	switch c.eligible(anyExitOf(p), unseen|unwanted|unavailable|wrongTier|tooCostly) {
 	case noObstacle:
 	case unavailable:
@@ -160,6 +167,7 @@ func (c *chooser) pinned() choice {
 	default:
 		return rejectWith(because(PinUnknown))
 	}
+
 	if c.request.Affinity != nil && !c.followWithin(p) {
 		return rejectWith(because(PinUnavailable))
 	}
@@ -172,14 +180,15 @@ func (c *chooser) pinned() choice {
 	return useTry(c.begin(p, nil))
 }
 
-// unbound chooses for a request without a session. Unless the request follows an earlier one, it uses the best uncapped proxy, or waits
-// for a cheaper proxy.
+// unbound chooses for a request without a session. Unless the request follows an earlier one, it
+// uses the best uncapped proxy, or waits for a cheaper proxy.
 func (c *chooser) unbound() choice {
 	if a := c.affinity(); a != nil {
 		if followed, decided := c.follow(a); decided {
 			return followed
 		}
 	}
+
 	matching := c.m.view.ClassOf(c.client)
 	// The class has only proxies that such a client wants. Not asking again saves a cache miss.
 	suits := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// tierDemand counts the tries above tier 0 that have no lease, so that a pool of a lower tier can grow for them.
+// tierDemand counts the tries above tier 0 that have no lease, so that a pool of a lower tier can
+// grow for them.
 type tierDemand struct {
 	byKey map[demandKey]*demand
 	// entries counts the entries of each principal.
@@ -28,7 +29,8 @@ type demand struct {
 	open   int
 }
 
-// begin counts t, and returns the entry that must be told of its end. It returns nil if there is no room.
+// begin counts t, and returns the entry that must be told of its end. It returns nil if there is no
+// room.
 func (all *tierDemand) begin(t *Try, shared bool) *demand {
 	key := demandKey{login: t.client.Password, selector: t.client.Selector, host: t.subject.Host, tier: t.spec.Tier}
 	d := all.byKey[key]
@@ -39,18 +41,24 @@ func (all *tierDemand) begin(t *Try, shared bool) *demand {
 		d = &demand{client: t.client}
 		all.byKey[key] = d
 	}
+
 	d.open++
 	return d
 }
 
-// report returns the counts for a report. Requests that have come and gone since the last report count as one.
-func (all *tierDemand) report(v *inventory.View, budgets *accounting.Budgets, now time.Time) (counts []gatewayapi.MovedUp) {
+// report returns the counts for a report. Requests that have come and gone since the last report
+// count as one.
+func (all *tierDemand) report(
+	v *inventory.View, budgets *accounting.Budgets, now time.Time,
+) (counts []gatewayapi.MovedUp) {
 	for key, d := range all.byKey {
 		if login := v.LoginOf(d.client); login != nil {
 			counts = append(counts, gatewayapi.MovedUp{
-				Principal: *login, Filter: d.client.Filter, Host: key.host, Tier: key.tier, Count: max(d.open, 1), Bars: budgets.Bars(login.Name, now),
+				Principal: *login, Filter: d.client.Filter, Host: key.host, Tier: key.tier,
+				Count: max(d.open, 1), Bars: budgets.Bars(login.Name, now),
 			})
 		}
+
 		if d.open == 0 {
 			delete(all.byKey, key)
 			all.entries.Add(d.client.Principal, -1)

@@ -1,34 +1,43 @@
-// Package exits decides which exit a request leaves through. It knows no HTTP, and keeps no history of a request: package retry does that,
-// and passes it in as a Need (need.go).
+// Package exits decides which exit a request leaves through. It knows no HTTP, and keeps no history
+// of a request: package retry does that, and passes it in as a Need (need.go).
 //
-// A Manager (manager.go) has the only mutex. It guards the exits of package inventory and the knowledge of package evidence together,
-// because a choice reads both. The Manager follows the operator (update.go) and reports to it (report.go).
+// A Manager (manager.go) has the only mutex. It guards the exits of package inventory and the
+// knowledge of package evidence together, because a choice reads both. The Manager follows the
+// operator (update.go) and reports to it (report.go).
 //
 // A request goes through these calls for each of its tries:
 //
 //  1. Search.Acquire (search.go) returns a Try (try.go), or a Refusal (refusal.go).
-//  2. Try.Report (outcome.go) records how the try has gone (recorder.go), and returns an Assessment (assessment.go) for package retry to decide on.
+//  2. Try.Report (outcome.go) records how the try has gone (recorder.go), and returns an Assessment
+//     (assessment.go) for package retry to decide on.
 //  3. Try.End (end.go) gives the exit back, with the conclusion that package retry has drawn.
-//  4. If that conclusion suspects the exit, Try.AwaitVerdict (verdict.go) waits for the control requests of a Check (check.go).
+//  4. If that conclusion suspects the exit, Try.AwaitVerdict (verdict.go) waits for the control
+//     requests of a Check (check.go).
 //
-// One function, candidates.eligible (eligible.go), says whether a request may use an exit. choose.go has the order in which an exit is looked for:
+// One function, candidates.eligible (eligible.go), says whether a request may use an exit.
+// choose.go has the order in which an exit is looked for:
 //
-//  1. A session resumes its lease (session.go) or moves for a cause (moves.go), and a redirect or a login returns to its exit (affinity.go).
-//  2. Any other request gets the best uncapped proxy (preference.go) of the lowest tier that is worth it (tiers.go), without asking.
+//  1. A session resumes its lease (session.go) or moves for a cause (moves.go), and a redirect or a
+//     login returns to its exit (affinity.go).
+//  2. Any other request gets the best uncapped proxy (preference.go) of the lowest tier that is
+//     worth it (tiers.go), without asking.
 //  3. If the site holds exits back, a survey of them (survey.go) says what to wait for (held_back.go).
-//  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions and caps.
+//  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions
+//     and caps.
 //
 // Shortlists (shortlists.go) keep a search short where many exits are held back, and only the first
 // requests of a wait queue (wait_queues.go) search at all.
 //
-// A request for a paced site is then queued (turn.go). usable.go puts the same questions for epx and the console.
+// A request for a paced site is then queued (turn.go). usable.go puts the same questions for epx
+// and the console.
 //
-// Only the methods of Manager, Search, Try, SecondTries and Check take the mutex. All other types expect it to be held.
+// Only the methods of Manager, Search, Try, SecondTries and Check take the mutex. All other types
+// expect it to be held.
 //
 // A request moves to the next tier in these cases:
 //
 //   - No exit of its tier is usable, or a pause or a rate per exit would delay it beyond its wait.
-//   - Two of its connections have failed beyond chance, or two of its tries were blocked although the exits work. A forbidden URL gets one try in the next
-//     tier.
+//   - Two of its connections have failed beyond chance, or two of its tries were blocked although
+//     the exits work. A forbidden URL gets one try in the next tier.
 //   - The site has refused it, and only one of its maxTries is left.
 package exits

@@ -9,19 +9,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// settleSuspects follows a response of the site, which shows that the site has not caused the earlier failures of the request.
+// settleSuspects follows a response of the site, which shows that the site has not caused the
+// earlier failures of the request.
 func (r *recorder) settleSuspects() {
 	t, doubts := r.t, &r.outcome.Earlier.Doubts
 	for _, suspect := range doubts.Suspects {
 		sameProxy := suspect.exit.Proxy == t.exit.Proxy
-		if sameProxy && suspect.Effort != breadth.Full { // the transport would otherwise have repeated that connection itself
+		if sameProxy && suspect.Effort != breadth.Full {
+			// the transport would otherwise have repeated that connection itself
 			continue
 		}
+
 		suspect.countAsFailed()
 		if !sameProxy {
 			r.m.evidence.Health.Strike(&suspect.subject, r.now)
 		}
 	}
+
 	for _, forged := range doubts.Untrusted {
 		// Another Site or CA may accept the same certificate, and a vendor's bad exit has been dropped.
 		if forged.trust() == t.trust() && forged.exit.Vendor == nil && forged.exit.Proxy != t.exit.Proxy {
@@ -32,13 +36,15 @@ func (r *recorder) settleSuspects() {
 	r.found.SuspectsSettled = true
 }
 
-// settleSetbacks follows a response, which shows that neither the site nor the URL has caused the setbacks of the request. A last resort
-// settles nothing, because its body may break off like the others.
+// settleSetbacks follows a response, which shows that neither the site nor the URL has caused the
+// setbacks of the request. A last resort settles nothing, because its body may break off like the
+// others.
 func (r *recorder) settleSetbacks() {
 	need, performance := r.outcome.Earlier, &r.m.evidence.Performance
 	if need.LastResort {
 		return
 	}
+
 	for _, s := range need.Doubts.Setbacks {
 		if s.Ordinary {
 			performance.Group(&s.Try.subject, r.now).AddFailure(s.Step)
@@ -49,7 +55,8 @@ func (r *recorder) settleSetbacks() {
 	r.found.SetbacksSettled = true
 }
 
-// settleUnproven follows a normal response. The exits that have rejected the request without a control are suspected again.
+// settleUnproven follows a normal response. The exits that have rejected the request without a
+// control are suspected again.
 func (r *recorder) settleUnproven() {
 	for _, earlier := range r.outcome.Earlier.Exclusions.Unproven {
 		if r.clearsURL(earlier) && isStillInUse(earlier, r.now) {
@@ -73,10 +80,12 @@ func (r *recorder) clearsURL(earlier *Try) bool {
 // isStillInUse reports whether the exit of an ended try can get further requests for its host.
 func isStillInUse(t *Try, now time.Time) bool {
 	p := t.exit.Proxy
-	return !t.isOutdated() && !p.Removed && p.Spec.Available && !t.m.view.CooldownFor(t.client, t.exit, t.subject.Host, now).Active()
+	return !t.isOutdated() && !p.Removed && p.Spec.Available &&
+		!t.m.view.CooldownFor(t.client, t.exit, t.subject.Host, now).Active()
 }
 
-// controlFor returns the page that has just been fetched, if it can be a control for the exit of an earlier try, and otherwise zero.
+// controlFor returns the page that has just been fetched, if it can be a control for the exit of an
+// earlier try, and otherwise zero.
 func (r *recorder) controlFor(earlier *Try) blocks.Control {
 	page, s := &r.t.request().Page, r.outcome.Summary
 	mayRefetch := page.Use == ownership.AsSent && !page.OwnExit && earlier.Site().ControlPath() == ""

@@ -26,8 +26,11 @@ func TestFailedTry_CountsAgainstItsProxyOnceTheSiteResponds(t *testing.T) {
 			if c.broad {
 				g.crawlsBroadly("a")
 			}
+
 			failed := g.page(via("a")).gets("a").fails(exits.BlameUnclear).try
-			g.page(via(c.next)).needs(func(n *exits.Need) { n.Doubts.Suspects = []*exits.Try{failed} }).gets(c.next).isServed()
+			g.page(via(c.next)).needs(func(n *exits.Need) {
+				n.Doubts.Suspects = []*exits.Try{failed}
+			}).gets(c.next).isServed()
 			expect(g, "blamed", failed.Blamed(), c.blamed)
 		})
 	}
@@ -48,13 +51,16 @@ func TestBadCertificate_IsTakenForAForgery(t *testing.T) {
 			g.set("a", c.first)
 			g.set("b", c.second)
 			failed := g.page(via("a")).gets("a").fails(exits.BlameCertificate).try
-			g.page(via(c.next)).needs(func(n *exits.Need) { n.Doubts.Untrusted = []*exits.Try{failed} }).gets(c.next).isServed()
+			g.page(via(c.next)).needs(func(n *exits.Need) {
+				n.Doubts.Untrusted = []*exits.Try{failed}
+			}).gets(c.next).isServed()
 			expect(g, "blamed", failed.Blamed(), c.forged)
 		})
 	}
 }
 
-// The shop refuses a page and its front page through a, so nothing shows the cause. Then it serves the page through b.
+// The shop refuses a page and its front page through a, so nothing shows the cause. Then it serves
+// the page through b.
 func TestRefusalWithoutAControl_IsCheckedAgainWithThePageThatWorkedElsewhere(t *testing.T) {
 	nothing := func(*gateway) {}
 	lacking := site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "expect", Lacks: 1}}
@@ -64,21 +70,32 @@ func TestRefusalWithoutAControl_IsCheckedAgainWithThePageThatWorkedElsewhere(t *
 		rejection, response site.Summary
 		checked             bool
 	}
+
 	for name, c := range map[string]row{
-		"a page":                             {plain, nothing, forbidden, page, true},
-		"not a 404":                          {plain, nothing, forbidden, site.Summary{Grade: site.Answered}, false},
-		"a page that now has its text":       {plain, nothing, lacking, site.Summary{Grade: site.Served, Has: 1}, true},
-		"not one that still lacks it":        {plain, nothing, lacking, page, false},
-		"a page with texts of its own":       {plain, nothing, forbidden, site.Summary{Grade: site.Served, Has: 1}, true},
-		"a page from another tier":           {plain, func(g *gateway) { g.set("b", tier(1)) }, forbidden, page, true},
-		"a robots.txt":                       {robotsFile, nothing, forbidden, page, true},
-		"not a robots.txt from another tier": {robotsFile, func(g *gateway) { g.set("b", tier(1)) }, forbidden, page, false},
-		"not through a removed proxy":        {plain, func(g *gateway) { g.remove("a") }, forbidden, page, false},
-		"not through a cordoned proxy":       {plain, func(g *gateway) { g.set("a", cordoned) }, forbidden, page, false},
-		"not through a proxy in cooldown":    {plain, func(g *gateway) { g.ban("a") }, forbidden, page, false},
-		"not through a capped proxy":         {plain, func(g *gateway) { g.set("a", capped) }, forbidden, page, false},
-		"not a URL that must not be fetched": {func(q *exits.Query) { q.Page.Use = ownership.NoRefetch }, nothing, forbidden, page, false},
-		"not a URL that belongs to its exit": {func(q *exits.Query) { q.Page.OwnExit = true }, nothing, forbidden, page, false},
+		"a page":                       {plain, nothing, forbidden, page, true},
+		"not a 404":                    {plain, nothing, forbidden, site.Summary{Grade: site.Answered}, false},
+		"a page that now has its text": {plain, nothing, lacking, site.Summary{Grade: site.Served, Has: 1}, true},
+		"not one that still lacks it":  {plain, nothing, lacking, page, false},
+		"a page with texts of its own": {
+			plain, nothing, forbidden, site.Summary{Grade: site.Served, Has: 1}, true,
+		},
+		"a page from another tier": {plain, func(g *gateway) { g.set("b", tier(1)) }, forbidden, page, true},
+		"a robots.txt":             {robotsFile, nothing, forbidden, page, true},
+		"not a robots.txt from another tier": {
+			robotsFile, func(g *gateway) { g.set("b", tier(1)) }, forbidden, page, false,
+		},
+		"not through a removed proxy": {plain, func(g *gateway) { g.remove("a") }, forbidden, page, false},
+		"not through a cordoned proxy": {
+			plain, func(g *gateway) { g.set("a", cordoned) }, forbidden, page, false,
+		},
+		"not through a proxy in cooldown": {plain, func(g *gateway) { g.ban("a") }, forbidden, page, false},
+		"not through a capped proxy":      {plain, func(g *gateway) { g.set("a", capped) }, forbidden, page, false},
+		"not a URL that must not be fetched": {
+			func(q *exits.Query) { q.Page.Use = ownership.NoRefetch }, nothing, forbidden, page, false,
+		},
+		"not a URL that belongs to its exit": {
+			func(q *exits.Query) { q.Page.OwnExit = true }, nothing, forbidden, page, false,
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a b")
@@ -87,6 +104,7 @@ func TestRefusalWithoutAControl_IsCheckedAgainWithThePageThatWorkedElsewhere(t *
 			r := g.page(c.kind).gets("a").isRejected(c.rejection).passes()
 			r.verdict()
 			r.need.Exclusions.Unproven = []*exits.Try{r.try}
+
 			before := len(g.sentControls())
 			c.meanwhile(g)
 			r.gets("b").receives(c.response)
@@ -99,8 +117,8 @@ func TestRefusalWithoutAControl_IsCheckedAgainWithThePageThatWorkedElsewhere(t *
 	}
 }
 
-// A shop may sign its download links for the exit that has fetched their page. It refuses a link through a, and the retry asks for the
-// page's exit.
+// A shop may sign its download links for the exit that has fetched their page. It refuses a link
+// through a, and the retry asks for the page's exit.
 func TestRefusalWithoutAControl_IsNotCheckedAgainWithALinkThatMayBeSignedForItsExit(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(*gateway)
@@ -119,10 +137,13 @@ func TestRefusalWithoutAControl_IsNotCheckedAgainWithALinkThatMayBeSignedForItsE
 			r.verdict()
 			r.need.Exclusions.Unproven = []*exits.Try{r.try}
 			r.need.Returns = true
+
 			before := len(g.sentControls())
 			c.meanwhile(g)
 			r.gets(c.next).receives(page)
-			checked := slices.ContainsFunc(g.sentControls()[before:], func(control exits.ControlRequest) bool { return control.AsSent })
+			checked := slices.ContainsFunc(g.sentControls()[before:], func(control exits.ControlRequest) bool {
+				return control.AsSent
+			})
 			expect(g, "checked", checked, c.checked)
 		})
 	}

@@ -9,24 +9,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// record passes an event of t to package evidence, and carries out the effects. Its result is as in carryOut.
+// record passes an event of t to package evidence, and carries out the effects. Its result is as in
+// carryOut.
 func (m *Manager) record(t *Try, event blocks.Event, now time.Time) []*Check {
 	return m.carryOut(t, m.evidence.Record(&t.subject, event, now), now)
 }
 
-// carryOut is the only place that acts on what package evidence has concluded from t. It returns the checks of other exits that this begins.
-// A check of the exit of t is left in t.check, because it must wait until t has ended.
+// carryOut is the only place that acts on what package evidence has concluded from t. It returns
+// the checks of other exits that this begins. A check of the exit of t is left in t.check, because
+// it must wait until t has ended.
 func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (checks []*Check) {
 	vendor := m.inventory.Vendor
 	for _, name := range effects.RefusedIDs {
 		vendor.GiveUp(vendor.Find(name))
 	}
+
 	if effects.MayBeFixed {
 		vendor.GiveUpIfFixed(t.exit.Proxy)
 	}
 	if effects.RenewID {
 		vendor.Renew(t.exit.Vendor, now)
 	}
+
 	for _, q := range effects.Checks {
 		switch p := m.view.Instance(q.Exit.Name, q.Exit.ID); {
 		case q.Exit.ID == t.subject.ExitID:
@@ -37,6 +41,7 @@ func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (che
 			m.record(t, blocks.TestSkipped{Check: q}, now)
 		}
 	}
+
 	m.notify(effects)
 	return checks
 }
@@ -58,16 +63,25 @@ func (m *Manager) notify(effects evidence.Effects) {
 func (t *Try) described() blocks.Request {
 	r, governing := t.request(), t.Site()
 	page := &r.Page
-	// A URL that has just worked is hardly forbidden, so each of its rejections shows as much as the rejection of another URL.
+	// A URL that has just worked is hardly forbidden, so each of its rejections shows as much as
+	// the rejection of another URL.
 	if page.JustWorked || page.HasBody && r.id == 0 {
 		t.m.lastRequestID++
 		r.id = t.m.lastRequestID
 	}
+
 	origin := blocks.Origin{
-		Site:        t.subject.Scope.Key,
-		Audience:    blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
+		Site: t.subject.Scope.Key,
+		Audience: blocks.Audience{
+			Principal:  t.client.Principal,
+			Group:      t.spec.Group,
+			Address:    page.Address,
+			ServerName: page.ServerName,
+			Host:       page.Authority,
+		},
 		ControlPath: governing.ControlPath(), NoControls: governing.MaxTries() == 1, NoLearning: !governing.Learns(),
 	}
+
 	if t.m.evidence.Sites.Scopes(t.subject.SiteKey()).MayBeSection(r.classes.Path) {
 		origin.Class = r.classes.Path
 	}
@@ -75,18 +89,26 @@ func (t *Try) described() blocks.Request {
 	if t.search != nil {
 		rates = t.search.turns.rates
 	}
+
 	return blocks.Request{
-		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, OwnExit: page.OwnExit, ID: r.id, Login: page.Login,
-		BestEffort: page.BestEffort, KeepsExit: r.keepsExit(), IsHead: page.IsHead, Earlier: t.earlier.rejections, Rates: rates,
+		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path,
+		Use: page.Use, OwnExit: page.OwnExit, ID: r.id, Login: page.Login,
+		BestEffort: page.BestEffort, KeepsExit: r.keepsExit(), IsHead: page.IsHead,
+		Earlier: t.earlier.rejections, Rates: rates,
 	}
 }
 
-// recordClass records the response to a client's try for the scopes of its site. It moves t to its scope if that has been separated meanwhile.
+// recordClass records the response to a client's try for the scopes of its site. It moves t to its
+// scope if that has been separated meanwhile.
 func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 	r := t.request()
 	response := evidence.ClassResponse{
-		Response: scopes.Response{Request: r.inClass(t.exit, t.sent), URL: r.Page.Path, WasRejected: len(t.earlier.rejections) > 0},
-		Summary:  s, Tests: t.admission.scopeTest,
+		Response: scopes.Response{
+			Request:     r.inClass(t.exit, t.sent),
+			URL:         r.Page.Path,
+			WasRejected: len(t.earlier.rejections) > 0,
+		},
+		Summary: s, Tests: t.admission.scopeTest,
 	}
 	m.carryOut(t, m.evidence.Sites.RecordClass(&t.subject, &response, now), now)
 	if !t.admission.isTrial { // a trial must end in the scope in which it has begun

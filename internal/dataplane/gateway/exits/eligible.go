@@ -16,15 +16,18 @@ const noObstacle obstacle = 0
 
 // The obstacles, in the order in which eligible looks for them.
 const (
-	// unseen means that the password does not allow the proxy, and unwanted that the user name does not select it.
+	// unseen means that the password does not allow the proxy, and unwanted that the user name does
+	// not select it.
 	unseen obstacle = 1 << iota
 	unwanted
-	// unavailable means that the proxy takes no new users, and outOfService that even its present users must leave.
+	// unavailable means that the proxy takes no new users, and outOfService that even its present
+	// users must leave.
 	unavailable
 	outOfService
 	// needsLease means that the proxy is capped.
 	needsLease
-	// wrongTier means that the request has left the tier, or that a Site keeps the request from the tier or from the namespace.
+	// wrongTier means that the request has left the tier, or that a Site keeps the request from the
+	// tier or from the namespace.
 	wrongTier
 	// tooCostly means that the proxy has a price per request, which this request must not pay.
 	tooCostly
@@ -43,17 +46,21 @@ const (
 const (
 	// forRequest applies to every use.
 	forRequest = wrongTier | tooCostly | unpaid | failed | passed | inCooldown
-	// forMember is for a proxy from the lists of the client's class, which has only those that are available and that the password allows.
+	// forMember is for a proxy from the lists of the client's class, which has only those that are
+	// available and that the password allows.
 	forMember = unwanted | forRequest
 	// forUseWithoutLease is for any other proxy.
 	forUseWithoutLease = unseen | unavailable | needsLease | forMember | heldBack
-	// forLease is for the exit of a lease. A session stays on a proxy that takes no new users, and waits for an exit that is held back.
+	// forLease is for the exit of a lease. A session stays on a proxy that takes no new users, and
+	// waits for an exit that is held back.
 	forLease = unseen | outOfService | forMember
-	// forReturn says whether the exit of a login or a redirect still works. What only concerns one URL must not move the login.
+	// forReturn says whether the exit of a login or a redirect still works. What only concerns one
+	// URL must not move the login.
 	forReturn = unseen | unwanted | unavailable | failed | inCooldown
 )
 
-// candidates says which exits suit one request with one Need. It is valid from a call of at until the mutex is released.
+// candidates says which exits suit one request with one Need. It is valid from a call of at until
+// the mutex is released.
 type candidates struct {
 	m       *Manager
 	request *request
@@ -89,7 +96,8 @@ func (c *candidates) at(now time.Time) *candidates {
 	return c
 }
 
-// eligible returns the first of those obstacles that keeps the request from e, or noObstacle. It is the only function that decides this.
+// eligible returns the first of those obstacles that keeps the request from e, or noObstacle. It is
+// the only function that decides this.
 func (c *candidates) eligible(e inventory.Exit, among obstacle) obstacle {
 	switch p := e.Proxy; {
 	case among&unseen != 0 && !c.m.view.Sees(c.client, p):
@@ -150,7 +158,9 @@ func (c *candidates) mayUseTier(namespace string, tier policy.Tier) bool {
 }
 
 func (c *candidates) hasFailed(p *inventory.Proxy) bool {
-	return slices.ContainsFunc(c.need.Exclusions.Failed, func(f Failure) bool { return f.Try.spec.Name == p.Spec.Name && f.holds() })
+	return slices.ContainsFunc(c.need.Exclusions.Failed, func(f Failure) bool {
+		return f.Try.spec.Name == p.Spec.Name && f.holds()
+	})
 }
 
 func (f Failure) holds() bool {
@@ -165,11 +175,15 @@ func (f Failure) holds() bool {
 }
 
 func (c *candidates) hasPassed(p *inventory.Proxy) bool {
-	return c.inspected() && slices.ContainsFunc(c.need.Exclusions.Passed, func(t *Try) bool { return t.spec.Name == p.Spec.Name })
+	return c.inspected() && slices.ContainsFunc(c.need.Exclusions.Passed, func(t *Try) bool {
+		return t.spec.Name == p.Spec.Name
+	})
 }
 
 func (c *candidates) hasPassedID(id *inventory.VendorExit) bool {
-	return id != nil && slices.ContainsFunc(c.need.Exclusions.PassedIDs, func(t *Try) bool { return t.exit.Vendor == id })
+	return id != nil && slices.ContainsFunc(c.need.Exclusions.PassedIDs, func(t *Try) bool {
+		return t.exit.Vendor == id
+	})
 }
 
 func (c *candidates) isInCooldown(e inventory.Exit) bool {

@@ -35,12 +35,15 @@ func (e *eligibility) failedUntil(until Lapse) {
 
 func (e *eligibility) serves(exit string) {
 	request := blocks.Request{Exit: blocks.Exit{ID: exit}, Sent: time.Now()}
-	e.earlier.m.evidence.RecordServed(&e.earlier.subject, &blocks.Served{Request: request, Grade: site.Served}, time.Now())
+	e.earlier.m.evidence.RecordServed(&e.earlier.subject,
+		&blocks.Served{Request: request, Grade: site.Served}, time.Now())
 }
 
 func (e *eligibility) pausesExit() {
 	request := blocks.Request{Exit: blocks.Exit{ID: "a"}, Sent: time.Now(), BestEffort: true}
-	limit := blocks.Rejection{Request: request, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: true}, RetryAfter: time.Hour}
+	limit := blocks.Rejection{
+		Request: request, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: true}, RetryAfter: time.Hour,
+	}
 	e.earlier.m.evidence.RecordRejection(&e.earlier.subject, limit, time.Now())
 }
 
@@ -51,11 +54,14 @@ func (e *eligibility) coolsDown(target string) {
 // obstacleFor returns what keeps the changed request from the changed proxy, for one use.
 func obstacleFor(t *testing.T, use obstacle, change func(*eligibility)) obstacle {
 	m := New(Options{
-		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Budgets: accounting.NewBudgets(""), Sites: &site.Holder{},
+		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}),
+		Budgets: accounting.NewBudgets(""), Sites: &site.Holder{},
 		Clock: clock.RealClock{}, MayRefetch: ownership.NewHistory().MayRefetch,
 	})
 	password := sha256.Sum256(nil)
-	e := eligibility{query: Query{Client: &Client{Password: password}, Host: "shop.test", Page: Page{Address: "shop.test:443"}}}
+	e := eligibility{
+		query: Query{Client: &Client{Password: password}, Host: "shop.test", Page: Page{Address: "shop.test:443"}},
+	}
 	e.update.Settings = &gatewayapi.Settings{Logins: []gatewayapi.Login{{Digest: password}}}
 	e.update.Proxies = []gatewayapi.Proxy{{Name: "ns/a", Namespace: "ns", ID: "a", Available: true, Serving: true}}
 	m.Apply(&e.update, true)
@@ -83,29 +89,63 @@ func TestEligible_NamesWhatKeepsARequestFromAnExit(t *testing.T) {
 			}, [3]obstacle{unseen, unseen, unseen},
 		},
 		"a session at a proxy that rotates by itself": {
-			func(e *eligibility) { e.query.Client.Session, e.proxy().Rotating = "cart", &rotating.Spec{} }, [3]obstacle{unwanted, unwanted, unwanted},
+			func(e *eligibility) { e.query.Client.Session, e.proxy().Rotating = "cart", &rotating.Spec{} },
+			[3]obstacle{unwanted, unwanted, unwanted},
 		},
-		"a cordoned proxy keeps its leases": {func(e *eligibility) { e.proxy().Available = false }, [3]obstacle{unavailable, noObstacle, unavailable}},
+		"a cordoned proxy keeps its leases": {
+			func(e *eligibility) { e.proxy().Available = false },
+			[3]obstacle{unavailable, noObstacle, unavailable},
+		},
 		"a draining proxy does not": {
-			func(e *eligibility) { e.proxy().Available, e.proxy().Serving = false, false }, [3]obstacle{unavailable, outOfService, unavailable},
+			func(e *eligibility) { e.proxy().Available, e.proxy().Serving = false, false },
+			[3]obstacle{unavailable, outOfService, unavailable},
 		},
-		"a capped proxy":                    {func(e *eligibility) { e.proxy().Capped = true }, [3]obstacle{needsLease}},
-		"a tier that was left":              {func(e *eligibility) { e.need.Tiers.Floor = 1 }, [3]obstacle{wrongTier, wrongTier}},
-		"a tier that costs too much":        {func(e *eligibility) { e.proxy().Tier, e.need.Tiers.Dearer = 1, policy.Above(0) }, [3]obstacle{wrongTier, wrongTier}},
-		"a barred namespace":                {func(e *eligibility) { e.query.Barred = []string{"ns"} }, [3]obstacle{wrongTier, wrongTier}},
-		"a proxy that has failed":           {func(e *eligibility) { e.failedUntil(NeverLapses); e.serves("a") }, [3]obstacle{failed, failed, failed}},
-		"at a site that still fails":        {func(e *eligibility) { e.failedUntil(SiteWorks) }, [3]obstacle{failed, failed, failed}},
-		"at a site that works now":          {change: func(e *eligibility) { e.failedUntil(SiteWorks); e.serves("b") }},
-		"an exit that a session has left":   {func(e *eligibility) { e.failedUntil(ExitIsServed); e.serves("b") }, [3]obstacle{failed, failed, failed}},
-		"which has been served since":       {change: func(e *eligibility) { e.failedUntil(ExitIsServed); e.serves("a") }},
-		"a refused URL moves no login":      {func(e *eligibility) { e.need.Exclusions.Passed = []*Try{e.earlier} }, [3]obstacle{passed, passed}},
-		"and excludes no tunnel test":       {change: func(e *eligibility) { e.need.Exclusions.Passed, e.need.TunnelTest = []*Try{e.earlier}, true }},
-		"a cooldown for the host":           {func(e *eligibility) { e.coolsDown("shop.test") }, [3]obstacle{inCooldown, inCooldown, inCooldown}},
-		"a cooldown for another host":       {change: func(e *eligibility) { e.coolsDown("other.test") }},
-		"a pinned request ignores cooldown": {change: func(e *eligibility) { e.coolsDown("shop.test"); e.query.Client.Pin = "ns/a" }},
-		"a paused exit keeps its users":     {(*eligibility).pausesExit, [3]obstacle{heldBack}},
-		"the last resort ignores a pause":   {change: func(e *eligibility) { e.pausesExit(); e.need.LastResort = true }},
-		"and so does a tunnel":              {change: func(e *eligibility) { e.pausesExit(); e.query.Page = Page{} }},
+		"a capped proxy": {
+			func(e *eligibility) { e.proxy().Capped = true }, [3]obstacle{needsLease},
+		},
+		"a tier that was left": {
+			func(e *eligibility) { e.need.Tiers.Floor = 1 }, [3]obstacle{wrongTier, wrongTier},
+		},
+		"a tier that costs too much": {
+			func(e *eligibility) { e.proxy().Tier, e.need.Tiers.Dearer = 1, policy.Above(0) },
+			[3]obstacle{wrongTier, wrongTier},
+		},
+		"a barred namespace": {
+			func(e *eligibility) { e.query.Barred = []string{"ns"} }, [3]obstacle{wrongTier, wrongTier},
+		},
+		"a proxy that has failed": {
+			func(e *eligibility) { e.failedUntil(NeverLapses); e.serves("a") },
+			[3]obstacle{failed, failed, failed},
+		},
+		"at a site that still fails": {
+			func(e *eligibility) { e.failedUntil(SiteWorks) }, [3]obstacle{failed, failed, failed},
+		},
+		"at a site that works now": {change: func(e *eligibility) { e.failedUntil(SiteWorks); e.serves("b") }},
+		"an exit that a session has left": {
+			func(e *eligibility) { e.failedUntil(ExitIsServed); e.serves("b") },
+			[3]obstacle{failed, failed, failed},
+		},
+		"which has been served since": {
+			change: func(e *eligibility) { e.failedUntil(ExitIsServed); e.serves("a") },
+		},
+		"a refused URL moves no login": {
+			func(e *eligibility) { e.need.Exclusions.Passed = []*Try{e.earlier} }, [3]obstacle{passed, passed},
+		},
+		"and excludes no tunnel test": {
+			change: func(e *eligibility) { e.need.Exclusions.Passed, e.need.TunnelTest = []*Try{e.earlier}, true },
+		},
+		"a cooldown for the host": {
+			func(e *eligibility) { e.coolsDown("shop.test") }, [3]obstacle{inCooldown, inCooldown, inCooldown},
+		},
+		"a cooldown for another host": {change: func(e *eligibility) { e.coolsDown("other.test") }},
+		"a pinned request ignores cooldown": {
+			change: func(e *eligibility) { e.coolsDown("shop.test"); e.query.Client.Pin = "ns/a" },
+		},
+		"a paused exit keeps its users": {(*eligibility).pausesExit, [3]obstacle{heldBack}},
+		"the last resort ignores a pause": {
+			change: func(e *eligibility) { e.pausesExit(); e.need.LastResort = true },
+		},
+		"and so does a tunnel": {change: func(e *eligibility) { e.pausesExit(); e.query.Page = Page{} }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got [3]obstacle

@@ -30,48 +30,57 @@ type Blame uint8
 
 // The kinds of blame.
 const (
-	// BlameNobody is for an idle connection that was closed as it was reused, for a try that was cut, and for the client's own faults.
+	// BlameNobody is for an idle connection that was closed as it was reused, for a try that was
+	// cut, and for the client's own faults.
 	BlameNobody Blame = iota
 	BlameSite
-	// BlameUnclear is for a proxy that says that it cannot or will not reach the site. It counts against the proxy only if another proxy
-	// then reaches the site.
+	// BlameUnclear is for a proxy that says that it cannot or will not reach the site. It counts
+	// against the proxy only if another proxy then reaches the site.
 	BlameUnclear
-	// BlameSuspected is like BlameUnclear, but the proxy is also avoided and probed at once. A slow site and a frozen proxy look alike.
+	// BlameSuspected is like BlameUnclear, but the proxy is also avoided and probed at once. A slow
+	// site and a frozen proxy look alike.
 	BlameSuspected
-	// BlameRoute is for a proxy that has no route to the site. It is avoided for that host, and stays as good as before for others.
+	// BlameRoute is for a proxy that has no route to the site. It is avoided for that host, and
+	// stays as good as before for others.
 	BlameRoute
 	// BlameChance is for a failure that is ordinary for the proxy. The proxy stays as good as before.
 	BlameChance
-	// BlameCertificate is for a certificate that cannot be verified. The proxy has forged it if another proxy then shows a good certificate.
+	// BlameCertificate is for a certificate that cannot be verified. The proxy has forged it if
+	// another proxy then shows a good certificate.
 	BlameCertificate
 	BlameProxy
-	// BlameID is for an ID that its vendor cannot serve, and BlameAllIDs is for such an ID after which the request gives up on the vendor.
+	// BlameID is for an ID that its vendor cannot serve, and BlameAllIDs is for such an ID after
+	// which the request gives up on the vendor.
 	BlameID
 	BlameAllIDs
 	// BlameProhibition is for a site that the vendor does not allow.
 	BlameProhibition
-	// BlameRequest is for one request that the vendor does not allow. The vendor stays as good as before.
+	// BlameRequest is for one request that the vendor does not allow. The vendor stays as good as
+	// before.
 	BlameRequest
-	// BlameLimit is for a vendor's own limit. The request waits for that vendor, which stays as good as before.
+	// BlameLimit is for a vendor's own limit. The request waits for that vendor, which stays as
+	// good as before.
 	BlameLimit
 )
 
 // Certain reports whether the failure is known not to be the site's.
 func (b Blame) Certain() bool { return b >= BlameProxy }
 
-// End gives the exit back, after the response has been closed. It returns the control requests that the try calls for. They begin only
-// now, so that they do not exceed the proxy's cap.
+// End gives the exit back, after the response has been closed. It returns the control requests that
+// the try calls for. They begin only now, so that they do not exceed the proxy's cap.
 func (t *Try) End(c Conclusion) (checks []*Check) {
 	t.meter()
 	m := t.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now := m.o.Clock.Now()
 	t.subject.Crawled.Tried(now)
 	if c.Suspect != nil {
 		t.suspicion = &suspicion{t: t, began: now}
 		checks = t.suspicion.judge(c.Suspect, now)
 	}
+
 	if c.Passed && !t.request().isRobots() {
 		t.subject.Crawled.Rejected++
 	}
@@ -79,6 +88,7 @@ func (t *Try) End(c Conclusion) (checks []*Check) {
 	if t.activity.mute() && !t.WasCut() {
 		m.evidence.Health.Strike(&t.subject, now)
 	}
+
 	m.unregister(t, now)
 	c.Blame.holdAgainstProxy(t, now)
 	c.Blame.holdAgainstID(t, now)
@@ -111,7 +121,8 @@ func (b Blame) holdAgainstID(t *Try, now time.Time) {
 	case BlameID, BlameAllIDs:
 		vendor.GiveUpAsBroken(id)
 	case BlameUnclear, BlameSuspected, BlameCertificate:
-		// Single exits of a vendor often fail. A session keeps its exit until another exit has reached the site.
+		// Single exits of a vendor often fail. A session keeps its exit until another exit has
+		// reached the site.
 		if t.client.Session == "" {
 			vendor.GiveUp(id)
 		}
@@ -119,7 +130,8 @@ func (b Blame) holdAgainstID(t *Try, now time.Time) {
 	}
 }
 
-// Supersede says that another request asks for the rest of the body of t. It reports whether t is still under way.
+// Supersede says that another request asks for the rest of the body of t. It reports whether t is
+// still under way.
 func (t *Try) Supersede() (isOpen bool) {
 	m := t.m
 	m.mu.Lock()

@@ -9,15 +9,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// nearEnd bounds the stated ends for which a request uses up its wait. A crawler is better told at once about a later end, such as
-// that of a daily quota.
+// nearEnd bounds the stated ends for which a request uses up its wait. A crawler is better told at
+// once about a later end, such as that of a daily quota.
 const nearEnd = time.Hour
 
-// heldBack says what a request does that has met an exit that is held back, and has found no other exit in the view.
+// heldBack says what a request does that has met an exit that is held back, and has found no other
+// exit in the view.
 func (c *chooser) heldBack(s *survey) choice {
 	if c.request.Page.BestEffort {
 		return c.withoutWaiting(s)
 	}
+
 	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left()
 	// No ban can end sooner than the pause, or the site is down and no new exit is on its way.
 	onlyPauseMatters := !s.cooling && s.trial.IsZero() || !s.pause.down.IsZero() && !s.replacing
@@ -40,7 +42,8 @@ func (c *chooser) heldBack(s *survey) choice {
 	return c.awaitChange(0, rateLimited(s.pause.until.Sub(c.now)))
 }
 
-// withoutWaiting is heldBack for a request that is best effort. It may only wait for a slot of a capped proxy, as a tunnel would.
+// withoutWaiting is heldBack for a request that is best effort. It may only wait for a slot of a
+// capped proxy, as a tunnel would.
 func (c *chooser) withoutWaiting(s *survey) choice {
 	switch {
 	case s.open:
@@ -96,6 +99,7 @@ func (c *chooser) awaitPause(p pause) choice {
 	if p.isOutage() {
 		refusal.Reason = SiteDown
 	}
+
 	isWorthWaiting := left <= patience || !p.isOutage() && c.waitsOut(p.site, p.until)
 	if c.request.Page.BestEffort || !isWorthWaiting {
 		return rejectWith(refusal)
@@ -103,9 +107,11 @@ func (c *chooser) awaitPause(p pause) choice {
 	return c.awaitChange(patience-c.left(), refusal)
 }
 
-// waitsOut reports whether the request should wait for as long as it may, although its exits are held back until later. A crawler that gets its
-// errors at once would use up its whole list in seconds. But a crawler that other sites serve has better uses for its connections.
+// waitsOut reports whether the request should wait for as long as it may, although its exits are
+// held back until later. A crawler that gets its errors at once would use up its whole list in
+// seconds. But a crawler that other sites serve has better uses for its connections.
 func (c *candidates) waitsOut(site string, end time.Time) bool {
 	isNear := !end.IsZero() && end.Sub(c.now) <= nearEnd
-	return isNear && !c.request.Page.staysInTier() && !c.m.evidence.Breadth.HasOtherWork(c.client.Principal, site, c.now)
+	return isNear && !c.request.Page.staysInTier() &&
+		!c.m.evidence.Breadth.HasOtherWork(c.client.Principal, site, c.now)
 }

@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// A site that refuses every exit gets lastResortBurst requests of a principal, and then one in each lastResortInterval. Those show
-	// the client the site's own response, and find the end of a ban long before the next trial does.
+	// A site that refuses every exit gets lastResortBurst requests of a principal, and then one in
+	// each lastResortInterval. Those show the client the site's own response, and find the end of a
+	// ban long before the next trial does.
 	lastResortBurst, lastResortInterval = 3, 2 * time.Minute
 	// maxRefusingSites bounds the sites that are remembered for one principal.
 	maxRefusingSites = 1000
 )
 
-// lastResorts limits the requests that are sent although every group is blocked. Each principal has its own allowance, because the
-// forbidden URLs of another principal may be what has blocked the groups.
+// lastResorts limits the requests that are sent although every group is blocked. Each principal has its
+// own allowance, because the forbidden URLs of another principal may be what has blocked the groups.
 type lastResorts struct {
 	// wholeAt has the time at which each allowance is whole again.
 	wholeAt fair.LRU[lastResortKey, time.Time]

@@ -7,10 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// link has the stream of a try. It has its own mutex, so that traffic can be counted and cut without the Manager's.
+// link has the stream of a try. It has its own mutex, so that traffic can be counted and cut
+// without the Manager's.
 type link struct {
 	mu sync.Mutex
-	// stream is nil before the try has connected, and once its connection is idle, because further bytes are another try's.
+	// stream is nil before the try has connected, and once its connection is idle, because further
+	// bytes are another try's.
 	stream transport.Stream
 	// severed says that the gateway has cut the stream, or will cut it once it exists.
 	severed  bool
@@ -35,7 +37,8 @@ func (l *link) Cut() {
 	}
 }
 
-// WasCut implements transport.User. The gateway cuts a try because of a ban, a failed probe, a Budget or the end of a lease.
+// WasCut implements transport.User. The gateway cuts a try because of a ban, a failed probe, a
+// Budget or the end of a lease.
 func (l *link) WasCut() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,7 +23,8 @@ type loginAdmission struct {
 	changed <-chan struct{}
 }
 
-// awaitLogin returns t if the limit on its login lets it go. Otherwise it ends t and waits, and the request must choose again.
+// awaitLogin returns t if the limit on its login lets it go. Otherwise it ends t and waits, and the
+// request must choose again.
 func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 	a := s.admitLogin(t)
 	mustQueue := a.Paced && !s.turns.hasLoginTurn && s.m.o.Pacing.Applies(a.queue, site.RateLimit{}, true)
@@ -35,9 +36,11 @@ func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 		return nil, refusal
 	}
 	defer s.stopWaiting()
+
 	if mustQueue {
 		return nil, s.awaitLoginTurn(ctx, t, a.queue)
 	}
+
 	timing.Wait(ctx, s.m.o.Clock, a.changed, timing.Earliest(a.At, s.request.Page.Deadline))
 	if ctx.Err() != nil || !s.keepsWaiting() {
 		return nil, because(NothingFree)
@@ -59,6 +62,7 @@ func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
 	m := s.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now, deadline := m.o.Clock.Now(), s.request.Page.Deadline
 	m.unregister(t, now)
 	waitsOut := now.Before(deadline) && s.chooser.at(now).waitsOut(t.Site().Key, turn.End)
@@ -73,7 +77,8 @@ func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
 func (s *Search) awaitLoginTurn(ctx context.Context, t *Try, queue blocks.Key) *Refusal {
 	s.turns.queued = cmp.Or(s.turns.queued, s.m.o.Clock.Now())
 	turn := s.m.o.Pacing.Await(ctx, &pacing.Request{
-		Site: queue, Host: t.subject.Host, Principal: t.client.Principal, Line: pacing.Line{Exit: wholeLogin[0].ID, Inspected: true},
+		Site: queue, Host: t.subject.Host, Principal: t.client.Principal,
+		Line:    pacing.Line{Exit: wholeLogin[0].ID, Inspected: true},
 		Arrived: s.turns.queued, Deadline: s.request.Page.Deadline, Received: s.request.Received,
 		Offer:   func(int) ([]pacing.Exit, bool) { return wholeLogin, false },
 		GivesUp: func() bool { return s.m.delaysStop(s.request.Received) },
@@ -81,6 +86,7 @@ func (s *Search) awaitLoginTurn(ctx context.Context, t *Try, queue blocks.Key) *
 	if turn.Result != pacing.Granted {
 		return rateLimited(turn.RetryAfter)
 	}
+
 	s.turns.receipt = turn.Receipt
 	s.turns.hasLoginTurn = true
 	s.turns.rates.Login = turn.Learned

@@ -21,7 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// callTimeout is how long a request waits beyond its own limit for something that is already on its way from the operator.
+// callTimeout is how long a request waits beyond its own limit for something that is already on its
+// way from the operator.
 const callTimeout = operatorclient.CallTimeout
 
 // Options configure a Manager. All but ClientStopping, Trace and Seed are required.
@@ -33,7 +34,8 @@ type Options struct {
 	Usage     *accounting.Usage
 	Budgets   *accounting.Budgets
 	Sites     *site.Holder
-	// CrawlDelay returns the Crawl-delay of a host's robots.txt for a namespace, or 0. It must not block.
+	// CrawlDelay returns the Crawl-delay of a host's robots.txt for a namespace, or 0. It must not
+	// block.
 	CrawlDelay func(namespace, host string) time.Duration
 	// MayRefetch is as in blocks.NewTable.
 	MayRefetch func(principal, address, path string) bool
@@ -84,16 +86,25 @@ type Manager struct {
 
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
-	m := &Manager{o: o, started: o.Clock.Now(), tries: openTries{}, silent: silentTries{}, waiting: newWaitingRequests()}
+	m := &Manager{
+		o:       o,
+		started: o.Clock.Now(),
+		tries:   openTries{},
+		silent:  silentTries{},
+		waiting: newWaitingRequests(),
+	}
 	m.poller = timing.NewPoller(o.Clock)
 	m.queuedControls = queuedControls{}
 	m.demand.byKey = map[demandKey]*demand{}
 	m.evidence = evidence.New(evidence.Options{
-		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost, IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },
-		Trace: o.Trace,
+		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost,
+		IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },
+		Trace:  o.Trace,
 	})
+
 	m.inventory = inventory.New(inventory.Options{
-		Transport: o.Transport, Budgets: o.Budgets, Sites: o.Sites, MaxStale: o.MaxStale, ReportDue: o.ReportDue, Clock: o.Clock, Seed: o.Seed,
+		Transport: o.Transport, Budgets: o.Budgets, Sites: o.Sites,
+		MaxStale: o.MaxStale, ReportDue: o.ReportDue, Clock: o.Clock, Seed: o.Seed,
 		Cut:            func(l *inventory.Lease) { m.tries.cut(func(t *Try) bool { return t.lease == l }) },
 		MayHaveExpired: m.expire,
 		Forgotten:      func(e *inventory.VendorExit) { m.evidence.ForgetID(&e.Record, e.Name, &e.Proxy.Spec.Proxy) },
@@ -128,6 +139,7 @@ type Login struct {
 func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	login, settings := m.view.LoginOf(c), m.view.Settings()
 	switch {
 	case !m.view.IsFresh(m.o.Clock.Now()):
@@ -135,7 +147,13 @@ func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
 	case login == nil:
 		return Login{}, because(InvalidCredentials)
 	}
-	return Login{Principal: login.Name, MaxTTL: settings.MaxTTL.Duration(), MayInspect: settings.Authority != "", Filter: login.Filter}, nil
+
+	return Login{
+		Principal:  login.Name,
+		MaxTTL:     settings.MaxTTL.Duration(),
+		MayInspect: settings.Authority != "",
+		Filter:     login.Filter,
+	}, nil
 }
 
 // NamespacesOf returns the namespaces in which c could get an exit, now or later.
@@ -173,7 +191,8 @@ func (m *Manager) expire(l *inventory.Lease) {
 
 // Stats are figures for metrics.
 type Stats struct {
-	// Connected says that the operator is delivering updates. ViewAge is the time since the last update, or 0 before the first.
+	// Connected says that the operator is delivering updates. ViewAge is the time since the last
+	// update, or 0 before the first.
 	Connected bool
 	ViewAge   time.Duration
 	// Available counts the proxies that take new connections, and Sessions counts the cached sessions.
@@ -190,6 +209,7 @@ func (m *Manager) Stats() Stats {
 	defer m.mu.Unlock()
 	return Stats{
 		Connected: m.view.IsConnected(), ViewAge: m.view.Age(m.o.Clock.Now()), Available: m.view.Available(),
-		Sessions: m.inventory.Leases.Sessions(), BlockedGroups: m.evidence.Sites.CountBlocked(), Evictions: m.evidence.Sites.Evictions(),
+		Sessions: m.inventory.Leases.Sessions(), BlockedGroups: m.evidence.Sites.CountBlocked(),
+		Evictions: m.evidence.Sites.Evictions(),
 	}
 }

@@ -47,12 +47,14 @@ func (m *Manager) noteDataLocked(t *Try, now time.Time) {
 	}
 }
 
-// EnforceBudgets cuts the tries that a Budget no longer allows. It does not keep requests waiting meanwhile.
+// EnforceBudgets cuts the tries that a Budget no longer allows. It does not keep requests waiting
+// meanwhile.
 func (m *Manager) EnforceBudgets() {
 	covered := slices.DeleteFunc(m.openTries(), func(t *Try) bool { return t.exit.Proxy.Coverage() == nil })
 	for _, t := range covered {
 		t.meter()
 	}
+
 	now := m.o.Clock.Now()
 	for _, t := range covered {
 		if t.overBudget(now) && !FeeOf(t).coversRest(now) {
@@ -62,14 +64,17 @@ func (m *Manager) EnforceBudgets() {
 	m.ReviewBudgets()
 }
 
-// ReviewBudgets wakes waiting requests if the state of a Budget has changed, and closes the idle connections of a spent Budget.
+// ReviewBudgets wakes waiting requests if the state of a Budget has changed, and closes the idle
+// connections of a spent Budget.
 func (m *Manager) ReviewBudgets() {
 	changes := m.o.Budgets.Changes(m.o.Clock.Now())
 	if len(changes) == 0 {
 		return
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.waiting.wake()
 	for _, change := range changes {
 		if change.State == budget.Spent {

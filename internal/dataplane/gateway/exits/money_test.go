@@ -49,17 +49,20 @@ func TestPricePerRequest(t *testing.T) {
 		g.ban("a")
 		g.page(ifOnlyChoice).gets("api")
 	})
+
 	story(t, "is paid for a lesser request if the site refuses the other exits", func(g *gateway) {
 		g.set("a")
 		g.set("api", pricedPerRequest, ownGroup)
 		g.refuses("a")
 		g.page(ifOnlyChoice).gets("api")
 	})
+
 	story(t, "is never paid twice for one page by a second try", func(g *gateway) {
 		g.set("api api2", pricedPerRequest)
 		g.load("api2", 1)
 		expect(g, "the second try", g.page(worthPaying).gets("api").second(), "")
 	})
+
 	story(t, "is named as the reason why a tunnel gets no exit", func(g *gateway) {
 		g.set("api", pricedPerRequest)
 		g.operatorRefuses(gatewayapi.NothingMatches)
@@ -67,6 +70,7 @@ func TestPricePerRequest(t *testing.T) {
 		expect(g, "such proxies are asked for", g.lastCall().PerRequest, false)
 		g.page(worthPaying).gets("api").fails(exits.BlameSite).isRefused(exits.NothingMatches)
 	})
+
 	story(t, "is mentioned to the operator only if a proxy has one", func(g *gateway) {
 		g.set("a", capped)
 		g.operatorLeases("a")
@@ -76,6 +80,7 @@ func TestPricePerRequest(t *testing.T) {
 		g.page(worthPaying).gets("a")
 		expect(g, "asked for with such a proxy", g.lastCall().PerRequest, true)
 	})
+
 	story(t, "that a proxy gets later closes only its tunnels", func(g *gateway) {
 		g.set("a b")
 		tunnel := g.tunnel(via("a")).gets("a")
@@ -100,6 +105,7 @@ func TestBudget_IsNamedInARefusal(t *testing.T) {
 		g.exits.Disconnected()
 		g.tunnel().isRefusedAfter(exits.NotReady, wait)
 	})
+
 	story(t, "if it pauses the probes of the only proxy", func(g *gateway) {
 		g.set("paid", budgeted, unhealthy)
 		g.spendBudget()
@@ -107,11 +113,13 @@ func TestBudget_IsNamedInARefusal(t *testing.T) {
 		g.set("a", capped)
 		g.tunnel().needs(noWait).isRefused(exits.NothingFree)
 	})
+
 	story(t, "but not if the unavailable proxy only lacks an allowance", func(g *gateway) {
 		g.set("paid", budgeted, unhealthy)
 		g.publishBudget(budget.Bytes)
 		g.tunnel().needs(noWait).isRefused(exits.NothingFree)
 	})
+
 	story(t, "if the site has blocked the free group", func(g *gateway) {
 		g.set("a")
 		g.set("paid", budgeted, tier(1))
@@ -119,6 +127,7 @@ func TestBudget_IsNamedInARefusal(t *testing.T) {
 		g.spendBudget()
 		g.page().isRefused(exits.OverBudget)
 	})
+
 	story(t, "but not if the free group is only paused", func(g *gateway) {
 		g.set("a")
 		g.set("paid", budgeted, tier(1))
@@ -126,6 +135,7 @@ func TestBudget_IsNamedInARefusal(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page().getsAfter("a", 5*time.Second)
 	})
+
 	story(t, "but not if it has refilled during the call to the operator", func(g *gateway) {
 		g.set("paid", budgeted)
 		g.spendBudget()
@@ -134,6 +144,7 @@ func TestBudget_IsNamedInARefusal(t *testing.T) {
 		g.after(time.Second/2, func() { g.setBudget(budget.Bytes, 1_000_000) })
 		g.tunnel().getsAfter("paid", time.Second)
 	})
+
 	story(t, "but not if it covers none of the request's proxies", func(g *gateway) {
 		g.set("paid", budgeted)
 		g.spendBudget()
@@ -151,30 +162,36 @@ func TestBudget_AndTheExitOfASessionOrALogin(t *testing.T) {
 		g.operatorLeases("a")
 		return first
 	}
+
 	fundSoon := func(g *gateway) {
 		g.publishBudget(budget.Bytes)
 		g.after(time.Second, func() { g.setBudget(budget.Bytes, 1_000_000) })
 	}
+
 	story(t, "a session leaves a spent Budget", func(g *gateway) {
 		begin(g, inSession)
 		g.spendBudget()
 		expect(g, "the cause", g.page(inSession).gets("a").search.Moved(), gatewayapi.MovedBudget)
 	})
+
 	story(t, "a strict session is refused instead", func(g *gateway) {
 		begin(g, inStrictSession)
 		g.spendBudget()
 		g.page(inStrictSession).isRefused(exits.OverBudget)
 	})
+
 	story(t, "a session waits for an allowance", func(g *gateway) {
 		begin(g, inSession)
 		fundSoon(g)
 		g.page(inSession).getsAfter("paid", time.Second)
 	})
+
 	story(t, "a login leaves a spent Budget", func(g *gateway) {
 		login := begin(g, plain).login()
 		g.spendBudget()
 		g.page(following(login)).gets("a")
 	})
+
 	story(t, "a login waits for an allowance", func(g *gateway) {
 		login := begin(g, plain).login()
 		fundSoon(g)
@@ -194,11 +211,13 @@ func TestHigherTier_IsUsedOnlyIfTheLowerIsNotWorthWaitingFor(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page().getsAfter("a", 5*time.Second)
 	})
+
 	tiers("a control request is waited for", func(g *gateway) {
 		g.serves("a")
 		g.suspects("a")
 		g.page().getsAfter("a", controlTime)
 	})
+
 	tiers("a long pause moves pages up, but no images and no parts of other sites", func(g *gateway) {
 		g.pauses("a", time.Minute)
 		g.page().gets("dear")
@@ -206,6 +225,7 @@ func TestHigherTier_IsUsedOnlyIfTheLowerIsNotWorthWaitingFor(t *testing.T) {
 		g.page(bestEffort).isRefused(exits.RateLimited)
 		g.tunnel().gets("a")
 	})
+
 	tiers("a blocked group moves pages and tunnels up", func(g *gateway) {
 		g.refuses("a")
 		g.page().gets("dear")
@@ -213,6 +233,7 @@ func TestHigherTier_IsUsedOnlyIfTheLowerIsNotWorthWaitingFor(t *testing.T) {
 		g.ban("dear")
 		g.tunnel().gets("a")
 	})
+
 	tiers("a capped proxy is asked for, unless the operator is away", func(g *gateway) {
 		g.set("a", capped)
 		g.operatorLeases("a")
@@ -220,10 +241,12 @@ func TestHigherTier_IsUsedOnlyIfTheLowerIsNotWorthWaitingFor(t *testing.T) {
 		g.exits.Disconnected()
 		g.page().gets("dear")
 	})
+
 	tiers("a cooldown moves requests up", func(g *gateway) {
 		g.coolDown("a", shop)
 		g.page().gets("dear")
 	})
+
 	tiers("a single failure does not, but repeated failures do", func(g *gateway) {
 		g.tunnel().gets("a").fails(exits.BlameProxy)
 		g.tunnel().gets("a").ends(exits.Conclusion{})
@@ -231,6 +254,7 @@ func TestHigherTier_IsUsedOnlyIfTheLowerIsNotWorthWaitingFor(t *testing.T) {
 		g.tunnel().gets("a").fails(exits.BlameProxy)
 		g.tunnel().gets("dear")
 	})
+
 	tiers("a Site's maxTier forbids it", func(g *gateway) {
 		g.setSite(site.Spec{BarredTiers: policy.Above(0)})
 		g.ban("a")

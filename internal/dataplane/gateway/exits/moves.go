@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// reasonToLeave says why the session of the request cannot stay on e. It returns "" if the gateway knows of no reason.
+// reasonToLeave says why the session of the request cannot stay on e. It returns "" if the gateway
+// knows of no reason.
 func (c *candidates) reasonToLeave(e inventory.Exit) gatewayapi.MoveCause {
 	p, id := e.Proxy, e.Vendor
 	switch {
@@ -48,7 +49,8 @@ func (c *chooser) noteReasonToLeave() {
 	}
 }
 
-// unseenMove describes the move to l of a session that only other gateways have seen on the named proxy, as after a rollout.
+// unseenMove describes the move to l of a session that only other gateways have seen on the named
+// proxy, as after a rollout.
 func unseenMove(c *candidates, l *inventory.Lease, from string) inventory.Move {
 	p := c.m.view.Proxy(from)
 	if p == nil { // the usage needs a proxy that exists
@@ -57,15 +59,21 @@ func unseenMove(c *candidates, l *inventory.Lease, from string) inventory.Move {
 	return inventory.Move{From: anyExitOf(p), Cause: cmp.Or(c.reasonToLeave(anyExitOf(p)), gatewayapi.MovedOther)}
 }
 
-// countMove adds a move to the usage and to the request. Each gateway of a session sees the move, but only the one whose call has made
-// it counts it.
+// countMove adds a move to the usage and to the request. Each gateway of a session sees the move,
+// but only the one whose call has made it counts it.
 func (c *chooser) countMove(move inventory.Move, resp *gatewayapi.LeaseResponse) {
 	if move.Cause == "" {
 		return
 	}
+
 	c.request.moved = move.Cause
 	if left := move.From.Proxy.Spec; !resp.Resumed {
-		key := accounting.Key{Proxy: left.Name, Group: left.GroupKey, Principal: c.client.Principal, Target: c.request.Host}
+		key := accounting.Key{
+			Proxy:     left.Name,
+			Group:     left.GroupKey,
+			Principal: c.client.Principal,
+			Target:    c.request.Host,
+		}
 		c.m.o.Usage.AddSessionMove(key, move.Cause)
 	}
 }
@@ -73,15 +81,17 @@ func (c *chooser) countMove(move inventory.Move, resp *gatewayapi.LeaseResponse)
 // Moved returns the cause of the last move that the session has made for the request, or "".
 func (s *Search) Moved() gatewayapi.MoveCause { return s.request.moved }
 
-// TellMove returns the cause of a move that the session of t has made, unless its client has been told. With isNoticed, the client counts
-// as told from now on. The try can have ended.
+// TellMove returns the cause of a move that the session of t has made, unless its client has been
+// told. With isNoticed, the client counts as told from now on. The try can have ended.
 func TellMove(t *Try, isNoticed bool) gatewayapi.MoveCause {
 	s := t.session
 	if s == nil {
 		return ""
 	}
+
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
+
 	cause := s.Untold()
 	if isNoticed {
 		s.Told()
@@ -89,8 +99,9 @@ func TellMove(t *Try, isNoticed bool) gatewayapi.MoveCause {
 	return cause
 }
 
-// isOutsideSession reports whether the host of t is not the session's own. A tunnel does not show whether it is for a page, so only the
-// session's site counts then. A browser's session would otherwise move for any advertiser that its proxy forbids.
+// isOutsideSession reports whether the host of t is not the session's own. A tunnel does not show
+// whether it is for a page, so only the session's site counts then. A browser's session would
+// otherwise move for any advertiser that its proxy forbids.
 func isOutsideSession(t *Try) bool {
 	switch s := t.session; {
 	case s == nil:
@@ -102,8 +113,8 @@ func isOutsideSession(t *Try) bool {
 	}
 }
 
-// mayRefuseOldCookies reports whether sign may only mean that the site ties the cookies of t to an address that its session or its login
-// has left.
+// mayRefuseOldCookies reports whether sign may only mean that the site ties the cookies of t to an
+// address that its session or its login has left.
 func mayRefuseOldCookies(t *Try, sign site.Sign) bool {
 	r, s := t.request(), t.session
 	if !r.Page.HasCookies || sign.Outcome != site.Refused || sign.HasRetryAfter {

@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// Need is what the earlier tries of a request mean for its next one. Package retry keeps that history, and this package only reads it.
-// The zero value is the Need of a first try that does not wait.
+// Need is what the earlier tries of a request mean for its next one. Package retry keeps that history,
+// and this package only reads it. The zero value is the Need of a first try that does not wait.
 type Need struct {
 	Wait Wait
 	// TunnelTest asks for another proxy than the session's, to see whether the site is up.
@@ -25,11 +25,13 @@ type Need struct {
 
 	// Misrouted is the last try whose address family may have kept it from the site, or nil.
 	Misrouted *Try
-	// Leaving is the last failed try of the session, or nil. Successor is nil unless another proxy has reached the site since, in a tunnel test.
+	// Leaving is the last failed try of the session, or nil. Successor is nil unless another proxy
+	// has reached the site since, in a tunnel test.
 	Leaving, Successor *Try
 	// Returns asks for Query.LastExit, if that exit still works.
 	Returns bool
-	// Escapes asks for a new ID, as in evidence.Renewal. RejectedNew is the last try that the site has rejected on a new ID, or nil.
+	// Escapes asks for a new ID, as in evidence.Renewal. RejectedNew is the last try that the site
+	// has rejected on a new ID, or nil.
 	Escapes     bool
 	RejectedNew *Try
 	// Limit delays the next try through a vendor that has turned the request away.
@@ -65,10 +67,11 @@ func (t Tiers) Allowed() policy.Tiers { return policy.AllTiers &^ policy.Below(t
 type Exclusions struct {
 	// Failed has the tries whose proxies have failed the request, or that its session has left.
 	Failed []Failure
-	// Passed has the tries whose proxies have refused the request, although the URL may have been the cause. PassedIDs has such tries through
-	// rotating proxies, which exclude only their own ID.
+	// Passed has the tries whose proxies have refused the request, although the URL may have been the
+	// cause. PassedIDs has such tries through rotating proxies, which exclude only their own ID.
 	Passed, PassedIDs []*Try
-	// Unproven has the rejected tries that had no control. It excludes nothing, but those exits may still turn out to be the cause.
+	// Unproven has the rejected tries that had no control. It excludes nothing, but those exits may
+	// still turn out to be the cause.
 	Unproven []*Try
 }
 
@@ -76,7 +79,8 @@ type Exclusions struct {
 type Failure struct {
 	Try   *Try
 	Until Lapse
-	// Final says that the proxy will never take the request, so it stays excluded when the others get another try.
+	// Final says that the proxy will never take the request, so it stays excluded when the others
+	// get another try.
 	Final bool
 }
 
@@ -86,14 +90,16 @@ type Lapse uint8
 // The lapses.
 const (
 	NeverLapses Lapse = iota
-	// SiteWorks is for a proxy that could not reach a site which had never worked. The site was probably down.
+	// SiteWorks is for a proxy that could not reach a site which had never worked. The site was
+	// probably down.
 	SiteWorks
-	// ExitIsServed is for an exit that a new session has left. It may be the only exit of its tier that works, and a session that moves up
-	// pays for all of its pages.
+	// ExitIsServed is for an exit that a new session has left. It may be the only exit of its tier
+	// that works, and a session that moves up pays for all of its pages.
 	ExitIsServed
 )
 
-// Doubts has the failed tries that count against their proxies once a later try shows that the site works.
+// Doubts has the failed tries that count against their proxies once a later try shows that the site
+// works.
 type Doubts struct {
 	// Suspects could not reach the site, and Untrusted have shown a bad certificate.
 	Suspects, Untrusted []*Try

@@ -10,10 +10,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// quietTime is how long a tunnel must have carried nothing, after data from the site, to count as being between two requests.
+// quietTime is how long a tunnel must have carried nothing, after data from the site, to count as
+// being between two requests.
 const quietTime = 250 * time.Millisecond
 
-// openTries has the tries that are under way. The value is when the try's exit went into cooldown for its host, and usually zero.
+// openTries has the tries that are under way. The value is when the try's exit went into cooldown
+// for its host, and usually zero.
 type openTries map[*Try]time.Time
 
 func (all openTries) has(t *Try) bool {
@@ -34,14 +36,16 @@ func (all openTries) cut(which func(*Try) bool) {
 	}
 }
 
-// review closes the connections that v no longer allows. Clients keep tunnels alive, so a ban, a rate limit or a revocation would
-// otherwise not reach them. It reports whether idle tunnels are left that must be closed once they are quiet.
+// review closes the connections that v no longer allows. Clients keep tunnels alive, so a ban, a
+// rate limit or a revocation would otherwise not reach them. It reports whether idle tunnels are
+// left that must be closed once they are quiet.
 func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
 	for t, limitedAt := range all {
 		var state policy.Exit
 		if t.purpose == forRelay { // an inspected response may finish, and the next request chooses again
 			state.Cooldown = v.CooldownFor(t.client, t.exit, t.subject.Host, now)
 		}
+
 		// A frozen proxy would keep the client waiting until the idle timeout.
 		frozen := t.exit.Proxy.Spec.Unhealthy && !t.activity.Responded()
 		switch {
@@ -57,13 +61,14 @@ func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
 	return unsettled
 }
 
-// closeQuiet closes the quiet tunnels whose exit is still in cooldown for their host. It also closes the tunnels on which the client keeps
-// sending, because a fast crawler never lets its tunnel become quiet.
+// closeQuiet closes the quiet tunnels whose exit is still in cooldown for their host. It also closes the
+// tunnels on which the client keeps sending, because a fast crawler never lets its tunnel become quiet.
 func (all openTries) closeQuiet(v *inventory.View, now time.Time) {
 	for t, limitedAt := range all {
 		if limitedAt.IsZero() {
 			continue
 		}
+
 		quiet := t.activity.idle() && now.Sub(t.m.started)-time.Duration(t.activity.moved.Load()) >= quietTime
 		keepsSending := time.Duration(t.activity.sent.Load()) > limitedAt.Sub(t.m.started)+quietTime
 		state := policy.Exit{Cooldown: v.CooldownFor(t.client, t.exit, t.subject.Host, now)}

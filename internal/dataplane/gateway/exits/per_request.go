@@ -26,7 +26,8 @@ func mayPayPerRequest(c *candidates) bool {
 	return true
 }
 
-// hasExitWithoutFee reports whether a proxy without a price per request can take the request, now or after a pause.
+// hasExitWithoutFee reports whether a proxy without a price per request can take the request, now
+// or after a pause.
 func hasExitWithoutFee(c *candidates) bool {
 	for p := range c.m.view.ClassOf(c.client).Members(c.need.Tiers.Allowed()) {
 		if !p.PerRequest && isUnrefused(c, p) {
@@ -36,8 +37,8 @@ func hasExitWithoutFee(c *candidates) bool {
 	return false
 }
 
-// asksForPerRequest reports whether the operator should consider proxies with a price per request. Requests that match none of them all say
-// the same, so that the operator keeps them in one queue.
+// asksForPerRequest reports whether the operator should consider proxies with a price per request.
+// Requests that match none of them all say the same, so that the operator keeps them in one queue.
 func asksForPerRequest(c *candidates) bool { return matchesPerRequest(c) && mayPayPerRequest(c) }
 
 func matchesPerRequest(c *candidates) bool {
@@ -47,10 +48,12 @@ func matchesPerRequest(c *candidates) bool {
 // isTooCostly reports whether the price per request of such proxies keeps the request from them.
 func isTooCostly(c *candidates, k inventory.Kind) bool { return k.PerRequest && !mayPayPerRequest(c) }
 
-// HasOnlyPaidExits reports whether client can reach host only through a proxy with a price per request, which takes no tunnel.
+// HasOnlyPaidExits reports whether client can reach host only through a proxy with a price per
+// request, which takes no tunnel.
 func (m *Manager) HasOnlyPaidExits(client *Client, host string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	c := &candidates{m: m, request: &request{Query: Query{Client: client, Host: host, PerRequest: Uncountable}}}
 	c.setNeed(&Need{})
 	if !matchesPerRequest(c.at(m.o.Clock.Now())) {
@@ -65,7 +68,8 @@ func (m *Manager) HasOnlyPaidExits(client *Client, host string) bool {
 	return !hasExitWithoutFee(c)
 }
 
-// isUncounted reports whether t is a tunnel whose proxy has been given a price per request since it began.
+// isUncounted reports whether t is a tunnel whose proxy has been given a price per request since it
+// began.
 func isUncounted(t *Try) bool {
 	return t.exit.Proxy.PerRequest && t.purpose == forRelay && t.request().PerRequest == Uncountable
 }

@@ -12,8 +12,9 @@ import (
 // maxCompared bounds the proxies of a tier that a new session looks through for slow ones.
 const maxCompared = 512
 
-// poorExits returns the proxies that a session should not be put on, because they are slow at its site or have just failed. A site sees
-// more of the exits that remain, so the result has at most half of each tier.
+// poorExits returns the proxies that a session should not be put on, because they are slow at its
+// site or have just failed. A site sees more of the exits that remain, so the result has at most
+// half of each tier.
 func poorExits(c *candidates) (names []string) {
 	for tier := range c.m.view.ClassOf(c.client).ByTier(c.need.Tiers.Allowed()) {
 		names = append(names, poorExitsIn(c, tier)...)
@@ -26,6 +27,7 @@ func poorExitsIn(c *candidates, tier policy.Tier) (names []string) {
 		name     string
 		slowness float64
 	}
+
 	var all []rated
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(tier)) {
 		all = append(all, rated{p.Spec.Name, slownessOf(c, p)})
@@ -33,6 +35,7 @@ func poorExitsIn(c *candidates, tier policy.Tier) (names []string) {
 			break
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b rated) int { return cmp.Compare(b.slowness, a.slowness) })
 	for _, p := range all[:len(all)/2] {
 		if p.slowness > 0 {

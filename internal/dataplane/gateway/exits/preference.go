@@ -12,13 +12,15 @@ import (
 // proxyTest reports whether a request may use a proxy.
 type proxyTest func(*inventory.Proxy) bool
 
-// isSecondChoice reports whether the request should use p only if no other proxy of its tier is eligible.
+// isSecondChoice reports whether the request should use p only if no other proxy of its tier is
+// eligible.
 func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
 	return c.isDistrusted(p) || c.isRisky(c.standing(anyExitOf(p))) || isPausedByVendor(c, p)
 }
 
-// isRiskyFor is isRisky, but relaxes it at a paced site. The exits that have worked may have no turn for long, so the first retries of
-// a request may also take an untried exit. If the queue lacks exits, a first try may also end a rest early.
+// isRiskyFor is isRisky, but relaxes it at a paced site. The exits that have worked may have no
+// turn for long, so the first retries of a request may also take an untried exit. If the queue
+// lacks exits, a first try may also end a rest early.
 func (c *candidates) isRiskyFor(use searchUse, standing blocks.Availability) bool {
 	if use == forQueueThatLacksExits && standing.HasRested && len(c.need.Rejections) == 0 {
 		standing.Rests = false
@@ -28,7 +30,8 @@ func (c *candidates) isRiskyFor(use searchUse, standing blocks.Availability) boo
 	return c.isRisky(standing) && !isWorthATry
 }
 
-// isDistrusted reports whether p has forged a certificate, or has been slow or has failed for this request.
+// isDistrusted reports whether p has forged a certificate, or has been slow or has failed for this
+// request.
 func (c *candidates) isDistrusted(p *inventory.Proxy) bool {
 	switch {
 	case c.m.evidence.Performance.Forges(&p.Record, c.now):
@@ -39,7 +42,8 @@ func (c *candidates) isDistrusted(p *inventory.Proxy) bool {
 	return slices.ContainsFunc(c.need.Doubts.Setbacks, func(s Setback) bool { return s.Try.exit.Proxy == p })
 }
 
-// isRisky reports whether the site will probably reject an exit. A request that has been rejected is not the test of an unreliable exit.
+// isRisky reports whether the site will probably reject an exit. A request that has been rejected
+// is not the test of an unreliable exit.
 func (c *candidates) isRisky(standing blocks.Availability) bool {
 	return standing.Rests || len(c.need.Rejections) > 0 && (standing.Unreliable || standing.OnlyRejected)
 }
@@ -60,6 +64,7 @@ func (c *candidates) pickIn(tier policy.Tier, proxies *inventory.TierList, suits
 		passedOver = passedOver || isSecond
 		return !isSecond
 	}
+
 	search := c.searchIn(tier, forTry)
 	p := search.pick(proxies, preferred)
 	switch {
@@ -71,7 +76,8 @@ func (c *candidates) pickIn(tier policy.Tier, proxies *inventory.TierList, suits
 	return nil
 }
 
-// preferConnected returns a proxy that is connected to a small host in place of the least loaded proxy, unless it is much busier.
+// preferConnected returns a proxy that is connected to a small host in place of the least loaded
+// proxy, unless it is much busier.
 func (c *candidates) preferConnected(least *inventory.Proxy, suits proxyTest) *inventory.Proxy {
 	p := c.m.view.Proxy(c.request.crawled.TakeConnected(c.now))
 	if p == nil || p.Tier != least.Tier || p.Load() > 2*(least.Load()+1) {
@@ -83,23 +89,31 @@ func (c *candidates) preferConnected(least *inventory.Proxy, suits proxyTest) *i
 	return p
 }
 
-// passOverSlow returns the least loaded proxy of ordinary speed in place of a slow proxy, unless it is as much busier as it is faster.
-func (c *candidates) passOverSlow(least *inventory.Proxy, search *tierSearch, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+// passOverSlow returns the least loaded proxy of ordinary speed in place of a slow proxy, unless it
+// is as much busier as it is faster.
+func (c *candidates) passOverSlow(
+	least *inventory.Proxy, search *tierSearch, proxies *inventory.TierList, suits proxyTest,
+) *inventory.Proxy {
 	if !c.inspected() {
 		return least
 	}
+
 	speeds := c.m.evidence.Performance.Speeds(c.siteKey(least.Spec.Namespace), least.Spec.Tier)
 	if speeds == nil {
 		return least
 	}
+
 	chosen := least
 	if slowness := speeds.Slowness(least.Spec.ID, c.now); slowness > 0 {
 		least.GiveWay() // the slow proxies take turns too
-		ordinary := search.pick(proxies, func(p *inventory.Proxy) bool { return speeds.Slowness(p.Spec.ID, c.now) == 0 && suits(p) })
+		ordinary := search.pick(proxies, func(p *inventory.Proxy) bool {
+			return speeds.Slowness(p.Spec.ID, c.now) == 0 && suits(p)
+		})
 		if ordinary != nil && !c.isAvoided(ordinary) && float64(ordinary.Load()) < slowness*float64(least.Load()+1) {
 			chosen = ordinary
 		}
 	}
+
 	speeds.Used(chosen.Spec.ID, c.now)
 	return chosen
 }

@@ -32,6 +32,7 @@ func TestSmallHost_ReusesTheProxyThatIsConnectedToIt(t *testing.T) {
 			g.page().gets(c.want)
 		})
 	}
+
 	story(t, "or has been too slow for this request", func(g *gateway) {
 		g.set("a b")
 		g.crawlsBroadly("a")
@@ -44,7 +45,9 @@ func TestSmallHost_ReusesTheProxyThatIsConnectedToIt(t *testing.T) {
 // measure has the shop serve five pages through a proxy, each of which takes that long.
 func (g *gateway) measure(name string, took time.Duration) {
 	for range 5 {
-		outcome := exits.Outcome{Kind: exits.Inspected, FromSite: true, Summary: &page, Timing: quality.Timing{Wait: took}}
+		outcome := exits.Outcome{
+			Kind: exits.Inspected, FromSite: true, Summary: &page, Timing: quality.Timing{Wait: took},
+		}
 		g.page(via(name)).gets(name).reports(outcome).ends(exits.Conclusion{})
 	}
 }
@@ -57,7 +60,9 @@ func TestSlowProxy_IsPassedOver(t *testing.T) {
 		"for a busier proxy":                            {func(*gateway) {}, "fast"},
 		"unless that is as much busier as it is faster": {func(g *gateway) { g.load("fast", 10) }, "slow"},
 		"or is in cooldown":                             {func(g *gateway) { g.coolDown("fast", shop) }, "slow"},
-		"or has just failed":                            {func(g *gateway) { g.tunnel(via("fast")).gets("fast").fails(exits.BlameProxy) }, "slow"},
+		"or has just failed": {
+			func(g *gateway) { g.tunnel(via("fast")).gets("fast").fails(exits.BlameProxy) }, "slow",
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("fast slow")
@@ -68,6 +73,7 @@ func TestSlowProxy_IsPassedOver(t *testing.T) {
 			g.page().gets(c.want)
 		})
 	}
+
 	story(t, "for a new session", func(g *gateway) {
 		g.set("fast slow")
 		g.measure("fast", 200*time.Millisecond)
@@ -89,6 +95,7 @@ func TestRetry_AvoidsAnExitThatTheSiteHasNeverServed(t *testing.T) {
 		g.page().gets("new")
 		g.page().needs(func(n *exits.Need) { n.Rejections = rejected.need.Rejections }).gets("proven")
 	})
+
 	story(t, "if that has been rejected, while the site has served no exit yet", func(g *gateway) {
 		g.set("rejected new")
 		g.load("new", 1)
@@ -101,9 +108,11 @@ func TestRetry_TakesTheOtherAddressFamily(t *testing.T) {
 		meanwhile func(*gateway)
 		want      string
 	}{
-		"for a site without IPv6":     {func(*gateway) {}, "v4"},
-		"unless that is in cooldown":  {func(g *gateway) { g.coolDown("v4", shop) }, "other"},
-		"unless that has just failed": {func(g *gateway) { g.tunnel(via("v4")).gets("v4").fails(exits.BlameProxy) }, "other"},
+		"for a site without IPv6":    {func(*gateway) {}, "v4"},
+		"unless that is in cooldown": {func(g *gateway) { g.coolDown("v4", shop) }, "other"},
+		"unless that has just failed": {
+			func(g *gateway) { g.tunnel(via("v4")).gets("v4").fails(exits.BlameProxy) }, "other",
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("first other", withIPv6)
@@ -152,11 +161,17 @@ func TestVendorID_IsReusedForTheNextPage(t *testing.T) {
 		next   func(g *gateway, first *request) *request
 		reused bool
 	}{
-		"after a page":            {func(g *gateway, first *request) *request { first.isServed(); return g.page() }, true},
-		"after a site's failure":  {blame(exits.BlameSite), true},
-		"not after its own":       {blame(exits.BlameChance), false},
-		"not by a tunnel":         {func(g *gateway, first *request) *request { first.isServed(); return g.tunnel() }, false},
-		"not by a pinned request": {func(g *gateway, first *request) *request { first.isServed(); return g.page(pinned("v")) }, false},
+		"after a page": {
+			func(g *gateway, first *request) *request { first.isServed(); return g.page() }, true,
+		},
+		"after a site's failure": {blame(exits.BlameSite), true},
+		"not after its own":      {blame(exits.BlameChance), false},
+		"not by a tunnel": {
+			func(g *gateway, first *request) *request { first.isServed(); return g.tunnel() }, false,
+		},
+		"not by a pinned request": {
+			func(g *gateway, first *request) *request { first.isServed(); return g.page(pinned("v")) }, false,
+		},
 		"not once it has expired": {func(g *gateway, first *request) *request {
 			first.isServed()
 			g.pass(time.Minute)
@@ -194,9 +209,11 @@ func TestVendorID_ThatTheSiteHasNotServed(t *testing.T) {
 		rejected, unserved := g.page().gets("v"), g.page().gets("v")
 		g.page().gets("v").receives(page)
 		unserved.ends(exits.Conclusion{})
-		expect(g, "a first try reuses it", g.page().gets("v").ends(exits.Conclusion{}).try.SharesExit(unserved.try), true)
+		expect(g, "a first try reuses it",
+			g.page().gets("v").ends(exits.Conclusion{}).try.SharesExit(unserved.try), true)
 		expect(g, "a retry reuses it", rejected.isRejected(forbidden).gets("v").try.SharesExit(unserved.try), false)
 	})
+
 	story(t, "is not reused while it is paused", func(g *gateway) {
 		g.set("v", vendor)
 		paused := g.page(bestEffort).gets("v").isRejected(retryAfter(30 * time.Second))

@@ -32,7 +32,8 @@ type Query struct {
 	Affinity *Affinity
 	// LastExit is the exit for Need.Returns.
 	LastExit Ref
-	// Barred has the namespaces whose exits must not be used. Undelayed says that no Crawl-delay applies.
+	// Barred has the namespaces whose exits must not be used. Undelayed says that no Crawl-delay
+	// applies.
 	Barred    []string
 	Undelayed bool
 	// PerRequest says whether the request may use a proxy with a price per request.
@@ -55,12 +56,14 @@ type Page struct {
 	// IsPost says that the request may begin a login.
 	IsPost bool
 	IsHead bool
-	// HasBody says that the URL does not tell the request from others. JustWorked is as in ownership.Traits, for a request without a body.
+	// HasBody says that the URL does not tell the request from others. JustWorked is as in
+	// ownership.Traits, for a request without a body.
 	HasBody, JustWorked bool
-	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a learned rate or a new exit, and it
-	// changes neither its tier nor the exit of its session.
+	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a
+	// learned rate or a new exit, and it changes neither its tier nor the exit of its session.
 	BestEffort bool
-	// Decoration says that the request is for an image or the like, which a page does not need. It has an early Deadline, and a pause does not move it up a tier.
+	// Decoration says that the request is for an image or the like, which a page does not need. It
+	// has an early Deadline, and a pause does not move it up a tier.
 	Decoration bool
 	// Deadline is when the request stops waiting for exits.
 	Deadline time.Time

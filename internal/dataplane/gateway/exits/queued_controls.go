@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// A request goes on without a verdict once the control has been queued for longInQueue, or once lateVerdict has passed since the
-// rejection. The control of a silent proxy can take minutes.
+// A request goes on without a verdict once the control has been queued for longInQueue, or once
+// lateVerdict has passed since the rejection. The control of a silent proxy can take minutes.
 const longInQueue, lateVerdict = time.Second, 30 * time.Second
 
 // queuedControls has the time since which each control has been queued at a paced site.
@@ -34,8 +34,9 @@ func (m *Manager) dequeueControl(t *Try) {
 	delete(m.queuedControls, t.exitAtSite())
 }
 
-// isBetterOffElsewhere reports whether the request of the rejected try t should take another exit of its tier, because the control for t
-// is queued behind a rate or is late. After a few rejections it waits, because a forbidden URL would use up the rate of one exit after the other.
+// isBetterOffElsewhere reports whether the request of the rejected try t should take another exit
+// of its tier, because the control for t is queued behind a rate or is late. After a few rejections
+// it waits, because a forbidden URL would use up the rate of one exit after the other.
 func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
 	since, isQueued := t.m.queuedControls[t.exitAtSite()]
 	isLate := now.Sub(t.suspicion.began) >= lateVerdict
@@ -45,6 +46,7 @@ func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
 	case !isLate && (!isQueued || now.Sub(since) < longInQueue):
 		return false
 	}
+
 	c := t.search.candidatesLocked(need, now)
 	for p := range t.m.view.ClassOf(c.client).Members(policy.Only(t.spec.Tier)) {
 		isIdle := p.Load() == 0

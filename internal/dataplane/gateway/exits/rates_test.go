@@ -21,8 +21,9 @@ func ratePerExit(seconds int64) site.Spec {
 
 func TestStatedRate_HoldsForEveryKindOfRequest(t *testing.T) {
 	for name, kind := range map[string]option{
-		"a page": plain, "an image, to which no Crawl-delay applies": image, "a part of another site's page": bestEffort,
-		"a pinned request": pinned("a"), "a session": inSession,
+		"a page": plain, "an image, to which no Crawl-delay applies": image,
+		"a part of another site's page": bestEffort,
+		"a pinned request":              pinned("a"), "a session": inSession,
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -44,6 +45,7 @@ func TestCrawlDelay(t *testing.T) {
 		g.page(image).gets("a")
 		g.page().getsAfter("a", 3*time.Second)
 	})
+
 	story(t, "is named in a refusal that it has caused", func(g *gateway) {
 		g.set("a")
 		g.crawlDelay = time.Minute
@@ -51,6 +53,7 @@ func TestCrawlDelay(t *testing.T) {
 		g.serves("a")
 		expect(g, "the Crawl-delay", g.page().isRefused(exits.RateLimited).CrawlDelay, time.Minute)
 	})
+
 	story(t, "is not named if the Site's own rate refuses the request first", func(g *gateway) {
 		g.set("a")
 		g.crawlDelay = time.Minute
@@ -60,6 +63,7 @@ func TestCrawlDelay(t *testing.T) {
 		g.serves("a")
 		expect(g, "the Crawl-delay", g.page().isRefused(exits.RateLimited).CrawlDelay, 0)
 	})
+
 	story(t, "does not move a request to an exit whose stated rate it has not waited for", func(g *gateway) {
 		g.set("a b")
 		g.crawlDelay = 3 * time.Second
@@ -73,10 +77,13 @@ func TestCrawlDelay(t *testing.T) {
 	})
 }
 
-// paceAfterLimit has the site or the scope with that key paced, as if it had limited an exit after five pages in twenty seconds.
+// paceAfterLimit has the site or the scope with that key paced, as if it had limited an exit after
+// five pages in twenty seconds.
 func (g *gateway) paceAfterLimit(key string) {
 	now := time.Now()
-	limit := blocks.Limit{Limit: gatewayapi.Limit{Accepted: 5, Span: 20_000, Pause: 1000, Closed: 1000}, Began: now, At: now}
+	limit := blocks.Limit{
+		Limit: gatewayapi.Limit{Accepted: 5, Span: 20_000, Pause: 1000, Closed: 1000}, Began: now, At: now,
+	}
 	g.pacing.Learn(blocks.Key{Namespace: exitstest.Namespace, Site: key}, limit)
 }
 
@@ -89,6 +96,7 @@ func (g *gateway) isPaced(options ...option) bool {
 		if r.try == nil {
 			g.Fatalf("got the refusal %+v", *r.refusal)
 		}
+
 		r.isServed()
 		if waited > 0 {
 			return true
@@ -105,6 +113,7 @@ func TestLearnedRate(t *testing.T) {
 		g.tunnel().gets("a")
 		g.page(bestEffort).gets("a")
 	})
+
 	story(t, "ends once the user turns learning off", func(g *gateway) {
 		g.set("a")
 		g.paceAfterLimit(shop)
@@ -112,6 +121,7 @@ func TestLearnedRate(t *testing.T) {
 		g.setSite(site.Spec{NoLearning: true})
 		g.page().gets("a")
 	})
+
 	story(t, "delays control requests", func(g *gateway) {
 		g.set("a")
 		g.paceAfterLimit(shop)
@@ -151,6 +161,7 @@ func TestRatePerExit(t *testing.T) {
 		g.page().gets("v").isServed()
 		g.page().getsAfter("v", 3*time.Second)
 	})
+
 	story(t, "queues the pinned requests of each proxy on their own", func(g *gateway) {
 		g.set("a b")
 		g.setSite(ratePerExit(3))
@@ -160,6 +171,7 @@ func TestRatePerExit(t *testing.T) {
 		g.pass(time.Second)
 		g.page(pinned("b")).gets("b")
 	})
+
 	story(t, "gives no further request to a proxy that has stopped responding", func(g *gateway) {
 		g.set("a frozen")
 		g.measure("a", time.Second)
@@ -170,6 +182,7 @@ func TestRatePerExit(t *testing.T) {
 		g.serves("a")
 		g.page().getsAfter("a", 3*time.Second)
 	})
+
 	story(t, "does not take slow tunnels for that", func(g *gateway) {
 		g.set("a b")
 		g.measure("a", time.Second)
@@ -180,6 +193,7 @@ func TestRatePerExit(t *testing.T) {
 		g.serves("a")
 		g.page().gets("b")
 	})
+
 	story(t, "advises the next tier if the queue is too long", func(g *gateway) {
 		g.set("a", listed)
 		g.set("dear", tier(1))
@@ -188,7 +202,10 @@ func TestRatePerExit(t *testing.T) {
 		expect(g, "the advice", g.page().isRefused(exits.NothingFree).Advice, exits.HigherTier)
 		g.page(image).isRefused(exits.RateLimited)
 	})
-	for name, other := range map[string]trait{"another namespace": otherNamespace, "a vendor": vendor, "a capped proxy": capped} {
+
+	for name, other := range map[string]trait{
+		"another namespace": otherNamespace, "a vendor": vendor, "a capped proxy": capped,
+	} {
 		story(t, "does not hand a queued request to "+name, func(g *gateway) {
 			g.set("a b")
 			g.set("b", other)
@@ -200,6 +217,7 @@ func TestRatePerExit(t *testing.T) {
 			g.page().getsAfter("a", 3*time.Second)
 		})
 	}
+
 	story(t, "lets a request wait rather than take a proxy that has just failed", func(g *gateway) {
 		g.set("a b")
 		g.tunnel(via("b")).gets("b").fails(exits.BlameProxy)
@@ -209,22 +227,27 @@ func TestRatePerExit(t *testing.T) {
 		r.acquire()
 		expect(g, "the proxy", shortName(r.try), "a")
 	})
+
 	story(t, "keeps a request from a proxy that was too slow for it", func(g *gateway) {
 		g.set("a b")
 		slow := g.page(via("b")).gets("b")
 		g.setSite(ratePerExit(3))
 		g.serves("a")
-		g.page().needs(func(n *exits.Need) { n.Doubts.Setbacks = []exits.Setback{{Try: slow.try}} }).getsAfter("a", 3*time.Second)
+		g.page().needs(func(n *exits.Need) { n.Doubts.Setbacks = []exits.Setback{{Try: slow.try}} }).getsAfter("a",
+			3*time.Second)
 	})
+
 	story(t, "lets the first retries take an untried exit, but not the later ones", func(g *gateway) {
 		g.set("a b c")
 		g.setSite(ratePerExit(3))
 		g.serves("a")
 		r := g.page(via("c")).gets("c").isRejected(retryAfter(time.Hour))
 		one := r.need.Rejections[0]
-		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{one, one, one} }).getsAfter("a", 3*time.Second)
+		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{one, one, one} }).getsAfter("a",
+			3*time.Second)
 		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{one} }).gets("b")
 	})
+
 	story(t, "keeps a retry from an exit that has only been rejected", func(g *gateway) {
 		g.set("a b")
 		g.setSite(ratePerExit(3))
@@ -232,7 +255,9 @@ func TestRatePerExit(t *testing.T) {
 		rejected.receives(overloaded).ends(exits.Conclusion{Suspect: &exits.Suspect{Sign: overloaded.Sign, Guesses: 1}})
 		g.pass(time.Minute)
 		g.serves("a")
-		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{rejected.try.RejectedTry()} }).getsAfter("a", 3*time.Second)
+		g.page().needs(func(n *exits.Need) {
+			n.Rejections = []*blocks.RejectedTry{rejected.try.RejectedTry()}
+		}).getsAfter("a", 3*time.Second)
 	})
 }
 
@@ -250,10 +275,12 @@ func TestQueuedRequest_IsNotSentThroughAnExitThatHasChanged(t *testing.T) {
 		queue(g, func() { g.set("a", replaced) })
 		g.page().getsAfter("a", 6*time.Second)
 	})
+
 	story(t, "the gateway stops", func(g *gateway) {
 		queue(g, g.exits.CutAll)
 		g.page().isRefusedAfter(exits.NotReady, 3*time.Second)
 	})
+
 	for name, kind := range map[string]option{"a page": plain, "a session": inSession} {
 		story(t, "the exit of "+name+" goes into cooldown", func(g *gateway) {
 			queue(g, func() {
@@ -263,6 +290,7 @@ func TestQueuedRequest_IsNotSentThroughAnExitThatHasChanged(t *testing.T) {
 			g.page(kind).isRefusedAfter(exits.NothingMatches, 3*time.Second)
 		})
 	}
+
 	story(t, "the exit of a session is paused", func(g *gateway) {
 		g.set("a")
 		g.operatorLeases("a")

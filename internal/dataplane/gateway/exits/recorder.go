@@ -25,6 +25,7 @@ func (r *recorder) record() {
 		r.settleSuspects()
 		r.m.vendorPauses.served(r.t.spec.ID, r.t.subject.Host, r.t.sent)
 	}
+
 	switch r.outcome.Kind {
 	case Relayed:
 	case Opened:
@@ -40,12 +41,14 @@ func (r *recorder) record() {
 			r.m.evidence.Performance.BrokeOff(&r.t.subject, r.now)
 		}
 	}
+
 	if r.outcome.MayBeDeadLink && !r.found.Setback.Ordinary {
 		r.recordUnreached()
 	}
 }
 
-// recordUnreached has the proxy probed, unless a dead link is the likely cause. Only inspection shows that a host has never worked.
+// recordUnreached has the proxy probed, unless a dead link is the likely cause. Only inspection
+// shows that a host has never worked.
 func (r *recorder) recordUnreached() {
 	health, t := &r.m.evidence.Health, r.t
 	r.found.ServesOthers = health.Unreached(&t.subject, r.now)
@@ -54,7 +57,8 @@ func (r *recorder) recordUnreached() {
 	}
 }
 
-// recordTunnel makes the try the client's tunnel from now on, unless it is a tunnel test. The session then leaves its ID.
+// recordTunnel makes the try the client's tunnel from now on, unless it is a tunnel test. The
+// session then leaves its ID.
 func (r *recorder) recordTunnel() {
 	r.settleSetbacks()
 	r.m.evidence.Performance.Opened(&r.t.subject, r.outcome.Timing, r.now)
@@ -72,11 +76,13 @@ func (r *recorder) recordResponse() {
 		r.found.Assessment = assess(r.t, o.Earlier, r.now)
 		return
 	}
+
 	if !o.MayBeErrorPage {
 		r.settleSetbacks()
 		r.recordSpeed()
 		r.m.evidence.Destinations.Reached(&r.t.subject, r.t.request().Page.Address, r.now)
 	}
+
 	r.recordVersion()
 	switch o.Summary.Outcome {
 	case site.Normal:
@@ -96,7 +102,12 @@ func (r *recorder) recordResponse() {
 }
 
 func (r *recorder) platformResponse() evidence.PlatformResponse {
-	return evidence.PlatformResponse{Fields: r.outcome.Fields, Summary: r.outcome.Summary, Sites: r.m.o.Sites.Index(), Sent: r.t.sent}
+	return evidence.PlatformResponse{
+		Fields:  r.outcome.Fields,
+		Summary: r.outcome.Summary,
+		Sites:   r.m.o.Sites.Index(),
+		Sent:    r.t.sent,
+	}
 }
 
 func (r *recorder) recordVersion() {
@@ -113,7 +124,13 @@ func (r *recorder) recordSpeed() {
 			id.KeepForReturn(r.now)
 		}
 	}
-	response := evidence.Response{Timing: r.outcome.Timing, Summary: s, Verified: req.Page.ServerName != "", Renewal: t.earlier.renewal}
+
+	response := evidence.Response{
+		Timing:   r.outcome.Timing,
+		Summary:  s,
+		Verified: req.Page.ServerName != "",
+		Renewal:  t.earlier.renewal,
+	}
 	r.m.carryOut(t, r.m.evidence.Performance.Responded(&t.subject, &response, r.now), r.now)
 }
 
@@ -126,10 +143,18 @@ func (r *recorder) recordServed() {
 	if t.lease != nil {
 		t.lease.Served = true
 	}
+
 	noteServed(t, s)
 	m.recordClass(t, s, r.now)
 	mayBeTied := r.outcome.Earlier.Returns && t.Ref() == req.LastExit
-	served := blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has, MayBeTied: mayBeTied}
+	served := blocks.Served{
+		Request:   t.described(),
+		Grade:     s.Grade,
+		Static:    s.Static,
+		Large:     s.Large,
+		Has:       s.Has,
+		MayBeTied: mayBeTied,
+	}
 	r.found.Checks = m.carryOut(t, m.evidence.RecordServed(&t.subject, &served, r.now), r.now)
 	m.carryOut(t, m.evidence.PlatformServed(&t.subject, r.platformResponse(), &served, r.now), r.now)
 	req.crawled.Connected(t.spec.Name)
@@ -153,18 +178,21 @@ func (r *recorder) recordFailure() {
 	r.recordVersion()
 }
 
-// recordSetback counts the failure of an inspected try. It reports whether that failure is ordinary, and so says nothing about the site.
+// recordSetback counts the failure of an inspected try. It reports whether that failure is
+// ordinary, and so says nothing about the site.
 func (r *recorder) recordSetback() (ordinary bool) {
 	t, o, performance := r.t, &r.outcome, &r.m.evidence.Performance
 	switch known := t.known(); {
 	case o.Step == quality.Receiving:
 	case !known.Overview().Reached && !t.search.candidatesLocked(o.Earlier, r.now).hasDearer(t.spec.Tier):
-		// Most hosts that have never responded are dead. They are worth further tries only if those tries can save money.
+		// Most hosts that have never responded are dead. They are worth further tries only if those
+		// tries can save money.
 		return false
 	case t.admission.isTest && !performance.Group(&t.subject, r.now).IsFlaky(), known.LimitsWith(o.Sign, r.now):
 		// The site is expected to do this.
 		return false
 	}
+
 	ordinary = performance.Failed(&t.subject, o.Step, r.now)
 	if ordinary || o.Step == quality.Receiving { // package blocks judges the other steps
 		r.found.Setback = Setback{Try: t, Step: o.Step, Ordinary: ordinary}
@@ -172,8 +200,8 @@ func (r *recorder) recordSetback() (ordinary bool) {
 	return ordinary
 }
 
-// recordLoss takes a loss as no evidence about the site. But a firewall that drops the packets of one exit would then never be noticed, so
-// an exit that loses unusually often is checked.
+// recordLoss takes a loss as no evidence about the site. But a firewall that drops the packets of
+// one exit would then never be noticed, so an exit that loses unusually often is checked.
 func (r *recorder) recordLoss() {
 	m, t, req := r.m, r.t, r.t.request()
 	lost := Setback{Try: t, Step: r.outcome.Step}
@@ -183,6 +211,7 @@ func (r *recorder) recordLoss() {
 			m.evidence.Performance.Overtaken(&t.subject, r.now.Sub(t.sent), r.now)
 		}
 	}
+
 	r.found.Setback = lost
 	switch {
 	case t.exit.Vendor != nil && !req.keepsExit():

@@ -14,8 +14,8 @@ import (
 // Refusal says why a request gets no exit.
 type Refusal struct {
 	Reason Reason
-	// RetryAfter is set for RateLimited, SiteDown and VendorLimited, Budget for OverBudget, and Detail for AccountExhausted.
-	// NothingMatches has a Detail if the selector's country is the cause.
+	// RetryAfter is set for RateLimited, SiteDown and VendorLimited, Budget for OverBudget, and Detail
+	// for AccountExhausted. NothingMatches has a Detail if the selector's country is the cause.
 	RetryAfter time.Duration
 	Budget     accounting.BudgetStatus
 	Detail     string
@@ -36,7 +36,8 @@ const (
 	LastResort
 	// HigherTier means that the queue for Refusal.Tier is too long, and that a higher tier has an exit.
 	HigherTier
-	// WaitAfterAll means that an exit which the request has passed may be to blame, and not the URL. The request has not waited.
+	// WaitAfterAll means that an exit which the request has passed may be to blame, and not the
+	// URL. The request has not waited.
 	WaitAfterAll
 )
 
@@ -69,7 +70,8 @@ const (
 	AccountExhausted
 	// HostNotAllowed means that the hosts of the principal have changed while the request waited.
 	HostNotAllowed
-	// PricedPerRequest means that the request may not use its only proxies, because they have a price per request.
+	// PricedPerRequest means that the request may not use its only proxies, because they have a
+	// price per request.
 	PricedPerRequest
 	// VendorLimited means that a vendor's own limit lasts for longer than the request may wait.
 	VendorLimited
@@ -94,12 +96,15 @@ var operatorReasons = map[gatewayapi.Refusal]Reason{
 	gatewayapi.Overloaded:      TooManyLeases,
 }
 
-// costBars says which of the available proxies of a request are out of its reach because of what they cost.
+// costBars says which of the available proxies of a request are out of its reach because of what
+// they cost.
 type costBars struct {
-	// budget keeps the request from one of those proxies, unless it is nil. tier says that the request's Site does so.
+	// budget keeps the request from one of those proxies, unless it is nil. tier says that the
+	// request's Site does so.
 	budget *accounting.BudgetAccount
 	tier   bool
-	// unavailable is a Budget that is closed for a proxy which is not available. It pauses the probes that could change that.
+	// unavailable is a Budget that is closed for a proxy which is not available. It pauses the
+	// probes that could change that.
 	unavailable *accounting.BudgetAccount
 	// perRequest says that the price per request of a proxy does so.
 	perRequest bool
@@ -126,7 +131,8 @@ func (c *candidates) costBars() (b costBars) {
 	return b
 }
 
-// awaitBudget rejects a request that needs a spent Budget, and lets it wait for a Budget that only lacks an allowance.
+// awaitBudget rejects a request that needs a spent Budget, and lets it wait for a Budget that only
+// lacks an allowance.
 func (c *chooser) awaitBudget(a *accounting.BudgetAccount) choice {
 	switch refusal := overBudget(a, c.now); {
 	case refusal.Budget.State == budget.Spent:
@@ -155,7 +161,8 @@ func (c *chooser) nothingMatches(call *leaseCall, countryHint string) choice {
 	return rejectWith(&Refusal{Reason: NothingMatches, Detail: countryHint})
 }
 
-// alone says what a request does that has found no proxy while the operator is away. It chooses again when changed is closed.
+// alone says what a request does that has found no proxy while the operator is away. It chooses
+// again when changed is closed.
 func (c *chooser) alone(changed <-chan struct{}) choice {
 	if b := c.costBars(); b.budget != nil && !b.others {
 		return c.awaitBudget(b.budget)
@@ -163,11 +170,12 @@ func (c *chooser) alone(changed <-chan struct{}) choice {
 	return waitFor(changed, 0, because(NotReady))
 }
 
-// explainShortage says why no proxy is free. It names a Budget that keeps the request from a proxy, or else the vendor's reason if the
-// accounts of all proxies are exhausted.
+// explainShortage says why no proxy is free. It names a Budget that keeps the request from a proxy,
+// or else the vendor's reason if the accounts of all proxies are exhausted.
 func (s *Search) explainShortage() *Refusal {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
+
 	c := s.chooser.at(s.m.o.Clock.Now())
 	switch b := c.costBars(); {
 	case b.budget != nil:
@@ -175,11 +183,13 @@ func (s *Search) explainShortage() *Refusal {
 	case b.unavailable != nil && !b.others && b.unavailable.Status(c.now).State == budget.Spent:
 		return overBudget(b.unavailable, c.now)
 	}
+
 	for k := range s.m.view.Kinds(c.client) {
 		if !k.Exhausted {
 			return because(NothingFree)
 		}
 	}
+
 	for p := range s.m.view.ClassOf(c.client).Exhausted() {
 		if c.client.Wants(p) {
 			return &Refusal{Reason: AccountExhausted, Detail: p.Spec.Name + ": " + p.Spec.Exhausted}

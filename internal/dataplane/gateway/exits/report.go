@@ -11,21 +11,23 @@ type ReportKind uint8
 
 // The kinds.
 const (
-	// Prompt acknowledges an update or releases a lease. It can be sent very often, so it leaves the other leases alone, and counts
-	// connections only if a drain may be waiting for that.
+	// Prompt acknowledges an update or releases a lease. It can be sent very often, so it leaves
+	// the other leases alone, and counts connections only if a drain may be waiting for that.
 	Prompt ReportKind = iota
 	Regular
-	// Last also gives back all leases, so that drains and capped proxies do not wait for this gateway. Sessions stay in the ledger.
+	// Last also gives back all leases, so that drains and capped proxies do not wait for this
+	// gateway. Sessions stay in the ledger.
 	Last
 )
 
-// Report adds what it has to say to r. It reports false, and adds nothing, before the first snapshot. Otherwise either Delivered or
-// Undelivered must follow before the next call.
+// Report adds what it has to say to r. It reports false, and adds nothing, before the first
+// snapshot. Otherwise either Delivered or Undelivered must follow before the next call.
 func (m *Manager) Report(r *gatewayapi.Report, kind ReportKind) bool {
 	open, ok := m.fill(r, kind)
 	if !ok || r.Uncounted {
 		return ok
 	}
+
 	r.Open, r.Unleased = map[string]int{}, map[string]int{}
 	for _, t := range open {
 		r.Open[t.spec.ID]++
@@ -40,9 +42,11 @@ func (m *Manager) Report(r *gatewayapi.Report, kind ReportKind) bool {
 func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.view.Epoch() == "" {
 		return nil, false
 	}
+
 	now, leases := m.o.Clock.Now(), m.inventory.Leases
 	r.Epoch = m.view.Epoch()
 	r.Version = m.acks.version
@@ -50,6 +54,7 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 		r.Version = m.acks.unsettled[0]
 	}
 	r.Uncounted = kind == Prompt && !m.acks.countDue
+
 	switch kind {
 	case Prompt:
 	case Regular:
@@ -57,6 +62,7 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	case Last:
 		leases.DisownAll()
 	}
+
 	if !r.Uncounted {
 		m.acks.countDue = false
 		open = m.tries.snapshot()
@@ -64,10 +70,12 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 		r.Waiting = m.waiting.report(m.Shared(), now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)
 	}
+
 	if kind != Prompt {
 		r.Extend = leases.Due(now)
 		m.evidence.Health.Report(r)
 	}
+
 	m.evidence.Bans.Report(r, now)
 	r.Spent = m.inventory.Vendor.TakeGivenUp()
 	r.Release = leases.TakeReleased()
@@ -78,6 +86,7 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 func (m *Manager) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, sent time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now := m.o.Clock.Now()
 	effects := m.evidence.Bans.Delivered(r, resp, now)
 	if effects.ReportDue { // only a full report has what other gateways need

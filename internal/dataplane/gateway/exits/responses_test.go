@@ -24,7 +24,9 @@ func TestResponse_VouchesForItsProxyWhenItArrivesAndNotWhenItsTryEnds(t *testing
 	for name, respond := range map[string]func(*exits.Try){
 		"an inspected response": func(try *exits.Try) {
 			try.Received()
-			try.Report(&exits.Outcome{Kind: exits.Inspected, Earlier: &exits.Need{}, FromSite: true, Summary: &site.Summary{}})
+			try.Report(&exits.Outcome{
+				Kind: exits.Inspected, Earlier: &exits.Need{}, FromSite: true, Summary: &site.Summary{},
+			})
 		},
 		"a relayed response": func(try *exits.Try) {
 			try.Received()

@@ -39,6 +39,7 @@ func TestListEntry_ThatTurnsOutToRotate(t *testing.T) {
 		expect(g, "a session's page has an ID", g.page(inSession).gets("a").try.ExitName() != "", true)
 		expect(g, "a tunnel has an ID", g.tunnel().gets("a").try.ExitName() != "", false)
 	})
+
 	entry("is not blamed as a whole for a try that began earlier", func(g *gateway) {
 		earlier := g.page().gets("a")
 		g.findRotation("a")
@@ -46,16 +47,22 @@ func TestListEntry_ThatTurnsOutToRotate(t *testing.T) {
 		expect(g, "the verdict", explanation.Verdict, blocks.ExitRefused)
 		expect(g, "the controls", len(g.sentControls()), 0)
 	})
+
 	entry("keeps one stated rate for all of its connections", func(g *gateway) {
 		g.findRotation("a")
 		g.setSite(ratePerExit(3))
 		g.page().gets("a")
 		expect(g, "the next connection waits", g.page().acquire() > 0, true)
 	})
+
 	story(t, "is looked for only in lists", func(g *gateway) {
 		g.set("member")
 		g.set("entry", listed)
-		expect(g, "the member's connection is kept", g.page(via("member")).gets("member").receives(forbidden).findings.Pool == transport.RejectedPool, false)
-		expect(g, "the entry's connection is kept", g.page(via("entry")).gets("entry").receives(forbidden).findings.Pool == transport.RejectedPool, true)
+		expect(g, "the member's connection is kept",
+			g.page(via("member")).gets("member").receives(forbidden).findings.Pool == transport.RejectedPool,
+			false)
+		expect(g, "the entry's connection is kept",
+			g.page(via("entry")).gets("entry").receives(forbidden).findings.Pool == transport.RejectedPool,
+			true)
 	})
 }

@@ -8,9 +8,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// scopeTest says whether a request may use an exit that is held back, because only another class of requests has met the limit.
+// scopeTest says whether a request may use an exit that is held back, because only another class of
+// requests has met the limit.
 type scopeTest struct {
-	// by is set if it may do so now. Otherwise due is when it may, or zero if that is no sooner than the end of the pause.
+	// by is set if it may do so now. Otherwise due is when it may, or zero if that is no sooner
+	// than the end of the pause.
 	by  scopes.Dimension
 	due time.Time
 }
@@ -20,6 +22,7 @@ func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Availability) s
 	if standing.Access < blocks.AwaitsTest || !mayBeTest {
 		return scopeTest{}
 	}
+
 	at, mayTestOwner := c.nextTest(e, scopes.ByOwner)
 	switch {
 	case mayTestOwner && !at.After(c.now):
@@ -40,7 +43,8 @@ func (c *candidates) mayTestPath(e inventory.Exit) bool {
 	return may && !at.After(c.now)
 }
 
-// suitsPathTest reports whether the response to the next try would show that a limit is only on another path.
+// suitsPathTest reports whether the response to the next try would show that a limit is only on
+// another path.
 func (c *candidates) suitsPathTest() bool {
 	r := c.request
 	return r.crawled != nil && len(c.need.Rejections) == 0 && len(c.beside) == 0 && !r.Page.Decoration

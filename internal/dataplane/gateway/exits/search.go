@@ -8,8 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// Search finds the exits for one request. It keeps the request's place among those that wait, but nothing about how its tries have gone.
-// It is not safe for concurrent use, and must not be copied after Begin.
+// Search finds the exits for one request. It keeps the request's place among those that wait, but
+// nothing about how its tries have gone. It is not safe for concurrent use, and must not be copied
+// after Begin.
 type Search struct {
 	m       *Manager
 	request request
@@ -22,7 +23,10 @@ type Search struct {
 func (s *Search) Begin(m *Manager, q Query) {
 	r := request{Query: q}
 	if q.Page.Address != "" {
-		r.classes = scopes.Classes{Path: scopes.ClassOf(q.Host, q.Page.Path), Owner: scopes.OwnerOf(q.Client.Principal, q.Page.Key)}
+		r.classes = scopes.Classes{
+			Path:  scopes.ClassOf(q.Host, q.Page.Path),
+			Owner: scopes.OwnerOf(q.Client.Principal, q.Page.Key),
+		}
 	}
 	s.begin(m, &r)
 }
@@ -38,8 +42,8 @@ func (s *Search) candidatesLocked(need *Need, now time.Time) *candidates {
 	return s.chooser.at(now)
 }
 
-// Acquire begins a try, which its caller must end. It blocks while it waits for an exit or for a turn at a paced site, but not once ctx has
-// ended or the client has left.
+// Acquire begins a try, which its caller must end. It blocks while it waits for an exit or for a
+// turn at a paced site, but not once ctx has ended or the client has left.
 func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 	s.chooser.prepare(need)
 	for !s.waiting.dismissed {
@@ -53,6 +57,7 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 		if t != nil {
 			t, refusal = s.pace(ctx, t)
 		}
+
 		switch {
 		case refusal != nil:
 			return nil, s.reconsider(refusal)
@@ -68,12 +73,14 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 	return nil, because(NothingFree)
 }
 
-// reconsider adds WaitAfterAll to the refusal of a request that has not waited, if an exit that it has passed may be the cause.
+// reconsider adds WaitAfterAll to the refusal of a request that has not waited, if an exit that it
+// has passed may be the cause.
 func (s *Search) reconsider(refusal *Refusal) *Refusal {
 	need := s.chooser.need
 	if refusal.Advice != NoAdvice || need.Wait != NoWait || need.Tiers.Floor > 0 || need.LastResort {
 		return refusal
 	}
+
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	if s.chooser.at(s.m.o.Clock.Now()).passedExitMayBeAtFault() {
@@ -88,6 +95,7 @@ func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
 	c := &s.chooser
 	c.deadline = time.Time{}
 	c.asked = false
+
 	for {
 		next := s.decide()
 		if next.action == ask {
@@ -115,12 +123,14 @@ func (s *Search) await(ctx context.Context, next *choice) bool {
 func (s *Search) decide() choice {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
+
 	c := &s.chooser
 	c.at(s.m.o.Clock.Now())
 	if c.deadline.IsZero() {
 		c.deadline = c.waitsUntil()
 	}
 	s.countURLLocked()
+
 	next := c.decide()
 	if next.action == wait || next.action == ask && next.call.Request.Wait > 0 {
 		s.m.waiting.add(s, next.cause(), c.now)

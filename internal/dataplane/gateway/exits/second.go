@@ -8,8 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// AcquireSecond begins a try beside those that are under way, or returns nil if there is no exit for it. The try is queued at a paced site,
-// and stays in the namespace of the others. AcquireSecond may be called while those tries run, but not at the same time as another method of s.
+// AcquireSecond begins a try beside those that are under way, or returns nil if there is no exit for it.
+// The try is queued at a paced site, and stays in the namespace of the others. AcquireSecond may be
+// called while those tries run, but not at the same time as another method of s.
 func (s *Search) AcquireSecond(ctx context.Context, need *Need, beside []*Try) *Try {
 	t, _ := s.searchBeside(beside).Acquire(ctx, need)
 	if t != nil {
@@ -20,14 +21,17 @@ func (s *Search) AcquireSecond(ctx context.Context, need *Need, beside []*Try) *
 	return t
 }
 
-// searchBeside returns a search of its own for a second try, which waits on another goroutine than its request.
+// searchBeside returns a search of its own for a second try, which waits on another goroutine than
+// its request.
 func (s *Search) searchBeside(beside []*Try) *Search {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
+
 	second := &Search{}
 	second.begin(s.m, &s.request)
 	second.chooser.beside = beside
 	second.turns.queued = s.turns.queued
+
 	for k := range s.m.view.Kinds(s.request.Client) { // another namespace has other Sites
 		if k.Namespace != beside[0].spec.Namespace {
 			second.request.Barred = append(slices.Clip(second.request.Barred), k.Namespace)
@@ -36,7 +40,8 @@ func (s *Search) searchBeside(beside []*Try) *Search {
 	return second
 }
 
-// sameExit chooses for a second try of a request that must keep its exit. On a capped proxy, only the lease of a session has room for it.
+// sameExit chooses for a second try of a request that must keep its exit. On a capped proxy, only
+// the lease of a session has room for it.
 func (c *chooser) sameExit() choice {
 	first := c.beside[0]
 	if !c.m.tries.has(first) || !first.exit.IsCurrent() || !c.mayJoin(first) {
@@ -56,7 +61,8 @@ func (c *candidates) mayJoin(first *Try) bool {
 // SharesExit reports whether t and other go through the same exit.
 func (t *Try) SharesExit(other *Try) bool { return t.exit == other.exit }
 
-// SecondTries says when a try is late, and whether another try may be sent beside it. Any goroutine of the request may use it.
+// SecondTries says when a try is late, and whether another try may be sent beside it. Any goroutine
+// of the request may use it.
 type SecondTries struct{ t *Try }
 
 // SecondTries returns the SecondTries for t.
@@ -70,7 +76,8 @@ func (s SecondTries) Expectation() quality.Expectation {
 	return m.evidence.Performance.Expect(&s.t.subject, m.o.Clock.Now())
 }
 
-// Allow reports whether the request may be sent again beside a late try that has begun at that time, and charges its principal's budget.
+// Allow reports whether the request may be sent again beside a late try that has begun at that
+// time, and charges its principal's budget.
 func (s SecondTries) Allow(began time.Time) bool {
 	m := s.t.m
 	m.mu.Lock()

@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// session resumes the session, or waits for another of its connections that is asking the operator already. That is worth it even with wait=0.
+// session resumes the session, or waits for another of its connections that is asking the operator
+// already. That is worth it even with wait=0.
 func (c *chooser) session() choice {
 	resumed := c.resume(c.m.view.IsConnected())
 	if pending := c.m.inventory.Leases.PendingCall(c.client); resumed.action == ask && pending != nil {
@@ -17,7 +18,8 @@ func (c *chooser) session() choice {
 	return resumed
 }
 
-// resume uses the cached lease of the session. mayAsk says that the operator could confirm the lease first.
+// resume uses the cached lease of the session. mayAsk says that the operator could confirm the
+// lease first.
 func (c *chooser) resume(mayAsk bool) choice {
 	leases := c.m.inventory.Leases
 	l := leases.OfSession(c.client)
@@ -27,10 +29,12 @@ func (c *chooser) resume(mayAsk bool) choice {
 	if l == nil || !l.IsAlive(c.now) {
 		return choice{action: ask}
 	}
+
 	p := l.Exit.Proxy
 	closed := p.ClosedBudget(c.client.Principal, c.now)
 	switch {
-	case closed != nil && (c.client.Strict || closed.Status(c.now).State == budget.Unfunded): // the session stays on its proxy
+	case closed != nil && (c.client.Strict || closed.Status(c.now).State == budget.Unfunded):
+		// the session stays on its proxy
 		return c.awaitBudget(closed)
 	case slices.Contains(c.request.Barred, p.Spec.Namespace): // one refused URL is no reason to move
 		return rejectWith(because(Barred))
@@ -48,7 +52,8 @@ func (c *chooser) resume(mayAsk bool) choice {
 	return choice{action: ask}
 }
 
-// mustNotMove reports whether the request is best effort, and would move its session from p only because of its own host.
+// mustNotMove reports whether the request is best effort, and would move its session from p only
+// because of its own host.
 func (c *chooser) mustNotMove(p *inventory.Proxy) bool {
 	if !c.request.Page.BestEffort {
 		return false

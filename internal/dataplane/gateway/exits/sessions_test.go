@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
 
-// sessionStory begins with a session that the shop has served through a. If it asks the operator again, it gets b.
+// sessionStory begins with a session that the shop has served through a. If it asks the operator
+// again, it gets b.
 func sessionStory(t *testing.T, name string, events func(*gateway)) {
 	story(t, name, func(g *gateway) {
 		g.set("a b")
@@ -29,10 +30,12 @@ func TestSession_KeepsItsExit(t *testing.T) {
 		g.set("a", cordoned)
 		g.page(inSession).gets("a")
 	})
+
 	sessionStory(t, "through a pause", func(g *gateway) {
 		g.pauses("a", 5*time.Second)
 		g.page(inSession).getsAfter("a", 5*time.Second)
 	})
+
 	story(t, "through a pause before its first page, if it is strict", func(g *gateway) {
 		g.set("a b")
 		g.serves("b")
@@ -41,6 +44,7 @@ func TestSession_KeepsItsExit(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page(inStrictSession).getsAfter("a", 5*time.Second)
 	})
+
 	story(t, "after a pause that has ended before its first page, and tests that exit", func(g *gateway) {
 		g.set("a b")
 		g.serves("b")
@@ -51,15 +55,18 @@ func TestSession_KeepsItsExit(t *testing.T) {
 		g.pass(wait)
 		g.page(inSession).gets("a")
 	})
+
 	sessionStory(t, "through a control request", func(g *gateway) {
 		g.suspects("a")
 		g.page(inSession).getsAfter("a", controlTime)
 	})
+
 	sessionStory(t, "when an advertiser of its page has banned it", func(g *gateway) {
 		g.coolDown("a", "ads.test")
 		g.page(inSession, bestEffort, at("ads.test")).isRefused(exits.NothingFree)
 		g.page(inSession, bestEffort, at("fonts.test")).gets("a")
 	})
+
 	sessionStory(t, "when the principal has reached its limit of sessions", func(g *gateway) {
 		named := func(i int) option { return func(q *exits.Query) { q.Client.Session = fmt.Sprint(i) } }
 		for i := range maxSessions - 1 {
@@ -70,6 +77,7 @@ func TestSession_KeepsItsExit(t *testing.T) {
 		g.scriptOperator(func(o *operator) { o.err = errors.New("bad gateway") })
 		g.page(via("none")).needs(noWait).isRefused(exits.NotReady)
 	})
+
 	for name, lose := range map[string]func(*gateway){
 		"is away":       func(g *gateway) { g.exits.Disconnected() },
 		"does not work": func(g *gateway) { g.scriptOperator(func(o *operator) { o.err = errors.New("bad gateway") }) },
@@ -80,7 +88,11 @@ func TestSession_KeepsItsExit(t *testing.T) {
 			g.page(inSession).gets("a")
 		})
 	}
-	for name, kind := range map[string]option{"strict": inStrictSession, "loading a part of another site's page": func(q *exits.Query) { inSession(q); bestEffort(q) }} {
+
+	for name, kind := range map[string]option{
+		"strict":                                inStrictSession,
+		"loading a part of another site's page": func(q *exits.Query) { inSession(q); bestEffort(q) },
+	} {
 		story(t, "although the site refuses it, if it is "+name, func(g *gateway) {
 			g.set("a")
 			g.operatorLeases("a")
@@ -96,19 +108,26 @@ func TestSession_MovesAndNamesTheCause(t *testing.T) {
 		event func(*gateway)
 		want  gatewayapi.MoveCause
 	}{
-		"a ban":               {func(g *gateway) { g.ban("a") }, gatewayapi.MovedCooldown},
-		"a removed proxy":     {func(g *gateway) { g.remove("a") }, gatewayapi.MovedGone},
-		"a failed probe":      {func(g *gateway) { g.set("a", unhealthy) }, gatewayapi.MovedBroken},
-		"a drain":             {func(g *gateway) { g.set("a", draining) }, gatewayapi.MovedDraining},
-		"a refusal":           {func(g *gateway) { g.refuses("a") }, gatewayapi.MovedRejected},
-		"a lower maxTier":     {func(g *gateway) { g.set("a", tier(1)); g.setSite(site.Spec{BarredTiers: policy.Above(0)}) }, gatewayapi.MovedOther},
-		"a lease that's gone": {func(g *gateway) { g.apply(gatewayapi.Update{Retired: []gatewayapi.Retired{{ID: "lease-1"}}}) }, gatewayapi.MovedOther},
+		"a ban":           {func(g *gateway) { g.ban("a") }, gatewayapi.MovedCooldown},
+		"a removed proxy": {func(g *gateway) { g.remove("a") }, gatewayapi.MovedGone},
+		"a failed probe":  {func(g *gateway) { g.set("a", unhealthy) }, gatewayapi.MovedBroken},
+		"a drain":         {func(g *gateway) { g.set("a", draining) }, gatewayapi.MovedDraining},
+		"a refusal":       {func(g *gateway) { g.refuses("a") }, gatewayapi.MovedRejected},
+		"a lower maxTier": {
+			func(g *gateway) { g.set("a", tier(1)); g.setSite(site.Spec{BarredTiers: policy.Above(0)}) },
+			gatewayapi.MovedOther,
+		},
+		"a lease that's gone": {
+			func(g *gateway) { g.apply(gatewayapi.Update{Retired: []gatewayapi.Retired{{ID: "lease-1"}}}) },
+			gatewayapi.MovedOther,
+		},
 	} {
 		sessionStory(t, name, func(g *gateway) {
 			c.event(g)
 			expect(g, "the cause", g.page(inSession).gets("b").search.Moved(), c.want)
 		})
 	}
+
 	for name, c := range map[string]struct {
 		responded, leaving bool
 		want               gatewayapi.MoveCause
@@ -126,15 +145,18 @@ func TestSession_MovesAndNamesTheCause(t *testing.T) {
 			expect(g, "the cause", r.gets("b").search.Moved(), c.want)
 		})
 	}
+
 	sessionStory(t, "an advertiser's request moves it if the proxy drains", func(g *gateway) {
 		g.coolDown("a", "ads.test")
 		g.set("a", draining)
 		g.page(inSession, bestEffort, at("ads.test")).gets("b")
 	})
+
 	sessionStory(t, "or is in cooldown for all hosts", func(g *gateway) {
 		g.coolDown("a", "")
 		g.page(inSession, bestEffort, at("ads.test")).gets("b")
 	})
+
 	sessionStory(t, "a tunnel test finds the proxy to which it moves", func(g *gateway) {
 		r := g.page(inSession).gets("a").fails(exits.BlameUnclear)
 		r.need.Leaving = r.try
@@ -151,10 +173,12 @@ func TestSession_MovesAndNamesTheCause(t *testing.T) {
 		r.gets("c")
 		expect(g, "the proxy that the next test asks for", g.lastCall().MoveTo, "")
 	})
+
 	sessionStory(t, "a session that has ended begins again without a move", func(g *gateway) {
 		g.pass(time.Hour)
 		expect(g, "the cause", g.page(inSession).gets("b").search.Moved(), "")
 	})
+
 	sessionStory(t, "the operator's notice does not replace the cause that the gateway knows", func(g *gateway) {
 		g.apply(gatewayapi.Update{Retired: []gatewayapi.Retired{{ID: "lease-1"}}})
 		g.set("a", draining)
@@ -171,24 +195,29 @@ func TestSession_OnAVendorsID(t *testing.T) {
 			events(g, g.page(inSession).gets("v"))
 		})
 	}
+
 	keepsID := func(g *gateway, first *request) bool { return g.page(inSession).gets("v").try.SharesExit(first.try) }
 	onID("keeps it after a lost try", func(g *gateway, first *request) {
 		first.reports(exits.Outcome{Kind: exits.Lost}).ends(exits.Conclusion{})
 		expect(g, "kept", keepsID(g, first), true)
 	})
+
 	onID("leaves it once the form of the IDs has changed", func(g *gateway, first *request) {
 		g.set("v", vendor, func(p *gatewayapi.Proxy) { p.Rotating.IDs.Base = 36 })
 		expect(g, "kept", keepsID(g, first), false)
 	})
+
 	onID("is told when it has expired", func(g *gateway, first *request) {
 		first.isServed()
 		g.pass(time.Minute)
 		expect(g, "the cause", g.page(inSession).gets("v").search.Moved(), gatewayapi.MovedExpired)
 	})
+
 	onID("is told when it is broken", func(g *gateway, first *request) {
 		first.fails(exits.BlameID)
 		expect(g, "the cause", g.page(inSession).gets("v").search.Moved(), gatewayapi.MovedBroken)
 	})
+
 	onID("is told of no cause that it has not met", func(g *gateway, first *request) {
 		first.isServed()
 		g.exits.Apply(&gatewayapi.Update{Epoch: "1", Proxies: []gatewayapi.Proxy{g.proxies["ns/v"]}}, true)
@@ -207,6 +236,7 @@ func TestSession_AndTheOperator(t *testing.T) {
 		g.tunnel(inSession).getsAfter("a", time.Second)
 		expect(g, "the calls", len(g.leaseCalls()), 1)
 	})
+
 	sessionStory(t, "a connection that can stay does not wait for one that asks to move", func(g *gateway) {
 		moving := g.tunnel(inSession).gets("a").fails(exits.BlameSite)
 		g.scriptOperator(func(o *operator) { o.takes = time.Second })
@@ -214,6 +244,7 @@ func TestSession_AndTheOperator(t *testing.T) {
 		g.pass(0)
 		g.tunnel(inSession).gets("a")
 	})
+
 	story(t, "it stops using a capped proxy whose lease cannot be extended", func(g *gateway) {
 		g.set("a", capped)
 		g.operatorLeases("a")
@@ -222,6 +253,7 @@ func TestSession_AndTheOperator(t *testing.T) {
 		g.pass(gatewayapi.CappedValidity)
 		g.page(inSession).needs(noWait).isRefused(exits.NotReady)
 	})
+
 	story(t, "it gives back an exit that the site refuses, and takes a paused one", func(g *gateway) {
 		g.set("a b")
 		g.refuses("b")
@@ -232,6 +264,7 @@ func TestSession_AndTheOperator(t *testing.T) {
 		g.page(inSession).getsAfter("a", 5*time.Second)
 		expect(g, "the proxies to avoid", strings.Join(g.lastCall().Avoid, " "), "ns/b")
 	})
+
 	sessionStory(t, "it leaves an exit that is paused before it has ever been served", func(g *gateway) {
 		other := func(q *exits.Query) { q.Client.Session = "new" }
 		g.page(other, at("other.test")).gets("b").isServed()
@@ -256,24 +289,29 @@ func TestLogin_KeepsItsExit(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page(login).getsAfter("a", 5*time.Second)
 	})
+
 	loginStory(t, "if a pinned request of the gateway's own follows it", func(g *gateway, login option) {
 		g.page(login, pinned("a")).gets("a")
 		g.pauses("a", time.Minute)
 		g.page(login, pinned("a")).isRefused(exits.PinUnavailable)
 	})
+
 	loginStory(t, "through a control request", func(g *gateway, login option) {
 		g.suspects("a")
 		g.page(login).getsAfter("a", controlTime)
 	})
+
 	loginStory(t, "although one URL is tried elsewhere", func(g *gateway, login option) {
 		g.page(login).gets("a").ends(exits.Conclusion{}).passes().gets("b")
 		g.page(login).gets("a")
 	})
+
 	loginStory(t, "although a part of another site's page cannot wait for it", func(g *gateway, login option) {
 		g.pauses("a", 5*time.Second)
 		g.page(login, bestEffort).gets("b")
 		g.page(login).getsAfter("a", 5*time.Second)
 	})
+
 	loginStory(t, "under a lease if the proxy is capped", func(g *gateway, login option) {
 		g.set("a", capped)
 		g.operatorLeases("b")
@@ -300,6 +338,7 @@ func TestLogin_MovesForGood(t *testing.T) {
 			g.page(login).gets("b")
 		})
 	}
+
 	story(t, "at once from a paused exit that the site has never served", func(g *gateway) {
 		g.set("a b")
 		login := following(g.page(via("a")).gets("a").ends(exits.Conclusion{}).login())
@@ -307,9 +346,12 @@ func TestLogin_MovesForGood(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page(login).gets("b")
 	})
+
 	for name, event := range map[string]func(*gateway){
-		"once its ID has expired":              func(g *gateway) { g.pass(time.Minute) },
-		"once the form of the IDs has changed": func(g *gateway) { g.set("v", vendor, func(p *gatewayapi.Proxy) { p.Rotating.IDs.Base = 36 }) },
+		"once its ID has expired": func(g *gateway) { g.pass(time.Minute) },
+		"once the form of the IDs has changed": func(g *gateway) {
+			g.set("v", vendor, func(p *gatewayapi.Proxy) { p.Rotating.IDs.Base = 36 })
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("v", vendor)
@@ -346,6 +388,7 @@ func TestSecondTry(t *testing.T) {
 		g.load("b", 3)
 		expect(g, "the proxy", r.second(), "b")
 	})
+
 	story(t, "is not the trial of a blocked group", func(g *gateway) {
 		g.set("a")
 		g.set("b", ownGroup)
@@ -355,6 +398,7 @@ func TestSecondTry(t *testing.T) {
 		g.pass(2 * time.Minute)
 		expect(g, "the proxy", r.second(), "")
 	})
+
 	for name, c := range map[string]struct {
 		meanwhile func(*gateway, *request)
 		want      string
@@ -369,6 +413,7 @@ func TestSecondTry(t *testing.T) {
 			c.meanwhile(g, r)
 			expect(g, "the proxy", r.second(), c.want)
 		})
+
 		loginStory(t, "of a login "+name, func(g *gateway, login option) {
 			r := g.page(login).gets("a")
 			c.meanwhile(g, r)
@@ -377,13 +422,15 @@ func TestSecondTry(t *testing.T) {
 	}
 }
 
-// A site that ties its cookies to an address refuses them after a move, which says nothing about the new exit or the login.
+// A site that ties its cookies to an address refuses them after a move, which says nothing about
+// the new exit or the login.
 func TestRefusalAfterAMove_IsPutDownToOldCookies(t *testing.T) {
 	servedWith := func(s site.Summary, options ...option) func(*gateway, option) {
 		return func(g *gateway, bound option) {
 			g.page(append(options, bound)...).gets("b").receives(s).ends(exits.Conclusion{})
 		}
 	}
+
 	nothing := func(*gateway, option) {}
 	namesEnd := forbidden
 	namesEnd.HasRetryAfter = true
@@ -399,27 +446,40 @@ func TestRefusalAfterAMove_IsPutDownToOldCookies(t *testing.T) {
 		"not a refusal that states an end":     {nothing, withCookies, namesEnd, false},
 		"not once the cookies have got a page": {servedWith(page, withCookies), withCookies, forbidden, false},
 		"still after a page without cookies":   {servedWith(page), withCookies, forbidden, true},
-		"still after a redirect":               {servedWith(site.Summary{Grade: site.Redirected}, withCookies), withCookies, forbidden, true},
-		"still after a static file":            {servedWith(site.Summary{Grade: site.Served, Static: true}, withCookies), withCookies, forbidden, true},
-		"still after another site's part":      {servedWith(page, withCookies, bestEffort), withCookies, forbidden, true},
+		"still after a redirect": {
+			servedWith(site.Summary{Grade: site.Redirected}, withCookies), withCookies, forbidden, true,
+		},
+		"still after a static file": {
+			servedWith(site.Summary{Grade: site.Served, Static: true}, withCookies),
+			withCookies, forbidden, true,
+		},
+		"still after another site's part": {
+			servedWith(page, withCookies, bestEffort), withCookies, forbidden, true,
+		},
 	} {
 		events := func(g *gateway, bound option) {
 			g.ban("a")
 			g.page(bound).gets("b").ends(exits.Conclusion{})
 			c.before(g, bound)
-			expect(g, "OldCookies", g.page(bound, c.kind).gets("b").isRejected(c.rejection).try.RejectedTry().OldCookies, c.want)
+			expect(g, "OldCookies",
+				g.page(bound, c.kind).gets("b").isRejected(c.rejection).try.RejectedTry().OldCookies, c.want)
 		}
 		sessionStory(t, "of a session: "+name, func(g *gateway) { events(g, inSession) })
 		loginStory(t, "of a login: "+name, events)
 	}
+
 	loginStory(t, "not for a redirect", func(g *gateway, _ option) {
 		redirect := following(g.page(via("a")).gets("a").isServed().try.Ref().Affinity(time.Now().Add(wait)))
 		g.ban("a")
-		expect(g, "OldCookies", g.page(redirect, withCookies).gets("b").isRejected(forbidden).try.RejectedTry().OldCookies, false)
+		expect(g, "OldCookies",
+			g.page(redirect, withCookies).gets("b").isRejected(forbidden).try.RejectedTry().OldCookies, false)
 	})
+
 	loginStory(t, "not for a login that has not moved", func(g *gateway, login option) {
-		expect(g, "OldCookies", g.page(login, withCookies).gets("a").isRejected(forbidden).try.RejectedTry().OldCookies, false)
+		expect(g, "OldCookies",
+			g.page(login, withCookies).gets("a").isRejected(forbidden).try.RejectedTry().OldCookies, false)
 	})
+
 	loginStory(t, "still after a late page through the old exit", func(g *gateway, login option) {
 		late := g.page(login, withCookies).gets("a")
 		g.ban("a")

@@ -15,7 +15,8 @@ import (
 func search(q *exits.Query) { q.Page.Path = "/search" + q.Page.Path }
 func news(q *exits.Query)   { q.Page.Path = "/news" + q.Page.Path }
 
-// limitedSearch begins with a shop that has paused the only exit because of its search, which may have a limit of its own.
+// limitedSearch begins with a shop that has paused the only exit because of its search, which may
+// have a limit of its own.
 func limitedSearch(t *testing.T, name string, events func(*gateway)) {
 	story(t, name, func(g *gateway) {
 		g.set("a")
@@ -34,6 +35,7 @@ func TestLimitOnOneSection(t *testing.T) {
 		g.page().gets("a")
 		g.page(news).isRefused(exits.RateLimited)
 	})
+
 	for name, other := range map[string]func(*gateway) *request{
 		"an image": func(g *gateway) *request { return g.page(image) },
 		"a retry": func(g *gateway) *request {
@@ -46,17 +48,20 @@ func TestLimitOnOneSection(t *testing.T) {
 			g.page().gets("a")
 		})
 	}
+
 	limitedSearch(t, "is not tested at a learned rate, which that section has caused", func(g *gateway) {
 		g.paceAfterLimit(shop)
 		for range 2 {
 			g.page().gets("a").isServed()
 		}
 	})
+
 	limitedSearch(t, "is tested under a stated rate too", func(g *gateway) {
 		g.setSite(totalRate(3))
 		g.page().gets("a").isServed()
 		g.page().getsAfter("a", 3*time.Second)
 	})
+
 	limitedSearch(t, "ends for the other sections once their pages are served", func(g *gateway) {
 		for range 2 {
 			g.page().gets("a").isServed()
@@ -65,6 +70,7 @@ func TestLimitOnOneSection(t *testing.T) {
 		g.page().gets("a")
 		g.page(search).isRefused(exits.RateLimited)
 	})
+
 	limitedSearch(t, "has its own learned rate", func(g *gateway) {
 		for range 2 {
 			g.page().gets("a").isServed()
@@ -94,7 +100,8 @@ var shopify = platforms.FieldsOf(&message.Head{Fields: []message.Field{{Name: "X
 
 func atShop(i int) option { return at(fmt.Sprintf("shop%d.test", i)) }
 
-// limitedPlatform begins with three shops of a platform, of which two have just told the only exit to wait for d.
+// limitedPlatform begins with three shops of a platform, of which two have just told the only exit
+// to wait for d.
 func limitedPlatform(t *testing.T, name string, d time.Duration, events func(*gateway)) {
 	story(t, name, func(g *gateway) {
 		g.set("a")
@@ -102,6 +109,7 @@ func limitedPlatform(t *testing.T, name string, d time.Duration, events func(*ga
 			served := exits.Outcome{Kind: exits.Inspected, FromSite: true, Summary: &page, Fields: shopify}
 			g.page(atShop(i)).gets("a").reports(served).ends(exits.Conclusion{})
 		}
+
 		g.controlsGet("a", retryAfter(d))
 		first, second := g.page(atShop(0)).gets("a"), g.page(atShop(1)).gets("a")
 		first.isRejected(retryAfter(d))
@@ -116,23 +124,30 @@ func TestLimitOfAPlatform(t *testing.T) {
 		g.page(atShop(2)).getsAfter("a", 5*time.Second)
 		expect(g, "the next request waits", g.page(atShop(2)).acquire() > 0, true)
 	})
+
 	limitedPlatform(t, "does not pause a shop for which learning is off", time.Minute, func(g *gateway) {
 		g.setSite(site.Spec{NoLearning: true})
 		g.page(atShop(2)).gets("a")
 	})
+
 	limitedPlatform(t, "paces its shops together", time.Second, func(g *gateway) {
 		g.set("b")
 		g.paceAfterLimit(site.PlatformKey(site.Shopify, exitstest.Principal))
 		expect(g, "a shop is paced", g.isPaced(atShop(2), via("b")), true)
 		expect(g, "another site is paced", g.isPaced(via("b")), false)
 	})
+
 	limitedPlatform(t, "takes in a new host that is rejected alike", time.Minute, func(g *gateway) {
 		g.pass(2 * time.Minute)
-		expect(g, "a new host is a guest", g.page(atShop(3)).gets("a").receives(retryAfter(time.Minute)).findings.Guest, true)
-		expect(g, "a member is a guest", g.page(atShop(2)).gets("a").receives(retryAfter(time.Minute)).findings.Guest, false)
+		expect(g, "a new host is a guest",
+			g.page(atShop(3)).gets("a").receives(retryAfter(time.Minute)).findings.Guest, true)
+		expect(g, "a member is a guest",
+			g.page(atShop(2)).gets("a").receives(retryAfter(time.Minute)).findings.Guest, false)
 	})
+
 	for _, hasOtherWork := range []bool{false, true} {
-		story(t, fmt.Sprint("is left to a new host to find, unless the crawl has other work: ", hasOtherWork), func(g *gateway) {
+		story(t, fmt.Sprint("is left to a new host to find, unless the crawl has other work: ",
+			hasOtherWork), func(g *gateway) {
 			g.set("a")
 			if hasOtherWork {
 				g.serves("a")
@@ -162,6 +177,7 @@ func TestLimitOnALogin(t *testing.T) {
 		g.page().gets("a")
 		g.page(loggedIn).getsAfter("a", 5*time.Second)
 	})
+
 	limitedLogin(t, "holds them for their whole wait if it ends soon after", time.Minute, func(g *gateway) {
 		g.page(loggedIn).isRefusedAfter(exits.RateLimited, wait)
 	})
@@ -173,6 +189,7 @@ func TestLimitOnALogin(t *testing.T) {
 		g.after(time.Second, func() { r.left.Store(true) })
 		r.isRefusedAfter(exits.NothingFree, time.Second)
 	})
+
 	limitedLogin(t, "paces them afterwards", time.Second, func(g *gateway) {
 		g.page(loggedIn).getsAfter("a", time.Second).isServed()
 		expect(g, "the login is paced", g.isPaced(loggedIn), true)
@@ -180,8 +197,8 @@ func TestLimitOnALogin(t *testing.T) {
 	})
 }
 
-// A shop with a stated rate limits the searches of an account. Two of the account's other pages wait for their turns, and each could
-// test whether the limit is only on the search.
+// A shop with a stated rate limits the searches of an account. Two of the account's other pages
+// wait for their turns, and each could test whether the limit is only on the search.
 func TestLimitOnALogin_IsTestedByOnlyOneOfThePagesThatWaitForATurn(t *testing.T) {
 	story(t, "the other one stays under the limit", func(g *gateway) {
 		g.set("a")
@@ -189,6 +206,7 @@ func TestLimitOnALogin_IsTestedByOnlyOneOfThePagesThatWaitForATurn(t *testing.T)
 			g.page(loggedIn).gets("a").isServed()
 			g.page(loggedIn, search).gets("a").isServed()
 		}
+
 		g.serves("a")
 		g.page(loggedIn, search).gets("a").isRejected(retryAfter(2 * time.Hour))
 		g.pass(controlTime)
@@ -224,12 +242,14 @@ func TestOutage(t *testing.T) {
 		g.outage(overloaded)
 		g.page().isRefused(exits.SiteDown)
 	})
+
 	story(t, "is no reason to wait for a listed proxy in cooldown", func(g *gateway) {
 		g.outage(overloaded)
 		g.set("b", listed)
 		g.ban("b")
 		g.page().isRefused(exits.SiteDown)
 	})
+
 	story(t, "is a reason to wait for the member that a pool has bought as a trial", func(g *gateway) {
 		g.outage(overloaded)
 		g.set("b")
@@ -237,6 +257,7 @@ func TestOutage(t *testing.T) {
 		g.after(time.Second, func() { g.set("b", replaced) })
 		g.page().getsAfter("b", time.Second)
 	})
+
 	story(t, "with a stated end counts as a limit", func(g *gateway) {
 		maintenance := overloaded
 		maintenance.HasRetryAfter = true
@@ -263,6 +284,7 @@ func TestRefusedTrial_BuysAnExitOnlyIfNoOtherGroupIsLeft(t *testing.T) {
 			}
 			g.refuses("a")
 			g.pass(2 * time.Minute)
+
 			before := len(g.report().Bans)
 			trial := g.page().gets("a")
 			if !c.otherGroup {
@@ -275,7 +297,8 @@ func TestRefusedTrial_BuysAnExitOnlyIfNoOtherGroupIsLeft(t *testing.T) {
 	}
 }
 
-// limitEachID has the shop limit the second page of three IDs in a row, and serve that page through a new ID.
+// limitEachID has the shop limit the second page of three IDs in a row, and serve that page through
+// a new ID.
 func (g *gateway) limitEachID() {
 	for range 3 {
 		r := g.page().gets("v").isServed()
@@ -292,6 +315,7 @@ func TestLearnedRate_DoesNotApplyToAVendorWhoseIDsEachHaveTheirOwnLimit(t *testi
 		expect(g, "pages are paced", g.isPaced(), false)
 		expect(g, "a session is paced", g.isPaced(inSession), true)
 	})
+
 	story(t, "but before that is known", func(g *gateway) {
 		g.set("v", vendor)
 		g.paceAfterLimit(shop)

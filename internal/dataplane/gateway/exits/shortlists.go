@@ -67,8 +67,9 @@ func (c *candidates) searchIn(tier policy.Tier, use searchUse) tierSearch {
 func (s *tierSearch) key() shortlistKey {
 	c := s.c
 	return shortlistKey{
-		surveyKey: c.surveyKey(policy.Only(s.tier)), use: s.use, rejections: min(len(c.need.Rejections), site.DefaultMaxTries-1),
-		inspected: c.inspected(), needsWorkingExit: c.needsWorkingExit(), lastResort: c.need.LastResort,
+		surveyKey: c.surveyKey(policy.Only(s.tier)), use: s.use,
+		rejections: min(len(c.need.Rejections), site.DefaultMaxTries-1),
+		inspected:  c.inspected(), needsWorkingExit: c.needsWorkingExit(), lastResort: c.need.LastResort,
 	}
 }
 
@@ -110,7 +111,9 @@ func (s *tierSearch) foundInTier(passed int) {
 func (s *tierSearch) pick(proxies *inventory.TierList, preferred proxyTest) *inventory.Proxy {
 	c := s.c
 	if s.shortlist != nil {
-		if p := s.shortlist.Pick(func(p *inventory.Proxy) bool { return preferred(p) && !c.isAvoided(p) }, s.isHeld); p != nil {
+		if p := s.shortlist.Pick(func(p *inventory.Proxy) bool {
+			return preferred(p) && !c.isAvoided(p)
+		}, s.isHeld); p != nil {
 			return p
 		}
 	}

@@ -39,23 +39,28 @@ func TestLongList_ThatIsMostlyHeldBack(t *testing.T) {
 			events(g)
 		})
 	}
+
 	mostlyHeldBack("prefers a proxy as soon as its cooldown has ended", func(g *gateway) {
 		g.pass(time.Minute)
 		g.page().gets("p1")
 	})
+
 	mostlyHeldBack("prefers a new proxy at once", func(g *gateway) {
 		g.set("new", listed)
 		g.page().gets("new")
 	})
+
 	mostlyHeldBack("finds the only usable proxy although it was held back before", func(g *gateway) {
 		g.coolDownFor(time.Hour, "p0")
 		g.coolDownFor(0, "p7777")
 		g.page().gets("p7777")
 	})
+
 	mostlyHeldBack("moves up a tier once no proxy is left", func(g *gateway) {
 		g.coolDownFor(time.Hour, "p0")
 		g.page().gets("dear")
 	})
+
 	mostlyHeldBack("is whole for another site", func(g *gateway) {
 		r := g.page(at("other.test"))
 		r.acquire()

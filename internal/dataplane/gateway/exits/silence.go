@@ -18,8 +18,9 @@ type silenceKey struct {
 
 func silenceKeyOf(t *Try) silenceKey { return silenceKey{t.subject.SiteKey(), t.exit} }
 
-// Overdue says that the response to t should have arrived by now. A firewall that drops packets looks like a slow page, so Overdue returns a
-// check on a new connection, unless such a check is under way. t is cut only if that check fails too.
+// Overdue says that the response to t should have arrived by now. A firewall that drops packets
+// looks like a slow page, so Overdue returns a check on a new connection, unless such a check is
+// under way. t is cut only if that check fails too.
 func (t *Try) Overdue() []*Check {
 	if t.activity.Responded() { // the site has sent an interim response
 		return nil
@@ -36,6 +37,7 @@ func (m *Manager) checkSilence(t *Try, now time.Time) []*Check {
 	if len(m.silent[key]) > 1 {
 		return nil
 	}
+
 	m.record(t, blocks.Silence{Request: t.described()}, now)
 	checks := m.addOwnCheck(nil, t, t.lease, now)
 	checks[0].forSilence = true

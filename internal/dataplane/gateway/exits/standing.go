@@ -11,7 +11,8 @@ func (c *candidates) siteKey(namespace string) blocks.Key {
 	return blocks.Key{Namespace: namespace, Site: c.m.view.SiteOf(namespace, c.request.Host).Key}
 }
 
-// known returns what is known about the exits of a namespace for the site or the scope of the request. The result can be nil.
+// known returns what is known about the exits of a namespace for the site or the scope of the
+// request. The result can be nil.
 func (c *candidates) known(namespace string) *blocks.Site {
 	return c.m.evidence.Sites.ForClasses(c.siteKey(namespace), c.request.classes)
 }
@@ -21,12 +22,14 @@ func (c *candidates) standing(e inventory.Exit) blocks.Availability {
 	if !c.inspected() || c.need.LastResort {
 		return blocks.Availability{}
 	}
+
 	standing := c.siteStanding(e)
 	if standing.Access == blocks.Open {
 		if shared := c.platformStanding(e); shared.Access != blocks.Open {
 			standing = blocks.Availability{Access: shared.Access, Until: shared.Until, Stated: shared.Stated}
 		}
 	}
+
 	if standing.Access != blocks.Open {
 		c.hindered = true
 	}
@@ -48,10 +51,12 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	if known == nil || c.effort(p.Spec.Namespace) != breadth.Full {
 		return blocks.Availability{}
 	}
+
 	described := c.m.view.Describe(e)
 	if end := known.StatedEnd(c.client.Principal, described.ID); end.After(c.now) {
 		return blocks.Availability{Access: blocks.AwaitsTest, Until: end, Stated: true}
 	}
+
 	standing, bestEffort := known.Availability(described, c.now).For(c.client.Principal), c.request.Page.BestEffort
 	hasNoOther := c.inStrictSession() || bestEffort && c.inSession()
 	switch test := c.scopeTest(e, standing); {
@@ -61,7 +66,8 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 		return blocks.Availability{}
 	case !test.due.IsZero():
 		return blocks.Availability{Access: blocks.AwaitsTest, Until: test.due}
-	case c.inSession() && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
+	case c.inSession() && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest:
+		// the session has nothing to lose by moving
 		standing.Access = blocks.Excluded
 	case standing.Access == blocks.Open && e.Vendor == nil && !bestEffort && !p.Record.HasRoom(p.Load(), c.now):
 		standing.Access = blocks.AwaitsControl
@@ -85,6 +91,7 @@ func (c *candidates) effort(namespace string) breadth.Effort {
 	if effort == breadth.Full {
 		return effort
 	}
+
 	governing := c.m.view.SiteOf(namespace, host)
 	// The hosts of a Site share their limits and bans, so a page from one host counts for all.
 	siteHasServed := governing.Key != host && c.m.evidence.Sites.Get(c.siteKey(namespace)).Overview().Reached

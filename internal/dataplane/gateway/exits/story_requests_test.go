@@ -48,7 +48,8 @@ func barred(namespace string) option     { return func(q *exits.Query) { q.Barre
 
 func paying(use exits.PerRequestUse) option { return func(q *exits.Query) { q.PerRequest = use } }
 
-// via selects one proxy by an attribute. Unlike a pinned request, such a request is treated like any other.
+// via selects one proxy by an attribute. Unlike a pinned request, such a request is treated like
+// any other.
 func via(name string) option {
 	return func(q *exits.Query) {
 		q.Client.Filter.Selector = map[string]string{"name": name}
@@ -73,7 +74,9 @@ func (r *request) Left() bool { return r.left.Load() }
 // page begins an inspected request for a new URL.
 func (g *gateway) page(options ...option) *request {
 	g.pages++
-	return g.begin(exits.Page{Path: fmt.Sprint("/item/", g.pages), Use: ownership.AsSent, Deadline: time.Now().Add(wait)}, options)
+	return g.begin(exits.Page{
+		Path: fmt.Sprint("/item/", g.pages), Use: ownership.AsSent, Deadline: time.Now().Add(wait),
+	}, options)
 }
 
 // tunnel begins a request that is not inspected.
@@ -81,12 +84,16 @@ func (g *gateway) tunnel(options ...option) *request { return g.begin(exits.Page
 
 func (g *gateway) begin(p exits.Page, options []option) *request {
 	r := &request{g: g, need: exits.Need{Wait: exits.WaitForAny}}
-	q := exits.Query{Client: exitstest.Client(), Host: shop, Page: p, Peer: r, Received: time.Now(), PerRequest: exits.Uncountable}
+	q := exits.Query{
+		Client: exitstest.Client(), Host: shop, Page: p, Peer: r,
+		Received: time.Now(), PerRequest: exits.Uncountable,
+	}
 	q.Client.Wait = wait
 	q.Client.TTL = 10 * time.Minute
 	for _, apply := range options {
 		apply(&q)
 	}
+
 	if p.Path == "" {
 		q.Page = exits.Page{}
 	} else {
@@ -224,6 +231,7 @@ func (g *gateway) sendControls(check *exits.Check) {
 		case <-ctx.Done():
 			return
 		}
+
 		for _, further := range check.Report(result) {
 			g.running.Go(func() { g.sendControls(further) })
 		}
@@ -276,7 +284,8 @@ func (g *gateway) suspects(name string) *request {
 	return g.page(via(name), worthPaying).gets(name).isRejected(forbidden)
 }
 
-// refuses has the shop refuse a page and a control request through each of those proxies. That blocks a group that has no other proxy.
+// refuses has the shop refuse a page and a control request through each of those proxies. That
+// blocks a group that has no other proxy.
 func (g *gateway) refuses(names string) {
 	g.Helper()
 	g.setSite(site.Spec{ControlPath: "/about"})

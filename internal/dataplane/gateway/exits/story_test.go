@@ -27,7 +27,8 @@ import (
 
 const (
 	shop = exitstest.Host
-	// wait is how long the requests of a story may wait, and controlTime how long its control requests take.
+	// wait is how long the requests of a story may wait, and controlTime how long its control
+	// requests take.
 	wait, controlTime = 10 * time.Second, 2 * time.Second
 	maxSessions       = 3
 )
@@ -78,11 +79,15 @@ func newGateway(t *testing.T) *gateway {
 	}
 	g.pacing = pacing.New(pacing.Options{Sites: &g.sites, Shared: never, Clock: clock.RealClock{}})
 	g.exits = exits.New(exits.Options{
-		Lease: g.lease, Transport: transport.New(transport.Options{}), Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites,
-		CrawlDelay: func(string, string) time.Duration { return g.crawlDelay }, MayRefetch: func(_, _, _ string) bool { return true },
-		ReportDue: g.reportDue, MaxStale: time.Hour, Patience: 5 * time.Second, MaxSessions: maxSessions, Seed: 1, Clock: clock.RealClock{},
+		Lease: g.lease, Transport: transport.New(transport.Options{}),
+		Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites,
+		CrawlDelay: func(string, string) time.Duration { return g.crawlDelay },
+		MayRefetch: func(_, _, _ string) bool { return true },
+		ReportDue:  g.reportDue, MaxStale: time.Hour, Patience: 5 * time.Second,
+		MaxSessions: maxSessions, Seed: 1, Clock: clock.RealClock{},
 		ClientStopping: g.clientStopping.Load,
 	})
+
 	g.setLogin(func(*gatewayapi.Login) {})
 	return g
 }
@@ -111,6 +116,7 @@ func (g *gateway) after(d time.Duration, event func()) {
 func (g *gateway) apply(u gatewayapi.Update) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.version++
 	u.Epoch = "1"
 	u.Version = g.version
@@ -126,9 +132,13 @@ func (g *gateway) report() (r gatewayapi.Report) {
 }
 
 func (g *gateway) setLogin(change func(*gatewayapi.Login)) {
-	login := gatewayapi.Login{Digest: exitstest.Client().Password, Principal: gatewayapi.Principal{Name: exitstest.Principal}}
+	login := gatewayapi.Login{
+		Digest: exitstest.Client().Password, Principal: gatewayapi.Principal{Name: exitstest.Principal},
+	}
 	change(&login)
-	g.apply(gatewayapi.Update{Settings: &gatewayapi.Settings{Logins: []gatewayapi.Login{login}, Cooldown: gatewayapi.MillisOf(time.Hour)}})
+	g.apply(gatewayapi.Update{
+		Settings: &gatewayapi.Settings{Logins: []gatewayapi.Login{login}, Cooldown: gatewayapi.MillisOf(time.Hour)},
+	})
 }
 
 // setSite makes spec the only Site. It is for each host on its own, unless it names its hosts.
@@ -192,12 +202,16 @@ func (g *gateway) remove(name string) { g.apply(gatewayapi.Update{Removed: []str
 
 // coolDown gives a proxy the cooldown of a rate limit for an hour. An empty host stands for all hosts.
 func (g *gateway) coolDown(name, host string) {
-	g.apply(gatewayapi.Update{Cooldowns: []gatewayapi.Cooldown{{Owner: name, Target: host, Left: gatewayapi.MillisOf(time.Hour)}}})
+	g.apply(gatewayapi.Update{
+		Cooldowns: []gatewayapi.Cooldown{{Owner: name, Target: host, Left: gatewayapi.MillisOf(time.Hour)}},
+	})
 }
 
 // ban is coolDown for a ban at the shop.
 func (g *gateway) ban(name string) {
-	g.apply(gatewayapi.Update{Cooldowns: []gatewayapi.Cooldown{{Owner: name, Target: shop, Banned: true, Left: gatewayapi.MillisOf(time.Hour)}}})
+	g.apply(gatewayapi.Update{Cooldowns: []gatewayapi.Cooldown{
+		{Owner: name, Target: shop, Banned: true, Left: gatewayapi.MillisOf(time.Hour)},
+	}})
 }
 
 // load opens n tunnels through a proxy, so that requests prefer the other proxies.
@@ -209,7 +223,10 @@ func (g *gateway) load(name string, n int) {
 
 // publishBudget covers the budgeted proxies with a Budget, for which the gateway has no allowance yet.
 func (g *gateway) publishBudget(measure budget.Measure) {
-	spec := &budget.Spec{ID: "budget", Namespace: exitstest.Namespace, Selector: map[string]string{"budget": "yes"}, Measure: measure, Limit: 1 << 40}
+	spec := &budget.Spec{
+		ID: "budget", Namespace: exitstest.Namespace,
+		Selector: map[string]string{"budget": "yes"}, Measure: measure, Limit: 1 << 40,
+	}
 	g.apply(gatewayapi.Update{Budgets: &budget.Set{All: []*budget.Spec{spec}}})
 }
 
@@ -217,13 +234,15 @@ func (g *gateway) publishBudget(measure budget.Measure) {
 func (g *gateway) setBudget(measure budget.Measure, left int64) {
 	g.publishBudget(measure)
 	now := time.Now()
-	g.budgets.Fund(g.budgets.Spending(false, now), map[string]budget.Allowance{"budget": {Measure: measure, Left: left, Reserve: left}}, now)
+	g.budgets.Fund(g.budgets.Spending(false, now),
+		map[string]budget.Allowance{"budget": {Measure: measure, Left: left, Reserve: left}}, now)
 	g.exits.ReviewBudgets()
 }
 
 func (g *gateway) spendBudget() { g.setBudget(budget.Bytes, 0) }
 
-// operator is the script by which the operator responds to calls for leases. By default, all of its proxies are busy.
+// operator is the script by which the operator responds to calls for leases. By default, all of its
+// proxies are busy.
 type operator struct {
 	response gatewayapi.LeaseResponse
 	err      error
@@ -273,6 +292,7 @@ func (g *gateway) lease(ctx context.Context, req *gatewayapi.LeaseRequest) (*gat
 func (g *gateway) respondTo(req *gatewayapi.LeaseRequest) (_ gatewayapi.LeaseResponse, takes time.Duration, _ error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	o := &g.operator
 	o.calls = append(o.calls, *req)
 	resp := o.response
@@ -282,6 +302,7 @@ func (g *gateway) respondTo(req *gatewayapi.LeaseRequest) (_ gatewayapi.LeaseRes
 	if resp.Name == "" {
 		return gatewayapi.LeaseResponse{Refusal: gatewayapi.NothingFree}, req.Wait.Duration(), nil
 	}
+
 	p := g.proxies[resp.Name]
 	resp.Epoch = "1"
 	resp.ID = fmt.Sprint("lease-", len(o.calls))
@@ -290,8 +311,11 @@ func (g *gateway) respondTo(req *gatewayapi.LeaseRequest) (_ gatewayapi.LeaseRes
 	if p.Capped {
 		resp.Valid = gatewayapi.MillisOf(gatewayapi.CappedValidity)
 	}
+
 	if p.Rotating != nil && req.Session != "" {
-		resp.Exit = &gatewayapi.VendorExit{Exit: p.Rotating.NewExit(uint64(len(o.calls))), Left: gatewayapi.MillisOf(p.Rotating.MaxAge())}
+		resp.Exit = &gatewayapi.VendorExit{
+			Exit: p.Rotating.NewExit(uint64(len(o.calls))), Left: gatewayapi.MillisOf(p.Rotating.MaxAge()),
+		}
 	}
 	return resp, o.takes, nil
 }

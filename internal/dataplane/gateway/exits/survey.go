@@ -26,21 +26,27 @@ const (
 
 // survey sums up the exits that an inspected request could have in some tiers.
 type survey struct {
-	// open says that the operator may have an exit for the request. avoid names the proxies that the operator must not choose.
+	// open says that the operator may have an exit for the request. avoid names the proxies that
+	// the operator must not choose.
 	open  bool
 	avoid []string
-	// suspected says that some exit is being checked, cooling that some exit is in cooldown, and groupLeft that some exit is not in a blocked group.
+	// suspected says that some exit is being checked, cooling that some exit is in cooldown, and
+	// groupLeft that some exit is not in a blocked group.
 	suspected, cooling, groupLeft bool
-	// pause is the pause that ends first, and trial is the first trial of a blocked group. Each is zero if there is none.
+	// pause is the pause that ends first, and trial is the first trial of a blocked group. Each is
+	// zero if there is none.
 	pause pause
 	trial time.Time
-	// refusingSite is the site.Site.Key under which a group is blocked, unless only its vendor has prohibited the site.
+	// refusingSite is the site.Site.Key under which a group is blocked, unless only its vendor has
+	// prohibited the site.
 	refusingSite string
 	// replacing says that a member of a pool is in cooldown, so that a new member may be on its way.
 	replacing bool
-	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
+	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for
+	// nothing else.
 	unpaid *accounting.BudgetAccount
-	// expires is when the survey must be taken again, which is no later than the first known end of a pause or a cooldown.
+	// expires is when the survey must be taken again, which is no later than the first known end of
+	// a pause or a cooldown.
 	expires time.Time
 	// decisive names the proxies that have set suspected, cooling, replacing and pause.
 	decisive struct{ suspected, cooling, replacing, pause string }
@@ -55,7 +61,8 @@ func (s *survey) expireAt(end, now time.Time) {
 	s.expires = timing.Earliest(s.expires, end)
 }
 
-// surveyCache has the recent surveys without an open exit. They are from since or later, and are valid until changed is closed.
+// surveyCache has the recent surveys without an open exit. They are from since or later, and are
+// valid until changed is closed.
 type surveyCache struct {
 	byKey   map[surveyKey]*survey
 	since   time.Time
@@ -73,12 +80,15 @@ type surveyKey struct {
 	perRequest          PerRequestUse
 }
 
-// surveyKey is equal for requests that get the same survey, unless one hasOwnStanding or excludesProxies.
+// surveyKey is equal for requests that get the same survey, unless one hasOwnStanding or
+// excludesProxies.
 func (c *candidates) surveyKey(tiers policy.Tiers) surveyKey {
 	r := c.request
 	return surveyKey{
-		login: c.client.Password, selector: c.client.Selector, host: r.Host, session: c.inSession(), bestEffort: r.Page.BestEffort, tiers: tiers,
-		classes: scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner}, perRequest: r.PerRequest, suitsPathTest: c.suitsPathTest(),
+		login: c.client.Password, selector: c.client.Selector, host: r.Host,
+		session: c.inSession(), bestEffort: r.Page.BestEffort, tiers: tiers,
+		classes:    scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner},
+		perRequest: r.PerRequest, suitsPathTest: c.suitsPathTest(),
 		hasPassed: len(c.need.Exclusions.Passed) > 0,
 	}
 }
@@ -105,8 +115,8 @@ func (c *candidates) mayShare(s *survey) bool {
 	return !s.open && len(s.avoid) > longSearch+len(excluded) && !slices.ContainsFunc(excluded, isDecisive)
 }
 
-// surveyClass returns the class of the request if any of its sites keeps a record of that class. All other requests for the host can share
-// one survey.
+// surveyClass returns the class of the request if any of its sites keeps a record of that class.
+// All other requests for the host can share one survey.
 func (c *candidates) surveyClass() scopes.Class {
 	for k := range c.m.view.Kinds(c.client) {
 		if c.m.evidence.Sites.Scopes(c.siteKey(k.Namespace)).Knows(c.request.classes.Path) {
@@ -116,7 +126,8 @@ func (c *candidates) surveyClass() scopes.Class {
 	return scopes.Class{}
 }
 
-// cachedSurvey returns the survey that a similar request has just taken, if that has found no open exit, and otherwise nil.
+// cachedSurvey returns the survey that a similar request has just taken, if that has found no open
+// exit, and otherwise nil.
 func (c *candidates) cachedSurvey(tiers policy.Tiers) *survey {
 	recent := &c.m.surveys
 	if recent.changed != c.m.waiting.changed || c.now.Sub(recent.since) >= maxSurveyLifetime {
@@ -187,13 +198,15 @@ func (c *candidates) takeSurvey(tiers policy.Tiers, excluded Exclusions) *survey
 	return s
 }
 
-// addToSurvey counts a proxy that the request could afford. found is its first obstacle, apart from its standing.
+// addToSurvey counts a proxy that the request could afford. found is its first obstacle, apart from
+// its standing.
 func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) {
 	group := c.known(p.Spec.Namespace).Group(p.Spec.Group)
 	s.groupLeft = s.groupLeft || !group.Blocked
 	if group.Blocked && !group.Prohibited {
 		s.refusingSite = c.siteKey(p.Spec.Namespace).Site
 	}
+
 	standing := c.standing(anyExitOf(p))
 	if standing.Access == blocks.GroupBlocked {
 		s.trial = timing.Earliest(s.trial, standing.Until)
@@ -201,6 +214,7 @@ func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) 
 	if standing.Access != blocks.Open {
 		s.expireAt(standing.Until, c.now)
 	}
+
 	switch {
 	case found == inCooldown:
 		s.expireAt(c.cooldowns.Of(anyExitOf(p), c.now).Until, c.now)
@@ -211,14 +225,16 @@ func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) 
 			s.decisive.replacing = p.Spec.Name
 		}
 	case found != noObstacle:
-	case standing.Access == blocks.Open, c.inSession() && !isRefused(standing): // a session waits for its exit rather than move
+	case standing.Access == blocks.Open, c.inSession() && !isRefused(standing):
+		// a session waits for its exit rather than move
 		s.open = true
 	default:
 		if standing.Access == blocks.AwaitsControl {
 			s.suspected = true
 			s.decisive.suspected = p.Spec.Name
 		}
-		worthWaiting := standing.Access == blocks.AwaitsTest && (!standing.Unusable || len(c.need.Exclusions.Passed) == 0)
+		worthWaiting := standing.Access == blocks.AwaitsTest &&
+			(!standing.Unusable || len(c.need.Exclusions.Passed) == 0)
 		if worthWaiting && (s.pause.until.IsZero() || standing.Until.Before(s.pause.until)) {
 			s.pause = c.pauseOf(p, standing)
 			s.decisive.pause = p.Spec.Name

@@ -36,14 +36,20 @@ func TestSweep_ForgetsAProxyThatIsGoneAndWasNotUsedSinceThePreviousOne(t *testin
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := New(Options{
-				Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Budgets: accounting.NewBudgets(""), Sites: &site.Holder{}, Clock: clock.RealClock{},
+				Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}),
+				Budgets: accounting.NewBudgets(""), Sites: &site.Holder{}, Clock: clock.RealClock{},
 			})
 			start := listed("a")
 			start.Settings = &gatewayapi.Settings{Logins: []gatewayapi.Login{{Digest: sha256.Sum256(nil)}}}
 			m.Apply(&start, true)
 			now, exit := time.Now().Add(-time.Second), blocks.Exit{ID: "a", Name: "ns/a", Group: "pool", GroupSize: 10}
-			known := m.evidence.Sites.Open(&evidence.Subject{Scope: evidence.Scope{Key: blocks.Key{Site: "shop.test"}}, Host: "shop.test", Principal: "team"}, now)
-			known.Judge(blocks.Rejection{Request: blocks.Request{Exit: exit, Sent: now}, Sign: site.Sign{Outcome: site.Limited}, Guesses: 1}, now)
+			known := m.evidence.Sites.Open(&evidence.Subject{
+				Scope: evidence.Scope{Key: blocks.Key{Site: "shop.test"}}, Host: "shop.test", Principal: "team",
+			}, now)
+			known.Judge(blocks.Rejection{
+				Request: blocks.Request{Exit: exit, Sent: now},
+				Sign:    site.Sign{Outcome: site.Limited}, Guesses: 1,
+			}, now)
 
 			m.Apply(&c.first, c.snapshot)
 			m.Sweep()

@@ -17,17 +17,18 @@ import (
 type ticket struct {
 	pacing.Request
 	t *Try
-	// candidates is nil for the first try of a check, which keeps its exit whatever is held against that.
+	// candidates is nil for the first try of a check, which keeps its exit whatever is held against
+	// that.
 	candidates *candidates
-	// keepsExit says that the try stays open while it waits. Otherwise the try has ended, so that it does not count as load, and its request
-	// gets the first exit that is free.
+	// keepsExit says that the try stays open while it waits. Otherwise the try has ended, so that
+	// it does not count as load, and its request gets the first exit that is free.
 	keepsExit bool
 	// lacksExits says that the request may take any exit, and that more exits would shorten its wait.
 	lacksExits bool
 }
 
-// newTicket lets a try keep its exit if it has a lease, goes through a rotating proxy, is pinned or follows an Affinity. With keep, any try
-// keeps its exit.
+// newTicket lets a try keep its exit if it has a lease, goes through a rotating proxy, is pinned or
+// follows an Affinity. With keep, any try keeps its exit.
 func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
@@ -65,7 +66,8 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	return k
 }
 
-// obstaclesAsText is equal for the requests of one client and tier for which the same exits are eligible.
+// obstaclesAsText is equal for the requests of one client and tier for which the same exits are
+// eligible.
 func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	text := strings.Join(c.failedProxies(), " ")
 	if c.inspected() {
@@ -86,6 +88,7 @@ func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 func (t *Try) newControlTicket() *ticket {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
+
 	now := t.m.o.Clock.Now()
 	k := ticketFor(t, now, now.Add(MaxWait))
 	if t.search != nil {
@@ -99,7 +102,8 @@ func (t *Try) newControlTicket() *ticket {
 func ticketFor(t *Try, arrived, deadline time.Time) *ticket {
 	k := &ticket{t: t}
 	k.Request = pacing.Request{
-		Site: t.subject.SiteKey(), Host: t.subject.Host, Principal: t.client.Principal, Arrived: arrived, Deadline: deadline,
+		Site: t.subject.SiteKey(), Host: t.subject.Host,
+		Principal: t.client.Principal, Arrived: arrived, Deadline: deadline,
 		Line:  pacing.Line{Login: t.client.Password, Inspected: t.obeysLearnedRate(), Pinned: t.client.Pin != ""},
 		Offer: func(most int) ([]pacing.Exit, bool) { return t.m.offer(k, most) },
 	}
@@ -114,7 +118,8 @@ func (k *ticket) keepExit() {
 	}
 }
 
-// keptExit returns the exit whose turns k takes. A stated rate per exit is for the whole proxy, unless the user has declared it as rotating.
+// keptExit returns the exit whose turns k takes. A stated rate per exit is for the whole proxy,
+// unless the user has declared it as rotating.
 func (k *ticket) keptExit() inventory.Exit {
 	if k.t.spec.Rotating == nil && k.t.Site().RateLimit().PerExit != (site.Rate{}) {
 		return anyExitOf(k.t.exit.Proxy)
@@ -138,11 +143,13 @@ func (k *ticket) in(q queue) *ticket {
 	return k
 }
 
-// suits reports whether the request of k could use a turn through p. If k keeps its exit, p is the proxy of that exit.
+// suits reports whether the request of k could use a turn through p. If k keeps its exit, p is the
+// proxy of that exit.
 func (k *ticket) suits(p *inventory.Proxy) bool {
 	switch t, c := k.t, k.candidates; {
 	case !k.keepsExit:
-		return p.Spec.Namespace == t.spec.Namespace && p.Rotation() == nil && c.isEligible(anyExitOf(p), forUseWithoutLease)
+		return p.Spec.Namespace == t.spec.Namespace && p.Rotation() == nil &&
+			c.isEligible(anyExitOf(p), forUseWithoutLease)
 	case t.WasCut():
 		return false
 	case c == nil:
@@ -163,6 +170,7 @@ func pacedExit(e inventory.Exit) pacing.Exit {
 func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if k.candidates != nil {
 		k.candidates.at(m.o.Clock.Now())
 	}
@@ -182,7 +190,9 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	search := k.candidates.searchIn(k.Line.Tier, k.searchUse())
 	var proxies []*inventory.Proxy
 	if search.shortlist != nil {
-		proxies = search.shortlist.Take(most, func(p *inventory.Proxy) bool { return k.suits(p) && !k.isLastChoice(p) }, search.isHeld)
+		proxies = search.shortlist.Take(most, func(p *inventory.Proxy) bool {
+			return k.suits(p) && !k.isLastChoice(p)
+		}, search.isHeld)
 	}
 	arePreferred := len(proxies) > 0
 	if !arePreferred {
@@ -195,7 +205,8 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	return offered, arePreferred && len(proxies) == most
 }
 
-// searchTier returns up to most proxies that suit k. They are either all preferred, or all a last choice.
+// searchTier returns up to most proxies that suit k. They are either all preferred, or all a last
+// choice.
 func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy, arePreferred bool) {
 	c := k.candidates
 	var preferred, others []*inventory.Proxy
@@ -209,6 +220,7 @@ func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy,
 		default:
 			preferred = append(preferred, p)
 		}
+
 		if len(preferred) == most {
 			break
 		}
@@ -224,7 +236,8 @@ func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy,
 	return preferred, true
 }
 
-// isLastChoice reports whether p has failed recently, has stopped responding, or will probably be rejected.
+// isLastChoice reports whether p has failed recently, has stopped responding, or will probably be
+// rejected.
 func (k *ticket) isLastChoice(p *inventory.Proxy) bool {
 	c := k.candidates
 	isFailing := c.isAvoided(p) || p.Record.Backlog.IsStalled(c.request.Host, c.now)

@@ -7,8 +7,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// lowestTier goes up the tiers of matching until a tier has a proxy for which suits is true, or is worth waiting for. A proxy that keeps
-// failing is the last choice of all tiers. If the choice is to ask, the operator may have a capped proxy, or else there is no proxy.
+// lowestTier goes up the tiers of matching until a tier has a proxy for which suits is true, or is
+// worth waiting for. A proxy that keeps failing is the last choice of all tiers. If the choice is
+// to ask, the operator may have a capped proxy, or else there is no proxy.
 func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice {
 	var failing *inventory.Proxy
 	for tier, proxies := range matching.ByTier(c.need.Tiers.Allowed()) {
@@ -18,9 +19,11 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 				p = c.pickIn(tier, proxies, suits)
 			}
 		}
+
 		if p != nil && !p.Record.Reputation.KeepsFailing(c.request.Host, c.now) {
 			return useTry(c.begin(p, nil))
 		}
+
 		failing = cmp.Or(failing, p)
 		if matching.IsTop(tier) {
 			break
@@ -29,16 +32,21 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 			return stay
 		}
 	}
+
 	if failing != nil {
 		return useTry(c.begin(failing, nil))
 	}
 	return choice{action: ask}
 }
 
-// otherFamily returns a proxy of that tier in the other address family, if the family may be why a try has failed. Otherwise it returns nil.
-func (c *chooser) otherFamily(matching *inventory.Class, tier policy.Tier, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+// otherFamily returns a proxy of that tier in the other address family, if the family may be why a
+// try has failed. Otherwise it returns nil.
+func (c *chooser) otherFamily(
+	matching *inventory.Class, tier policy.Tier, proxies *inventory.TierList, suits proxyTest,
+) *inventory.Proxy {
 	misrouted := c.need.Misrouted
-	if misrouted == nil || matching.CountIf(func(k inventory.Kind) bool { return k.Tier == tier && k.IPv6 != misrouted.UsesIPv6() }) == 0 {
+	if misrouted == nil ||
+		matching.CountIf(func(k inventory.Kind) bool { return k.Tier == tier && k.IPv6 != misrouted.UsesIPv6() }) == 0 {
 		return nil
 	}
 	return c.pickIn(tier, proxies, func(p *inventory.Proxy) bool {
@@ -46,7 +54,8 @@ func (c *chooser) otherFamily(matching *inventory.Class, tier policy.Tier, proxi
 	})
 }
 
-// knownHeldBack reports whether a request like this one has just found every exit of that tier held back, which saves a search.
+// knownHeldBack reports whether a request like this one has just found every exit of that tier held
+// back, which saves a search.
 func (c *chooser) knownHeldBack(tier policy.Tier) bool {
 	if !c.inspected() {
 		return false
@@ -58,15 +67,16 @@ func (c *chooser) knownHeldBack(tier policy.Tier) bool {
 	return true
 }
 
-// stay is for a tier in which the gateway has no proxy for the request. It decides whether the request does better to wait for that tier,
-// or to ask the operator, than to pay more.
+// stay is for a tier in which the gateway has no proxy for the request. It decides whether the
+// request does better to wait for that tier, or to ask the operator, than to pay more.
 func (c *chooser) stay(tier policy.Tier, proxies *inventory.TierList) (_ choice, worthIt bool) {
 	if c.inspected() && c.hindered {
 		switch s := c.survey(policy.Only(tier)); {
 		case s.open:
 		case s.suspected:
 			return c.awaitCheck(), true
-		case !s.pause.until.IsZero() && (s.pause.until.Sub(c.now) < c.forPause(s.pause) || c.request.Page.staysInTier()):
+		case !s.pause.until.IsZero() &&
+			(s.pause.until.Sub(c.now) < c.forPause(s.pause) || c.request.Page.staysInTier()):
 			return c.awaitPause(s.pause), true
 		default:
 			return choice{}, false

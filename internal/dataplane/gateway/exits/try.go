@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 )
 
-// Try is one use of one exit for one host. It implements transport.User and message.TunnelMeter, whose methods any goroutine may call.
-// The other methods belong to the goroutine that sends the try.
+// Try is one use of one exit for one host. It implements transport.User and message.TunnelMeter, whose
+// methods any goroutine may call. The other methods belong to the goroutine that sends the try.
 type Try struct {
 	m *Manager
 	// search is nil for a check, which can outlive its request.
@@ -78,7 +78,15 @@ const (
 // newTry returns a try of client through e, whose spec it is given. The try is not under way yet.
 func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *inventory.Spec) *Try {
 	t := &Try{m: m, client: client, exit: e, spec: spec, generation: e.Proxy.Record.Generation()}
-	t.subject = evidence.Subject{Principal: client.Principal, Host: host, Spec: &spec.Proxy, GroupKey: spec.GroupKey, ExitID: e.ID(), Proxy: &e.Proxy.Record}
+	t.subject = evidence.Subject{
+		Principal: client.Principal,
+		Host:      host,
+		Spec:      &spec.Proxy,
+		GroupKey:  spec.GroupKey,
+		ExitID:    e.ID(),
+		Proxy:     &e.Proxy.Record,
+	}
+
 	if e.Vendor != nil {
 		t.subject.VendorID = &e.Vendor.Record
 	}
@@ -106,8 +114,8 @@ func (t *Try) Site() site.Site { return t.subject.Site }
 // known returns what is known about the site or the scope of t, which can be nil.
 func (t *Try) known() *blocks.Site { return t.m.evidence.Sites.Of(&t.subject) }
 
-// isOutdated reports whether the proxy of t was found to rotate, or to be fixed after all, since t has begun. What t shows is then about
-// the wrong kind of exit.
+// isOutdated reports whether the proxy of t was found to rotate, or to be fixed after all, since t
+// has begun. What t shows is then about the wrong kind of exit.
 func (t *Try) isOutdated() bool {
 	if t.exit.Vendor != nil {
 		return t.exit.Proxy.Rotation() == nil
@@ -117,7 +125,12 @@ func (t *Try) isOutdated() bool {
 
 // UsageKey names the row of the usage that t counts in.
 func (t *Try) UsageKey() accounting.Key {
-	return accounting.Key{Proxy: t.spec.Name, Group: t.spec.GroupKey, Principal: t.client.Principal, Target: t.subject.Host}
+	return accounting.Key{
+		Proxy:     t.spec.Name,
+		Group:     t.spec.GroupKey,
+		Principal: t.client.Principal,
+		Target:    t.subject.Host,
+	}
 }
 
 // countAsFailed adds t to the usage as a failure of its proxy, once.
@@ -132,14 +145,17 @@ func (t *Try) countAsFailed() {
 // Blamed reports whether t is in the usage as a failure of its proxy.
 func (t *Try) Blamed() bool { return t.blamed }
 
-// Route says how to send the request. The connections of inspected requests are never shared between principals or sessions.
+// Route says how to send the request. The connections of inspected requests are never shared
+// between principals or sessions.
 func (t *Try) Route() transport.Route {
 	r := transport.Route{
-		ProxyID: t.spec.ID, Exit: t.ExitName(), Proxy: &t.spec.Upstream, Authorization: t.spec.Authorization, Stock: t.stock, Failing: t.failing, User: t,
+		ProxyID: t.spec.ID, Exit: t.ExitName(), Proxy: &t.spec.Upstream,
+		Authorization: t.spec.Authorization, Stock: t.stock, Failing: t.failing, User: t,
 	}
 	if t.IsListed() {
 		r.List = t.spec.GroupKey
 	}
+
 	if t.purpose != forRelay {
 		stated := t.Site().Spec
 		r.Owner = transport.Owner{Principal: t.client.Principal, Session: t.client.Session}
@@ -165,6 +181,7 @@ func (t *Try) Detach(keep func()) bool {
 	t.meter()
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
+
 	intact, p := t.link.set(nil), t.exit.Proxy
 	// A capped proxy has no connection without a lease.
 	if !intact || p.Capped || !p.Spec.Serving || p.Removed || t.overBudget(t.m.o.Clock.Now()) {
@@ -185,6 +202,7 @@ func (t *Try) Moved(up, down int) {
 		a.awaiting.Store(true)
 		a.sent.Store(uptime)
 	}
+
 	if down > 0 {
 		isFirst := a.received.Add(1) == 1
 		a.awaiting.Store(false)

@@ -16,7 +16,8 @@ type turnState struct {
 	queued time.Time
 	// receipt is for the turn of the current try.
 	receipt pacing.Receipt
-	// hasLoginTurn says that the request has just been queued for the rate of its login, so that its next try is not queued for it again.
+	// hasLoginTurn says that the request has just been queued for the rate of its login, so that
+	// its next try is not queued for it again.
 	hasLoginTurn bool
 	// rates are the learned rates of the last turns.
 	rates blocks.LearnedRates
@@ -25,8 +26,8 @@ type turnState struct {
 // queue is a queue in which a try must get a turn.
 type queue uint8
 
-// The queues, in their order. A stated rate follows the learned rates of a platform and of a scope, and a Crawl-delay comes last, so that nothing moves two
-// requests together again.
+// The queues, in their order. A stated rate follows the learned rates of a platform and of a scope,
+// and a Crawl-delay comes last, so that nothing moves two requests together again.
 const (
 	ofPlatform queue = iota
 	ofScope
@@ -35,7 +36,8 @@ const (
 	queues
 )
 
-// waitsIn reports whether t needs a turn in q. The queue calls back into the Manager, so its mutex must not be held.
+// waitsIn reports whether t needs a turn in q. The queue calls back into the Manager, so its mutex
+// must not be held.
 func (t *Try) waitsIn(q queue) bool {
 	switch isSeparate := t.subject.Scope.Separate != nil; q {
 	case ofPlatform:
@@ -67,7 +69,8 @@ func (t *Try) crawlDelay() time.Duration {
 	return 0
 }
 
-// pace returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
+// pace returns the try for the turn of the request, which has been given t. It returns nothing if
+// the request must choose again.
 func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 	hasTurn := false
 	s.turns.rates.Site = 0
@@ -75,6 +78,7 @@ func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 		if isExempt := q == ofCrawlDelay && s.request.Undelayed; isExempt || !t.waitsIn(q) {
 			continue
 		}
+
 		granted, refusal := s.redeem(ctx, s.newTicket(t, hasTurn).in(q))
 		if refusal != nil && q == ofCrawlDelay {
 			refusal.CrawlDelay = t.crawlDelay()
@@ -95,6 +99,7 @@ func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	granted := s.takeTurn(k, turn)
 	s.turns.receipt = turn.Receipt
 	s.turns.rates.Site = cmp.Or(turn.Learned, s.turns.rates.Site)
+
 	switch turn.Result {
 	case pacing.MoveUp:
 		return nil, &Refusal{Reason: NothingFree, Advice: HigherTier, Tier: k.t.spec.Tier}
@@ -105,7 +110,8 @@ func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	}
 }
 
-// takeTurn returns the try for turn. It returns nil if no turn was granted, or if its exit has become unusable.
+// takeTurn returns the try for turn. It returns nil if no turn was granted, or if its exit has
+// become unusable.
 func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	m, c := s.m, &s.chooser
 	m.mu.Lock()
@@ -135,17 +141,20 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	return nil
 }
 
-// Turn returns the turn at a paced site whose response the request of t is waiting for or delivering, if any.
+// Turn returns the turn at a paced site whose response the request of t is waiting for or
+// delivering, if any.
 func (t *Try) Turn() pacing.Receipt { return t.search.turns.receipt }
 
-// TakeTurn must precede each request that is sent through t. The first request of a Search has had its turn already. Any other is a control
-// request, for which TakeTurn blocks until the exit has a turn, if its site is paced. It reports false if there is none.
+// TakeTurn must precede each request that is sent through t. The first request of a Search has had
+// its turn already. Any other is a control request, for which TakeTurn blocks until the exit has a
+// turn, if its site is paced. It reports false if there is none.
 func (t *Try) TakeTurn(ctx context.Context) bool {
 	if t.hasTurn {
 		t.hasTurn = false
 	} else if !t.awaitControlTurn(ctx) {
 		return false
 	}
+
 	if t.sent.IsZero() {
 		t.sent = t.m.o.Clock.Now()
 	}
@@ -155,8 +164,10 @@ func (t *Try) TakeTurn(ctx context.Context) bool {
 func (t *Try) awaitControlTurn(ctx context.Context) bool {
 	t.m.queueControl(t)
 	defer t.m.dequeueControl(t)
+
 	for q := range queues {
-		if t.waitsIn(q) && t.m.o.Pacing.Await(ctx, &t.newControlTicket().in(q).Request, nobody.Left).Result != pacing.Granted {
+		if t.waitsIn(q) &&
+			t.m.o.Pacing.Await(ctx, &t.newControlTicket().in(q).Request, nobody.Left).Result != pacing.Granted {
 			return false
 		}
 	}

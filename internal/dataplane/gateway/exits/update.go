@@ -15,6 +15,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now := m.o.Clock.Now()
 	changes := m.inventory.Apply(u, snapshot, now)
 	if u.Settings != nil {
@@ -22,10 +23,12 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 		m.tries.cut((*Try).breaksHostList)
 		m.o.Transport.AllowExternal(u.Settings.ExternalAllow)
 	}
+
 	if u.Sites != nil {
 		m.evidence.Bans.Unlearn(m.o.Sites.Index(), now)
 		m.lastResorts = lastResorts{} // the user may have corrected a rule that has rejected every page
 	}
+
 	if slices.ContainsFunc(u.Proxies, func(p gatewayapi.Proxy) bool { return p.PerRequest > 0 }) {
 		m.tries.cut(isUncounted)
 	}
@@ -37,6 +40,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 			m.delayAcknowledgement()
 		}
 	}
+
 	m.acks.version = u.Version
 	m.acks.countDue = m.acks.countDue || changes.Withdrawn
 	urgent := len(u.Cooldowns)+len(u.Retired)+len(u.Unbans)+len(u.Spent) > 0
@@ -52,7 +56,11 @@ func (m *Manager) unbanLocked(orders []gatewayapi.Unban, now time.Time) {
 	var unbans []evidence.Unban
 	for _, order := range orders {
 		if p := m.view.Proxy(order.Name); p != nil {
-			unbans = append(unbans, evidence.Unban{Proxy: &p.Spec.Proxy, Target: order.Target, Site: m.view.SiteOf(p.Spec.Namespace, order.Target).Key})
+			unbans = append(unbans, evidence.Unban{
+				Proxy:  &p.Spec.Proxy,
+				Target: order.Target,
+				Site:   m.view.SiteOf(p.Spec.Namespace, order.Target).Key,
+			})
 		}
 	}
 	m.evidence.Bans.Unban(unbans, now)
@@ -65,7 +73,8 @@ func (m *Manager) Disconnected() {
 	m.view.Disconnect()
 }
 
-// limitsRate reports whether u has a rate limit, after which tunnels are closed only between two requests.
+// limitsRate reports whether u has a rate limit, after which tunnels are closed only between two
+// requests.
 func limitsRate(u *gatewayapi.Update) bool {
 	return slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 && !c.Banned }) ||
 		slices.ContainsFunc(u.Spent, func(e gatewayapi.SpentExit) bool { return !e.Banned })
@@ -73,19 +82,21 @@ func limitsRate(u *gatewayapi.Update) bool {
 
 // acknowledgements says which updates a report may acknowledge.
 type acknowledgements struct {
-	// version is the version of the last update. unsettled has, for each update whose tunnels may still have to be closed, the version before
-	// it. The oldest comes first.
+	// version is the version of the last update. unsettled has, for each update whose tunnels may
+	// still have to be closed, the version before it. The oldest comes first.
 	version   uint64
 	unsettled []uint64
 	// countDue says that a proxy has been withdrawn since connections were last counted.
 	countDue bool
 }
 
-// delayAcknowledgement acknowledges no later version until the tunnels that are idle now have had the time to become quiet. A client
-// that has reported a rate limit waits for the acknowledgement, and must find its tunnel closed then.
+// delayAcknowledgement acknowledges no later version until the tunnels that are idle now have had
+// the time to become quiet. A client that has reported a rate limit waits for the acknowledgement,
+// and must find its tunnel closed then.
 func (m *Manager) delayAcknowledgement() {
 	m.acks.unsettled = append(m.acks.unsettled, m.acks.version)
-	m.o.Clock.AfterFunc(quietTime, func() { go m.settleUpdate() }) // a fake clock holds its own lock during the callback
+	// a fake clock holds its own lock during the callback
+	m.o.Clock.AfterFunc(quietTime, func() { go m.settleUpdate() })
 }
 
 // settleUpdate lets the oldest unsettled update be acknowledged.

@@ -36,8 +36,10 @@ func TestUpdate_ClosesWhatItNoLongerAllows(t *testing.T) {
 		"a narrowed password": {func(g *gateway) {
 			g.setLogin(func(l *gatewayapi.Login) { l.Principal.Namespaces = []string{"other"} })
 		}, true, true},
-		"a first host list, by which no server name was checked": {func(g *gateway) { g.denyHost("other.test") }, true, false},
-		"a host list without the site":                           {func(g *gateway) { g.denyHost(shop) }, true, true},
+		"a first host list, by which no server name was checked": {
+			func(g *gateway) { g.denyHost("other.test") }, true, false,
+		},
+		"a host list without the site": {func(g *gateway) { g.denyHost(shop) }, true, true},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -47,6 +49,7 @@ func TestUpdate_ClosesWhatItNoLongerAllows(t *testing.T) {
 			expect(g, "the page is cut", inspected.WasCut(), c.pageCut)
 		})
 	}
+
 	story(t, "a host list without the server name of a tunnel", func(g *gateway) {
 		g.set("a")
 		g.denyHost("other.test")
@@ -58,10 +61,13 @@ func TestUpdate_ClosesWhatItNoLongerAllows(t *testing.T) {
 		expect(g, "cut once its name is denied", named.WasCut(), true)
 		expect(g, "a tunnel without a name is cut", unnamed.WasCut(), false)
 	})
+
 	story(t, "a banned ID of a vendor", func(g *gateway) {
 		g.set("v", vendor)
 		tunnel := g.idleTunnel("v")
-		g.apply(gatewayapi.Update{Spent: []gatewayapi.SpentExit{{Name: tunnel.ExitName(), Principal: exitstest.Principal, Banned: true}}})
+		g.apply(gatewayapi.Update{
+			Spent: []gatewayapi.SpentExit{{Name: tunnel.ExitName(), Principal: exitstest.Principal, Banned: true}},
+		})
 		expect(g, "cut", tunnel.WasCut(), true)
 	})
 }
@@ -75,6 +81,7 @@ func TestRateLimit_ClosesATunnelOnlyBetweenTwoRequests(t *testing.T) {
 			events(g, g.idleTunnel("a"))
 		})
 	}
+
 	isAcknowledged := func(g *gateway) bool { return g.report().Version == g.version }
 	limited("once it is quiet, and only then is the update acknowledged", func(g *gateway, tunnel *exits.Try) {
 		g.coolDown("a", shop)
@@ -84,6 +91,7 @@ func TestRateLimit_ClosesATunnelOnlyBetweenTwoRequests(t *testing.T) {
 		expect(g, "cut", tunnel.WasCut(), true)
 		expect(g, "acknowledged", isAcknowledged(g), true)
 	})
+
 	limited("not while its client waits for a response", func(g *gateway, tunnel *exits.Try) {
 		tunnel.Moved(100, 0)
 		g.coolDown("a", shop)
@@ -92,6 +100,7 @@ func TestRateLimit_ClosesATunnelOnlyBetweenTwoRequests(t *testing.T) {
 		g.report()
 		expect(g, "cut", tunnel.WasCut(), false)
 	})
+
 	limited("or once its client keeps sending", func(g *gateway, tunnel *exits.Try) {
 		tunnel.Moved(100, 0)
 		g.coolDown("a", shop)
@@ -100,18 +109,23 @@ func TestRateLimit_ClosesATunnelOnlyBetweenTwoRequests(t *testing.T) {
 		g.report()
 		expect(g, "cut", tunnel.WasCut(), true)
 	})
+
 	limited("not after the cooldown has run out", func(g *gateway, tunnel *exits.Try) {
 		g.apply(gatewayapi.Update{Cooldowns: []gatewayapi.Cooldown{{Owner: "a", Target: shop, Left: 100}}})
 		g.pass(quiet)
 		expect(g, "cut", tunnel.WasCut(), false)
 	})
+
 	limited("and delays the acknowledgement of no other update", func(g *gateway, tunnel *exits.Try) {
 		tunnel.Moved(100, 0)
 		g.coolDown("a", shop)
 		tunnel.Moved(0, 100)
-		g.apply(gatewayapi.Update{Cooldowns: []gatewayapi.Cooldown{{Owner: "b", Banned: true, Left: 1000}, {Owner: "c"}}})
+		g.apply(gatewayapi.Update{
+			Cooldowns: []gatewayapi.Cooldown{{Owner: "b", Banned: true, Left: 1000}, {Owner: "c"}},
+		})
 		expect(g, "acknowledged", isAcknowledged(g), true)
 	})
+
 	story(t, "not while it is connecting", func(g *gateway) {
 		g.set("a")
 		g.pass(time.Second)
@@ -120,10 +134,13 @@ func TestRateLimit_ClosesATunnelOnlyBetweenTwoRequests(t *testing.T) {
 		g.report()
 		expect(g, "cut", try.WasCut(), false)
 	})
+
 	story(t, "also on the ID of a vendor", func(g *gateway) {
 		g.set("v", vendor)
 		tunnel := g.idleTunnel("v")
-		g.apply(gatewayapi.Update{Spent: []gatewayapi.SpentExit{{Name: tunnel.ExitName(), Principal: exitstest.Principal}}})
+		g.apply(gatewayapi.Update{
+			Spent: []gatewayapi.SpentExit{{Name: tunnel.ExitName(), Principal: exitstest.Principal}},
+		})
 		expect(g, "acknowledged at once", isAcknowledged(g), false)
 		g.pass(quiet)
 		expect(g, "cut", tunnel.WasCut(), true)
@@ -135,6 +152,7 @@ func TestPromptReport(t *testing.T) {
 		g.exits.Report(&r, exits.Prompt)
 		return r
 	}
+
 	story(t, "is due when a drain or a client waits for it", func(g *gateway) {
 		g.set("a b")
 		expect(g, "due after a new proxy", len(g.reportDue), 0)
@@ -144,6 +162,7 @@ func TestPromptReport(t *testing.T) {
 		g.set("b", draining)
 		expect(g, "due after a drain", len(g.reportDue), 1)
 	})
+
 	story(t, "counts connections only once after a drain has begun", func(g *gateway) {
 		g.set("a")
 		g.load("a", 1)
@@ -196,8 +215,10 @@ func TestTunnelWithoutAResponse_CountsAgainstItsProxy(t *testing.T) {
 		"if its client has sent something": {func(r *request) { r.opens().try.Moved(100, 0) }, "b"},
 		"not if its client has been quiet": {func(r *request) { r.opens() }, "a"},
 		"not if it has never opened":       {func(r *request) { r.try.Moved(100, 0) }, "a"},
-		"not after an earlier response":    {func(r *request) { r.opens().try.Moved(0, 100); r.try.Moved(100, 0) }, "a"},
-		"not if the gateway has cut it":    {func(r *request) { r.opens().try.Moved(100, 0); r.try.Cut() }, "a"},
+		"not after an earlier response": {
+			func(r *request) { r.opens().try.Moved(0, 100); r.try.Moved(100, 0) }, "a",
+		},
+		"not if the gateway has cut it": {func(r *request) { r.opens().try.Moved(100, 0); r.try.Cut() }, "a"},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a b")

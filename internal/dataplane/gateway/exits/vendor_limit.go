@@ -45,21 +45,26 @@ func recordVendorsLimit(t *Try, o *Outcome, now time.Time) {
 	if o.Vendor == nil || !o.Vendor.Meaning.IsLimit() || !heedsVendorLimits(t) {
 		return
 	}
+
 	t.m.vendorPauses.limited(vendorLimit{
-		response: o.Vendor, principal: t.client.Principal, proxyID: t.spec.ID, host: strings.Clone(t.subject.Host), sent: t.sent,
+		response: o.Vendor, principal: t.client.Principal, proxyID: t.spec.ID,
+		host: strings.Clone(t.subject.Host), sent: t.sent,
 		billed:   FeeOf(t).WasReserved() && !t.spec.Rotating.HasFreeErrors(),
 		repeated: o.Earlier.Limit.Try != nil, otherTries: t.exit.Proxy.Load() - 1,
 	}, now)
 }
 
-// awaitVendor returns t if its vendor is not paused. Otherwise it ends t and waits, and the request must choose again.
+// awaitVendor returns t if its vendor is not paused. Otherwise it ends t and waits, and the request
+// must choose again.
 func (s *Search) awaitVendor(ctx context.Context, t *Try) (*Try, *Refusal) {
 	admitted, refusal := s.admitAtVendor(t)
 	if admitted != nil || refusal != nil {
 		return admitted, refusal
 	}
 	defer s.stopWaiting()
-	for timing.Wait(ctx, s.m.o.Clock, nil, timing.Earliest(s.endOfVendorPause(t), s.vendorDeadline())) && s.keepsWaiting() {
+
+	for timing.Wait(ctx, s.m.o.Clock, nil, timing.Earliest(s.endOfVendorPause(t), s.vendorDeadline())) &&
+		s.keepsWaiting() {
 	}
 	if ctx.Err() != nil || !s.keepsWaiting() {
 		return nil, because(NothingFree)
@@ -67,17 +72,20 @@ func (s *Search) awaitVendor(ctx context.Context, t *Try) (*Try, *Refusal) {
 	return nil, nil
 }
 
-// admitAtVendor returns t, or ends it. It returns no refusal either if the request now counts as waiting.
+// admitAtVendor returns t, or ends it. It returns no refusal either if the request now counts as
+// waiting.
 func (s *Search) admitAtVendor(t *Try) (*Try, *Refusal) {
 	m := s.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now := m.o.Clock.Now()
 	end, deadline := vendorPauseEnd(s.chooser.at(now), t.spec.ID), s.vendorDeadline()
 	if !end.After(now) {
 		m.vendorPauses.sending(t.spec.ID, t.subject.Host, now)
 		return t, nil
 	}
+
 	m.unregister(t, now)
 	refusal := &Refusal{Reason: VendorLimited, RetryAfter: end.Sub(now)}
 	switch c := s.chooser.at(now); {
@@ -89,11 +97,13 @@ func (s *Search) admitAtVendor(t *Try) (*Try, *Refusal) {
 	case !now.Before(deadline), !c.waitsOut(t.Site().Key, end):
 		return nil, refusal
 	}
+
 	m.waiting.add(s, gatewayapi.ForPause, now)
 	return nil, nil
 }
 
-// vendorDeadline returns until when the request may wait. It is the same for all tries, because limits do not count against those.
+// vendorDeadline returns until when the request may wait. It is the same for all tries, because
+// limits do not count against those.
 func (s *Search) vendorDeadline() time.Time {
 	if deadline := s.request.Page.Deadline; !deadline.IsZero() {
 		return deadline

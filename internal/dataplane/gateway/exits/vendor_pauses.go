@@ -21,10 +21,12 @@ const (
 	pagesPerLimit = 4
 	// longestRetryAfter bounds what a vendor can ask for.
 	longestRetryAfter = 10 * time.Minute
-	// vendorTestTime is how long the first request after a pause is alone. A vendor reports its limit at once, while a page can take minutes.
+	// vendorTestTime is how long the first request after a pause is alone. A vendor reports its
+	// limit at once, while a page can take minutes.
 	vendorTestTime = 2 * time.Second
-	// headStart is by how much the pause of an account ends before that of the host which has met its limit. Other hosts then test the
-	// account, so a site that imitates the vendor's response cannot keep them waiting.
+	// headStart is by how much the pause of an account ends before that of the host which has met
+	// its limit. Other hosts then test the account, so a site that imitates the vendor's response
+	// cannot keep them waiting.
 	headStart = time.Second
 	// maxVendorPauses bounds the pauses that are remembered for one principal.
 	maxVendorPauses = 1000
@@ -112,7 +114,8 @@ type vendorLimit struct {
 	otherTries int
 }
 
-// vendorPauses has the limits that vendors have named. They apply to all principals, and say nothing about a site.
+// vendorPauses has the limits that vendors have named. They apply to all principals, and say
+// nothing about a site.
 type vendorPauses struct {
 	byScope fair.LRU[vendorScope, vendorPause]
 }
@@ -134,14 +137,17 @@ func (all *vendorPauses) limited(l vendorLimit, now time.Time) {
 	if l.response.RetryAfter > 0 {
 		ofHost.postpone(now.Add(min(l.response.RetryAfter, longestRetryAfter)))
 	}
+
 	if l.response.Meaning == proxyspec.AccountLimited {
 		ofAccount := all.byScope.Get(scopes[0]).afterLimit(&l, now)
-		all.byScope.Put("", scopes[0], ofAccount, 1) // It belongs to no principal, so that the hosts of one cannot displace it.
+		// It belongs to no principal, so that the hosts of one cannot displace it.
+		all.byScope.Put("", scopes[0], ofAccount, 1)
 		all.byScope.Trim("", maxVendorPauses)
 		if ofAccount.until.After(now) {
 			ofHost.postpone(ofAccount.until.Add(headStart))
 		}
 	}
+
 	all.byScope.Put(l.principal, scopes[1], ofHost, 1)
 	all.byScope.Trim(l.principal, maxVendorPauses)
 }

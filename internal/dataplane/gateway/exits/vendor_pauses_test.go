@@ -31,7 +31,9 @@ func (v *pausedVendor) pass(d time.Duration) { v.now = v.now.Add(d) }
 
 // limitOf returns a request's second limit.
 func limitOf(m proxyspec.Meaning, retryAfter time.Duration) vendorLimit {
-	return vendorLimit{response: &proxyspec.VendorError{Meaning: m, RetryAfter: retryAfter}, principal: "team", repeated: true}
+	return vendorLimit{
+		response: &proxyspec.VendorError{Meaning: m, RetryAfter: retryAfter}, principal: "team", repeated: true,
+	}
 }
 
 func TestVendorPauses_GrowWhileTheLimitLasts(t *testing.T) {
@@ -48,10 +50,12 @@ func TestVendorPauses_GrowWhileTheLimitLasts(t *testing.T) {
 		var waits []time.Duration
 		for range 7 {
 			v.meet("shop", l)
-			v.limited(vendorLimit{response: l.response, proxyID: "id", host: "shop", sent: v.now}, v.now) // another was under way
+			// another was under way
+			v.limited(vendorLimit{response: l.response, proxyID: "id", host: "shop", sent: v.now}, v.now)
 			waits = append(waits, v.wait("shop"))
 			v.pass(v.wait("shop"))
 		}
+
 		if got := fmt.Sprint(waits); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -80,9 +84,14 @@ func TestVendorPauses_BeginOnlyWithLimitsThatAreNoChance(t *testing.T) {
 				v.served("id", "shop", v.now)
 				continue
 			}
+
 			l := limitOf(proxyspec.SiteLimited, c.retryAfter)
-			v.limited(vendorLimit{response: l.response, proxyID: "id", host: "shop", sent: v.now, billed: true, repeated: event == 'L', otherTries: c.otherTries}, v.now)
+			v.limited(vendorLimit{
+				response: l.response, proxyID: "id", host: "shop", sent: v.now,
+				billed: true, repeated: event == 'L', otherTries: c.otherTries,
+			}, v.now)
 		}
+
 		if got := v.wait("shop"); got != c.want {
 			t.Errorf("%s: the wait is %v, want %v", name, got, c.want)
 		}
@@ -95,7 +104,9 @@ func TestVendorPauses_End(t *testing.T) {
 		then func(*pausedVendor)
 		want time.Duration
 	}{
-		"the first request after a pause is alone": {func(v *pausedVendor) { v.sending("id", "shop", v.now) }, vendorTestTime},
+		"the first request after a pause is alone": {
+			func(v *pausedVendor) { v.sending("id", "shop", v.now) }, vendorTestTime,
+		},
 		"a slow page holds nobody back for longer": {func(v *pausedVendor) {
 			v.sending("id", "shop", v.now)
 			v.pass(vendorTestTime)
@@ -125,7 +136,9 @@ func TestVendorPauses_End(t *testing.T) {
 }
 
 func TestVendorPauses_ReachOtherHostsOnlyForTheAccountAndWithoutTheStatedEnd(t *testing.T) {
-	for meaning, want := range map[proxyspec.Meaning]time.Duration{proxyspec.SiteLimited: 0, proxyspec.AccountLimited: firstVendorPause} {
+	for meaning, want := range map[proxyspec.Meaning]time.Duration{
+		proxyspec.SiteLimited: 0, proxyspec.AccountLimited: firstVendorPause,
+	} {
 		v := newPausedVendor()
 		v.meet("shop", limitOf(meaning, time.Minute))
 		if got := v.wait("other"); got != want || !v.end("another proxy", "shop").IsZero() {
@@ -141,6 +154,7 @@ func TestVendorPauses_OfOnePrincipalAreBoundedAndDisplaceNoOther(t *testing.T) {
 	for n := range 2 * maxVendorPauses {
 		v.meet(fmt.Sprint("host-", n), limitOf(proxyspec.SiteLimited, 0))
 	}
+
 	if got := v.byScope.Size(); got != maxVendorPauses+1 || v.wait("shop") == 0 {
 		t.Errorf("there are %d pauses, and the other principal's lasts for %v", got, v.wait("shop"))
 	}

@@ -28,13 +28,17 @@ func TestManyWaitingRequests(t *testing.T) {
 						refused.Add(1)
 						return
 					}
+
 					r.try.Received()
-					r.try.Report(&exits.Outcome{Kind: exits.Inspected, FromSite: true, Summary: new(page), Earlier: &r.need})
+					r.try.Report(&exits.Outcome{
+						Kind: exits.Inspected, FromSite: true, Summary: new(page), Earlier: &r.need,
+					})
 					r.try.End(exits.Conclusion{})
 					served.Add(1)
 				})
 				g.pass(time.Millisecond)
 			}
+
 			g.pass(time.Second - requests*time.Millisecond)
 			expect(g, "the requests that have not waited", served.Load()+refused.Load(), 0)
 			events(g, all, &served, &refused)

@@ -13,7 +13,8 @@ import (
 const (
 	// maxJitter keeps the requests that have paused together from leaving together.
 	maxJitter = 200 * time.Millisecond
-	// stoppingWait is how long a request may wait while its client is stopping. It is not zero, because a client may still upload its results.
+	// stoppingWait is how long a request may wait while its client is stopping. It is not zero,
+	// because a client may still upload its results.
 	stoppingWait = time.Second
 )
 
@@ -22,7 +23,8 @@ type waitState struct {
 	// cause is empty unless the request waits now. since is when it first waited.
 	cause gatewayapi.WaitCause
 	since time.Time
-	// dismissed says that a wait was cut short because the client is stopping. The request then gets no further try, which would skip a pause.
+	// dismissed says that a wait was cut short because the client is stopping. The request then
+	// gets no further try, which would skip a pause.
 	dismissed bool
 	// entry is guarded by the mutex, because other requests change it.
 	entry waitEntry
@@ -55,6 +57,7 @@ func (w *waitingRequests) add(s *Search, cause gatewayapi.WaitCause, now time.Ti
 	if s.request.isControl() {
 		return
 	}
+
 	if s.waiting.cause == "" {
 		w.all[s] = struct{}{}
 		w.byHost.Add(s.request.Host, 1)
@@ -70,8 +73,8 @@ func (w *waitingRequests) remove(s *Search) {
 	w.byHost.Add(s.request.Host, -1)
 }
 
-// nextJitter returns a time below maxJitter. Steps of the golden ratio spread any run of consecutive results more evenly than chance
-// would, and a simulation can repeat them.
+// nextJitter returns a time below maxJitter. Steps of the golden ratio spread any run of
+// consecutive results more evenly than chance would, and a simulation can repeat them.
 func (w *waitingRequests) nextJitter() time.Duration {
 	const step = maxJitter * 618_034 / 1_000_000
 	w.pauses++
@@ -84,9 +87,11 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 	index := map[gatewayapi.Waiting]int{}
 	for s := range w.all {
 		key := gatewayapi.Waiting{Principal: s.request.Client.Principal, Host: s.request.Host, Cause: s.waiting.cause}
-		if platform := s.request.crawled.Platform(); platform.IsLimiting(now) { // users get one line for all of its hosts
+		if platform := s.request.crawled.Platform(); platform.IsLimiting(now) {
+			// users get one line for all of its hosts
 			key.Host = platform.Example
 		}
+
 		i, known := index[key]
 		if !known {
 			if !counts.Take(key.Principal, gatewayapi.MaxWaiting, shared) {
@@ -96,14 +101,15 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 			index[key] = i
 			rows = append(rows, key)
 		}
+
 		rows[i].Count++
 		rows[i].Longest = max(rows[i].Longest, gatewayapi.MillisOf(now.Sub(s.waiting.since)))
 	}
 	return rows
 }
 
-// Pause blocks until the request may be sent again at that time, but not once ctx has ended or the client has left.
-// Meanwhile, users are told that it waits for cause.
+// Pause blocks until the request may be sent again at that time, but not once ctx has ended or the
+// client has left. Meanwhile, users are told that it waits for cause.
 func (s *Search) Pause(ctx context.Context, until time.Time, cause gatewayapi.WaitCause) {
 	s.turns.receipt = pacing.Receipt{} // the try of that turn has given no page
 	if !until.After(s.m.o.Clock.Now()) {
@@ -138,7 +144,8 @@ func (s *Search) sleep(ctx context.Context, woken <-chan struct{}, until time.Ti
 	return m.poller.Wait(ctx, woken, until, func() bool { return peer.Left() || m.delaysStop(received) })
 }
 
-// keepsWaiting is called while the request waits, and reports whether its client still has a use for that.
+// keepsWaiting is called while the request waits, and reports whether its client still has a use
+// for that.
 func (s *Search) keepsWaiting() bool {
 	if s.request.Peer.Left() {
 		return false
@@ -149,7 +156,8 @@ func (s *Search) keepsWaiting() bool {
 	return !s.waiting.dismissed
 }
 
-// delaysStop reports whether a waiting request keeps its client from stopping. A crawler ends only once all its requests have a response.
+// delaysStop reports whether a waiting request keeps its client from stopping. A crawler ends only
+// once all its requests have a response.
 func (m *Manager) delaysStop(received time.Time) bool {
 	if m.o.ClientStopping == nil || received.IsZero() { // control requests have no client
 		return false

@@ -29,10 +29,12 @@ func TestPause_ThatOutlastsTheWait(t *testing.T) {
 		g.page(at("other.test")).gets("a").isServed()
 		g.page().isRefused(exits.RateLimited)
 	})
+
 	paused("holds one that gets only images from other hosts", time.Minute, func(g *gateway) {
 		g.page(at("cdn.test"), image).gets("a").isServed()
 		g.page().isRefusedAfter(exits.RateLimited, wait)
 	})
+
 	paused("holds a request while a proxy in cooldown may return", 2*time.Hour, func(g *gateway) {
 		g.set("b")
 		g.ban("b")
@@ -49,6 +51,7 @@ func TestPause_ThatEndsInTime(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page().needs(noWait).getsAfter("a", 5*time.Second)
 	})
+
 	story(t, "is the one that ends first", func(g *gateway) {
 		g.set("a b c")
 		g.pauses("a", 2*time.Hour)
@@ -56,6 +59,7 @@ func TestPause_ThatEndsInTime(t *testing.T) {
 		g.pauses("c", 2*time.Hour)
 		g.page().getsAfter("b", 5*time.Second)
 	})
+
 	story(t, "is waited for by a crawler that other sites serve", func(g *gateway) {
 		g.set("a")
 		g.page(at("other.test")).gets("a").isServed()
@@ -63,6 +67,7 @@ func TestPause_ThatEndsInTime(t *testing.T) {
 		g.after(time.Second, func() { expect(g, "the waiting requests", len(g.report().Waiting), 1) })
 		g.page().getsAfter("a", 5*time.Second)
 	})
+
 	story(t, "may be the control request of another exit", func(g *gateway) {
 		g.set("a b")
 		g.serves("a b")
@@ -71,11 +76,13 @@ func TestPause_ThatEndsInTime(t *testing.T) {
 		g.load("b", 2)
 		g.page().getsAfter("a", controlTime)
 	})
+
 	story(t, "does not hold a part of another site's page", func(g *gateway) {
 		g.set("a")
 		g.pauses("a", 5*time.Second)
 		g.page(bestEffort).isRefused(exits.RateLimited)
 	})
+
 	story(t, "is tested by one request at a time", func(g *gateway) {
 		g.set("a")
 		g.serves("a")
@@ -93,6 +100,7 @@ func TestBestEffortRequest_WaitsForNothing(t *testing.T) {
 		g.suspects("a")
 		g.page(bestEffort).gets("a")
 	})
+
 	story(t, "it leaves the test of a paused exit to a page, which a slow tracker would otherwise hold back", func(g *gateway) {
 		g.set("a")
 		g.serves("a")
@@ -101,6 +109,7 @@ func TestBestEffortRequest_WaitsForNothing(t *testing.T) {
 		g.page(bestEffort).gets("a")
 		g.page().gets("a")
 	})
+
 	story(t, "it is refused if its exits are in cooldown", func(g *gateway) {
 		g.set("a")
 		g.coolDown("a", shop)
@@ -108,6 +117,7 @@ func TestBestEffortRequest_WaitsForNothing(t *testing.T) {
 		g.page().isRefusedAfter(exits.NothingFree, wait)
 		expect(g, "the page has asked the operator", len(g.leaseCalls()) > 0, true)
 	})
+
 	story(t, "it tries an exit that the site refuses", func(g *gateway) {
 		g.set("a")
 		g.refuses("a")
@@ -130,14 +140,17 @@ func TestBlockedSite(t *testing.T) {
 		expect(g, "the advice", g.page().isRefusedAfter(exits.NothingFree, wait).Advice, exits.NoAdvice)
 		g.page().needs(lastResort).gets("a")
 	})
+
 	blocked("gets no last resort for a request that already has its response", func(g *gateway) {
 		r := g.page().needs(func(n *exits.Need) { n.Responded = true })
 		expect(g, "the advice", r.isRefused(exits.NothingFree).Advice, exits.NoAdvice)
 	})
+
 	blocked("lets a request wait for a trial that comes in time", func(g *gateway) {
 		g.pass(g.report().Blocked[0].NextTrial.Duration() - 5*time.Second)
 		g.page().getsAfter("a", 5*time.Second)
 	})
+
 	blocked("lets a request wait for another group, whatever a third would cost", func(g *gateway) {
 		g.set("b", ownGroup)
 		g.pauses("b", 5*time.Second)
@@ -146,12 +159,14 @@ func TestBlockedSite(t *testing.T) {
 		g.load("a", 1)
 		g.page().getsAfter("b", 5*time.Second)
 	})
+
 	blocked("lets a request wait for its trial while another group has a long pause", func(g *gateway) {
 		g.set("b", ownGroup)
 		g.pauses("b", 2*time.Hour)
 		g.pass(g.report().Blocked[0].NextTrial.Duration() - 5*time.Second)
 		g.page().getsAfter("a", 5*time.Second)
 	})
+
 	story(t, "is not spared requests if only a vendor prohibits it", func(g *gateway) {
 		g.set("v", vendor)
 		g.page().gets("v").fails(exits.BlameProhibition)
@@ -161,12 +176,15 @@ func TestBlockedSite(t *testing.T) {
 	})
 }
 
-// Requests share their survey of the exits for a moment, which must not pass one request's own obstacles on to another.
+// Requests share their survey of the exits for a moment, which must not pass one request's own
+// obstacles on to another.
 func TestRequest_IsNotHeldBackByWhatHoldsBackAnother(t *testing.T) {
 	for name, hinder := range map[string]func(*gateway) *request{
-		"a proxy that has failed it":  func(g *gateway) *request { return g.page().gets("b").fails(exits.BlameSite) },
-		"a proxy that has refused it": func(g *gateway) *request { return g.page().gets("b").ends(exits.Conclusion{}).passes() },
-		"a barred namespace":          func(g *gateway) *request { return g.page(barred("other")) },
+		"a proxy that has failed it": func(g *gateway) *request { return g.page().gets("b").fails(exits.BlameSite) },
+		"a proxy that has refused it": func(g *gateway) *request {
+			return g.page().gets("b").ends(exits.Conclusion{}).passes()
+		},
+		"a barred namespace": func(g *gateway) *request { return g.page(barred("other")) },
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -176,12 +194,14 @@ func TestRequest_IsNotHeldBackByWhatHoldsBackAnother(t *testing.T) {
 			g.page().gets("b")
 		})
 	}
+
 	story(t, "a last resort", func(g *gateway) {
 		g.set("a")
 		g.refuses("a")
 		g.page().isRefused(exits.NothingFree)
 		g.page().needs(lastResort).gets("a")
 	})
+
 	story(t, "a second try", func(g *gateway) {
 		g.set("a b")
 		g.load("b", 2)
@@ -192,6 +212,7 @@ func TestRequest_IsNotHeldBackByWhatHoldsBackAnother(t *testing.T) {
 		expect(g, "the second try through an exit that needs a test", first.second(), "")
 		g.page().needs(noWait).gets("b")
 	})
+
 	story(t, "a proxy that has just been added", func(g *gateway) {
 		g.set("a")
 		g.pauses("a", 2*time.Hour)
@@ -216,15 +237,19 @@ func TestRetry_WaitsOnlyForAProxyThatItHasNotTried(t *testing.T) {
 			g.tunnel(barred("other")).gets("a").fails(exits.BlameSite).needs(onlyUntried).isRefusedAfter(exits.NothingFree, c.want)
 		})
 	}
+
 	story(t, "a busy proxy of the next tier", func(g *gateway) {
 		g.set("a")
 		g.set("dear", tier(1), capped)
 		g.tunnel(barred("other")).needs(func(n *exits.Need) { n.Tiers.Dearer = 2 }).gets("a").fails(exits.BlameSite).
-			needs(func(n *exits.Need) { n.Tiers = exits.Tiers{Floor: 1} }).needs(onlyUntried).isRefusedAfter(exits.NothingFree, wait)
+			needs(func(n *exits.Need) {
+				n.Tiers = exits.Tiers{Floor: 1}
+			}).needs(onlyUntried).isRefusedAfter(exits.NothingFree, wait)
 	})
 }
 
-// unproven ends the try with a rejection for which no control was possible, so that its exit may still turn out to be the cause.
+// unproven ends the try with a rejection for which no control was possible, so that its exit may
+// still turn out to be the cause.
 func (r *request) unproven() *request {
 	r.receives(overloaded).ends(exits.Conclusion{Suspect: &exits.Suspect{Sign: overloaded.Sign, Guesses: 3}})
 	r.need.Exclusions.Unproven = append(r.need.Exclusions.Unproven, r.try)
@@ -241,11 +266,13 @@ func TestRetry_IsAdvisedToWaitIfAnExitThatItHasPassedMayBeAtFault(t *testing.T) 
 		"nothing speaks against the exit": {func(*gateway) {}, noWait, exits.NoAdvice},
 		"it has been banned":              {ban, noWait, exits.WaitAfterAll},
 		"it has been removed":             {func(g *gateway) { g.remove("a") }, noWait, exits.WaitAfterAll},
-		"it has been paused":              {func(g *gateway) { g.pauses("a", 2*time.Hour) }, noWait, exits.WaitAfterAll},
-		"it is being checked":             {func(g *gateway) { g.suspects("a") }, noWait, exits.WaitAfterAll},
-		"the request may wait already":    {ban, onlyUntried, exits.NoAdvice},
-		"the request has left the tier":   {ban, func(n *exits.Need) { noWait(n); aboveTier0(n) }, exits.NoAdvice},
-		"the request is a last resort":    {ban, func(n *exits.Need) { noWait(n); lastResort(n) }, exits.NoAdvice},
+		"it has been paused": {
+			func(g *gateway) { g.pauses("a", 2*time.Hour) }, noWait, exits.WaitAfterAll,
+		},
+		"it is being checked":           {func(g *gateway) { g.suspects("a") }, noWait, exits.WaitAfterAll},
+		"the request may wait already":  {ban, onlyUntried, exits.NoAdvice},
+		"the request has left the tier": {ban, func(n *exits.Need) { noWait(n); aboveTier0(n) }, exits.NoAdvice},
+		"the request is a last resort":  {ban, func(n *exits.Need) { noWait(n); lastResort(n) }, exits.NoAdvice},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -273,6 +300,7 @@ func TestWait_EndsWhenItsClientHasNoUseForIt(t *testing.T) {
 				expect(g, "the wait", r.acquire(), 2*time.Second)
 			})
 		}
+
 		story(t, reason+" between two tries", func(g *gateway) {
 			r, began := g.page(), time.Now()
 			g.after(2*time.Second, func() { end(g, r) })
@@ -280,11 +308,13 @@ func TestWait_EndsWhenItsClientHasNoUseForIt(t *testing.T) {
 			expect(g, "the wait", time.Since(began).Round(time.Second), 2*time.Second)
 		})
 	}
+
 	story(t, "a pause between two tries ends by itself", func(g *gateway) {
 		began := time.Now()
 		g.page().search.Pause(g.Context(), began.Add(3*time.Second), gatewayapi.ForPause)
 		expect(g, "the wait", time.Since(began).Round(time.Second), 3*time.Second)
 	})
+
 	story(t, "a crawler that is ended can still upload its results", func(g *gateway) {
 		g.set("a", capped)
 		g.operatorLeases("a")
@@ -307,12 +337,14 @@ func TestOperatorsQueue(t *testing.T) {
 		g.tunnel().needs(noWait).acquire()
 		expect(g, "the wait", g.lastCall().Wait, 0)
 	})
+
 	story(t, "does not take a pinned request", func(g *gateway) {
 		g.set("a", capped)
 		g.operatorLeases("a")
 		g.tunnel(pinned("a")).gets("a")
 		expect(g, "the wait", g.lastCall().Wait, 0)
 	})
+
 	story(t, "is left regularly while an exit is paused, and is told to avoid that exit", func(g *gateway) {
 		g.set("a")
 		g.set("b", capped)
@@ -320,12 +352,14 @@ func TestOperatorsQueue(t *testing.T) {
 		g.page().getsAfter("a", 5*time.Second)
 		expect(g, "the proxies to avoid", strings.Join(g.lastCall().Avoid, " "), "ns/a")
 	})
+
 	story(t, "is not asked again and again while it is full", func(g *gateway) {
 		g.set("a", capped)
 		for range operatorclient.MaxQueued {
 			r := g.tunnel()
 			g.running.Go(func() { r.acquire() })
 		}
+
 		g.pass(0)
 		r := g.tunnel()
 		g.after(time.Second, func() { r.left.Store(true) })
@@ -333,6 +367,7 @@ func TestOperatorsQueue(t *testing.T) {
 		expect(g, "the calls", len(g.leaseCalls()), operatorclient.MaxQueued+1)
 		expect(g, "the wait of the last", g.lastCall().Wait, 0)
 	})
+
 	story(t, "is not needed for an uncapped proxy that comes up while calls fail", func(g *gateway) {
 		g.scriptOperator(func(o *operator) { o.err = errors.New("connection refused") })
 		g.after(time.Second, func() { g.set("a") })
@@ -363,7 +398,8 @@ func TestLease_OnACappedVendorGetsAnID(t *testing.T) {
 func TestShortage_NamesAnExhaustedAccount(t *testing.T) {
 	story(t, "if no other proxy matches", func(g *gateway) {
 		g.set("v", unhealthy, func(p *gatewayapi.Proxy) { p.Exhausted = "no traffic left" })
-		expect(g, "the detail", g.tunnel().needs(noWait).isRefused(exits.AccountExhausted).Detail, "ns/v: no traffic left")
+		expect(g, "the detail", g.tunnel().needs(noWait).isRefused(exits.AccountExhausted).Detail,
+			"ns/v: no traffic left")
 		g.set("a", unhealthy)
 		g.tunnel().needs(noWait).isRefused(exits.NothingFree)
 	})

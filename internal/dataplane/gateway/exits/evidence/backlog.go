@@ -8,9 +8,10 @@ import (
 // maxBacklog bounds the tries that the backlog of one proxy remembers.
 const maxBacklog = 64
 
-// Backlog has the open tries that pacing has given to one proxy, the oldest first. Turns go by the rate and not by the load, so a frozen
-// proxy would otherwise get one request after another until it holds every connection of the client. Second tries hide that, but a crawl
-// with credentials gets none, and would stand still until the check of a silent try has ended.
+// Backlog has the open tries that pacing has given to one proxy, the oldest first. Turns go by the
+// rate and not by the load, so a frozen proxy would otherwise get one request after another until
+// it holds every connection of the client. Second tries hide that, but a crawl with credentials
+// gets none, and would stand still until the check of a silent try has ended.
 type Backlog []pacedTry
 
 // Progress shows whether an open try has got data. Any goroutine can change that.
@@ -30,7 +31,8 @@ func (b *Backlog) Add(try Progress, host string, due time.Time) {
 	}
 }
 
-// Remove takes a try that has ended. If that try has got a response, the other tries for its host are only slow pages.
+// Remove takes a try that has ended. If that try has got a response, the other tries for its host
+// are only slow pages.
 func (b *Backlog) Remove(try Progress, host string) {
 	*b = slices.DeleteFunc(*b, func(p pacedTry) bool { return p.progress == try || p.host == host && try.Responded() })
 }

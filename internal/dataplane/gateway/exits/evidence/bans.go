@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// confirmationTime is how long an exit stays out of use after the operator has taken its ban, so that the cooldown can arrive.
+	// confirmationTime is how long an exit stays out of use after the operator has taken its ban,
+	// so that the cooldown can arrive.
 	confirmationTime = time.Second
-	// sharedValidity is how long the pause of another gateway holds without a further response of the operator.
+	// sharedValidity is how long the pause of another gateway holds without a further response of
+	// the operator.
 	sharedValidity = 2 * time.Second
 )
 
@@ -38,16 +40,24 @@ type pendingBan struct {
 	until time.Time
 }
 
-// add bans an exit for the site of sub, whose record is known. The ban takes effect in this gateway at once, even while the operator is away.
+// add bans an exit for the site of sub, whose record is known. The ban takes effect in this gateway
+// at once, even while the operator is away.
 func (b *Bans) add(sub *Subject, known *blocks.Site, ban blocks.Ban, now time.Time) {
 	cooldown := b.Cooldown
 	if sub.Site.Spec != nil {
 		cooldown = cmp.Or(sub.Site.Spec.Cooldown(), cooldown)
 	}
+
 	until := now.Add(cooldown)
 	known.Observe(blocks.Exclusion{ID: ban.Exit.ID, Until: until}, now)
 	if len(b.pending) < gatewayapi.MaxBans {
-		reported := gatewayapi.Ban{Name: ban.Exit.Name, ID: ban.Exit.ID, Principal: sub.Principal, Host: sub.Host, Trial: ban.Trial}
+		reported := gatewayapi.Ban{
+			Name:      ban.Exit.Name,
+			ID:        ban.Exit.ID,
+			Principal: sub.Principal,
+			Host:      sub.Host,
+			Trial:     ban.Trial,
+		}
 		reported.TrialAfter = gatewayapi.MillisOf(ban.TrialAfter)
 		b.pending = append(b.pending, pendingBan{Ban: reported, site: sub.Scope.Key, until: until})
 	}
@@ -55,7 +65,12 @@ func (b *Bans) add(sub *Subject, known *blocks.Site, ban blocks.Ban, now time.Ti
 
 func (b *Bans) lift(sub *Subject) {
 	if len(b.lifted) < gatewayapi.MaxBans {
-		b.lifted = append(b.lifted, gatewayapi.Ban{Name: sub.Spec.Name, ID: sub.Spec.ID, Principal: sub.Principal, Host: sub.Host})
+		b.lifted = append(b.lifted, gatewayapi.Ban{
+			Name:      sub.Spec.Name,
+			ID:        sub.Spec.ID,
+			Principal: sub.Principal,
+			Host:      sub.Host,
+		})
 	}
 }
 
@@ -69,7 +84,8 @@ func (b *Bans) Report(r *gatewayapi.Report, now time.Time) {
 	b.lifted = nil
 }
 
-// Delivered notes that the operator has taken the bans of r, and has responded with what other gateways have seen.
+// Delivered notes that the operator has taken the bans of r, and has responded with what other
+// gateways have seen.
 func (b *Bans) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, now time.Time) Effects {
 	for _, ban := range b.pending[:len(r.Bans)] {
 		until := timing.Earliest(ban.until, now.Add(confirmationTime))
@@ -84,10 +100,17 @@ func (b *Bans) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, 
 	b.known.SetPeers(resp.Gateways > 1)
 	effects := Effects{Wake: hasEnded}
 	for _, s := range resp.Rejecting {
-		b.hear(blocks.Key{Namespace: s.Namespace, Site: s.Site}, blocks.SharedFacts{Principal: s.Principal, Facts: s.Facts}, &effects, now)
+		b.hear(blocks.Key{Namespace: s.Namespace, Site: s.Site},
+			blocks.SharedFacts{Principal: s.Principal, Facts: s.Facts}, &effects, now)
 	}
 	for _, e := range resp.ExitEvents {
-		event := blocks.SharedEvent{ID: e.Exit, Kind: e.Kind, At: now.Add(-e.Age.Duration()), Group: e.Group, Principal: e.Principal}
+		event := blocks.SharedEvent{
+			ID:        e.Exit,
+			Kind:      e.Kind,
+			At:        now.Add(-e.Age.Duration()),
+			Group:     e.Group,
+			Principal: e.Principal,
+		}
 		b.hear(blocks.Key{Namespace: e.Namespace, Site: e.Site}, event, &effects, now)
 	}
 	return effects
@@ -111,7 +134,8 @@ func (b *Bans) hear(key blocks.Key, event blocks.Event, effects *Effects, now ti
 func (b *Bans) pauseUntil(pauses []gatewayapi.Pause, until, now time.Time) {
 	for _, p := range pauses {
 		pause := blocks.SharedPause{
-			ID: p.Exit, Until: until, Principal: p.Principal, RejectedFor: p.RejectedFor.Duration(), Refused: p.Refused, Sign: p.Sign, EndsPassed: p.EndsPassed,
+			ID: p.Exit, Until: until, Principal: p.Principal, RejectedFor: p.RejectedFor.Duration(),
+			Refused: p.Refused, Sign: p.Sign, EndsPassed: p.EndsPassed,
 		}
 		b.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(pause, now)
 	}
@@ -123,7 +147,8 @@ func (b *Bans) Undelivered(r *gatewayapi.Report) { b.lifted = append(b.lifted, r
 // Unban is a user's order to forget what is held against a proxy and its group.
 type Unban struct {
 	Proxy *gatewayapi.Proxy
-	// Target is the host that the user has named, and Site is the site.Site.Key of that host, which finds the other hosts of its Site.
+	// Target is the host that the user has named, and Site is the site.Site.Key of that host, which
+	// finds the other hosts of its Site.
 	Target, Site string
 }
 
@@ -132,6 +157,7 @@ func (b *Bans) Unban(unbans []Unban, now time.Time) {
 	if len(unbans) == 0 {
 		return
 	}
+
 	byTarget := map[blocks.Key]blocks.Unban{}
 	for _, u := range unbans {
 		for _, name := range [...]string{u.Target, u.Site} {
@@ -143,6 +169,7 @@ func (b *Bans) Unban(unbans []Unban, now time.Time) {
 			byTarget[key].Groups[u.Proxy.Group] = true
 		}
 	}
+
 	for key, known := range b.known.All() {
 		for name := range (policy.Target{Host: known.Host}).Names() {
 			known.Observe(byTarget[blocks.Key{Namespace: key.Namespace, Site: name}], now)

@@ -18,7 +18,10 @@ var (
 )
 
 func requestOf(try *evidence.Subject, path string) blocks.Request {
-	origin := blocks.Origin{Site: try.Scope.Key, Audience: blocks.Audience{Principal: try.Principal, Group: exitA.Group}, ControlPath: "/control"}
+	origin := blocks.Origin{
+		Site: try.Scope.Key, Audience: blocks.Audience{Principal: try.Principal, Group: exitA.Group},
+		ControlPath: "/control",
+	}
 	return blocks.Request{Exit: exitA, Origin: origin, Sent: start, Path: path, Use: ownership.AsSent}
 }
 
@@ -26,7 +29,8 @@ func serve(s *evidence.Store, try *evidence.Subject) {
 	s.RecordServed(try, &blocks.Served{Request: requestOf(try, "/known"), Grade: site.Served}, start)
 }
 
-// ban makes the site of try refuse an exit that has worked, and then its control requests. It returns the check, which goes on to test the exit.
+// ban makes the site of try refuse an exit that has worked, and then its control requests. It
+// returns the check, which goes on to test the exit.
 func ban(t *testing.T, s *evidence.Store, try *evidence.Subject) *blocks.Check {
 	t.Helper()
 	serve(s, try)
@@ -34,10 +38,14 @@ func ban(t *testing.T, s *evidence.Store, try *evidence.Subject) *blocks.Check {
 	if len(effects.Checks) != 1 {
 		t.Fatalf("the rejection has caused %+v, want a check", effects)
 	}
+
 	check := effects.Checks[0]
 	for s.Sites.Of(try).NextStep(check, start).Kind == blocks.Urgent {
-		effects = s.Record(try, blocks.ControlResult{Check: check, Exit: exitA, Summary: site.Summary{Sign: challenge}, Sent: start}, start)
+		effects = s.Record(try,
+			blocks.ControlResult{Check: check, Exit: exitA, Summary: site.Summary{Sign: challenge}, Sent: start},
+			start)
 	}
+
 	if !effects.ReportDue || !effects.Wake {
 		t.Fatalf("the last control request has caused %+v, want a prompt report and waiting requests woken", effects)
 	}
@@ -87,6 +95,7 @@ func TestBans_HoldAndAreRepeatedForTheirCooldownWhileTheOperatorIsAway(t *testin
 				wantOpen(t, s, try, after, false)
 				s.Bans.Undelivered(r)
 			}
+
 			wantBans(t, reportAt(s, start.Add(c.cooldown)).Bans)
 			wantOpen(t, s, try, c.cooldown, true)
 		})
@@ -113,7 +122,9 @@ func TestBans_ReportALiftedBanUntilItIsDelivered(t *testing.T) {
 	s.Bans.Delivered(reportAt(s, start), &gatewayapi.ReportResponse{}, start)
 	now := s.Sites.Of(try).NextStep(check, start).At
 	s.Record(try, blocks.Sending{Exit: exitA}, now)
-	s.Record(try, blocks.ControlResult{Check: check, Exit: exitA, Summary: site.Summary{Grade: site.Served}, Sent: now}, now)
+	s.Record(try,
+		blocks.ControlResult{Check: check, Exit: exitA, Summary: site.Summary{Grade: site.Served}, Sent: now},
+		now)
 
 	s.Bans.Undelivered(reportAt(s, now))
 	r := reportAt(s, now)
@@ -125,7 +136,10 @@ func TestBans_ReportALiftedBanUntilItIsDelivered(t *testing.T) {
 func TestBans_KeepThePauseOfAnotherGatewayOnlyWhileTheOperatorRepeatsIt(t *testing.T) {
 	s, try := newStore(), tryOf(&evidence.Proxy{}, "shop.test")
 	serve(s, try)
-	pauses := []gatewayapi.Pause{{Namespace: "ns", Site: "shop.test", Exit: "a"}, {Namespace: "ns", Site: "unknown.test", Exit: "a"}}
+	pauses := []gatewayapi.Pause{
+		{Namespace: "ns", Site: "shop.test", Exit: "a"},
+		{Namespace: "ns", Site: "unknown.test", Exit: "a"},
+	}
 	s.Bans.Delivered(reportAt(s, start), &gatewayapi.ReportResponse{Pauses: pauses}, start)
 	wantOpen(t, s, try, time.Second, false)
 	wantOpen(t, s, try, 2*time.Second, true)
@@ -150,6 +164,8 @@ func TestBans_AreLiftedOnlyAtTheSitesThatTurnLearningOff(t *testing.T) {
 	s, p := newStore(), &evidence.Proxy{}
 	ban(t, s, tryOf(p, "shop.test"))
 	ban(t, s, tryOf(p, "news.test"))
-	s.Bans.Unlearn(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, NoLearning: true}}), start)
+	s.Bans.Unlearn(site.NewIndex([]*site.Spec{
+		{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, NoLearning: true},
+	}), start)
 	wantBans(t, reportAt(s, start).Lifted, "shop.test")
 }

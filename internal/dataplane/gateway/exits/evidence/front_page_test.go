@@ -21,7 +21,8 @@ func (r replica) inSession(path string, now time.Time) blocks.Request {
 	return request
 }
 
-// serveSession serves a page, and withholds the check that follows. It returns the path of that check, or "".
+// serveSession serves a page, and withholds the check that follows. It returns the path of that
+// check, or "".
 func (r replica) serveSession(path string) string {
 	checks := r.RecordServed(r.try, &blocks.Served{Request: r.inSession(path, start), Grade: site.Served}, start).Checks
 	if len(checks) == 0 {
@@ -35,7 +36,9 @@ func (r replica) serveSession(path string) string {
 func (r replica) rejectSession(page, control site.Sign, now time.Time) *blocks.Check {
 	_, effects := r.RecordRejection(r.try, blocks.Rejection{Request: r.inSession("/page", now), Sign: page}, now)
 	check := effects.Checks[0]
-	r.Record(r.try, blocks.ControlResult{Check: check, Exit: check.Exit, Summary: site.Summary{Sign: control, Grade: site.Served}, Sent: now}, now)
+	r.Record(r.try, blocks.ControlResult{
+		Check: check, Exit: check.Exit, Summary: site.Summary{Sign: control, Grade: site.Served}, Sent: now,
+	}, now)
 	return check
 }
 
@@ -54,9 +57,12 @@ func TestFrontPage_ItsRefusalBansNothingAfterItHasConfirmedATimeout(t *testing.T
 	check, tests := r.rejectSession(site.Timeout, site.Timeout, now), 0
 	for ; tests < 10 && r.Sites.Of(r.try).NextStep(check, now).Kind != blocks.Stop; tests++ {
 		now = now.Add(12 * time.Second)
-		r.Record(r.try, blocks.ControlResult{Check: check, Exit: check.Exit, Summary: site.Summary{Sign: forbidden}, Sent: now}, now)
+		r.Record(r.try,
+			blocks.ControlResult{Check: check, Exit: check.Exit, Summary: site.Summary{Sign: forbidden}, Sent: now},
+			now)
 		wantBans(t, reportAt(r.Store, now).Bans)
 	}
+
 	if tests != 1 {
 		t.Errorf("a page that has never worked has tested the exit %d times, want once", tests)
 	}

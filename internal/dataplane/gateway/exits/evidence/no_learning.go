@@ -7,16 +7,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Unlearn drops the conclusions about the sites whose Sites have turned learning off, and lifts the bans that this gateway has given there.
-// The record of a platform stays for its other hosts. Unlearn takes time in proportion to the known sites.
+// Unlearn drops the conclusions about the sites whose Sites have turned learning off, and lifts the
+// bans that this gateway has given there. The record of a platform stays for its other hosts.
+// Unlearn takes time in proportion to the known sites.
 func (b *Bans) Unlearn(sites *site.Index, now time.Time) {
 	for key, known := range b.known.All() {
-		if _, isPlatform := site.ParsePlatformKey(key.Site); isPlatform || sites.Find(key.Namespace, known.Host).Learns() {
+		if _, isPlatform := site.ParsePlatformKey(key.Site); isPlatform ||
+			sites.Find(key.Namespace, known.Host).Learns() {
 			continue
 		}
+
 		for _, e := range known.Unlearn(now) {
 			if len(b.lifted) < gatewayapi.MaxBans {
-				b.lifted = append(b.lifted, gatewayapi.Ban{Name: e.Name, ID: e.ID, Principal: known.Principal(), Host: known.Host})
+				b.lifted = append(b.lifted, gatewayapi.Ban{
+					Name:      e.Name,
+					ID:        e.ID,
+					Principal: known.Principal(),
+					Host:      known.Host,
+				})
 			}
 		}
 	}

@@ -98,9 +98,11 @@ func (p *Performance) Responded(sub *Subject, r *Response, now time.Time) Effect
 	if r.Verified {
 		sub.Proxy.quality.Verified(sub.Host)
 	}
+
 	if r.Summary.Outcome != site.Normal {
 		return Effects{}
 	}
+
 	record.Passed(group, sub.Spec.ID, quality.Receiving)
 	record.Served(r.Timing, now)
 	sub.Proxy.quality.Rotation.AddPage()
@@ -126,6 +128,7 @@ func (p *Performance) addSpeed(sub *Subject, record *quality.Site, took quality.
 		}
 		return
 	}
+
 	record.Speeds.Add(sub.ExitID, took, now)
 	switch {
 	case sub.VendorID != nil:
@@ -137,19 +140,21 @@ func (p *Performance) addSpeed(sub *Subject, record *quality.Site, took quality.
 	}
 }
 
-// Failed notes that sub has failed at a step. It reports whether that is ordinary for such proxies, and so says nothing about the site.
+// Failed notes that sub has failed at a step. It reports whether that is ordinary for such proxies,
+// and so says nothing about the site.
 func (p *Performance) Failed(sub *Subject, step quality.Step, now time.Time) (ordinary bool) {
 	return p.Site(sub, now).Failed(p.Group(sub, now), sub.Spec.ID, step)
 }
 
-// Blame counts a failure against the proxy of sub, because a later try has shown that neither the site nor the URL was the cause.
+// Blame counts a failure against the proxy of sub, because a later try has shown that neither the
+// site nor the URL was the cause.
 func (p *Performance) Blame(sub *Subject, now time.Time) {
 	sub.Proxy.quality.Failed(now)
 	p.notice(sub)
 }
 
-// BrokeOff notes that the body of sub has broken off on its way to the client. No retry shows the cause, so the proxy is avoided only if that
-// keeps happening to it, and not to most other proxies.
+// BrokeOff notes that the body of sub has broken off on its way to the client. No retry shows the
+// cause, so the proxy is avoided only if that keeps happening to it, and not to most other proxies.
 func (p *Performance) BrokeOff(sub *Subject, now time.Time) {
 	if sub.VendorID != nil || p.Failed(sub, quality.Receiving, now) || p.Site(sub, now).MostProxiesFail() {
 		return
@@ -158,20 +163,23 @@ func (p *Performance) BrokeOff(sub *Subject, now time.Time) {
 	p.Blame(sub, now)
 }
 
-// Forged notes that the proxy of sub has shown a bad certificate for a host that another proxy has then verified.
+// Forged notes that the proxy of sub has shown a bad certificate for a host that another proxy has
+// then verified.
 func (p *Performance) Forged(sub *Subject, now time.Time) {
 	sub.Proxy.quality.Forged(sub.Host, now)
 	p.notice(sub)
 }
 
-// maxResets bounds how often a control request is repeated after a reset, because those requests may have reached the site.
+// maxResets bounds how often a control request is repeated after a reset, because those requests
+// may have reached the site.
 const maxResets = 2
 
 // ControlReached notes that a control request of sub has not found the site unreachable.
 func (p *Performance) ControlReached(sub *Subject) { sub.Proxy.quality.Reached(sub.Host) }
 
-// ControlFailed notes that the control requests of sub have now found the site unreachable so often in a row, and last with that sign. It
-// reports whether such proxies often fail in that way, so that the failures show nothing yet.
+// ControlFailed notes that the control requests of sub have now found the site unreachable so often
+// in a row, and last with that sign. It reports whether such proxies often fail in that way, so
+// that the failures show nothing yet.
 func (p *Performance) ControlFailed(sub *Subject, sign site.Sign, inARow int, now time.Time) (mayBeChance bool) {
 	mayRepeat := sign != site.Reset || inARow <= maxResets
 	if mayRepeat && !sub.Proxy.quality.IsShutOut(sub.Host) && p.Group(sub, now).MayFailInARow(inARow) {
@@ -185,7 +193,8 @@ func (p *Performance) ControlFailed(sub *Subject, sign site.Sign, inARow int, no
 
 func (p *Performance) notice(sub *Subject) { p.noticed[sub.Proxy] = sub.Spec }
 
-// findings returns what users are told about the noticed proxies, and forgets those about which there is nothing to tell.
+// findings returns what users are told about the noticed proxies, and forgets those about which
+// there is nothing to tell.
 func (p *Performance) findings(isGone func(name, id string) bool, now time.Time) (found []gatewayapi.ProxyFinding) {
 	for proxy, spec := range p.noticed {
 		traits := proxy.quality.Traits(now)

@@ -25,7 +25,8 @@ func servedList(s *evidence.Store, size int) (list []*evidence.Subject) {
 
 func TestPerformance_AvoidsAProxyForBrokenBodiesOnlyIfTheyAreItsOwn(t *testing.T) {
 	for name, c := range map[string]struct {
-		// others counts the other proxies of four that have broken off once, and breaks how often the proxy then does.
+		// others counts the other proxies of four that have broken off once, and breaks how often
+		// the proxy then does.
 		others, breaks int
 		avoided        bool
 	}{
@@ -38,6 +39,7 @@ func TestPerformance_AvoidsAProxyForBrokenBodiesOnlyIfTheyAreItsOwn(t *testing.T
 		for _, other := range list[1 : 1+c.others] {
 			s.Performance.BrokeOff(other, start)
 		}
+
 		for range c.breaks {
 			s.Performance.BrokeOff(list[0], start)
 		}
@@ -85,6 +87,7 @@ func TestPerformance_NamesAForgerOnlyWhileItExists(t *testing.T) {
 	if !s.Performance.Forges(forger.Proxy, start) || s.Performance.Forges(honest, start) {
 		t.Error("the finding is not about exactly the proxy that has forged")
 	}
+
 	for _, want := range []int{1, 0} {
 		var r gatewayapi.Report
 		s.Report(&r, false, start)
@@ -98,17 +101,21 @@ func TestPerformance_NamesAForgerOnlyWhileItExists(t *testing.T) {
 func TestPerformance_RenewsAVendorsIDThatIsClearlySlow(t *testing.T) {
 	v := &vendor{store: newStore()}
 	isRenewed := func(pageTime time.Duration) (renew bool) {
-		id, page := v.newID(), evidence.Response{Summary: &site.Summary{Grade: site.Served}, Timing: quality.Timing{Wait: pageTime}}
+		id, page := v.newID(), evidence.Response{
+			Summary: &site.Summary{Grade: site.Served}, Timing: quality.Timing{Wait: pageTime},
+		}
 		for range 8 {
 			renew = v.store.Performance.Responded(id, &page, start).RenewID
 		}
 		return renew
 	}
+
 	for range 8 {
 		if isRenewed(200 * time.Millisecond) {
 			t.Fatal("an ordinary ID is renewed")
 		}
 	}
+
 	if !isRenewed(5 * time.Second) {
 		t.Error("a slow ID is kept")
 	}

@@ -17,14 +17,18 @@ type PlatformResponse struct {
 	Sent    time.Time
 }
 
-// describe reports false for a try that platforms do not concern. The ID of a vendor is used for only one site.
+// describe reports false for a try that platforms do not concern. The ID of a vendor is used for
+// only one site.
 func (r *PlatformResponse) describe(sub *Subject) (_ platforms.Response, concerns bool) {
 	if sub.Crawled == nil || sub.VendorID != nil || !sub.Site.Learns() {
 		return platforms.Response{}, false
 	}
+
 	return platforms.Response{
-		Principal: sub.Principal, Namespace: sub.Spec.Namespace, Exit: sub.ExitID, Host: &sub.Crawled.Membership, Name: sub.Host,
-		Named: r.Fields.Platform(r.Sites, sub.Spec.Namespace), Fields: r.Fields, Sign: r.Summary.Sign, RetryAfter: r.Summary.RetryAfter, Sent: r.Sent,
+		Principal: sub.Principal, Namespace: sub.Spec.Namespace, Exit: sub.ExitID,
+		Host: &sub.Crawled.Membership, Name: sub.Host,
+		Named: r.Fields.Platform(r.Sites, sub.Spec.Namespace), Fields: r.Fields,
+		Sign: r.Summary.Sign, RetryAfter: r.Summary.RetryAfter, Sent: r.Sent,
 	}, true
 }
 
@@ -37,7 +41,8 @@ func (sub *Subject) PlatformKey() blocks.Key {
 	return blocks.Key{Namespace: sub.Spec.Namespace, Site: key}
 }
 
-// isLimitedWithPlatform reports whether the rejections of the host of sub are likely to end by themselves.
+// isLimitedWithPlatform reports whether the rejections of the host of sub are likely to end by
+// themselves.
 func (sub *Subject) isLimitedWithPlatform(now time.Time) bool {
 	return sub.Crawled.Platform().IsLimiting(now)
 }
@@ -71,17 +76,19 @@ func (s *Store) PlatformServed(sub *Subject, r PlatformResponse, served *blocks.
 	if !concerns {
 		return Effects{}
 	}
+
 	s.Platforms.Served(&response, r.Summary.Grade == site.Served && !blocks.IsRobots(served.Path), now)
 	if sub.PlatformKey() == (blocks.Key{}) {
 		return Effects{}
 	}
+
 	shared := *served
 	shareOrigin(sub, &shared.Request)
 	return s.RecordServed(sub.onPlatform(), &shared, now)
 }
 
-// PlatformRejected returns nil unless the rejection r counts for the platform of its host. RecordOnPlatform then takes the place of
-// RecordRejection.
+// PlatformRejected returns nil unless the rejection r counts for the platform of its host.
+// RecordOnPlatform then takes the place of RecordRejection.
 func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time) *platforms.Rejection {
 	response, concerns := r.describe(sub)
 	if !concerns || !blocks.MayBeLimit(r.Summary.Sign) {
@@ -90,8 +97,11 @@ func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time
 	return s.Platforms.Rejected(&response, now)
 }
 
-// RecordOnPlatform judges r as a limit, whatever its sign. Without control requests, nothing could show that it is a ban.
-func (s *Store) RecordOnPlatform(sub *Subject, r blocks.Rejection, shared *platforms.Rejection, now time.Time) (*blocks.RejectedTry, Effects) {
+// RecordOnPlatform judges r as a limit, whatever its sign. Without control requests, nothing could
+// show that it is a ban.
+func (s *Store) RecordOnPlatform(
+	sub *Subject, r blocks.Rejection, shared *platforms.Rejection, now time.Time,
+) (*blocks.RejectedTry, Effects) {
 	shareOrigin(sub, &r.Request)
 	r.Corroborated = true
 	r.FromGuest = sub.Crawled.Membership.IsGuest()
@@ -100,7 +110,8 @@ func (s *Store) RecordOnPlatform(sub *Subject, r blocks.Rejection, shared *platf
 	return s.RecordRejection(sub.onPlatform(), r, now)
 }
 
-// BeginPlatformTest counts sub as the test of an exit that is paused for its platform. It reports false if another request has been quicker.
+// BeginPlatformTest counts sub as the test of an exit that is paused for its platform. It reports
+// false if another request has been quicker.
 func (s *Store) BeginPlatformTest(sub *Subject, e blocks.Exit, now time.Time) bool {
 	known := s.Sites.OfPlatform(sub.Crawled.Platform(), sub.Spec.Namespace)
 	standing := known.Availability(e, now)

@@ -52,8 +52,10 @@ func TestPlatform_SharesALimitThatTwoShopsWithPagesShow(t *testing.T) {
 		tries := []*evidence.Subject{s.try("a.test"), s.try("b.test")}
 		for _, try := range tries {
 			try.Site.Spec = &site.Spec{NoLearning: c.learnsNot}
-			s.PlatformServed(try, s.response(c.first), &blocks.Served{Request: requestOf(try, c.path), Grade: c.first.Grade}, start)
+			s.PlatformServed(try, s.response(c.first),
+				&blocks.Served{Request: requestOf(try, c.path), Grade: c.first.Grade}, start)
 		}
+
 		for _, try := range tries {
 			shared = s.PlatformRejected(try, s.response(site.Summary{Sign: c.sign}), start) != nil
 		}
@@ -68,6 +70,7 @@ func TestPlatform_DoesNotConcernOtherHostsOrAVendorsIDs(t *testing.T) {
 	if key := s.try("news.test").PlatformKey(); key != (blocks.Key{}) {
 		t.Errorf("a host of no platform has the key %+v", key)
 	}
+
 	throughID := s.try("a.test")
 	throughID.VendorID = &evidence.VendorID{}
 	if s.PlatformRejected(throughID, s.response(site.Summary{Sign: tooMany}), start) != nil {

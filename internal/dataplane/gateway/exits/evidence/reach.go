@@ -12,7 +12,8 @@ import (
 const (
 	// vouchTime is for how long a response shows that a group of proxies serves hosts.
 	vouchTime = time.Minute
-	// maxUnreached is how many hosts in a row a group must fail to reach before its proxies are a likelier cause than dead links.
+	// maxUnreached is how many hosts in a row a group must fail to reach before its proxies are a
+	// likelier cause than dead links.
 	maxUnreached = 4
 )
 
@@ -33,8 +34,8 @@ func (h *Health) noteResponse(sub *Subject, now time.Time) {
 	delete(h.doubted, sub.Spec.Name)
 }
 
-// Unreached notes that the proxy of sub has failed in a way that can also mean that the host is down. It reports whether the proxy's group
-// serves other hosts.
+// Unreached notes that the proxy of sub has failed in a way that can also mean that the host is
+// down. It reports whether the proxy's group serves other hosts.
 func (h *Health) Unreached(sub *Subject, now time.Time) (servesOthers bool) {
 	g := h.byGroup[sub.GroupKey]
 	if g == nil {
@@ -46,7 +47,8 @@ func (h *Health) Unreached(sub *Subject, now time.Time) (servesOthers bool) {
 	return len(g.unreached) < maxUnreached && now.Sub(g.responded) < vouchTime
 }
 
-// Doubt asks the operator whether the proxy of sub still works, unless a site responds through it before the next report.
+// Doubt asks the operator whether the proxy of sub still works, unless a site responds through it
+// before the next report.
 func (h *Health) Doubt(sub *Subject) { h.doubted[sub.Spec.Name] = struct{}{} }
 
 func (h *Health) sweep(now time.Time) {
@@ -61,6 +63,7 @@ func (s *Store) ExcuseUnhealthy(proxies []gatewayapi.Proxy, now time.Time) {
 			unhealthy[proxies[i].ID] = true
 		}
 	}
+
 	if len(unhealthy) > 0 {
 		s.Sites.known.Excuse(unhealthy, now)
 	}

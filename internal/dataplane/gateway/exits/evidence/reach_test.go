@@ -14,8 +14,10 @@ func TestHealth_TakesAFailureForADeadLinkOnlyWhileTheGroupServesOtherHosts(t *te
 		after        time.Duration
 		servesOthers bool
 	}{
-		"three dead links":               {unreached: []string{"a.test", "b.test", "c.test"}, servesOthers: true},
-		"many URLs of one dead host":     {unreached: []string{"a.test", "a.test", "a.test", "a.test"}, servesOthers: true},
+		"three dead links": {unreached: []string{"a.test", "b.test", "c.test"}, servesOthers: true},
+		"many URLs of one dead host": {
+			unreached: []string{"a.test", "a.test", "a.test", "a.test"}, servesOthers: true,
+		},
 		"a vendor that fails every host": {unreached: []string{"a.test", "b.test", "c.test", "d.test"}},
 		"the last response is too old":   {unreached: []string{"a.test"}, after: time.Minute},
 	} {

@@ -23,16 +23,20 @@ type replica struct {
 
 func newReplica() replica { return replica{newStore(), tryOf(&evidence.Proxy{}, "shop.test")} }
 
-// refuse has the site refuse a request through exitA and its controls. It reports whether that has banned the exit.
+// refuse has the site refuse a request through exitA and its controls. It reports whether that has
+// banned the exit.
 func (r replica) refuse(after time.Duration) (isBanned bool) {
 	now := start.Add(after)
 	rejection := blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: forbidden, NeedsProof: true}
 	rejection.Sent = now
 	rejection.Exit.Replaceable = true
+
 	_, effects := r.RecordRejection(r.try, rejection, now)
 	for _, check := range effects.Checks {
 		for r.Sites.Of(r.try).NextStep(check, now).Kind == blocks.Urgent {
-			r.Record(r.try, blocks.ControlResult{Check: check, Exit: rejection.Exit, Summary: site.Summary{Sign: forbidden}, Sent: now}, now)
+			r.Record(r.try, blocks.ControlResult{
+				Check: check, Exit: rejection.Exit, Summary: site.Summary{Sign: forbidden}, Sent: now,
+			}, now)
 		}
 	}
 	return len(reportAt(r.Store, now).Bans) > 0
@@ -44,11 +48,15 @@ func (r replica) hear(resp gatewayapi.ReportResponse, after time.Duration) {
 }
 
 func sharedPause(rejectedFor time.Duration) gatewayapi.ReportResponse {
-	return gatewayapi.ReportResponse{Pauses: []gatewayapi.Pause{{Namespace: "ns", Site: "shop.test", Exit: "a", RejectedFor: gatewayapi.MillisOf(rejectedFor)}}}
+	return gatewayapi.ReportResponse{Pauses: []gatewayapi.Pause{
+		{Namespace: "ns", Site: "shop.test", Exit: "a", RejectedFor: gatewayapi.MillisOf(rejectedFor)},
+	}}
 }
 
 func sharedEvent(kind gatewayapi.ExitEventKind) gatewayapi.ReportResponse {
-	event := gatewayapi.ExitEvent{Namespace: "ns", Site: "shop.test", Exit: "a", Group: exitA.Group, Principal: "team", Kind: kind}
+	event := gatewayapi.ExitEvent{
+		Namespace: "ns", Site: "shop.test", Exit: "a", Group: exitA.Group, Principal: "team", Kind: kind,
+	}
 	return gatewayapi.ReportResponse{ExitEvents: []gatewayapi.ExitEvent{event}}
 }
 
@@ -151,6 +159,7 @@ func TestReplicas_TellOfTheirPagesOnlyOnceTheSiteRejectsOne(t *testing.T) {
 	if news := served.news(0); len(news.ExitEvents)+len(news.Rejecting) > 0 {
 		t.Errorf("a healthy site has caused the report %+v", news)
 	}
+
 	refused.refuse(0)
 	served.hear(refused.news(0), 0)
 	refused.hear(served.news(time.Second), time.Second)
@@ -163,8 +172,12 @@ func TestReplicas_ShareALimitOnlyWithinAPrincipalAndNeverEchoIt(t *testing.T) {
 	for principal, want := range map[string]bool{"team": true, "other": false} {
 		r := newReplica()
 		serve(r.Store, r.try)
-		told := gatewayapi.RejectingSite{Namespace: "ns", Site: "shop.test", Principal: principal, Facts: []gatewayapi.SiteFact{{Sign: tooMany, Meaning: "limit"}}}
-		effects := r.Bans.Delivered(&gatewayapi.Report{}, &gatewayapi.ReportResponse{Gateways: 2, Rejecting: []gatewayapi.RejectingSite{told}}, start)
+		told := gatewayapi.RejectingSite{
+			Namespace: "ns", Site: "shop.test", Principal: principal,
+			Facts: []gatewayapi.SiteFact{{Sign: tooMany, Meaning: "limit"}},
+		}
+		effects := r.Bans.Delivered(&gatewayapi.Report{},
+			&gatewayapi.ReportResponse{Gateways: 2, Rejecting: []gatewayapi.RejectingSite{told}}, start)
 		if got := r.Sites.Of(r.try).LimitsWith(tooMany, start); got != want {
 			t.Errorf("the limit of %s is known: %t, want %t", principal, got, want)
 		}
@@ -188,7 +201,9 @@ func TestReplicas_ThePagesOfAnotherEndNoPauseEarly(t *testing.T) {
 func (r replica) limit(after time.Duration) {
 	sign := tooMany
 	sign.HasRetryAfter = true
-	rejection := blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: sign, RetryAfter: time.Second, Corroborated: true}
+	rejection := blocks.Rejection{
+		Request: requestOf(r.try, "/page"), Sign: sign, RetryAfter: time.Second, Corroborated: true,
+	}
 	rejection.Sent = start.Add(after)
 	r.RecordRejection(r.try, rejection, rejection.Sent)
 }
@@ -206,6 +221,7 @@ func TestReplicas_ALimitDatesFromTheBeginningOfAJoinedStreak(t *testing.T) {
 	r.serve(0)
 	r.hear(pause, 20*time.Second)
 	r.limit(23 * time.Second)
+
 	rates := r.serve(25 * time.Second).Rates
 	if want := start.Add(5 * time.Second); len(rates) != 1 || !rates[0].Limit.Began.Equal(want) {
 		t.Errorf("the gateway has learned %+v, want one limit that began at %v", rates, want)
@@ -218,7 +234,8 @@ func TestReplicas_ThePageOfAnotherEndsAShortPauseButNoOutage(t *testing.T) {
 		r.serve(0)
 		r.limit(time.Second)
 		r.hear(sharedEvent(gatewayapi.ExitServed), after)
-		if got := r.Sites.Of(r.try).Availability(exitA, start.Add(after)); got.Access != blocks.Open || got.Test != wantTest {
+		if got := r.Sites.Of(r.try).Availability(exitA, start.Add(after)); got.Access != blocks.Open ||
+			got.Test != wantTest {
 			t.Errorf("after %v, the standing is %+v, want an open exit that needs a test: %t", after, got, wantTest)
 		}
 	}

@@ -17,12 +17,13 @@ const (
 	maxAvoidedHosts = 64
 )
 
-// Reputation says whether a proxy has recently failed this gateway. It only changes the order of the proxies: an avoided proxy is still
-// used when no other is left.
+// Reputation says whether a proxy has recently failed this gateway. It only changes the order of
+// the proxies: an avoided proxy is still used when no other is left.
 type Reputation struct {
 	everywhere timing.Backoff
 	byHost     map[string]*timing.Backoff
-	// strikes counts the hosts that Health.Strike has added to byHost since the last response through the proxy.
+	// strikes counts the hosts that Health.Strike has added to byHost since the last response
+	// through the proxy.
 	strikes int
 }
 
@@ -35,7 +36,8 @@ func (r *Reputation) IsAvoided(host string, now time.Time) bool {
 // IsAvoidedEverywhere reports whether the proxy is avoided for all hosts.
 func (r *Reputation) IsAvoidedEverywhere(now time.Time) bool { return r.everywhere.Active(now) }
 
-// KeepsFailing reports whether the proxy is avoided for host because of more than one failure. A single failure can be chance.
+// KeepsFailing reports whether the proxy is avoided for host because of more than one failure. A
+// single failure can be chance.
 func (r *Reputation) KeepsFailing(host string, now time.Time) bool {
 	backoff := r.byHost[host]
 	return r.everywhere.Repeated(now) || backoff != nil && backoff.Repeated(now)
@@ -54,7 +56,8 @@ func (r *Reputation) AvoidFor(host string, now time.Time) {
 	backoff.Fail(now)
 }
 
-// Health has the names of the proxies that have failed or worked since the last report, or are in doubt (reach.go).
+// Health has the names of the proxies that have failed or worked since the last report, or are in
+// doubt (reach.go).
 type Health struct {
 	failing, working, doubted map[string]struct{}
 	byGroup                   map[string]*groupReach
@@ -66,7 +69,8 @@ func (h *Health) Avoid(sub *Subject, now time.Time) {
 	h.failing[sub.Spec.Name] = struct{}{}
 }
 
-// Strike avoids the proxy of sub for its host, or for every host if it has failed several hosts in a row.
+// Strike avoids the proxy of sub for its host, or for every host if it has failed several hosts in
+// a row.
 func (h *Health) Strike(sub *Subject, now time.Time) {
 	r := &sub.Proxy.Reputation
 	if r.byHost[sub.Host] == nil {
@@ -78,7 +82,8 @@ func (h *Health) Strike(sub *Subject, now time.Time) {
 	}
 }
 
-// Responded notes that the first data of the site has arrived through sub. That ends no backoff, because sub may be older than the failure.
+// Responded notes that the first data of the site has arrived through sub. That ends no backoff,
+// because sub may be older than the failure.
 func (h *Health) Responded(sub *Subject, now time.Time) {
 	r := &sub.Proxy.Reputation
 	r.strikes = 0
@@ -89,8 +94,8 @@ func (h *Health) Responded(sub *Subject, now time.Time) {
 	}
 }
 
-// Works tells the operator that data flows through the proxy of sub. While new connections to a proxy fail, an old connection does not
-// vouch for it.
+// Works tells the operator that data flows through the proxy of sub. While new connections to a
+// proxy fail, an old connection does not vouch for it.
 func (h *Health) Works(sub *Subject, now time.Time) {
 	if !sub.Proxy.Reputation.everywhere.Active(now) {
 		h.working[sub.Spec.Name] = struct{}{}

@@ -28,8 +28,10 @@ func newStore() *evidence.Store {
 // tryOf describes a try through the proxy ns/a, whose record it is given.
 func tryOf(record *evidence.Proxy, host string) *evidence.Subject {
 	return &evidence.Subject{
-		Principal: "team", Host: host, Site: site.Site{Key: host}, Scope: evidence.Scope{Key: blocks.Key{Namespace: "ns", Site: host}},
-		Spec: &gatewayapi.Proxy{Namespace: "ns", Name: "ns/a", ID: "a", Group: "pool/main"}, GroupKey: "ns/pool/main", ExitID: "a", Proxy: record,
+		Principal: "team", Host: host, Site: site.Site{Key: host},
+		Scope:    evidence.Scope{Key: blocks.Key{Namespace: "ns", Site: host}},
+		Spec:     &gatewayapi.Proxy{Namespace: "ns", Name: "ns/a", ID: "a", Group: "pool/main"},
+		GroupKey: "ns/pool/main", ExitID: "a", Proxy: record,
 	}
 }
 
@@ -54,13 +56,16 @@ func TestHealth_AvoidsAProxyEverywhereAfterThreeHostsInARow(t *testing.T) {
 					s.Health.Strike(tryOf(p, host), start)
 				}
 			}
+
 			var r gatewayapi.Report
 			s.Health.Report(&r)
 			if !p.Reputation.IsAvoided("a.test", start) {
 				t.Error("the proxy is not avoided for a host that it has failed")
 			}
-			if got := p.Reputation.IsAvoided("other.test", start); got != c.everywhere || slices.Contains(r.Probe, "ns/a") != c.everywhere {
-				t.Errorf("the proxy is avoided for other hosts: %t, and the probes are %v, want %t", got, r.Probe, c.everywhere)
+			if got := p.Reputation.IsAvoided("other.test", start); got != c.everywhere ||
+				slices.Contains(r.Probe, "ns/a") != c.everywhere {
+				t.Errorf("the proxy is avoided for other hosts: %t, and the probes are %v, want %t",
+					got, r.Probe, c.everywhere)
 			}
 		})
 	}
@@ -76,11 +81,13 @@ func TestHealth_AvoidsAFailingProxyTwiceAsLongEachTimeUntilItResponds(t *testing
 		if got := reputation.KeepsFailing(try.Host, now); got != (seconds > 1) {
 			t.Errorf("with a backoff of %d seconds, the proxy keeps failing: %t", seconds, got)
 		}
+
 		now = now.Add(time.Duration(seconds) * time.Second)
 		if !reputation.IsAvoidedEverywhere(now.Add(-time.Millisecond)) || reputation.IsAvoidedEverywhere(now) {
 			t.Errorf("the backoff does not last %d seconds", seconds)
 		}
 	}
+
 	for _, seconds := range []int{1, 2, 4, 8, 16, 32, 32} {
 		fail(seconds)
 	}
@@ -111,8 +118,11 @@ func TestReputation_RemembersABoundedNumberOfHosts(t *testing.T) {
 	for n := range 1000 {
 		r.AvoidFor(strconv.Itoa(n), start)
 	}
-	if first, last := r.IsAvoided("0", start), r.IsAvoided("999", start); first || !last || r.IsAvoidedEverywhere(start) {
-		t.Errorf("the proxy is avoided for the first host: %t, and for the last: %t, want only the recent hosts", first, last)
+
+	if first, last := r.IsAvoided("0", start), r.IsAvoided("999", start); first ||
+		!last || r.IsAvoidedEverywhere(start) {
+		t.Errorf("the proxy is avoided for the first host: %t, and for the last: %t, want only the recent hosts",
+			first, last)
 	}
 }
 
@@ -141,7 +151,9 @@ func TestBacklog_IsStalledOnlyIfALaterTryIsSilentBehindAnOverdueOne(t *testing.T
 			tries[2].responded = true
 			b.Remove(tries[2], host)
 		}},
-		"a try that ends without a response clears nothing": {then: func(b *evidence.Backlog, tries []*progress) { b.Remove(tries[2], host) }, stalled: true},
+		"a try that ends without a response clears nothing": {
+			then: func(b *evidence.Backlog, tries []*progress) { b.Remove(tries[2], host) }, stalled: true,
+		},
 		"tries that have ended do not count": {then: func(b *evidence.Backlog, tries []*progress) {
 			b.Remove(tries[0], host)
 			b.Remove(tries[1], host)
@@ -153,6 +165,7 @@ func TestBacklog_IsStalledOnlyIfALaterTryIsSilentBehindAnOverdueOne(t *testing.T
 			for _, try := range tries {
 				b.Add(try, host, due)
 			}
+
 			if c.then != nil {
 				c.then(&b, tries)
 			}
@@ -182,9 +195,11 @@ func TestHealth_AvoidsAProxyForOneHostUntilItsBackoffIsOver(t *testing.T) {
 	reputation, later := &try.Proxy.Reputation, start.Add(time.Second)
 	s.Health.Strike(try, start)
 	s.Health.Responded(try, start) // an older try
-	if !reputation.IsAvoided(try.Host, start) || reputation.KeepsFailing(try.Host, start) || reputation.IsAvoided(try.Host, later) {
+	if !reputation.IsAvoided(try.Host, start) || reputation.KeepsFailing(try.Host, start) ||
+		reputation.IsAvoided(try.Host, later) {
 		t.Error("one failure does not avoid the proxy for exactly one second")
 	}
+
 	s.Health.Strike(try, later)
 	if !reputation.KeepsFailing(try.Host, later) {
 		t.Error("a second failure is taken for chance")

@@ -11,7 +11,8 @@ import (
 // ControlResult is what a control request has shown.
 type ControlResult struct {
 	site.Summary
-	// Conclusive is false if the request has failed before it could show anything about the site. Reused is as in transport.Attempt.
+	// Conclusive is false if the request has failed before it could show anything about the site.
+	// Reused is as in transport.Attempt.
 	Conclusive, Reused bool
 	// ProxyIsDown says that the proxy has accepted no connection.
 	ProxyIsDown bool
@@ -28,9 +29,10 @@ func (r *ControlResult) reply() quality.Reply {
 	return quality.Lost
 }
 
-// RotationCheck is the part of a check that asks whether a rejected entry of a list rotates. The control request goes over the rejected
-// connection. If it is rejected too, a quality.RotationTest repeats it before package blocks gets the result, so the entry stays out of use
-// meanwhile. Whatever the result, no client gets a rejected connection again.
+// RotationCheck is the part of a check that asks whether a rejected entry of a list rotates. The
+// control request goes over the rejected connection. If it is rejected too, a quality.RotationTest
+// repeats it before package blocks gets the result, so the entry stays out of use meanwhile.
+// Whatever the result, no client gets a rejected connection again.
 type RotationCheck struct {
 	budget      *quality.RotationBudget
 	listSize    int
@@ -44,13 +46,14 @@ type RotationCheck struct {
 	first ControlResult
 }
 
-// NewRotationCheck returns nil unless a rejection of sub with that sign is an occasion for a test. The proxy of sub is an entry of a list of
-// that size, and counts as fixed.
+// NewRotationCheck returns nil unless a rejection of sub with that sign is an occasion for a test.
+// The proxy of sub is an entry of a list of that size, and counts as fixed.
 func (s *Store) NewRotationCheck(sub *Subject, sign site.Sign, listSize int, now time.Time) *RotationCheck {
 	occasion := quality.Occasion{Outcome: sign.Outcome, SiteHasWorked: s.Assess(sub).Reached}
 	if listSize > occasion.LongestList() || sub.Site.MaxTries() == 1 || !mayDependOnAddress(sign) {
 		return nil
 	}
+
 	budget := s.Performance.Group(sub, now).RotationBudget(occasion)
 	return &RotationCheck{
 		budget: budget, listSize: listSize, outcome: sign.Outcome, mayTest: budget.HasRoom(now),
@@ -80,11 +83,13 @@ func (c *RotationCheck) Connection() quality.Connection {
 	return quality.ServedConnection
 }
 
-// Take takes the result of that control request. Once the test is over, it replaces got with the result that has begun the test. c can be nil.
+// Take takes the result of that control request. Once the test is over, it replaces got with the
+// result that has begun the test. c can be nil.
 func (c *RotationCheck) Take(got *ControlResult, now time.Time) quality.RotationResult {
 	if c == nil {
 		return quality.Fixed
 	}
+
 	reply := got.reply()
 	if c.test == nil {
 		return c.begin(got, reply, now)
@@ -92,10 +97,12 @@ func (c *RotationCheck) Take(got *ControlResult, now time.Time) quality.Rotation
 	if c.test.Next() == quality.RejectedConnection && !got.Reused {
 		reply = quality.Lost
 	}
+
 	result := c.test.Take(reply)
 	if result == quality.Rotates {
 		c.budget.Refill()
 	}
+
 	if result != quality.Testing {
 		c.test = nil
 		*got = c.first
@@ -110,6 +117,7 @@ func (c *RotationCheck) begin(got *ControlResult, reply quality.Reply, now time.
 	if !c.mayTest || isForbiddenURL {
 		return quality.Fixed
 	}
+
 	c.budget.Spend(now)
 	c.first = *got
 	c.test = &quality.RotationTest{ListSize: c.listSize, NeverServed: c.neverServed}
@@ -124,26 +132,31 @@ func (c *RotationCheck) StopTesting() {
 	}
 }
 
-// AcceptRotation takes the result of a RotationCheck of sub, and reports whether each connection of its proxy is an exit from now on. If so,
-// it forgets what is held against the proxy as a whole.
+// AcceptRotation takes the result of a RotationCheck of sub, and reports whether each connection of
+// its proxy is an exit from now on. If so, it forgets what is held against the proxy as a whole.
 func (s *Store) AcceptRotation(sub *Subject, result quality.RotationResult, now time.Time) (rotates bool, _ Effects) {
 	if !sub.Proxy.quality.Rotation.Accept(result, sub.Site.Key, now) {
 		return false, Effects{}
 	}
+
 	s.Performance.notice(sub)
 	for _, known := range s.Sites.known.All() {
 		known.Observe(blocks.Rotation{ID: sub.Spec.ID}, now)
 	}
+
 	var effects Effects
 	if s.Assess(sub).Group.Blocked {
-		effects = s.Record(sub, blocks.Unban{Exits: map[string]bool{sub.Spec.ID: true}, Groups: map[string]bool{sub.Spec.Group: true}}, now)
+		effects = s.Record(sub,
+			blocks.Unban{Exits: map[string]bool{sub.Spec.ID: true}, Groups: map[string]bool{sub.Spec.Group: true}},
+			now)
 	}
 	effects.Wake = true
 	return true, effects
 }
 
-// doubtRotation follows a rejection of sub, whose connection has had so many earlier responses. While it is only assumed that the proxy
-// rotates, the next try takes a new connection to see whether that helps. That costs the site less than control requests on each connection.
+// doubtRotation follows a rejection of sub, whose connection has had so many earlier responses.
+// While it is only assumed that the proxy rotates, the next try takes a new connection to see
+// whether that helps. That costs the site less than control requests on each connection.
 func doubtRotation(sub *Subject, earlier, load int, now time.Time) (Renewal, Effects) {
 	switch rotation := &sub.Proxy.quality.Rotation; {
 	case earlier == 0:
@@ -156,8 +169,9 @@ func doubtRotation(sub *Subject, earlier, load int, now time.Time) (Renewal, Eff
 	return Renewal{}, Effects{}
 }
 
-// learnRate has the site of sub paced, unless sub is on a connection that is only assumed to be an exit. A rate per exit would then be far too
-// low, so the assumption is dropped instead, unless new connections get past the limit.
+// learnRate has the site of sub paced, unless sub is on a connection that is only assumed to be an
+// exit. A rate per exit would then be far too low, so the assumption is dropped instead, unless new
+// connections get past the limit.
 func (s *Store) learnRate(sub *Subject, e *blocks.LearnRate, effects *Effects, now time.Time) {
 	rotation := &sub.Proxy.quality.Rotation
 	isProven := rotation.Found() && !rotation.Unproven()

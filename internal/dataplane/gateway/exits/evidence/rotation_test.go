@@ -20,7 +20,8 @@ func always(sign site.Sign) entry {
 	return func(quality.Connection) evidence.ControlResult { return reply(sign, true) }
 }
 
-// rotating has a new address on each connection. keepsAlive says that the site leaves the rejected connection open.
+// rotating has a new address on each connection. keepsAlive says that the site leaves the rejected
+// connection open.
 func rotating(keepsAlive bool) entry {
 	return func(c quality.Connection) evidence.ControlResult {
 		if c == quality.RejectedConnection {
@@ -50,24 +51,48 @@ func TestRotationCheck_FindsARotatingEntryAndCostsAFixedOneFewRequests(t *testin
 		want               quality.RotationResult
 		extra              int
 	}{
-		"a vendor's single endpoint":                     {sign: forbidden, entry: rotating(true), listSize: 1, want: quality.Rotates, extra: 6},
-		"a site that closes connections proves less":     {sign: forbidden, entry: rotating(false), listSize: 1, want: quality.MayRotate, extra: 4},
-		"a banned proxy":                                 {sign: forbidden, entry: always(forbidden), listSize: 1, siteHasWorked: true, want: quality.Fixed, extra: 3},
-		"a site that has served nothing is worth more":   {sign: forbidden, entry: always(forbidden), listSize: 1, want: quality.Fixed, extra: 8},
-		"but not if it asks for fewer requests":          {sign: tooMany, entry: always(tooMany), listSize: 1, want: quality.Fixed, extra: 3},
-		"a forbidden URL needs no test":                  {sign: forbidden, entry: always(site.Sign{}), listSize: 1, want: quality.Fixed},
-		"a short limit can be over by the first control": {sign: tooMany, entry: always(site.Sign{}), listSize: 1, want: quality.MayRotate, extra: 4},
-		"a long list is not tested":                      {sign: forbidden, entry: rotating(true), listSize: 6, want: quality.Fixed},
-		"nor is a server error":                          {sign: serverError, entry: always(serverError), listSize: 1, want: quality.Fixed},
-		"nor a site whose Site allows one try":           {sign: forbidden, entry: rotating(true), listSize: 1, maxTries: 1, want: quality.Fixed},
+		"a vendor's single endpoint": {
+			sign: forbidden, entry: rotating(true), listSize: 1, want: quality.Rotates, extra: 6,
+		},
+		"a site that closes connections proves less": {
+			sign: forbidden, entry: rotating(false), listSize: 1, want: quality.MayRotate, extra: 4,
+		},
+		"a banned proxy": {
+			sign: forbidden, entry: always(forbidden), listSize: 1,
+			siteHasWorked: true, want: quality.Fixed, extra: 3,
+		},
+		"a site that has served nothing is worth more": {
+			sign: forbidden, entry: always(forbidden), listSize: 1, want: quality.Fixed, extra: 8,
+		},
+		"but not if it asks for fewer requests": {
+			sign: tooMany, entry: always(tooMany), listSize: 1, want: quality.Fixed, extra: 3,
+		},
+		"a forbidden URL needs no test": {
+			sign: forbidden, entry: always(site.Sign{}), listSize: 1, want: quality.Fixed,
+		},
+		"a short limit can be over by the first control": {
+			sign: tooMany, entry: always(site.Sign{}), listSize: 1, want: quality.MayRotate, extra: 4,
+		},
+		"a long list is not tested": {
+			sign: forbidden, entry: rotating(true), listSize: 6, want: quality.Fixed,
+		},
+		"nor is a server error": {
+			sign: serverError, entry: always(serverError), listSize: 1, want: quality.Fixed,
+		},
+		"nor a site whose Site allows one try": {
+			sign: forbidden, entry: rotating(true), listSize: 1, maxTries: 1, want: quality.Fixed,
+		},
 	} {
 		r := newReplica()
 		r.try.Site.Spec = &site.Spec{MaxTries: c.maxTries}
 		if c.siteHasWorked {
 			serve(r.Store, r.try)
 		}
-		if got, extra := c.entry.finish(r.NewRotationCheck(r.try, c.sign, c.listSize, start)); got != c.want || extra != c.extra {
-			t.Errorf("%s: got the result %v after %d extra requests, want %v after %d", name, got, extra, c.want, c.extra)
+
+		if got, extra := c.entry.finish(r.NewRotationCheck(r.try, c.sign, c.listSize, start)); got != c.want ||
+			extra != c.extra {
+			t.Errorf("%s: got the result %v after %d extra requests, want %v after %d",
+				name, got, extra, c.want, c.extra)
 		}
 	}
 }
@@ -79,12 +104,15 @@ func TestRotationCheck_TestsOnlyTwoEntriesOfAListThatIsBannedAtOnce(t *testing.T
 	for range listSize {
 		checks = append(checks, r.NewRotationCheck(r.try, forbidden, listSize, start))
 	}
+
 	for _, c := range checks {
 		if _, extra := always(forbidden).finish(c); extra > 0 {
 			tested++
 		}
 	}
-	if later := r.NewRotationCheck(r.try, forbidden, listSize, start); tested != 2 || later.MayTest() || later.IsOnlyEntry() {
+
+	if later := r.NewRotationCheck(r.try, forbidden, listSize, start); tested != 2 ||
+		later.MayTest() || later.IsOnlyEntry() {
 		t.Errorf("%d entries were tested, and the next check is %+v, want two tests and no more", tested, later)
 	}
 }

@@ -42,11 +42,13 @@ func (s Sites) Scopes(key blocks.Key) *scopes.Tracker {
 type ClassResponse struct {
 	scopes.Response
 	Summary *site.Summary
-	// Tests is set if the request has ignored a limit which only another class of that dimension has met.
+	// Tests is set if the request has ignored a limit which only another class of that dimension
+	// has met.
 	Tests scopes.Dimension
 }
 
-// RecordClass passes the response to sub to package scopes, and separates the scopes that turn out to have a limit of their own.
+// RecordClass passes the response to sub to package scopes, and separates the scopes that turn out
+// to have a limit of their own.
 func (s Sites) RecordClass(sub *Subject, r *ClassResponse, now time.Time) (effects Effects) {
 	isNormal := r.Summary.Outcome == site.Normal
 	switch {
@@ -58,6 +60,7 @@ func (s Sites) RecordClass(sub *Subject, r *ClassResponse, now time.Time) (effec
 	default:
 		return effects
 	}
+
 	r.Site = sub.Site.Key
 	r.Host = sub.Host
 	r.Principal = sub.Principal
@@ -66,10 +69,13 @@ func (s Sites) RecordClass(sub *Subject, r *ClassResponse, now time.Time) (effec
 		tracker.TestServed(r.Tests)
 		effects.Wake = true
 	}
+
 	for _, separation := range tracker.Observe(&r.Response, now) {
-		// The record of a scope must not pass to the principal whose page has caused the separation, because it names a path.
+		// The record of a scope must not pass to the principal whose page has caused the
+		// separation, because it names a path.
 		from := blocks.Key{Namespace: sub.Spec.Namespace, Site: cmp.Or(separation.From, sub.Site.Key)}
-		for _, effect := range s.known.Open(from, separation.Host, separation.Principal, now).Separate(separation, now) {
+		for _, effect := range s.known.Open(from, separation.Host, separation.Principal, now).Separate(separation,
+			now) {
 			if revoked, isRate := effect.(blocks.LearnRate); isRate {
 				effects.Rates = append(effects.Rates, Rate{Key: from, Limit: revoked.Limit})
 			}

@@ -7,10 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// Sites has what inspected responses have shown about each site and its exits. Package blocks draws the conclusions.
+// Sites has what inspected responses have shown about each site and its exits. Package blocks draws
+// the conclusions.
 type Sites struct{ known *blocks.Table }
 
-// Get returns the record with that key, which can be nil. It is valid until the next call that records something.
+// Get returns the record with that key, which can be nil. It is valid until the next call that
+// records something.
 func (s Sites) Get(key blocks.Key) *blocks.Site { return s.known.Get(key) }
 
 // Of is Get for the scope of sub.

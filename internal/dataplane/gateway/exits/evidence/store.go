@@ -1,17 +1,22 @@
-// Package evidence keeps what requests have shown about exits and sites. It takes no lock, does no I/O and is given the time. Its caller
-// must serialize all calls, and must carry out the Effects that they return.
+// Package evidence keeps what requests have shown about exits and sites. It takes no lock, does no
+// I/O and is given the time. Its caller must serialize all calls, and must carry out the Effects
+// that they return.
 //
 // A Store has one part for each kind of knowledge:
 //
-//   - Sites (sites.go) has the table of package blocks, and says which scope of a site a request belongs to (scopes.go).
+//   - Sites (sites.go) has the table of package blocks, and says which scope of a site a request
+//     belongs to (scopes.go).
 //   - Bans (bans.go) exchanges bans and pauses with the operator.
-//   - Performance (performance.go) has the table of package quality. It also says when an ID of a vendor should be renewed (vendor_ids.go).
+//   - Performance (performance.go) has the table of package quality. It also says when an ID of a
+//     vendor should be renewed (vendor_ids.go).
 //   - Health (reputation.go) has the proxies to avoid and to probe.
-//   - Destinations (destinations.go) has the hosts and ports that each group of proxies has just reached.
+//   - Destinations (destinations.go) has the hosts and ports that each group of proxies has just
+//     reached.
 //   - Breadth is the table of package breadth, and Platforms that of package platforms (platforms.go).
 //
-// What is known about one proxy is in a Proxy (proxy.go), which its caller keeps beside the proxy so that a pick needs no lookup. A
-// RotationCheck (rotation.go) finds out whether an entry of a list rotates.
+// What is known about one proxy is in a Proxy (proxy.go), which its caller keeps beside the proxy
+// so that a pick needs no lookup. A RotationCheck (rotation.go) finds out whether an entry of a
+// list rotates.
 package evidence
 
 import (
@@ -56,7 +61,12 @@ func New(o Options) *Store {
 	return &Store{
 		o: o, Sites: Sites{known: known}, Bans: Bans{known: known},
 		Performance: Performance{noticed: map[*Proxy]*gatewayapi.Proxy{}},
-		Health:      Health{failing: map[string]struct{}{}, working: map[string]struct{}{}, doubted: map[string]struct{}{}, byGroup: map[string]*groupReach{}},
+		Health: Health{
+			failing: map[string]struct{}{},
+			working: map[string]struct{}{},
+			doubted: map[string]struct{}{},
+			byGroup: map[string]*groupReach{},
+		},
 	}
 }
 
@@ -72,7 +82,8 @@ type Effects struct {
 	RenewID bool
 	// MayBeFixed says that the proxy of the try may have ceased to count as rotating.
 	MayBeFixed bool
-	// Wake says that waiting requests should choose again, and ReportDue that the operator should get a report at once.
+	// Wake says that waiting requests should choose again, and ReportDue that the operator should
+	// get a report at once.
 	Wake, ReportDue bool
 }
 
@@ -82,7 +93,8 @@ type Rate struct {
 	Limit blocks.Limit
 }
 
-// Record passes an event of a try to package blocks, and keeps the bans and probes that follow from it for the next report.
+// Record passes an event of a try to package blocks, and keeps the bans and probes that follow from
+// it for the next report.
 func (s *Store) Record(sub *Subject, event blocks.Event, now time.Time) Effects {
 	known := s.open(sub, now)
 	return s.take(sub, known, known.Observe(event, now), now)
@@ -104,7 +116,8 @@ func (s *Store) RecordRejection(sub *Subject, r blocks.Rejection, now time.Time)
 
 func (s *Store) open(sub *Subject, now time.Time) *blocks.Site {
 	known := s.Sites.Open(sub, now)
-	known.NeedsNoExit = sub.Scope.mayBeForbidden() || sub.isLimitedWithPlatform(now) || !sub.Crawled.IsStillCrawled(s.o.Waiting(sub.Host), now)
+	known.NeedsNoExit = sub.Scope.mayBeForbidden() || sub.isLimitedWithPlatform(now) ||
+		!sub.Crawled.IsStillCrawled(s.o.Waiting(sub.Host), now)
 	return known
 }
 
@@ -136,7 +149,8 @@ func (s *Store) take(sub *Subject, known *blocks.Site, observed []blocks.Effect,
 
 // Assessment is what is known about the site of a try, and about its exit there.
 type Assessment struct {
-	// Reached says that the site has given a normal response, and HasServed that the exit has got one since its last ban.
+	// Reached says that the site has given a normal response, and HasServed that the exit has got
+	// one since its last ban.
 	Reached, HasServed bool
 	Group              blocks.GroupAvailability
 }
@@ -144,10 +158,15 @@ type Assessment struct {
 // Assess changes nothing.
 func (s *Store) Assess(sub *Subject) Assessment {
 	known := s.Sites.Of(sub)
-	return Assessment{Reached: known.Overview().Reached, HasServed: known.HasServed(sub.ExitID), Group: known.Group(sub.Spec.Group)}
+	return Assessment{
+		Reached:   known.Overview().Reached,
+		HasServed: known.HasServed(sub.ExitID),
+		Group:     known.Group(sub.Spec.Group),
+	}
 }
 
-// Report adds the findings, the learned limits and the pauses to r. shared says that several principals share the room.
+// Report adds the findings, the learned limits and the pauses to r. shared says that several
+// principals share the room.
 func (s *Store) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 	r.Findings = append(r.Findings, s.Breadth.Findings(now)...)
 	s.Sites.known.Report(r, shared, now)

@@ -16,9 +16,15 @@ func TestStore_LetsAPoolBuyAnExitOnlyWhereThatExitCouldGetPages(t *testing.T) {
 		"requests wait for the site":              {waiting: 1, needsExit: true},
 		"the crawl has left the site":             {},
 		"a section may be forbidden to everybody": {waiting: 1, scope: &scopes.Scope{Dimension: scopes.ByPath}},
-		"unless it has been shown to work":        {waiting: 1, scope: &scopes.Scope{Dimension: scopes.ByPath, Proven: true}, needsExit: true},
+		"unless it has been shown to work": {
+			waiting: 1, scope: &scopes.Scope{Dimension: scopes.ByPath, Proven: true}, needsExit: true,
+		},
 	} {
-		s := evidence.New(evidence.Options{MayRefetch: func(_, _, _ string) bool { return true }, Waiting: func(string) int { return c.waiting }})
+		s := evidence.New(evidence.Options{
+			MayRefetch: func(_, _, _ string) bool { return true },
+			Waiting:    func(string) int { return c.waiting },
+		})
+
 		try := tryOf(&evidence.Proxy{}, "shop.test")
 		try.Scope.Separate = c.scope
 		serve(s, try)

@@ -24,7 +24,8 @@ type Subject struct {
 	GroupKey string
 	// ExitID is equal for exits that a site cannot tell apart.
 	ExitID string
-	// Proxy is the record of the proxy. VendorID is the record of the exit if the proxy rotates, and otherwise nil.
+	// Proxy is the record of the proxy. VendorID is the record of the exit if the proxy rotates,
+	// and otherwise nil.
 	Proxy    *Proxy
 	VendorID *VendorID
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// maxSitesPerID bounds the sites whose evidence is removed together with an ID. At further sites, the evidence expires by itself.
+// maxSitesPerID bounds the sites whose evidence is removed together with an ID. At further sites,
+// the evidence expires by itself.
 const maxSitesPerID = 8
 
 // VendorID is what is known about one exit of a rotating proxy. The zero value knows nothing.
@@ -32,7 +33,12 @@ func (id *VendorID) AddSite(key blocks.Key) {
 func (s *Store) ForgetID(id *VendorID, name string, proxy *gatewayapi.Proxy) {
 	for _, key := range id.sites {
 		s.Sites.Get(key).Observe(blocks.Disposal{ID: name}, time.Time{})
-		if record := s.Performance.table.Find(quality.Key{Namespace: key.Namespace, Site: key.Site, Tier: proxy.Tier, Vendor: proxy.ID}); record != nil {
+		if record := s.Performance.table.Find(quality.Key{
+			Namespace: key.Namespace,
+			Site:      key.Site,
+			Tier:      proxy.Tier,
+			Vendor:    proxy.ID,
+		}); record != nil {
 			record.Speeds.Forget(name)
 		}
 	}
@@ -40,13 +46,15 @@ func (s *Store) ForgetID(id *VendorID, name string, proxy *gatewayapi.Proxy) {
 
 // Renewal is what the earlier rejections of a request have left open about the IDs of a proxy.
 type Renewal struct {
-	// Escapes says that an ID has just met a limit, and that the next try takes a new ID to see whether that helps.
+	// Escapes says that an ID has just met a limit, and that the next try takes a new ID to see
+	// whether that helps.
 	Escapes bool
 	// RejectedNew says that the site has rejected the first request of an ID.
 	RejectedNew bool
 }
 
-// servedID follows a normal response through the ID of sub. The ID is renewed if it is slow, or about to meet the site's limit.
+// servedID follows a normal response through the ID of sub. The ID is renewed if it is slow, or
+// about to meet the site's limit.
 func servedID(sub *Subject, record *quality.Site, earlier Renewal, now time.Time) Effects {
 	id, rotation := sub.VendorID, &sub.Proxy.quality.Rotation
 	id.responses++
@@ -57,6 +65,7 @@ func servedID(sub *Subject, record *quality.Site, earlier Renewal, now time.Time
 	if earlier.Escapes {
 		record.AddressLimit.Escaped()
 	}
+
 	isUsedUp := record.AddressLimit.Served(id.responses)
 	return Effects{RenewID: isUsedUp || record.Speeds.IsClearlySlow(sub.ExitID), MayBeFixed: earlier.RejectedNew}
 }
@@ -72,7 +81,8 @@ type IDRejection struct {
 	Load int
 }
 
-// RejectedID follows a rejection through the ID of sub. If the site is known to limit each address, the ID is renewed, so that nothing is paused.
+// RejectedID follows a rejection through the ID of sub. If the site is known to limit each address,
+// the ID is renewed, so that nothing is paused.
 func (p *Performance) RejectedID(sub *Subject, r IDRejection, now time.Time) (next Renewal, effects Effects) {
 	earlier := sub.VendorID.responses
 	sub.VendorID.responses++

@@ -32,7 +32,8 @@ func (v *vendor) newID() *evidence.Subject {
 // serve gives the ID so many pages. It returns after which page the ID should first be renewed, or 0.
 func (v *vendor) serve(id *evidence.Subject, pages int, renewal evidence.Renewal) (renewedAfter int) {
 	for page := 1; page <= pages; page++ {
-		effects := v.store.Performance.Responded(id, &evidence.Response{Summary: &site.Summary{Grade: site.Served}, Renewal: renewal}, start)
+		effects := v.store.Performance.Responded(id,
+			&evidence.Response{Summary: &site.Summary{Grade: site.Served}, Renewal: renewal}, start)
 		if effects.RenewID {
 			return page
 		}
@@ -45,7 +46,9 @@ func (v *vendor) reject(id *evidence.Subject, r evidence.IDRejection) (evidence.
 }
 
 func rejection(sign site.Sign, earlier ...*blocks.RejectedTry) evidence.IDRejection {
-	return evidence.IDRejection{Rejection: blocks.Rejection{Request: blocks.Request{Exit: blocks.Exit{Rotating: true}, Earlier: earlier}, Sign: sign}}
+	return evidence.IDRejection{Rejection: blocks.Rejection{
+		Request: blocks.Request{Exit: blocks.Exit{Rotating: true}, Earlier: earlier}, Sign: sign,
+	}}
 }
 
 // escape lets an ID meet the limit, after which a new ID serves the request.
@@ -66,21 +69,28 @@ func TestPerformance_TriesANewIDOnlyForALimitThatMayBePerAddress(t *testing.T) {
 	ofFixedProxy, ofBannedID := earlier(limited), earlier(limited)
 	ofFixedProxy.Exit.Rotating = false
 	ofBannedID.Verdict = blocks.ExitRefused
+
 	for name, c := range map[string]struct {
 		// limitedNewIDs have met the limit with their first request before.
 		limitedNewIDs, pages int
 		rejection            evidence.IDRejection
 		escapes              bool
 	}{
-		"a 429 after some pages":             {pages: quota, rejection: rejection(limited), escapes: true},
-		"a 503 after some pages":             {pages: quota, rejection: rejection(site.Sign{Outcome: site.Failed, Name: "503"}), escapes: true},
-		"not for a refusal":                  {pages: quota, rejection: rejection(challenge)},
-		"not for an ID without pages":        {rejection: rejection(limited)},
-		"not for a session":                  {pages: quota, rejection: ofSession},
-		"not for a URL that always fails":    {pages: quota, rejection: rejection(limited, earlier(limited))},
-		"after a 429 in a lower tier":        {pages: quota, rejection: rejection(limited, ofFixedProxy), escapes: true},
-		"after a 429 that was the ID's":      {pages: quota, rejection: rejection(limited, ofBannedID), escapes: true},
-		"after another kind of rejection":    {pages: quota, rejection: rejection(limited, earlier(challenge)), escapes: true},
+		"a 429 after some pages": {pages: quota, rejection: rejection(limited), escapes: true},
+		"a 503 after some pages": {
+			pages: quota, rejection: rejection(site.Sign{Outcome: site.Failed, Name: "503"}), escapes: true,
+		},
+		"not for a refusal":               {pages: quota, rejection: rejection(challenge)},
+		"not for an ID without pages":     {rejection: rejection(limited)},
+		"not for a session":               {pages: quota, rejection: ofSession},
+		"not for a URL that always fails": {pages: quota, rejection: rejection(limited, earlier(limited))},
+		"after a 429 in a lower tier": {
+			pages: quota, rejection: rejection(limited, ofFixedProxy), escapes: true,
+		},
+		"after a 429 that was the ID's": {pages: quota, rejection: rejection(limited, ofBannedID), escapes: true},
+		"after another kind of rejection": {
+			pages: quota, rejection: rejection(limited, earlier(challenge)), escapes: true,
+		},
 		"not if new IDs are limited as well": {limitedNewIDs: 2, pages: quota, rejection: rejection(limited)},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -88,6 +98,7 @@ func TestPerformance_TriesANewIDOnlyForALimitThatMayBePerAddress(t *testing.T) {
 			for range c.limitedNewIDs {
 				v.reject(v.newID(), rejection(limited))
 			}
+
 			id := v.newID()
 			v.serve(id, c.pages, evidence.Renewal{})
 			if got, effects := v.reject(id, c.rejection); got.Escapes != c.escapes || effects.RenewID {
@@ -104,10 +115,12 @@ func TestPerformance_RenewsIDsBeforeTheLimitOnceThreeNewIDsHaveEscapedIt(t *test
 			t.Errorf("an ID is renewed after only %d escapes", n)
 		}
 	}
+
 	var renewedAfter []int
 	for range 8 {
 		renewedAfter = append(renewedAfter, v.serve(v.newID(), 2*quota, evidence.Renewal{}))
 	}
+
 	// Every eighth ID finds out whether the site allows more by now.
 	if want := append(slices.Repeat([]int{quota}, 7), 0); !slices.Equal(renewedAfter, want) {
 		t.Errorf("the IDs are renewed after %v pages, want %v", renewedAfter, want)
@@ -127,6 +140,7 @@ func TestPerformance_StopsTryingNewIDsOnceTheyHaveNotEscapedTheLimit(t *testing.
 	for range 2 {
 		v.reject(v.newID(), failedEscape)
 	}
+
 	id := v.newID()
 	v.serve(id, quota, evidence.Renewal{})
 	if renewal, _ := v.reject(id, rejection(limited)); renewal.Escapes {
@@ -142,6 +156,7 @@ func TestStore_ForgetsWhatASiteHasShownAboutAnIDThatIsGone(t *testing.T) {
 	for range 100 { // the pages of another site must not take the room
 		id.AddSite(blocks.Key{Namespace: "ns", Site: "news.test"})
 	}
+
 	id.AddSite(try.Scope.Key)
 	s.RecordServed(try, &blocks.Served{Request: request, Grade: site.Served}, start)
 	before := s.Sites.Of(try).HasServed("id")

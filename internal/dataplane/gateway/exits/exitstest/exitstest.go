@@ -1,5 +1,5 @@
-// Package exitstest gives tests real tries, without an operator and without sockets. Inside a bubble of testing/synctest, the tries use the
-// bubble's time.
+// Package exitstest gives tests real tries, without an operator and without sockets. Inside a
+// bubble of testing/synctest, the tries use the bubble's time.
 package exitstest
 
 import (
@@ -39,7 +39,14 @@ type Fleet struct {
 
 // Proxy returns an available proxy of Namespace. It has no address, so nothing can connect to it.
 func Proxy(name string) gatewayapi.Proxy {
-	return gatewayapi.Proxy{Namespace: Namespace, Name: Namespace + "/" + name, ID: name, Group: "pool/main", Available: true, Serving: true}
+	return gatewayapi.Proxy{
+		Namespace: Namespace,
+		Name:      Namespace + "/" + name,
+		ID:        name,
+		Group:     "pool/main",
+		Available: true,
+		Serving:   true,
+	}
 }
 
 // Client returns a client of Principal that accepts any proxy.
@@ -49,14 +56,24 @@ func Client() *exits.Client {
 
 // NewFleet returns a Fleet that has those proxies and no Site.
 func NewFleet(proxies ...gatewayapi.Proxy) *Fleet {
-	f := &Fleet{Sites: &site.Holder{}, Usage: accounting.NewUsage(func() bool { return false }), History: ownership.NewHistory()}
+	f := &Fleet{
+		Sites:   &site.Holder{},
+		Usage:   accounting.NewUsage(func() bool { return false }),
+		History: ownership.NewHistory(),
+	}
 	f.Manager = exits.New(exits.Options{
-		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Usage: f.Usage, Budgets: accounting.NewBudgets(""),
+		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}),
+		Usage: f.Usage, Budgets: accounting.NewBudgets(""),
 		Sites: f.Sites, CrawlDelay: func(string, string) time.Duration { return 0 }, MayRefetch: f.History.MayRefetch,
 		ReportDue: timing.NewSignal(), Clock: clock.RealClock{}, Lease: leaseWithoutOperator,
 	})
+
 	login := gatewayapi.Login{Digest: Client().Password, Principal: gatewayapi.Principal{Name: Principal}}
-	f.Manager.Apply(&gatewayapi.Update{Epoch: "1", Settings: &gatewayapi.Settings{Logins: []gatewayapi.Login{login}}, Proxies: proxies}, true)
+	f.Manager.Apply(&gatewayapi.Update{
+		Epoch:    "1",
+		Settings: &gatewayapi.Settings{Logins: []gatewayapi.Login{login}},
+		Proxies:  proxies,
+	}, true)
 	return f
 }
 
@@ -72,8 +89,8 @@ func (f *Fleet) SetSite(spec site.Spec) {
 	f.Sites.Set(site.NewIndex([]*site.Spec{&spec}))
 }
 
-// Try begins an inspected try for a path at Host, through the proxy that pin names or through any proxy if pin is empty. It fails the test
-// if no exit is free.
+// Try begins an inspected try for a path at Host, through the proxy that pin names or through any
+// proxy if pin is empty. It fails the test if no exit is free.
 func (f *Fleet) Try(t testing.TB, pin, path string) *exits.Try {
 	t.Helper()
 	return f.TryAt(t, Host, pin, path)
@@ -87,6 +104,7 @@ func (f *Fleet) TryAt(t testing.TB, host, pin, path string) *exits.Try {
 	page := exits.Page{Address: host + ":443", ServerName: host, Authority: host, Path: path, Use: ownership.AsSent}
 	search := &exits.Search{}
 	search.Begin(f.Manager, exits.Query{Client: client, Host: host, Page: page, Peer: patientPeer{}})
+
 	try, refusal := search.Acquire(t.Context(), &exits.Need{})
 	if refusal != nil {
 		t.Fatalf("%s has got no exit: %+v", path, refusal)

@@ -9,7 +9,8 @@ import (
 // MaxWait bounds Client.Wait.
 const MaxWait = 300 * time.Second
 
-// Client is who makes a request, and what its user name asks for. It does not change once it has been admitted.
+// Client is who makes a request, and what its user name asks for. It does not change once it has
+// been admitted.
 type Client struct {
 	Principal string
 	Password  gatewayapi.Digest
@@ -23,7 +24,8 @@ type Client struct {
 	Mirror bool
 	// Cache asks for scripts, styles and fonts from the gateway's cache.
 	Cache bool
-	// Pin is the namespace/name of the only proxy to use, or empty. That proxy is used whatever is held against it, and nothing is learned.
+	// Pin is the namespace/name of the only proxy to use, or empty. That proxy is used whatever is
+	// held against it, and nothing is learned.
 	Pin       string
 	TTL, Wait time.Duration
 }

@@ -11,7 +11,8 @@ import (
 // cooldowns has the cooldowns by their target, and then by their owner.
 type cooldowns map[string]map[owner]policy.Cooldown
 
-// owner is a hash of the ID of a proxy, or of an exit address. With it, a pick reads one cache line of each proxy, which matters in a large fleet.
+// owner is a hash of the ID of a proxy, or of an exit address. With it, a pick reads one cache line
+// of each proxy, which matters in a large fleet.
 type owner uint64
 
 var ownerSeed = maphash.MakeSeed()
@@ -27,6 +28,7 @@ func (all cooldowns) set(c gatewayapi.Cooldown, now time.Time) {
 		}
 		return
 	}
+
 	if owners == nil {
 		owners = map[owner]policy.Cooldown{}
 		all[c.Target] = owners
@@ -36,7 +38,8 @@ func (all cooldowns) set(c gatewayapi.Cooldown, now time.Time) {
 
 // HostCooldowns has the cooldowns that apply to one host. It is valid until the next update.
 type HostCooldowns struct {
-	// first has the cooldowns of the first target that covers the host, and others those of any further targets, which are rare.
+	// first has the cooldowns of the first target that covers the host, and others those of any
+	// further targets, which are rare.
 	first  map[owner]policy.Cooldown
 	others []map[owner]policy.Cooldown
 }
@@ -53,6 +56,7 @@ func (all cooldowns) forHost(host string) (found HostCooldowns) {
 	if len(all) == 0 {
 		return found
 	}
+
 	for name := range (policy.Target{Host: host}).Names() {
 		switch owners := all[name]; {
 		case owners == nil:
@@ -68,7 +72,8 @@ func (all cooldowns) forHost(host string) (found HostCooldowns) {
 // Any reports whether some exit has a cooldown for the host.
 func (cs *HostCooldowns) Any() bool { return cs.first != nil }
 
-// Of returns the sum of the cooldowns of e. An exit of a vendor that has been given up is in cooldown for good.
+// Of returns the sum of the cooldowns of e. An exit of a vendor that has been given up is in
+// cooldown for good.
 func (cs *HostCooldowns) Of(e Exit, now time.Time) (sum policy.Cooldown) {
 	if cs.Any() {
 		sum = e.Proxy.addCooldowns(sum, cs.first, now)
@@ -76,6 +81,7 @@ func (cs *HostCooldowns) Of(e Exit, now time.Time) (sum policy.Cooldown) {
 	for _, owners := range cs.others {
 		sum = e.Proxy.addCooldowns(sum, owners, now)
 	}
+
 	if id := e.Vendor; id != nil && !id.IsUsable() {
 		return sum.Add(policy.Cooldown{Until: now.Add(time.Hour), Banned: id.state == banned}, now)
 	}
@@ -91,7 +97,8 @@ func (p *Proxy) addCooldowns(sum policy.Cooldown, owners map[owner]policy.Cooldo
 	return sum
 }
 
-// CooldownFor returns the sum of the cooldowns that apply to c on e for host. None applies to a pinned client.
+// CooldownFor returns the sum of the cooldowns that apply to c on e for host. None applies to a
+// pinned client.
 func (v *View) CooldownFor(c *Client, e Exit, host string, now time.Time) policy.Cooldown {
 	if c.Pin != "" {
 		return policy.Cooldown{}
@@ -100,7 +107,8 @@ func (v *View) CooldownFor(c *Client, e Exit, host string, now time.Time) policy
 	return applying.Of(e, now)
 }
 
-// CooldownOf returns the sum of the cooldowns of p for host. Unlike CooldownFor, it makes no exception for a pinned client.
+// CooldownOf returns the sum of the cooldowns of p for host. Unlike CooldownFor, it makes no
+// exception for a pinned client.
 func (v *View) CooldownOf(p *Proxy, host string, now time.Time) policy.Cooldown {
 	applying := v.cooldowns.forHost(host)
 	return applying.Of(Exit{Proxy: p}, now)

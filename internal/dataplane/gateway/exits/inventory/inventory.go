@@ -1,10 +1,12 @@
-// Package inventory has the exits of one gateway: the proxies that the operator has announced, the leases that it has granted, and the IDs
-// of rotating vendors. It takes no lock. Its caller must serialize all calls, except those that are documented as safe without that.
+// Package inventory has the exits of one gateway: the proxies that the operator has announced, the
+// leases that it has granted, and the IDs of rotating vendors. It takes no lock. Its caller must
+// serialize all calls, except those that are documented as safe without that.
 //
 // An Inventory has three parts:
 //
-//   - The View (view.go) has the proxies (proxy.go), their cooldowns (cooldowns.go) and the logins. Its index (picker.go) finds the least
-//     loaded proxy of a client in constant time. A Shortlist (shortlist.go) does that where most proxies are held back.
+//   - The View (view.go) has the proxies (proxy.go), their cooldowns (cooldowns.go) and the logins.
+//     Its index (picker.go) finds the least loaded proxy of a client in constant time. A Shortlist
+//     (shortlist.go) does that where most proxies are held back.
 //   - Leases (leases.go) has the leases of sessions and of connections to capped proxies.
 //   - VendorExits (vendor_exits.go) has the IDs that are in use or idle.
 //
@@ -36,8 +38,8 @@ type Options struct {
 	ReportDue timing.Signal
 	// Clock only times the ends of leases.
 	Clock clock.WithDelayedExecution
-	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors. If it is 0, both are random, so that short runs and
-	// several replicas do not all begin with the same exits.
+	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors. If it is 0,
+	// both are random, so that short runs and several replicas do not all begin with the same exits.
 	Seed uint64
 
 	// Cut must close the connections under a lease.
@@ -61,12 +63,19 @@ type Inventory struct {
 // New returns an Inventory that has no exit until it gets a snapshot.
 func New(o Options) *Inventory {
 	view, vendor := newView(&o), newVendorExits(&o)
-	return &Inventory{View: view, Leases: newLeases(&o, view, vendor), Vendor: vendor, transport: o.Transport, budgets: o.Budgets}
+	return &Inventory{
+		View:      view,
+		Leases:    newLeases(&o, view, vendor),
+		Vendor:    vendor,
+		transport: o.Transport,
+		budgets:   o.Budgets,
+	}
 }
 
 // Changes says what an update has done to the proxies.
 type Changes struct {
-	// Withdrawn says that a proxy has gone or has stopped serving, and InUse that a proxy with open tries has changed.
+	// Withdrawn says that a proxy has gone or has stopped serving, and InUse that a proxy with open
+	// tries has changed.
 	Withdrawn, InUse bool
 }
 
@@ -85,10 +94,12 @@ func (inv *Inventory) Apply(u *gatewayapi.Update, snapshot bool, now time.Time) 
 	if u.Budgets != nil {
 		inv.setBudgets(u.Budgets, now)
 	}
+
 	changes := inv.applyProxies(u, now)
 	for _, c := range u.Cooldowns {
 		v.cooldowns.set(c, now)
 	}
+
 	for _, r := range u.Retired {
 		inv.Leases.retire(r, now)
 	}
@@ -104,6 +115,7 @@ func (inv *Inventory) restart(u *gatewayapi.Update) {
 	for i := range u.Proxies {
 		remains[u.Proxies[i].Name] = true
 	}
+
 	for name := range inv.View.picker.proxies {
 		if !remains[name] {
 			inv.remove(name)
@@ -127,21 +139,25 @@ func (inv *Inventory) applyProxies(u *gatewayapi.Update, now time.Time) Changes 
 		}
 		inv.remove(name)
 	}
+
 	for _, state := range u.Proxies {
 		p := fleet.proxies[state.Name]
 		if p != nil && p.Spec.Serving && (!state.Serving || state.ID != p.Spec.ID) {
 			leaving[p.Spec.ID] = true
 		}
+
 		if p == nil || !reflect.DeepEqual(p.Spec.Proxy, state) {
 			changes.Withdrawn = changes.Withdrawn || !state.Serving
 			changes.InUse = changes.InUse || p != nil && p.load > 0
 			p.closeStock(inv.transport)
 			p = fleet.put(newSpec(state), inv.budgets.Covering(state.Namespace, state.Attributes))
 		}
+
 		if state.Available && p.joined.IsZero() {
 			p.joined = now
 		}
 	}
+
 	inv.transport.DropProxies(leaving) // those proxies would otherwise wait for their idle connections when they stop
 	return changes
 }

@@ -26,7 +26,12 @@ const (
 var proxies = []gatewayapi.Proxy{
 	{Name: "plain", ID: "plain", Available: true, Exits: []string{"192.0.2.1"}},
 	{Name: "capped", ID: "capped", Available: true, Capped: true},
-	{Name: "vendor", ID: "vendor", Available: true, Rotating: &rotating.Spec{Username: "u-{id}", IDs: rotating.Words(8, 36), MaxAgeSeconds: int64(maxAge.Seconds())}},
+	{
+		Name: "vendor", ID: "vendor", Available: true,
+		Rotating: &rotating.Spec{
+			Username: "u-{id}", IDs: rotating.Words(8, 36), MaxAgeSeconds: int64(maxAge.Seconds()),
+		},
+	},
 }
 
 // rig is an Inventory that has the proxies, with a record of its callbacks.
@@ -49,12 +54,14 @@ func newRig(t *testing.T) *rig {
 	}
 	r.transport = transport.New(transport.Options{ConnectTimeout: time.Minute, Clock: r.clock})
 	r.Inventory = inventory.New(inventory.Options{
-		Transport: r.transport, Budgets: accounting.NewBudgets(""), Sites: &r.sites, ReportDue: r.reportDue, Clock: r.clock,
+		Transport: r.transport, Budgets: accounting.NewBudgets(""), Sites: &r.sites,
+		ReportDue: r.reportDue, Clock: r.clock,
 		MaxStale:       maxStale,
 		Cut:            func(l *inventory.Lease) { r.cut = append(r.cut, l.ID) },
 		MayHaveExpired: func(l *inventory.Lease) { r.mayHaveExpired <- l },
 		Forgotten:      func(e *inventory.VendorExit) { r.forgotten = append(r.forgotten, e.Name) },
 	})
+
 	r.snapshot(epoch)
 	return r
 }
@@ -83,7 +90,8 @@ func TestCooldowns_ApplyToTheirOwnerAndTargetUntilTheyEnd(t *testing.T) {
 		return func(r *rig) { r.update(gatewayapi.Update{Cooldowns: cooldowns}) }
 	}
 	for name, c := range map[string]struct {
-		// then follows the ban. The question is about the proxy plain and shop.test, unless proxy or host is set.
+		// then follows the ban. The question is about the proxy plain and shop.test, unless proxy
+		// or host is set.
 		then             func(*rig)
 		proxy, host, pin string
 		left             time.Duration
@@ -97,9 +105,13 @@ func TestCooldowns_ApplyToTheirOwnerAndTargetUntilTheyEnd(t *testing.T) {
 		"the operator can end it":       {then: set(gatewayapi.Cooldown{Owner: "plain", Target: "shop.test"})},
 		"a snapshot without it ends it": {then: func(r *rig) { r.snapshot(epoch) }},
 		"the longest of two targets counts": {
-			then: set(gatewayapi.Cooldown{Owner: "plain", Target: "www.shop.test", Left: 1000}), host: "www.shop.test", left: time.Minute,
+			then: set(gatewayapi.Cooldown{Owner: "plain", Target: "www.shop.test", Left: 1000}),
+			host: "www.shop.test", left: time.Minute,
 		},
-		"that of the exit address counts too": {then: set(gatewayapi.Cooldown{Owner: "192.0.2.1", Target: "shop.test", Left: 90_000}), left: 90 * time.Second},
+		"that of the exit address counts too": {
+			then: set(gatewayapi.Cooldown{Owner: "192.0.2.1", Target: "shop.test", Left: 90_000}),
+			left: 90 * time.Second,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -107,6 +119,7 @@ func TestCooldowns_ApplyToTheirOwnerAndTargetUntilTheyEnd(t *testing.T) {
 			if c.then != nil {
 				c.then(r)
 			}
+
 			exit := inventory.Exit{Proxy: r.View.Proxy(cmp.Or(c.proxy, "plain"))}
 			got := r.View.CooldownFor(&inventory.Client{Pin: c.pin}, exit, cmp.Or(c.host, "shop.test"), r.now())
 			applies := c.left > 0

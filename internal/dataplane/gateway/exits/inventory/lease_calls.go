@@ -17,7 +17,8 @@ type LeaseCall struct {
 	notices uint64
 }
 
-// BeginCall adds the lifetime and the session of c to req. Further connections of the session wait for the response until EndCall.
+// BeginCall adds the lifetime and the session of c to req. Further connections of the session wait
+// for the response until EndCall.
 func (all *Leases) BeginCall(c *Client, req *gatewayapi.LeaseRequest, now time.Time) *LeaseCall {
 	call := &LeaseCall{Request: *req, Sent: now, client: c, notices: all.vendor.notices}
 	call.Request.TTL = gatewayapi.MillisOf(connectionTTL)
@@ -38,13 +39,15 @@ func (all *Leases) addSession(c *Client, req *gatewayapi.LeaseRequest, now time.
 	if l == nil || l.Selector != c.Selector || !l.IsAlive(now) {
 		return
 	}
+
 	req.Previous = l.Exit.Proxy.Spec.Name
 	if e := l.Exit.Vendor; e != nil && e.IsUsable() {
 		req.PreviousExit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.expires.Sub(now))}
 	}
 }
 
-// PendingCall returns a channel that is closed once the operator has responded for the session of c, or nil if it is not being asked.
+// PendingCall returns a channel that is closed once the operator has responded for the session of
+// c, or nil if it is not being asked.
 func (all *Leases) PendingCall(c *Client) <-chan struct{} { return all.binding[c.sessionKey()] }
 
 // EndCall must follow each BeginCall, whatever the response.
@@ -55,8 +58,9 @@ func (all *Leases) EndCall(call *LeaseCall) {
 	}
 }
 
-// Accept records the lease that was granted for call. It returns nil if the lease has been retired, or if the view does not have its proxy.
-// The Move is zero unless the lease has given a session another exit.
+// Accept records the lease that was granted for call. It returns nil if the lease has been retired,
+// or if the view does not have its proxy. The Move is zero unless the lease has given a session
+// another exit.
 func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now time.Time) (_ *Lease, move Move) {
 	c, p, l := call.client, all.view.Instance(resp.Name, resp.Proxy), all.byID[resp.ID]
 	_, retired := all.retired[resp.ID]
@@ -66,14 +70,17 @@ func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now t
 		}
 		return nil, Move{}
 	}
+
 	if l == nil {
 		l = &Lease{ID: resp.ID}
 		all.byID[l.ID] = l
 	}
+
 	l.Exit.Proxy = p
 	if resp.Exit != nil && l.Exit.Vendor == nil {
 		l.Exit.Vendor = all.vendor.useGranted(resp.Exit, p, c.Principal, now)
 	}
+
 	// The notice that the exit is spent can have overtaken the response.
 	l.doubted = l.Exit.Vendor != nil && call.notices != all.vendor.notices
 	if c.Session != "" {

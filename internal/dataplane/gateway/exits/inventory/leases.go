@@ -14,14 +14,16 @@ import (
 )
 
 const (
-	// connectionTTL is how far ahead a lease is extended while it has connections. It bounds how long a gateway that has died keeps
-	// the slot of a capped proxy, and how long the operator can be away before such a connection is closed.
+	// connectionTTL is how far ahead a lease is extended while it has connections. It bounds how
+	// long a gateway that has died keeps the slot of a capped proxy, and how long the operator can
+	// be away before such a connection is closed.
 	connectionTTL = gatewayapi.CappedValidity
 	// shortestTTL leaves time for the first extension.
 	shortestTTL = 2 * time.Second
 	// expiryMargin is how long before the end of its lease a connection to a capped proxy is closed.
 	expiryMargin = 200 * time.Millisecond
-	// LongestCall is longer than any request for a lease can take. A retired lease is remembered for that long.
+	// LongestCall is longer than any request for a lease can take. A retired lease is remembered
+	// for that long.
 	LongestCall = MaxWait + 2*operatorclient.CallTimeout
 	// maxReleased bounds the releases that are kept while the operator is away.
 	maxReleased = 100_000
@@ -38,19 +40,23 @@ type Lease struct {
 	Session *Session
 	// Selector is the selector with which the session was started.
 	Selector string
-	// Served says that the lease has carried something other than rejections. The user of the lease keeps it.
+	// Served says that the lease has carried something other than rejections. The user of the lease
+	// keeps it.
 	Served bool
 
-	// session has no id unless this is the current lease of a session. Any other lease is released with its last connection.
+	// session has no id unless this is the current lease of a session. Any other lease is released
+	// with its last connection.
 	session sessionKey
 	ttl     time.Duration
 	users   int
-	// granted is until when the gateway may use the lease. On a capped proxy that is at most connectionTTL ahead, while the ledger keeps
-	// a session's lease until kept. Both times are zero once the lease has ended.
+	// granted is until when the gateway may use the lease. On a capped proxy that is at most
+	// connectionTTL ahead, while the ledger keeps a session's lease until kept. Both times are zero
+	// once the lease has ended.
 	granted, kept time.Time
 	// wanted is when the session ends without further use.
 	wanted time.Time
-	// doubted says that the ledger may have ended or moved the session, so the operator is asked before the next use.
+	// doubted says that the ledger may have ended or moved the session, so the operator is asked
+	// before the next use.
 	doubted bool
 	// expiry closes the connections to a capped proxy.
 	expiry clock.Timer
@@ -64,8 +70,8 @@ func (l *Lease) HasExpired(now time.Time) bool {
 	return l.Exit.Proxy.Spec.Capped && !l.granted.After(now)
 }
 
-// NeedsConfirmation reports whether the operator should be asked before l is used again. An idle lease on a capped proxy could end
-// before a new connection under it is reported.
+// NeedsConfirmation reports whether the operator should be asked before l is used again. An idle
+// lease on a capped proxy could end before a new connection under it is reported.
 func (l *Lease) NeedsConfirmation(now time.Time) bool {
 	runningOut := l.Exit.Proxy.Spec.Capped && l.users == 0 && l.granted.Sub(now) < min(l.ttl, connectionTTL)*2/3
 	idHasExpired := l.Exit.Vendor != nil && l.Exit.Vendor.HasExpired(now)
@@ -88,9 +94,11 @@ type Leases struct {
 	unleased unleasedSessions
 	// perPrincipal counts the sessions of each principal.
 	perPrincipal map[string]int
-	// binding has the sessions for which the operator is being asked. A channel is closed when the operator has responded.
+	// binding has the sessions for which the operator is being asked. A channel is closed when the
+	// operator has responded.
 	binding map[sessionKey]chan struct{}
-	// retired has the leases that were retired, and when. The response that grants such a lease can still be on its way.
+	// retired has the leases that were retired, and when. The response that grants such a lease can
+	// still be on its way.
 	retired map[string]time.Time
 	// released has the leases that the next report gives back.
 	released []string
@@ -98,7 +106,8 @@ type Leases struct {
 
 func newLeases(o *Options, view *View, vendor *VendorExits) *Leases {
 	return &Leases{
-		clock: o.Clock, reportDue: o.ReportDue, view: view, vendor: vendor, cut: o.Cut, mayHaveExpired: o.MayHaveExpired,
+		clock: o.Clock, reportDue: o.ReportDue, view: view, vendor: vendor,
+		cut: o.Cut, mayHaveExpired: o.MayHaveExpired,
 		byID: map[string]*Lease{}, sessions: map[sessionKey]*Lease{}, perPrincipal: map[string]int{},
 		binding: map[sessionKey]chan struct{}{}, retired: map[string]time.Time{},
 	}
@@ -145,8 +154,8 @@ func (all *Leases) DisownAll() {
 	}
 }
 
-// grant records that the operator, which was asked at sent for ttl, has made l valid for that long. It makes sure that a capped proxy is
-// not used beyond that time.
+// grant records that the operator, which was asked at sent for ttl, has made l valid for that long.
+// It makes sure that a capped proxy is not used beyond that time.
 func (all *Leases) grant(l *Lease, sent time.Time, ttl, valid gatewayapi.Millis, now time.Time) {
 	sent = sent.Add(-expiryMargin)
 	l.granted = policy.Later(l.granted, sent.Add(valid.Duration()))
@@ -157,6 +166,7 @@ func (all *Leases) grant(l *Lease, sent time.Time, ttl, valid gatewayapi.Millis,
 	case valid > 0:
 		l.kept = sent.Add(max(ttl, valid).Duration())
 	}
+
 	switch {
 	case l.expiry != nil:
 		l.expiry.Reset(l.granted.Sub(now))
@@ -182,7 +192,8 @@ func (all *Leases) doubt(newEpoch bool) {
 	}
 }
 
-// lose follows the end of l in the ledger. On an uncapped proxy, its connections go on, and its session is restored with the next use.
+// lose follows the end of l in the ledger. On an uncapped proxy, its connections go on, and its
+// session is restored with the next use.
 func (all *Leases) lose(l *Lease) {
 	l.doubted = true
 	l.granted, l.kept = time.Time{}, time.Time{}
@@ -198,6 +209,7 @@ func (all *Leases) retire(r gatewayapi.Retired, now time.Time) {
 		all.release(r.ID)
 		return
 	}
+
 	if r.Cut {
 		all.cutUsers(l)
 	} else if l.session.id != "" { // the session has not been ended, so it has moved or is about to
@@ -217,6 +229,7 @@ func (all *Leases) joinSession(l *Lease, c *Client, now time.Time) {
 		all.sessions[l.session] = l
 		all.perPrincipal[c.Principal]++
 	}
+
 	l.ttl = c.TTL
 	l.wanted = now.Add(c.TTL)
 }
@@ -249,7 +262,8 @@ func (all *Leases) release(id string) {
 	all.reportDue.Send() // another request may be waiting for the slot
 }
 
-// Due forgets the sessions that have ended, and returns the leases to extend. Extend takes the operator's response.
+// Due forgets the sessions that have ended, and returns the leases to extend. Extend takes the
+// operator's response.
 func (all *Leases) Due(now time.Time) map[string]gatewayapi.Millis {
 	maps.DeleteFunc(all.retired, func(_ string, at time.Time) bool { return now.Sub(at) > LongestCall })
 	extend := map[string]gatewayapi.Millis{}
@@ -262,11 +276,13 @@ func (all *Leases) Due(now time.Time) map[string]gatewayapi.Millis {
 			}
 			wanted = now.Add(ttl)
 		}
+
 		endsTooSoon := wanted.Sub(l.kept) > 2*expiryMargin && l.kept.Sub(now) < max(ttl*2/3, shortestTTL)
 		slotEndsSoon := l.users > 0 && ttl > connectionTTL && l.granted.Sub(now) < connectionTTL*2/3
 		switch {
 		case !wanted.After(now):
-			// The lease is not released. Another gateway may keep it alive, and a release could overtake this gateway's next request for it.
+			// The lease is not released. Another gateway may keep it alive, and a release could
+			// overtake this gateway's next request for it.
 			all.leaveSession(l)
 			all.forget(l)
 		case l.kept.IsZero(): // the lease has ended
@@ -277,7 +293,8 @@ func (all *Leases) Due(now time.Time) map[string]gatewayapi.Millis {
 	return extend
 }
 
-// Extend takes the extensions that the operator has granted for a report that was sent at sent. A lease without one has ended.
+// Extend takes the extensions that the operator has granted for a report that was sent at sent. A
+// lease without one has ended.
 func (all *Leases) Extend(asked, granted map[string]gatewayapi.Millis, sent, now time.Time) {
 	for id, ttl := range asked {
 		switch valid, extended := granted[id]; {

@@ -70,6 +70,7 @@ func TestLeases_KeepASessionForItsTTLAfterItsLastUseAndNeverReleaseIt(t *testing
 	if r.Leases.OfSession(&inventory.Client{Principal: "other", Session: "s"}) != nil {
 		t.Error("another principal shares the session")
 	}
+
 	r.clock.Step(time.Second)
 	r.Leases.Due(r.now())
 	if r.Leases.OfSession(c) != nil || r.Leases.SessionsOf("team") != 0 {
@@ -85,6 +86,7 @@ func TestLeases_ReleaseTheOldLeaseOfAMovedSessionAfterItsLastConnection(t *testi
 	if r.Leases.OfSession(c) != moved || r.Leases.SessionsOf("team") != 1 {
 		t.Error("the new lease has not replaced the old one")
 	}
+
 	r.want("released while it is in use", r.Leases.TakeReleased())
 	r.Leases.Unuse(old, r.now())
 	r.want("released", r.Leases.TakeReleased(), "l")
@@ -97,6 +99,7 @@ func TestLeases_LetFurtherRequestsOfASessionWaitForOneCall(t *testing.T) {
 	if pending == nil || r.Leases.PendingCall(session("other")) != nil {
 		t.Fatal("the call is not pending for exactly its own session")
 	}
+
 	r.Leases.EndCall(call)
 	select {
 	case <-pending:
@@ -122,10 +125,14 @@ func TestLeases_CutACappedProxyBeforeItsLeaseEndsUnlessThatIsExtended(t *testing
 				if due := r.Leases.Due(r.now()); len(due) > 0 {
 					t.Errorf("a new lease is extended by %v", due)
 				}
+
 				r.clock.Step(gatewayapi.CappedValidity / 2)
 				if c.extended {
-					r.Leases.Extend(r.Leases.Due(r.now()), map[string]gatewayapi.Millis{"l": gatewayapi.MillisOf(gatewayapi.CappedValidity)}, r.now(), r.now())
+					r.Leases.Extend(r.Leases.Due(r.now()),
+						map[string]gatewayapi.Millis{"l": gatewayapi.MillisOf(gatewayapi.CappedValidity)},
+						r.now(), r.now())
 				}
+
 				r.clock.Step(gatewayapi.CappedValidity/2 - time.Millisecond)
 				synctest.Wait()
 				for len(r.mayHaveExpired) > 0 {
@@ -143,14 +150,21 @@ func TestLeases_FollowWhatTheLedgerSaysAboutASessionInUse(t *testing.T) {
 		return func(r *rig) { r.update(gatewayapi.Update{Retired: []gatewayapi.Retired{{ID: "l", Cut: cut}}}) }
 	}
 	type state struct{ cut, doubted, ended bool }
+
 	for name, c := range map[string]struct {
 		proxy string
 		event func(*rig)
 		want  state
 	}{
-		"a gap in the watch needs a confirmation":     {"capped", func(r *rig) { r.snapshot(epoch) }, state{doubted: true}},
-		"a new epoch cuts a capped proxy":             {"capped", func(r *rig) { r.snapshot("2") }, state{cut: true, doubted: true}},
-		"a new epoch does not cut an uncapped proxy":  {"plain", func(r *rig) { r.snapshot("2") }, state{doubted: true}},
+		"a gap in the watch needs a confirmation": {
+			"capped", func(r *rig) { r.snapshot(epoch) }, state{doubted: true},
+		},
+		"a new epoch cuts a capped proxy": {
+			"capped", func(r *rig) { r.snapshot("2") }, state{cut: true, doubted: true},
+		},
+		"a new epoch does not cut an uncapped proxy": {
+			"plain", func(r *rig) { r.snapshot("2") }, state{doubted: true},
+		},
 		"a refused extension cuts a capped proxy":     {"capped", refuseExtension, state{cut: true, doubted: true}},
 		"a retired lease keeps its connections":       {"plain", retire(false), state{ended: true}},
 		"a retired lease is cut if the operator asks": {"plain", retire(true), state{cut: true, ended: true}},
@@ -159,7 +173,10 @@ func TestLeases_FollowWhatTheLedgerSaysAboutASessionInUse(t *testing.T) {
 			r := newRig(t)
 			l := r.use(session("s"), c.proxy)
 			c.event(r)
-			got := state{cut: len(r.cut) > 0, doubted: l.NeedsConfirmation(r.now()), ended: r.Leases.OfSession(session("s")) == nil}
+			got := state{
+				cut: len(r.cut) > 0, doubted: l.NeedsConfirmation(r.now()),
+				ended: r.Leases.OfSession(session("s")) == nil,
+			}
 			if got != c.want {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
@@ -170,9 +187,11 @@ func TestLeases_FollowWhatTheLedgerSaysAboutASessionInUse(t *testing.T) {
 
 func TestLeases_GiveBackAGrantThatAnUpdateHasOvertaken(t *testing.T) {
 	for name, overtake := range map[string]func(*rig){
-		"the lease is retired":  func(r *rig) { r.update(gatewayapi.Update{Retired: []gatewayapi.Retired{{ID: "l"}}}) },
-		"the proxy is removed":  func(r *rig) { r.update(gatewayapi.Update{Removed: []string{"capped"}}) },
-		"the proxy is replaced": func(r *rig) { r.update(gatewayapi.Update{Proxies: []gatewayapi.Proxy{{Name: "capped", ID: "new"}}}) },
+		"the lease is retired": func(r *rig) { r.update(gatewayapi.Update{Retired: []gatewayapi.Retired{{ID: "l"}}}) },
+		"the proxy is removed": func(r *rig) { r.update(gatewayapi.Update{Removed: []string{"capped"}}) },
+		"the proxy is replaced": func(r *rig) {
+			r.update(gatewayapi.Update{Proxies: []gatewayapi.Proxy{{Name: "capped", ID: "new"}}})
+		},
 		"the epoch has changed": func(r *rig) { r.snapshot("2") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -195,9 +214,11 @@ func TestLeases_AreConfirmedBeforeAUseOnlyIfTheyMayEndTooSoon(t *testing.T) {
 		after             time.Duration
 		confirms, expired bool
 	}{
-		"a new lease on a capped proxy":     {proxy: "capped"},
-		"an idle one that is running out":   {proxy: "capped", after: late, confirms: true},
-		"one that has run out":              {proxy: "capped", after: gatewayapi.CappedValidity, confirms: true, expired: true},
+		"a new lease on a capped proxy":   {proxy: "capped"},
+		"an idle one that is running out": {proxy: "capped", after: late, confirms: true},
+		"one that has run out": {
+			proxy: "capped", after: gatewayapi.CappedValidity, confirms: true, expired: true,
+		},
 		"the reports extend a busy one":     {proxy: "capped", after: late, busy: true},
 		"an uncapped proxy has no slot":     {proxy: "plain", after: sessionTTL},
 		"an ID that its vendor keeps":       {proxy: "vendor"},
@@ -208,12 +229,15 @@ func TestLeases_AreConfirmedBeforeAUseOnlyIfTheyMayEndTooSoon(t *testing.T) {
 			if c.proxy == "vendor" {
 				resp = r.grantedWithID(late)
 			}
+
 			l, then := r.accept(session("s"), resp), r.now().Add(c.after)
 			if c.busy {
 				r.Leases.Use(l)
 			}
+
 			if l.NeedsConfirmation(then) != c.confirms || l.HasExpired(then) != c.expired {
-				t.Errorf("the lease needs a confirmation: %t, and has expired: %t", l.NeedsConfirmation(then), l.HasExpired(then))
+				t.Errorf("the lease needs a confirmation: %t, and has expired: %t",
+					l.NeedsConfirmation(then), l.HasExpired(then))
 			}
 		})
 	}
@@ -227,9 +251,11 @@ func TestLeases_AreExtendedOnlyIfTheyWouldEndBeforeTheirSession(t *testing.T) {
 		wantExtends bool
 	}{
 		"a busy session with most of its time left": {proxy: "plain", busy: true, after: sessionTTL / 6},
-		"a busy session with half of it left":       {proxy: "plain", busy: true, after: sessionTTL / 2, wantExtends: true},
-		"an idle session ends with its lease":       {proxy: "plain", after: sessionTTL / 2},
-		"and lets the slot of a capped proxy go":    {proxy: "capped", after: gatewayapi.CappedValidity / 2},
+		"a busy session with half of it left": {
+			proxy: "plain", busy: true, after: sessionTTL / 2, wantExtends: true,
+		},
+		"an idle session ends with its lease":    {proxy: "plain", after: sessionTTL / 2},
+		"and lets the slot of a capped proxy go": {proxy: "capped", after: gatewayapi.CappedValidity / 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)

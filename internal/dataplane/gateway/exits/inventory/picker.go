@@ -17,9 +17,9 @@ import (
 // Beyond these bounds all classes are dropped, and rebuilt as they are used. A slot takes 48 bytes.
 const maxClasses, maxSlots = 1024, 200_000
 
-// picker is an index of the available proxies in the order of policy.PreferRotation, and finds the first uncapped one in constant time. For
-// each class of requests, it keeps the matching proxies in one list per tier and level. A proxy joins a list at its end whenever a use begins
-// or ends.
+// picker is an index of the available proxies in the order of policy.PreferRotation, and finds the
+// first uncapped one in constant time. For each class of requests, it keeps the matching proxies in
+// one list per tier and level. A proxy joins a list at its end whenever a use begins or ends.
 type picker struct {
 	proxies map[string]*Proxy
 	classes map[classKey]*Class
@@ -57,6 +57,7 @@ func (k *picker) put(s *Spec, coverage *accounting.Coverage) *Proxy {
 	} else {
 		k.withdraw(p)
 	}
+
 	p.Spec = s
 	p.Tier = min(s.Tier, policy.TopTier)
 	p.Capped = s.Capped
@@ -67,6 +68,7 @@ func (k *picker) put(s *Spec, coverage *accounting.Coverage) *Proxy {
 	for i, address := range s.Exits[:min(len(s.Exits), 2)] {
 		p.owners[1+i] = ownerOf(address)
 	}
+
 	k.countAvailable(s, 1)
 	for _, c := range k.classes {
 		k.offer(c, p)
@@ -88,6 +90,7 @@ func (k *picker) withdraw(p *Proxy) {
 		p.slots.unlink()
 		k.slots--
 	}
+
 	for _, c := range k.classes {
 		if c.matches(p) {
 			c.count(p, -1)
@@ -107,10 +110,12 @@ func (k *picker) offer(c *Class, p *Proxy) {
 	if !c.matches(p) {
 		return
 	}
+
 	c.count(p, 1)
 	if !p.Spec.Available {
 		return
 	}
+
 	entry := &p.first
 	if p.slots != nil {
 		entry = new(slot)
@@ -150,13 +155,17 @@ func (k *picker) shuffled() iter.Seq[*Proxy] {
 	if k.seed == 0 {
 		return maps.Values(k.proxies)
 	}
-	all := slices.SortedFunc(maps.Values(k.proxies), func(a, b *Proxy) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
+
+	all := slices.SortedFunc(maps.Values(k.proxies), func(a, b *Proxy) int {
+		return cmp.Compare(a.Spec.Name, b.Spec.Name)
+	})
 	random := rand.New(rand.NewPCG(k.seed, 0)) //nolint:gosec // the order is no secret
 	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return slices.Values(all)
 }
 
-// AddLoad counts n further tries through p, and moves p to the end of the bucket for its new level in every class.
+// AddLoad counts n further tries through p, and moves p to the end of the bucket for its new level
+// in every class.
 func (p *Proxy) AddLoad(n int) {
 	p.load += n
 	for s := p.slots; s != nil; s = s.sibling {
@@ -168,7 +177,8 @@ func (p *Proxy) AddLoad(n int) {
 // GiveWay moves p behind the other proxies with the same load, as if it had been used.
 func (p *Proxy) GiveWay() { p.AddLoad(0) }
 
-// passedInPlace is how many proxies a pick passes over before it starts moving them to the end of their bucket.
+// passedInPlace is how many proxies a pick passes over before it starts moving them to the end of
+// their bucket.
 const passedInPlace = 16
 
 // Class has the proxies that one login and selector match.
@@ -196,6 +206,7 @@ func (c *Class) count(p *Proxy, n int) {
 	if c.census[k] == 0 {
 		delete(c.census, k)
 	}
+
 	if k.Exhausted && n > 0 {
 		c.exhausted[p] = struct{}{}
 	} else {
@@ -213,7 +224,8 @@ func (c *Class) CountIf(matches func(Kind) bool) (total int) {
 	return total
 }
 
-// TierList has the proxies of one class and tier, in circular lists that each have an empty slot as their head.
+// TierList has the proxies of one class and tier, in circular lists that each have an empty slot as
+// their head.
 type TierList struct {
 	// buckets have the uncapped proxies by level. None below lowest has an entry.
 	buckets []*slot
@@ -241,11 +253,13 @@ func (s *slot) link() {
 	for len(c.lists) <= int(p.Tier) {
 		c.lists = append(c.lists, TierList{capped: newHead()})
 	}
+
 	l := &c.lists[p.Tier]
 	if p.Capped {
 		s.insertBefore(l.capped)
 		return
 	}
+
 	rank := policy.Rank{Load: p.load}
 	level := rank.Level()
 	for len(l.buckets) <= level {
@@ -265,7 +279,8 @@ func (s *slot) unlink() { s.prev.next, s.next.prev = s.next, s.prev }
 // HasCapped reports whether the tier has an available proxy that only the operator can give out.
 func (l *TierList) HasCapped() bool { return l.capped.next != l.capped }
 
-// Pick returns the first uncapped proxy for which usable is true, or nil. It takes a proxy that is avoided for host only if no other is left.
+// Pick returns the first uncapped proxy for which usable is true, or nil. It takes a proxy that is
+// avoided for host only if no other is left.
 func (l *TierList) Pick(host string, now time.Time, usable func(*Proxy) bool) (avoided *Proxy) {
 	passed := 0
 	for level := l.lowest; level < len(l.buckets); level++ {
@@ -273,6 +288,7 @@ func (l *TierList) Pick(host string, now time.Time, usable func(*Proxy) bool) (a
 		if head.next == head && level == l.lowest {
 			l.lowest++
 		}
+
 		for s := head.next; s != head; s = s.next {
 			switch p := s.proxy; {
 			case !usable(p):
@@ -291,7 +307,8 @@ func (l *TierList) Pick(host string, now time.Time, usable func(*Proxy) bool) (a
 	return avoided
 }
 
-// Members yields the available proxies of c in those tiers, in their order. The capped proxies of each tier come last.
+// Members yields the available proxies of c in those tiers, in their order. The capped proxies of
+// each tier come last.
 func (c *Class) Members(tiers policy.Tiers) iter.Seq[*Proxy] {
 	return func(yield func(*Proxy) bool) {
 		for _, l := range c.ByTier(tiers) {

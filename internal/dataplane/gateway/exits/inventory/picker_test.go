@@ -30,14 +30,17 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 		names, countries := rapid.IntRange(0, 40), rapid.SampledFrom([]string{"", "de", "fr"})
 		put := func(t *rapid.T, i int) {
 			k.put(&Spec{Proxy: gatewayapi.Proxy{
-				Name: fmt.Sprint(i), ID: fmt.Sprint(i, rapid.Bool().Draw(t, "replaced")), Available: rapid.IntRange(0, 9).Draw(t, "available") < 9,
+				Name: fmt.Sprint(i), ID: fmt.Sprint(i, rapid.Bool().Draw(t, "replaced")),
+				Available:  rapid.IntRange(0, 9).Draw(t, "available") < 9,
 				Attributes: map[string]string{"country": countries.Draw(t, "country")},
-				Tier:       rapid.SampledFrom([]policy.Tier{0, 0, 1, 9}).Draw(t, "tier"), Capped: rapid.IntRange(0, 9).Draw(t, "capped") == 9,
+				Tier:       rapid.SampledFrom([]policy.Tier{0, 0, 1, 9}).Draw(t, "tier"),
+				Capped:     rapid.IntRange(0, 9).Draw(t, "capped") == 9,
 			}}, nil)
 		}
 		for i := range names.Draw(t, "fleet") {
 			put(t, i)
 		}
+
 		t.Repeat(map[string]func(*rapid.T){
 			"put":    func(t *rapid.T) { put(t, names.Draw(t, "name")) },
 			"remove": func(t *rapid.T) { k.remove(fmt.Sprint(names.Draw(t, "name"))) },
@@ -54,6 +57,7 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 				if p.Selector != "" {
 					p.Filter.Selector = map[string]string{"country": p.Selector}
 				}
+
 				only := rapid.SampledFrom([]string{"", "", "3", "17"}).Draw(t, "usable")
 				usable := func(p *Proxy) bool { return strings.HasSuffix(p.Spec.Name, only) }
 				var candidates []*Proxy
@@ -62,15 +66,18 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 						candidates = append(candidates, c)
 					}
 				}
+
 				census := map[Kind]int{}
 				for _, c := range k.proxies {
 					if p.Filter.Matches(&c.Spec.Proxy) {
 						census[c.kind()]++
 					}
 				}
+
 				if counted := k.class(login, &p).census; !maps.Equal(counted, census) {
 					t.Fatalf("the class has counted %v, and a scan %v", counted, census)
 				}
+
 				got := pickFrom(k.class(login, &p), usable)
 				if got == nil && len(candidates) == 0 {
 					return

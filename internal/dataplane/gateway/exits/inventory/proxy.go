@@ -15,10 +15,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// Proxy is one instance of a proxy. It outlives its entry in the view while connections use it. Only this package changes its fields,
-// apart from Record.
+// Proxy is one instance of a proxy. It outlives its entry in the view while connections use it.
+// Only this package changes its fields, apart from Record.
 type Proxy struct {
-	// first is the entry of the proxy in one class, which saves a cache miss per pick. slots chains its entries in all classes.
+	// first is the entry of the proxy in one class, which saves a cache miss per pick. slots chains
+	// its entries in all classes.
 	first slot
 	slots *slot
 	load  int
@@ -39,7 +40,8 @@ type Proxy struct {
 	joined time.Time
 	// ids gives out the gateway's own exits of a rotating proxy.
 	ids rotating.Sequence
-	// stock is nil before the first try that could use a spare connection, and after each change of the proxy.
+	// stock is nil before the first try that could use a spare connection, and after each change of
+	// the proxy.
 	stock *transport.Stock
 }
 
@@ -64,8 +66,8 @@ func (s *Spec) InPool() bool { return strings.HasPrefix(s.Group, gatewayapi.Pool
 // InList reports whether the proxy is an entry of a list.
 func (s *Spec) InList() bool { return strings.HasPrefix(s.Group, gatewayapi.SourceGroup) }
 
-// Kind is equal for proxies between which no question about a whole class distinguishes. Such a question therefore takes time in
-// proportion to the kinds, and not to the fleet.
+// Kind is equal for proxies between which no question about a whole class distinguishes. Such a
+// question therefore takes time in proportion to the kinds, and not to the fleet.
 type Kind struct {
 	Namespace                                 string
 	Tier                                      policy.Tier
@@ -100,7 +102,8 @@ func (p *Proxy) ClosedBudget(principal string, now time.Time) *accounting.Budget
 // perConnection describes a proxy that was found to give each connection a new address.
 var perConnection = &rotating.Spec{MaxAgeSeconds: 600}
 
-// Rotation returns how p rotates, as its user has declared or as the gateway has found. It returns nil for a fixed proxy.
+// Rotation returns how p rotates, as its user has declared or as the gateway has found. It returns
+// nil for a fixed proxy.
 func (p *Proxy) Rotation() *rotating.Spec {
 	if p.Spec.Rotating == nil && p.Record.Rotates() {
 		return perConnection
@@ -108,12 +111,14 @@ func (p *Proxy) Rotation() *rotating.Spec {
 	return p.Spec.Rotating
 }
 
-// OpenStock returns the spare connections of p, or nil if an unused connection could cost money or exceed a cap. A rotating proxy can have
-// a port for each exit, and its vendor bills traffic even if no price is set.
+// OpenStock returns the spare connections of p, or nil if an unused connection could cost money or
+// exceed a cap. A rotating proxy can have a port for each exit, and its vendor bills traffic even
+// if no price is set.
 func (p *Proxy) OpenStock() *transport.Stock {
 	if p.stock != nil {
 		return p.stock
 	}
+
 	s := p.Spec
 	isFree := s.Rotating == nil && s.PerGB == 0 && !p.PerRequest && p.Coverage() == nil
 	if isFree && s.Available && !p.Removed && !s.Capped {
@@ -147,7 +152,8 @@ func (e Exit) VendorName() string {
 // ID is equal for exits that a site cannot tell apart.
 func (e Exit) ID() string { return cmp.Or(e.VendorName(), e.Proxy.Spec.ID) }
 
-// IsCurrent reports whether e fits its proxy, which may have begun or ceased to rotate, or may have changed the form of its IDs.
+// IsCurrent reports whether e fits its proxy, which may have begun or ceased to rotate, or may have
+// changed the form of its IDs.
 func (e Exit) IsCurrent() bool {
 	if e.Vendor == nil {
 		return e.Proxy.Spec.Rotating == nil
@@ -161,6 +167,7 @@ func (e Exit) CurrentSpec() *Spec {
 	if id == nil || base.Rotating == nil {
 		return base
 	}
+
 	if id.base != base {
 		s := *base
 		s.Upstream = base.Rotating.Finish(base.Upstream, id.Exit)

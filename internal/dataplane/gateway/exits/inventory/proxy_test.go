@@ -49,7 +49,8 @@ func TestProxy_IsFixedAndUsesIPv4UnlessTheOperatorSaysOtherwise(t *testing.T) {
 	}
 }
 
-// A pool's new exit is a trial of whether a site blocks the whole pool. An old exit that recovers from a failed probe must not pass for one.
+// A pool's new exit is a trial of whether a site blocks the whole pool. An old exit that recovers
+// from a failed probe must not pass for one.
 func TestProxy_JoinsWhenItIsFirstAvailable(t *testing.T) {
 	r := newRig(t)
 	var firstAvailable time.Time
@@ -60,6 +61,7 @@ func TestProxy_JoinsWhenItIsFirstAvailable(t *testing.T) {
 			firstAvailable = r.now()
 		}
 	}
+
 	if got := r.View.Describe(inventory.Exit{Proxy: r.View.Proxy("new")}).Joined; !got.Equal(firstAvailable) {
 		t.Errorf("the proxy has joined at %v, want %v", got, firstAvailable)
 	}
@@ -71,9 +73,15 @@ func TestApply_SaysWhetherAnyProxyOfAnUpdateIsWithdrawnOrInUse(t *testing.T) {
 		proxies []gatewayapi.Proxy
 		want    inventory.Changes
 	}{
-		"an idle proxy changes":               {[]gatewayapi.Proxy{serving("vendor")}, inventory.Changes{}},
-		"a busy one changes before it":        {[]gatewayapi.Proxy{serving("plain"), serving("vendor")}, inventory.Changes{InUse: true}},
-		"another one stops serving before it": {[]gatewayapi.Proxy{{Name: "capped", ID: "capped"}, serving("vendor")}, inventory.Changes{Withdrawn: true}},
+		"an idle proxy changes": {[]gatewayapi.Proxy{serving("vendor")}, inventory.Changes{}},
+		"a busy one changes before it": {
+			[]gatewayapi.Proxy{serving("plain"), serving("vendor")},
+			inventory.Changes{InUse: true},
+		},
+		"another one stops serving before it": {
+			[]gatewayapi.Proxy{{Name: "capped", ID: "capped"}, serving("vendor")},
+			inventory.Changes{Withdrawn: true},
+		},
 	} {
 		r := newRig(t)
 		r.View.Proxy("plain").AddLoad(1)
@@ -104,14 +112,19 @@ func (discard) Append([]byte)       {}
 func (discard) End([]message.Field) {}
 func (discard) Flush() error        { return nil }
 
-// A pool replaces a banned proxy under the same name. The old instance would wait for the gateway's idle connections when it stops.
+// A pool replaces a banned proxy under the same name. The old instance would wait for the gateway's
+// idle connections when it stops.
 func TestApply_ClosesTheIdleConnectionsToAProxyThatIsReplaced(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNoContent)
+	}))
 	defer server.Close()
+
 	address := netip.MustParseAddrPort(server.Listener.Addr().String())
 	upstream := proxyspec.Proxy{Scheme: "http", Host: address.Addr().String(), Port: address.Port()}
 	r := newRig(t)
 	defer r.transport.Close()
+
 	reusesConnection := func() bool {
 		t.Helper()
 		req := &message.Request{
@@ -119,7 +132,11 @@ func TestApply_ClosesTheIdleConnectionsToAProxyThatIsReplaced(t *testing.T) {
 			Authority: "shop.test", Path: "/", Client: message.NoClient{},
 			Destination: message.Destination{Host: "shop.test", Address: "shop.test:80"},
 		}
-		attempt := &transport.Attempt{Route: transport.Route{ProxyID: "old", Proxy: &upstream, User: keepingUser{}}, ConnectTimeout: time.Minute, Reuse: true}
+
+		attempt := &transport.Attempt{
+			Route:          transport.Route{ProxyID: "old", Proxy: &upstream, User: keepingUser{}},
+			ConnectTimeout: time.Minute, Reuse: true,
+		}
 		resp, fault := r.transport.RoundTrip(t.Context(), req, attempt)
 		if fault != nil {
 			t.Fatalf("the request has failed: %+v", fault)
@@ -130,12 +147,14 @@ func TestApply_ClosesTheIdleConnectionsToAProxyThatIsReplaced(t *testing.T) {
 		}
 		return attempt.Reused
 	}
+
 	r.put(gatewayapi.Proxy{Name: "member", ID: "old", Serving: true, Available: true})
 	reusesConnection()
 	r.put(gatewayapi.Proxy{Name: "member", ID: "old", Serving: true})
 	if !reusesConnection() {
 		t.Error("a proxy that is only cordoned has lost its idle connection")
 	}
+
 	r.put(gatewayapi.Proxy{Name: "member", ID: "new", Serving: true, Available: true})
 	if reusesConnection() {
 		t.Error("the replaced proxy still has its idle connection")

@@ -18,12 +18,13 @@ type Session struct {
 	Site string
 	// Exit is the exit of its latest lease.
 	Exit Exit
-	// leaving is the first reason for leaving Exit that was seen since the session last used it. A replacement can take minutes, and
-	// a banned proxy is then simply gone.
+	// leaving is the first reason for leaving Exit that was seen since the session last used it. A
+	// replacement can take minutes, and a banned proxy is then simply gone.
 	leaving gatewayapi.MoveCause
 	// untold is the cause of the last move, until the client has been told of it.
 	untold gatewayapi.MoveCause
-	// served says that a site has served the session, and cookiesInDoubt that it has moved since its cookies last got a page.
+	// served says that a site has served the session, and cookiesInDoubt that it has moved since
+	// its cookies last got a page.
 	served, cookiesInDoubt bool
 	// ends is set while the session has no lease.
 	ends time.Time
@@ -49,12 +50,14 @@ func (s *Session) arriveAt(e Exit) Move {
 	if move.From.Proxy == nil || move.From.ID() == e.ID() {
 		return Move{}
 	}
+
 	s.untold = move.Cause
 	s.cookiesInDoubt = s.served
 	return move
 }
 
-// HasMoved notes a move from an exit that only other gateways have used. The session probably has cookies from there.
+// HasMoved notes a move from an exit that only other gateways have used. The session probably has
+// cookies from there.
 func (s *Session) HasMoved(cause gatewayapi.MoveCause) {
 	s.untold = cause
 	s.cookiesInDoubt = true
@@ -66,7 +69,8 @@ func (s *Session) Untold() gatewayapi.MoveCause { return s.untold }
 // Told notes that the client knows of the last move.
 func (s *Session) Told() { s.untold = "" }
 
-// Served notes a normal response through e. provesCookies says that it was a page for a request with cookies.
+// Served notes a normal response through e. provesCookies says that it was a page for a request
+// with cookies.
 func (s *Session) Served(e Exit, provesCookies bool) {
 	s.served = true
 	if provesCookies && e.ID() == s.Exit.ID() {
@@ -77,7 +81,8 @@ func (s *Session) Served(e Exit, provesCookies bool) {
 // HasCookiesInDoubt reports whether the session's cookies may belong to an address that it has left.
 func (s *Session) HasCookiesInDoubt() bool { return s.cookiesInDoubt }
 
-// unleasedSessions has the sessions whose leases the operator has retired, so that their next lease is known to be a move.
+// unleasedSessions has the sessions whose leases the operator has retired, so that their next lease
+// is known to be a move.
 type unleasedSessions struct {
 	byKey fair.LRU[sessionKey, *Session]
 }
@@ -112,7 +117,8 @@ func (all *Leases) SessionOf(c *Client, now time.Time) *Session {
 	return all.unleased.get(c.sessionKey(), now)
 }
 
-// continueSession passes the session of call on to l, or begins it. site is empty if the operator has not named it.
+// continueSession passes the session of call on to l, or begins it. site is empty if the operator
+// has not named it.
 func (all *Leases) continueSession(l *Lease, call *LeaseCall, site string) Move {
 	l.Session = call.session
 	if l.Session == nil {

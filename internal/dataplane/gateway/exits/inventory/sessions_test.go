@@ -11,7 +11,9 @@ import (
 // grantedWithID is the lease l on a vendor's ID that has so long to live.
 func (r *rig) grantedWithID(left time.Duration) *gatewayapi.LeaseResponse {
 	resp := granted("l", "vendor")
-	resp.Exit = &gatewayapi.VendorExit{Exit: r.View.Proxy("vendor").Rotation().NewExit(7), Left: gatewayapi.MillisOf(left)}
+	resp.Exit = &gatewayapi.VendorExit{
+		Exit: r.View.Proxy("vendor").Rotation().NewExit(7), Left: gatewayapi.MillisOf(left),
+	}
 	return resp
 }
 
@@ -21,10 +23,19 @@ func TestSession_AsksARestartedOperatorForItsExitOnlyWhileItCanUseThatExit(t *te
 		then func(*rig, *inventory.Client, *inventory.Lease)
 		want previous
 	}{
-		"it is alive":              {func(*rig, *inventory.Client, *inventory.Lease) {}, previous{proxy: true, id: true}},
-		"it has ended":             {func(r *rig, _ *inventory.Client, _ *inventory.Lease) { r.clock.Step(sessionTTL) }, previous{}},
-		"it wants another country": {func(_ *rig, c *inventory.Client, _ *inventory.Lease) { c.Selector = "country=de" }, previous{}},
-		"its ID was given up":      {func(r *rig, _ *inventory.Client, l *inventory.Lease) { r.Vendor.GiveUp(l.Exit.Vendor) }, previous{proxy: true}},
+		"it is alive": {
+			func(*rig, *inventory.Client, *inventory.Lease) {}, previous{proxy: true, id: true},
+		},
+		"it has ended": {
+			func(r *rig, _ *inventory.Client, _ *inventory.Lease) { r.clock.Step(sessionTTL) }, previous{},
+		},
+		"it wants another country": {
+			func(_ *rig, c *inventory.Client, _ *inventory.Lease) { c.Selector = "country=de" }, previous{},
+		},
+		"its ID was given up": {
+			func(r *rig, _ *inventory.Client, l *inventory.Lease) { r.Vendor.GiveUp(l.Exit.Vendor) },
+			previous{proxy: true},
+		},
 		"a long download keeps it alive": {func(r *rig, _ *inventory.Client, l *inventory.Lease) {
 			r.Leases.Use(l)
 			r.clock.Step(sessionTTL)
@@ -80,6 +91,7 @@ func TestSession_DoubtsItsCookiesAfterAMoveUntilTheyGetAPageThroughTheNewExit(t 
 	if !s.HasCookiesInDoubt() {
 		t.Error("the cookies are trusted before they have got a page")
 	}
+
 	s.Served(moved.Exit, true)
 	if s.HasCookiesInDoubt() {
 		t.Error("the cookies are in doubt although they have got a page")

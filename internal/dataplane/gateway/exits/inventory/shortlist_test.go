@@ -91,7 +91,8 @@ func TestShortlist_AgreesWithAScan(t *testing.T) {
 			"hold": func(t *rapid.T) {
 				for _, name := range rapid.SliceOfN(names, 1, most).Draw(t, "names") {
 					if p := f.picker.proxies[name]; p != nil && f.isFree(p) {
-						f.holds[name] = rapid.SampledFrom([]time.Time{f.now.Add(seconds.Draw(t, "hold")), {}}).Draw(t, "end")
+						f.holds[name] = rapid.SampledFrom([]time.Time{f.now.Add(seconds.Draw(t, "hold")), {}}).Draw(t,
+							"end")
 					}
 				}
 			},
@@ -121,7 +122,8 @@ func TestShortlist_AgreesWithAScan(t *testing.T) {
 				got, want := f.Take(n, usable, f.isHeld), f.scan(usable)
 				distinct := f.scan(func(p *Proxy) bool { return usable(p) && slices.Contains(got, p) })
 				if len(got) != min(n, len(want)) || len(distinct) != len(got) {
-					t.Fatalf("took %d of %d usable proxies, of which %d are distinct and usable", len(got), len(want), len(distinct))
+					t.Fatalf("took %d of %d usable proxies, of which %d are distinct and usable",
+						len(got), len(want), len(distinct))
 				}
 			},
 		})

@@ -21,7 +21,8 @@ const (
 	followTime = time.Minute
 )
 
-// VendorExit is one exit of a rotating proxy. A session gets its exit from the operator, and the gateway makes all other exits.
+// VendorExit is one exit of a rotating proxy. A session gets its exit from the operator, and the
+// gateway makes all other exits.
 type VendorExit struct {
 	rotating.Exit
 	Proxy *Proxy
@@ -49,7 +50,8 @@ type vendorExitState uint8
 
 const (
 	usable vendorExitState = iota
-	// spent means that the exit must not be used again. banned also means that its connections must be closed at once.
+	// spent means that the exit must not be used again. banned also means that its connections must
+	// be closed at once.
 	spent
 	banned
 )
@@ -99,8 +101,8 @@ type VendorExits struct {
 	forgotten func(*VendorExit)
 
 	byName map[string]*VendorExit
-	// idle has the exits that no request uses. reusable has the same exits, with the most recently used last. Reusing an exit saves a TLS
-	// handshake, which the vendor charges for.
+	// idle has the exits that no request uses. reusable has the same exits, with the most recently
+	// used last. Reusing an exit saves a TLS handshake, which the vendor charges for.
 	idle     fair.LRU[*VendorExit, bool]
 	reusable map[ReuseKey][]*VendorExit
 	// givenUp has the exits of sessions for the next report.
@@ -111,7 +113,8 @@ type VendorExits struct {
 
 func newVendorExits(o *Options) *VendorExits {
 	return &VendorExits{
-		transport: o.Transport, reportDue: o.ReportDue, forgotten: o.Forgotten, byName: map[string]*VendorExit{}, reusable: map[ReuseKey][]*VendorExit{},
+		transport: o.Transport, reportDue: o.ReportDue, forgotten: o.Forgotten,
+		byName: map[string]*VendorExit{}, reusable: map[ReuseKey][]*VendorExit{},
 	}
 }
 
@@ -157,11 +160,19 @@ func (all *VendorExits) Use(e *VendorExit) {
 }
 
 // useGranted returns the exit that the operator has given a session on p, and counts a user of it.
-func (all *VendorExits) useGranted(granted *gatewayapi.VendorExit, p *Proxy, principal string, now time.Time) *VendorExit {
+func (all *VendorExits) useGranted(
+	granted *gatewayapi.VendorExit, p *Proxy, principal string, now time.Time,
+) *VendorExit {
 	e := all.byName[granted.Name]
 	if e == nil {
-		e = all.add(&VendorExit{Exit: granted.Exit, Proxy: p, principal: principal, expires: now.Add(granted.Left.Duration())})
+		e = all.add(&VendorExit{
+			Exit:      granted.Exit,
+			Proxy:     p,
+			principal: principal,
+			expires:   now.Add(granted.Left.Duration()),
+		})
 	}
+
 	all.Use(e)
 	return e
 }
@@ -171,6 +182,7 @@ func (all *VendorExits) Release(e *VendorExit, now time.Time) {
 	if e == nil {
 		return
 	}
+
 	e.users--
 	switch {
 	case e.users > 0:
@@ -215,7 +227,8 @@ func (all *VendorExits) Sweep(now time.Time) {
 	}
 }
 
-// GiveUp takes e, which can be nil, out of use because of what this gateway has seen. The operator then moves the session of e, if any.
+// GiveUp takes e, which can be nil, out of use because of what this gateway has seen. The operator
+// then moves the session of e, if any.
 func (all *VendorExits) GiveUp(e *VendorExit) {
 	if e == nil || !e.IsUsable() {
 		return
@@ -235,7 +248,8 @@ func (all *VendorExits) GiveUpAsBroken(e *VendorExit) {
 	}
 }
 
-// Renew gives up e, which can be nil, unless a request may have to return to it. A new exit costs only a handshake.
+// Renew gives up e, which can be nil, unless a request may have to return to it. A new exit costs
+// only a handshake.
 func (all *VendorExits) Renew(e *VendorExit, now time.Time) {
 	if e != nil && !e.neededUntil.After(now) {
 		all.GiveUp(e)
@@ -261,8 +275,8 @@ func (all *VendorExits) TakeGivenUp() []gatewayapi.SpentExit {
 	return givenUp
 }
 
-// KeepGivenUp undoes TakeGivenUp for a report that was not delivered. It needs no bound, because a session gets no further exit while the
-// operator is away.
+// KeepGivenUp undoes TakeGivenUp for a report that was not delivered. It needs no bound, because a
+// session gets no further exit while the operator is away.
 func (all *VendorExits) KeepGivenUp(exits []gatewayapi.SpentExit) {
 	all.givenUp = append(all.givenUp, exits...)
 }
@@ -282,14 +296,17 @@ func (all *VendorExits) apply(s gatewayapi.SpentExit) {
 	if s.Banned {
 		state = banned
 	}
+
 	if s.Name != "" {
 		if e := all.byName[s.Name]; e != nil && e.principal == s.Principal {
 			all.retire(e, state)
 		}
 		return
 	}
+
 	for _, e := range all.byName {
-		if e.host != "" && e.principal == s.Principal && e.Proxy.Spec.Name == s.Proxy && (policy.Target{Host: e.host}).CoveredBy(s.Target) {
+		if e.host != "" && e.principal == s.Principal && e.Proxy.Spec.Name == s.Proxy &&
+			(policy.Target{Host: e.host}).CoveredBy(s.Target) {
 			all.retire(e, state)
 		}
 	}

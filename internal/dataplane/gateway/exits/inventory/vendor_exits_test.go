@@ -18,7 +18,9 @@ func (r *rig) shopKey() inventory.ReuseKey { return r.keyOf(withoutSession(), "s
 
 // useExit returns a new exit of the principal team for www.shop.test, with one user.
 func (r *rig) useExit(reuse inventory.ReuseKey) *inventory.VendorExit {
-	e := r.Vendor.Make(&inventory.Order{Proxy: r.View.Proxy("vendor"), Principal: "team", Host: "www.shop.test", Reuse: reuse}, r.now())
+	e := r.Vendor.Make(&inventory.Order{
+		Proxy: r.View.Proxy("vendor"), Principal: "team", Host: "www.shop.test", Reuse: reuse,
+	}, r.now())
 	r.Vendor.Use(e)
 	return e
 }
@@ -54,12 +56,14 @@ func TestVendorExits_ForgetAnExitThatMustNotBeReusedOnceItHasNoUser(t *testing.T
 			r.update(gatewayapi.Update{Spent: []gatewayapi.SpentExit{notice}})
 		}
 	}
+
 	age := func(d time.Duration) func(*rig, *inventory.VendorExit) {
 		return func(r *rig, _ *inventory.VendorExit) {
 			r.clock.Step(d)
 			r.Vendor.Sweep(r.now())
 		}
 	}
+
 	renewAfter := func(d time.Duration) func(*rig, *inventory.VendorExit) {
 		return func(r *rig, e *inventory.VendorExit) {
 			e.KeepForReturn(r.now())
@@ -70,16 +74,22 @@ func TestVendorExits_ForgetAnExitThatMustNotBeReusedOnceItHasNoUser(t *testing.T
 		event     func(*rig, *inventory.VendorExit)
 		forgotten bool
 	}{
-		"it is given up":                     {func(r *rig, e *inventory.VendorExit) { r.Vendor.GiveUp(e) }, true},
-		"it has reached its maximum age":     {age(maxAge), true},
-		"it is just below that age":          {age(maxAge - time.Second), false},
-		"a redirect may still return to it":  {renewAfter(time.Minute - time.Second), false},
-		"it is renewed after that time":      {renewAfter(time.Minute), true},
-		"its principal reports it":           {spent(gatewayapi.SpentExit{Principal: "team"}), true},
-		"another principal reports it":       {spent(gatewayapi.SpentExit{Principal: "other"}), false},
-		"its principal reports its site":     {spent(gatewayapi.SpentExit{Principal: "team", Proxy: "vendor", Target: "shop.test"}), true},
-		"its principal reports another site": {spent(gatewayapi.SpentExit{Principal: "team", Proxy: "vendor", Target: "news.test"}), false},
-		"another principal reports its site": {spent(gatewayapi.SpentExit{Principal: "other", Proxy: "vendor", Target: "shop.test"}), false},
+		"it is given up":                    {func(r *rig, e *inventory.VendorExit) { r.Vendor.GiveUp(e) }, true},
+		"it has reached its maximum age":    {age(maxAge), true},
+		"it is just below that age":         {age(maxAge - time.Second), false},
+		"a redirect may still return to it": {renewAfter(time.Minute - time.Second), false},
+		"it is renewed after that time":     {renewAfter(time.Minute), true},
+		"its principal reports it":          {spent(gatewayapi.SpentExit{Principal: "team"}), true},
+		"another principal reports it":      {spent(gatewayapi.SpentExit{Principal: "other"}), false},
+		"its principal reports its site": {
+			spent(gatewayapi.SpentExit{Principal: "team", Proxy: "vendor", Target: "shop.test"}), true,
+		},
+		"its principal reports another site": {
+			spent(gatewayapi.SpentExit{Principal: "team", Proxy: "vendor", Target: "news.test"}), false,
+		},
+		"another principal reports its site": {
+			spent(gatewayapi.SpentExit{Principal: "other", Proxy: "vendor", Target: "shop.test"}), false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -92,6 +102,7 @@ func TestVendorExits_ForgetAnExitThatMustNotBeReusedOnceItHasNoUser(t *testing.T
 			if r.Vendor.Find(used.Name) == nil {
 				t.Error("an exit is forgotten while it is in use")
 			}
+
 			r.Vendor.Release(used, r.now())
 			if c.forgotten {
 				r.want("forgotten", r.forgotten, idle.Name, used.Name)
@@ -143,11 +154,16 @@ func TestVendorExits_TellTheOperatorOnceOfTheExitOfASessionThatIsGivenUp(t *test
 func TestVendorExits_KeepTheExitsThatAReportIsNotAbout(t *testing.T) {
 	r := newRig(t)
 	own, ofSession := r.useExit(r.shopKey()), r.accept(session("s"), r.grantedWithID(maxAge)).Exit
-	r.update(gatewayapi.Update{Spent: []gatewayapi.SpentExit{{Principal: "team", Proxy: "another vendor", Target: "shop.test"}}})
+	r.update(gatewayapi.Update{
+		Spent: []gatewayapi.SpentExit{{Principal: "team", Proxy: "another vendor", Target: "shop.test"}},
+	})
 	if !own.IsUsable() || r.View.CooldownFor(session("s"), ofSession, "shop.test", r.now()).Active() {
 		t.Error("a report about another vendor has taken an exit out of use")
 	}
-	r.update(gatewayapi.Update{Spent: []gatewayapi.SpentExit{{Principal: "team", Proxy: "vendor", Target: policy.EveryTarget}}})
+
+	r.update(gatewayapi.Update{
+		Spent: []gatewayapi.SpentExit{{Principal: "team", Proxy: "vendor", Target: policy.EveryTarget}},
+	})
 	if own.IsUsable() || !ofSession.Vendor.IsUsable() {
 		t.Error("a report about all hosts does not leave exactly the exits of sessions to the operator")
 	}

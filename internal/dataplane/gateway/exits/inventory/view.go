@@ -89,7 +89,8 @@ func (v *View) setSettings(given *gatewayapi.Settings) {
 // Settings returns the latest settings. Any goroutine may call it at any time.
 func (v *View) Settings() *Settings { return v.settings.Load() }
 
-// HostsOf returns the hosts that c may reach, or nil for all hosts. Any goroutine may call it at any time.
+// HostsOf returns the hosts that c may reach, or nil for all hosts. Any goroutine may call it at
+// any time.
 func (v *View) HostsOf(c *Client) *hostlist.List {
 	if login := v.Settings().logins[c.Password]; login != nil {
 		return login.Hosts
@@ -97,7 +98,8 @@ func (v *View) HostsOf(c *Client) *hostlist.List {
 	return nil
 }
 
-// LoginOf returns what the password of c currently stands for, or nil if it is not a password of the client's principal.
+// LoginOf returns what the password of c currently stands for, or nil if it is not a password of
+// the client's principal.
 func (v *View) LoginOf(c *Client) *gatewayapi.Principal {
 	login := v.Settings().logins[c.Password]
 	if login == nil || login.Principal.Name != c.Principal {
@@ -141,6 +143,7 @@ func (v *View) Kinds(c *Client) iter.Seq2[Kind, int] {
 			}
 			return
 		}
+
 		for k, n := range v.ClassOf(c).census {
 			isWanted := c.Session == "" || k.KeepsSessions
 			if isWanted && !yield(k, n) {
@@ -162,11 +165,20 @@ func (v *View) SiteAllows(namespace, host string, tier policy.Tier) bool {
 	return spec == nil || !spec.BarredTiers.Has(tier)
 }
 
-// Describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new exit.
+// Describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new
+// exit.
 func (v *View) Describe(e Exit) blocks.Exit {
 	s := e.Proxy.Spec
 	if e.Proxy.Rotation() != nil || e.Vendor != nil {
 		return blocks.Exit{ID: e.ID(), Name: s.Name, Vendor: s.ID, Group: s.Group, Rotating: true}
 	}
-	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: v.picker.groupSizes.Held(s.GroupKey), Joined: e.Proxy.joined, Replaceable: s.InPool()}
+
+	return blocks.Exit{
+		ID:          s.ID,
+		Name:        s.Name,
+		Group:       s.Group,
+		GroupSize:   v.picker.groupSizes.Held(s.GroupKey),
+		Joined:      e.Proxy.joined,
+		Replaceable: s.InPool(),
+	}
 }

@@ -16,7 +16,9 @@ var (
 	inGermany = gatewayapi.Filter{Selector: map[string]string{"country": "de"}}
 	// The principal team may use every proxy, and local only those in Germany.
 	teamLogin  = gatewayapi.Login{Digest: gatewayapi.Digest{1}, Principal: gatewayapi.Principal{Name: "team"}}
-	localLogin = gatewayapi.Login{Digest: gatewayapi.Digest{2}, Principal: gatewayapi.Principal{Name: "local", Filter: inGermany}}
+	localLogin = gatewayapi.Login{
+		Digest: gatewayapi.Digest{2}, Principal: gatewayapi.Principal{Name: "local", Filter: inGermany},
+	}
 )
 
 func (r *rig) setLogins(logins ...gatewayapi.Login) {
@@ -40,29 +42,47 @@ func TestView_OffersAClientOnlyTheProxiesThatItWantsAndMaySee(t *testing.T) {
 		ask   func(*inventory.Client)
 		want  []string
 	}{
-		"all of them":                              {teamLogin, func(*inventory.Client) {}, []string{"capped", "endpoint", "german", "plain", "vendor"}},
-		"those that keep a session":                {teamLogin, func(c *inventory.Client) { c.Session = "s" }, []string{"capped", "german", "plain", "vendor"}},
-		"those of a selector":                      {teamLogin, func(c *inventory.Client) { c.Filter, c.Selector = inGermany, "country=de" }, []string{"german"}},
-		"those of its principal":                   {localLogin, func(*inventory.Client) {}, []string{"german"}},
-		"the pinned one":                           {teamLogin, func(c *inventory.Client) { c.Pin = "plain" }, []string{"plain"}},
-		"a pin gives no more rights":               {localLogin, func(c *inventory.Client) { c.Pin = "plain" }, nil},
-		"a pin beside a selector that excludes it": {teamLogin, func(c *inventory.Client) { c.Pin, c.Filter = "plain", inGermany }, nil},
-		"none with another principal's password":   {teamLogin, func(c *inventory.Client) { c.Principal = "local" }, nil},
+		"all of them": {
+			teamLogin, func(*inventory.Client) {}, []string{"capped", "endpoint", "german", "plain", "vendor"},
+		},
+		"those that keep a session": {
+			teamLogin, func(c *inventory.Client) { c.Session = "s" },
+			[]string{"capped", "german", "plain", "vendor"},
+		},
+		"those of a selector": {
+			teamLogin, func(c *inventory.Client) { c.Filter, c.Selector = inGermany, "country=de" },
+			[]string{"german"},
+		},
+		"those of its principal": {localLogin, func(*inventory.Client) {}, []string{"german"}},
+		"the pinned one": {
+			teamLogin, func(c *inventory.Client) { c.Pin = "plain" }, []string{"plain"},
+		},
+		"a pin gives no more rights": {localLogin, func(c *inventory.Client) { c.Pin = "plain" }, nil},
+		"a pin beside a selector that excludes it": {
+			teamLogin, func(c *inventory.Client) { c.Pin, c.Filter = "plain", inGermany }, nil,
+		},
+		"none with another principal's password": {
+			teamLogin, func(c *inventory.Client) { c.Principal = "local" }, nil,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, client := newRig(t), clientOf(c.login)
 			r.setLogins(teamLogin, localLogin)
 			r.put(german, endpoint)
 			c.ask(&client)
-			offered := slices.DeleteFunc([]string{"capped", "endpoint", "german", "plain", "vendor"}, func(name string) bool {
+			offered := slices.DeleteFunc([]string{
+				"capped", "endpoint", "german", "plain", "vendor",
+			}, func(name string) bool {
 				p := r.View.Proxy(name)
 				return !client.Wants(p) || !r.View.Sees(&client, p)
 			})
 			r.want("offered", offered, c.want...)
+
 			counted := 0
 			for _, n := range r.View.Kinds(&client) {
 				counted += n
 			}
+
 			if counted != len(c.want) {
 				t.Errorf("the kinds have %d proxies, want %d", counted, len(c.want))
 			}
@@ -77,6 +97,7 @@ func TestView_IsSharedOnlyAmongSeveralPrincipals(t *testing.T) {
 	if r.View.Settings().Shared {
 		t.Error("a principal with two tokens shares the gateway with itself")
 	}
+
 	r.setLogins(teamLogin, localLogin, nextToken)
 	if !r.View.Settings().Shared {
 		t.Error("two principals do not share the gateway")
@@ -97,11 +118,16 @@ func TestView_ServesWithoutTheOperatorOnlyForMaxStale(t *testing.T) {
 func TestView_OffersNoTierAboveTheMaxTierOfASite(t *testing.T) {
 	r, client := newRig(t), clientOf(teamLogin)
 	r.setLogins(teamLogin)
-	r.put(gatewayapi.Proxy{Name: "metered", ID: "metered", Available: true, Tier: 1}, gatewayapi.Proxy{Name: "unblocker", ID: "unblocker", Available: true, Tier: 2})
-	r.sites.Set(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, BarredTiers: policy.Above(1)}}))
+	r.put(gatewayapi.Proxy{Name: "metered", ID: "metered", Available: true, Tier: 1}, gatewayapi.Proxy{
+		Name: "unblocker", ID: "unblocker", Available: true, Tier: 2,
+	})
+	r.sites.Set(site.NewIndex([]*site.Spec{
+		{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, BarredTiers: policy.Above(1)},
+	}))
 	if !r.View.SiteAllows("ns", "shop.test", 1) || r.View.SiteAllows("ns", "shop.test", 2) {
 		t.Error("the Site does not allow exactly the tiers up to 1")
 	}
+
 	var members []string
 	for p := range r.View.ClassOf(&client).Members(policy.Above(1)) {
 		members = append(members, p.Spec.Name)
@@ -118,6 +144,7 @@ func TestView_NamesAnExhaustedAccountUntilItsProxyIsRemoved(t *testing.T) {
 		}
 		return names
 	}
+
 	r.put(gatewayapi.Proxy{Name: "empty", ID: "empty", Exhausted: "no traffic left"})
 	r.want("exhausted", exhausted(), "empty")
 	r.update(gatewayapi.Update{Removed: []string{"empty"}})
