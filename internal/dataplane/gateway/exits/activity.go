@@ -17,12 +17,14 @@ const (
 type activity struct {
 	reach atomic.Uint32
 	// received counts how often data has arrived, and noted is that count at the last takeNews.
-	received, noted atomic.Int64
+	received atomic.Int64
+	noted    atomic.Int64
 	// awaiting says that the client of a tunnel has sent the last data.
 	awaiting atomic.Bool
 	// moved is when a tunnel last carried data, and sent when it last carried the client's. Both
 	// count from Manager.started.
-	moved, sent atomic.Int64
+	moved atomic.Int64
+	sent  atomic.Int64
 }
 
 // Responded implements evidence.Progress.

@@ -15,7 +15,8 @@ type Assessment struct {
 	// tell why it is unreachable. It is false for a session on an ID of a vendor.
 	SiteHasWorked bool
 	// GroupHasWorked and Unpromising are as in blocks.GroupAvailability.
-	GroupHasWorked, Unpromising bool
+	GroupHasWorked bool
+	Unpromising    bool
 	// JustReached says that the request's host and port have recently responded through the try's group.
 	JustReached bool
 	// Flaky says that connections through the try's group often fail by chance.
@@ -44,7 +45,8 @@ type Assessment struct {
 	SessionIsNew bool
 	// SessionHasBetterExit and SessionHasDearerExit say where such a session could move: within its
 	// tier, or to a higher tier.
-	SessionHasBetterExit, SessionHasDearerExit bool
+	SessionHasBetterExit bool
+	SessionHasDearerExit bool
 }
 
 func assess(t *Try, need *Need, now time.Time) Assessment {

@@ -19,9 +19,10 @@ type tierDemand struct {
 }
 
 type demandKey struct {
-	login          gatewayapi.Digest
-	selector, host string
-	tier           policy.Tier
+	login    gatewayapi.Digest
+	selector string
+	host     string
+	tier     policy.Tier
 }
 
 type demand struct {

@@ -19,10 +19,11 @@ type Conclusion struct {
 
 // Suspect is what package retry knows about a rejected try. Its fields are as in blocks.Rejection.
 type Suspect struct {
-	Sign             site.Sign
-	RetryAfter       time.Duration
-	Guesses          int
-	Last, NeedsProof bool
+	Sign       site.Sign
+	RetryAfter time.Duration
+	Guesses    int
+	Last       bool
+	NeedsProof bool
 }
 
 // Blame says who has caused a try to fail. A site that is down counts against no proxy.

@@ -11,7 +11,8 @@ const (
 	// A site that refuses every exit gets lastResortBurst requests of a principal, and then one in
 	// each lastResortInterval. Those show the client the site's own response, and find the end of a
 	// ban long before the next trial does.
-	lastResortBurst, lastResortInterval = 3, 2 * time.Minute
+	lastResortBurst    = 3
+	lastResortInterval = 2 * time.Minute
 	// maxRefusingSites bounds the sites that are remembered for one principal.
 	maxRefusingSites = 1000
 )

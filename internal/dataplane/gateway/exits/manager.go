@@ -196,7 +196,8 @@ type Stats struct {
 	Connected bool
 	ViewAge   time.Duration
 	// Available counts the proxies that take new connections, and Sessions counts the cached sessions.
-	Available, Sessions int
+	Available int
+	Sessions  int
 	// BlockedGroups counts a group once for each site that blocks it.
 	BlockedGroups int
 	// Evictions counts the sites that were forgotten to make room.

@@ -27,7 +27,8 @@ type Need struct {
 	Misrouted *Try
 	// Leaving is the last failed try of the session, or nil. Successor is nil unless another proxy
 	// has reached the site since, in a tunnel test.
-	Leaving, Successor *Try
+	Leaving   *Try
+	Successor *Try
 	// Returns asks for Query.LastExit, if that exit still works.
 	Returns bool
 	// Escapes asks for a new ID, as in evidence.Renewal. RejectedNew is the last try that the site
@@ -69,7 +70,8 @@ type Exclusions struct {
 	Failed []Failure
 	// Passed has the tries whose proxies have refused the request, although the URL may have been the
 	// cause. PassedIDs has such tries through rotating proxies, which exclude only their own ID.
-	Passed, PassedIDs []*Try
+	Passed    []*Try
+	PassedIDs []*Try
 	// Unproven has the rejected tries that had no control. It excludes nothing, but those exits may
 	// still turn out to be the cause.
 	Unproven []*Try
@@ -102,8 +104,9 @@ const (
 // works.
 type Doubts struct {
 	// Suspects could not reach the site, and Untrusted have shown a bad certificate.
-	Suspects, Untrusted []*Try
-	Setbacks            []Setback
+	Suspects  []*Try
+	Untrusted []*Try
+	Setbacks  []Setback
 }
 
 // Setback is a try that has failed or was overtaken. Further tries prefer other proxies.

@@ -68,7 +68,8 @@ type Findings struct {
 	Setback Setback
 	// SuspectsSettled says that the suspects and the untrusted tries of Need.Doubts have been
 	// counted. SetbacksSettled says so of its setbacks.
-	SuspectsSettled, SetbacksSettled bool
+	SuspectsSettled bool
+	SetbacksSettled bool
 	// ServesOthers is set for Outcome.MayBeDeadLink. It says that sites have recently responded
 	// through the group of the proxy.
 	ServesOthers bool

@@ -43,8 +43,10 @@ type Query struct {
 // Page is an inspected request.
 type Page struct {
 	// Address, ServerName and Authority say which server the request is for.
-	Address, ServerName, Authority string
-	Path                           string
+	Address    string
+	ServerName string
+	Authority  string
+	Path       string
 	// Use, OwnExit and Login are as in blocks.Request.
 	Use     ownership.Refetch
 	OwnExit bool
@@ -58,7 +60,8 @@ type Page struct {
 	IsHead bool
 	// HasBody says that the URL does not tell the request from others. JustWorked is as in
 	// ownership.Traits, for a request without a body.
-	HasBody, JustWorked bool
+	HasBody    bool
+	JustWorked bool
 	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a
 	// learned rate or a new exit, and it changes neither its tier nor the exit of its session.
 	BestEffort bool

@@ -10,7 +10,10 @@ import (
 
 // A request goes on without a verdict once the control has been queued for longInQueue, or once
 // lateVerdict has passed since the rejection. The control of a silent proxy can take minutes.
-const longInQueue, lateVerdict = time.Second, 30 * time.Second
+const (
+	longInQueue = time.Second
+	lateVerdict = 30 * time.Second
+)
 
 // queuedControls has the time since which each control has been queued at a paced site.
 type queuedControls map[exitAtSite]time.Time

@@ -15,7 +15,8 @@ const (
 	longSearch = 32
 	// maxShortlisted bounds the entries of all shortlists, which take up to 40 bytes each. A shortlist
 	// itself counts as shortlistOverhead entries.
-	maxShortlisted, shortlistOverhead = 400_000, 32
+	maxShortlisted    = 400_000
+	shortlistOverhead = 32
 )
 
 // shortlists keep the time of a search independent of how many exits are held back. They only save
@@ -28,8 +29,10 @@ type shortlistKey struct {
 	surveyKey
 	use searchUse
 	// rejections counts those of the request, as far as they matter for its preferences.
-	rejections                              int
-	inspected, needsWorkingExit, lastResort bool
+	rejections       int
+	inspected        bool
+	needsWorkingExit bool
+	lastResort       bool
 }
 
 // searchUse says what a search is for, which decides the exits that it prefers.

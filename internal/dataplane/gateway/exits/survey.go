@@ -19,7 +19,8 @@ const (
 	// waiting request would go through the whole fleet again and again, under the mutex that all
 	// principals need. The survey of a long list lasts for timing.Recheck, or for maxSurveyLifetime if
 	// the end of every pause and cooldown is known.
-	surveyLifetime, maxSurveyLifetime = 100 * time.Millisecond, time.Second
+	surveyLifetime    = 100 * time.Millisecond
+	maxSurveyLifetime = time.Second
 	// maxAvoided bounds the proxies that one request for a lease names.
 	maxAvoided = 1000
 )
@@ -32,7 +33,9 @@ type survey struct {
 	avoid []string
 	// suspected says that some exit is being checked, cooling that some exit is in cooldown, and
 	// groupLeft that some exit is not in a blocked group.
-	suspected, cooling, groupLeft bool
+	suspected bool
+	cooling   bool
+	groupLeft bool
 	// pause is the pause that ends first, and trial is the first trial of a blocked group. Each is
 	// zero if there is none.
 	pause pause
@@ -70,14 +73,16 @@ type surveyCache struct {
 }
 
 type surveyKey struct {
-	login               gatewayapi.Digest
-	selector, host      string
-	session, bestEffort bool
-	suitsPathTest       bool
-	hasPassed           bool
-	tiers               policy.Tiers
-	classes             scopes.Classes
-	perRequest          PerRequestUse
+	login         gatewayapi.Digest
+	selector      string
+	host          string
+	session       bool
+	bestEffort    bool
+	suitsPathTest bool
+	hasPassed     bool
+	tiers         policy.Tiers
+	classes       scopes.Classes
+	perRequest    PerRequestUse
 }
 
 // surveyKey is equal for requests that get the same survey, unless one hasOwnStanding or

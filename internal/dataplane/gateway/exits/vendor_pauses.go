@@ -11,7 +11,8 @@ import (
 const (
 	// firstVendorPause is the length of a pause that may have begun by chance. The pause doubles with
 	// each test that fails, up to longestVendorPause.
-	firstVendorPause, longestVendorPause = 2 * time.Second, time.Minute
+	firstVendorPause   = 2 * time.Second
+	longestVendorPause = time.Minute
 	// billedVendorPause is the shortest pause for a limit that is no chance, if each test costs money.
 	billedVendorPause = 20 * time.Second
 	// shortestSeries is how many limits in a row are no chance.
@@ -103,9 +104,11 @@ func scopesOf(proxyID, host string) [2]vendorScope {
 
 // vendorLimit is a response in which a vendor has named its own limit.
 type vendorLimit struct {
-	response                 *proxyspec.VendorError
-	principal, proxyID, host string
-	sent                     time.Time
+	response  *proxyspec.VendorError
+	principal string
+	proxyID   string
+	host      string
+	sent      time.Time
 	// billed says that the request has had a price.
 	billed bool
 	// repeated says that the request has met a limit before.

@@ -17,9 +17,10 @@ type waitQueues map[waitKey]*waitQueue
 // waitKey is equal for the requests that wait for the same exits.
 type waitKey struct {
 	surveyKey
-	session, pin string
-	cause        gatewayapi.WaitCause
-	inspected    bool
+	session   string
+	pin       string
+	cause     gatewayapi.WaitCause
+	inspected bool
 }
 
 // waitQueue has the requests with one waitKey. The first are active: they choose again after each

@@ -149,7 +149,8 @@ type Unban struct {
 	Proxy *gatewayapi.Proxy
 	// Target is the host that the user has named, and Site is the site.Site.Key of that host, which
 	// finds the other hosts of its Site.
-	Target, Site string
+	Target string
+	Site   string
 }
 
 // Unban carries out the orders. It takes time in proportion to the known sites.

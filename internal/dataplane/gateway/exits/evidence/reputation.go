@@ -59,8 +59,10 @@ func (r *Reputation) AvoidFor(host string, now time.Time) {
 // Health has the names of the proxies that have failed or worked since the last report, or are in
 // doubt (reach.go).
 type Health struct {
-	failing, working, doubted map[string]struct{}
-	byGroup                   map[string]*groupReach
+	failing map[string]struct{}
+	working map[string]struct{}
+	doubted map[string]struct{}
+	byGroup map[string]*groupReach
 }
 
 // Avoid avoids the proxy of sub for every host, and asks the operator to probe it.

@@ -13,7 +13,8 @@ type ControlResult struct {
 	site.Summary
 	// Conclusive is false if the request has failed before it could show anything about the site.
 	// Reused is as in transport.Attempt.
-	Conclusive, Reused bool
+	Conclusive bool
+	Reused     bool
 	// ProxyIsDown says that the proxy has accepted no connection.
 	ProxyIsDown bool
 }

@@ -84,7 +84,8 @@ type Effects struct {
 	MayBeFixed bool
 	// Wake says that waiting requests should choose again, and ReportDue that the operator should
 	// get a report at once.
-	Wake, ReportDue bool
+	Wake      bool
+	ReportDue bool
 }
 
 // Rate is a limit that a site or one of its sections has shown.
@@ -151,8 +152,9 @@ func (s *Store) take(sub *Subject, known *blocks.Site, observed []blocks.Effect,
 type Assessment struct {
 	// Reached says that the site has given a normal response, and HasServed that the exit has got
 	// one since its last ban.
-	Reached, HasServed bool
-	Group              blocks.GroupAvailability
+	Reached   bool
+	HasServed bool
+	Group     blocks.GroupAvailability
 }
 
 // Assess changes nothing.

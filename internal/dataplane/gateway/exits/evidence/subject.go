@@ -10,8 +10,9 @@ import (
 
 // Subject is what a piece of evidence is about: the principal, the host and the exit of one try.
 type Subject struct {
-	Principal, Host string
-	Site            site.Site
+	Principal string
+	Host      string
+	Site      site.Site
 	// Scope is where the evidence is kept. Sites.RecordClass can change it.
 	Scope Scope
 	// Crawled is nil unless the request is a part of a crawl.

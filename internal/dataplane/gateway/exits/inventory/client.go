@@ -16,8 +16,9 @@ type Client struct {
 	Password  gatewayapi.Digest
 	Filter    gatewayapi.Filter
 	// Selector is Filter as text. It is equal for equal filters.
-	Selector        string
-	Session, Target string
+	Selector string
+	Session  string
+	Target   string
 	// Strict says that the session must never change its exit.
 	Strict bool
 	// Mirror asks to show every site the client's own handshake.
@@ -26,8 +27,9 @@ type Client struct {
 	Cache bool
 	// Pin is the namespace/name of the only proxy to use, or empty. That proxy is used whatever is
 	// held against it, and nothing is learned.
-	Pin       string
-	TTL, Wait time.Duration
+	Pin  string
+	TTL  time.Duration
+	Wait time.Duration
 }
 
 func (c *Client) sessionKey() sessionKey { return sessionKey{c.Principal, c.Session} }

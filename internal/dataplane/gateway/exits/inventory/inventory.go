@@ -76,7 +76,8 @@ func New(o Options) *Inventory {
 type Changes struct {
 	// Withdrawn says that a proxy has gone or has stopped serving, and InUse that a proxy with open
 	// tries has changed.
-	Withdrawn, InUse bool
+	Withdrawn bool
+	InUse     bool
 }
 
 // Apply takes in one update. A snapshot replaces everything that the operator has said before.

@@ -52,7 +52,8 @@ type Lease struct {
 	// granted is until when the gateway may use the lease. On a capped proxy that is at most
 	// connectionTTL ahead, while the ledger keeps a session's lease until kept. Both times are zero
 	// once the lease has ended.
-	granted, kept time.Time
+	granted time.Time
+	kept    time.Time
 	// wanted is when the session ends without further use.
 	wanted time.Time
 	// doubted says that the ledger may have ended or moved the session, so the operator is asked
@@ -83,11 +84,12 @@ func (l *Lease) SetTTL(ttl time.Duration) { l.ttl = ttl }
 
 // Leases has the leases of one gateway.
 type Leases struct {
-	clock               clock.WithDelayedExecution
-	reportDue           timing.Signal
-	view                *View
-	vendor              *VendorExits
-	cut, mayHaveExpired func(*Lease)
+	clock          clock.WithDelayedExecution
+	reportDue      timing.Signal
+	view           *View
+	vendor         *VendorExits
+	cut            func(*Lease)
+	mayHaveExpired func(*Lease)
 
 	byID     map[string]*Lease
 	sessions map[sessionKey]*Lease

@@ -15,7 +15,10 @@ import (
 )
 
 // Beyond these bounds all classes are dropped, and rebuilt as they are used. A slot takes 48 bytes.
-const maxClasses, maxSlots = 1024, 200_000
+const (
+	maxClasses = 1024
+	maxSlots   = 200_000
+)
 
 // picker is an index of the available proxies in the order of policy.PreferRotation, and finds the
 // first uncapped one in constant time. For each class of requests, it keeps the matching proxies in
@@ -236,10 +239,11 @@ type TierList struct {
 
 // slot is the entry of one proxy in one class.
 type slot struct {
-	prev, next *slot
-	proxy      *Proxy
-	class      *Class
-	sibling    *slot
+	prev    *slot
+	next    *slot
+	proxy   *Proxy
+	class   *Class
+	sibling *slot
 }
 
 func newHead() *slot {

@@ -24,8 +24,9 @@ type Proxy struct {
 	slots *slot
 	load  int
 	// Tier, Capped and PerRequest repeat the Spec, for the same reason.
-	Tier               policy.Tier
-	Capped, PerRequest bool
+	Tier       policy.Tier
+	Capped     bool
+	PerRequest bool
 	// owners stand for the proxy and its exit addresses in the cooldowns.
 	owners [3]owner
 	Spec   *Spec
@@ -69,10 +70,13 @@ func (s *Spec) InList() bool { return strings.HasPrefix(s.Group, gatewayapi.Sour
 // Kind is equal for proxies between which no question about a whole class distinguishes. Such a
 // question therefore takes time in proportion to the kinds, and not to the fleet.
 type Kind struct {
-	Namespace                                 string
-	Tier                                      policy.Tier
-	Coverage                                  *accounting.Coverage
-	KeepsSessions, Available, Exhausted, IPv6 bool
+	Namespace     string
+	Tier          policy.Tier
+	Coverage      *accounting.Coverage
+	KeepsSessions bool
+	Available     bool
+	Exhausted     bool
+	IPv6          bool
 	// PerRequest says that the proxies have a price per request.
 	PerRequest bool
 }

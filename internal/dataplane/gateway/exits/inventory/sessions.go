@@ -25,7 +25,8 @@ type Session struct {
 	untold gatewayapi.MoveCause
 	// served says that a site has served the session, and cookiesInDoubt that it has moved since
 	// its cookies last got a page.
-	served, cookiesInDoubt bool
+	served         bool
+	cookiesInDoubt bool
 	// ends is set while the session has no lease.
 	ends time.Time
 }

@@ -43,7 +43,8 @@ type VendorExit struct {
 	// reuse is zero if no other request may have the exit.
 	reuse ReuseKey
 	// spec is base with the finished credentials.
-	base, spec *Spec
+	base *Spec
+	spec *Spec
 }
 
 type vendorExitState uint8
@@ -82,9 +83,10 @@ func (e *VendorExit) KeepForReturn(now time.Time) { e.neededUntil = now.Add(foll
 
 // ReuseKey is equal for inspected requests that can reuse each other's exits.
 type ReuseKey struct {
-	proxy          *Proxy
-	login          gatewayapi.Digest
-	selector, site string
+	proxy    *Proxy
+	login    gatewayapi.Digest
+	selector string
+	site     string
 	// session is empty unless the proxy was found to rotate.
 	session string
 }
@@ -120,8 +122,9 @@ func newVendorExits(o *Options) *VendorExits {
 
 // Order says which exit the gateway makes.
 type Order struct {
-	Proxy           *Proxy
-	Principal, Host string
+	Proxy     *Proxy
+	Principal string
+	Host      string
 	// Selectors choose among what the vendor offers, such as countries.
 	Selectors []map[string]string
 	// Reuse is zero if no other request may have the exit.
