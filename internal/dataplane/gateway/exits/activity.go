@@ -2,41 +2,42 @@ package exits
 
 import "sync/atomic"
 
-// reach says how far a try has got.
+// reach says how far a try has got: whether it has reached the site, and whether it is an open tunnel.
 type reach = uint32
 
 const (
 	reachedNothing reach = iota
-	// reachedSite means that what arrives is from the site, and openTunnel that the try is also the
-	// client's tunnel.
+	// reachedSite means that the data which arrives through the try comes from the site.
 	reachedSite
+	// openTunnel means the same as reachedSite, and also that the try is the client's tunnel.
 	openTunnel
 )
 
-// activity is what has moved through a try. It needs no mutex.
+// activity records the data that has passed through a try. It needs no mutex.
 type activity struct {
 	reach atomic.Uint32
-	// received counts how often data has arrived, and noted is that count at the last takeNews.
+	// received counts how often data has arrived.
 	received atomic.Int64
-	noted    atomic.Int64
-	// awaiting says that the client of a tunnel has sent the last data.
+	// noted is the value of received at the last call of takeNewData.
+	noted atomic.Int64
+	// awaiting says that the last data in a tunnel came from the client, which thus awaits a response.
 	awaiting atomic.Bool
-	// moved is when a tunnel last carried data, and sent when it last carried the client's. Both
-	// count from Manager.started.
+	// moved is when a tunnel last carried any data, as the time since Manager.started.
 	moved atomic.Int64
-	sent  atomic.Int64
+	// sent is when a tunnel last carried data from the client, as the time since Manager.started.
+	sent atomic.Int64
 }
 
 // Responded implements evidence.Progress.
 func (a *activity) Responded() bool { return a.received.Load() > 0 }
 
-// hasNews reports whether the site has sent data since the last takeNews.
-func (a *activity) hasNews() bool {
+// hasNewData reports whether the site has sent data since the last takeNewData.
+func (a *activity) hasNewData() bool {
 	return a.reach.Load() != reachedNothing && a.received.Load() != a.noted.Load()
 }
 
-// takeNews marks the data so far as seen, and reports whether it is the first data of the try.
-func (a *activity) takeNews() (first bool) { return a.noted.Swap(a.received.Load()) == 0 }
+// takeNewData marks the data so far as seen, and reports whether it is the first data of the try.
+func (a *activity) takeNewData() (first bool) { return a.noted.Swap(a.received.Load()) == 0 }
 
 // idle reports whether this is an open tunnel whose client is not waiting for a response, as far as
 // the gateway can see.

@@ -10,16 +10,16 @@ import (
 )
 
 // Affinity keeps requests without a session on the exit of an earlier request, while that exit
-// works. Requests share it by its pointer.
+// works. Several requests share one Affinity through a pointer.
 type Affinity struct {
-	// until is how long a request may wait for the exit. It is zero for a login, which waits like a
-	// session.
+	// until is the latest time until which a request may wait for the exit. It is zero for the
+	// Affinity of a login, whose requests wait as those of a session do.
 	until time.Time
-	// exit is guarded by the Manager's mutex. If the exit stops working, the next exit that a
-	// request gets replaces it.
+	// exit names the exit that the requests should use, and is guarded by the Manager's mutex. If
+	// the exit stops working, the next exit that a request gets replaces it.
 	exit exitName
-	// cookiesInDoubt is guarded likewise. It says that exit has been replaced, and that no request
-	// with cookies has got a page since.
+	// cookiesInDoubt is also guarded by the Manager's mutex. It says that exit has been replaced,
+	// and that no request with cookies has got a page since.
 	cookiesInDoubt bool
 }
 
@@ -42,19 +42,19 @@ func (t *Try) Ref() Ref {
 	return Ref{name: exitName{proxy: t.spec.Name, proxyID: t.spec.ID, vendor: t.ExitName()}, Tier: t.spec.Tier}
 }
 
-// Affinity returns an Affinity for r. Its requests wait for that exit at most until then, or like a
-// session if until is zero.
+// Affinity returns an Affinity for the exit r. Its requests wait for that exit no later than until.
+// If until is zero, they wait as the requests of a session do.
 func (r Ref) Affinity(until time.Time) *Affinity { return &Affinity{until: until, exit: r.name} }
 
-// IsLogin reports whether a, which can be nil, is for a login.
+// IsLogin reports whether a keeps the requests of a login to a site on one exit. a can be nil.
 func (a *Affinity) IsLogin() bool { return a != nil && a.until.IsZero() }
 
-// SharesExit reports whether a and other name the same exit. Neither may have been given to a
-// request that could move it.
+// SharesExit reports whether a and other name the same exit. Neither Affinity may have been given
+// to a request that could change its exit.
 func (a *Affinity) SharesExit(other *Affinity) bool { return a.exit == other.exit }
 
-// following is what the last choice has made of the request's Affinity.
-type following struct {
+// affinityResult records how the last choice of an exit has dealt with the request's Affinity.
+type affinityResult struct {
 	// exit is the exit that the request must use, or zero.
 	exit inventory.Exit
 	// lost is the exit of the Affinity if that exit does not work any more, and otherwise zero.
@@ -72,7 +72,7 @@ func (c *chooser) find(name exitName) (e inventory.Exit, found bool) {
 	return e, e.Proxy != nil && !hasLostID && e.IsCurrent()
 }
 
-// affinity returns what the next try must follow, or nil.
+// affinity returns the Affinity whose exit the next try must use, or nil.
 func (c *chooser) affinity() *Affinity {
 	if c.need.Returns {
 		return c.request.LastExit.Affinity(c.now)
@@ -80,9 +80,10 @@ func (c *chooser) affinity() *Affinity {
 	return c.request.Affinity
 }
 
-// follow uses the exit of a, or waits for that exit. If it decides nothing, any exit will do.
+// follow chooses to use the exit of a, or to wait for that exit. If decided is false, the request
+// may use any exit.
 func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
-	c.following = following{}
+	c.following = affinityResult{}
 	e, found := c.find(a.exit)
 	if !found || !c.isEligible(e, forReturn) {
 		c.lose(a)
@@ -117,14 +118,15 @@ func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 	return choice{}, false
 }
 
-// followWithin keeps a pinned request of the gateway's own on the exit of its Affinity, if p still
-// has that exit. It reports false if the exit is banned or paused.
+// followWithin is for a request of the gateway's own that is pinned to the proxy p. It keeps the
+// request on the exit of its Affinity, if p still has that exit. It reports false if the exit is
+// banned or paused.
 func (c *chooser) followWithin(p *inventory.Proxy) bool {
 	e, found := c.find(c.request.Affinity.exit)
 	if !found {
 		e = anyExitOf(p)
 	}
-	c.following = following{exit: e}
+	c.following = affinityResult{exit: e}
 	return c.isEligible(e, forReturn|heldBack)
 }
 
@@ -134,12 +136,12 @@ func (c *chooser) lose(a *Affinity) {
 	}
 }
 
-// moveAffinity makes e the exit of the request's Affinity if that has lost its own exit, unless
-// another request has been quicker.
+// moveAffinity makes e the exit of the request's Affinity if the Affinity has lost its own exit,
+// unless another request has already replaced the lost exit.
 func (c *chooser) moveAffinity(e inventory.Exit) {
 	if a := c.request.Affinity; a != nil && a.exit == c.following.lost {
 		a.cookiesInDoubt = a.cookiesInDoubt || a.exit != nameOf(e)
 		a.exit = nameOf(e)
-		c.following = following{exit: e}
+		c.following = affinityResult{exit: e}
 	}
 }

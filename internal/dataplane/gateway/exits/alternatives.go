@@ -28,18 +28,19 @@ func (c *candidates) hasUntried() bool {
 	return untried > 0
 }
 
-// hasDearer reports whether the request could use a proxy in a higher tier than that. A session
-// stays where it is.
+// hasDearer reports whether the request could use a proxy in a tier above the given tier. It is
+// false for a request with a session, because a session stays in its tier.
 func (c *candidates) hasDearer(tier policy.Tier) bool { return !c.inSession() && c.hasExitAbove(tier) }
 
-// hasExitAbove is hasDearer without regard to a session. An exit that the site refuses does not
-// count, not even for a tunnel.
+// hasExitAbove reports whether the request could use a proxy in a tier above the given tier, whether or
+// not it has a session. An exit that the site refuses does not count, not even for a tunnel.
 func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 	if c.request.Page.staysInTier() {
 		return false
 	}
 
-	// Going through the kinds first saves going through a large tier that the request cannot afford.
+	// Checking the few kinds of proxies first avoids a scan of a large tier that the request cannot
+	// afford.
 	var affordable policy.Tiers
 	for k := range c.m.view.Kinds(c.client) {
 		if c.mayUseTier(k.Namespace, k.Tier) && k.Coverage.Closed(c.client.Principal, c.now) == nil {
@@ -55,8 +56,8 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 	return false
 }
 
-// isUnrefused reports whether p, a member of the client's class, is eligible apart from a pause or
-// a check.
+// isUnrefused reports whether the request may use p once any pause or running check of p is over. p
+// must be one of the proxies that match the client (its inventory.Class).
 func isUnrefused(c *candidates, p *inventory.Proxy) bool {
 	e := anyExitOf(p)
 	return c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Availability(c.m.view.Describe(e), c.now))
@@ -83,7 +84,8 @@ func (c *candidates) passedExitIsAtFault() bool {
 	})
 }
 
-// passedExitMayBeAtFault is passedExitIsAtFault, but also counts an exit that is still being checked.
+// passedExitMayBeAtFault reports whether an exit that has refused the request for an unknown reason
+// may be the cause. Unlike passedExitIsAtFault, it also counts an exit that is still being checked.
 func (c *candidates) passedExitMayBeAtFault() bool {
 	isHeldBack := func(t *Try) bool { return !c.isEligible(t.exit, heldBack) }
 	return slices.ContainsFunc(c.need.Exclusions.Unproven, isHeldBack) || c.passedExitIsAtFault()
@@ -92,8 +94,8 @@ func (c *candidates) passedExitMayBeAtFault() bool {
 // HasPeer reports whether the tier of t has another available proxy that matches its client.
 func (t *Try) HasPeer() bool { return t.countPeers(func(inventory.Kind) bool { return true }) > 1 }
 
-// HasPeerWithIPv4 reports whether t goes through IPv6, and its tier has an exit that is not known
-// to do so.
+// HasPeerWithIPv4 reports whether t goes through IPv6, and the tier of t has an exit that is not
+// known to use IPv6.
 func (t *Try) HasPeerWithIPv4() bool {
 	return t.spec.IPv6 && t.countPeers(func(k inventory.Kind) bool { return !k.IPv6 }) > 0
 }

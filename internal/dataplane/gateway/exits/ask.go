@@ -13,16 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// hinderedWait bounds the time in the operator's queue while some exits are held back, because the
-// operator cannot see them return.
-const hinderedWait = time.Second
+// heldBackQueueWait bounds a request's time in the operator's queue while the gateway holds some
+// exits back, because the operator cannot see when those exits become usable again.
+const heldBackQueueWait = time.Second
 
 // leaseCall is a request for a lease that is on its way to the operator.
 type leaseCall struct {
 	*inventory.LeaseCall
 	// changed is closed with the first change of the view after the call was made.
 	changed <-chan struct{}
-	// budgeted says that the request leaves out the proxies of some Budget.
+	// budgeted says that the lease request excludes the proxies that some Budget covers.
 	budgeted bool
 }
 
@@ -32,9 +32,9 @@ func (c *chooser) mayQueue() bool {
 	return c.m.queued.HasRoom(c.client.Principal, operatorclient.MaxQueued, c.m.Shared())
 }
 
-// prepareCall takes a slot of the operator's queue if the request may wait and a slot is free, and
-// makes other connections of the session wait for the response. settle undoes both. avoid names
-// further proxies to leave out.
+// prepareCall builds the request for a lease. It takes a slot in the operator's queue if the request may
+// wait and a slot is free, and makes other connections of the session wait for the response. The method
+// settle undoes both. avoid names further proxies that the operator must not choose.
 func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leaseCall {
 	client, left := c.client, c.left()
 	budgets := c.m.o.Budgets.Bars(client.Principal, c.now)
@@ -47,7 +47,7 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 		req.Avoid = append(req.Avoid, c.passedProxies()...)
 	}
 	if len(avoid) > 0 || len(budgets) > 0 {
-		left = min(left, hinderedWait)
+		left = min(left, heldBackQueueWait)
 	}
 
 	if left > 0 && client.Pin == "" && c.mayQueue() {
@@ -83,8 +83,8 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 	}
 }
 
-// tierBars tells the operator about the obstacle wrongTier, apart from the maxTier of Sites, which
-// it knows itself.
+// tierBars returns the tiers and namespaces that the operator must exclude for the request (the
+// obstacle wrongTier). It leaves out the maxTier of Sites, which the operator knows itself.
 func (c *chooser) tierBars() (bars []policy.Bar) {
 	if floor := c.need.Tiers.Floor; floor > 0 {
 		bars = append(bars, policy.Bar{Tiers: policy.Below(floor)})
@@ -99,7 +99,8 @@ func (c *chooser) tierBars() (bars []policy.Bar) {
 	return bars
 }
 
-// ask sends call to the operator, and returns a choice that is never to ask.
+// ask sends call to the operator, and returns what the request does next. The returned action is
+// never ask.
 func (s *Search) ask(ctx context.Context, call *leaseCall) choice {
 	resp, err := s.send(ctx, call)
 	s.m.mu.Lock()
@@ -109,7 +110,8 @@ func (s *Search) ask(ctx context.Context, call *leaseCall) choice {
 	return s.chooser.settle(call, resp, err)
 }
 
-// send leaves the operator's queue if the client leaves.
+// send makes the lease call. If the client leaves, send cancels the call, which removes it from the
+// operator's queue.
 func (s *Search) send(ctx context.Context, call *leaseCall) (*gatewayapi.LeaseResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -127,7 +129,7 @@ func (s *Search) send(ctx context.Context, call *leaseCall) (*gatewayapi.LeaseRe
 	return m.o.Lease(ctx, &call.Request)
 }
 
-// settle turns the operator's response or err into a choice.
+// settle ends a lease call, and turns the operator's response or err into the request's next action.
 func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err error) choice {
 	if call.Request.Wait > 0 {
 		c.m.queued.Add(c.client.Principal, -1)
@@ -141,9 +143,9 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 		if resumed := c.resume(false); resumed.action != ask {
 			return resumed
 		}
-		return c.alone(call.changed)
+		return c.withoutOperator(call.changed)
 	case err != nil:
-		return c.alone(call.changed)
+		return c.withoutOperator(call.changed)
 	case resp.Refusal == "":
 		return c.granted(call, resp)
 	case resp.Refusal == gatewayapi.NothingMatches:
@@ -167,10 +169,11 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 	switch {
 	case l == nil:
 	case !c.mayUseLease(l), followed != nil && followed != l.Exit.Proxy:
-		// in the second case, the proxy that the request follows is full
+		// In the second case, the proxy that the request must stay on is full, and the lease is for
+		// another proxy.
 		leases.DropIfUnused(l)
 	default:
-		surveyed := c.hindered
+		surveyed := c.metHeldBackExit
 		if used := c.useLease(l); used.action != ask {
 			return used
 		}
@@ -179,6 +182,7 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 		}
 	}
 
-	// The ledger is ahead of the view, or behind it, and the update is on its way.
+	// The operator's ledger is ahead of the gateway's view or behind it, so wait for the update
+	// that is on its way.
 	return waitFor(call.changed, callTimeout, because(NothingFree))
 }

@@ -11,22 +11,24 @@ import (
 // Assessment is what package retry needs to know about a try that has failed or was rejected: what
 // its site has shown so far, and which other exits its request has.
 type Assessment struct {
-	// SiteHasWorked says that the site has given a normal response, so that control requests can
-	// tell why it is unreachable. It is false for a session on an ID of a vendor.
+	// SiteHasWorked says that the site has given a normal response, so that control requests can tell
+	// why it is unreachable. It is false for a session that uses an exit ID of a rotating vendor.
 	SiteHasWorked bool
-	// GroupHasWorked and Unpromising are as in blocks.GroupAvailability.
+	// GroupHasWorked is blocks.GroupAvailability.HasWorked for the group of the try's proxy.
 	GroupHasWorked bool
-	Unpromising    bool
+	// Unpromising is blocks.GroupAvailability.Unpromising for the group of the try's proxy.
+	Unpromising bool
 	// JustReached says that the request's host and port have recently responded through the try's group.
 	JustReached bool
 	// Flaky says that connections through the try's group often fail by chance.
 	Flaky  bool
 	Effort breadth.Effort
-	// Guest says that the host has served no page, and waits with a platform. It is false while the
-	// request may be all that can find the platform's limit, because none is known and the crawl
-	// has no other work.
+	// Guest says that the host has served no page, and shares the pauses of a hosting platform. It
+	// is false while the request may be the only way to find the platform's limit, because no limit
+	// is known and the crawl has no other work.
 	Guest bool
-	// HostRejections counts the earlier rejections of all brief efforts at the host.
+	// HostRejections counts the earlier rejections of all requests to the host that got only a
+	// brief effort (breadth.Brief).
 	HostRejections int
 	// Unexplained counts the request's judged rejections whose exits have not been shown to be the
 	// cause.
@@ -43,16 +45,17 @@ type Assessment struct {
 	// SessionIsNew says that neither the request's session nor the site has got anything through
 	// the exit, so that a move costs nothing.
 	SessionIsNew bool
-	// SessionHasBetterExit and SessionHasDearerExit say where such a session could move: within its
-	// tier, or to a higher tier.
+	// SessionHasBetterExit says that a new session (see SessionIsNew) could move to another exit of
+	// its tier.
 	SessionHasBetterExit bool
+	// SessionHasDearerExit says that a new session (see SessionIsNew) could move to a higher tier.
 	SessionHasDearerExit bool
 }
 
 func assess(t *Try, need *Need, now time.Time) Assessment {
 	c, known := t.search.candidatesLocked(need, now), t.m.evidence.Assess(&t.subject)
-	// The single exits of a vendor often fail, and a session finds a better exit sooner by a tunnel
-	// test.
+	// Individual exits of a rotating vendor often fail. A session finds a better exit sooner by
+	// testing a tunnel through another exit (Need.TunnelTest) than by control requests.
 	isSessionOnID := t.exit.Vendor != nil && t.client.Session != ""
 	a := Assessment{
 		SiteHasWorked:  known.Reached && !isSessionOnID,
@@ -98,17 +101,18 @@ func countUnexplained(t *Try) (n int) {
 }
 
 // isUnexplored reports whether the site has served no exit of the group of t, and further exits are
-// worth a try. A forbidden robots.txt is too common for that.
+// worth a try. A forbidden robots.txt is too common to justify trying further exits.
 func isUnexplored(t *Try, known evidence.Assessment) bool {
 	switch r := t.request(); {
 	case t.Site().StatesMaxTries(), r.isRobots():
 		return false
 	case !t.Site().Learns() && known.HasServed:
-		// the group's record counts no files, and no control can show that this one is missing
+		// The group's record does not count static files, and no control request can show that the
+		// requested file is missing.
 		return false
 	case t.suspicion == nil:
-		// no record is kept of failed connections to such a site, so only one request may go
-		// through the exits
+		// No record is kept of failed connections to a site that has never been reached, so only
+		// the host's first request may try one exit after another.
 		return r.isFirstURL && t.exit.Vendor == nil && !known.Reached
 	}
 	return known.Group.Unexplored
@@ -119,7 +123,8 @@ func isOfNewSession(t *Try, known evidence.Assessment) bool {
 	return mayMove && t.lease != nil && !t.lease.Served && !known.HasServed
 }
 
-// LimitsWith reports whether the site is known to show its rate limit by that sign.
+// LimitsWith reports whether the site is known to signal its rate limit with the given kind of
+// rejection.
 func (t *Try) LimitsWith(sign site.Sign) bool {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()

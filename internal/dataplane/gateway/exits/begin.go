@@ -13,28 +13,31 @@ import (
 
 // admission says under which conditions an inspected try may be sent.
 type admission struct {
-	// isTest says that the exit or its group is held back, so that only one request at a time may
-	// test it.
+	// isTest says that the try tests an exit or a group that is held back. Only one request at a
+	// time may do so.
 	isTest bool
 	// isTrial says that the try goes through a group that is blocked for the site.
 	isTrial bool
-	// scopeTest is set if the try ignores a limit which only another class of requests has met, in
-	// that dimension.
+	// scopeTest is set if the try ignores a limit which only another class of requests has met. It
+	// names the dimension (path or owner) in which the classes differ.
 	scopeTest scopes.Dimension
-	// testsPlatform says that the exit is paused for the platform of the host.
+	// testsPlatform says that the try tests an exit that is paused for the hosting platform of the host.
 	testsPlatform bool
 	// loginLimited says that the site limits the request's credentials.
 	loginLimited bool
-	// unpaced says that no learned rate applies, because the ID is dropped before it meets the limit.
+	// unpaced says that no learned rate applies to the try, because its vendor's exit ID is dropped
+	// before the ID meets the site's limit.
 	unpaced bool
 }
 
 func (a *admission) testsScope() bool { return a.scopeTest != scopes.NoDimension }
 
-// earlierTries is the part of its Need on which the meaning of a try's response depends.
+// earlierTries is the part of a request's history (its Need) that affects how the response to a try
+// is interpreted.
 type earlierTries struct {
 	rejections []*blocks.RejectedTry
-	// renewal is replaced once the try's own rejection has been judged.
+	// renewal says what earlier rejections have left open about the proxy's exit IDs. It is
+	// replaced once the try's own rejection has been judged.
 	renewal evidence.Renewal
 	// forbiddenBelow says that a lower tier has found the URL forbidden.
 	forbiddenBelow bool
@@ -67,8 +70,8 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 	if p.Tier > 0 && l == nil && !t.earlier.forbiddenBelow && c.client.Pin == "" {
 		t.demand = m.demand.begin(t, m.Shared())
 	}
-	t.screening.applies = m.HostsOf(t.client) != nil
-	if t.breaksHostList() { // the list can have changed during a call to the operator
+	t.hostListCheck.applies = m.HostsOf(t.client) != nil
+	if t.breaksHostList() { // the host list can have changed during a call to the operator
 		t.Cut()
 	}
 
@@ -110,8 +113,8 @@ func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission
 	return a
 }
 
-// beginTest counts t as the test of a paused exit or a blocked group. If another request has been
-// quicker, it ends t and reports false.
+// beginTest counts t as the test of a paused exit or a blocked group. If another request has begun
+// that test first, it ends t and reports false.
 func (t *Try) beginTest() bool {
 	m := t.m
 	m.mu.Lock()
@@ -144,7 +147,7 @@ func (t *Try) beginTest() bool {
 	return true
 }
 
-// exitOf returns the exit of a new try through p. l is as in begin.
+// exitOf returns the exit of a new try through p. l is the lease under which p is used, or nil.
 func (c *chooser) exitOf(p *inventory.Proxy, l *inventory.Lease) inventory.Exit {
 	isDeclared, followed := p.Spec.Rotating != nil, c.following.exit
 	switch {
@@ -175,13 +178,14 @@ func (c *chooser) exitOf(p *inventory.Proxy, l *inventory.Lease) inventory.Exit 
 func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
 	for _, idle := range c.m.inventory.Vendor.Idle(key) {
 		e := inventory.Exit{Proxy: idle.Proxy, Vendor: idle}
-		// Pacing asks eligible again, and would send the request back for ever if that disagreed.
+		// The pacing queue checks the exit's eligibility again. If the two checks disagreed, the
+		// request would choose again for ever.
 		if idle.HasExpired(c.now) || !e.IsCurrent() || !c.isEligible(e, passedID|heldBack) {
 			continue
 		}
 
-		// A new ID costs little, so the request tests no paused ID. After a rejection, it takes no
-		// unreliable ID either.
+		// A new exit ID costs little, so the request does not test a paused ID. After a rejection,
+		// it does not take an unreliable ID either.
 		standing := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
 		isRisky := standing.Unreliable && len(c.need.Rejections) > 0
 		if standing.Access != blocks.AwaitsTest && !isRisky {
@@ -209,7 +213,8 @@ func (m *Manager) register(t *Try, now time.Time) {
 	}
 }
 
-// unregister undoes register. The traffic of t has been metered, and its connection is closed or idle.
+// unregister undoes register. The traffic of t must have been metered, and its connection must be
+// closed or idle.
 func (m *Manager) unregister(t *Try, now time.Time) {
 	p := t.exit.Proxy
 	m.noteDataLocked(t, now)

@@ -9,12 +9,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// firstPageWait bounds how long a brief effort waits for the other tries at its host.
+// firstPageWait bounds how long a request that gets only a brief effort (breadth.Brief) waits for
+// the other tries at its host.
 const firstPageWait = 3 * time.Second
 
-// AwaitFirstPage blocks while other tries at a host that has never served are under way, because
-// the rejections of a limit on connections arrive sooner than the pages. It reports whether the
-// host is worth the full effort now, as it is after a page.
+// AwaitFirstPage blocks while other tries are under way at a host that has never served a page. If
+// a host limits connections, its rejections arrive sooner than its pages. AwaitFirstPage reports
+// whether the host is now worth the full effort (breadth.Full), as it is once it has served a page.
 func (s *Search) AwaitFirstPage(ctx context.Context) (served bool) {
 	defer s.stopWaiting()
 	until := timing.Earliest(s.m.o.Clock.Now().Add(firstPageWait), s.request.Page.Deadline)
@@ -25,8 +26,8 @@ func (s *Search) AwaitFirstPage(ctx context.Context) (served bool) {
 	return served
 }
 
-// pendingTries returns no channel if there is nothing to wait for. Otherwise the channel is closed
-// when that may have changed.
+// pendingTries reports whether the host is worth the full effort. changed is nil if there are no
+// other tries at the host to wait for. Otherwise it is closed when the result may have changed.
 func (s *Search) pendingTries() (served bool, changed <-chan struct{}) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
@@ -52,8 +53,8 @@ func (m *Manager) endBriefTry(t *Try) {
 	}
 }
 
-// GiveUpHost says that a brief effort has ended without a page. last is its last try. Many hosts
-// refuse only their robots.txt, so that does not count.
+// GiveUpHost records that a request with a brief effort has ended without a page. last is the request's
+// last try. A request for robots.txt does not count, because many hosts refuse only that file.
 func (s *Search) GiveUpHost(last *Try, reach breadth.Reach) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()

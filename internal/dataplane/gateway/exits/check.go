@@ -14,15 +14,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// nobody is the peer of the searches that a Check makes.
-var nobody absentPeer
+// controlPeer stands in for the client connection in the searches that a Check makes. It never leaves.
+var controlPeer absentPeer
 
 type absentPeer struct{}
 
 func (absentPeer) Left() bool { return false }
 
-// Check carries the control requests of a blocks.Check to the server of the request that has caused
-// it. Its receiver must call Next and Report in turn, until Next returns nil.
+// Check sends the control requests of a blocks.Check to the server of the request that has caused the
+// check. Whoever receives a Check must call Next and Report alternately, until Next returns nil.
 type Check struct {
 	m     *Manager
 	check *blocks.Check
@@ -31,22 +31,25 @@ type Check struct {
 	// try carries the next control request. It is nil during a pause, so that the check holds no
 	// lease and delays no drain.
 	try *Try
-	// slowest is quality.Site.Slowest when the check began.
+	// slowest is about the longest time that the site's recent responses had taken when the check
+	// began (quality.Site.Slowest).
 	slowest time.Duration
-	// forSilence says that silent tries wait for the first result.
+	// forSilence says that tries which have got no response are waiting for the result of the first
+	// control request.
 	forSilence bool
-	// rotation is nil unless the check also asks whether the proxy rotates. over says that the
-	// answer has ended the check.
+	// rotation is nil unless the check also tests whether the proxy rotates its address.
 	rotation *evidence.RotationCheck
-	over     bool
-	// sent is the last control request, and repeated counts how often in a row that request has
-	// failed through a flaky proxy.
-	sent     blocks.Step
+	// over says that the check has ended early, because the proxy was found to rotate or to be
+	// fixed after all.
+	over bool
+	// sent is the last control request.
+	sent blocks.Step
+	// repeated counts how often in a row the last control request has failed through a flaky proxy.
 	repeated int
 }
 
-// addOwnCheck appends the check for t.check, if there is one. l is the lease for a control request
-// that is sent at once, or nil.
+// addOwnCheck appends a Check of the exit of t to checks, if t.check calls for one. l is the lease
+// for a control request that is sent at once, or nil.
 func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now time.Time) []*Check {
 	if t.check == nil {
 		return checks
@@ -68,8 +71,8 @@ func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now t
 	return checks
 }
 
-// forCheckOf returns the origin of a check of e at the site of t. A check can last for minutes, so
-// it must not keep the request in memory.
+// forCheckOf returns a new Try to be the Check.origin of a check of e at the site of t. A check can
+// last for minutes, so the new Try must not keep the request of t in memory.
 func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
 	origin := t.m.newTry(t.client, t.subject.Host, e, spec)
 	origin.purpose = forCheck
@@ -103,8 +106,8 @@ func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.Rota
 type ControlRequest struct {
 	Try *Try
 	blocks.Step
-	// Costly says that traffic is paid for, that the page may be large, and that its head would be
-	// enough.
+	// Costly says that traffic through the proxy is paid for, that the page may be large, and that
+	// a HEAD request would be enough.
 	Costly bool
 	// Slowest is about the longest time that the site's recent responses have taken.
 	Slowest    time.Duration
@@ -139,7 +142,9 @@ func (c *Check) Next(ctx context.Context) *ControlRequest {
 
 func (c *Check) request(step blocks.Step) *ControlRequest {
 	t := c.try
-	if c.repeated == 0 { // what other exits were doing counts from the turn of the first of the repetitions
+	// Repetitions keep the send time of the first request, because what other exits were doing
+	// counts from then.
+	if c.repeated == 0 {
 		t.sent = time.Time{}
 	}
 	if t.exit != c.origin.exit {
@@ -174,7 +179,8 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 	return step
 }
 
-// isWanted reports whether a test is worth sending. A broad crawl has usually left a small host by then.
+// isWanted reports whether a test of the held-back exit is worth sending. A crawl of many hosts has
+// usually left a small host by the time that the test is due.
 func (c *Check) isWanted(step blocks.Step) bool {
 	crawled, now := c.origin.subject.Crawled, c.m.o.Clock.Now()
 	if step.IfWanted || crawled.IsSmall(now) {
@@ -183,7 +189,8 @@ func (c *Check) isWanted(step blocks.Step) bool {
 	return true
 }
 
-// Report takes the result of the control request. It returns further checks.
+// Report records the result of the last control request. It returns any further checks that the
+// result begins.
 func (c *Check) Report(got ControlResult) (further []*Check) {
 	t, m := c.try, c.m
 	t.meter()
@@ -219,7 +226,7 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 }
 
 // mustRepeatLocked reports whether a control request has failed in a way in which its proxy often
-// fails, so that it shows nothing yet.
+// fails, so that the failure shows nothing yet and the request must be repeated.
 func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
 	performance := &c.m.evidence.Performance
 	if !got.Conclusive || got.Outcome != site.Unreachable {
@@ -236,7 +243,8 @@ func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
 	return false
 }
 
-// acceptRotationLocked reports whether each connection of the proxy is an exit from now on.
+// acceptRotationLocked applies the result of a rotation test. It reports whether each connection of
+// the proxy counts as a separate exit from now on.
 func (c *Check) acceptRotationLocked(found quality.RotationResult, now time.Time) bool {
 	t, m := c.try, c.m
 	rotates, effects := m.evidence.AcceptRotation(&t.subject, found, now)
@@ -258,8 +266,9 @@ func (c *Check) recordLocked(got ControlResult, now time.Time) []*Check {
 	return m.record(t, result, now)
 }
 
-// recordClassLocked records the response to a control request for the scopes of the site. A page
-// that no client wants is no reason to separate a section.
+// recordClassLocked records the response to a control request for the scopes of the site (package
+// scopes), but only if its class of paths is known already. A page that no client wants is no
+// reason to treat a section of the site separately.
 func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 	t, sites := c.try, c.m.evidence.Sites
 	control := scopes.Request{
@@ -273,7 +282,8 @@ func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 	}
 }
 
-// beginTest returns the try for a test that is due, or nil if the step has changed instead.
+// beginTest returns the try for a control request that is due as a test. It returns nil if the
+// check's next step has changed instead.
 func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 	client, now := *c.origin.client, c.m.o.Clock.Now()
 	client.Session = ""
@@ -283,7 +293,7 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 		}
 	}
 
-	if !c.claim(ctx) {
+	if !c.claimTest(ctx) {
 		return nil
 	}
 
@@ -306,14 +316,14 @@ func (c *Check) skipTest() {
 	c.m.record(c.origin, blocks.TestSkipped{Check: c.check}, c.m.o.Clock.Now())
 }
 
-// acquire returns the try of a test. It goes through the pinned proxy, or else through a working
-// proxy of the same tier or a lower tier.
+// acquire returns the try for a test, or nil. The try goes through the proxy to which client is
+// pinned, or else through a working proxy of the checked exit's tier or a lower tier.
 func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
 	s, origin := &Search{}, &c.origin.subject
 	s.Begin(c.m, Query{
 		Client: client,
 		Host:   origin.Host,
-		Peer:   nobody,
+		Peer:   controlPeer,
 		Page:   Page{Address: c.check.Origin.Address, Path: c.check.Control.Path, Deadline: deadline},
 	})
 
@@ -327,15 +337,15 @@ func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time)
 	}
 
 	t.subject.Crawled = origin.Crawled
-	if t.subject.SiteKey() == origin.SiteKey() { // the control may belong to another scope
+	if t.subject.SiteKey() == origin.SiteKey() { // the control request may belong to another scope
 		t.subject.Scope = origin.Scope
 	}
 	return t
 }
 
-// claim reports whether the test is still due and should be sent, and then counts it. A test that
-// is not wanted is skipped.
-func (c *Check) claim(ctx context.Context) bool {
+// claimTest reports whether the test of the exit is still due and should be sent, and if so records
+// that it is being sent. A test that is not worth sending is recorded as skipped.
+func (c *Check) claimTest(ctx context.Context) bool {
 	m, o := c.m, c.origin
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -347,7 +357,7 @@ func (c *Check) claim(ctx context.Context) bool {
 	switch {
 	case ctx.Err() != nil, o.exit.Proxy.Removed, step.AfterBan && !mayLiftBan:
 		m.record(o, blocks.TestSkipped{Check: c.check}, now)
-	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has been quicker
+	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has been tested first
 	case !c.isWanted(step):
 		m.record(o, blocks.TestSkipped{Check: c.check, Later: true}, now)
 	default:

@@ -12,7 +12,8 @@ import (
 type action uint8
 
 const (
-	// ask sends choice.call to the operator. Inside a chooser, it means that the next source is tried.
+	// ask sends choice.call to the operator. When one of the chooser's steps returns it, it means
+	// that the step has found no exit and that the next step is tried.
 	ask action = iota
 	// use starts choice.try.
 	use
@@ -28,14 +29,14 @@ type choice struct {
 	try     *Try
 	refusal *Refusal
 	changed <-chan struct{}
-	// overtime is how long the request waits beyond its own limit, for something that is already on
-	// its way.
+	// overtime is how long the request waits beyond its own deadline, for something that is already
+	// on its way.
 	overtime time.Duration
 	call     *leaseCall
 	// forCheck says that the wait is for a control request.
 	forCheck bool
-	// sleeps says that the request sleeps in a waitQueue, and that changed delivers when it becomes
-	// active.
+	// sleeps says that the request sleeps in a waitQueue. The channel changed then signals when the
+	// request becomes active in that queue.
 	sleeps bool
 }
 
@@ -53,7 +54,7 @@ func (c *choice) cause() gatewayapi.WaitCause {
 	return gatewayapi.ForExit
 }
 
-// again chooses again at once.
+// again is the choice that makes the request choose again at once.
 var again = func() choice {
 	closed := make(chan struct{})
 	close(closed)
@@ -67,22 +68,24 @@ func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *Refusal
 	return choice{action: wait, changed: changed, overtime: overtime, refusal: otherwise}
 }
 
-// chooser makes the choices of one call of Search.Acquire.
+// chooser decides, during one call of Search.Acquire, which exit the request uses or what it waits for.
 type chooser struct {
 	candidates
 	search *Search
-	// deadline is until when the request may wait, and asked says that it has asked the operator.
+	// deadline is until when the request may wait.
 	deadline time.Time
-	asked    bool
-	// escapes is Need.Escapes, until the request has waited for a turn.
+	// asked says that the request has asked the operator for a lease.
+	asked bool
+	// escapes says that the try must take a new exit ID. It starts as Need.Escapes, and is cleared
+	// once the request is queued at a paced site.
 	escapes   bool
-	following following
+	following affinityResult
 }
 
 func (c *chooser) prepare(need *Need) {
 	c.setNeed(need)
 	c.escapes = need.Escapes
-	c.following = following{}
+	c.following = affinityResult{}
 }
 
 // waitsUntil returns until when the try that is being chosen may wait for an exit.
@@ -98,12 +101,13 @@ func (c *chooser) waitsUntil() time.Time {
 
 func (c *chooser) left() time.Duration { return c.deadline.Sub(c.now) }
 
-// awaitChange chooses again after the next change, for as long as the request may wait plus overtime.
+// awaitChange returns the choice to wait for the next change and then choose again. The request
+// waits until its deadline plus overtime, and is then refused with otherwise.
 func (c *chooser) awaitChange(overtime time.Duration, otherwise *Refusal) choice {
 	return waitFor(c.m.waiting.changed, overtime, otherwise)
 }
 
-// decide says what the request does next, by the gateway's own view.
+// decide says what the request does next, judging only by the gateway's own view of the proxies.
 func (c *chooser) decide() choice {
 	v := c.m.view
 	login := v.LoginOf(c.client)
@@ -133,7 +137,7 @@ func (c *chooser) decide() choice {
 
 	var avoid []string
 	meetsCooldown := c.request.Page.BestEffort && c.cooldowns.Any()
-	if c.inspected() && (c.hindered || meetsCooldown) && c.following.exit.Proxy == nil {
+	if c.inspected() && (c.metHeldBackExit || meetsCooldown) && c.following.exit.Proxy == nil {
 		found := c.survey(c.need.Tiers.Allowed())
 		if held := c.heldBack(found); held.action != ask {
 			return held
@@ -142,7 +146,7 @@ func (c *chooser) decide() choice {
 	}
 
 	if !v.IsConnected() {
-		return c.alone(c.m.waiting.changed)
+		return c.withoutOperator(c.m.waiting.changed)
 	}
 	if c.asked && c.left() > 0 && !c.mayQueue() { // the operator would only refuse again
 		return c.awaitChange(0, because(NothingFree))
@@ -180,8 +184,8 @@ func (c *chooser) pinned() choice {
 	return useTry(c.begin(p, nil))
 }
 
-// unbound chooses for a request without a session. Unless the request follows an earlier one, it
-// uses the best uncapped proxy, or waits for a cheaper proxy.
+// unbound chooses an exit for a request without a session. Unless the request must use the exit of
+// an earlier request, it uses the best uncapped proxy, or waits for a cheaper proxy.
 func (c *chooser) unbound() choice {
 	if a := c.affinity(); a != nil {
 		if followed, decided := c.follow(a); decided {
@@ -190,7 +194,8 @@ func (c *chooser) unbound() choice {
 	}
 
 	matching := c.m.view.ClassOf(c.client)
-	// The class has only proxies that such a client wants. Not asking again saves a cache miss.
+	// The class holds only proxies that the client's selector matches, so the test omits that
+	// check, which saves a cache miss.
 	suits := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }
 	if sites := c.m.evidence.Sites; !c.inspected() && sites.CountBlocked() > 0 {
 		isUnblocked := func(p *inventory.Proxy) bool {

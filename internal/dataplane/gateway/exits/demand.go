@@ -14,7 +14,7 @@ import (
 // grow for them.
 type tierDemand struct {
 	byKey map[demandKey]*demand
-	// entries counts the entries of each principal.
+	// entries counts the entries of byKey for each principal.
 	entries fair.Counts
 }
 
@@ -30,8 +30,8 @@ type demand struct {
 	open   int
 }
 
-// begin counts t, and returns the entry that must be told of its end. It returns nil if there is no
-// room.
+// begin counts t, and returns the entry whose count must be decreased when t ends. It returns nil
+// if the principal has no room for another entry.
 func (all *tierDemand) begin(t *Try, shared bool) *demand {
 	key := demandKey{login: t.client.Password, selector: t.client.Selector, host: t.subject.Host, tier: t.spec.Tier}
 	d := all.byKey[key]

@@ -2,8 +2,8 @@
 // of a request: package retry does that, and passes it in as a Need (need.go).
 //
 // A Manager (manager.go) has the only mutex. It guards the exits of package inventory and the
-// knowledge of package evidence together, because a choice reads both. The Manager follows the
-// operator (update.go) and reports to it (report.go).
+// knowledge of package evidence together, because a choice reads both. The Manager applies updates
+// from the operator (update.go) and reports to it (report.go).
 //
 // A request goes through these calls for each of its tries:
 //
@@ -20,7 +20,7 @@
 //  1. A session resumes its lease (session.go) or moves for a cause (moves.go), and a redirect or a
 //     login returns to its exit (affinity.go).
 //  2. Any other request gets the best uncapped proxy (preference.go) of the lowest tier that is
-//     worth it (tiers.go), without asking.
+//     worth using (tiers.go), without asking the operator.
 //  3. If the site holds exits back, a survey of them (survey.go) says what to wait for (held_back.go).
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions
 //     and caps.
@@ -28,7 +28,7 @@
 // Shortlists (shortlists.go) keep a search short where many exits are held back, and only the first
 // requests of a wait queue (wait_queues.go) search at all.
 //
-// A request for a paced site is then queued (turn.go). usable.go puts the same questions for epx
+// A request for a paced site is then queued (turn.go). usable.go applies the same rules for epx
 // and the console.
 //
 // Only the methods of Manager, Search, Try, SecondTries and Check take the mutex. All other types
@@ -39,5 +39,5 @@
 //   - No exit of its tier is usable, or a pause or a rate per exit would delay it beyond its wait.
 //   - Two of its connections have failed beyond chance, or two of its tries were blocked although
 //     the exits work. A forbidden URL gets one try in the next tier.
-//   - The site has refused it, and only one of its maxTries is left.
+//   - The site has refused the request, and only one of its maxTries is left.
 package exits

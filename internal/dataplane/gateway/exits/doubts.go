@@ -9,14 +9,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// settleSuspects follows a response of the site, which shows that the site has not caused the
-// earlier failures of the request.
+// settleSuspects counts the earlier failures of the request against their proxies. It is called
+// after a response from the site, which shows that the site has not caused those failures.
 func (r *recorder) settleSuspects() {
 	t, doubts := r.t, &r.outcome.Earlier.Doubts
 	for _, suspect := range doubts.Suspects {
 		sameProxy := suspect.exit.Proxy == t.exit.Proxy
 		if sameProxy && suspect.Effort != breadth.Full {
-			// the transport would otherwise have repeated that connection itself
+			// With the full effort, the transport would have repeated the failed connection itself.
 			continue
 		}
 
@@ -36,9 +36,10 @@ func (r *recorder) settleSuspects() {
 	r.found.SuspectsSettled = true
 }
 
-// settleSetbacks follows a response, which shows that neither the site nor the URL has caused the
-// setbacks of the request. A last resort settles nothing, because its body may break off like the
-// others.
+// settleSetbacks counts the earlier failed or overtaken tries of the request against their proxies.
+// It is called after a response, which shows that neither the site nor the URL was the cause. The
+// response to a last resort (Need.LastResort) shows nothing, because its body may break off like
+// the earlier bodies.
 func (r *recorder) settleSetbacks() {
 	need, performance := r.outcome.Earlier, &r.m.evidence.Performance
 	if need.LastResort {
@@ -55,8 +56,8 @@ func (r *recorder) settleSetbacks() {
 	r.found.SetbacksSettled = true
 }
 
-// settleUnproven follows a normal response. The exits that have rejected the request without a
-// control are suspected again.
+// settleUnproven is called after a normal response. It puts the exits under suspicion again that
+// have rejected the same request when no control request was possible.
 func (r *recorder) settleUnproven() {
 	for _, earlier := range r.outcome.Earlier.Exclusions.Unproven {
 		if r.clearsURL(earlier) && isStillInUse(earlier, r.now) {
@@ -84,8 +85,8 @@ func isStillInUse(t *Try, now time.Time) bool {
 		!t.m.view.CooldownFor(t.client, t.exit, t.subject.Host, now).Active()
 }
 
-// controlFor returns the page that has just been fetched, if it can be a control for the exit of an
-// earlier try, and otherwise zero.
+// controlFor returns the page that has just been fetched, if that page can serve as the control
+// request for the exit of an earlier try. Otherwise it returns the zero value.
 func (r *recorder) controlFor(earlier *Try) blocks.Control {
 	page, s := &r.t.request().Page, r.outcome.Summary
 	mayRefetch := page.Use == ownership.AsSent && !page.OwnExit && earlier.Site().ControlPath() == ""

@@ -9,15 +9,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// record passes an event of t to package evidence, and carries out the effects. Its result is as in
-// carryOut.
+// record passes an event of t to package evidence, and carries out the effects. Like carryOut, it
+// returns the checks of other exits that the event begins.
 func (m *Manager) record(t *Try, event blocks.Event, now time.Time) []*Check {
 	return m.carryOut(t, m.evidence.Record(&t.subject, event, now), now)
 }
 
 // carryOut is the only place that acts on what package evidence has concluded from t. It returns
-// the checks of other exits that this begins. A check of the exit of t is left in t.check, because
-// it must wait until t has ended.
+// the checks of other exits that the effects begin. A check of the exit of t is left in t.check,
+// because it must wait until t has ended.
 func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (checks []*Check) {
 	vendor := m.inventory.Vendor
 	for _, name := range effects.RefusedIDs {
@@ -59,12 +59,12 @@ func (m *Manager) notify(effects evidence.Effects) {
 	}
 }
 
-// described describes the request of t to package blocks.
+// described returns the request of t in the form that package blocks needs.
 func (t *Try) described() blocks.Request {
 	r, governing := t.request(), t.Site()
 	page := &r.Page
-	// A URL that has just worked is hardly forbidden, so each of its rejections shows as much as
-	// the rejection of another URL.
+	// A URL that has just worked is unlikely to be forbidden. Each of its rejections therefore gets
+	// a new ID, and counts as much as the rejection of another URL.
 	if page.JustWorked || page.HasBody && r.id == 0 {
 		t.m.lastRequestID++
 		r.id = t.m.lastRequestID

@@ -16,13 +16,13 @@ const noObstacle obstacle = 0
 
 // The obstacles, in the order in which eligible looks for them.
 const (
-	// unseen means that the password does not allow the proxy, and unwanted that the user name does
-	// not select it.
+	// unseen means that the client's password does not allow the proxy.
 	unseen obstacle = 1 << iota
+	// unwanted means that the client's user name does not select the proxy.
 	unwanted
-	// unavailable means that the proxy takes no new users, and outOfService that even its present
-	// users must leave.
+	// unavailable means that the proxy takes no new users.
 	unavailable
+	// outOfService means that even the present users of the proxy must leave it.
 	outOfService
 	// needsLease means that the proxy is capped.
 	needsLease
@@ -31,11 +31,15 @@ const (
 	wrongTier
 	// tooCostly means that the proxy has a price per request, which this request must not pay.
 	tooCostly
-	// unpaid means that a Budget is closed.
+	// unpaid means that a Budget which covers the proxy allows the principal no further spending.
 	unpaid
-	// failed, passed and passedID are as in Exclusions.
+	// failed means that the proxy has failed the request, or that its session has left the proxy
+	// (Exclusions.Failed).
 	failed
+	// passed means that the site has refused the request through the proxy (Exclusions.Passed).
 	passed
+	// passedID means that the site has refused the request through this exit ID of a rotating proxy
+	// (Exclusions.PassedIDs).
 	passedID
 	inCooldown
 	// heldBack means that the evidence about the site keeps the request from the exit for now.
@@ -44,36 +48,39 @@ const (
 
 // The sets of obstacles that matter for each use of an exit.
 const (
-	// forRequest applies to every use.
+	// forRequest has the obstacles that matter for every use of an exit.
 	forRequest = wrongTier | tooCostly | unpaid | failed | passed | inCooldown
-	// forMember is for a proxy from the lists of the client's class, which has only those that are
-	// available and that the password allows.
+	// forMember has the obstacles that matter for a proxy taken from the client's inventory.Class.
+	// The lists of a class have only proxies that are available and that the password allows.
 	forMember = unwanted | forRequest
-	// forUseWithoutLease is for any other proxy.
+	// forUseWithoutLease has the obstacles that matter for a proxy that is used without a lease,
+	// and was not taken from the lists of the client's class.
 	forUseWithoutLease = unseen | unavailable | needsLease | forMember | heldBack
-	// forLease is for the exit of a lease. A session stays on a proxy that takes no new users, and
-	// waits for an exit that is held back.
+	// forLease has the obstacles that matter for the exit of a lease. A session stays on a proxy
+	// that takes no new users, and waits for an exit that is held back.
 	forLease = unseen | outOfService | forMember
-	// forReturn says whether the exit of a login or a redirect still works. What only concerns one
-	// URL must not move the login.
+	// forReturn has the obstacles that show that the exit of a login or a redirect no longer works.
+	// An obstacle that concerns only one URL must not move the login to another exit.
 	forReturn = unseen | unwanted | unavailable | failed | inCooldown
 )
 
-// candidates says which exits suit one request with one Need. It is valid from a call of at until
-// the mutex is released.
+// candidates says which exits suit one request with one Need. It is valid from a call of its method
+// at until the mutex is released.
 type candidates struct {
 	m       *Manager
 	request *request
 	need    *Need
-	// client is that of the request, but has no session during a tunnel test.
+	// client is the request's client, but without its session during a tunnel test (Need.TunnelTest).
 	client *Client
-	// beside is empty unless the exit is for a second try, and then has the tries that are under way.
+	// beside has the request's tries that are under way, if the exit is wanted for a second try in
+	// parallel with them. Otherwise it is empty.
 	beside []*Try
 
 	now       time.Time
 	cooldowns inventory.HostCooldowns
-	// hindered says that the request has met an exit that is held back. Until then, it needs no survey.
-	hindered bool
+	// metHeldBackExit says that the request has met an exit that is held back. Until then, the
+	// request needs no survey of all its exits.
+	metHeldBackExit bool
 	// sharesSurvey says that the last survey of the request also holds for similar requests.
 	sharesSurvey bool
 }
@@ -88,7 +95,8 @@ func (c *candidates) setNeed(need *Need) {
 	}
 }
 
-// at must be called each time that the mutex has been taken.
+// at sets the current time and reloads the host's cooldowns. It must be called each time that the
+// mutex has been taken.
 func (c *candidates) at(now time.Time) *candidates {
 	c.now = now
 	c.sharesSurvey = false
@@ -96,8 +104,8 @@ func (c *candidates) at(now time.Time) *candidates {
 	return c
 }
 
-// eligible returns the first of those obstacles that keeps the request from e, or noObstacle. It is
-// the only function that decides this.
+// eligible returns the first obstacle in the set among that keeps the request from e, or
+// noObstacle. It is the only function that decides this.
 func (c *candidates) eligible(e inventory.Exit, among obstacle) obstacle {
 	switch p := e.Proxy; {
 	case among&unseen != 0 && !c.m.view.Sees(c.client, p):
@@ -130,15 +138,17 @@ func (c *candidates) eligible(e inventory.Exit, among obstacle) obstacle {
 	return noObstacle
 }
 
-// isEligible reports whether none of those obstacles keeps the request from e.
+// isEligible reports whether no obstacle in the set among keeps the request from e.
 func (c *candidates) isEligible(e inventory.Exit, among obstacle) bool {
 	return c.eligible(e, among) == noObstacle
 }
 
-// anyExitOf stands for a fixed proxy, or for a new exit of a rotating proxy.
+// anyExitOf returns the exit of p if p is a fixed proxy. For a rotating proxy, the result stands
+// for a new exit.
 func anyExitOf(p *inventory.Proxy) inventory.Exit { return inventory.Exit{Proxy: p} }
 
-// inspected reports whether the standing of exits matters for the next try.
+// inspected reports whether the next try is an inspected request, for which it matters how the site
+// has treated each exit.
 func (c *candidates) inspected() bool { return c.request.Page.Address != "" && !c.need.TunnelTest }
 
 func (c *candidates) inSession() bool { return c.client.Session != "" }
@@ -190,7 +200,7 @@ func (c *candidates) isInCooldown(e inventory.Exit) bool {
 	return c.client.Pin == "" && c.cooldowns.Of(e, c.now).Active()
 }
 
-// failedProxies returns the names of the proxies with the obstacle failed.
+// failedProxies returns the names of the proxies that Exclusions.Failed still excludes.
 func (c *candidates) failedProxies() (names []string) {
 	for _, f := range c.need.Exclusions.Failed {
 		if f.holds() {
@@ -200,7 +210,8 @@ func (c *candidates) failedProxies() (names []string) {
 	return names
 }
 
-// passedProxies returns the names of the proxies with the obstacle passed.
+// passedProxies returns the names of the proxies that Exclusions.Passed excludes. It returns nil
+// unless the try is inspected.
 func (c *candidates) passedProxies() (names []string) {
 	if !c.inspected() {
 		return nil

@@ -7,13 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// Conclusion is what package retry has made of a try. The zero value holds nothing against its exit.
+// Conclusion is what package retry has concluded from a try. The zero value does not blame the
+// try's exit.
 type Conclusion struct {
-	// Suspect, unless it is nil, asks what the try means for its exit. AwaitVerdict may follow.
+	// Suspect, unless it is nil, asks for a verdict on whether the exit has caused the try's
+	// rejection. The caller may then call AwaitVerdict.
 	Suspect *Suspect
-	// Blame is for a try that has got no usable response, and is not suspected.
+	// Blame names the cause of the failure if the try has got no usable response and Suspect is nil.
 	Blame Blame
-	// Passed says that the request leaves the exit after a rejection that is not judged.
+	// Passed says that the request moves on to another exit after a rejection, without asking for a
+	// verdict on that rejection.
 	Passed bool
 }
 
@@ -41,34 +44,35 @@ const (
 	// BlameSuspected is like BlameUnclear, but the proxy is also avoided and probed at once. A slow
 	// site and a frozen proxy look alike.
 	BlameSuspected
-	// BlameRoute is for a proxy that has no route to the site. It is avoided for that host, and
-	// stays as good as before for others.
+	// BlameRoute is for a proxy that has no route to the site. The proxy is avoided for that host,
+	// but not for other hosts.
 	BlameRoute
-	// BlameChance is for a failure that is ordinary for the proxy. The proxy stays as good as before.
+	// BlameChance is for a failure that is ordinary for the proxy. The proxy is not avoided because
+	// of it.
 	BlameChance
 	// BlameCertificate is for a certificate that cannot be verified. The proxy has forged it if
 	// another proxy then shows a good certificate.
 	BlameCertificate
 	BlameProxy
-	// BlameID is for an ID that its vendor cannot serve, and BlameAllIDs is for such an ID after
-	// which the request gives up on the vendor.
+	// BlameID is for an exit ID that its rotating vendor cannot serve.
 	BlameID
+	// BlameAllIDs is like BlameID, but the request then gives up on the vendor.
 	BlameAllIDs
 	// BlameProhibition is for a site that the vendor does not allow.
 	BlameProhibition
-	// BlameRequest is for one request that the vendor does not allow. The vendor stays as good as
-	// before.
+	// BlameRequest is for one request that the vendor does not allow. It does not count against the
+	// vendor.
 	BlameRequest
-	// BlameLimit is for a vendor's own limit. The request waits for that vendor, which stays as
-	// good as before.
+	// BlameLimit is for a vendor's own limit. The request waits for that vendor, and the limit does
+	// not count against the vendor.
 	BlameLimit
 )
 
 // Certain reports whether the failure is known not to be the site's.
 func (b Blame) Certain() bool { return b >= BlameProxy }
 
-// End gives the exit back, after the response has been closed. It returns the control requests that
-// the try calls for. They begin only now, so that they do not exceed the proxy's cap.
+// End gives the exit back, after the response has been closed. It returns the checks that the try
+// calls for. Their control requests begin only now, so that they do not exceed the proxy's cap.
 func (t *Try) End(c Conclusion) (checks []*Check) {
 	t.meter()
 	m := t.m
@@ -122,8 +126,8 @@ func (b Blame) holdAgainstID(t *Try, now time.Time) {
 	case BlameID, BlameAllIDs:
 		vendor.GiveUpAsBroken(id)
 	case BlameUnclear, BlameSuspected, BlameCertificate:
-		// Single exits of a vendor often fail. A session keeps its exit until another exit has
-		// reached the site.
+		// Individual exits of a rotating vendor often fail. A session keeps its exit until another
+		// exit has reached the site.
 		if t.client.Session == "" {
 			vendor.GiveUp(id)
 		}
@@ -131,8 +135,8 @@ func (b Blame) holdAgainstID(t *Try, now time.Time) {
 	}
 }
 
-// Supersede says that another request asks for the rest of the body of t. It reports whether t is
-// still under way.
+// Supersede records that another request now asks for the rest of the response body of t. It
+// reports whether t is still under way.
 func (t *Try) Supersede() (isOpen bool) {
 	m := t.m
 	m.mu.Lock()

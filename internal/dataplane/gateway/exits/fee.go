@@ -9,14 +9,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// Fee is the price per request of one try. Reserve and Settle belong to the goroutine that sends
-// the try, and any goroutine may call the other methods.
+// Fee is the price per request of one try. Only the goroutine that sends the try may call Reserve
+// and Settle. Any goroutine may call the other methods.
 type Fee struct{ t *Try }
 
 // feeState is the part of a Try that belongs to Fee.
 type feeState struct {
 	reserved atomic.Bool
-	// open is nil before Reserve and after Settle.
+	// open is the reservation of the price in the Budgets. It is nil before Reserve and after Settle.
 	open *accounting.Reservation
 }
 
@@ -46,14 +46,15 @@ func (f Fee) Reserve() {
 	t.fee.reserved.Store(true)
 	t.fee.open = &reservation
 	if !t.spec.Rotating.HasFreeErrors() {
-		// No response can make it free, and an older operator would overlook a pending price.
+		// No response can make the request free, and an older operator would overlook a price that
+		// is only reserved, so charge it at once.
 		reservation.Charge()
 	}
 }
 
-// Settle takes the end of the round trip, whose fault is nil if there is a response, and returns
-// what the request has cost. Only the vendor's own error can be free, because some vendors also
-// bill a request that is given up.
+// Settle is called at the end of the round trip, and returns what the request has cost. fault is
+// nil if there is a response. Only an error response of the vendor itself can be free, because some
+// vendors also bill a request that is abandoned.
 func (f Fee) Settle(fault *transport.Fault) money.Amount {
 	t, reservation := f.t, f.t.fee.open
 	if reservation == nil {
@@ -71,8 +72,8 @@ func (f Fee) Settle(fault *transport.Fault) money.Amount {
 	return t.spec.PerRequest
 }
 
-// coversRest reports whether the try adds nothing more to a Budget that is closed, so that cutting
-// it would only waste its price.
+// coversRest reports whether the rest of the try costs an exhausted Budget nothing more. Cutting
+// such a try would only waste the price that has been reserved for it.
 func (f Fee) coversRest(now time.Time) bool {
 	p := f.t.exit.Proxy
 	return f.WasReserved() && p.PerGB() == 0 && !p.Coverage().StopsBytes(f.t.client.Principal, now)

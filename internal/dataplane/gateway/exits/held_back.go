@@ -9,19 +9,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// nearEnd bounds the stated ends for which a request uses up its wait. A crawler is better told at
-// once about a later end, such as that of a daily quota.
+// nearEnd is the furthest ahead that the stated end of a pause may lie for a request to wait as long as
+// it can. It is better to tell a crawler at once about a later end, such as that of a daily quota.
 const nearEnd = time.Hour
 
-// heldBack says what a request does that has met an exit that is held back, and has found no other
-// exit in the view.
+// heldBack decides what a request does next if it has met an exit that is held back, and has found
+// no other exit in the gateway's view.
 func (c *chooser) heldBack(s *survey) choice {
 	if c.request.Page.BestEffort {
 		return c.withoutWaiting(s)
 	}
 
 	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left()
-	// No ban can end sooner than the pause, or the site is down and no new exit is on its way.
+	// The request waits only for the pause if no ban can end sooner, or if the site is down and no
+	// new exit is on its way.
 	onlyPauseMatters := !s.cooling && s.trial.IsZero() || !s.pause.down.IsZero() && !s.replacing
 	switch {
 	case s.open, len(s.avoid) == 0:
@@ -42,8 +43,8 @@ func (c *chooser) heldBack(s *survey) choice {
 	return c.awaitChange(0, rateLimited(s.pause.until.Sub(c.now)))
 }
 
-// withoutWaiting is heldBack for a request that is best effort. It may only wait for a slot of a
-// capped proxy, as a tunnel would.
+// withoutWaiting decides what a best-effort request does when its exits are held back. Such a
+// request may only wait for a slot of a capped proxy, as a tunnel would.
 func (c *chooser) withoutWaiting(s *survey) choice {
 	switch {
 	case s.open:
@@ -66,11 +67,14 @@ func (c *chooser) awaitCheck() choice {
 
 // pause is the pause of one exit.
 type pause struct {
-	// until is the end of the pause, and stated says that the site has named that time.
-	until  time.Time
+	// until is the end of the pause.
+	until time.Time
+	// stated says that the site has named the time in until.
 	stated bool
-	// site is a site.Site.Key or a site.PlatformKey, and down is blocks.Overview.DownSince.
+	// site is the key of the site or the platform for which the exit is paused: a site.Site.Key or
+	// a site.PlatformKey.
 	site string
+	// down is since when the site has been down (blocks.Overview.DownSince), or zero.
 	down time.Time
 }
 
@@ -83,7 +87,8 @@ func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Availability) pause {
 	return pause{until: s.Until, stated: s.Stated, site: site, down: c.known(namespace).Overview().DownSince}
 }
 
-// forPause returns how long the request may wait for p. An outage holds its clients only once.
+// forPause returns how long the request may wait for p. During an outage of the site, the client's
+// wait counts from the start of the outage, so that the outage delays a client only once.
 func (c *chooser) forPause(p pause) time.Duration {
 	deadline := c.request.Page.Deadline
 	if p.isOutage() {
@@ -107,9 +112,9 @@ func (c *chooser) awaitPause(p pause) choice {
 	return c.awaitChange(patience-c.left(), refusal)
 }
 
-// waitsOut reports whether the request should wait for as long as it may, although its exits are
-// held back until later. A crawler that gets its errors at once would use up its whole list in
-// seconds. But a crawler that other sites serve has better uses for its connections.
+// waitsOut reports whether the request should wait until its deadline, although its exits are held back
+// beyond that deadline, until end. A crawler that gets its errors at once would use up its whole list of
+// URLs in seconds. But a crawler that other sites serve has better uses for its connections.
 func (c *candidates) waitsOut(site string, end time.Time) bool {
 	isNear := !end.IsZero() && end.Sub(c.now) <= nearEnd
 	return isNear && !c.request.Page.staysInTier() &&

@@ -4,16 +4,17 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlis
 
 // HostsOf returns the hosts that c may reach, or nil for all. It takes no lock. A filter checks
 // each request when it arrives, and the checks in this file apply a changed list to the requests
-// that have passed it.
+// that have already passed that filter.
 func (m *Manager) HostsOf(c *Client) *hostlist.List {
 	return m.view.HostsOf(c)
 }
 
-// screening is what the hosts of a principal mean for one try.
-type screening struct {
-	// applies says that the principal had hosts when the try began. serverName is what the client
-	// has then sent in its tunnel.
-	applies    bool
+// hostListCheck holds what is needed to check one try against its principal's list of allowed hosts.
+type hostListCheck struct {
+	// applies says that the principal had a list of allowed hosts when the try began.
+	applies bool
+	// serverName is the TLS server name that the client has sent in its tunnel. It is recorded only
+	// if applies is true.
 	serverName string
 }
 
@@ -34,20 +35,23 @@ func (t *Try) breaksHostList() bool {
 		return false
 	case t.purpose == forCheck:
 		return !hosts.Allows(t.subject.Host)
-	case t.purpose == forRelay && !t.screening.applies: // the gateway has not read the server name of the tunnel
+	case t.purpose == forRelay && !t.hostListCheck.applies: // the gateway has not read the server name of the tunnel
 		return true
 	}
-	return t.request().isRefusedBy(hosts) || t.screening.serverName != "" && !hosts.Allows(t.screening.serverName)
+
+	return t.request().isRefusedBy(hosts) ||
+		t.hostListCheck.serverName != "" && !hosts.Allows(t.hostListCheck.serverName)
 }
 
-// AwaitsServerName reports whether the tunnel of t may carry TLS only after AllowsServerName.
-func (t *Try) AwaitsServerName() bool { return t.screening.applies }
+// AwaitsServerName reports whether the tunnel of t may carry TLS only after AllowsServerName has
+// approved the TLS server name.
+func (t *Try) AwaitsServerName() bool { return t.hostListCheck.applies }
 
-// AllowsServerName reports whether the client may use name in the tunnel of t, which is cut once a
-// changed list no longer allows that.
+// AllowsServerName reports whether the client may use the TLS server name in the tunnel of t. The
+// tunnel is cut later if the list of allowed hosts changes and no longer allows the name.
 func (t *Try) AllowsServerName(name string) bool {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
-	t.screening.serverName = name
+	t.hostListCheck.serverName = name
 	return t.m.HostsOf(t.client).Allows(name)
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// link has the stream of a try. It has its own mutex, so that traffic can be counted and cut
-// without the Manager's.
+// link holds the connection (the stream) of a try. It has its own mutex, so that traffic can be
+// counted and the connection cut without the Manager's mutex.
 type link struct {
 	mu sync.Mutex
 	// stream is nil before the try has connected, and once its connection is idle, because further
-	// bytes are another try's.
+	// bytes belong to another try.
 	stream transport.Stream
-	// severed says that the gateway has cut the stream, or will cut it once it exists.
-	severed  bool
+	// isCut says that the gateway has cut the stream, or will cut it once it exists.
+	isCut    bool
 	silenced atomic.Bool
 }
 
@@ -24,14 +24,14 @@ func (l *link) set(s transport.Stream) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stream = s
-	return !l.severed
+	return !l.isCut
 }
 
 // Cut closes the connection of the try, now or once it exists.
 func (l *link) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.severed = true
+	l.isCut = true
 	if l.stream != nil {
 		l.stream.Cut()
 	}
@@ -42,7 +42,7 @@ func (l *link) Cut() {
 func (l *link) WasCut() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.severed
+	return l.isCut
 }
 
 // WasSilenced reports whether the try was cut because neither it nor a control request got a response.

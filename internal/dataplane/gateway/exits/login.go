@@ -12,19 +12,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// wholeLogin takes the place of an exit in the queue of a login, whose rate is for all exits together.
+// wholeLogin is the placeholder exit in the pacing queue of a login, because the rate of a login
+// applies to all exits together.
 var wholeLogin = []pacing.Exit{{ID: "login"}}
 
 // loginAdmission is what a request must wait for because of a limit on its login.
 type loginAdmission struct {
 	blocks.Turn
 	queue blocks.Key
-	// changed is closed if a stopped login may have resumed.
+	// changed is closed when a login whose requests were paused may be usable again.
 	changed <-chan struct{}
 }
 
-// awaitLogin returns t if the limit on its login lets it go. Otherwise it ends t and waits, and the
-// request must choose again.
+// awaitLogin returns t if the site's limit on the request's login allows t to be sent now.
+// Otherwise it ends t and waits, and the request must choose an exit again.
 func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 	a := s.admitLogin(t)
 	mustQueue := a.Paced && !s.turns.hasLoginTurn && s.m.o.Pacing.Applies(a.queue, site.RateLimit{}, true)
@@ -57,7 +58,8 @@ func (s *Search) admitLogin(t *Try) loginAdmission {
 	return loginAdmission{Turn: turn, queue: described.LoginKey(), changed: m.waiting.changed}
 }
 
-// beginLoginWait ends t, and refuses the request if its login is stopped for too long.
+// beginLoginWait ends t, and refuses the request if its login is paused for longer than the request
+// may wait.
 func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
 	m := s.m
 	m.mu.Lock()

@@ -21,8 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// callTimeout is how long a request waits beyond its own limit for something that is already on its
-// way from the operator.
+// callTimeout is how long a request waits beyond its own deadline for something that is already on
+// its way from the operator.
 const callTimeout = operatorclient.CallTimeout
 
 // Options configure a Manager. All but ClientStopping, Trace and Seed are required.
@@ -37,13 +37,14 @@ type Options struct {
 	// CrawlDelay returns the Crawl-delay of a host's robots.txt for a namespace, or 0. It must not
 	// block.
 	CrawlDelay func(namespace, host string) time.Duration
-	// MayRefetch is as in blocks.NewTable.
+	// MayRefetch reports whether a page may be fetched again as a control request. See blocks.NewTable.
 	MayRefetch func(principal, address, path string) bool
-	// ReportDue is sent when something should be reported without delay.
+	// ReportDue is signalled when something should be reported to the operator without delay.
 	ReportDue timing.Signal
 	// MaxStale is how long the view is used after the operator was last heard from.
 	MaxStale time.Duration
-	// Patience is for how long the verdict on a refusal waits for the other tries through its exit.
+	// Patience is how long the verdict on a refused try waits for the other open tries through the
+	// same exit.
 	Patience time.Duration
 	// ClientStopping reports whether the gateway's only client has been told to stop. It must not block.
 	ClientStopping func() bool
@@ -51,7 +52,8 @@ type Options struct {
 	MaxSessions int
 	// Trace is nil outside a simulation.
 	Trace blocks.Tracer
-	// Seed is as in inventory.Options.
+	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors. See
+	// inventory.Options.
 	Seed  uint64
 	Clock clock.WithTickerAndDelayedExecution
 }
@@ -64,7 +66,7 @@ type Manager struct {
 
 	mu        sync.Mutex
 	inventory *inventory.Inventory
-	// view is that of the inventory.
+	// view is the View of the inventory: what the operator has told the gateway.
 	view       *inventory.View
 	evidence   *evidence.Store
 	tries      openTries
@@ -74,7 +76,7 @@ type Manager struct {
 	shortlists shortlists
 	demand     tierDemand
 	acks       acknowledgements
-	// lastResorts is for the sites that refuse every exit.
+	// lastResorts limits the requests to sites that refuse every exit.
 	lastResorts    lastResorts
 	queuedControls queuedControls
 	vendorPauses   vendorPauses
@@ -125,11 +127,11 @@ func (m *Manager) Shared() bool { return m.view.Settings().Shared }
 
 // Login is what the operator allows a client.
 type Login struct {
-	// Principal equals that of the client, but does not keep its whole user name in memory.
+	// Principal equals Client.Principal, but does not keep the client's whole user name in memory.
 	Principal string
-	// MaxTTL bounds sessions.
+	// MaxTTL is the longest TTL that a session may have.
 	MaxTTL time.Duration
-	// MayInspect says that the operator has a CA.
+	// MayInspect says that the operator has a certificate authority, which inspecting requests needs.
 	MayInspect bool
 	// Filter selects the proxies that the password allows. The caller must not change it.
 	Filter gatewayapi.Filter
@@ -191,13 +193,14 @@ func (m *Manager) expire(l *inventory.Lease) {
 
 // Stats are figures for metrics.
 type Stats struct {
-	// Connected says that the operator is delivering updates. ViewAge is the time since the last
-	// update, or 0 before the first.
+	// Connected says that the operator is delivering updates.
 	Connected bool
-	ViewAge   time.Duration
-	// Available counts the proxies that take new connections, and Sessions counts the cached sessions.
+	// ViewAge is the time since the operator's last update, or 0 before the first.
+	ViewAge time.Duration
+	// Available counts the proxies that take new connections.
 	Available int
-	Sessions  int
+	// Sessions counts the cached sessions.
+	Sessions int
 	// BlockedGroups counts a group once for each site that blocks it.
 	BlockedGroups int
 	// Evictions counts the sites that were forgotten to make room.

@@ -15,11 +15,12 @@ func (m *Manager) openTries() []*Try {
 	return m.tries.snapshot()
 }
 
-// Meter counts the traffic of the open tries. It does not keep requests waiting meanwhile.
+// Meter counts the traffic of the open tries. It does not hold the mutex while it counts, so
+// requests are not kept waiting.
 func (m *Manager) Meter() {
 	for _, t := range m.openTries() {
 		t.meter()
-		if t.activity.hasNews() {
+		if t.activity.hasNewData() {
 			if t.activity.reach.Load() == openTunnel {
 				m.o.Usage.AddTunnelUse(t.UsageKey())
 			}
@@ -34,12 +35,13 @@ func (m *Manager) noteData(t *Try) {
 	m.noteDataLocked(t, m.o.Clock.Now())
 }
 
-// noteDataLocked credits the proxy of t with what the site has sent since the last call.
+// noteDataLocked records that the proxy of t works, if the site has sent data through t since the
+// last call.
 func (m *Manager) noteDataLocked(t *Try, now time.Time) {
-	if !t.activity.hasNews() {
+	if !t.activity.hasNewData() {
 		return
 	}
-	if first := t.activity.takeNews(); first {
+	if first := t.activity.takeNewData(); first {
 		m.evidence.Health.Responded(&t.subject, now)
 	}
 	if !t.exit.Proxy.Removed {

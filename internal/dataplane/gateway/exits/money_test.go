@@ -39,7 +39,7 @@ func TestSpentBudget_CutsATryUnlessItsFeeCoversTheRest(t *testing.T) {
 	}
 }
 
-func TestPricePerRequest(t *testing.T) {
+func TestPricePerRequest_IsPaidOnlyWhereItIsAllowed(t *testing.T) {
 	ifOnlyChoice := paying(exits.PayIfOnlyChoice)
 	story(t, "is paid for a lesser request only once no other exit can take it", func(g *gateway) {
 		g.set("a")
@@ -153,7 +153,7 @@ func TestBudget_IsNamedInARefusal(t *testing.T) {
 	})
 }
 
-func TestBudget_AndTheExitOfASessionOrALogin(t *testing.T) {
+func TestBudget_MovesASessionOrALoginOnlyOnceItIsSpent(t *testing.T) {
 	begin := func(g *gateway, kind option) *request {
 		g.set("paid", budgeted)
 		g.operatorLeases("paid")

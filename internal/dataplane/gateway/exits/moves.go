@@ -42,25 +42,27 @@ func (c *candidates) reasonToLeave(e inventory.Exit) gatewayapi.MoveCause {
 	return ""
 }
 
-// noteReasonToLeave precedes and follows each call for a lease that can move a session.
+// noteReasonToLeave records why the request's session must leave its exit, if there is a reason. It
+// is called before and after each lease call that can move a session.
 func (c *chooser) noteReasonToLeave() {
 	if s := c.m.inventory.Leases.SessionOf(c.client, c.now); s != nil {
 		s.Leaves(c.reasonToLeave(s.Exit))
 	}
 }
 
-// unseenMove describes the move to l of a session that only other gateways have seen on the named
-// proxy, as after a rollout.
+// unseenMove describes a session's move from the named proxy to the lease l, when only other
+// gateways have seen the session on that proxy. This happens after a rollout, for example.
 func unseenMove(c *candidates, l *inventory.Lease, from string) inventory.Move {
 	p := c.m.view.Proxy(from)
-	if p == nil { // the usage needs a proxy that exists
+	if p == nil { // the usage statistics need a proxy that exists
 		return inventory.Move{From: l.Exit, Cause: gatewayapi.MovedGone}
 	}
 	return inventory.Move{From: anyExitOf(p), Cause: cmp.Or(c.reasonToLeave(anyExitOf(p)), gatewayapi.MovedOther)}
 }
 
-// countMove adds a move to the usage and to the request. Each gateway of a session sees the move,
-// but only the one whose call has made it counts it.
+// countMove records a session's move in the request and in the usage statistics. Every gateway that
+// serves the session sees the move, but only the gateway whose lease call has made the move counts
+// it in the statistics.
 func (c *chooser) countMove(move inventory.Move, resp *gatewayapi.LeaseResponse) {
 	if move.Cause == "" {
 		return
@@ -81,8 +83,8 @@ func (c *chooser) countMove(move inventory.Move, resp *gatewayapi.LeaseResponse)
 // Moved returns the cause of the last move that the session has made for the request, or "".
 func (s *Search) Moved() gatewayapi.MoveCause { return s.request.moved }
 
-// TellMove returns the cause of a move that the session of t has made, unless its client has been
-// told. With isNoticed, the client counts as told from now on. The try can have ended.
+// TellMove returns the cause of the last move of the session of t, or "" if the client has already
+// been told of it. If isNoticed is true, the client counts as told from now on. t may have ended.
 func TellMove(t *Try, isNoticed bool) gatewayapi.MoveCause {
 	s := t.session
 	if s == nil {
@@ -100,8 +102,8 @@ func TellMove(t *Try, isNoticed bool) gatewayapi.MoveCause {
 }
 
 // isOutsideSession reports whether the host of t is not the session's own. A tunnel does not show
-// whether it is for a page, so only the session's site counts then. A browser's session would
-// otherwise move for any advertiser that its proxy forbids.
+// whether it is for a page, so for a tunnel only the session's site counts as its own. A browser's
+// session would otherwise move for any advertiser that its proxy forbids.
 func isOutsideSession(t *Try) bool {
 	switch s := t.session; {
 	case s == nil:
@@ -113,8 +115,8 @@ func isOutsideSession(t *Try) bool {
 	}
 }
 
-// mayRefuseOldCookies reports whether sign may only mean that the site ties the cookies of t to an
-// address that its session or its login has left.
+// mayRefuseOldCookies reports whether a rejection with that sign may only mean that the site ties
+// the request's cookies to an earlier address, from which the session or the login has since moved.
 func mayRefuseOldCookies(t *Try, sign site.Sign) bool {
 	r, s := t.request(), t.session
 	if !r.Page.HasCookies || sign.Outcome != site.Refused || sign.HasRetryAfter {
@@ -126,7 +128,7 @@ func mayRefuseOldCookies(t *Try, sign site.Sign) bool {
 	return r.Affinity.IsLogin() && r.Affinity.cookiesInDoubt
 }
 
-// noteServed follows a normal response for the session or the login of t.
+// noteServed records a normal response in the session or the login of t.
 func noteServed(t *Try, response *site.Summary) {
 	r := t.request()
 	provesCookies := r.Page.HasCookies && response.Grade == site.Served && !response.Static && !r.Page.BestEffort

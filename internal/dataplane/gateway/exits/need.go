@@ -10,36 +10,42 @@ import (
 // and this package only reads it. The zero value is the Need of a first try that does not wait.
 type Need struct {
 	Wait Wait
-	// TunnelTest asks for another proxy than the session's, to see whether the site is up.
+	// TunnelTest asks for a tunnel through a proxy other than the session's, to see whether the
+	// site is up.
 	TunnelTest bool
 	// Responded says that the site has responded to an earlier try.
 	Responded bool
-	// LastResort ignores the standing of exits. Nothing is concluded if such a try is blocked.
+	// LastResort lets the try use an exit even if the evidence about the site holds that exit back.
+	// Nothing is concluded if such a try is blocked.
 	LastResort bool
 
 	Tiers      Tiers
 	Exclusions Exclusions
 	Doubts     Doubts
-	// Rejections show something about the site once the request has succeeded.
+	// Rejections has the earlier rejected tries of the request. They show something about the site
+	// once the request has succeeded.
 	Rejections []*blocks.RejectedTry
 
 	// Misrouted is the last try whose address family may have kept it from the site, or nil.
 	Misrouted *Try
-	// Leaving is the last failed try of the session, or nil. Successor is nil unless another proxy
-	// has reached the site since, in a tunnel test.
-	Leaving   *Try
+	// Leaving is the last failed try of the session, or nil.
+	Leaving *Try
+	// Successor is the tunnel test in which another proxy has reached the site since Leaving
+	// failed, or nil.
 	Successor *Try
-	// Returns asks for Query.LastExit, if that exit still works.
+	// Returns asks that the next try use Query.LastExit, if that exit still works.
 	Returns bool
-	// Escapes asks for a new ID, as in evidence.Renewal. RejectedNew is the last try that the site
-	// has rejected on a new ID, or nil.
-	Escapes     bool
+	// Escapes asks for a new exit ID of a rotating proxy, to see whether that avoids a limit. See
+	// evidence.Renewal.
+	Escapes bool
+	// RejectedNew is the last try that the site has rejected on a new exit ID, or nil.
 	RejectedNew *Try
 	// Limit delays the next try through a vendor that has turned the request away.
 	Limit EarlierLimit
 }
 
-// Wait says whether a request waits for an exit. Each value allows more than those before it.
+// Wait says whether a request waits for an exit. Each value allows more waiting than the values
+// before it.
 type Wait uint8
 
 // The ways to wait.
@@ -53,7 +59,7 @@ const (
 
 // Tiers says which tiers a request may use.
 type Tiers struct {
-	// Floor is the lowest tier.
+	// Floor is the lowest tier that the request may use.
 	Floor policy.Tier
 	// Dearer has the tiers that a control request, a second try or a returning session must not use.
 	Dearer policy.Tiers
@@ -68,12 +74,14 @@ func (t Tiers) Allowed() policy.Tiers { return policy.AllTiers &^ policy.Below(t
 type Exclusions struct {
 	// Failed has the tries whose proxies have failed the request, or that its session has left.
 	Failed []Failure
-	// Passed has the tries whose proxies have refused the request, although the URL may have been the
-	// cause. PassedIDs has such tries through rotating proxies, which exclude only their own ID.
-	Passed    []*Try
+	// Passed has the tries whose proxies have refused the request, although the URL may have been
+	// the cause.
+	Passed []*Try
+	// PassedIDs is like Passed for tries through rotating proxies. Each excludes only its own exit
+	// ID, and not the whole proxy.
 	PassedIDs []*Try
-	// Unproven has the rejected tries that had no control. It excludes nothing, but those exits may
-	// still turn out to be the cause.
+	// Unproven has the rejected tries for which no control request was possible. It excludes
+	// nothing, but those exits may still turn out to be the cause.
 	Unproven []*Try
 }
 
@@ -81,38 +89,41 @@ type Exclusions struct {
 type Failure struct {
 	Try   *Try
 	Until Lapse
-	// Final says that the proxy will never take the request, so it stays excluded when the others
-	// get another try.
+	// Final says that the proxy will never take the request, so it stays excluded when the other
+	// failed proxies get another try.
 	Final bool
 }
 
 // Lapse says when a Failure stops counting. That can happen while the request waits.
 type Lapse uint8
 
-// The lapses.
+// The conditions under which a Failure stops counting.
 const (
 	NeverLapses Lapse = iota
-	// SiteWorks is for a proxy that could not reach a site which had never worked. The site was
-	// probably down.
+	// SiteWorks ends the exclusion once the site works. It is for a proxy that could not reach a
+	// site which had never worked, and was probably down.
 	SiteWorks
-	// ExitIsServed is for an exit that a new session has left. It may be the only exit of its tier
-	// that works, and a session that moves up pays for all of its pages.
+	// ExitIsServed ends the exclusion once the site has served the exit. It is for an exit that a
+	// new session has left. That exit may be the only one of its tier that works, and a session
+	// that moves to a higher tier pays for all of its pages.
 	ExitIsServed
 )
 
 // Doubts has the failed tries that count against their proxies once a later try shows that the site
 // works.
 type Doubts struct {
-	// Suspects could not reach the site, and Untrusted have shown a bad certificate.
-	Suspects  []*Try
+	// Suspects has the tries that could not reach the site.
+	Suspects []*Try
+	// Untrusted has the tries that have shown a bad certificate.
 	Untrusted []*Try
 	Setbacks  []Setback
 }
 
-// Setback is a try that has failed or was overtaken. Further tries prefer other proxies.
+// Setback is a try that has failed or was overtaken by a second try of the same request. Further
+// tries prefer other proxies.
 type Setback struct {
 	Try  *Try
 	Step quality.Step
-	// Ordinary says that the failure has not stood out from what such proxies usually do.
+	// Ordinary says that such proxies usually fail in this way, so that the failure does not stand out.
 	Ordinary bool
 }

@@ -23,7 +23,7 @@ func (all openTries) has(t *Try) bool {
 	return open
 }
 
-// snapshot returns a list, which can be gone through without the mutex.
+// snapshot returns the open tries as a slice, which can be read without the mutex.
 func (all openTries) snapshot() []*Try {
 	return slices.AppendSeq(make([]*Try, 0, len(all)), maps.Keys(all))
 }
@@ -37,8 +37,8 @@ func (all openTries) cut(which func(*Try) bool) {
 }
 
 // review closes the connections that v no longer allows. Clients keep tunnels alive, so a ban, a
-// rate limit or a revocation would otherwise not reach them. It reports whether idle tunnels are
-// left that must be closed once they are quiet.
+// rate limit or a revocation would otherwise not reach them. It reports whether idle tunnels remain
+// that must be closed once they are quiet.
 func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
 	for t, limitedAt := range all {
 		var state policy.Exit

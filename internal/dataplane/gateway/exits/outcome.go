@@ -12,24 +12,27 @@ import (
 type Outcome struct {
 	Kind OutcomeKind
 	// Earlier is the request's Need, including the tries that have run beside this try. It is nil
-	// for Lost and BrokeOff.
+	// for the kinds Lost and BrokeOff.
 	Earlier *Need
 	// FromSite says that the response is certainly the site's, so that the earlier failures of the
 	// request were not the site's.
 	FromSite bool
 	// Timing is set for Opened and Inspected.
 	Timing quality.Timing
-	// Summary and Fields are set for Inspected. MayBeErrorPage says that the response may be how
-	// the proxy refuses a connection.
-	Summary        *site.Summary
-	Fields         platforms.Fields
+	// Summary describes the response. It is set for the kind Inspected.
+	Summary *site.Summary
+	// Fields has the response's header fields that concern package platforms. It is set for the
+	// kind Inspected.
+	Fields platforms.Fields
+	// MayBeErrorPage says that the response may be the proxy's own page for a refused connection.
 	MayBeErrorPage bool
 
-	// MayBeChance says that the request could simply be sent again if such proxies often fail like
-	// this. Step is how far the try has got, and Sign is the sign of its failure, if it has one.
+	// MayBeChance says that the request could simply be sent again if such proxies often fail like this.
 	MayBeChance bool
-	Step        quality.Step
-	Sign        site.Sign
+	// Step is how far the try has got.
+	Step quality.Step
+	// Sign is the kind of the try's failure, if it has one.
+	Sign site.Sign
 	// MayBeDeadLink says that the failure or the response may be how the proxy reports a host that
 	// is down.
 	MayBeDeadLink bool
@@ -45,30 +48,33 @@ type Outcome struct {
 // OutcomeKind is the kind of an Outcome.
 type OutcomeKind uint8
 
-// The kinds.
+// The kinds of outcome.
 const (
-	// Relayed is a response from which nothing is learned, Inspected is any other response, and
-	// Opened is a tunnel.
+	// Relayed is a response from which nothing is learned.
 	Relayed OutcomeKind = iota
+	// Inspected is a response from which the gateway learns about the site.
 	Inspected
+	// Opened is a tunnel that has been opened.
 	Opened
 	// Failed is a try without a usable response.
 	Failed
-	// Lost is a try that was overtaken, or has failed while another try goes on.
+	// Lost is a try that another try of the same request has overtaken, or that has failed while
+	// the other try goes on.
 	Lost
 	// BrokeOff follows Inspected if the body breaks off on its way to the client.
 	BrokeOff
 )
 
-// Findings is what has come of reporting a try.
+// Findings is the result of Try.Report.
 type Findings struct {
 	// Assessment is set if a decision depends on it, which is after a failure or a rejection.
 	Assessment
-	// Setback has no Try unless the try is one.
+	// Setback describes the try if it counts as a setback. Otherwise Setback.Try is nil.
 	Setback Setback
-	// SuspectsSettled says that the suspects and the untrusted tries of Need.Doubts have been
-	// counted. SetbacksSettled says so of its setbacks.
+	// SuspectsSettled says that the Suspects and the Untrusted tries of Need.Doubts have been
+	// counted against their proxies.
 	SuspectsSettled bool
+	// SetbacksSettled says that the Setbacks of Need.Doubts have been counted against their proxies.
 	SetbacksSettled bool
 	// ServesOthers is set for Outcome.MayBeDeadLink. It says that sites have recently responded
 	// through the group of the proxy.
@@ -76,9 +82,10 @@ type Findings struct {
 	// Unconfirmed is set for Outcome.MayBeUnknownName. It says that the host has never worked, and
 	// that the response does not change that.
 	Unconfirmed bool
-	// Pool is where the connection of a rejected try belongs if that try is suspected.
+	// Pool is the connection pool in which the connection of a rejected try must be kept if the
+	// try's exit is then suspected.
 	Pool transport.Pool
-	// Checks must be carried out.
+	// Checks has the checks that have begun. The caller must send their control requests.
 	Checks []*Check
 }
 
@@ -93,8 +100,9 @@ func (t *Try) Report(o *Outcome) Findings {
 	r := recorder{m: t.m, t: t, outcome: *o, now: t.m.o.Clock.Now()}
 	r.record()
 
-	// The client can have the response before t ends. If it counted only then, it would vouch for
-	// the proxy against the failures of the client's next requests.
+	// Record the response now, because the client can have it before t ends. If it were recorded
+	// only at the end of t, it would count as proof that the proxy works even after the client's
+	// next requests had failed.
 	t.m.noteDataLocked(t, r.now)
 	return r.found
 }

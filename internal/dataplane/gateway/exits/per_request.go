@@ -5,12 +5,12 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gat
 // PerRequestUse says whether a request may use a proxy that has a price per request.
 type PerRequestUse uint8
 
-// The uses. The zero value is for the gateway's own requests.
+// The values of PerRequestUse. The zero value is for the gateway's own requests.
 const (
 	NotWorthPaying PerRequestUse = iota
-	// Uncountable is for a tunnel.
+	// Uncountable is for a tunnel, in which the gateway cannot count requests.
 	Uncountable
-	// PayIfOnlyChoice allows such a proxy once no other exit can take the request.
+	// PayIfOnlyChoice allows a proxy with a price per request once no other exit can take the request.
 	PayIfOnlyChoice
 	WorthPaying
 )
@@ -38,14 +38,15 @@ func hasExitWithoutFee(c *candidates) bool {
 }
 
 // asksForPerRequest reports whether the operator should consider proxies with a price per request.
-// Requests that match none of them all say the same, so that the operator keeps them in one queue.
+// It is false for all requests that match no such proxy, so that the operator keeps those requests
+// in one queue.
 func asksForPerRequest(c *candidates) bool { return matchesPerRequest(c) && mayPayPerRequest(c) }
 
 func matchesPerRequest(c *candidates) bool {
 	return c.m.view.ClassOf(c.client).CountIf(func(k inventory.Kind) bool { return k.PerRequest }) > 0
 }
 
-// isTooCostly reports whether the price per request of such proxies keeps the request from them.
+// isTooCostly reports whether proxies of kind k have a price per request that the request must not pay.
 func isTooCostly(c *candidates, k inventory.Kind) bool { return k.PerRequest && !mayPayPerRequest(c) }
 
 // HasOnlyPaidExits reports whether client can reach host only through a proxy with a price per

@@ -13,8 +13,8 @@ import (
 const maxCompared = 512
 
 // poorExits returns the proxies that a session should not be put on, because they are slow at its
-// site or have just failed. A site sees more of the exits that remain, so the result has at most
-// half of each tier.
+// site or have just failed. A site gets more traffic from each exit that remains, so the result has
+// at most half of each tier.
 func poorExits(c *candidates) (names []string) {
 	for tier := range c.m.view.ClassOf(c.client).ByTier(c.need.Tiers.Allowed()) {
 		names = append(names, poorExitsIn(c, tier)...)
@@ -45,7 +45,8 @@ func poorExitsIn(c *candidates, tier policy.Tier) (names []string) {
 	return names
 }
 
-// slownessOf is as in quality.Speeds, and infinite for a proxy that has just failed.
+// slownessOf returns how slow p is at the request's site, as quality.Speeds measures it. The result
+// is infinite for a proxy that has just failed.
 func slownessOf(c *candidates, p *inventory.Proxy) float64 {
 	if c.isAvoided(p) {
 		return math.Inf(1)

@@ -18,9 +18,10 @@ func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
 	return c.isDistrusted(p) || c.isRisky(c.standing(anyExitOf(p))) || isPausedByVendor(c, p)
 }
 
-// isRiskyFor is isRisky, but relaxes it at a paced site. The exits that have worked may have no
-// turn for long, so the first retries of a request may also take an untried exit. If the queue
-// lacks exits, a first try may also end a rest early.
+// isRiskyFor reports, like isRisky, whether the site will probably reject an exit, but is less
+// strict for a request that is queued at a paced site. There, the exits that have worked may have
+// no turn for a long time, so the first retries of a request may also take an untried exit. If the
+// queue lacks exits, a first try may also take a resting exit early.
 func (c *candidates) isRiskyFor(use searchUse, standing blocks.Availability) bool {
 	if use == forQueueThatLacksExits && standing.HasRested && len(c.need.Rejections) == 0 {
 		standing.Rests = false
@@ -42,8 +43,8 @@ func (c *candidates) isDistrusted(p *inventory.Proxy) bool {
 	return slices.ContainsFunc(c.need.Doubts.Setbacks, func(s Setback) bool { return s.Try.exit.Proxy == p })
 }
 
-// isRisky reports whether the site will probably reject an exit. A request that has been rejected
-// is not the test of an unreliable exit.
+// isRisky reports whether the site will probably reject an exit. A request that has already been
+// rejected must not be used to test an unreliable exit.
 func (c *candidates) isRisky(standing blocks.Availability) bool {
 	return standing.Rests || len(c.need.Rejections) > 0 && (standing.Unreliable || standing.OnlyRejected)
 }
@@ -76,8 +77,8 @@ func (c *candidates) pickIn(tier policy.Tier, proxies *inventory.TierList, suits
 	return nil
 }
 
-// preferConnected returns a proxy that is connected to a small host in place of the least loaded
-// proxy, unless it is much busier.
+// preferConnected returns the proxy that is already connected to the request's small host, unless
+// that proxy is much busier than least, the least loaded proxy. Otherwise it returns least.
 func (c *candidates) preferConnected(least *inventory.Proxy, suits proxyTest) *inventory.Proxy {
 	p := c.m.view.Proxy(c.request.crawled.TakeConnected(c.now))
 	if p == nil || p.Tier != least.Tier || p.Load() > 2*(least.Load()+1) {
@@ -89,8 +90,8 @@ func (c *candidates) preferConnected(least *inventory.Proxy, suits proxyTest) *i
 	return p
 }
 
-// passOverSlow returns the least loaded proxy of ordinary speed in place of a slow proxy, unless it
-// is as much busier as it is faster.
+// passOverSlow replaces least, if that proxy is slow, with the least loaded proxy of ordinary
+// speed. It keeps least if the other proxy's higher load outweighs its higher speed.
 func (c *candidates) passOverSlow(
 	least *inventory.Proxy, search *tierSearch, proxies *inventory.TierList, suits proxyTest,
 ) *inventory.Proxy {

@@ -8,14 +8,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// A request goes on without a verdict once the control has been queued for longInQueue, or once
-// lateVerdict has passed since the rejection. The control of a silent proxy can take minutes.
 const (
+	// longInQueue is how long a control request may be queued before the rejected request goes on
+	// without a verdict.
 	longInQueue = time.Second
+	// lateVerdict is how long after its rejection a request goes on without a verdict. A control
+	// request through a silent proxy can take minutes.
 	lateVerdict = 30 * time.Second
 )
 
-// queuedControls has the time since which each control has been queued at a paced site.
+// queuedControls has the time since which each control request has been queued at a paced site.
 type queuedControls map[exitAtSite]time.Time
 
 type exitAtSite struct {
@@ -38,8 +40,9 @@ func (m *Manager) dequeueControl(t *Try) {
 }
 
 // isBetterOffElsewhere reports whether the request of the rejected try t should take another exit
-// of its tier, because the control for t is queued behind a rate or is late. After a few rejections
-// it waits, because a forbidden URL would use up the rate of one exit after the other.
+// of its tier, because the control request for t is queued behind a rate limit or is late. After a
+// few rejections the request waits for the verdict instead, because a forbidden URL would use up
+// the rate of one exit after another.
 func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
 	since, isQueued := t.m.queuedControls[t.exitAtSite()]
 	isLate := now.Sub(t.suspicion.began) >= lateVerdict

@@ -36,7 +36,7 @@ func TestStatedRate_HoldsForEveryKindOfRequest(t *testing.T) {
 	}
 }
 
-func TestCrawlDelay(t *testing.T) {
+func TestCrawlDelay_PacesPagesAndIsNamedInRefusals(t *testing.T) {
 	story(t, "delays pages but not their images", func(g *gateway) {
 		g.set("a")
 		g.crawlDelay = 3 * time.Second
@@ -105,7 +105,7 @@ func (g *gateway) isPaced(options ...option) bool {
 	return false
 }
 
-func TestLearnedRate(t *testing.T) {
+func TestLearnedRate_DelaysOnlyTheRequestsThatItAppliesTo(t *testing.T) {
 	story(t, "delays neither a tunnel nor a part of another site's page", func(g *gateway) {
 		g.set("a")
 		g.paceAfterLimit(shop)
@@ -153,7 +153,7 @@ func TestRatePerExit_KeepsABoundRequestOnItsExit(t *testing.T) {
 	}
 }
 
-func TestRatePerExit(t *testing.T) {
+func TestRatePerExit_PacesEachExitSeparately(t *testing.T) {
 	story(t, "holds for each ID of a vendor", func(g *gateway) {
 		g.set("v", vendor)
 		g.setSite(ratePerExit(3))

@@ -47,8 +47,8 @@ func (r *recorder) record() {
 	}
 }
 
-// recordUnreached has the proxy probed, unless a dead link is the likely cause. Only inspection
-// shows that a host has never worked.
+// recordUnreached asks the operator to probe a proxy that could not reach the host, unless a dead
+// link is the likely cause. Only inspected requests can show that a host has never worked.
 func (r *recorder) recordUnreached() {
 	health, t := &r.m.evidence.Health, r.t
 	r.found.ServesOthers = health.Unreached(&t.subject, r.now)
@@ -57,8 +57,8 @@ func (r *recorder) recordUnreached() {
 	}
 }
 
-// recordTunnel makes the try the client's tunnel from now on, unless it is a tunnel test. The
-// session then leaves its ID.
+// recordTunnel records that a tunnel has opened, and makes the try the client's tunnel from now on.
+// If the try is only a tunnel test, the session gives up the exit ID that has failed instead.
 func (r *recorder) recordTunnel() {
 	r.settleSetbacks()
 	r.m.evidence.Performance.Opened(&r.t.subject, r.outcome.Timing, r.now)
@@ -134,7 +134,8 @@ func (r *recorder) recordSpeed() {
 	r.m.carryOut(t, r.m.evidence.Performance.Responded(&t.subject, &response, r.now), r.now)
 }
 
-// recordServed finds the checks that can now show whether the site refuses other exits.
+// recordServed records a normal response, and finds the checks that can now show whether the site
+// refuses other exits.
 func (r *recorder) recordServed() {
 	m, t, req, s := r.m, r.t, r.t.request(), r.outcome.Summary
 	if s.Grade == site.Erred || t.isOutdated() {
@@ -189,7 +190,8 @@ func (r *recorder) recordSetback() (ordinary bool) {
 		// tries can save money.
 		return false
 	case t.admission.isTest && !performance.Group(&t.subject, r.now).IsFlaky(), known.LimitsWith(o.Sign, r.now):
-		// The site is expected to do this.
+		// This failure is expected of the site: the try tests a held-back exit, or the site is
+		// known to signal its limit in this way.
 		return false
 	}
 
@@ -200,8 +202,9 @@ func (r *recorder) recordSetback() (ordinary bool) {
 	return ordinary
 }
 
-// recordLoss takes a loss as no evidence about the site. But a firewall that drops the packets of
-// one exit would then never be noticed, so an exit that loses unusually often is checked.
+// recordLoss records a try that has lost to another try of its request, which is no evidence about
+// the site. But a firewall that drops the packets of one exit would then never be noticed, so an
+// exit that loses unusually often is checked.
 func (r *recorder) recordLoss() {
 	m, t, req := r.m, r.t, r.t.request()
 	lost := Setback{Try: t, Step: r.outcome.Step}

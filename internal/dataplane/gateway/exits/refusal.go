@@ -14,19 +14,23 @@ import (
 // Refusal says why a request gets no exit.
 type Refusal struct {
 	Reason Reason
-	// RetryAfter is set for RateLimited, SiteDown and VendorLimited, Budget for OverBudget, and Detail
-	// for AccountExhausted. NothingMatches has a Detail if the selector's country is the cause.
+	// RetryAfter is set for the reasons RateLimited, SiteDown and VendorLimited.
 	RetryAfter time.Duration
-	Budget     accounting.BudgetStatus
-	Detail     string
-	// CrawlDelay is set if that is the cause of RateLimited.
+	// Budget is set for the reason OverBudget.
+	Budget accounting.BudgetStatus
+	// Detail is set for the reason AccountExhausted, and for NothingMatches if the selector's
+	// country is the cause.
+	Detail string
+	// CrawlDelay is set if the Crawl-delay of a robots.txt is the cause of RateLimited.
 	CrawlDelay time.Duration
-	// Advice says with which other Need the request could get an exit. Tier is set for HigherTier.
+	// Advice says how the request could change its Need to get an exit.
 	Advice Advice
-	Tier   policy.Tier
+	// Tier is the tier whose queue is too long. It is set for the advice HigherTier.
+	Tier policy.Tier
 }
 
-// Advice is what the request has found out while it has looked for an exit.
+// Advice tells the caller how a refused request could still get an exit, from what the search has
+// found out.
 type Advice uint8
 
 // The kinds of advice.
@@ -36,24 +40,25 @@ const (
 	LastResort
 	// HigherTier means that the queue for Refusal.Tier is too long, and that a higher tier has an exit.
 	HigherTier
-	// WaitAfterAll means that an exit which the request has passed may be to blame, and not the
-	// URL. The request has not waited.
+	// WaitAfterAll means that the request has not waited for an exit but should, because an exit
+	// that has refused it may be to blame, and not the URL.
 	WaitAfterAll
 )
 
 // Reason is the kind of a Refusal.
 type Reason uint8
 
-// The reasons.
+// The reasons for a refusal.
 const (
 	// NothingFree means that every matching proxy is at capacity, in cooldown or unavailable.
 	NothingFree Reason = iota
 	NothingMatches
-	// NotReady means that the operator is needed and away.
+	// NotReady means that the request needs the operator, which cannot be reached.
 	NotReady
 	InvalidCredentials
-	// TooManySessions is about the gateway's limit, and TooManyLeases about the operator's.
+	// TooManySessions means that the principal has reached the gateway's limit on sessions.
 	TooManySessions
+	// TooManyLeases means that the operator's limit on leases has been reached.
 	TooManyLeases
 	SessionMismatch
 	SessionLost
@@ -66,9 +71,11 @@ const (
 	// SiteDown means that the site has failed through every exit for longer than the request may wait.
 	SiteDown
 	OverBudget
-	// AccountExhausted means that the vendors of all matching proxies have said so.
+	// AccountExhausted means that the vendors of all matching proxies have reported that their
+	// accounts are exhausted.
 	AccountExhausted
-	// HostNotAllowed means that the hosts of the principal have changed while the request waited.
+	// HostNotAllowed means that the principal's list of allowed hosts has changed while the request
+	// waited, and now excludes its host.
 	HostNotAllowed
 	// PricedPerRequest means that the request may not use its only proxies, because they have a
 	// price per request.
@@ -89,7 +96,8 @@ func overBudget(a *accounting.BudgetAccount, now time.Time) *Refusal {
 	return &Refusal{Reason: OverBudget, Budget: a.Status(now)}
 }
 
-// operatorReasons gives NothingFree for a refusal that only a newer operator has.
+// operatorReasons maps the operator's refusals to reasons. A refusal that only a newer operator
+// knows maps to the zero value, NothingFree.
 var operatorReasons = map[gatewayapi.Refusal]Reason{
 	gatewayapi.SessionMismatch: SessionMismatch,
 	gatewayapi.SessionLost:     SessionLost,
@@ -99,16 +107,16 @@ var operatorReasons = map[gatewayapi.Refusal]Reason{
 // costBars says which of the available proxies of a request are out of its reach because of what
 // they cost.
 type costBars struct {
-	// budget keeps the request from one of those proxies, unless it is nil. tier says that the
-	// request's Site does so.
+	// budget is a Budget that keeps the request from an available proxy, or nil.
 	budget *accounting.BudgetAccount
-	tier   bool
-	// unavailable is a Budget that is closed for a proxy which is not available. It pauses the
-	// probes that could change that.
+	// tier says that the request's Site keeps it from the tier of an available proxy.
+	tier bool
+	// unavailable is a closed Budget that covers a proxy which is not available, or nil. Such a
+	// Budget pauses the probes that could make the proxy available.
 	unavailable *accounting.BudgetAccount
-	// perRequest says that the price per request of a proxy does so.
+	// perRequest says that a price per request keeps the request from an available proxy.
 	perRequest bool
-	// others says that none of this applies to some proxy.
+	// others says that some available proxy is not excluded by any cost.
 	others bool
 }
 
@@ -131,8 +139,8 @@ func (c *candidates) costBars() (b costBars) {
 	return b
 }
 
-// awaitBudget rejects a request that needs a spent Budget, and lets it wait for a Budget that only
-// lacks an allowance.
+// awaitBudget rejects a request that needs a spent Budget, and lets the request wait if the Budget
+// is not spent but only lacks an allowance from the operator.
 func (c *chooser) awaitBudget(a *accounting.BudgetAccount) choice {
 	switch refusal := overBudget(a, c.now); {
 	case refusal.Budget.State == budget.Spent:
@@ -144,7 +152,7 @@ func (c *chooser) awaitBudget(a *accounting.BudgetAccount) choice {
 	}
 }
 
-// nothingMatches says what a request does for which the operator has no proxy, not even a busy one.
+// nothingMatches decides what a request does if the operator has no proxy for it, not even a busy proxy.
 func (c *chooser) nothingMatches(call *leaseCall, countryHint string) choice {
 	switch b := c.costBars(); {
 	case b.budget != nil:
@@ -161,9 +169,9 @@ func (c *chooser) nothingMatches(call *leaseCall, countryHint string) choice {
 	return rejectWith(&Refusal{Reason: NothingMatches, Detail: countryHint})
 }
 
-// alone says what a request does that has found no proxy while the operator is away. It chooses
-// again when changed is closed.
-func (c *chooser) alone(changed <-chan struct{}) choice {
+// withoutOperator decides what a request does if it has found no proxy and the operator cannot be
+// reached. The request chooses again when changed is closed.
+func (c *chooser) withoutOperator(changed <-chan struct{}) choice {
 	if b := c.costBars(); b.budget != nil && !b.others {
 		return c.awaitBudget(b.budget)
 	}

@@ -9,19 +9,20 @@ import (
 // ReportKind says what a report contains.
 type ReportKind uint8
 
-// The kinds.
+// The kinds of report.
 const (
-	// Prompt acknowledges an update or releases a lease. It can be sent very often, so it leaves
-	// the other leases alone, and counts connections only if a drain may be waiting for that.
+	// Prompt is a report that acknowledges an update or releases a lease. It can be sent very
+	// often, so it neither extends nor ends the other leases, and counts connections only if a
+	// drain may be waiting for that count.
 	Prompt ReportKind = iota
 	Regular
-	// Last also gives back all leases, so that drains and capped proxies do not wait for this
-	// gateway. Sessions stay in the ledger.
+	// Last is the gateway's final report. It also gives back all leases, so that drains and capped
+	// proxies do not wait for this gateway. Sessions stay in the operator's ledger.
 	Last
 )
 
-// Report adds what it has to say to r. It reports false, and adds nothing, before the first
-// snapshot. Otherwise either Delivered or Undelivered must follow before the next call.
+// Report fills in r, the next report to the operator. It reports false, and adds nothing, before
+// the first snapshot. Otherwise either Delivered or Undelivered must follow before the next call.
 func (m *Manager) Report(r *gatewayapi.Report, kind ReportKind) bool {
 	open, ok := m.fill(r, kind)
 	if !ok || r.Uncounted {
@@ -38,7 +39,8 @@ func (m *Manager) Report(r *gatewayapi.Report, kind ReportKind) bool {
 	return true
 }
 
-// fill also returns the open tries if they must be counted, which needs no mutex.
+// fill does the part of Report that needs the mutex. It also returns the open tries if they must be
+// counted, so that the caller can count them without the mutex.
 func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,7 +84,7 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	return open, true
 }
 
-// Delivered takes the response to r, which was sent at sent.
+// Delivered applies the operator's response to the report r. sent is the time at which r was sent.
 func (m *Manager) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, sent time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,9 +11,11 @@ import (
 // scopeTest says whether a request may use an exit that is held back, because only another class of
 // requests has met the limit.
 type scopeTest struct {
-	// by is set if it may do so now. Otherwise due is when it may, or zero if that is no sooner
+	// by is set if the request may use the exit now. It names the dimension in which the request's
+	// class differs.
+	by scopes.Dimension
+	// due is when the request may use the exit, if by is not set. It is zero if that is no sooner
 	// than the end of the pause.
-	by  scopes.Dimension
 	due time.Time
 }
 

@@ -19,7 +19,7 @@ type Search struct {
 	turns   turnState
 }
 
-// Begin prepares s for q.
+// Begin prepares s to find exits for the request that q describes.
 func (s *Search) Begin(m *Manager, q Query) {
 	r := request{Query: q}
 	if q.Page.Address != "" {
@@ -73,8 +73,8 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 	return nil, because(NothingFree)
 }
 
-// reconsider adds WaitAfterAll to the refusal of a request that has not waited, if an exit that it
-// has passed may be the cause.
+// reconsider adds the advice WaitAfterAll to the refusal of a request that has not waited, if an
+// exit that has rejected the request earlier may have caused that rejection.
 func (s *Search) reconsider(refusal *Refusal) *Refusal {
 	need := s.chooser.need
 	if refusal.Advice != NoAdvice || need.Wait != NoWait || need.Tiers.Floor > 0 || need.LastResort {
@@ -111,7 +111,7 @@ func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
 	}
 }
 
-// await reports whether the request should choose again.
+// await waits as next says, and reports whether the request should choose again.
 func (s *Search) await(ctx context.Context, next *choice) bool {
 	until := s.chooser.deadline.Add(next.overtime)
 	if next.sleeps {
@@ -139,8 +139,8 @@ func (s *Search) decide() choice {
 	return next
 }
 
-// enqueueLocked keeps the request in the waitQueue that suits next, and lets it sleep if enough
-// others wait for the same change.
+// enqueueLocked puts the request into the waitQueue that suits the choice next, or takes it out of
+// its queue. The request sleeps if enough other requests wait for the same change.
 func (s *Search) enqueueLocked(next *choice) {
 	w, entry := &s.m.waiting, &s.waiting.entry
 	if next.action != wait || next.changed != w.changed {
@@ -160,7 +160,8 @@ func (s *Search) enqueueLocked(next *choice) {
 	}
 }
 
-// countURLLocked tells package breadth of a client's inspected request, once.
+// countURLLocked counts a client's inspected request in the record of its host (package breadth).
+// Each request is counted only once.
 func (s *Search) countURLLocked() {
 	r, c := &s.request, &s.chooser
 	isCrawled := c.inspected() && !r.isControl() && r.Client.Pin == "" && !r.Page.BestEffort

@@ -8,9 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// AcquireSecond begins a try beside those that are under way, or returns nil if there is no exit for it.
-// The try is queued at a paced site, and stays in the namespace of the others. AcquireSecond may be
-// called while those tries run, but not at the same time as another method of s.
+// AcquireSecond begins a second try in parallel with the tries in beside, or returns nil if there is no
+// exit for it. The try is queued at a paced site, and stays in the namespace of the other tries.
+// AcquireSecond may be called while those tries run, but not at the same time as another method of s.
 func (s *Search) AcquireSecond(ctx context.Context, need *Need, beside []*Try) *Try {
 	t, _ := s.searchBeside(beside).Acquire(ctx, need)
 	if t != nil {
@@ -21,8 +21,8 @@ func (s *Search) AcquireSecond(ctx context.Context, need *Need, beside []*Try) *
 	return t
 }
 
-// searchBeside returns a search of its own for a second try, which waits on another goroutine than
-// its request.
+// searchBeside returns a separate Search for a second try, because that try waits on a different
+// goroutine from its request.
 func (s *Search) searchBeside(beside []*Try) *Search {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
@@ -40,14 +40,14 @@ func (s *Search) searchBeside(beside []*Try) *Search {
 	return second
 }
 
-// sameExit chooses for a second try of a request that must keep its exit. On a capped proxy, only
-// the lease of a session has room for it.
+// sameExit chooses the first try's exit for a second try, for a request that must keep its exit. On
+// a capped proxy, only the lease of a session has room for a second try.
 func (c *chooser) sameExit() choice {
 	first := c.beside[0]
 	if !c.m.tries.has(first) || !first.exit.IsCurrent() || !c.mayJoin(first) {
 		return rejectWith(because(NothingFree))
 	}
-	c.following = following{exit: first.exit}
+	c.following = affinityResult{exit: first.exit}
 	return useTry(c.begin(first.exit.Proxy, first.lease))
 }
 
@@ -76,8 +76,8 @@ func (s SecondTries) Expectation() quality.Expectation {
 	return m.evidence.Performance.Expect(&s.t.subject, m.o.Clock.Now())
 }
 
-// Allow reports whether the request may be sent again beside a late try that has begun at that
-// time, and charges its principal's budget.
+// Allow reports whether a second try may be sent in parallel with a late try that started at began.
+// If so, it charges the principal's budget for second tries.
 func (s SecondTries) Allow(began time.Time) bool {
 	m := s.t.m
 	m.mu.Lock()
@@ -94,7 +94,8 @@ func (s SecondTries) Refund() {
 	m.evidence.Performance.Budget(s.t.client.Principal).Refund()
 }
 
-// Ended notes whether this try, which has sent its request beside another try, has won.
+// Ended records whether this second try, which was sent in parallel with another try of its
+// request, has won the race.
 func (s SecondTries) Ended(won bool) {
 	m := s.t.m
 	m.mu.Lock()

@@ -9,7 +9,7 @@ import (
 )
 
 // session resumes the session, or waits for another of its connections that is asking the operator
-// already. That is worth it even with wait=0.
+// already. That wait is worthwhile even if the client has set wait=0.
 func (c *chooser) session() choice {
 	resumed := c.resume(c.m.view.IsConnected())
 	if pending := c.m.inventory.Leases.PendingCall(c.client); resumed.action == ask && pending != nil {
@@ -38,7 +38,7 @@ func (c *chooser) resume(mayAsk bool) choice {
 		return c.awaitBudget(closed)
 	case slices.Contains(c.request.Barred, p.Spec.Namespace): // one refused URL is no reason to move
 		return rejectWith(because(Barred))
-	case c.eligible(l.Exit, outOfService|tooCostly) == tooCostly: // nor is one tunnel
+	case c.eligible(l.Exit, outOfService|tooCostly) == tooCostly: // one tunnel is no reason to move
 		return rejectWith(because(PricedPerRequest))
 	case c.mustNotMove(p):
 		return rejectWith(because(NothingFree))
@@ -52,8 +52,8 @@ func (c *chooser) resume(mayAsk bool) choice {
 	return choice{action: ask}
 }
 
-// mustNotMove reports whether the request is best effort, and would move its session from p only
-// because of its own host.
+// mustNotMove reports whether the request is best effort, and would move its session away from p
+// only because p cannot be used for the request's own host.
 func (c *chooser) mustNotMove(p *inventory.Proxy) bool {
 	if !c.request.Page.BestEffort {
 		return false

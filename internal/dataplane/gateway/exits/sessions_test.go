@@ -225,7 +225,7 @@ func TestSession_OnAVendorsID(t *testing.T) {
 	})
 }
 
-func TestSession_AndTheOperator(t *testing.T) {
+func TestSession_AsksTheOperatorOnlyWhenItNeedsALease(t *testing.T) {
 	story(t, "its first connections ask only once", func(g *gateway) {
 		g.set("a")
 		g.operatorLeases("a")
@@ -378,7 +378,7 @@ func TestRedirect_WaitsForItsExitOnlyUntilItsTime(t *testing.T) {
 	}
 }
 
-func TestSecondTry(t *testing.T) {
+func TestSecondTry_UsesOnlyAWorkingExitThatItsRequestMayHave(t *testing.T) {
 	story(t, "takes another proxy, but not one of another namespace", func(g *gateway) {
 		g.set("a")
 		r := g.page().gets("a")

@@ -29,7 +29,7 @@ func limitedSearch(t *testing.T, name string, events func(*gateway)) {
 	})
 }
 
-func TestLimitOnOneSection(t *testing.T) {
+func TestLimitOnOneSection_IsSeparatedFromOtherSections(t *testing.T) {
 	limitedSearch(t, "is tested by one page of another section at a time", func(g *gateway) {
 		g.page(search).isRefused(exits.RateLimited)
 		g.page().gets("a")
@@ -237,7 +237,7 @@ func (g *gateway) outage(response site.Summary) {
 	}
 }
 
-func TestOutage(t *testing.T) {
+func TestOutage_DelaysRequestsOnlyWhileWaitingCanHelp(t *testing.T) {
 	story(t, "holds its clients only once, and says that the site is down", func(g *gateway) {
 		g.outage(overloaded)
 		g.page().isRefused(exits.SiteDown)

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// longSearch is how many proxies a search must pass over for similar requests to get a shortlist.
+	// longSearch is how many proxies a search must skip before a shortlist is made for similar requests.
 	longSearch = 32
-	// maxShortlisted bounds the entries of all shortlists, which take up to 40 bytes each. A shortlist
-	// itself counts as shortlistOverhead entries.
-	maxShortlisted    = 400_000
+	// maxShortlisted bounds the entries of all shortlists, which take up to 40 bytes each.
+	maxShortlisted = 400_000
+	// shortlistOverhead is how many entries a shortlist itself counts as.
 	shortlistOverhead = 32
 )
 
@@ -28,7 +28,8 @@ type shortlists = fair.LRU[shortlistKey, *inventory.Shortlist]
 type shortlistKey struct {
 	surveyKey
 	use searchUse
-	// rejections counts those of the request, as far as they matter for its preferences.
+	// rejections counts the request's rejections, up to the number that still affects which exits
+	// it prefers.
 	rejections       int
 	inspected        bool
 	needsWorkingExit bool
@@ -49,7 +50,7 @@ type tierSearch struct {
 	c    *candidates
 	tier policy.Tier
 	use  searchUse
-	// shortlist is nil unless a similar search has been long.
+	// shortlist is nil unless an earlier search for a similar request has had to skip many proxies.
 	shortlist *inventory.Shortlist
 }
 
@@ -76,8 +77,8 @@ func (s *tierSearch) key() shortlistKey {
 	}
 }
 
-// isHeld is an inventory.HoldTest. It leaves out what concerns only this request, and what ends within
-// a moment.
+// isHeld reports whether p is held back, and until when (an inventory.HoldTest). It ignores
+// obstacles that concern only this request, and those that end within a moment.
 func (s *tierSearch) isHeld(p *inventory.Proxy) (until time.Time, _ bool) {
 	c, e := s.c, anyExitOf(p)
 	if c.isInCooldown(e) {
@@ -96,12 +97,12 @@ func (s *tierSearch) isHeld(p *inventory.Proxy) (until time.Time, _ bool) {
 	}
 }
 
-// foundInTier must follow a search of the whole tier that has found a preferred proxy, after it has
-// passed over so many others.
+// foundInTier creates or resets the shortlist where necessary. It must be called after a search of the
+// whole tier has found a preferred proxy. passed is how many other proxies that search has skipped.
 func (s *tierSearch) foundInTier(passed int) {
 	c := s.c
 	switch {
-	case s.shortlist != nil: // it has missed that proxy
+	case s.shortlist != nil: // the shortlist has missed the proxy that was found
 		s.shortlist.Reset()
 	case passed > longSearch:
 		size := c.m.view.ClassOf(c.client).CountIf(func(k inventory.Kind) bool { return k.Tier == s.tier })
@@ -110,7 +111,8 @@ func (s *tierSearch) foundInTier(passed int) {
 	}
 }
 
-// pick is inventory.TierList.Pick for a test that only preferred proxies pass.
+// pick returns a proxy for which preferred is true, or nil. It works like inventory.TierList.Pick,
+// but tries the shortlist first.
 func (s *tierSearch) pick(proxies *inventory.TierList, preferred proxyTest) *inventory.Proxy {
 	c := s.c
 	if s.shortlist != nil {

@@ -44,8 +44,9 @@ func (m *Manager) checkSilence(t *Try, now time.Time) []*Check {
 	return checks
 }
 
-// end follows the control request of t. If that request has failed too, it cuts the tries that are
-// still silent. Their silence is a sign of the site only if the control request has reached its proxy.
+// end is called when the control request of t has ended. If that request has failed too, end cuts
+// the tries that still have no response. Their silence counts as evidence about the site only if
+// the control request has reached its proxy.
 func (all silentTries) end(t *Try, control *ControlResult) {
 	key := silenceKeyOf(t)
 	failed := !control.Conclusive || control.Outcome == site.Unreachable

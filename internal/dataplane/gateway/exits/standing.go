@@ -31,7 +31,7 @@ func (c *candidates) standing(e inventory.Exit) blocks.Availability {
 	}
 
 	if standing.Access != blocks.Open {
-		c.hindered = true
+		c.metHeldBackExit = true
 	}
 	return standing
 }
@@ -77,15 +77,15 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	return standing
 }
 
-// needsWorkingExit is true for a control, which must show that the site works, and for a second
-// try, whose rejection would not count.
+// needsWorkingExit reports whether the try must avoid exits that are in doubt. That holds for a control
+// request, which must show that the site works, and for a second try, whose rejection would not count.
 func (c *candidates) needsWorkingExit() bool { return c.request.isControl() || len(c.beside) > 0 }
 
 func isRefused(s blocks.Availability) bool {
 	return s.Access == blocks.Excluded || s.Access == blocks.GroupBlocked
 }
 
-// effort returns how hard the request is tried through the exits of a namespace.
+// effort returns how much effort the gateway spends on the request through the exits of a namespace.
 func (c *candidates) effort(namespace string) breadth.Effort {
 	host, effort := c.request.Host, c.request.crawled.Effort(c.now)
 	if effort == breadth.Full {

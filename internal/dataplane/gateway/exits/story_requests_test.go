@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// What the sites of a story respond.
+// The responses that the sites of a story give.
 var (
 	page       = site.Summary{Grade: site.Served}
 	forbidden  = site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
@@ -193,7 +193,7 @@ func (r *request) isRejected(s site.Summary) *request {
 	return r
 }
 
-// passes keeps the next try from the proxy of the last, because the URL may be forbidden.
+// passes excludes the proxy of the last try from the next try, because the URL may be forbidden.
 func (r *request) passes() *request {
 	r.need.Exclusions.Passed = append(r.need.Exclusions.Passed, r.try)
 	return r

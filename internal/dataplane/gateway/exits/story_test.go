@@ -43,7 +43,7 @@ type gateway struct {
 	pacing    *pacing.Queue
 	reportDue timing.Signal
 	running   sync.WaitGroup
-	// crawlDelay is that of every robots.txt.
+	// crawlDelay is the Crawl-delay of every robots.txt.
 	crawlDelay time.Duration
 	// clientStopping says that the crawler has been told to stop.
 	clientStopping atomic.Bool
@@ -207,7 +207,7 @@ func (g *gateway) coolDown(name, host string) {
 	})
 }
 
-// ban is coolDown for a ban at the shop.
+// ban is like coolDown, but gives the proxy the cooldown of a ban at the shop.
 func (g *gateway) ban(name string) {
 	g.apply(gatewayapi.Update{Cooldowns: []gatewayapi.Cooldown{
 		{Owner: name, Target: shop, Banned: true, Left: gatewayapi.MillisOf(time.Hour)},
@@ -230,7 +230,7 @@ func (g *gateway) publishBudget(measure budget.Measure) {
 	g.apply(gatewayapi.Update{Budgets: &budget.Set{All: []*budget.Spec{spec}}})
 }
 
-// setBudget is publishBudget, and then grants all that is left of the Budget.
+// setBudget calls publishBudget, and then grants the gateway all that is left of the Budget.
 func (g *gateway) setBudget(measure budget.Measure, left int64) {
 	g.publishBudget(measure)
 	now := time.Now()

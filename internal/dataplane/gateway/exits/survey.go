@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// surveyLifetime is for how long requests share a survey without an open exit. Otherwise each
-	// waiting request would go through the whole fleet again and again, under the mutex that all
-	// principals need. The survey of a long list lasts for timing.Recheck, or for maxSurveyLifetime if
-	// the end of every pause and cooldown is known.
-	surveyLifetime    = 100 * time.Millisecond
+	// surveyLifetime is for how long requests share a survey that has found no usable exit.
+	// Otherwise each waiting request would go through the whole fleet again and again, under the
+	// mutex that all principals need.
+	surveyLifetime = 100 * time.Millisecond
+	// maxSurveyLifetime is for how long the survey of a long list of proxies lasts if the end of
+	// every pause and cooldown is known. Otherwise such a survey lasts for timing.Recheck.
 	maxSurveyLifetime = time.Second
 	// maxAvoided bounds the proxies that one request for a lease names.
 	maxAvoided = 1000
@@ -27,26 +28,28 @@ const (
 
 // survey sums up the exits that an inspected request could have in some tiers.
 type survey struct {
-	// open says that the operator may have an exit for the request. avoid names the proxies that
-	// the operator must not choose.
-	open  bool
+	// open says that the operator may have an exit for the request.
+	open bool
+	// avoid names the proxies that the operator must not choose.
 	avoid []string
-	// suspected says that some exit is being checked, cooling that some exit is in cooldown, and
-	// groupLeft that some exit is not in a blocked group.
+	// suspected says that some exit is being checked.
 	suspected bool
-	cooling   bool
+	// cooling says that some exit is in cooldown.
+	cooling bool
+	// groupLeft says that some exit is not in a blocked group.
 	groupLeft bool
-	// pause is the pause that ends first, and trial is the first trial of a blocked group. Each is
-	// zero if there is none.
+	// pause is the pause that ends first, or zero if there is none.
 	pause pause
+	// trial is the earliest time at which a request may try a blocked group again, or zero if there
+	// is none.
 	trial time.Time
 	// refusingSite is the site.Site.Key under which a group is blocked, unless only its vendor has
 	// prohibited the site.
 	refusingSite string
 	// replacing says that a member of a pool is in cooldown, so that a new member may be on its way.
 	replacing bool
-	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for
-	// nothing else.
+	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits affect no other
+	// field of the survey.
 	unpaid *accounting.BudgetAccount
 	// expires is when the survey must be taken again, which is no later than the first known end of
 	// a pause or a cooldown.
@@ -55,8 +58,8 @@ type survey struct {
 	decisive struct{ suspected, cooling, replacing, pause string }
 }
 
-// expireAt lets s expire no later than at end. An end that is unknown or overdue is looked for
-// again after timing.Recheck.
+// expireAt makes s expire no later than end. If end is unknown or has passed, s expires after
+// timing.Recheck instead.
 func (s *survey) expireAt(end, now time.Time) {
 	if !end.After(now) {
 		end = now.Add(timing.Recheck)
@@ -64,8 +67,8 @@ func (s *survey) expireAt(end, now time.Time) {
 	s.expires = timing.Earliest(s.expires, end)
 }
 
-// surveyCache has the recent surveys without an open exit. They are from since or later, and are
-// valid until changed is closed.
+// surveyCache has the recent surveys that have found no usable exit. They were taken no earlier
+// than the time in since, and are valid until changed is closed.
 type surveyCache struct {
 	byKey   map[surveyKey]*survey
 	since   time.Time
@@ -85,8 +88,8 @@ type surveyKey struct {
 	perRequest    PerRequestUse
 }
 
-// surveyKey is equal for requests that get the same survey, unless one hasOwnStanding or
-// excludesProxies.
+// surveyKey returns a key that is equal for requests that get the same survey. That does not hold
+// for a request for which hasOwnStanding or excludesProxies is true.
 func (c *candidates) surveyKey(tiers policy.Tiers) surveyKey {
 	r := c.request
 	return surveyKey{
@@ -106,8 +109,8 @@ func (c *candidates) excludesProxies() bool {
 	return len(c.need.Exclusions.Failed)+len(c.need.Exclusions.Passed) > 0
 }
 
-// mayShare reports whether s, which has ignored the exclusions of the request, also holds with them.
-// A short list is surveyed again in any case, because that is cheap.
+// mayShare reports whether the survey s, which has ignored the exclusions of the request, is also valid
+// with those exclusions. A short list of proxies is surveyed again in any case, because that is cheap.
 func (c *candidates) mayShare(s *survey) bool {
 	if !c.excludesProxies() {
 		return true
@@ -120,8 +123,8 @@ func (c *candidates) mayShare(s *survey) bool {
 	return !s.open && len(s.avoid) > longSearch+len(excluded) && !slices.ContainsFunc(excluded, isDecisive)
 }
 
-// surveyClass returns the class of the request if any of its sites keeps a record of that class.
-// All other requests for the host can share one survey.
+// surveyClass returns the path class of the request if any of its sites keeps a record of that
+// class. All other requests for the host can share one survey.
 func (c *candidates) surveyClass() scopes.Class {
 	for k := range c.m.view.Kinds(c.client) {
 		if c.m.evidence.Sites.Scopes(c.siteKey(k.Namespace)).Knows(c.request.classes.Path) {
@@ -131,8 +134,8 @@ func (c *candidates) surveyClass() scopes.Class {
 	return scopes.Class{}
 }
 
-// cachedSurvey returns the survey that a similar request has just taken, if that has found no open
-// exit, and otherwise nil.
+// cachedSurvey returns the survey that a similar request has just taken, if that survey has found
+// no usable exit, and otherwise nil.
 func (c *candidates) cachedSurvey(tiers policy.Tiers) *survey {
 	recent := &c.m.surveys
 	if recent.changed != c.m.waiting.changed || c.now.Sub(recent.since) >= maxSurveyLifetime {
@@ -174,7 +177,7 @@ func (c *candidates) commonSurvey(tiers policy.Tiers) *survey {
 
 	s, recent := c.takeSurvey(tiers, Exclusions{}), &c.m.surveys
 	isLong := len(s.avoid) > longSearch
-	if !isLong || s.suspected { // an exit that is too busy becomes free unannounced
+	if !isLong || s.suspected { // an exit that is too busy becomes free without a signal
 		s.expireAt(c.now.Add(surveyLifetime), c.now)
 	}
 	if !s.open && len(s.avoid) > 0 && (isLong || !c.excludesProxies()) {
@@ -186,7 +189,8 @@ func (c *candidates) commonSurvey(tiers policy.Tiers) *survey {
 	return s
 }
 
-// takeSurvey takes time in proportion to the number of exits in those tiers.
+// takeSurvey surveys the exits in the given tiers, without the cache. It takes time in proportion
+// to their number.
 func (c *candidates) takeSurvey(tiers policy.Tiers, excluded Exclusions) *survey {
 	s, inAnyTier := &survey{expires: c.now.Add(maxSurveyLifetime)}, *c
 	inAnyTier.need = &Need{TunnelTest: c.need.TunnelTest, Exclusions: excluded}
@@ -203,8 +207,8 @@ func (c *candidates) takeSurvey(tiers policy.Tiers, excluded Exclusions) *survey
 	return s
 }
 
-// addToSurvey counts a proxy that the request could afford. found is its first obstacle, apart from
-// its standing.
+// addToSurvey counts a proxy that the request could afford. found is the proxy's first obstacle
+// other than heldBack.
 func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) {
 	group := c.known(p.Spec.Namespace).Group(p.Spec.Group)
 	s.groupLeft = s.groupLeft || !group.Blocked

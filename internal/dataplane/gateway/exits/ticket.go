@@ -13,12 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 )
 
-// ticket is the place in a queue for a try that has found its site paced.
+// ticket is the entry of a try in the queue of a rate-limited (paced) site.
 type ticket struct {
 	pacing.Request
 	t *Try
-	// candidates is nil for the first try of a check, which keeps its exit whatever is held against
-	// that.
+	// candidates says which exits suit the request. It is nil for the first try of a check, which
+	// keeps its exit regardless of any evidence against the exit.
 	candidates *candidates
 	// keepsExit says that the try stays open while it waits. Otherwise the try has ended, so that
 	// it does not count as load, and its request gets the first exit that is free.
@@ -27,14 +27,15 @@ type ticket struct {
 	lacksExits bool
 }
 
-// newTicket lets a try keep its exit if it has a lease, goes through a rotating proxy, is pinned or
-// follows an Affinity. With keep, any try keeps its exit.
+// newTicket returns the queue entry for t. The try keeps its exit while it waits if it has a lease, goes
+// through a rotating proxy, is pinned or follows an Affinity. If keep is true, any try keeps its exit.
 func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	c := &s.chooser
 	c.at(s.m.o.Clock.Now())
-	// A request that has waited would be served under any limit, so a new ID would show nothing.
+	// A request that has waited would be served under any limit, so its success through a new exit
+	// ID would show nothing.
 	c.escapes = false
 	t.earlier.renewal.Escapes = false
 
@@ -66,8 +67,8 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	return k
 }
 
-// obstaclesAsText is equal for the requests of one client and tier for which the same exits are
-// eligible.
+// obstaclesAsText returns a text that is equal for the requests of one client and tier for which
+// the same exits are eligible.
 func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	text := strings.Join(c.failedProxies(), " ")
 	if c.inspected() {
@@ -118,8 +119,8 @@ func (k *ticket) keepExit() {
 	}
 }
 
-// keptExit returns the exit whose turns k takes. A stated rate per exit is for the whole proxy,
-// unless the user has declared it as rotating.
+// keptExit returns the exit against whose rate the ticket counts. A rate per exit that a Site
+// states applies to the whole proxy, unless the user has declared the proxy as rotating.
 func (k *ticket) keptExit() inventory.Exit {
 	if k.t.spec.Rotating == nil && k.t.Site().RateLimit().PerExit != (site.Rate{}) {
 		return anyExitOf(k.t.exit.Proxy)
@@ -127,7 +128,8 @@ func (k *ticket) keptExit() inventory.Exit {
 	return k.t.exit
 }
 
-// in moves k to q. A Crawl-delay is for one host of the Site.
+// in points the ticket at the queue q, and returns the ticket. The queue for a Crawl-delay is for
+// one host, and not for the whole Site.
 func (k *ticket) in(q queue) *ticket {
 	switch t := k.t; q {
 	case ofPlatform:
@@ -166,7 +168,7 @@ func pacedExit(e inventory.Exit) pacing.Exit {
 	return pacing.Exit{ID: e.ID(), Proxy: s.Name, ProxyID: s.ID, InPool: s.InPool()}
 }
 
-// offer is pacing.Request.Offer.
+// offer returns up to most exits that the request of k could use. It implements pacing.Request.Offer.
 func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -185,7 +187,7 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 	return []pacing.Exit{pacedExit(k.keptExit())}, false
 }
 
-// offerAny is offer for a ticket that takes any exit.
+// offerAny returns up to most exits for a ticket that is not tied to one exit.
 func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	search := k.candidates.searchIn(k.Line.Tier, k.searchUse())
 	var proxies []*inventory.Proxy

@@ -7,9 +7,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// lowestTier goes up the tiers of matching until a tier has a proxy for which suits is true, or is
-// worth waiting for. A proxy that keeps failing is the last choice of all tiers. If the choice is
-// to ask, the operator may have a capped proxy, or else there is no proxy.
+// lowestTier goes through the tiers of matching from the lowest, until a tier has a proxy for which
+// suits is true, or is worth waiting for. A proxy that keeps failing is used only if no tier offers
+// anything else. The action ask means that only the operator can still have a proxy, namely a
+// capped one.
 func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice {
 	var failing *inventory.Proxy
 	for tier, proxies := range matching.ByTier(c.need.Tiers.Allowed()) {
@@ -28,7 +29,7 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 		if matching.IsTop(tier) {
 			break
 		}
-		if stay, worthIt := c.stay(tier, proxies); worthIt {
+		if stay, worthIt := c.stayInTier(tier, proxies); worthIt {
 			return stay
 		}
 	}
@@ -39,8 +40,8 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 	return choice{action: ask}
 }
 
-// otherFamily returns a proxy of that tier in the other address family, if the family may be why a
-// try has failed. Otherwise it returns nil.
+// otherFamily returns a proxy of the tier with the other address family (IPv4 or IPv6), if the
+// address family may be why an earlier try has failed. Otherwise it returns nil.
 func (c *chooser) otherFamily(
 	matching *inventory.Class, tier policy.Tier, proxies *inventory.TierList, suits proxyTest,
 ) *inventory.Proxy {
@@ -63,14 +64,14 @@ func (c *chooser) knownHeldBack(tier policy.Tier) bool {
 	if !c.hasRecentSurvey(c.need.Tiers.Allowed()) && !c.hasRecentSurvey(policy.Only(tier)) {
 		return false
 	}
-	c.hindered = true
+	c.metHeldBackExit = true
 	return true
 }
 
-// stay is for a tier in which the gateway has no proxy for the request. It decides whether the
-// request does better to wait for that tier, or to ask the operator, than to pay more.
-func (c *chooser) stay(tier policy.Tier, proxies *inventory.TierList) (_ choice, worthIt bool) {
-	if c.inspected() && c.hindered {
+// stayInTier is called for a tier in which the gateway has no proxy for the request. It decides
+// whether waiting for that tier, or asking the operator, is better than paying for a higher tier.
+func (c *chooser) stayInTier(tier policy.Tier, proxies *inventory.TierList) (_ choice, worthIt bool) {
+	if c.inspected() && c.metHeldBackExit {
 		switch s := c.survey(policy.Only(tier)); {
 		case s.open:
 		case s.suspected:

@@ -16,10 +16,11 @@ import (
 )
 
 // Try is one use of one exit for one host. It implements transport.User and message.TunnelMeter, whose
-// methods any goroutine may call. The other methods belong to the goroutine that sends the try.
+// methods any goroutine may call. Only the goroutine that sends the try may call the other methods.
 type Try struct {
 	m *Manager
-	// search is nil for a check, which can outlive its request.
+	// search is the Search of the try's request. It is nil for the try of a check, which can
+	// outlive that request.
 	search  *Search
 	client  *Client
 	purpose purpose
@@ -31,38 +32,42 @@ type Try struct {
 	spec *inventory.Spec
 	// lease is the lease under which the proxy is used, or nil.
 	lease *inventory.Lease
-	// session is nil unless the try is for one.
+	// session is nil unless the try belongs to a session.
 	session *inventory.Session
 	// subject describes the try to package evidence.
 	subject evidence.Subject
 	// platform is the key of the host's platform when the try began, or zero.
 	platform blocks.Key
-	// corroborated is nil unless the platform of the host has rejected the try.
+	// corroborated is the try's rejection as package platforms has recorded it. It is nil unless
+	// the rejection counts for the host's platform.
 	corroborated *platforms.Rejection
-	// generation is evidence.Proxy.Generation when the try began.
+	// generation is the proxy's evidence.Proxy.Generation when the try began. That value changes
+	// when the proxy is found to rotate.
 	generation int
-	// stock and failing are as in transport.Route.
-	stock   *transport.Stock
+	// stock has the spare connections to the proxy, as in transport.Route.
+	stock *transport.Stock
+	// failing says that the proxy was avoided for all hosts when the try began, as in transport.Route.
 	failing bool
 
 	link
-	activity  activity
-	screening screening
-	admission admission
-	earlier   earlierTries
+	activity      activity
+	hostListCheck hostListCheck
+	admission     admission
+	earlier       earlierTries
 	// suspicion is nil unless the try has ended with a Conclusion that suspects its exit.
 	suspicion *suspicion
 
 	// sent is when the request was about to be sent.
 	sent time.Time
-	// hasTurn says that the try has waited for a turn which no request has used yet.
+	// hasTurn says that the try has got its turn under the site's rate limits, and that no request
+	// has used that turn yet.
 	hasTurn bool
-	// demand counts the try for lower tiers, unless it is nil.
+	// demand is the entry that counts the try as demand which a lower tier could serve, or nil.
 	demand *demand
-	// blamed says that the try is in the usage as a failure of the proxy.
+	// blamed says that the usage statistics count the try as a failure of the proxy.
 	blamed bool
 	fee    feeState
-	// check, unless it is nil, begins when the try ends.
+	// check is a check of the try's exit that begins when the try ends, or nil.
 	check *blocks.Check
 }
 
@@ -75,7 +80,8 @@ const (
 	forCheck
 )
 
-// newTry returns a try of client through e, whose spec it is given. The try is not under way yet.
+// newTry returns a try of client through the exit e. spec is the state of the exit's proxy. The try
+// is not under way yet.
 func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *inventory.Spec) *Try {
 	t := &Try{m: m, client: client, exit: e, spec: spec, generation: e.Proxy.Record.Generation()}
 	t.subject = evidence.Subject{
@@ -93,7 +99,7 @@ func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *in
 	return t
 }
 
-// request must not be called for a check.
+// request returns the request of t. It must not be called for the try of a check.
 func (t *Try) request() *request { return &t.search.request }
 
 // Proxy returns the state of the proxy when it was chosen. The caller must not change it.
@@ -108,7 +114,7 @@ func (t *Try) IsListed() bool { return t.spec.InList() }
 // UsesIPv6 reports whether the exit is known to have an IPv6 address.
 func (t *Try) UsesIPv6() bool { return t.spec.IPv6 }
 
-// Site returns what governs the host for this exit.
+// Site returns the site.Site that governs the try's host in the namespace of its exit.
 func (t *Try) Site() site.Site { return t.subject.Site }
 
 // known returns what is known about the site or the scope of t, which can be nil.
@@ -123,7 +129,7 @@ func (t *Try) isOutdated() bool {
 	return t.generation != t.exit.Proxy.Record.Generation()
 }
 
-// UsageKey names the row of the usage that t counts in.
+// UsageKey names the row of the usage statistics in which t is counted.
 func (t *Try) UsageKey() accounting.Key {
 	return accounting.Key{
 		Proxy:     t.spec.Name,
@@ -133,7 +139,7 @@ func (t *Try) UsageKey() accounting.Key {
 	}
 }
 
-// countAsFailed adds t to the usage as a failure of its proxy, once.
+// countAsFailed adds t to the usage statistics as a failure of its proxy, once.
 func (t *Try) countAsFailed() {
 	if t.blamed {
 		return
@@ -142,7 +148,7 @@ func (t *Try) countAsFailed() {
 	t.m.o.Usage.AddFailedTry(t.UsageKey())
 }
 
-// Blamed reports whether t is in the usage as a failure of its proxy.
+// Blamed reports whether the usage statistics count t as a failure of its proxy.
 func (t *Try) Blamed() bool { return t.blamed }
 
 // Route says how to send the request. The connections of inspected requests are never shared

@@ -14,20 +14,21 @@ import (
 type turnState struct {
 	// queued is when the request first waited for a turn, or zero.
 	queued time.Time
-	// receipt is for the turn of the current try.
+	// receipt identifies the turn that the pacing queue has granted to the current try.
 	receipt pacing.Receipt
 	// hasLoginTurn says that the request has just been queued for the rate of its login, so that
 	// its next try is not queued for it again.
 	hasLoginTurn bool
-	// rates are the learned rates of the last turns.
+	// rates has the learned rates at which the request's last turns were granted.
 	rates blocks.LearnedRates
 }
 
-// queue is a queue in which a try must get a turn.
+// queue names one of the pacing queues in which a try may have to wait for its turn.
 type queue uint8
 
-// The queues, in their order. A stated rate follows the learned rates of a platform and of a scope,
-// and a Crawl-delay comes last, so that nothing moves two requests together again.
+// The queues, in the order in which a try passes through them. The rate that a Site states comes
+// after the learned rates of a platform and of a scope. A Crawl-delay comes last, so that no later
+// wait can bring two requests closer together again.
 const (
 	ofPlatform queue = iota
 	ofScope
@@ -36,8 +37,8 @@ const (
 	queues
 )
 
-// waitsIn reports whether t needs a turn in q. The queue calls back into the Manager, so its mutex
-// must not be held.
+// waitsIn reports whether t needs a turn in q. The queue calls back into the Manager, so the
+// Manager's mutex must not be held.
 func (t *Try) waitsIn(q queue) bool {
 	switch isSeparate := t.subject.Scope.Separate != nil; q {
 	case ofPlatform:
@@ -58,7 +59,8 @@ func (t *Try) obeysLearnedRate() bool {
 	return t.purpose == forCheck || t.purpose == forInspection && !t.request().Page.BestEffort
 }
 
-// crawlDelay returns the Crawl-delay of the host's robots.txt, or 0 if the Site's own total is stricter.
+// crawlDelay returns the Crawl-delay of the host's robots.txt, or 0 if the Site's own total rate
+// limit is stricter.
 func (t *Try) crawlDelay() time.Duration {
 	if !t.Site().ObeysRobots() {
 		return 0
@@ -69,8 +71,8 @@ func (t *Try) crawlDelay() time.Duration {
 	return 0
 }
 
-// pace returns the try for the turn of the request, which has been given t. It returns nothing if
-// the request must choose again.
+// pace waits in each pacing queue that applies to t, and returns the try to send, which can differ
+// from t. It returns neither a try nor a refusal if the request must choose an exit again.
 func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 	hasTurn := false
 	s.turns.rates.Site = 0
@@ -79,7 +81,7 @@ func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 			continue
 		}
 
-		granted, refusal := s.redeem(ctx, s.newTicket(t, hasTurn).in(q))
+		granted, refusal := s.awaitTurn(ctx, s.newTicket(t, hasTurn).in(q))
 		if refusal != nil && q == ofCrawlDelay {
 			refusal.CrawlDelay = t.crawlDelay()
 		}
@@ -92,7 +94,7 @@ func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 	return t, nil
 }
 
-func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
+func (s *Search) awaitTurn(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	k.GivesUp = func() bool { return s.m.delaysStop(s.request.Received) }
 	k.lacksExits = !k.keepsExit && !s.request.isControl() && s.m.o.Pacing.LacksExits(k.Site)
 	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.request.Peer.Left)
@@ -141,13 +143,14 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	return nil
 }
 
-// Turn returns the turn at a paced site whose response the request of t is waiting for or
-// delivering, if any.
+// Turn returns the receipt for the turn, at a paced site, in which the request of t was sent. The
+// request is waiting for or delivering that turn's response. The result is zero if there is no such
+// turn.
 func (t *Try) Turn() pacing.Receipt { return t.search.turns.receipt }
 
 // TakeTurn must precede each request that is sent through t. The first request of a Search has had
-// its turn already. Any other is a control request, for which TakeTurn blocks until the exit has a
-// turn, if its site is paced. It reports false if there is none.
+// its turn already. Any other request is a control request, for which TakeTurn blocks until the
+// exit has a turn, if its site is paced. It reports false if the request gets no turn.
 func (t *Try) TakeTurn(ctx context.Context) bool {
 	if t.hasTurn {
 		t.hasTurn = false
@@ -167,7 +170,7 @@ func (t *Try) awaitControlTurn(ctx context.Context) bool {
 
 	for q := range queues {
 		if t.waitsIn(q) &&
-			t.m.o.Pacing.Await(ctx, &t.newControlTicket().in(q).Request, nobody.Left).Result != pacing.Granted {
+			t.m.o.Pacing.Await(ctx, &t.newControlTicket().in(q).Request, controlPeer.Left).Result != pacing.Granted {
 			return false
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 )
 
-// Apply takes in one update. A snapshot replaces everything that the operator has said before.
+// Apply applies one update from the operator. A snapshot replaces everything that the operator has
+// said before.
 func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	if u.Budgets != nil {
 		m.Meter() // what has flowed so far counts for the old Budgets
@@ -73,8 +74,8 @@ func (m *Manager) Disconnected() {
 	m.view.Disconnect()
 }
 
-// limitsRate reports whether u has a rate limit, after which tunnels are closed only between two
-// requests.
+// limitsRate reports whether u announces a rate limit, after which tunnels are closed only between
+// two requests.
 func limitsRate(u *gatewayapi.Update) bool {
 	return slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 && !c.Banned }) ||
 		slices.ContainsFunc(u.Spent, func(e gatewayapi.SpentExit) bool { return !e.Banned })
@@ -82,9 +83,10 @@ func limitsRate(u *gatewayapi.Update) bool {
 
 // acknowledgements says which updates a report may acknowledge.
 type acknowledgements struct {
-	// version is the version of the last update. unsettled has, for each update whose tunnels may
-	// still have to be closed, the version before it. The oldest comes first.
-	version   uint64
+	// version is the version of the last update.
+	version uint64
+	// unsettled has an entry for each update whose tunnels may still have to be closed, the oldest
+	// first. The entry is the version before that update.
 	unsettled []uint64
 	// countDue says that a proxy has been withdrawn since connections were last counted.
 	countDue bool
@@ -95,7 +97,7 @@ type acknowledgements struct {
 // and must find its tunnel closed then.
 func (m *Manager) delayAcknowledgement() {
 	m.acks.unsettled = append(m.acks.unsettled, m.acks.version)
-	// a fake clock holds its own lock during the callback
+	// Use a new goroutine, because a fake clock holds its own lock during the callback.
 	m.o.Clock.AfterFunc(quietTime, func() { go m.settleUpdate() })
 }
 

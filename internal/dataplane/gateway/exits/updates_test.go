@@ -147,7 +147,7 @@ func TestRateLimit_ClosesATunnelOnlyBetweenTwoRequests(t *testing.T) {
 	})
 }
 
-func TestPromptReport(t *testing.T) {
+func TestPromptReport_IsSentOnlyWithWhatIsAwaited(t *testing.T) {
 	prompt := func(g *gateway) (r gatewayapi.Report) {
 		g.exits.Report(&r, exits.Prompt)
 		return r

@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	// forViews has every obstacle but those that depend on one client or request, so that it
-	// includes each new obstacle.
+	// forViews is the set of obstacles that Unusable checks: all but those that depend on one client or
+	// request. It is written as a complement, so that it includes each obstacle that is added later.
 	forViews = ^(unseen | unwanted | needsLease | tooCostly)
 	// maxViewChecks bounds the pairs of a host and a proxy that one call of Unusable looks at.
 	maxViewChecks = 100_000
 )
 
-// Unusable returns gatewayapi.RecentResponse.Unusable for a principal, or for all if that is empty.
-// It holds the mutex for one host at a time, and changes no later choice.
+// Unusable returns, for each host, the available proxies that a request would not use
+// (gatewayapi.RecentResponse.Unusable). An empty principal stands for all principals. Unusable
+// holds the mutex for one host at a time, and changes no later choice.
 func (m *Manager) Unusable(principal string, hosts []string) map[string][]string {
 	byHost := map[string][]string{}
 	names, checks := 0, 0
@@ -56,8 +57,8 @@ func (m *Manager) unusableFor(principal, host string) (names []string, checked i
 	return names, len(crawls) * m.view.Available()
 }
 
-// crawlersOf replaces an empty principal with those that have recently crawled host, because
-// Budgets, platforms and some pauses apply to one principal.
+// crawlersOf returns principal or, if that is empty, the principals that have recently crawled
+// host. They must be told apart because Budgets, platforms and some pauses apply to one principal.
 func (m *Manager) crawlersOf(principal, host string) (crawlers []string) {
 	if principal != "" {
 		return []string{principal}
@@ -85,8 +86,8 @@ func (m *Manager) ordinaryRequest(principal, host string, now time.Time) *candid
 	return s.candidatesLocked(&Need{}, now)
 }
 
-// wouldPick reports whether p takes its share of the requests that reach its tier. A proxy does not
-// if it is only a last choice, or if it may only carry the trial of its blocked group.
+// wouldPick reports whether p gets its share of the requests that reach its tier. A proxy gets no share
+// if it is only a last choice, or if it may only carry the trial request of its blocked group.
 func (c *candidates) wouldPick(p *inventory.Proxy) bool {
 	e := anyExitOf(p)
 	if !c.isEligible(e, forViews) || c.standing(e).Trial {

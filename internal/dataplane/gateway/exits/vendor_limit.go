@@ -13,7 +13,8 @@ import (
 
 // This file lets requests wait for a vendor's own limit. vendor_pauses.go says for how long.
 
-// heedsVendorLimits reports whether t causes the pauses of its vendor, and waits for them.
+// heedsVendorLimits reports whether a vendor's own limits apply to t: the try can then cause a
+// pause of its vendor, and must wait for such pauses.
 func heedsVendorLimits(t *Try) bool {
 	return t.spec.Rotating.HasErrorRules() && t.client.Pin == "" && t.search != nil && !t.request().isControl()
 }
@@ -40,7 +41,8 @@ func isPausedByVendor(c *candidates, p *inventory.Proxy) bool {
 	return c.m.vendorPauses.any() && vendorPauseEnd(c, p.Spec.ID).After(c.now)
 }
 
-// recordVendorsLimit takes the outcome of any try that has failed.
+// recordVendorsLimit records the outcome of a failed try if the vendor has reported a limit of its
+// own. It can be called for any failed try.
 func recordVendorsLimit(t *Try, o *Outcome, now time.Time) {
 	if o.Vendor == nil || !o.Vendor.Meaning.IsLimit() || !heedsVendorLimits(t) {
 		return
@@ -72,8 +74,8 @@ func (s *Search) awaitVendor(ctx context.Context, t *Try) (*Try, *Refusal) {
 	return nil, nil
 }
 
-// admitAtVendor returns t, or ends it. It returns no refusal either if the request now counts as
-// waiting.
+// admitAtVendor returns t if its vendor is not paused. Otherwise it ends t, and returns either a
+// refusal, or nothing if the request now counts as waiting.
 func (s *Search) admitAtVendor(t *Try) (*Try, *Refusal) {
 	m := s.m
 	m.mu.Lock()
@@ -102,8 +104,8 @@ func (s *Search) admitAtVendor(t *Try) (*Try, *Refusal) {
 	return nil, nil
 }
 
-// vendorDeadline returns until when the request may wait. It is the same for all tries, because
-// limits do not count against those.
+// vendorDeadline returns until when the request may wait for a vendor. The deadline is the same for
+// all tries of the request, because a vendor's limits do not count against the number of tries.
 func (s *Search) vendorDeadline() time.Time {
 	if deadline := s.request.Page.Deadline; !deadline.IsZero() {
 		return deadline

@@ -9,31 +9,34 @@ import (
 )
 
 const (
-	// firstVendorPause is the length of a pause that may have begun by chance. The pause doubles with
-	// each test that fails, up to longestVendorPause.
-	firstVendorPause   = 2 * time.Second
+	// firstVendorPause is the length of a pause that may have begun by chance. The pause doubles
+	// with each test request that meets the limit again.
+	firstVendorPause = 2 * time.Second
+	// longestVendorPause bounds the doubling of a pause.
 	longestVendorPause = time.Minute
-	// billedVendorPause is the shortest pause for a limit that is no chance, if each test costs money.
+	// billedVendorPause is the shortest pause for a limit that cannot be put down to chance, if
+	// each test request costs money.
 	billedVendorPause = 20 * time.Second
-	// shortestSeries is how many limits in a row are no chance.
+	// shortestSeries is how many limit responses in a row it takes to rule out chance.
 	shortestSeries = 3
-	// pagesPerLimit is how many pages take one limit off a series. A vendor that rejects more than one
-	// request in five therefore causes pauses, even if some pages pass between its limits.
+	// pagesPerLimit is how many served pages cancel one limit response in the count of a series. A
+	// vendor that rejects more than one request in five therefore causes pauses, even if some pages
+	// pass between its limits.
 	pagesPerLimit = 4
-	// longestRetryAfter bounds what a vendor can ask for.
+	// longestRetryAfter bounds the pause that a vendor can ask for.
 	longestRetryAfter = 10 * time.Minute
-	// vendorTestTime is how long the first request after a pause is alone. A vendor reports its
-	// limit at once, while a page can take minutes.
+	// vendorTestTime is how long other requests keep waiting after the first request that follows a
+	// pause. A vendor reports its limit at once, while a page can take minutes.
 	vendorTestTime = 2 * time.Second
-	// headStart is by how much the pause of an account ends before that of the host which has met
-	// its limit. Other hosts then test the account, so a site that imitates the vendor's response
-	// cannot keep them waiting.
+	// headStart is how much sooner the pause of a vendor's whole account ends than the pause of the
+	// host that has met the limit. Requests to other hosts then test the account, so a site that
+	// imitates the vendor's response cannot keep them waiting.
 	headStart = time.Second
 	// maxVendorPauses bounds the pauses that are remembered for one principal.
 	maxVendorPauses = 1000
 )
 
-// vendorPause is about one limit of a vendor. The zero value is open.
+// vendorPause is the state of one vendor's limit. The zero value is open.
 //
 //	open --limits--> paused --until--> due --request--> testing --vendorTestTime--> open
 //
@@ -41,12 +44,13 @@ const (
 // limit does, and so do a series of limits and a failed test. A page that was requested after the
 // pause ends all of these states.
 type vendorPause struct {
-	// length is that of the last pause, or 0 if the vendor has served a page since.
+	// length is the length of the last pause, or 0 if the vendor has served a page since.
 	length time.Duration
 	until  time.Time
-	// testedUntil is zero before the first request after the pause.
+	// testedUntil is until when other requests wait for the first request after the pause. It is
+	// zero before that request.
 	testedUntil time.Time
-	// series counts the recent limits, less one for every pagesPerLimit pages.
+	// series counts the vendor's recent limit responses, less one for every pagesPerLimit pages.
 	series float64
 }
 
@@ -55,7 +59,7 @@ func (p vendorPause) end() time.Time { return policy.Later(p.until, p.testedUnti
 
 func (p *vendorPause) postpone(until time.Time) { p.until = policy.Later(p.until, until) }
 
-// afterLimit returns the pause that follows l.
+// afterLimit returns the state of the pause after the vendor's limit response l.
 func (p vendorPause) afterLimit(l *vendorLimit, now time.Time) vendorPause {
 	p.series++
 	if now.Sub(p.until) > longestVendorPause { // The earlier limit is long over.
@@ -69,7 +73,8 @@ func (p vendorPause) afterLimit(l *vendorLimit, now time.Time) vendorPause {
 	length := min(max(2*p.length, firstVendorPause), longestVendorPause)
 	switch {
 	case l.sent.Before(p.until):
-		// The requests that meet a limit together count once, but they can show that it is no chance.
+		// The requests that meet a limit together count once, but they can show that the limit was
+		// not met by chance.
 		if !isSeries || !l.billed || p.length >= billedVendorPause {
 			return p
 		}
@@ -82,9 +87,9 @@ func (p vendorPause) afterLimit(l *vendorLimit, now time.Time) vendorPause {
 	return vendorPause{length: length, until: policy.Later(p.until, now.Add(length)), series: p.series}
 }
 
-// afterPage returns the pause that follows a site's response to a request that was sent at sent. Even
-// an earlier request makes the next pause short again, because slow pages would otherwise let the
-// pauses under a steady limit grow to the longest.
+// afterPage returns the pause that follows a site's response to a request that was sent at sent.
+// Even the response to a request from before the end of the pause makes the next pause short again,
+// because slow pages would otherwise let the pauses under a steady limit grow to the longest.
 func (p vendorPause) afterPage(sent time.Time) vendorPause {
 	p.length = 0
 	p.series = max(p.series-1.0/pagesPerLimit, 0)
@@ -109,7 +114,7 @@ type vendorLimit struct {
 	proxyID   string
 	host      string
 	sent      time.Time
-	// billed says that the request has had a price.
+	// billed says that the vendor has charged for the request.
 	billed bool
 	// repeated says that the request has met a limit before.
 	repeated bool
@@ -133,7 +138,7 @@ func (all *vendorPauses) end(proxyID, host string) (end time.Time) {
 	return end
 }
 
-// limited counts l for the host, and also for the account if the limit is for that.
+// limited counts l for the host, and also for the account if the limit applies to the whole account.
 func (all *vendorPauses) limited(l vendorLimit, now time.Time) {
 	scopes := scopesOf(l.proxyID, l.host)
 	ofHost := all.byScope.Get(scopes[1]).afterLimit(&l, now)
@@ -143,7 +148,8 @@ func (all *vendorPauses) limited(l vendorLimit, now time.Time) {
 
 	if l.response.Meaning == proxyspec.AccountLimited {
 		ofAccount := all.byScope.Get(scopes[0]).afterLimit(&l, now)
-		// It belongs to no principal, so that the hosts of one cannot displace it.
+		// The account's pause belongs to no principal, so that the hosts of one principal cannot
+		// evict it.
 		all.byScope.Put("", scopes[0], ofAccount, 1)
 		all.byScope.Trim("", maxVendorPauses)
 		if ofAccount.until.After(now) {
@@ -155,7 +161,8 @@ func (all *vendorPauses) limited(l vendorLimit, now time.Time) {
 	all.byScope.Trim(l.principal, maxVendorPauses)
 }
 
-// sending follows the end of a pause. The first request is the test of the limit.
+// sending records that a request is being sent through the proxy. The first request after a pause
+// is the test of the limit.
 func (all *vendorPauses) sending(proxyID, host string, now time.Time) {
 	for _, scope := range scopesOf(proxyID, host) {
 		if p := all.byScope.Get(scope); !p.until.IsZero() && p.testedUntil.IsZero() {
@@ -165,7 +172,7 @@ func (all *vendorPauses) sending(proxyID, host string, now time.Time) {
 	}
 }
 
-// served takes a site's response to a request that was sent at sent.
+// served records that the site has responded to a request, which was sent at the time sent.
 func (all *vendorPauses) served(proxyID, host string, sent time.Time) {
 	for _, scope := range scopesOf(proxyID, host) {
 		if p := all.byScope.Get(scope).afterPage(sent); p != (vendorPause{}) {
@@ -176,5 +183,5 @@ func (all *vendorPauses) served(proxyID, host string, sent time.Time) {
 	}
 }
 
-// replace changes a pause that exists, and so keeps its principal.
+// replace overwrites an existing pause, which keeps the principal that it belongs to.
 func (all *vendorPauses) replace(scope vendorScope, p vendorPause) { all.byScope.Put("", scope, p, 1) }

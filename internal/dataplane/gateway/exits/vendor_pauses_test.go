@@ -98,7 +98,7 @@ func TestVendorPauses_BeginOnlyWithLimitsThatAreNoChance(t *testing.T) {
 	}
 }
 
-func TestVendorPauses_End(t *testing.T) {
+func TestVendorPauses_EndWithAPageOrWithTime(t *testing.T) {
 	limit := limitOf(proxyspec.SiteLimited, 0)
 	for name, c := range map[string]struct {
 		then func(*pausedVendor)

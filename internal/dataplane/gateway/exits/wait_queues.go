@@ -40,13 +40,14 @@ type waitEntry struct {
 	queue *waitQueue
 	// element is nil for an active request.
 	element *list.Element
-	// activated is sent when a sleeping request becomes active.
+	// activated is signalled when a sleeping request becomes active.
 	activated timing.Signal
 }
 
 func (e *waitEntry) isSleeping() bool { return e.element != nil }
 
-// waitKey reports false if the request waits for a reason of its own.
+// waitKey returns the key of the request's waitQueue. It reports false if the request waits for a
+// reason of its own, and so can share no queue.
 func (c *chooser) waitKey(cause gatewayapi.WaitCause) (_ waitKey, isCommon bool) {
 	needsOwnSurvey := c.hasOwnStanding() || c.excludesProxies() && !c.sharesSurvey
 	if needsOwnSurvey || c.request.Affinity != nil {

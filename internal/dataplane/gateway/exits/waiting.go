@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// maxJitter keeps the requests that have paused together from leaving together.
+	// maxJitter bounds the extra delay that keeps requests which have paused together from all
+	// resuming at the same moment.
 	maxJitter = 200 * time.Millisecond
 	// stoppingWait is how long a request may wait while its client is stopping. It is not zero,
 	// because a client may still upload its results.
@@ -20,8 +21,9 @@ const (
 
 // waitState says whether one request waits.
 type waitState struct {
-	// cause is empty unless the request waits now. since is when it first waited.
+	// cause says what the request waits for. It is empty unless the request waits now.
 	cause gatewayapi.WaitCause
+	// since is when the request first waited.
 	since time.Time
 	// dismissed says that a wait was cut short because the client is stopping. The request then
 	// gets no further try, which would skip a pause.
@@ -81,14 +83,15 @@ func (w *waitingRequests) nextJitter() time.Duration {
 	return time.Duration(w.pauses * uint64(step) % uint64(maxJitter))
 }
 
-// report sums the requests up. With several principals, each gets its share of the room.
+// report sums up the waiting requests for the operator. With several principals, each gets its
+// share of the report's rows.
 func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.Waiting) {
 	var counts fair.Counts
 	index := map[gatewayapi.Waiting]int{}
 	for s := range w.all {
 		key := gatewayapi.Waiting{Principal: s.request.Client.Principal, Host: s.request.Host, Cause: s.waiting.cause}
 		if platform := s.request.crawled.Platform(); platform.IsLimiting(now) {
-			// users get one line for all of its hosts
+			// Users see one line for all hosts of the platform.
 			key.Host = platform.Example
 		}
 
@@ -108,8 +111,8 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 	return rows
 }
 
-// Pause blocks until the request may be sent again at that time, but not once ctx has ended or the
-// client has left. Meanwhile, users are told that it waits for cause.
+// Pause blocks until the request may be sent again at the time until, but not once ctx has ended or
+// the client has left. Meanwhile, users are told that it waits for cause.
 func (s *Search) Pause(ctx context.Context, until time.Time, cause gatewayapi.WaitCause) {
 	s.turns.receipt = pacing.Receipt{} // the try of that turn has given no page
 	if !until.After(s.m.o.Clock.Now()) {
@@ -137,15 +140,14 @@ func (s *Search) stopWaiting() {
 	s.m.waiting.remove(s)
 }
 
-// sleep is timing.Wait for a request that has nothing to look at again until it is woken. It also
-// returns when keepsWaiting has turned false.
+// sleep works like timing.Wait, for a request that need not check anything periodically until it is
+// woken. It also returns once keepsWaiting would report false.
 func (s *Search) sleep(ctx context.Context, woken <-chan struct{}, until time.Time) bool {
 	m, peer, received := s.m, s.request.Peer, s.request.Received
 	return m.poller.Wait(ctx, woken, until, func() bool { return peer.Left() || m.delaysStop(received) })
 }
 
-// keepsWaiting is called while the request waits, and reports whether its client still has a use
-// for that.
+// keepsWaiting is called while the request waits, and reports whether its client still wants it to wait.
 func (s *Search) keepsWaiting() bool {
 	if s.request.Peer.Left() {
 		return false

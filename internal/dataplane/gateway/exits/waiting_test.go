@@ -125,7 +125,7 @@ func TestBestEffortRequest_WaitsForNothing(t *testing.T) {
 	})
 }
 
-func TestBlockedSite(t *testing.T) {
+func TestBlockedSite_GetsOnlyLastResortsAndTrials(t *testing.T) {
 	blocked := func(name string, events func(*gateway)) {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -326,7 +326,7 @@ func TestWait_EndsWhenItsClientHasNoUseForIt(t *testing.T) {
 	})
 }
 
-func TestOperatorsQueue(t *testing.T) {
+func TestOperatorsQueue_HoldsOnlyRequestsThatItCanHelp(t *testing.T) {
 	story(t, "shows its requests to the user, but not those that only ask", func(g *gateway) {
 		g.set("a", capped)
 		g.operatorLeases("a")

@@ -8,13 +8,14 @@ import (
 // maxBacklog bounds the tries that the backlog of one proxy remembers.
 const maxBacklog = 64
 
-// Backlog has the open tries that pacing has given to one proxy, the oldest first. Turns go by the
-// rate and not by the load, so a frozen proxy would otherwise get one request after another until
-// it holds every connection of the client. Second tries hide that, but a crawl with credentials
-// gets none, and would stand still until the check of a silent try has ended.
+// Backlog has the open tries that pacing has given to one proxy, the oldest first. Pacing grants
+// turns by the rate and not by the load, so without a backlog a frozen proxy would get one request
+// after another until it holds every connection of the client. Parallel second tries hide that
+// problem. But a crawl with credentials gets no second tries, and would stand still until the check
+// of an unanswered try has ended.
 type Backlog []pacedTry
 
-// Progress shows whether an open try has got data. Any goroutine can change that.
+// Progress shows whether an open try has got data. Any goroutine can change the result at any time.
 type Progress interface{ Responded() bool }
 
 type pacedTry struct {
@@ -31,8 +32,8 @@ func (b *Backlog) Add(try Progress, host string, due time.Time) {
 	}
 }
 
-// Remove takes a try that has ended. If that try has got a response, the other tries for its host
-// are only slow pages.
+// Remove forgets a try that has ended. If that try has got a response, Remove also forgets the
+// other tries for its host, because they are only waiting for slow pages.
 func (b *Backlog) Remove(try Progress, host string) {
 	*b = slices.DeleteFunc(*b, func(p pacedTry) bool { return p.progress == try || p.host == host && try.Responded() })
 }

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// confirmationTime is how long an exit stays out of use after the operator has taken its ban,
-	// so that the cooldown can arrive.
+	// confirmationTime is how long an exit stays out of use after the operator has accepted its
+	// ban, so that the operator's cooldown has time to arrive.
 	confirmationTime = time.Second
-	// sharedValidity is how long the pause of another gateway holds without a further response of
-	// the operator.
+	// sharedValidity is how long a pause that another gateway has reported stays in force unless
+	// the operator repeats it.
 	sharedValidity = 2 * time.Second
 )
 
@@ -26,7 +26,7 @@ type Bans struct {
 	Cooldown time.Duration
 
 	known *blocks.Table
-	// pending has the bans that the operator has not taken yet.
+	// pending has the bans that the operator has not accepted yet.
 	pending []pendingBan
 	// lifted has the bans that have ended since the last report.
 	lifted []gatewayapi.Ban
@@ -40,8 +40,8 @@ type pendingBan struct {
 	until time.Time
 }
 
-// add bans an exit for the site of sub, whose record is known. The ban takes effect in this gateway
-// at once, even while the operator is away.
+// add bans an exit for the site of sub. known is the record of that site. The ban takes effect in
+// this gateway at once, even while the operator is away.
 func (b *Bans) add(sub *Subject, known *blocks.Site, ban blocks.Ban, now time.Time) {
 	cooldown := b.Cooldown
 	if sub.Site.Spec != nil {
@@ -84,7 +84,7 @@ func (b *Bans) Report(r *gatewayapi.Report, now time.Time) {
 	b.lifted = nil
 }
 
-// Delivered notes that the operator has taken the bans of r, and has responded with what other
+// Delivered notes that the operator has accepted the bans of r, and has responded with what other
 // gateways have seen.
 func (b *Bans) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, now time.Time) Effects {
 	for _, ban := range b.pending[:len(r.Bans)] {
@@ -100,7 +100,7 @@ func (b *Bans) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, 
 	b.known.SetPeers(resp.Gateways > 1)
 	effects := Effects{Wake: hasEnded}
 	for _, s := range resp.Rejecting {
-		b.hear(blocks.Key{Namespace: s.Namespace, Site: s.Site},
+		b.observePeerEvent(blocks.Key{Namespace: s.Namespace, Site: s.Site},
 			blocks.SharedFacts{Principal: s.Principal, Facts: s.Facts}, &effects, now)
 	}
 	for _, e := range resp.ExitEvents {
@@ -111,13 +111,14 @@ func (b *Bans) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, 
 			Group:     e.Group,
 			Principal: e.Principal,
 		}
-		b.hear(blocks.Key{Namespace: e.Namespace, Site: e.Site}, event, &effects, now)
+		b.observePeerEvent(blocks.Key{Namespace: e.Namespace, Site: e.Site}, event, &effects, now)
 	}
 	return effects
 }
 
-// hear passes the event of another gateway to its site, and adds what follows from it to effects.
-func (b *Bans) hear(key blocks.Key, event blocks.Event, effects *Effects, now time.Time) {
+// observePeerEvent passes the event of another gateway to its site, and adds what follows from it
+// to effects.
+func (b *Bans) observePeerEvent(key blocks.Key, event blocks.Event, effects *Effects, now time.Time) {
 	for _, effect := range b.known.Get(key).Observe(event, now) {
 		switch e := effect.(type) {
 		case blocks.LearnRate:
@@ -130,7 +131,8 @@ func (b *Bans) hear(key blocks.Key, event blocks.Event, effects *Effects, now ti
 	}
 }
 
-// pauseUntil leaves out the sites for which this gateway has no requests.
+// pauseUntil applies the pauses of other gateways, with until as their end. It skips the sites for
+// which this gateway has no requests.
 func (b *Bans) pauseUntil(pauses []gatewayapi.Pause, until, now time.Time) {
 	for _, p := range pauses {
 		pause := blocks.SharedPause{
@@ -141,16 +143,17 @@ func (b *Bans) pauseUntil(pauses []gatewayapi.Pause, until, now time.Time) {
 	}
 }
 
-// Undelivered keeps the lifted bans of r for the next report. Its bans are still pending.
+// Undelivered keeps the lifted bans of r for the next report. The new bans in r are still pending,
+// and need no action.
 func (b *Bans) Undelivered(r *gatewayapi.Report) { b.lifted = append(b.lifted, r.Lifted...) }
 
-// Unban is a user's order to forget what is held against a proxy and its group.
+// Unban is a user's order to forget the evidence against a proxy and its group.
 type Unban struct {
 	Proxy *gatewayapi.Proxy
-	// Target is the host that the user has named, and Site is the site.Site.Key of that host, which
-	// finds the other hosts of its Site.
+	// Target is the host that the user has named.
 	Target string
-	Site   string
+	// Site is the site.Site.Key of Target, by which the other hosts of the same Site are found.
+	Site string
 }
 
 // Unban carries out the orders. It takes time in proportion to the known sites.

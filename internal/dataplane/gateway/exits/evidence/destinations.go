@@ -10,7 +10,7 @@ const (
 	// a destination. It outlasts the longest wait of a request, and bounds how long requests are held
 	// after a vendor has begun to forbid a site for good.
 	reachedTime = 10 * time.Minute
-	// maxDestinations bounds each generation of Destinations.
+	// maxDestinations bounds each of the two maps in Destinations.
 	maxDestinations = 1 << 14
 )
 

@@ -8,7 +8,7 @@ import (
 )
 
 // Unlearn drops the conclusions about the sites whose Sites have turned learning off, and lifts the
-// bans that this gateway has given there. The record of a platform stays for its other hosts.
+// bans that this gateway has imposed there. The record of a platform stays for its other hosts.
 // Unlearn takes time in proportion to the known sites.
 func (b *Bans) Unlearn(sites *site.Index, now time.Time) {
 	for key, known := range b.known.All() {

@@ -13,7 +13,7 @@ import (
 // Performance has the speed and the failures of tries. Package quality says what is usual.
 type Performance struct {
 	table quality.Table
-	// noticed has the proxies about which there may be something to tell.
+	// noticed has the proxies that may have a finding to report to users.
 	noticed map[*Proxy]*gatewayapi.Proxy
 }
 
@@ -30,17 +30,18 @@ func (p *Performance) Group(sub *Subject, now time.Time) *quality.Group {
 // Budget returns the budget of a principal for second tries.
 func (p *Performance) Budget(principal string) *quality.Budget { return p.table.Budget(principal) }
 
-// Expect says how long tries like sub usually take.
+// Expect says how long tries with the group and the site of sub usually take.
 func (p *Performance) Expect(sub *Subject, now time.Time) quality.Expectation {
 	return quality.Expect(p.Group(sub, now), p.table.Find(sub.qualityKey()))
 }
 
-// Slowest is quality.Site.Slowest for the site of sub.
+// Slowest returns about the longest time that recent responses of the site of sub have taken
+// (quality.Site.Slowest).
 func (p *Performance) Slowest(sub *Subject) time.Duration {
 	return p.table.Find(sub.qualityKey()).Slowest()
 }
 
-// Speeds returns what is known about the fixed exits of a tier at a site, or nil.
+// Speeds returns the measured speeds of the fixed exits of a tier at a site, or nil.
 func (p *Performance) Speeds(site blocks.Key, tier policy.Tier) *quality.Speeds {
 	record := p.table.Find(quality.Key{Namespace: site.Namespace, Site: site.Site, Tier: tier})
 	if record == nil {
@@ -49,7 +50,8 @@ func (p *Performance) Speeds(site blocks.Key, tier policy.Tier) *quality.Speeds 
 	return &record.Speeds
 }
 
-// SlownessForSession is quality.Speeds.KnownSlowness for a fixed exit, by the pages of any requests.
+// SlownessForSession returns how slow a fixed exit is known to be at a site
+// (quality.Speeds.KnownSlowness). It considers requests both with and without a session or a login.
 func (p *Performance) SlownessForSession(site blocks.Key, tier policy.Tier, exit string) float64 {
 	record := p.table.Find(quality.Key{Namespace: site.Namespace, Site: site.Site, Tier: tier})
 	if record == nil {
@@ -63,7 +65,7 @@ func (p *Performance) Forges(proxy *Proxy, now time.Time) bool {
 	return len(p.noticed) > 0 && proxy.quality.Forges(now) // not reading the record saves a cache miss
 }
 
-// Opened notes that sub has opened a tunnel.
+// Opened notes that the try sub has opened a tunnel.
 func (p *Performance) Opened(sub *Subject, took quality.Timing, now time.Time) {
 	p.connected(sub, took, now)
 }
@@ -84,11 +86,12 @@ type Response struct {
 	Summary *site.Summary
 	// Verified says that the response has come over TLS, so that the proxy has shown a good certificate.
 	Verified bool
-	// Renewal is that of the request. It matters only for an ID of a vendor.
+	// Renewal is what the request's earlier rejections have left open. It matters only for an exit
+	// ID of a rotating vendor.
 	Renewal Renewal
 }
 
-// Responded notes the response to sub.
+// Responded notes the site's response to the try sub.
 func (p *Performance) Responded(sub *Subject, r *Response, now time.Time) Effects {
 	group, record := p.connected(sub, r.Timing, now), p.Site(sub, now)
 	if !r.Timing.Reused {
@@ -116,7 +119,8 @@ func (p *Performance) Responded(sub *Subject, r *Response, now time.Time) Effect
 	return servedID(sub, record, r.Renewal, now)
 }
 
-// Overtaken notes that sub was cut after it had waited so long.
+// Overtaken notes that the try sub was cut because another try was faster. waited is how long sub
+// had waited.
 func (p *Performance) Overtaken(sub *Subject, waited time.Duration, now time.Time) {
 	p.addSpeed(sub, p.Site(sub, now), quality.Timing{Wait: waited}, now)
 }
@@ -140,8 +144,8 @@ func (p *Performance) addSpeed(sub *Subject, record *quality.Site, took quality.
 	}
 }
 
-// Failed notes that sub has failed at a step. It reports whether that is ordinary for such proxies,
-// and so says nothing about the site.
+// Failed notes that the try sub has failed at a step. It reports whether that is ordinary for such
+// proxies, and so says nothing about the site.
 func (p *Performance) Failed(sub *Subject, step quality.Step, now time.Time) (ordinary bool) {
 	return p.Site(sub, now).Failed(p.Group(sub, now), sub.Spec.ID, step)
 }
@@ -153,8 +157,9 @@ func (p *Performance) Blame(sub *Subject, now time.Time) {
 	p.notice(sub)
 }
 
-// BrokeOff notes that the body of sub has broken off on its way to the client. No retry shows the
-// cause, so the proxy is avoided only if that keeps happening to it, and not to most other proxies.
+// BrokeOff notes that the response body of the try sub has broken off on its way to the client. No
+// retry shows the cause, so the proxy is avoided only if that keeps happening to it, and not to
+// most other proxies.
 func (p *Performance) BrokeOff(sub *Subject, now time.Time) {
 	if sub.VendorID != nil || p.Failed(sub, quality.Receiving, now) || p.Site(sub, now).MostProxiesFail() {
 		return
@@ -177,9 +182,9 @@ const maxResets = 2
 // ControlReached notes that a control request of sub has not found the site unreachable.
 func (p *Performance) ControlReached(sub *Subject) { sub.Proxy.quality.Reached(sub.Host) }
 
-// ControlFailed notes that the control requests of sub have now found the site unreachable so often
-// in a row, and last with that sign. It reports whether such proxies often fail in that way, so
-// that the failures show nothing yet.
+// ControlFailed notes that inARow consecutive control requests of sub have found the site
+// unreachable. sign is the kind of the last failure. ControlFailed reports whether such proxies
+// often fail in that way, so that the failures show nothing yet.
 func (p *Performance) ControlFailed(sub *Subject, sign site.Sign, inARow int, now time.Time) (mayBeChance bool) {
 	mayRepeat := sign != site.Reset || inARow <= maxResets
 	if mayRepeat && !sub.Proxy.quality.IsShutOut(sub.Host) && p.Group(sub, now).MayFailInARow(inARow) {
@@ -193,8 +198,8 @@ func (p *Performance) ControlFailed(sub *Subject, sign site.Sign, inARow int, no
 
 func (p *Performance) notice(sub *Subject) { p.noticed[sub.Proxy] = sub.Spec }
 
-// findings returns what users are told about the noticed proxies, and forgets those about which
-// there is nothing to tell.
+// findings returns what users are told about the proxies in noticed, and removes the proxies that
+// have nothing to report.
 func (p *Performance) findings(isGone func(name, id string) bool, now time.Time) (found []gatewayapi.ProxyFinding) {
 	for proxy, spec := range p.noticed {
 		traits := proxy.quality.Traits(now)

@@ -17,8 +17,8 @@ type PlatformResponse struct {
 	Sent    time.Time
 }
 
-// describe reports false for a try that platforms do not concern. The ID of a vendor is used for
-// only one site.
+// describe converts r for package platforms. It reports false if platforms do not matter for the
+// try, as for an exit ID of a rotating vendor, which is used for only one site.
 func (r *PlatformResponse) describe(sub *Subject) (_ platforms.Response, concerns bool) {
 	if sub.Crawled == nil || sub.VendorID != nil || !sub.Site.Learns() {
 		return platforms.Response{}, false
@@ -47,21 +47,22 @@ func (sub *Subject) isLimitedWithPlatform(now time.Time) bool {
 	return sub.Crawled.Platform().IsLimiting(now)
 }
 
-// onPlatform returns sub as the record of its platform sees it.
+// onPlatform returns a copy of sub whose evidence goes to the record of its platform.
 func (sub *Subject) onPlatform() *Subject {
 	shared := *sub
 	shared.Scope = Scope{Key: sub.PlatformKey()}
 	return &shared
 }
 
-// shareOrigin makes r a request to the platform of sub. Control requests and logins stay with each host.
+// shareOrigin changes r so that it counts as a request to the platform of sub. It turns off control
+// requests and clears the login, because both belong to a single host.
 func shareOrigin(sub *Subject, r *blocks.Request) {
 	r.Origin.Site = sub.PlatformKey()
 	r.Origin.NoControls = true
 	r.Login = 0
 }
 
-// OfPlatform is Get for p, which can be nil.
+// OfPlatform returns the record of the platform p in a namespace, or nil. p can be nil.
 func (s Sites) OfPlatform(p *platforms.Platform, namespace string) *blocks.Site {
 	key := p.KeyIn(namespace)
 	if key == "" {
@@ -70,7 +71,8 @@ func (s Sites) OfPlatform(p *platforms.Platform, namespace string) *blocks.Site 
 	return s.known.Get(blocks.Key{Namespace: namespace, Site: key})
 }
 
-// PlatformServed follows RecordServed.
+// PlatformServed records a normal response for the platform of its host. It is called after
+// RecordServed.
 func (s *Store) PlatformServed(sub *Subject, r PlatformResponse, served *blocks.Served, now time.Time) Effects {
 	response, concerns := r.describe(sub)
 	if !concerns {
@@ -87,8 +89,8 @@ func (s *Store) PlatformServed(sub *Subject, r PlatformResponse, served *blocks.
 	return s.RecordServed(sub.onPlatform(), &shared, now)
 }
 
-// PlatformRejected returns nil unless the rejection r counts for the platform of its host.
-// RecordOnPlatform then takes the place of RecordRejection.
+// PlatformRejected returns nil unless the rejection r counts for the platform of its host. If it
+// does count, the caller must use RecordOnPlatform instead of RecordRejection.
 func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time) *platforms.Rejection {
 	response, concerns := r.describe(sub)
 	if !concerns || !blocks.MayBeLimit(r.Summary.Sign) {
@@ -97,8 +99,8 @@ func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time
 	return s.Platforms.Rejected(&response, now)
 }
 
-// RecordOnPlatform judges r as a limit, whatever its sign. Without control requests, nothing could
-// show that it is a ban.
+// RecordOnPlatform records the rejection r for the platform as a rate limit, whatever its sign. A
+// platform gets no control requests, so nothing could show that the rejection is a ban.
 func (s *Store) RecordOnPlatform(
 	sub *Subject, r blocks.Rejection, shared *platforms.Rejection, now time.Time,
 ) (*blocks.RejectedTry, Effects) {
@@ -111,7 +113,7 @@ func (s *Store) RecordOnPlatform(
 }
 
 // BeginPlatformTest counts sub as the test of an exit that is paused for its platform. It reports
-// false if another request has been quicker.
+// false if another request has begun that test first.
 func (s *Store) BeginPlatformTest(sub *Subject, e blocks.Exit, now time.Time) bool {
 	known := s.Sites.OfPlatform(sub.Crawled.Platform(), sub.Spec.Namespace)
 	standing := known.Availability(e, now)

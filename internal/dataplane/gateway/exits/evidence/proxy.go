@@ -19,6 +19,6 @@ func (p *Proxy) Rotates() bool { return p.quality.Rotation.Found() }
 // Generation changes whenever the proxy is found to rotate.
 func (p *Proxy) Generation() int { return p.quality.Rotation.Generation }
 
-// HasRoom reports whether the proxy may get another request beside so many. Its load is limited
-// while its rotation is in doubt.
+// HasRoom reports whether the proxy may get another request, given the number of its open requests.
+// Its load is limited while it is unclear whether the proxy rotates.
 func (p *Proxy) HasRoom(open int, now time.Time) bool { return p.quality.Rotation.HasRoom(open, now) }

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// vouchTime is for how long a response shows that a group of proxies serves hosts.
-	vouchTime = time.Minute
+	// responseValidity is for how long a response shows that a group of proxies can reach hosts.
+	responseValidity = time.Minute
 	// maxUnreached is how many hosts in a row a group must fail to reach before its proxies are a
 	// likelier cause than dead links.
 	maxUnreached = 4
@@ -19,8 +19,9 @@ const (
 
 // groupReach says whether a group of proxies reaches sites. A vendor's proxies usually fail together.
 type groupReach struct {
-	// responded is when a site last responded, and unreached has the hosts that have failed since then.
+	// responded is when a site last responded through the group.
 	responded time.Time
+	// unreached has the hosts that the group has failed to reach since the last response.
 	unreached []string
 }
 
@@ -44,7 +45,7 @@ func (h *Health) Unreached(sub *Subject, now time.Time) (servesOthers bool) {
 	if len(g.unreached) < maxUnreached && !slices.Contains(g.unreached, sub.Host) {
 		g.unreached = append(g.unreached, strings.Clone(sub.Host))
 	}
-	return len(g.unreached) < maxUnreached && now.Sub(g.responded) < vouchTime
+	return len(g.unreached) < maxUnreached && now.Sub(g.responded) < responseValidity
 }
 
 // Doubt asks the operator whether the proxy of sub still works, unless a site responds through it
@@ -52,7 +53,7 @@ func (h *Health) Unreached(sub *Subject, now time.Time) (servesOthers bool) {
 func (h *Health) Doubt(sub *Subject) { h.doubted[sub.Spec.Name] = struct{}{} }
 
 func (h *Health) sweep(now time.Time) {
-	maps.DeleteFunc(h.byGroup, func(_ string, g *groupReach) bool { return now.Sub(g.responded) >= vouchTime })
+	maps.DeleteFunc(h.byGroup, func(_ string, g *groupReach) bool { return now.Sub(g.responded) >= responseValidity })
 }
 
 // ExcuseUnhealthy keeps the failures of the unhealthy proxies in an update from counting against sites.

@@ -43,7 +43,7 @@ func (r *Reputation) KeepsFailing(host string, now time.Time) bool {
 	return r.everywhere.Repeated(now) || backoff != nil && backoff.Repeated(now)
 }
 
-// AvoidFor avoids the proxy for host, and leaves it as good as before for other hosts.
+// AvoidFor avoids the proxy for host, but not for other hosts.
 func (r *Reputation) AvoidFor(host string, now time.Time) {
 	backoff := r.byHost[host]
 	if backoff == nil {
@@ -56,8 +56,8 @@ func (r *Reputation) AvoidFor(host string, now time.Time) {
 	backoff.Fail(now)
 }
 
-// Health has the names of the proxies that have failed or worked since the last report, or are in
-// doubt (reach.go).
+// Health has the names of the proxies that have failed or worked since the last report, or whose
+// health is in doubt (reach.go).
 type Health struct {
 	failing map[string]struct{}
 	working map[string]struct{}
@@ -84,8 +84,8 @@ func (h *Health) Strike(sub *Subject, now time.Time) {
 	}
 }
 
-// Responded notes that the first data of the site has arrived through sub. That ends no backoff,
-// because sub may be older than the failure.
+// Responded notes that the first data of the site has arrived through sub. That does not end a
+// running backoff, because the try may have begun before the failure that caused the backoff.
 func (h *Health) Responded(sub *Subject, now time.Time) {
 	r := &sub.Proxy.Reputation
 	r.strikes = 0
@@ -97,14 +97,14 @@ func (h *Health) Responded(sub *Subject, now time.Time) {
 }
 
 // Works tells the operator that data flows through the proxy of sub. While new connections to a
-// proxy fail, an old connection does not vouch for it.
+// proxy fail, data on an old connection does not count as proof that the proxy works.
 func (h *Health) Works(sub *Subject, now time.Time) {
 	if !sub.Proxy.Reputation.everywhere.Active(now) {
 		h.working[sub.Spec.Name] = struct{}{}
 	}
 }
 
-// Report moves the names to r.
+// Report adds the names of the failing, working and doubted proxies to r, and then forgets them.
 func (h *Health) Report(r *gatewayapi.Report) {
 	r.Probe = slices.Collect(maps.Keys(h.failing))
 	r.Working = slices.Collect(maps.Keys(h.working))

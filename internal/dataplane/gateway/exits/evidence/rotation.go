@@ -12,9 +12,9 @@ import (
 type ControlResult struct {
 	site.Summary
 	// Conclusive is false if the request has failed before it could show anything about the site.
-	// Reused is as in transport.Attempt.
 	Conclusive bool
-	Reused     bool
+	// Reused says that the request was sent over an existing connection, as in transport.Attempt.
+	Reused bool
 	// ProxyIsDown says that the proxy has accepted no connection.
 	ProxyIsDown bool
 }
@@ -30,10 +30,10 @@ func (r *ControlResult) reply() quality.Reply {
 	return quality.Lost
 }
 
-// RotationCheck is the part of a check that asks whether a rejected entry of a list rotates. The
-// control request goes over the rejected connection. If it is rejected too, a quality.RotationTest
-// repeats it before package blocks gets the result, so the entry stays out of use meanwhile.
-// Whatever the result, no client gets a rejected connection again.
+// RotationCheck is the part of a check that tests whether a rejected proxy from a list rotates its
+// address. The control request goes over the connection that the site has rejected. If the control
+// request is rejected too, a quality.RotationTest repeats it before package blocks gets the result, so
+// the proxy stays out of use meanwhile. Whatever the result, no client gets a rejected connection again.
 type RotationCheck struct {
 	budget      *quality.RotationBudget
 	listSize    int
@@ -42,13 +42,15 @@ type RotationCheck struct {
 	outcome site.Outcome
 	// mayTest says that the budget allows a test, and that requests still wait for the verdict.
 	mayTest bool
-	// test is nil unless a test is under way, and first is the result that has begun it.
-	test  *quality.RotationTest
+	// test is nil unless a rotation test is under way.
+	test *quality.RotationTest
+	// first is the result of the control request that has begun the test.
 	first ControlResult
 }
 
-// NewRotationCheck returns nil unless a rejection of sub with that sign is an occasion for a test.
-// The proxy of sub is an entry of a list of that size, and counts as fixed.
+// NewRotationCheck returns nil unless a rejection of sub with that sign is a reason to test whether
+// its proxy rotates. The proxy must be an entry of a list with listSize entries, and must count as
+// fixed so far.
 func (s *Store) NewRotationCheck(sub *Subject, sign site.Sign, listSize int, now time.Time) *RotationCheck {
 	occasion := quality.Occasion{Outcome: sign.Outcome, SiteHasWorked: s.Assess(sub).Reached}
 	if listSize > occasion.LongestList() || sub.Site.MaxTries() == 1 || !mayDependOnAddress(sign) {
@@ -62,10 +64,10 @@ func (s *Store) NewRotationCheck(sub *Subject, sign site.Sign, listSize int, now
 	}
 }
 
-// MayTest reports whether a test can follow the first control request. c can be nil.
+// MayTest reports whether a rotation test can follow the first control request. c can be nil.
 func (c *RotationCheck) MayTest() bool { return c != nil && c.mayTest }
 
-// IsTesting reports whether a test is under way. c can be nil.
+// IsTesting reports whether a rotation test is under way. c can be nil.
 func (c *RotationCheck) IsTesting() bool { return c != nil && c.test != nil }
 
 // IsOnlyEntry reports whether the proxy is the only entry of its list. c can be nil.
@@ -84,8 +86,8 @@ func (c *RotationCheck) Connection() quality.Connection {
 	return quality.ServedConnection
 }
 
-// Take takes the result of that control request. Once the test is over, it replaces got with the
-// result that has begun the test. c can be nil.
+// Take records the result of a control request. Once the rotation test is over, it replaces got
+// with the result that has begun the test. c can be nil.
 func (c *RotationCheck) Take(got *ControlResult, now time.Time) quality.RotationResult {
 	if c == nil {
 		return quality.Fixed
@@ -125,7 +127,8 @@ func (c *RotationCheck) begin(got *ControlResult, reply quality.Reply, now time.
 	return quality.Testing
 }
 
-// StopTesting leaves later control requests to package blocks. c can be nil.
+// StopTesting ends the rotation test, so that the results of later control requests go straight to
+// package blocks. c can be nil.
 func (c *RotationCheck) StopTesting() {
 	if c != nil {
 		c.mayTest = false
@@ -133,8 +136,9 @@ func (c *RotationCheck) StopTesting() {
 	}
 }
 
-// AcceptRotation takes the result of a RotationCheck of sub, and reports whether each connection of
-// its proxy is an exit from now on. If so, it forgets what is held against the proxy as a whole.
+// AcceptRotation applies the result of a RotationCheck of sub, and reports whether each connection
+// of its proxy counts as a separate exit from now on. If so, it forgets the evidence against the
+// proxy as a whole.
 func (s *Store) AcceptRotation(sub *Subject, result quality.RotationResult, now time.Time) (rotates bool, _ Effects) {
 	if !sub.Proxy.quality.Rotation.Accept(result, sub.Site.Key, now) {
 		return false, Effects{}
@@ -155,9 +159,9 @@ func (s *Store) AcceptRotation(sub *Subject, result quality.RotationResult, now 
 	return true, effects
 }
 
-// doubtRotation follows a rejection of sub, whose connection has had so many earlier responses.
-// While it is only assumed that the proxy rotates, the next try takes a new connection to see
-// whether that helps. That costs the site less than control requests on each connection.
+// doubtRotation is called after a rejection of sub. earlier counts the earlier responses on its
+// connection. While it is only assumed that the proxy rotates, the next try takes a new connection
+// to see whether that helps. That costs the site less than control requests on each connection.
 func doubtRotation(sub *Subject, earlier, load int, now time.Time) (Renewal, Effects) {
 	switch rotation := &sub.Proxy.quality.Rotation; {
 	case earlier == 0:
@@ -170,9 +174,9 @@ func doubtRotation(sub *Subject, earlier, load int, now time.Time) (Renewal, Eff
 	return Renewal{}, Effects{}
 }
 
-// learnRate has the site of sub paced, unless sub is on a connection that is only assumed to be an
-// exit. A rate per exit would then be far too low, so the assumption is dropped instead, unless new
-// connections get past the limit.
+// learnRate adds a learned rate to effects, so that the site of sub is paced. The exception is a
+// connection that is only assumed to have an address of its own. A rate per exit would then be far
+// too low, so the assumption is dropped instead, unless new connections get past the limit.
 func (s *Store) learnRate(sub *Subject, e *blocks.LearnRate, effects *Effects, now time.Time) {
 	rotation := &sub.Proxy.quality.Rotation
 	isProven := rotation.Found() && !rotation.Unproven()

@@ -12,7 +12,8 @@ import (
 // Scope says under which key the evidence and the learned rate of a request are kept.
 type Scope struct {
 	Key blocks.Key
-	// Separate is nil for a whole site.
+	// Separate is the part of the site that has a limit of its own. It is nil if the scope is the
+	// whole site.
 	Separate *scopes.Scope
 }
 
@@ -42,8 +43,8 @@ func (s Sites) Scopes(key blocks.Key) *scopes.Tracker {
 type ClassResponse struct {
 	scopes.Response
 	Summary *site.Summary
-	// Tests is set if the request has ignored a limit which only another class of that dimension
-	// has met.
+	// Tests is set if the request has ignored a limit which only another class of requests has met.
+	// It names the dimension (path or owner) in which the classes differ.
 	Tests scopes.Dimension
 }
 
@@ -71,8 +72,8 @@ func (s Sites) RecordClass(sub *Subject, r *ClassResponse, now time.Time) (effec
 	}
 
 	for _, separation := range tracker.Observe(&r.Response, now) {
-		// The record of a scope must not pass to the principal whose page has caused the
-		// separation, because it names a path.
+		// The record of a scope names a path, so it must keep its own principal, and must not pass
+		// to the principal whose page has caused the separation.
 		from := blocks.Key{Namespace: sub.Spec.Namespace, Site: cmp.Or(separation.From, sub.Site.Key)}
 		for _, effect := range s.known.Open(from, separation.Host, separation.Principal, now).Separate(separation,
 			now) {

@@ -15,10 +15,11 @@ type Sites struct{ known *blocks.Table }
 // records something.
 func (s Sites) Get(key blocks.Key) *blocks.Site { return s.known.Get(key) }
 
-// Of is Get for the scope of sub.
+// Of returns the record for the scope of sub, which can be nil. See Get.
 func (s Sites) Of(sub *Subject) *blocks.Site { return s.known.Get(sub.Scope.Key) }
 
-// ForClasses is Get for the scope of a request with those classes.
+// ForClasses returns the record for the scope of a request with those classes, which can be nil.
+// See Get.
 func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
 	whole := s.known.Get(key)
 	if whole == nil {
@@ -30,7 +31,7 @@ func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
 	return whole
 }
 
-// Open is Of, but adds the record if it is new.
+// Open returns the record for the scope of sub, and adds it if it is new.
 func (s Sites) Open(sub *Subject, now time.Time) *blocks.Site {
 	known := s.known.Open(sub.Scope.Key, sub.Host, sub.Principal, now)
 	if sub.Scope.Separate != nil {

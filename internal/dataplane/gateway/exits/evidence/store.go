@@ -31,7 +31,7 @@ import (
 
 // Options configure a Store. All are required.
 type Options struct {
-	// MayRefetch is as in blocks.NewTable.
+	// MayRefetch reports whether a page may be fetched again as a control request. See blocks.NewTable.
 	MayRefetch func(principal, address, path string) bool
 	// Waiting counts the requests that wait for an exit to a host.
 	Waiting func(host string) int
@@ -72,19 +72,20 @@ func New(o Options) *Store {
 
 // Effects is what the caller must do because of something that it has recorded.
 type Effects struct {
-	// Checks have begun, and need their control requests.
+	// Checks has the checks that have begun. The caller must send their control requests.
 	Checks []*blocks.Check
-	// Rates must be passed to pacing.
+	// Rates has the learned limits, which the caller must pass to package pacing.
 	Rates []Rate
 	// RefusedIDs names the IDs of vendors that must be given up.
 	RefusedIDs []string
-	// RenewID says that the ID of the try should be given up, unless a request may have to return to it.
+	// RenewID says that the try's vendor exit ID should be given up, unless a request may have to
+	// return to it.
 	RenewID bool
 	// MayBeFixed says that the proxy of the try may have ceased to count as rotating.
 	MayBeFixed bool
-	// Wake says that waiting requests should choose again, and ReportDue that the operator should
-	// get a report at once.
-	Wake      bool
+	// Wake says that waiting requests should choose an exit again.
+	Wake bool
+	// ReportDue says that the operator should get a report at once.
 	ReportDue bool
 }
 
@@ -98,21 +99,22 @@ type Rate struct {
 // it for the next report.
 func (s *Store) Record(sub *Subject, event blocks.Event, now time.Time) Effects {
 	known := s.open(sub, now)
-	return s.take(sub, known, known.Observe(event, now), now)
+	return s.applyEffects(sub, known, known.Observe(event, now), now)
 }
 
-// RecordServed is Record for a normal response. It sets the Slowest of served.
+// RecordServed records a normal response, as Record does for other events. It also sets served.Slowest.
 func (s *Store) RecordServed(sub *Subject, served *blocks.Served, now time.Time) Effects {
 	served.Slowest = s.Performance.Slowest(sub)
 	known := s.open(sub, now)
-	return s.take(sub, known, known.ObserveServed(served, now), now)
+	return s.applyEffects(sub, known, known.ObserveServed(served, now), now)
 }
 
-// RecordRejection is Record for a rejection. It also returns the case, which has the verdict.
+// RecordRejection records a rejection, as Record does for other events. It also returns the
+// RejectedTry, which holds the verdict.
 func (s *Store) RecordRejection(sub *Subject, r blocks.Rejection, now time.Time) (*blocks.RejectedTry, Effects) {
 	known := s.open(sub, now)
 	judged, effects := known.Judge(r, now)
-	return judged, s.take(sub, known, effects, now)
+	return judged, s.applyEffects(sub, known, effects, now)
 }
 
 func (s *Store) open(sub *Subject, now time.Time) *blocks.Site {
@@ -122,8 +124,11 @@ func (s *Store) open(sub *Subject, now time.Time) *blocks.Site {
 	return known
 }
 
-// take carries out the effects of package blocks that only change the Store, and returns the others.
-func (s *Store) take(sub *Subject, known *blocks.Site, observed []blocks.Effect, now time.Time) (effects Effects) {
+// applyEffects carries out the effects of package blocks that only change the Store, and returns
+// the others.
+func (s *Store) applyEffects(
+	sub *Subject, known *blocks.Site, observed []blocks.Effect, now time.Time,
+) (effects Effects) {
 	for _, effect := range observed {
 		switch e := effect.(type) {
 		case blocks.SendControls:
@@ -150,14 +155,14 @@ func (s *Store) take(sub *Subject, known *blocks.Site, observed []blocks.Effect,
 
 // Assessment is what is known about the site of a try, and about its exit there.
 type Assessment struct {
-	// Reached says that the site has given a normal response, and HasServed that the exit has got
-	// one since its last ban.
-	Reached   bool
+	// Reached says that the site has given a normal response.
+	Reached bool
+	// HasServed says that the exit has got a normal response since its last ban.
 	HasServed bool
 	Group     blocks.GroupAvailability
 }
 
-// Assess changes nothing.
+// Assess returns what is known about the site and the exit of sub. It changes nothing.
 func (s *Store) Assess(sub *Subject) Assessment {
 	known := s.Sites.Of(sub)
 	return Assessment{
@@ -168,7 +173,7 @@ func (s *Store) Assess(sub *Subject) Assessment {
 }
 
 // Report adds the findings, the learned limits and the pauses to r. shared says that several
-// principals share the room.
+// principals share the limited space in the report.
 func (s *Store) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 	r.Findings = append(r.Findings, s.Breadth.Findings(now)...)
 	s.Sites.known.Report(r, shared, now)

@@ -17,17 +17,19 @@ type Subject struct {
 	Scope Scope
 	// Crawled is nil unless the request is a part of a crawl.
 	Crawled *breadth.Host
-	// Bound says that the request has a session or a login, so that no other exit gets its pages.
+	// Bound says that the request has a session or a login, so that its pages are all fetched
+	// through one exit.
 	Bound bool
 
-	// Spec is the state of the proxy when it was chosen. GroupKey has its namespace and its group.
-	Spec     *gatewayapi.Proxy
+	// Spec is the state of the proxy when it was chosen.
+	Spec *gatewayapi.Proxy
+	// GroupKey has the namespace and the group of the proxy.
 	GroupKey string
 	// ExitID is equal for exits that a site cannot tell apart.
 	ExitID string
-	// Proxy is the record of the proxy. VendorID is the record of the exit if the proxy rotates,
-	// and otherwise nil.
-	Proxy    *Proxy
+	// Proxy is the record of the proxy.
+	Proxy *Proxy
+	// VendorID is the record of the exit if the proxy rotates, and otherwise nil.
 	VendorID *VendorID
 }
 

@@ -10,15 +10,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// maxSitesPerID bounds the sites whose evidence is removed together with an ID. At further sites,
-// the evidence expires by itself.
+// maxSitesPerID bounds the sites whose evidence is removed together with a vendor's exit ID. At
+// further sites, the evidence expires by itself.
 const maxSitesPerID = 8
 
 // VendorID is what is known about one exit of a rotating proxy. The zero value knows nothing.
 type VendorID struct {
-	// responses counts the responses to clients.
+	// responses counts the responses to clients' requests through the exit.
 	responses int
-	// sites have evidence about the ID.
+	// sites has the keys of the sites whose records hold evidence about the exit.
 	sites []blocks.Key
 }
 
@@ -44,7 +44,8 @@ func (s *Store) ForgetID(id *VendorID, name string, proxy *gatewayapi.Proxy) {
 	}
 }
 
-// Renewal is what the earlier rejections of a request have left open about the IDs of a proxy.
+// Renewal says what the next try of a request should find out about the exit IDs of a rotating
+// proxy, after the request's earlier rejections.
 type Renewal struct {
 	// Escapes says that an ID has just met a limit, and that the next try takes a new ID to see
 	// whether that helps.
@@ -53,8 +54,8 @@ type Renewal struct {
 	RejectedNew bool
 }
 
-// servedID follows a normal response through the ID of sub. The ID is renewed if it is slow, or
-// about to meet the site's limit.
+// servedID records a normal response through the vendor's exit ID of sub. It asks for a new ID if
+// this ID is slow, or is about to meet the site's limit.
 func servedID(sub *Subject, record *quality.Site, earlier Renewal, now time.Time) Effects {
 	id, rotation := sub.VendorID, &sub.Proxy.quality.Rotation
 	id.responses++
@@ -81,8 +82,8 @@ type IDRejection struct {
 	Load int
 }
 
-// RejectedID follows a rejection through the ID of sub. If the site is known to limit each address,
-// the ID is renewed, so that nothing is paused.
+// RejectedID records a rejection through the vendor's exit ID of sub. If the site is known to limit
+// each address, the ID is replaced with a new one, so that nothing is paused.
 func (p *Performance) RejectedID(sub *Subject, r IDRejection, now time.Time) (next Renewal, effects Effects) {
 	earlier := sub.VendorID.responses
 	sub.VendorID.responses++

@@ -21,7 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// A try goes to Host at Address, through a proxy of Namespace. Only Principal has a login.
+// By default, a try goes to Host at Address, through a proxy of Namespace. Only Principal has a login.
 const (
 	Host      = "shop.test"
 	Address   = Host + ":443"

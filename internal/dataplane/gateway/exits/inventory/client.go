@@ -21,12 +21,12 @@ type Client struct {
 	Target   string
 	// Strict says that the session must never change its exit.
 	Strict bool
-	// Mirror asks to show every site the client's own handshake.
+	// Mirror asks the gateway to show every site the client's own TLS handshake.
 	Mirror bool
 	// Cache asks for scripts, styles and fonts from the gateway's cache.
 	Cache bool
-	// Pin is the namespace/name of the only proxy to use, or empty. That proxy is used whatever is
-	// held against it, and nothing is learned.
+	// Pin is the namespace/name of the only proxy to use, or empty. That proxy is used regardless
+	// of any evidence against it, and nothing is learned from its responses.
 	Pin  string
 	TTL  time.Duration
 	Wait time.Duration

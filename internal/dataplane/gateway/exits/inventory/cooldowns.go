@@ -8,11 +8,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// cooldowns has the cooldowns by their target, and then by their owner.
+// cooldowns has all cooldowns, indexed first by their target and then by the proxy or exit address
+// that they apply to.
 type cooldowns map[string]map[owner]policy.Cooldown
 
-// owner is a hash of the ID of a proxy, or of an exit address. With it, a pick reads one cache line
-// of each proxy, which matters in a large fleet.
+// owner says what a cooldown applies to. It is a hash of a proxy's ID or of an exit address. The
+// hash lets a pick read only one cache line of each proxy, which matters in a large fleet.
 type owner uint64
 
 var ownerSeed = maphash.MakeSeed()
@@ -38,9 +39,9 @@ func (all cooldowns) set(c gatewayapi.Cooldown, now time.Time) {
 
 // HostCooldowns has the cooldowns that apply to one host. It is valid until the next update.
 type HostCooldowns struct {
-	// first has the cooldowns of the first target that covers the host, and others those of any
-	// further targets, which are rare.
-	first  map[owner]policy.Cooldown
+	// first has the cooldowns of the first target that covers the host.
+	first map[owner]policy.Cooldown
+	// others has the cooldowns of any further targets that cover the host, which are rare.
 	others []map[owner]policy.Cooldown
 }
 
@@ -72,8 +73,8 @@ func (all cooldowns) forHost(host string) (found HostCooldowns) {
 // Any reports whether some exit has a cooldown for the host.
 func (cs *HostCooldowns) Any() bool { return cs.first != nil }
 
-// Of returns the sum of the cooldowns of e. An exit of a vendor that has been given up is in
-// cooldown for good.
+// Of returns the cooldowns of e combined into one. A vendor's exit that has been given up is in
+// cooldown permanently.
 func (cs *HostCooldowns) Of(e Exit, now time.Time) (sum policy.Cooldown) {
 	if cs.Any() {
 		sum = e.Proxy.addCooldowns(sum, cs.first, now)

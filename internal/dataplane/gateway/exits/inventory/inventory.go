@@ -34,9 +34,9 @@ type Options struct {
 	Sites     *site.Holder
 	// MaxStale is how long the view is used after the operator was last heard from.
 	MaxStale time.Duration
-	// ReportDue is sent when something should be reported without delay.
+	// ReportDue is signalled when something should be reported to the operator without delay.
 	ReportDue timing.Signal
-	// Clock only times the ends of leases.
+	// Clock is used only to time the ends of leases.
 	Clock clock.WithDelayedExecution
 	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors. If it is 0,
 	// both are random, so that short runs and several replicas do not all begin with the same exits.
@@ -44,9 +44,10 @@ type Options struct {
 
 	// Cut must close the connections under a lease.
 	Cut func(*Lease)
-	// MayHaveExpired is called on a goroutine of its own, and must call Leases.Expire.
+	// MayHaveExpired is called on a goroutine of its own when a lease may have expired. It must
+	// call Leases.Expire.
 	MayHaveExpired func(*Lease)
-	// Forgotten is told of each exit of a vendor that will never be used again.
+	// Forgotten is called for each exit of a vendor that will never be used again.
 	Forgotten func(*VendorExit)
 }
 
@@ -74,13 +75,14 @@ func New(o Options) *Inventory {
 
 // Changes says what an update has done to the proxies.
 type Changes struct {
-	// Withdrawn says that a proxy has gone or has stopped serving, and InUse that a proxy with open
-	// tries has changed.
+	// Withdrawn says that a proxy has gone or has stopped serving.
 	Withdrawn bool
-	InUse     bool
+	// InUse says that a proxy with open tries has changed.
+	InUse bool
 }
 
-// Apply takes in one update. A snapshot replaces everything that the operator has said before.
+// Apply applies one update from the operator. A snapshot replaces everything that the operator has
+// said before.
 func (inv *Inventory) Apply(u *gatewayapi.Update, snapshot bool, now time.Time) Changes {
 	v := inv.View
 	if snapshot {
@@ -110,7 +112,8 @@ func (inv *Inventory) Apply(u *gatewayapi.Update, snapshot bool, now time.Time) 
 	return changes
 }
 
-// restart prepares for a snapshot. The proxies that remain keep their load.
+// restart prepares the inventory for the snapshot u. The proxies that remain keep their count of
+// open tries.
 func (inv *Inventory) restart(u *gatewayapi.Update) {
 	remains := make(map[string]bool, len(u.Proxies))
 	for i := range u.Proxies {

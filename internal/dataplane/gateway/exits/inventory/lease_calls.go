@@ -11,21 +11,22 @@ type LeaseCall struct {
 	Request gatewayapi.LeaseRequest
 	Sent    time.Time
 	client  *Client
-	// session is nil unless the call continues one.
+	// session is nil unless the call continues an existing session.
 	session *Session
-	// notices is VendorExits.notices at the time of the call.
+	// notices is how many spent exits the operator had announced when the call was made
+	// (VendorExits.notices).
 	notices uint64
 }
 
-// BeginCall adds the lifetime and the session of c to req. Further connections of the session wait
-// for the response until EndCall.
+// BeginCall begins a lease call, whose request is req with the lifetime and the session of c added.
+// Further connections of the session wait for the response until EndCall.
 func (all *Leases) BeginCall(c *Client, req *gatewayapi.LeaseRequest, now time.Time) *LeaseCall {
 	call := &LeaseCall{Request: *req, Sent: now, client: c, notices: all.vendor.notices}
 	call.Request.TTL = gatewayapi.MillisOf(connectionTTL)
 	if c.Session != "" {
 		call.session = all.SessionOf(c, now)
 		all.addSession(c, &call.Request, now)
-		all.binding[c.sessionKey()] = make(chan struct{})
+		all.pendingCalls[c.sessionKey()] = make(chan struct{})
 	}
 	return call
 }
@@ -47,14 +48,14 @@ func (all *Leases) addSession(c *Client, req *gatewayapi.LeaseRequest, now time.
 }
 
 // PendingCall returns a channel that is closed once the operator has responded for the session of
-// c, or nil if it is not being asked.
-func (all *Leases) PendingCall(c *Client) <-chan struct{} { return all.binding[c.sessionKey()] }
+// c, or nil if no call for that session is under way.
+func (all *Leases) PendingCall(c *Client) <-chan struct{} { return all.pendingCalls[c.sessionKey()] }
 
 // EndCall must follow each BeginCall, whatever the response.
 func (all *Leases) EndCall(call *LeaseCall) {
 	if c := call.client; c.Session != "" {
-		close(all.binding[c.sessionKey()])
-		delete(all.binding, c.sessionKey())
+		close(all.pendingCalls[c.sessionKey()])
+		delete(all.pendingCalls, c.sessionKey())
 	}
 }
 
@@ -81,7 +82,7 @@ func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now t
 		l.Exit.Vendor = all.vendor.useGranted(resp.Exit, p, c.Principal, now)
 	}
 
-	// The notice that the exit is spent can have overtaken the response.
+	// The operator's notice that the exit is spent can have arrived before this response.
 	l.doubted = l.Exit.Vendor != nil && call.notices != all.vendor.notices
 	if c.Session != "" {
 		move = all.continueSession(l, call, resp.Target)

@@ -18,7 +18,8 @@ const (
 	// long a gateway that has died keeps the slot of a capped proxy, and how long the operator can
 	// be away before such a connection is closed.
 	connectionTTL = gatewayapi.CappedValidity
-	// shortestTTL leaves time for the first extension.
+	// shortestTTL is the shortest lifetime that is requested for a session's lease. It leaves time
+	// for the first extension.
 	shortestTTL = 2 * time.Second
 	// expiryMargin is how long before the end of its lease a connection to a capped proxy is closed.
 	expiryMargin = 200 * time.Millisecond
@@ -34,32 +35,33 @@ type sessionKey struct{ principal, id string }
 // Lease is a lease that the operator has granted.
 type Lease struct {
 	ID string
-	// Exit has a vendor's exit only for a session.
+	// Exit is the leased exit. Its Vendor is set only if the lease belongs to a session.
 	Exit Exit
-	// Session is nil unless the lease was granted to one.
+	// Session is nil unless the lease was granted to a session.
 	Session *Session
 	// Selector is the selector with which the session was started.
 	Selector string
-	// Served says that the lease has carried something other than rejections. The user of the lease
-	// keeps it.
+	// Served says that the lease has carried something other than rejections. The code that uses
+	// the lease sets this field.
 	Served bool
 
-	// session has no id unless this is the current lease of a session. Any other lease is released
-	// with its last connection.
+	// session identifies the lease's session. Its id is empty unless this is the current lease of a
+	// session. Any other lease is released with its last connection.
 	session sessionKey
 	ttl     time.Duration
 	users   int
-	// granted is until when the gateway may use the lease. On a capped proxy that is at most
-	// connectionTTL ahead, while the ledger keeps a session's lease until kept. Both times are zero
-	// once the lease has ended.
+	// granted is until when the gateway may use the lease. On a capped proxy, that is at most
+	// connectionTTL ahead. It is zero once the lease has ended.
 	granted time.Time
-	kept    time.Time
-	// wanted is when the session ends without further use.
+	// kept is until when the operator's ledger keeps a session's lease, which on a capped proxy can
+	// be later than granted. It is zero once the lease has ended.
+	kept time.Time
+	// wanted is when the session will end if it is not used again.
 	wanted time.Time
 	// doubted says that the ledger may have ended or moved the session, so the operator is asked
 	// before the next use.
 	doubted bool
-	// expiry closes the connections to a capped proxy.
+	// expiry is the timer that closes the connections to a capped proxy when the lease ends.
 	expiry clock.Timer
 }
 
@@ -79,7 +81,7 @@ func (l *Lease) NeedsConfirmation(now time.Time) bool {
 	return l.doubted || runningOut || idHasExpired
 }
 
-// SetTTL says for how long the session lasts after its last use.
+// SetTTL sets for how long the session lasts after its last use.
 func (l *Lease) SetTTL(ttl time.Duration) { l.ttl = ttl }
 
 // Leases has the leases of one gateway.
@@ -96,9 +98,9 @@ type Leases struct {
 	unleased unleasedSessions
 	// perPrincipal counts the sessions of each principal.
 	perPrincipal map[string]int
-	// binding has the sessions for which the operator is being asked. A channel is closed when the
+	// pendingCalls has the sessions for which the operator is being asked. A channel is closed when the
 	// operator has responded.
-	binding map[sessionKey]chan struct{}
+	pendingCalls map[sessionKey]chan struct{}
 	// retired has the leases that were retired, and when. The response that grants such a lease can
 	// still be on its way.
 	retired map[string]time.Time
@@ -111,7 +113,7 @@ func newLeases(o *Options, view *View, vendor *VendorExits) *Leases {
 		clock: o.Clock, reportDue: o.ReportDue, view: view, vendor: vendor,
 		cut: o.Cut, mayHaveExpired: o.MayHaveExpired,
 		byID: map[string]*Lease{}, sessions: map[sessionKey]*Lease{}, perPrincipal: map[string]int{},
-		binding: map[sessionKey]chan struct{}{}, retired: map[string]time.Time{},
+		pendingCalls: map[sessionKey]chan struct{}{}, retired: map[string]time.Time{},
 	}
 }
 
@@ -156,8 +158,8 @@ func (all *Leases) DisownAll() {
 	}
 }
 
-// grant records that the operator, which was asked at sent for ttl, has made l valid for that long.
-// It makes sure that a capped proxy is not used beyond that time.
+// grant records that the operator has made l valid for the duration valid. The gateway had asked for the
+// duration ttl at the time sent. grant makes sure that a capped proxy is not used after the lease's end.
 func (all *Leases) grant(l *Lease, sent time.Time, ttl, valid gatewayapi.Millis, now time.Time) {
 	sent = sent.Add(-expiryMargin)
 	l.granted = policy.Later(l.granted, sent.Add(valid.Duration()))
@@ -173,7 +175,7 @@ func (all *Leases) grant(l *Lease, sent time.Time, ttl, valid gatewayapi.Millis,
 	case l.expiry != nil:
 		l.expiry.Reset(l.granted.Sub(now))
 	case capped:
-		// A fake clock holds its own lock during the callback.
+		// Use a new goroutine, because a fake clock holds its own lock during the callback.
 		l.expiry = all.clock.AfterFunc(l.granted.Sub(now), func() { go all.mayHaveExpired(l) })
 	}
 }
@@ -184,7 +186,8 @@ func (all *Leases) cutUsers(l *Lease) {
 	}
 }
 
-// doubt follows a gap in the watch. In a new epoch, the ledger knows none of the leases.
+// doubt marks all leases as needing confirmation, after a gap in the operator's updates. In a new
+// epoch, the operator's ledger knows none of the leases.
 func (all *Leases) doubt(newEpoch bool) {
 	for _, l := range all.byID {
 		l.doubted = true
@@ -194,8 +197,8 @@ func (all *Leases) doubt(newEpoch bool) {
 	}
 }
 
-// lose follows the end of l in the ledger. On an uncapped proxy, its connections go on, and its
-// session is restored with the next use.
+// lose records that l has ended in the operator's ledger. On an uncapped proxy, the lease's
+// connections go on, and its session is restored with the next use.
 func (all *Leases) lose(l *Lease) {
 	l.doubted = true
 	l.granted, l.kept = time.Time{}, time.Time{}
@@ -264,8 +267,8 @@ func (all *Leases) release(id string) {
 	all.reportDue.Send() // another request may be waiting for the slot
 }
 
-// Due forgets the sessions that have ended, and returns the leases to extend. Extend takes the
-// operator's response.
+// Due forgets the sessions that have ended, and returns the leases to extend. The caller passes the
+// operator's response to Extend.
 func (all *Leases) Due(now time.Time) map[string]gatewayapi.Millis {
 	maps.DeleteFunc(all.retired, func(_ string, at time.Time) bool { return now.Sub(at) > LongestCall })
 	extend := map[string]gatewayapi.Millis{}
@@ -295,8 +298,8 @@ func (all *Leases) Due(now time.Time) map[string]gatewayapi.Millis {
 	return extend
 }
 
-// Extend takes the extensions that the operator has granted for a report that was sent at sent. A
-// lease without one has ended.
+// Extend applies the extensions that the operator has granted in response to a report, which was
+// sent at the time sent. A lease that was asked for and not extended has ended.
 func (all *Leases) Extend(asked, granted map[string]gatewayapi.Millis, sent, now time.Time) {
 	for id, ttl := range asked {
 		switch valid, extended := granted[id]; {

@@ -14,21 +14,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// Beyond these bounds all classes are dropped, and rebuilt as they are used. A slot takes 48 bytes.
+// Beyond these bounds, the picker drops all classes, and rebuilds them as they are used.
 const (
+	// maxClasses bounds the number of classes.
 	maxClasses = 1024
-	maxSlots   = 200_000
+	// maxSlots bounds the entries of proxies in all classes. An entry takes 48 bytes.
+	maxSlots = 200_000
 )
 
-// picker is an index of the available proxies in the order of policy.PreferRotation, and finds the
-// first uncapped one in constant time. For each class of requests, it keeps the matching proxies in
-// one list per tier and level. A proxy joins a list at its end whenever a use begins or ends.
+// picker is an index of the available proxies in the order of policy.PreferRotation, and finds the first
+// uncapped one in constant time. For each class of requests, it keeps the matching proxies in one list
+// per tier and level of load. A proxy joins a list at its end whenever a use begins or ends.
 type picker struct {
 	proxies map[string]*Proxy
 	classes map[classKey]*Class
 	slots   int
-	// available counts the available proxies, and groupSizes those of each group.
-	available  int
+	// available counts the available proxies.
+	available int
+	// groupSizes counts the available proxies of each group.
 	groupSizes fair.Counts
 	// seed is Options.Seed.
 	seed uint64
@@ -144,7 +147,7 @@ func (k *picker) class(login *gatewayapi.Principal, client *Client) *Class {
 		if len(k.classes) >= maxClasses || k.slots >= maxSlots {
 			k.forgetClasses()
 		}
-		c = &Class{login: login, filter: client.Filter, census: map[Kind]int{}, exhausted: map[*Proxy]struct{}{}}
+		c = &Class{login: login, filter: client.Filter, kindCounts: map[Kind]int{}, exhausted: map[*Proxy]struct{}{}}
 		k.classes[key] = c
 		for p := range k.shuffled() {
 			k.offer(c, p)
@@ -167,8 +170,8 @@ func (k *picker) shuffled() iter.Seq[*Proxy] {
 	return slices.Values(all)
 }
 
-// AddLoad counts n further tries through p, and moves p to the end of the bucket for its new level
-// in every class.
+// AddLoad counts n further tries through p. In every class, it moves p to the end of the list for
+// its new level of load.
 func (p *Proxy) AddLoad(n int) {
 	p.load += n
 	for s := p.slots; s != nil; s = s.sibling {
@@ -180,20 +183,21 @@ func (p *Proxy) AddLoad(n int) {
 // GiveWay moves p behind the other proxies with the same load, as if it had been used.
 func (p *Proxy) GiveWay() { p.AddLoad(0) }
 
-// passedInPlace is how many proxies a pick passes over before it starts moving them to the end of
-// their bucket.
+// passedInPlace is how many proxies a pick may skip without reordering their list. If it skips
+// more, it moves them to the end of the list.
 const passedInPlace = 16
 
 // Class has the proxies that one login and selector match.
 type Class struct {
 	login  *gatewayapi.Principal
 	filter gatewayapi.Filter
-	// lists have the available proxies, by tier. A list can be empty.
+	// lists has the available proxies, indexed by tier. A list can be empty.
 	lists []TierList
-	// census counts all proxies, and exhausted has those whose vendor's account is exhausted.
-	census    map[Kind]int
+	// kindCounts counts all proxies of the class by their kind.
+	kindCounts map[Kind]int
+	// exhausted has the proxies whose vendor's account is exhausted.
 	exhausted map[*Proxy]struct{}
-	// version counts the changes to the members.
+	// version counts the changes to the proxies of the class.
 	version uint64
 }
 
@@ -201,13 +205,13 @@ func (c *Class) matches(p *Proxy) bool {
 	return c.filter.Matches(&p.Spec.Proxy) && c.login.Matches(&p.Spec.Proxy)
 }
 
-// count adds p to the census if n is 1, and removes it if n is -1.
+// count adds p to kindCounts if n is 1, and removes it if n is -1.
 func (c *Class) count(p *Proxy, n int) {
 	c.version++
 	k := p.kind()
-	c.census[k] += n
-	if c.census[k] == 0 {
-		delete(c.census, k)
+	c.kindCounts[k] += n
+	if c.kindCounts[k] == 0 {
+		delete(c.kindCounts, k)
 	}
 
 	if k.Exhausted && n > 0 {
@@ -219,7 +223,7 @@ func (c *Class) count(p *Proxy, n int) {
 
 // CountIf counts the proxies of c whose kind matches, whether or not they are available.
 func (c *Class) CountIf(matches func(Kind) bool) (total int) {
-	for k, n := range c.census {
+	for k, n := range c.kindCounts {
 		if matches(k) {
 			total += n
 		}
@@ -230,9 +234,10 @@ func (c *Class) CountIf(matches func(Kind) bool) (total int) {
 // TierList has the proxies of one class and tier, in circular lists that each have an empty slot as
 // their head.
 type TierList struct {
-	// buckets have the uncapped proxies by level. None below lowest has an entry.
+	// buckets has the uncapped proxies, in one list for each level of load.
 	buckets []*slot
-	lowest  int
+	// lowest is an index of buckets below which every list is empty.
+	lowest int
 	// capped has the proxies that only the operator can give out.
 	capped *slot
 }

@@ -67,15 +67,15 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 					}
 				}
 
-				census := map[Kind]int{}
+				kindCounts := map[Kind]int{}
 				for _, c := range k.proxies {
 					if p.Filter.Matches(&c.Spec.Proxy) {
-						census[c.kind()]++
+						kindCounts[c.kind()]++
 					}
 				}
 
-				if counted := k.class(login, &p).census; !maps.Equal(counted, census) {
-					t.Fatalf("the class has counted %v, and a scan %v", counted, census)
+				if counted := k.class(login, &p).kindCounts; !maps.Equal(counted, kindCounts) {
+					t.Fatalf("the class has counted %v, and a scan %v", counted, kindCounts)
 				}
 
 				got := pickFrom(k.class(login, &p), usable)

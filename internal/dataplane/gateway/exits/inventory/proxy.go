@@ -18,31 +18,35 @@ import (
 // Proxy is one instance of a proxy. It outlives its entry in the view while connections use it.
 // Only this package changes its fields, apart from Record.
 type Proxy struct {
-	// first is the entry of the proxy in one class, which saves a cache miss per pick. slots chains
-	// its entries in all classes.
+	// first is the entry of the proxy in one class. Embedding it saves a cache miss per pick.
 	first slot
+	// slots is the start of the chain of the proxy's entries in all classes.
 	slots *slot
 	load  int
-	// Tier, Capped and PerRequest repeat the Spec, for the same reason.
-	Tier       policy.Tier
-	Capped     bool
+	// Tier repeats the Spec, which saves a cache miss per pick.
+	Tier policy.Tier
+	// Capped repeats the Spec, which saves a cache miss per pick.
+	Capped bool
+	// PerRequest says that the Spec has a price per request. This copy saves a cache miss per pick.
 	PerRequest bool
-	// owners stand for the proxy and its exit addresses in the cooldowns.
+	// owners has the keys under which the cooldowns of the proxy and of its exit addresses are stored.
 	owners [3]owner
 	Spec   *Spec
-	// coverage and perGB, which repeats the Spec, are read while traffic is metered.
+	// coverage has the Budgets that cover the proxy. It is atomic because it is read while traffic
+	// is metered.
 	coverage atomic.Pointer[accounting.Coverage]
-	perGB    atomic.Int64
+	// perGB repeats the price in the Spec. It is atomic because it is read while traffic is metered.
+	perGB atomic.Int64
 	// Record is what the gateway's traffic has shown about the proxy.
 	Record evidence.Proxy
 	// Removed says that the view no longer has this instance.
 	Removed bool
 	// joined is when the proxy first became available, or zero.
 	joined time.Time
-	// ids gives out the gateway's own exits of a rotating proxy.
+	// ids generates the IDs of the exits that the gateway itself makes for a rotating proxy.
 	ids rotating.Sequence
-	// stock is nil before the first try that could use a spare connection, and after each change of
-	// the proxy.
+	// stock has the spare connections to the proxy. It is nil before the first try that could use a
+	// spare connection, and after each change of the proxy.
 	stock *transport.Stock
 }
 
@@ -67,8 +71,8 @@ func (s *Spec) InPool() bool { return strings.HasPrefix(s.Group, gatewayapi.Pool
 // InList reports whether the proxy is an entry of a list.
 func (s *Spec) InList() bool { return strings.HasPrefix(s.Group, gatewayapi.SourceGroup) }
 
-// Kind is equal for proxies between which no question about a whole class distinguishes. Such a
-// question therefore takes time in proportion to the kinds, and not to the fleet.
+// Kind has the properties of a proxy that matter to queries about a whole Class. Such a query
+// therefore takes time in proportion to the number of kinds, and not to the number of proxies.
 type Kind struct {
 	Namespace     string
 	Tier          policy.Tier
@@ -131,7 +135,8 @@ func (p *Proxy) OpenStock() *transport.Stock {
 	return p.stock
 }
 
-// closeStock must follow each change of what OpenStock depends on. p can be nil.
+// closeStock closes the spare connections of p. It must be called after each change of what
+// OpenStock depends on. p can be nil.
 func (p *Proxy) closeStock(t *transport.Transport) {
 	if p != nil && p.stock != nil {
 		t.CloseStock(p.stock)
@@ -153,11 +158,11 @@ func (e Exit) VendorName() string {
 	return e.Vendor.Name
 }
 
-// ID is equal for exits that a site cannot tell apart.
+// ID returns a value that is equal for exits that a site cannot tell apart.
 func (e Exit) ID() string { return cmp.Or(e.VendorName(), e.Proxy.Spec.ID) }
 
-// IsCurrent reports whether e fits its proxy, which may have begun or ceased to rotate, or may have
-// changed the form of its IDs.
+// IsCurrent reports whether e is still a valid exit of its proxy. The proxy may have begun or
+// ceased to rotate, or may have changed the form of its IDs.
 func (e Exit) IsCurrent() bool {
 	if e.Vendor == nil {
 		return e.Proxy.Spec.Rotating == nil

@@ -18,16 +18,18 @@ type Session struct {
 	Site string
 	// Exit is the exit of its latest lease.
 	Exit Exit
-	// leaving is the first reason for leaving Exit that was seen since the session last used it. A
-	// replacement can take minutes, and a banned proxy is then simply gone.
+	// leaving is the first reason for leaving Exit that was seen since the session last used it. It
+	// is remembered because a replacement can take minutes, and by then a banned proxy would only
+	// appear to be gone.
 	leaving gatewayapi.MoveCause
 	// untold is the cause of the last move, until the client has been told of it.
 	untold gatewayapi.MoveCause
-	// served says that a site has served the session, and cookiesInDoubt that it has moved since
-	// its cookies last got a page.
-	served         bool
+	// served says that a site has served the session.
+	served bool
+	// cookiesInDoubt says that the session has moved to another exit since a request with its
+	// cookies last got a page.
 	cookiesInDoubt bool
-	// ends is set while the session has no lease.
+	// ends is when the session ends. It is set while the session has no lease.
 	ends time.Time
 }
 
@@ -37,13 +39,15 @@ type Move struct {
 	Cause gatewayapi.MoveCause
 }
 
-// Leaves notes a reason for leaving the exit, which can be empty.
+// Leaves records why the session must leave its exit, unless it already has a reason. cause can be
+// empty.
 func (s *Session) Leaves(cause gatewayapi.MoveCause) { s.leaving = cmp.Or(s.leaving, cause) }
 
 // Stays undoes Leaves.
 func (s *Session) Stays() { s.leaving = "" }
 
-// arriveAt makes e the exit of the session. The result is zero if that is no move.
+// arriveAt makes e the exit of the session. It returns the zero Move if the session had no exit
+// before, or had the same exit.
 func (s *Session) arriveAt(e Exit) Move {
 	move := Move{From: s.Exit, Cause: cmp.Or(s.leaving, gatewayapi.MovedOther)}
 	s.Exit = e
@@ -118,8 +122,8 @@ func (all *Leases) SessionOf(c *Client, now time.Time) *Session {
 	return all.unleased.get(c.sessionKey(), now)
 }
 
-// continueSession passes the session of call on to l, or begins it. site is empty if the operator
-// has not named it.
+// continueSession passes the session of call on to the lease l, or begins a new session. site is
+// the host that the session is for, and is empty if the operator has not named it.
 func (all *Leases) continueSession(l *Lease, call *LeaseCall, site string) Move {
 	l.Session = call.session
 	if l.Session == nil {

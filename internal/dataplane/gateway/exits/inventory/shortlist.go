@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// maxRechecked bounds the held proxies that one search tests again.
+// maxRechecked bounds the held-back proxies that one search tests again.
 const maxRechecked = 32
 
 // HoldTest reports whether a proxy is held back, and until when. That time is zero if it is not known.
@@ -24,8 +24,9 @@ type HoldTest func(*Proxy) (until time.Time, isHeld bool)
 // A Shortlist can therefore miss a usable proxy, and a caller that finds none must search the
 // TierList. The zero value is ready to use.
 type Shortlist struct {
-	// class and version say from what the proxies were copied.
-	class   *Class
+	// class is the Class from which the proxies were copied.
+	class *Class
+	// version is the version that class had when the proxies were copied.
 	version uint64
 
 	// ready has the proxies that are not known to be held back.
@@ -40,8 +41,8 @@ type Shortlist struct {
 	rechecked time.Time
 }
 
-// Prepare must precede the searches at one moment. It takes time in proportion to the tier if a
-// proxy of c has changed.
+// Prepare brings the shortlist up to date, and must be called before the searches at the time now.
+// It takes time in proportion to the size of the tier if a proxy of c has changed.
 func (s *Shortlist) Prepare(c *Class, tier policy.Tier, isHeld HoldTest, now time.Time) {
 	if s.class != c || s.version != c.version {
 		*s = Shortlist{class: c, version: c.version, ready: s.ready[:0], held: s.held[:0], rechecked: now}
@@ -151,7 +152,7 @@ func (s *Shortlist) Take(most int, usable func(*Proxy) bool, isHeld HoldTest) (t
 
 type heldProxy struct {
 	proxy *Proxy
-	// until is as in HoldTest.
+	// until is when the proxy stops being held back, or zero if that is not known.
 	until time.Time
 }
 

@@ -17,7 +17,8 @@ import (
 const (
 	// maxIdleExits bounds the idle exits of one principal.
 	maxIdleExits = 4096
-	// followTime is how long an exit is kept after a request to which a redirect or a login may return.
+	// followTime is how long an exit is kept after a request, if a redirect or a login may have to
+	// use the same exit again.
 	followTime = time.Minute
 )
 
@@ -40,10 +41,11 @@ type VendorExit struct {
 	loss exitLoss
 	// neededUntil is until when a redirect or a login may return to the exit.
 	neededUntil time.Time
-	// reuse is zero if no other request may have the exit.
+	// reuse says which requests may reuse the exit. It is zero if no other request may.
 	reuse ReuseKey
-	// spec is base with the finished credentials.
+	// base is the proxy's Spec from which spec was made.
 	base *Spec
+	// spec is a copy of base with the credentials for this exit filled in.
 	spec *Spec
 }
 
@@ -51,17 +53,18 @@ type vendorExitState uint8
 
 const (
 	usable vendorExitState = iota
-	// spent means that the exit must not be used again. banned also means that its connections must
-	// be closed at once.
+	// spent means that the exit must not be used again.
 	spent
+	// banned means that the exit must not be used again, and that its connections must be closed at
+	// once.
 	banned
 )
 
-// exitLoss is zero for an exit that has not been given up.
+// exitLoss says why an exit was given up. It is zero for an exit that has not been given up.
 type exitLoss uint8
 
 const (
-	// givenUp is for any reason but broken.
+	// givenUp means that the exit was given up for any reason other than failing connections.
 	givenUp exitLoss = iota + 1
 	broken
 )
@@ -103,11 +106,13 @@ type VendorExits struct {
 	forgotten func(*VendorExit)
 
 	byName map[string]*VendorExit
-	// idle has the exits that no request uses. reusable has the same exits, with the most recently
-	// used last. Reusing an exit saves a TLS handshake, which the vendor charges for.
-	idle     fair.LRU[*VendorExit, bool]
+	// idle has the exits that no request uses. Reusing an exit saves a TLS handshake, which the
+	// vendor charges for.
+	idle fair.LRU[*VendorExit, bool]
+	// reusable has the same exits as idle, by their ReuseKey and with the most recently used last.
 	reusable map[ReuseKey][]*VendorExit
-	// givenUp has the exits of sessions for the next report.
+	// givenUp has the exits of sessions that this gateway has given up, until the next report
+	// announces them.
 	givenUp []gatewayapi.SpentExit
 	// notices counts the exits that the operator has announced as spent.
 	notices uint64
@@ -120,14 +125,14 @@ func newVendorExits(o *Options) *VendorExits {
 	}
 }
 
-// Order says which exit the gateway makes.
+// Order describes the exit that VendorExits.Make should create.
 type Order struct {
 	Proxy     *Proxy
 	Principal string
 	Host      string
 	// Selectors choose among what the vendor offers, such as countries.
 	Selectors []map[string]string
-	// Reuse is zero if no other request may have the exit.
+	// Reuse says which requests may reuse the exit. It is zero if no other request may.
 	Reuse ReuseKey
 }
 
@@ -251,15 +256,16 @@ func (all *VendorExits) GiveUpAsBroken(e *VendorExit) {
 	}
 }
 
-// Renew gives up e, which can be nil, unless a request may have to return to it. A new exit costs
-// only a handshake.
+// Renew gives up e, which can be nil, unless a request may have to return to it. The next request
+// then gets a new exit, which costs only a handshake.
 func (all *VendorExits) Renew(e *VendorExit, now time.Time) {
 	if e != nil && !e.neededUntil.After(now) {
 		all.GiveUp(e)
 	}
 }
 
-// GiveUpIfFixed gives up the connections of p that were taken for exits, once p counts as fixed again.
+// GiveUpIfFixed gives up all exits of p if p no longer counts as rotating. Those exits are
+// connections that were assumed to have addresses of their own.
 func (all *VendorExits) GiveUpIfFixed(p *Proxy) {
 	if p.Rotation() != nil {
 		return

@@ -22,13 +22,14 @@ type View struct {
 	cooldowns cooldowns
 	settings  atomic.Pointer[Settings]
 	epoch     string
-	// connected says that a watch is delivering updates, and heard is when the last update arrived.
+	// connected says that a watch is delivering the operator's updates.
 	connected bool
-	heard     time.Time
-	stopped   bool
+	// heard is when the last update arrived.
+	heard   time.Time
+	stopped bool
 }
 
-// Settings are immutable.
+// Settings has the operator's settings for the gateway. It is immutable.
 type Settings struct {
 	gatewayapi.Settings
 	// Shared says that the logins belong to more than one principal.
@@ -42,7 +43,7 @@ func newView(o *Options) *View {
 	return v
 }
 
-// Epoch is that of the operator's ledger. It is empty before the first snapshot.
+// Epoch returns the epoch of the operator's ledger. It is empty before the first snapshot.
 func (v *View) Epoch() string { return v.epoch }
 
 // IsConnected reports whether the operator is delivering updates.
@@ -51,7 +52,7 @@ func (v *View) IsConnected() bool { return v.connected }
 // Disconnect says that the operator is not delivering updates.
 func (v *View) Disconnect() { v.connected = false }
 
-// Stop makes the view stale for good.
+// Stop makes the view permanently stale.
 func (v *View) Stop() { v.stopped = true }
 
 // IsStopped reports whether Stop has been called.
@@ -98,8 +99,8 @@ func (v *View) HostsOf(c *Client) *hostlist.List {
 	return nil
 }
 
-// LoginOf returns what the password of c currently stands for, or nil if it is not a password of
-// the client's principal.
+// LoginOf returns the principal and the filter that the password of c currently grants, or nil if
+// it is not a password of the client's principal.
 func (v *View) LoginOf(c *Client) *gatewayapi.Principal {
 	login := v.Settings().logins[c.Password]
 	if login == nil || login.Principal.Name != c.Principal {
@@ -134,7 +135,8 @@ func (v *View) ClassOf(c *Client) *Class {
 	return &Class{}
 }
 
-// Kinds counts the proxies that c wants and may see, whether or not they are available.
+// Kinds yields the number of proxies of each Kind that the user name of c selects and its password
+// allows, whether or not they are available.
 func (v *View) Kinds(c *Client) iter.Seq2[Kind, int] {
 	return func(yield func(Kind, int) bool) {
 		if c.Pin != "" {
@@ -144,7 +146,7 @@ func (v *View) Kinds(c *Client) iter.Seq2[Kind, int] {
 			return
 		}
 
-		for k, n := range v.ClassOf(c).census {
+		for k, n := range v.ClassOf(c).kindCounts {
 			isWanted := c.Session == "" || k.KeepsSessions
 			if isWanted && !yield(k, n) {
 				return
@@ -153,7 +155,7 @@ func (v *View) Kinds(c *Client) iter.Seq2[Kind, int] {
 	}
 }
 
-// SiteOf returns what governs host for the exits of a namespace.
+// SiteOf returns the site.Site that governs host for the exits of a namespace.
 func (v *View) SiteOf(namespace, host string) site.Site { return v.sites.Index().Find(namespace, host) }
 
 // SiteAllows reports whether the Site of host in that namespace allows a tier.
@@ -165,8 +167,8 @@ func (v *View) SiteAllows(namespace, host string, tier policy.Tier) bool {
 	return spec == nil || !spec.BarredTiers.Has(tier)
 }
 
-// Describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new
-// exit.
+// Describe returns e in the form that package blocks needs. A rotating proxy without a vendor's
+// exit stands for a new exit.
 func (v *View) Describe(e Exit) blocks.Exit {
 	s := e.Proxy.Spec
 	if e.Proxy.Rotation() != nil || e.Vendor != nil {
