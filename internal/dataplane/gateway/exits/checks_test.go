@@ -77,6 +77,7 @@ func TestControl_IsCut(t *testing.T) {
 			if c.before != nil {
 				c.before(g)
 			}
+
 			r.isRejected(forbidden)
 			if c.after != nil {
 				c.after(g)
@@ -85,6 +86,7 @@ func TestControl_IsCut(t *testing.T) {
 			expect(g, "cut", len(controls) == 0 || controls[0].Try.WasCut(), c.cut)
 		})
 	}
+
 	story(t, "but no client's try when the gateway begins to stop", func(g *gateway) {
 		g.set("a")
 		try := g.page().gets("a").try
@@ -101,11 +103,15 @@ func TestSilentTry_IsCutOnlyIfAControlFailsToo(t *testing.T) {
 		// silenced says that the try counts as a timeout of the site.
 		silenced bool
 	}{
-		"a slow page":                      {control: exits.ControlResult{Summary: page, Conclusive: true}},
-		"a firewall":                       {control: exits.ControlResult{Summary: timeout, Conclusive: true}, cut: true, silenced: true},
+		"a slow page": {control: exits.ControlResult{Summary: page, Conclusive: true}},
+		"a firewall": {
+			control: exits.ControlResult{Summary: timeout, Conclusive: true}, cut: true, silenced: true,
+		},
 		"a proxy that never responds":      {control: exits.ControlResult{}, cut: true, silenced: true},
 		"a proxy that takes no connection": {control: exits.ControlResult{ProxyIsDown: true}, cut: true},
-		"a response during the control":    {control: exits.ControlResult{Summary: timeout, Conclusive: true}, responds: true},
+		"a response during the control": {
+			control: exits.ControlResult{Summary: timeout, Conclusive: true}, responds: true,
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -116,6 +122,7 @@ func TestSilentTry_IsCutOnlyIfAControlFailsToo(t *testing.T) {
 			if c.responds {
 				try.Received()
 			}
+
 			g.pass(controlTime)
 			expect(g, "cut", try.WasCut(), c.cut)
 			expect(g, "silenced", try.WasSilenced(), c.silenced)
@@ -134,7 +141,9 @@ func TestExit_ThatKeepsLosingToSecondTriesIsChecked(t *testing.T) {
 		"at a site that works":             {served, plain, true},
 		"not at one that has never worked": {func(*gateway) {}, plain, false},
 		"not for an advertiser":            {served, bestEffort, false},
-		"not under maxTries 1":             {func(g *gateway) { g.setSite(site.Spec{MaxTries: 1}); served(g) }, plain, false},
+		"not under maxTries 1": {
+			func(g *gateway) { g.setSite(site.Spec{MaxTries: 1}); served(g) }, plain, false,
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a")
@@ -145,6 +154,7 @@ func TestExit_ThatKeepsLosingToSecondTriesIsChecked(t *testing.T) {
 				r.try.Cut()
 				checks = len(r.reports(exits.Outcome{Kind: exits.Lost, Step: quality.Waiting}).findings.Checks)
 			}
+
 			expect(g, "checked", checks > 0, c.checked)
 			if checks > 0 {
 				expect(g, "the control is cut like the try", g.firstControl().Try.WasCut(), false)
@@ -167,6 +177,7 @@ func TestVerdict_OnARefusalThroughANewGroupWaitsForTheOtherTries(t *testing.T) {
 		expect(g, "the basis", explanation.Basis, rules.ConcurrentPage)
 		expect(g, "the wait", waited, 3*time.Second)
 	})
+
 	for name, c := range map[string]struct {
 		other func(*gateway)
 		want  time.Duration
@@ -175,7 +186,10 @@ func TestVerdict_OnARefusalThroughANewGroupWaitsForTheOtherTries(t *testing.T) {
 		"not for a tunnel":         {func(g *gateway) { g.tunnel(via("a")).gets("a") }, controlTime},
 		"not for another host":     {func(g *gateway) { g.page(via("a"), at("other.test")).gets("a") }, controlTime},
 		"not for another exit":     {func(g *gateway) { g.load("a", 1); g.page(via("b")).gets("b") }, controlTime},
-		"not if the group works":   {func(g *gateway) { g.serves("a"); g.controlsGet("a", page); g.page(via("a")).gets("a") }, controlTime},
+		"not if the group works": {
+			func(g *gateway) { g.serves("a"); g.controlsGet("a", page); g.page(via("a")).gets("a") },
+			controlTime,
+		},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a b")
@@ -214,6 +228,7 @@ func TestVerdict_IsNotAwaitedWhileItsControlIsQueued(t *testing.T) {
 			expect(g, "the wait", waited, c.want)
 		})
 	}
+
 	story(t, "or is late, even if the other exit is busy", func(g *gateway) {
 		g.set("a b")
 		g.serves("a")
@@ -235,6 +250,7 @@ func TestVerdict(t *testing.T) {
 		expect(g, "the verdict", explanation.Verdict, blocks.Undecided)
 		expect(g, "the wait", waited, time.Second)
 	})
+
 	story(t, "is given up at the deadline", func(g *gateway) {
 		g.set("a")
 		r := g.suspects("a")
@@ -242,6 +258,7 @@ func TestVerdict(t *testing.T) {
 		expect(g, "the verdict", explanation.Verdict, blocks.Undecided)
 		expect(g, "its rule", explanation.Rule, "WhileWaiting/wait-is-over")
 	})
+
 	story(t, "is that of its control, although another exit is idle", func(g *gateway) {
 		g.set("a b")
 		g.serves("a b")
@@ -250,6 +267,7 @@ func TestVerdict(t *testing.T) {
 		expect(g, "the unexplained rejections", assessment.Unexplained, 1)
 		expect(g, "the wait", waited, controlTime)
 	})
+
 	story(t, "needs no control if the exit has been banned meanwhile", func(g *gateway) {
 		g.set("a")
 		r := g.page().gets("a")
@@ -258,6 +276,7 @@ func TestVerdict(t *testing.T) {
 		expect(g, "the verdict", explanation.Verdict, blocks.ExitRefused)
 		expect(g, "the unexplained rejections", assessment.Unexplained, 0)
 	})
+
 	story(t, "or if its ID has been given up", func(g *gateway) {
 		g.set("v", vendor)
 		g.operatorLeases("v")
@@ -266,6 +285,7 @@ func TestVerdict(t *testing.T) {
 		explanation, _, _ := r.isRejected(forbidden).verdict()
 		expect(g, "the verdict", explanation.Verdict, blocks.ExitRefused)
 	})
+
 	for name, c := range map[string]struct {
 		served    bool
 		rejection site.Summary
@@ -314,6 +334,7 @@ func TestBannedExit_HasItsTestCutWhenTheGatewayBeginsToStop(t *testing.T) {
 		for i := 0; i < 60 && len(g.sentControls()) == before; i++ {
 			g.pass(time.Second)
 		}
+
 		g.exits.CutChecks()
 		expect(g, "cut", g.sentControls()[before].Try.WasCut(), true)
 	})
@@ -353,7 +374,10 @@ func TestControl_ThatFailsThroughAFlakyProxyIsRepeated(t *testing.T) {
 		result exits.ControlResult
 		want   bool
 	}{
-		"if it cannot connect":       {exits.ControlResult{Summary: site.Summary{Sign: site.NoConnection}, Conclusive: true}, true},
+		"if it cannot connect": {
+			exits.ControlResult{Summary: site.Summary{Sign: site.NoConnection}, Conclusive: true},
+			true,
+		},
 		"not if it gets a page":      {exits.ControlResult{Summary: page, Conclusive: true}, false},
 		"not if it has been cut off": {exits.ControlResult{Summary: site.Summary{Sign: site.NoConnection}}, false},
 	} {
@@ -372,13 +396,16 @@ func TestControl_ThatFailsThroughAFlakyProxyIsRepeated(t *testing.T) {
 func (g *gateway) makeFlaky(name string) {
 	for range 3 {
 		g.serves(name)
-		r := g.page().gets(name).reports(exits.Outcome{Kind: exits.Failed, MayBeChance: true}).ends(exits.Conclusion{Blame: exits.BlameChance})
+		r := g.page().gets(name).reports(exits.Outcome{
+			Kind: exits.Failed, MayBeChance: true,
+		}).ends(exits.Conclusion{Blame: exits.BlameChance})
 		r.need.Doubts.Setbacks = []exits.Setback{r.findings.Setback}
 		r.gets(name).isServed()
 	}
 }
 
-// A crawl of URLs that must not be fetched again has no control, so a request must notice when others have shown its earlier exit to be the cause.
+// A crawl of URLs that must not be fetched again has no control, so a request must notice when
+// others have shown its earlier exit to be the cause.
 func TestVerdict_WithoutAControlBlamesAnEarlierExitThatHasBeenBanned(t *testing.T) {
 	once := func(q *exits.Query) { q.Page.Use = ownership.NoRefetch }
 	for name, c := range map[string]struct {

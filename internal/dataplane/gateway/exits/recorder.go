@@ -58,7 +58,8 @@ func (r *recorder) recordUnreached() {
 }
 
 // recordTunnel records that a tunnel has opened, and makes the try the client's tunnel from now on.
-// If the try is only a tunnel test, the session gives up the exit ID that has failed instead.
+// A tunnel test does not become the client's tunnel. Its success makes the session give up the exit
+// ID that has failed.
 func (r *recorder) recordTunnel() {
 	r.settleSetbacks()
 	r.m.evidence.Performance.Opened(&r.t.subject, r.outcome.Timing, r.now)

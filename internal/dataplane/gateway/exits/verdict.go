@@ -12,26 +12,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// maxSearched bounds the open tries that one rejection looks through.
+// maxSearched bounds the open tries that are searched for tries which overlap with a rejected try.
 const maxSearched = 1024
 
 // suspicion finds out what the rejection of one try means for its exit.
 type suspicion struct {
 	t *Try
-	// rejection is set once the try has ended.
+	// rejection is the record of the rejected try, which holds the verdict. It is set once the try
+	// has ended.
 	rejection *blocks.RejectedTry
 	// began is when the rejection was recorded.
 	began time.Time
 	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
 	rotation *evidence.RotationCheck
-	// overlapping has the tries that shared the exit when the site refused this try, before the site had served the group. The verdict waits
-	// for those tries, because the refusals of a limit on connections arrive sooner than the pages.
+	// overlapping has the tries that shared the exit when the site refused this try, if the site
+	// had not yet served the exit's group. The verdict waits for those tries, because a site that
+	// limits connections sends its refusals sooner than its pages.
 	overlapping []*Try
-	// tracedRule is the last rule of rules.WhileWaiting that the trace has named.
+	// tracedRule is the last rule of rules.WhileWaiting that has been written to the trace.
 	tracedRule string
 }
 
-// newRotationCheck returns nil unless a rejection of t with that sign is an occasion to test whether its proxy rotates.
+// newRotationCheck returns nil unless a rejection of t with that sign is a reason to test whether
+// its proxy rotates.
 func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationCheck {
 	if t.exit.Proxy.Rotation() != nil || !t.IsListed() {
 		return nil
@@ -39,17 +42,20 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 	return t.m.evidence.NewRotationCheck(&t.subject, sign, t.m.view.Describe(t.exit).GroupSize, now)
 }
 
-// judge records the rejection. Its try is still registered.
+// judge records the rejection, carries out the effects, and returns the checks of other exits that
+// this begins. The rejected try is still registered as open.
 func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
 	rejection := blocks.Rejection{
-		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses, Last: suspect.Last, NeedsProof: suspect.NeedsProof,
+		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses,
+		Last: suspect.Last, NeedsProof: suspect.NeedsProof,
 	}
 	judged, effects := s.record(rejection, now)
 	s.rejection = judged
 	return s.t.m.carryOut(s.t, effects, now)
 }
 
-// record completes the rejection, and passes it to the record of its site, its scope or its platform.
+// record fills in the remaining fields of the rejection, and passes it to the record of the try's
+// site, scope or platform.
 func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, evidence.Effects) {
 	m, t := s.t.m, s.t
 	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
@@ -59,20 +65,26 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 		rejection.Request = t.described()
 		return m.evidence.RecordOnPlatform(&t.subject, rejection, t.corroborated, now)
 	}
+
 	rejection.Sign = t.subject.Crawled.Platform().Interpret(rejection.Sign)
 	s.rotation = newRotationCheck(t, rejection.Sign, now)
 	if s.rotation.MayTest() { // the test begins with a control request
 		rejection.Guesses = 0
 	}
+
 	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
-	if scope := t.subject.Scope; scope.Separate != nil { // the separation explains what the request has met before
-		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.RejectedTry) bool { return r.Origin.Site != scope.Key })
+	if scope := t.subject.Scope; scope.Separate != nil { // the scope's own limit explains the earlier rejections
+		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.RejectedTry) bool {
+			return r.Origin.Site != scope.Key
+		})
 	}
+
 	rejection.Request = t.described()
 	if mayRefuseOldCookies(t, rejection.Sign) && !t.known().LimitsWith(rejection.Sign, now) {
 		rejection.OldCookies = true
 		rejection.Login = 0 // the refusal is no evidence of a limit on the login
 	}
+
 	isRefusedAsNewGroup := rejection.Sign.Outcome == site.Refused && !m.evidence.Assess(&t.subject).Group.HasWorked
 	if isRefusedAsNewGroup {
 		s.overlapping = overlapping(t)
@@ -92,7 +104,7 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 	return m.evidence.RecordRejection(&t.subject, rejection, now)
 }
 
-// dismiss applies a decision of rules.Intake.
+// dismiss settles a rejection that needs no further judging, by applying the decision of rules.Intake.
 func (s *suspicion) dismiss(rejection blocks.Rejection, dismissed rules.Decision[rules.Dismissal]) *blocks.RejectedTry {
 	m := s.t.m
 	if dismissed.Then.DropsID {
@@ -105,8 +117,12 @@ func (s *suspicion) dismiss(rejection blocks.Rejection, dismissed rules.Decision
 	return blocks.Settled(rejection, diagnosis)
 }
 
-// recordWithoutLearning keeps the rejection from the evidence about scopes, platforms and rotation. A vendor's next ID costs no time.
-func (s *suspicion) recordWithoutLearning(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, evidence.Effects) {
+// recordWithoutLearning records a rejection at a Site that has turned learning off. The rejection
+// adds no evidence about scopes, platforms or rotation. A vendor's exit ID is replaced unless the
+// request must keep it, because a new ID costs no time.
+func (s *suspicion) recordWithoutLearning(
+	rejection blocks.Rejection, now time.Time,
+) (*blocks.RejectedTry, evidence.Effects) {
 	t := s.t
 	rejection.Request = t.described()
 	rejection.Origin.NoLearning = true // the Site may have changed during the try
@@ -116,7 +132,8 @@ func (s *suspicion) recordWithoutLearning(rejection blocks.Rejection, now time.T
 	return t.m.evidence.RecordRejection(&t.subject, rejection, now)
 }
 
-// overlapping returns the open inspected tries with the exit and the host of t, including t. It returns nil if the proxy has no other try.
+// overlapping returns the open inspected tries with the exit and the host of t, including t. It
+// returns nil if the proxy has no other try.
 func overlapping(t *Try) []*Try {
 	if t.exit.Proxy.Load() <= 1 || len(t.m.tries) > maxSearched {
 		return nil
@@ -129,7 +146,8 @@ func overlapping(t *Try) []*Try {
 func (s *suspicion) recordForID(rejection blocks.Rejection, now time.Time) {
 	t := s.t
 	renewal, effects := t.m.evidence.Performance.RejectedID(&t.subject, evidence.IDRejection{
-		Rejection: rejection, Escaped: t.earlier.renewal.Escapes, KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
+		Rejection: rejection, Escaped: t.earlier.renewal.Escapes,
+		KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
 	}, now)
 	t.earlier.renewal = renewal
 	t.m.carryOut(t, effects, now)
@@ -140,24 +158,29 @@ func wasBannedMeanwhile(t *Try, now time.Time) bool {
 	return isGivenUp || t.m.view.CooldownOf(t.exit.Proxy, t.subject.Host, now).Banned
 }
 
-// Explanation says what a suspected try has turned out to mean.
+// Explanation says what the rejection of a suspected try has turned out to mean.
 type Explanation struct {
 	blocks.Diagnosis
 	Basis rules.Basis
-	// Rejections has the rejections of the request that still count, ending with that of the try.
+	// Rejections has the rejections of the request that still count, ending with the rejection of
+	// this try.
 	Rejections []*blocks.RejectedTry
-	// LacksControl is as in blocks.Request.
+	// LacksControl says that requests like this one do not become ordinary control requests, so
+	// that a crawl of them must be judged by its own rejections (blocks.Request.LacksControl).
 	LacksControl bool
-	// MayRotate says that the proxy is the only entry of its list, and that its next connection may have another address.
+	// MayRotate says that the proxy is the only entry of its list, and that its next connection may
+	// have another address.
 	MayRotate bool
 }
 
-// RejectedTry follows End for a suspected try. The caller must only pass the result back, in Need.Rejections or to GiveBack,
-// because its verdict changes under the Manager's mutex.
+// RejectedTry returns the record of the try's rejection. It may be called after End for a suspected
+// try. The caller must only pass the result back, in Need.Rejections or to GiveBack, because its
+// verdict changes under the Manager's mutex.
 func (t *Try) RejectedTry() *blocks.RejectedTry { return t.suspicion.rejection }
 
-// AwaitVerdict follows End for a suspected try, and blocks until it is clear what the try means. The verdict is blocks.Undecided if the
-// deadline passes, ctx ends or the client leaves first.
+// AwaitVerdict blocks until it is clear what has caused the rejection of t. It may be called after
+// End for a suspected try. The verdict is blocks.Undecided if the deadline passes, ctx ends or the
+// client leaves first.
 func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) (Explanation, Assessment) {
 	for waits := true; ; {
 		found, assessment, changed := t.suspicion.readVerdict(need, waits)
@@ -168,7 +191,9 @@ func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) 
 	}
 }
 
-// readVerdict returns only a channel if there is no verdict yet and the request waits. The channel is closed when there may be a verdict.
+// readVerdict returns the explanation of the rejection and an assessment of the try. If there is no
+// verdict yet and the request can wait, it returns only a channel, which is closed when there may
+// be a verdict.
 func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment, <-chan struct{}) {
 	m, t, rejection := s.t.m, s.t, s.rejection
 	m.mu.Lock()
@@ -198,7 +223,8 @@ func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment
 	return found, assess(t, need, now), nil
 }
 
-// waitView describes the request's wait for its verdict. waits says that it can still wait.
+// waitView describes the request's wait for its verdict to rules.WhileWaiting. waits says that the
+// request can still wait.
 func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
 	if !waits {
 		return rules.Wait{IsOver: true}
@@ -217,12 +243,15 @@ func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
 	}
 }
 
-// GiveBack says that the request ends without a page after those rejections. last is its last try.
+// GiveBack records that the request ends without a page after the given rejections. last is the
+// request's last try.
 func (s *Search) GiveBack(last *Try, rejections []*blocks.RejectedTry) {
-	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.RejectedTry) bool { return r.Corroborated }) // those are proven already
+	// A corroborated rejection is proven already.
+	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.RejectedTry) bool { return r.Corroborated })
 	if len(rejections) == 0 {
 		return
 	}
+
 	event := blocks.GaveUp{Rejections: rejections, ClientLeft: s.request.Peer.Left()}
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
