@@ -59,8 +59,9 @@ type share struct {
 	// Measure is the unit of Reserve.
 	Measure Measure `json:"measure"`
 	// Reserve is the most that the gateway may spend without another response from the operator.
-	Reserve int64  `json:"reserve,omitzero"`
-	Place   string `json:"place,omitzero"`
+	Reserve int64 `json:"reserve,omitzero"`
+	// Place is the Place of the gateway's last report.
+	Place string `json:"place,omitzero"`
 	// unanswered is the Unanswered flag of the gateway's last report.
 	unanswered bool
 }

@@ -1,8 +1,8 @@
 // Package send is the only path by which a request reaches a site. Tries, second tries, resumes,
 // control requests, page checks and requests for robots.txt all pass Sender.Send. That method
-// withholds the requests that the promises R55 to R57 forbid, takes the request's turn at a paced
-// site, and counts the request by its reason. The bytes and the price of a request are billed to
-// the exit that it is sent through.
+// withholds the requests that the promises R55 to R57 in docs/reference/guarantees.md forbid, takes
+// the request's turn at a paced site, and counts the request by its reason. The bytes and the price
+// of a request are billed to the exit that it is sent through.
 //
 // The callers decide what is worth sending, and normally ask for nothing that is forbidden. This
 // package keeps a mistake in one of their rules from reaching the site.
