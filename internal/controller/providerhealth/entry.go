@@ -51,7 +51,7 @@ func (e *entry) take(a answer, statuses []provider.TargetStatus, now time.Time) 
 		before[t.Target] = t
 	}
 	e.handle, e.checked = a.handle, now
-	e.ended = answer{begun: a.begun, late: a.late, panicked: a.panicked, unsupported: a.unsupported}
+	e.ended = answer{check: a.check, late: a.late, panicked: a.panicked, unsupported: a.unsupported}
 	e.targets = make([]v1alpha1.ProviderTarget, 0, len(statuses))
 
 	for _, s := range statuses {

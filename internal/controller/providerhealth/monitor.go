@@ -36,7 +36,7 @@ func New(o Options) (*Monitor, error) {
 		return nil, fmt.Errorf("provider health: %w", err)
 	}
 	return &Monitor{
-		o: o, flights: flights{running: map[string]map[built]*flight{}},
+		o: o, flights: flights{running: map[string]map[clientKey]*flight{}},
 		answers: make(chan answer), refresh: make(chan struct{}, 1),
 		entries: map[string]*entry{},
 	}, nil
@@ -113,7 +113,7 @@ func (m *Monitor) begin(ctx context.Context) {
 		case started:
 			m.all.Go(func() { m.check(ctx, h, b, c) })
 		case late:
-			settled = append(settled, answer{handle: h, begun: b, late: true})
+			settled = append(settled, answer{handle: h, check: b, late: true})
 		}
 	}
 
@@ -150,7 +150,7 @@ func (m *Monitor) settle(ctx context.Context, a answer) {
 		m.entries[h.Name] = e
 	}
 
-	if !a.unsupported && a.begun.number < e.ended.begun.number {
+	if !a.unsupported && a.check.number < e.ended.check.number {
 		return // the result of a later check has already been recorded
 	}
 
@@ -167,8 +167,8 @@ func (m *Monitor) settle(ctx context.Context, a answer) {
 	e.take(a, statuses, m.now())
 	if len(statuses) > 0 {
 		m.o.OnChecked(h, statuses)
-		if a.begun.done != nil {
-			a.begun.done(statuses)
+		if a.check.done != nil {
+			a.check.done(statuses)
 		}
 	}
 	m.publish(ctx, e)

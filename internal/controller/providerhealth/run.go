@@ -26,8 +26,8 @@ const spanCheck = "providerhealth.check"
 // Checker still hangs. The limit keeps repeated edits from piling up Checkers.
 const maxRevisions = 3
 
-// begun identifies a check that has been started.
-type begun struct {
+// startedCheck identifies a check that has been started.
+type startedCheck struct {
 	// number is a sequence number. A later check has a higher number.
 	number uint64
 	// done is the callback that Options.OnCheck returned for this check's results. It may be nil.
@@ -37,7 +37,7 @@ type begun struct {
 // answer is the outcome of one check.
 type answer struct {
 	handle   registry.Handle
-	begun    begun
+	check    startedCheck
 	statuses []provider.TargetStatus // already sanitized by cleaned
 	// late means that the Checker has not returned in time, panicked that it panicked, and
 	// unsupported that the provider has no Checker.
@@ -47,62 +47,64 @@ type answer struct {
 // flights tracks the running Checkers.
 type flights struct {
 	mu      sync.Mutex
-	running map[string]map[built]*flight // by provider name
+	running map[string]map[clientKey]*flight // by provider name
 	started uint64
 }
 
-// built identifies a provider client together with its configuration revision. Reverting to an
+// clientKey identifies a provider client together with its configuration revision. Reverting to an
 // earlier revision creates a new client, and therefore a different key.
-type built struct {
+type clientKey struct {
 	revision string
 	provider provider.Provider
 }
 
-func builtOf(h registry.Handle) built { return built{h.Revision, h.Provider} }
+func clientKeyOf(h registry.Handle) clientKey { return clientKey{h.Revision, h.Provider} }
 
 // flight is one running Checker.
 type flight struct {
-	begun begun
+	check startedCheck
 	late  bool
 }
 
 // start registers a new check and calls begin, unless this revision of the provider is already
 // being checked or maxRevisions checks are running. If no check is started, late reports whether
 // the provider should be treated as timed out.
-func (f *flights) start(h registry.Handle, begin func() func([]provider.TargetStatus)) (b begun, started, late bool) {
+func (f *flights) start(
+	h registry.Handle, begin func() func([]provider.TargetStatus),
+) (check startedCheck, started, late bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	ofEntry := f.running[h.Name]
-	if fl, ok := ofEntry[builtOf(h)]; ok {
-		return fl.begun, false, fl.late
+	if fl, ok := ofEntry[clientKeyOf(h)]; ok {
+		return fl.check, false, fl.late
 	}
 	if len(ofEntry) >= maxRevisions {
 		// too many older checks are still running, so this revision gets none
-		return begun{number: f.started}, false, true
+		return startedCheck{number: f.started}, false, true
 	}
 
 	if ofEntry == nil {
-		ofEntry = map[built]*flight{}
+		ofEntry = map[clientKey]*flight{}
 		f.running[h.Name] = ofEntry
 	}
 
 	f.started++
-	fl := &flight{begun: begun{number: f.started, done: begin()}}
-	ofEntry[builtOf(h)] = fl
-	return fl.begun, true, false
+	fl := &flight{check: startedCheck{number: f.started, done: begin()}}
+	ofEntry[clientKeyOf(h)] = fl
+	return fl.check, true, false
 }
 
 func (f *flights) giveUp(h registry.Handle) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.running[h.Name][builtOf(h)].late = true
+	f.running[h.Name][clientKeyOf(h)].late = true
 }
 
 func (f *flights) end(h registry.Handle) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.running[h.Name], builtOf(h))
+	delete(f.running[h.Name], clientKeyOf(h))
 	if len(f.running[h.Name]) == 0 {
 		delete(f.running, h.Name)
 	}
@@ -110,7 +112,7 @@ func (f *flights) end(h registry.Handle) {
 
 // check runs one Checker and delivers its result, or a timeout result after Options.Timeout. It
 // blocks until the Checker has returned, even after the timeout.
-func (m *Monitor) check(ctx context.Context, h registry.Handle, b begun, c provider.Checker) {
+func (m *Monitor) check(ctx context.Context, h registry.Handle, started startedCheck, c provider.Checker) {
 	// The Checker gets a slightly earlier deadline, so that it has time to report which of its
 	// backends did not respond.
 	grace := min(m.o.Timeout/5, 2*time.Second)
@@ -137,7 +139,7 @@ func (m *Monitor) check(ctx context.Context, h registry.Handle, b begun, c provi
 		m.flights.giveUp(h)
 	}
 
-	a.begun = b
+	a.check = started
 	if ctx.Err() == nil { // a check that the shutdown interrupted says nothing about the backend
 		finish(span, a)
 	}

@@ -14,21 +14,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-type built struct {
+type closingProvider struct {
 	provider.Provider
 	opts   provider.Options
 	closed int
 	err    error
 }
 
-func (b *built) Close() error { b.closed++; return b.err }
+func (b *closingProvider) Close() error { b.closed++; return b.err }
 
 type decorated struct{ provider.Provider }
 
 var owner = provider.Owner{Installation: "inst", Cluster: "cluster"}
 
 // builder is a provider factory that records the providers it has built.
-type builder struct{ made []*built }
+type builder struct{ made []*closingProvider }
 
 func (b *builder) factory(_ context.Context, opts provider.Options) (provider.Provider, error) {
 	var cfg struct {
@@ -47,7 +47,7 @@ func (b *builder) factory(_ context.Context, opts provider.Options) (provider.Pr
 		return nil, opts.Block.Errorf("fail", "%q is refused", cfg.Fail)
 	}
 
-	p := &built{opts: opts}
+	p := &closingProvider{opts: opts}
 	b.made = append(b.made, p)
 	return p, nil
 }
