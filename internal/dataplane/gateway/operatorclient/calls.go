@@ -10,10 +10,10 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// logInterval is the least time between two lines about failures of one kind of call.
+// logInterval is the minimum time between two log lines about failures of the same kind of call.
 const logInterval = time.Minute
 
-// effects says, for each kind of call, what a user would notice while it fails.
+// effects says, for each kind of call, what a user would notice while such calls fail.
 var effects = map[string]string{
 	"report": "usage and bans are delayed, and traffic through capped proxies or under a Budget will stop",
 	"pace":   "the gateway paces sites by itself, at its last share of their rates",
@@ -22,7 +22,8 @@ var effects = map[string]string{
 	"recent": "the gateway's requests are missing from the list of recent ones",
 }
 
-// callLog counts the calls to the operator that fail, and logs when they begin and cease to.
+// callLog counts the calls to the operator that fail, and logs when calls begin to fail and when
+// they succeed again.
 type callLog struct {
 	clock clock.PassiveClock
 	log   logr.Logger
@@ -46,13 +47,16 @@ func newCallLog(c clock.PassiveClock, log logr.Logger) *callLog {
 	return l
 }
 
-// note takes the result of a call. One that its caller has given up says nothing about the operator.
+// note records the result of a call. A call that its caller has cancelled is ignored, because it
+// says nothing about the operator.
 func (l *callLog) note(kind string, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	state := l.byKind[kind]
 	if err == nil {
 		if state.failing {
@@ -61,6 +65,7 @@ func (l *callLog) note(kind string, err error) {
 		state.failing = false
 		return
 	}
+
 	state.failures++
 	if now := l.clock.Now(); !state.failing && now.Sub(state.logged) >= logInterval {
 		state.failing = true
@@ -69,7 +74,7 @@ func (l *callLog) note(kind string, err error) {
 	}
 }
 
-// failures returns the count for each kind of call.
+// failures returns the number of failed calls of each kind.
 func (l *callLog) failures() map[string]int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -25,11 +25,14 @@ import (
 )
 
 const (
-	// CallTimeout bounds a request to the operator, apart from the time that it asks to wait.
+	// CallTimeout limits the duration of a request to the operator. If the request asks to wait in
+	// the operator's queue, that wait is added to the limit.
 	CallTimeout = 3 * time.Second
-	// MaxQueued is how many requests for leases may wait in the operator's queue, where each takes a connection.
+	// MaxQueued is how many requests for leases may wait in the operator's queue, where each of
+	// them occupies a connection.
 	MaxQueued = 256
-	// paceTimeout bounds a request for turns.
+	// paceTimeout limits the duration of a call to Pace, which asks when queued requests may be
+	// sent.
 	paceTimeout      = time.Second
 	maxResponseBytes = 16 << 20
 )
@@ -45,11 +48,13 @@ type Options struct {
 	Log       logr.Logger
 }
 
-// Client is safe for concurrent use. Its calls block until the operator has responded, their time is over, or ctx ends. It logs and
-// counts those that fail.
+// Client makes a gateway's calls to the operator, and is safe for concurrent use. A call blocks
+// until the operator has responded, the call has timed out, or ctx ends. The Client logs and counts
+// the calls that fail.
 type Client struct {
 	url, query, authorization string
-	// leases has a connection limit of its own, so that requests for leases cannot hold up the watch or a report.
+	// leases has a connection limit of its own, so that requests for leases cannot hold up the
+	// watch or a report.
 	leases, control *http.Client
 	calls           *callLog
 	waiting         waitingCalls
@@ -57,26 +62,34 @@ type Client struct {
 	log             logr.Logger
 }
 
-// New returns the client of a gateway with a new random ID.
+// New returns a Client that identifies its gateway to the operator by a new random ID.
 func New(o Options) *Client {
 	client := func(connections int) *http.Client {
 		return &http.Client{
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 			Transport: cmp.Or[http.RoundTripper](o.Transport, &http.Transport{
-				DialContext: (&net.Dialer{Timeout: CallTimeout}).DialContext, TLSClientConfig: o.TLS, TLSHandshakeTimeout: CallTimeout,
+				DialContext:     (&net.Dialer{Timeout: CallTimeout}).DialContext,
+				TLSClientConfig: o.TLS, TLSHandshakeTimeout: CallTimeout,
 				MaxConnsPerHost: connections, MaxIdleConnsPerHost: 32, IdleConnTimeout: time.Minute,
 			}),
 		}
 	}
-	query := url.Values{"id": {rand.Text()}, gatewayapi.SiteFieldParameter: site.NewerFields(), gatewayapi.HostsParameter: {"true"}}
+
+	query := url.Values{
+		"id":                          {rand.Text()},
+		gatewayapi.SiteFieldParameter: site.NewerFields(),
+		gatewayapi.HostsParameter:     {"true"},
+	}
 	query.Set(gatewayapi.PerRequestParameter, "true")
 	return &Client{
-		url: strings.TrimSuffix(o.API, "/"), query: "?" + query.Encode(), authorization: "Bearer " + o.Token, leases: client(MaxQueued + 64), control: client(4),
+		url: strings.TrimSuffix(o.API, "/"), query: "?" + query.Encode(),
+		authorization: "Bearer " + o.Token, leases: client(MaxQueued + 64), control: client(4),
 		calls: newCallLog(o.Clock, o.Log), clock: o.Clock, log: o.Log,
 	}
 }
 
-// FailedCalls counts the calls that have failed, by their kind. It has every kind.
+// FailedCalls counts the calls that have failed, by their kind. The map has an entry for every
+// kind.
 func (c *Client) FailedCalls() map[string]int64 { return c.calls.failures() }
 
 // Close closes the idle connections. The client stays usable.
@@ -85,24 +98,27 @@ func (c *Client) Close() {
 	c.control.CloseIdleConnections()
 }
 
-// do returns the body of a successful response.
+// do sends one request to the operator, and returns the body of the response if its status is 200.
 func (c *Client) do(ctx context.Context, client *http.Client, method, path string, body []byte) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.url+path+c.query, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
+
 	req.Header.Set("Authorization", c.authorization)
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, errors.Unwrap(err) // without the URL
+		return nil, errors.Unwrap(err) // Unwrapping removes the URL from the message.
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if resp.StatusCode == http.StatusUnauthorized {
 		return nil, errors.New("the operator rejected GATEWAY_TOKEN; it must be the same for both, and the operator must support gateways")
 	}
+
 	var problem struct {
 		Message string `json:"message"`
 	}
@@ -110,14 +126,18 @@ func (c *Client) do(ctx context.Context, client *http.Client, method, path strin
 	return nil, fmt.Errorf("the operator responded with status %d: %s", resp.StatusCode, problem.Message)
 }
 
-func (c *Client) post(ctx context.Context, client *http.Client, path string, wait time.Duration, in, out any) (err error) {
+func (c *Client) post(
+	ctx context.Context, client *http.Client, path string, wait time.Duration, in, out any,
+) (err error) {
 	defer func() { c.calls.note(strings.TrimPrefix(path, gatewayapi.Prefix), err) }()
 	ctx, cancel := context.WithTimeout(ctx, wait+CallTimeout)
 	defer cancel()
+
 	message, err := json.Marshal(in)
 	if err != nil {
 		return err
 	}
+
 	body, err := c.do(ctx, client, http.MethodPost, path, message)
 	if err != nil {
 		return err
@@ -126,7 +146,8 @@ func (c *Client) post(ctx context.Context, client *http.Client, path string, wai
 	return json.UnmarshalRead(io.LimitReader(body, maxResponseBytes), out)
 }
 
-// Lease asks for a lease. It fails as soon as Follow loses its watch.
+// Lease asks the operator for a lease. The call fails as soon as Follow loses its watch, which is
+// the stream of the operator's updates.
 func (c *Client) Lease(ctx context.Context, req *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error) {
 	var resp gatewayapi.LeaseResponse
 	err := c.waiting.run(ctx, func(ctx context.Context) error {
@@ -142,10 +163,12 @@ func (c *Client) Sign(ctx context.Context, publicKey []byte) ([][]byte, error) {
 	return resp.Chain, err
 }
 
-// Pace asks for turns. The result has an entry for each site and line of req.
+// Pace asks the operator for turns, which say when and through which exit queued requests may be
+// sent. The result has an entry for each site and line of req.
 func (c *Client) Pace(ctx context.Context, req *gatewayapi.PaceRequest) ([]gatewayapi.SiteTurns, error) {
 	ctx, cancel := context.WithTimeout(ctx, paceTimeout)
 	defer cancel()
+
 	var resp gatewayapi.PaceResponse
 	if err := c.post(ctx, c.control, gatewayapi.PacePath, 0, req, &resp); err != nil {
 		return nil, err
@@ -162,7 +185,7 @@ func (c *Client) Report(ctx context.Context, r *gatewayapi.Report) (*gatewayapi.
 	return &resp, c.post(ctx, c.control, gatewayapi.ReportPath, 0, r, &resp)
 }
 
-// Recent responds to a query for recent requests.
+// Recent sends the operator the gateway's response to a query for recent requests.
 func (c *Client) Recent(ctx context.Context, r *gatewayapi.RecentResponse) error {
 	return c.post(ctx, c.leases, gatewayapi.RecentPath, 0, r, &struct{}{})
 }

@@ -7,15 +7,20 @@ import (
 	"time"
 )
 
-// A new watch hangs like the last one for as long as the Service still leads to a silent leader. Its successor acknowledges bans at once,
-// so the gateway must not wait for that watch's timeout. A shorter timeout would never let the snapshot of a busy operator arrive.
+// When the leading operator stops responding, a new watch hangs like the previous watch for as long
+// as the Service still routes to that leader. The next leader acknowledges bans at once, so the
+// gateway must not wait for the hanging watch to time out, and pings for a successor instead.
+// Shortening the watch's timeout is no solution, because the snapshot of a busy operator would then
+// never arrive.
 
-// pingInterval is the time between two requests that look for a successor, and the timeout of each.
+// pingInterval is the time between two pings that look for a new leading operator. It is also the
+// timeout of each ping.
 const pingInterval = 300 * time.Millisecond
 
 var errSuccessor = errors.New("the operator responds again on new connections")
 
-// lookForSuccessor calls found as soon as an operator responds. stop ends the search, and waits for its end.
+// lookForSuccessor pings the operator in the background, and calls found as soon as an operator
+// responds. The returned function stop cancels the pings, and waits until they have ended.
 func (c *Client) lookForSuccessor(ctx context.Context, found func()) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -25,6 +30,7 @@ func (c *Client) lookForSuccessor(ctx context.Context, found func()) (stop func(
 			found()
 		}
 	}()
+
 	return func() {
 		cancel()
 		<-done
@@ -34,6 +40,7 @@ func (c *Client) lookForSuccessor(ctx context.Context, found func()) (stop func(
 func (c *Client) pingUntilResponse(ctx context.Context) error {
 	ticker := time.NewTicker(pingInterval) //nolint:forbidigo // a network timeout, like those of the transport
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -49,7 +56,8 @@ func (c *Client) pingUntilResponse(ctx context.Context) error {
 func (c *Client) ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pingInterval)
 	defer cancel()
-	// Calls to the silent leader may hold all of the few connections of c.control.
+	// The ping uses c.leases, because calls to the unresponsive leader may occupy all of the few
+	// connections of c.control.
 	body, err := c.do(ctx, c.leases, http.MethodGet, "/healthz", nil)
 	if err != nil {
 		return err

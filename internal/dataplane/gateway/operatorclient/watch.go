@@ -17,12 +17,15 @@ import (
 )
 
 const (
-	// watchTimeout is how long a watch may be silent.
+	// watchTimeout is how long a watch (the stream of the operator's updates) may deliver no data
+	// before it is given up.
 	watchTimeout = 5 * gatewayapi.Heartbeat
-	// maxSnapshotTimeout bounds the silence before the end of a snapshot. That time doubles whenever it
-	// was too short, because a slow operator would otherwise begin its snapshot again and again.
+	// maxSnapshotTimeout is the upper limit of the snapshot timeout, which is how long a watch may
+	// deliver no data before its first snapshot is complete. The snapshot timeout doubles each time
+	// it expires, because a slow operator would otherwise begin its snapshot again and again.
 	maxSnapshotTimeout = 16 * watchTimeout
-	// maxReconnectDelay is short because a new leader acknowledges bans without waiting for gateways that it does not know yet.
+	// maxReconnectDelay is short because a new leader acknowledges bans without waiting for
+	// gateways that it does not know yet.
 	firstReconnectDelay, maxReconnectDelay = 50 * time.Millisecond, 400 * time.Millisecond
 )
 
@@ -31,11 +34,12 @@ var (
 	errReconnect = errors.New("the operator has asked for a new connection")
 )
 
-// Follow keeps a watch open until ctx ends. It passes each update to apply, and calls lost whenever a watch has ended or could not begin.
+// Follow keeps a watch open until ctx ends. It passes each update to apply, and calls lost whenever
+// a watch has ended or could not begin.
 func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool), lost func()) {
 	logged := ""
 	wasSilent, snapshotTimeout := false, watchTimeout
-	epoch := "" // that of the operator to which the gateway is connected
+	epoch := "" // The epoch of the operator to which the gateway is connected.
 	for delay := firstReconnectDelay; ; delay = min(2*delay, maxReconnectDelay) {
 		err := c.watch(ctx, wasSilent, snapshotTimeout, func(u *gatewayapi.Update, snapshot bool) {
 			apply(u, snapshot)
@@ -50,9 +54,10 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 			}
 		})
 		if errors.Is(err, errReconnect) {
-			c.Close() // the Service may lead to another replica by now
+			c.Close() // The Service may route to another replica of the operator by now.
 			continue
 		}
+
 		if epoch == "" && errors.Is(err, errSilent) {
 			snapshotTimeout = min(2*snapshotTimeout, maxSnapshotTimeout)
 		}
@@ -62,15 +67,20 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 		if ctx.Err() != nil {
 			return
 		}
+
 		wasSilent = errors.Is(err, errSilent) || os.IsTimeout(err)
 		if wasSilent || errors.Is(err, errSuccessor) {
 			delay = firstReconnectDelay
 		}
+
 		if err.Error() != logged {
 			logged = err.Error()
 			c.log.Error(err, "not connected to the operator; retrying")
 		}
-		c.Close()                                            // its connections may lead to a replica that no longer leads
+
+		// The client's idle connections may go to a replica of the operator that is no longer the
+		// leader.
+		c.Close()
 		timer := c.clock.NewTimer(delay/2 + rand.N(delay/2)) //nolint:gosec // spreads reconnections
 		select {
 		case <-timer.C():
@@ -80,8 +90,14 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 	}
 }
 
-// watch passes updates to apply until the stream fails or ctx ends. wasSilent says that the last watch has timed out.
-func (c *Client) watch(ctx context.Context, wasSilent bool, snapshotTimeout time.Duration, apply func(u *gatewayapi.Update, snapshot bool)) error {
+// watch passes updates to apply until the stream fails or ctx ends. wasSilent says that the
+// previous watch has timed out.
+func (c *Client) watch(
+	ctx context.Context,
+	wasSilent bool,
+	snapshotTimeout time.Duration,
+	apply func(u *gatewayapi.Update, snapshot bool),
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(snapshotTimeout, func() { cancel(errSilent) }) //nolint:forbidigo // a network timeout, like those of the transport
@@ -105,6 +121,7 @@ func (c *Client) watch(ctx context.Context, wasSilent bool, snapshotTimeout time
 			// The decoder's error can quote a password.
 			return errors.Join(errors.New("the stream of updates ended or is not valid"), context.Cause(ctx))
 		}
+
 		stream.timeout = watchTimeout
 		apply(&u, snapshot)
 		if u.Reconnect {
@@ -113,8 +130,8 @@ func (c *Client) watch(ctx context.Context, wasSilent bool, snapshotTimeout time
 	}
 }
 
-// timedReader runs the timer silence only while it waits for data, so that the time to receive and
-// apply a long update does not count.
+// timedReader is a reader whose timer, silence, runs only while Read waits for data. The time to
+// receive and apply a long update therefore does not count towards the timeout.
 type timedReader struct {
 	io.Reader
 	silence *time.Timer

@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 )
 
-// service leads to a frozen leader until the takeover. Its successor needs snapshotTime to begin a watch.
+// service leads to a frozen leader until the takeover. Its successor needs snapshotTime to begin a
+// watch.
 type service struct {
 	takeover     time.Time
 	snapshotTime time.Duration
@@ -30,9 +31,12 @@ func (s service) RoundTrip(r *http.Request) (*http.Response, error) {
 	case r.URL.Path == gatewayapi.WatchPath:
 		delay = s.snapshotTime
 	}
+
 	select {
 	case <-time.After(delay):
-		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"epoch":"new","settings":{}}`))}, nil
+		return &http.Response{
+			StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"epoch":"new","settings":{}}`)),
+		}, nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
@@ -45,18 +49,23 @@ func TestFollow_FindsTheSuccessorOfASilentLeaderWithinASecond(t *testing.T) {
 				s := service{time.Now().Add(outage), snapshotTime}
 				ctx, cancel := context.WithDeadline(t.Context(), s.takeover.Add(snapshotTime+time.Second))
 				defer cancel()
+
 				isConnected := false
-				c := operatorclient.New(operatorclient.Options{API: "http://operator.test", Transport: s, Clock: clock.RealClock{}})
+				c := operatorclient.New(operatorclient.Options{
+					API: "http://operator.test", Transport: s, Clock: clock.RealClock{},
+				})
 				c.Follow(ctx, func(*gatewayapi.Update, bool) { isConnected = true }, func() {})
 				if !isConnected {
-					t.Errorf("the gateway has no snapshot of a leader that took over after %v and needs %v for one", outage, snapshotTime)
+					t.Errorf("the gateway has no snapshot of a leader that took over after %v and needs %v for one",
+						outage, snapshotTime)
 				}
 			})
 		}
 	}
 }
 
-// slowOperator responds to pings at once. Before its snapshot, it sends a space after each of these delays.
+// slowOperator responds to pings at once. Before its snapshot, it sends a space after each of these
+// delays.
 type slowOperator []time.Duration
 
 func (delays slowOperator) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -76,6 +85,7 @@ func (s *slowSpaces) Read(p []byte) (int, error) {
 	if len(s.delays) == 0 {
 		return 0, io.EOF
 	}
+
 	select {
 	case <-time.After(s.delays[0]):
 		s.delays = s.delays[1:]
@@ -96,8 +106,11 @@ func TestFollow_GetsTheSnapshotOfASlowOperator(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.within)
 			defer cancel()
+
 			isConnected := false
-			client := operatorclient.New(operatorclient.Options{API: "http://operator.test", Transport: slowOperator(c.delays), Clock: clock.RealClock{}})
+			client := operatorclient.New(operatorclient.Options{
+				API: "http://operator.test", Transport: slowOperator(c.delays), Clock: clock.RealClock{},
+			})
 			client.Follow(ctx, func(*gatewayapi.Update, bool) { isConnected = true }, func() {})
 			if !isConnected {
 				t.Errorf("the gateway has no snapshot of an operator %s", name)

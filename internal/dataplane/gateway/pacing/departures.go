@@ -9,17 +9,21 @@ import (
 )
 
 const (
-	// maxImpatientCrawls bounds the crawls whose departures are remembered. One takes at most 2 KiB.
+	// maxImpatientCrawls limits the number of crawls for which departures (clients that disconnect
+	// while they wait) are remembered. Each crawl takes at most 2 KiB.
 	maxImpatientCrawls = 2000
-	// A departure after a turn is put down to the queue if the request has waited for more than leastWaitShare of its time.
+	// If a client disconnects after its request has had its turn, the queue is taken to be the
+	// cause only if the request has spent more than leastWaitShare of its total time in the queue.
 	leastWaitShare = 0.1
-	// cutPageFactor estimates the whole time of a page from the part for which its client has stayed.
+	// cutPageFactor estimates how long a page would have taken if its client had not disconnected:
+	// the time from the turn to the disconnection is multiplied by this factor.
 	cutPageFactor = 2
-	// loadPeriod is about how far back the advice to the user looks, and adviceMargin allows for a rate that varies.
+	// loadPeriod is about how far back the advice to the user looks, and adviceMargin allows for a
+	// rate that varies.
 	loadPeriod, adviceMargin = 4 * time.Minute, 2
 )
 
-// crawlKey names the requests of one principal for one site.
+// crawlKey identifies a crawl, which consists of the requests of one principal for one site.
 type crawlKey struct {
 	site      blocks.Key
 	principal string
@@ -27,7 +31,8 @@ type crawlKey struct {
 
 func (r *Request) crawl() crawlKey { return crawlKey{r.Site, r.Principal} }
 
-// departures has the crawls whose clients have recently left because of a queue.
+// departures tracks the crawls whose clients have recently disconnected because they waited too
+// long in a queue.
 type departures struct {
 	crawls fair.LRU[crawlKey, *impatientCrawl]
 }
@@ -40,7 +45,8 @@ type impatientCrawl struct {
 
 // load is how long the queue of a crawl is, and how fast it moves.
 type load struct {
-	// turns counts from since. rate is in turns per second, as of the last departure, so that it does not fall once the crawl has ended.
+	// turns counts from since. rate is in turns per second, as of the last departure, so that it
+	// does not fall once the crawl has ended.
 	since       time.Time
 	turns, rate float64
 	mostWaiting int
@@ -51,6 +57,7 @@ func (l *load) measure(waiting int, now time.Time) {
 	if elapsed > tolerance {
 		l.rate = l.turns / elapsed.Seconds()
 	}
+
 	if elapsed > loadPeriod {
 		l.since = l.since.Add(elapsed / 2)
 		l.turns /= 2
@@ -59,12 +66,15 @@ func (l *load) measure(waiting int, now time.Time) {
 	l.mostWaiting = max(l.mostWaiting, waiting)
 }
 
-// add notes that the client of r has left, while so many requests of its crawl were waiting.
+// add records that the client of r has disconnected. waiting is how many requests of the same crawl
+// were queued at that moment.
 func (d *departures) add(r *Request, waiting int, now time.Time) {
 	age := now.Sub(r.Received)
-	if r.Received.IsZero() || age < tolerance { // a client that closes its sending half seems to leave at once
+	if r.Received.IsZero() || age < tolerance {
+		// A client that closes the sending half of its connection seems to disconnect at once.
 		return
 	}
+
 	c := d.crawls.Get(r.crawl())
 	if c == nil {
 		c = &impatientCrawl{load: load{since: now}}
@@ -78,7 +88,8 @@ func (d *departures) add(r *Request, waiting int, now time.Time) {
 	}
 }
 
-// addAfterTurn is like add, for a request that has had its turn at that time.
+// addAfterTurn is like add, for a request whose client has disconnected after the request had its
+// turn. The argument turn is the time of that turn.
 func (d *departures) addAfterTurn(r *Request, turn time.Time, waiting int, now time.Time) {
 	if turn.Sub(r.Arrived).Seconds() > leastWaitShare*now.Sub(r.Received).Seconds() {
 		d.add(r, waiting, now)
@@ -104,7 +115,9 @@ type candidate struct {
 	hasTimeLeft bool
 }
 
-// next chooses the request of ln for a turn after delay. That is the first one with time left, or else the newest.
+// next chooses the request of ln that gets a turn which comes after delay. It chooses the first
+// request whose page can still arrive before its client times out. If there is no such request, it
+// chooses the newest.
 func (d *departures) next(ln *line, delay time.Duration, now time.Time) candidate {
 	newest := ln.first()
 	c := d.crawls.Get(newest.crawl())
@@ -120,7 +133,9 @@ func (d *departures) next(ln *line, delay time.Duration, now time.Time) candidat
 	return candidate{newest, false}
 }
 
-// compare orders the lines of a site as next orders the requests of a line.
+// compare orders the lines of a site by their candidates, with the rule that departures.next uses
+// within a line: requests with enough time left come first, the oldest first, and the other
+// requests follow, the newest first.
 func (c candidate) compare(other candidate) int {
 	switch {
 	case c.hasTimeLeft && other.hasTimeLeft:
@@ -142,12 +157,14 @@ func (d *departures) expire(now time.Time) {
 	}
 }
 
-// report adds findings to r, within each principal's share of the room.
+// report adds the crawls' findings to r. Each principal gets only its fair share of the findings
+// that a report can hold.
 func (d *departures) report(r *gatewayapi.Report, shared bool, now time.Time) {
 	var counts fair.Counts
 	for i := range r.Findings {
 		counts.Add(r.Findings[i].Principal, 1)
 	}
+
 	for key, c := range d.crawls.All() {
 		if f, found := c.finding(key, now); found && counts.Take(key.principal, gatewayapi.MaxFindings, shared) {
 			r.Findings = append(r.Findings, f)
@@ -155,15 +172,20 @@ func (d *departures) report(r *gatewayapi.Report, shared bool, now time.Time) {
 	}
 }
 
-// finding tells the user what would work. A request waits for as long as the requests before it need for their turns.
+// finding returns advice for the user: a client timeout and a number of connections with which the
+// crawl would not time out. It assumes that a request waits for as long as the requests ahead of it
+// need to get their turns.
 func (c *impatientCrawl) finding(key crawlKey, now time.Time) (gatewayapi.Finding, bool) {
 	t, found := c.usualTimeout()
 	if !found || c.load.rate == 0 {
 		return gatewayapi.Finding{}, false
 	}
+
 	page := c.timeForPage(t).Seconds()
 	needed := max(float64(c.load.mostWaiting)/c.load.rate+page, t.longest.Seconds())
-	// The connections whose pages are on their way do not wait.
+
+	// Connections whose pages are already being fetched are not in the queue, so they are added to
+	// the number of waiting requests.
 	connections := min(c.load.rate*t.shortest.Seconds(), float64(c.load.mostWaiting)+c.load.rate*page)
 	return gatewayapi.Finding{
 		Namespace: key.site.Namespace, Host: c.host, Principal: key.principal, Conclusion: gatewayapi.ClientsLeave,

@@ -15,18 +15,20 @@ import (
 )
 
 const (
-	// maxPacedSites bounds the sites that are remembered without a waiting request.
+	// maxPacedSites limits how many sites are remembered although no request is waiting for them.
 	maxPacedSites = 20_000
-	// pacedRetention is how long such a site is remembered. Only a site with a learned rate needs more than a moment.
+	// pacedRetention is how long such a site is remembered. Only a site with a learned rate needs
+	// more than a moment.
 	pacedRetention, learningRetention = time.Minute, time.Hour
-	// rememberedFor is how long a learned rate is offered to a new leader. The old one would have forgotten an unused rate by then.
+	// rememberedFor is for how long the gateway offers a site's learned rate to a newly elected
+	// operator. After that time, the previous operator would have forgotten the unused rate too.
 	rememberedFor = 6 * time.Minute
 )
 
-// pacedSites has the requests that wait for their turn.
+// pacedSites holds the paced sites, each with the requests that are queued for it.
 type pacedSites struct {
 	byKey map[blocks.Key]*pacedSite
-	// busy are the sites that have lines.
+	// busy is the set of sites that have queued requests.
 	busy       map[*pacedSite]struct{}
 	waiting    int
 	departures departures
@@ -35,14 +37,16 @@ type pacedSites struct {
 type pacedSite struct {
 	key  blocks.Key
 	host string
-	// rate is that of the last Request.
+	// rate is the Rate of the last Request that was queued for the site.
 	rate  site.Rate
 	lines map[Line]*line
-	// askAt is when the operator is asked next.
+	// askAt is when the operator is next asked for turns for this site.
 	askAt time.Time
-	// learning says that the site has limited a request, and that the operator has not forgotten its rate since.
+	// learning says that the site has rate-limited a request, and that the operator has not
+	// forgotten the site's learned rate since then.
 	learning bool
-	// learningSince is when a limit of this gateway has last begun that.
+	// learningSince is when a rate limit that this gateway observed last changed learning from
+	// false to true.
 	learningSince time.Time
 	limits        []blocks.Limit
 	// known, remembered and sharers are from the operator's last response, at answered.
@@ -51,28 +55,32 @@ type pacedSite struct {
 	sharers    int
 	answered   time.Time
 	used       time.Time
-	// aloneShare is the part of the rates with which the gateway paces the site alone, or 0.
+	// aloneShare is the fraction of the site's rates that the gateway uses while it paces the site
+	// without the operator. It is 0 otherwise.
 	aloneShare float64
 	// exitBound says that more exits would shorten the wait.
 	exitBound bool
-	// isBacklogged says that the last round has left a request without an immediate turn.
+	// isBacklogged says that the last call for turns has left at least one request that could not
+	// be sent at once.
 	isBacklogged bool
 }
 
-// line has tickets in the order of their arrival.
+// line is a queue of requests that can use the same exits. It holds their tickets in the order of
+// arrival.
 type line struct {
 	key       Line
 	site      *pacedSite
 	principal string
 	tickets   list.List
-	// offered are the exits that the operator was last asked about.
+	// offered lists the exits that were offered to the operator in the last call for turns for this
+	// line.
 	offered []Exit
 }
 
 // ticket is the place of a request in its line.
 type ticket struct {
 	*Request
-	// done is closed when turn is set, and line is nil from then on.
+	// done is closed when the field turn has been set. From then on, the field line is nil.
 	done    chan struct{}
 	turn    Turn
 	line    *line
@@ -89,7 +97,8 @@ func ticketOf(e *list.Element) *ticket {
 
 func (ln *line) first() *ticket { return ticketOf(ln.tickets.Front()) }
 
-// since orders the lines of a site.
+// since returns the time by which the lines of a site are ordered: the request's arrival, or the
+// zero time for a control request, which therefore comes first.
 func (k *ticket) since() time.Time {
 	if k.Line.Priority == Control {
 		return time.Time{}
@@ -97,8 +106,9 @@ func (k *ticket) since() time.Time {
 	return k.Arrived
 }
 
-// isAbandoned reports whether the client has left. A new request is not asked, so that a client that has only closed its sending half
-// is served if it need not wait.
+// isAbandoned reports whether the request's client has disconnected. It does not check a request
+// that has only just been queued, so that a client that has closed only the sending half of its
+// connection is still served if it need not wait.
 func (k *ticket) isAbandoned(now time.Time) bool {
 	return now.Sub(k.queued) >= timing.Recheck && k.left()
 }
@@ -118,7 +128,8 @@ func (all *pacedSites) open(key blocks.Key, now time.Time) *pacedSite {
 	return s
 }
 
-// makeRoom forgets a site without lines if there are too many. That costs at most another rate limit.
+// makeRoom forgets a site without queued requests if there are too many such sites. At worst, the
+// gateway then runs into that site's rate limit once more.
 func (all *pacedSites) makeRoom() {
 	for key, s := range all.byKey {
 		if len(all.byKey)-len(all.busy) < maxPacedSites {
@@ -137,7 +148,7 @@ func (all *pacedSites) sweep(now time.Time) {
 	})
 }
 
-// add gives r a ticket for s.
+// add queues r in its line at the site s, and returns its ticket.
 func (all *pacedSites) add(s *pacedSite, r *Request, left func() bool, now time.Time) *ticket {
 	ln := s.lines[r.Line]
 	if ln == nil {
@@ -145,6 +156,7 @@ func (all *pacedSites) add(s *pacedSite, r *Request, left func() bool, now time.
 		s.lines[r.Line] = ln
 		all.busy[s] = struct{}{}
 	}
+
 	k := &ticket{Request: r, done: make(chan struct{}), line: ln, left: left, queued: now}
 	k.element = ln.tickets.PushBack(k)
 	for e := k.element.Prev(); e != nil && ticketOf(e).Arrived.After(k.Arrived); e = k.element.Prev() {
@@ -170,7 +182,7 @@ func (all *pacedSites) dismiss(k *ticket, turn Turn) {
 	}
 }
 
-// abandon dismisses a request whose client has left.
+// abandon removes a request whose client has disconnected from its line, and records the departure.
 func (all *pacedSites) abandon(k *ticket, now time.Time) {
 	all.departures.add(k.Request, all.waitingIn(k.crawl()), now)
 	all.dismiss(k, Turn{Result: TooLate, RetryAfter: time.Second})
@@ -181,6 +193,7 @@ func (all *pacedSites) waitingIn(crawl crawlKey) (waiting int) {
 	if s == nil {
 		return 0
 	}
+
 	for _, ln := range s.lines {
 		if ln.principal == crawl.principal {
 			waiting += ln.tickets.Len()
@@ -189,7 +202,8 @@ func (all *pacedSites) waitingIn(crawl crawlKey) (waiting int) {
 	return waiting
 }
 
-// sort puts the line first that should get a turn which several could take.
+// sort orders lines by priority: if several lines could take the same turn, the first of them
+// should get it.
 func (all *pacedSites) sort(lines []*line, now time.Time) {
 	candidates := make([]candidate, len(lines))
 	for i, ln := range lines {
@@ -201,7 +215,8 @@ func (all *pacedSites) sort(lines []*line, now time.Time) {
 	}
 }
 
-// serve gives turns to the requests of ln. learned is as in Turn.
+// serve gives turns to the requests of ln. learned is the learned rate at which the turns were
+// granted, or 0.
 func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, learned float64, now time.Time) {
 	for len(turns) > 0 && ln.tickets.Len() > 0 {
 		delay := turns[0].After.Duration()
@@ -210,18 +225,28 @@ func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, learned float64,
 			all.abandon(k, now)
 			continue
 		}
+
 		at := now.Add(delay)
 		ln.site.known.LastTurn = policy.Later(ln.site.known.LastTurn, at)
 		all.departures.addTurn(k.Request)
-		all.dismiss(k, Turn{Result: Granted, Exit: ln.offered[turns[0].Exit], Receipt: Receipt{k.Request, at}, Learned: learned})
+		all.dismiss(k, Turn{
+			Result:  Granted,
+			Exit:    ln.offered[turns[0].Exit],
+			Receipt: Receipt{k.Request, at},
+			Learned: learned,
+		})
 		turns = turns[1:]
 	}
 }
 
-// refuseLate refuses the requests of ln whose turn cannot come in time. The first turn is after next, and each further one at least
-// interval later. If more exits would help, a request moves up a tier, or else waits for as long as it may for a pool to grow.
+// refuseLate rejects the requests of ln whose turn cannot come before their deadline. The first
+// turn comes after the delay next, and each further turn at least interval later. If more exits
+// would shorten the wait, a late request moves to a higher tier of proxies instead, or else waits
+// until its deadline for a pool to grow.
 func (all *pacedSites) refuseLate(ln *line, next, interval time.Duration, now time.Time) {
-	mayImprove := ln.site.exitBound && ln.key.Exit == "" && slices.ContainsFunc(ln.offered, func(e Exit) bool { return e.InPool })
+	mayImprove := ln.site.exitBound && ln.key.Exit == "" && slices.ContainsFunc(ln.offered, func(e Exit) bool {
+		return e.InPool
+	})
 	for e := ln.tickets.Front(); e != nil; {
 		k := ticketOf(e)
 		e = e.Next()

@@ -13,18 +13,22 @@ import (
 )
 
 const (
-	// askGap is the least time between two rounds, and askPeriod the least between two about a line that lacks turns.
+	// askGap is the least time between two rounds, and askPeriod the least between two about a line
+	// that lacks turns.
 	askGap, askPeriod = 5 * time.Millisecond, 50 * time.Millisecond
-	// retryTime bounds how long a failed call is repeated. It is half of a tunnel's default wait.
+	// retryTime limits for how long a failed call to the operator is repeated. It is half of the
+	// time that a tunnel waits by default.
 	retryTime = 5 * time.Second
-	// After it has given up a call, the gateway paces alone for aloneTime, or until it has connected again.
+	// aloneTime is for how long the gateway paces sites by itself after it has given up a call to
+	// the operator. That period ends early if the gateway connects to the operator again.
 	aloneTime = 5 * time.Second
-	// shareValidity is how old a share may be when the operator is lost. The gateways without one together take spareShare, which the
-	// others leave them.
+	// shareValidity is how old a share may be when the operator is lost. The gateways without one
+	// together take spareShare, which the others leave them.
 	shareValidity, spareShare = 2 * pace.MaxSilence, 0.1
 )
 
-// pacer asks for the turns of waiting requests. One goroutine runs it.
+// pacer asks the operator for turns (a time and an exit) for the waiting requests. It is used by
+// only one goroutine.
 type pacer struct {
 	q *Queue
 	// own is nil while the operator gives out the turns. It was lost at lostAt.
@@ -32,18 +36,20 @@ type pacer struct {
 	lostAt time.Time
 }
 
-// round is one request for turns, with the sites and lines that it is about.
+// round is one call to the operator for turns, together with the sites and the lines of waiting
+// requests that the call is about.
 type round struct {
 	request gatewayapi.PaceRequest
 	sites   []*pacedSite
 	lines   [][]*line
-	// partial says, for each site, that a line has further exits, which the next round offers.
+	// partial says, for each site, that one of its lines can use more exits than this round has
+	// offered to the operator. The next round offers those exits.
 	partial []bool
-	// alone says that the operator is not asked.
+	// alone says that the gateway grants the turns of this round itself, without the operator.
 	alone bool
 }
 
-// Run gives out turns until ctx ends.
+// Run grants turns to the queued requests until ctx ends.
 func (q *Queue) Run(ctx context.Context) {
 	p := &pacer{q: q}
 	for ctx.Err() == nil {
@@ -63,11 +69,13 @@ func (q *Queue) Run(ctx context.Context) {
 	}
 }
 
-// compose returns the round about the sites that are due, and when the next one is. That is zero if no request waits.
+// compose returns a round with the sites for which it is time to ask for turns. next is when the
+// next round is due, or zero if no request is waiting.
 func (p *pacer) compose() (r *round, next time.Time) {
 	q := p.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	now := q.o.Clock.Now()
 	q.takeLearnedLocked()
 	r = &round{alone: !q.connected || now.Before(q.retryAt)}
@@ -81,7 +89,8 @@ func (p *pacer) compose() (r *round, next time.Time) {
 	return r, next
 }
 
-// addSiteLocked adds the lines of s to r, and returns their number. It dismisses the requests of a line without a usable exit.
+// addSiteLocked adds the lines of s to r, and returns how many it has added. If a line has no
+// usable exit, its requests are removed from the queue with the result Unsuited.
 func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	var lines []*line
 	var counts fair.Counts
@@ -91,26 +100,33 @@ func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 			partial = true
 			continue
 		}
+
 		offered, more := ln.first().Offer(min(16+2*ln.tickets.Len(), gatewayapi.MaxOffered))
 		ln.offered = offered
 		partial = partial || more
 		for len(offered) == 0 && ln.tickets.Len() > 0 {
 			p.q.sites.dismiss(ln.first(), Turn{Result: Unsuited})
 		}
+
 		if len(offered) > 0 {
 			counts.Add(ln.principal, 1)
 			lines = append(lines, ln)
 		}
 	}
+
 	if len(lines) == 0 {
 		return 0
 	}
+
 	p.q.sites.sort(lines, now)
 	s.askAt = now.Add(pace.MaxSilence)
 	stated := p.q.o.Sites.Index().Find(s.key.Namespace, s.host).RateLimit()
-	if _, isPlatform := site.ParsePlatformKey(s.key.Site); isPlatform || site.IsLoginKey(s.key.Site) { // a stated rate has its own queue
+	if _, isPlatform := site.ParsePlatformKey(s.key.Site); isPlatform || site.IsLoginKey(s.key.Site) {
+		// The rate that a Site states is enforced in a separate queue, so it does not apply to the
+		// queue of a platform or a login.
 		stated = site.RateLimit{}
 	}
+
 	if s.rate != (site.Rate{}) {
 		stated = site.RateLimit{Total: s.rate}
 	}
@@ -121,12 +137,14 @@ func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	return len(lines)
 }
 
-// demand describes lines of s to the operator, and hands over the limits of s.
+// demand describes the given lines of s for the operator. It also moves the rate limits that were
+// observed at the site from s into the result.
 func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) gatewayapi.SiteDemand {
 	d := gatewayapi.SiteDemand{Namespace: s.key.Namespace, Site: s.key.Site, Host: s.host, RateLimit: stated}
 	for _, ln := range lines {
 		out := gatewayapi.Line{
-			Principal: ln.principal, Waiting: ln.tickets.Len(), Waited: gatewayapi.MillisOf(now.Sub(ln.first().Arrived)),
+			Principal: ln.principal, Waiting: ln.tickets.Len(),
+			Waited:    gatewayapi.MillisOf(now.Sub(ln.first().Arrived)),
 			Inspected: ln.key.Inspected, Pinned: ln.key.Pinned, Vendor: ln.key.Vendor,
 		}
 		for _, exit := range ln.offered {
@@ -134,6 +152,7 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 		}
 		d.Lines = append(d.Lines, out)
 	}
+
 	for _, l := range s.limits {
 		d.Limits = append(d.Limits, l.Message(now))
 	}
@@ -147,7 +166,8 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 	return d
 }
 
-// ask returns the turns for r from the operator, or else from the gateway's own share.
+// ask returns the turns for r. It gets them from the operator, or else grants them itself from the
+// gateway's own share of the rates.
 func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 	sent := p.q.o.Clock.Now()
 	if !r.alone {
@@ -159,24 +179,28 @@ func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 		r.alone = true
 		p.backOff()
 	}
+
 	if p.own == nil {
 		p.own = &pace.Scheduler{}
 		p.lostAt = sent
 	}
+
 	now := p.q.o.Clock.Now()
 	var turns []gatewayapi.SiteTurns
 	for i, s := range r.sites {
 		d := &r.request.Sites[i]
 		d.Return = nil
-		d.Remembered = nil // TakeOver sets the gateway's share of that rate
+		d.Remembered = nil // TakeOver sets the gateway's share of the remembered rate.
 		p.own.TakeOver(d, p.handover(s), now)
 		turns = append(turns, p.own.Grant(pace.Caller{}, d, now))
 	}
 	return turns
 }
 
-// askOperator repeats a failed call while the operator may be giving the whole rate to other gateways, because turns from the gateway's
-// own share would be added to that rate. A gateway that already paces alone calls once, so that a lasting fault stalls it only once.
+// askOperator asks the operator for turns. It repeats a failed call while the operator may be
+// giving a site's whole rate to other gateways, because turns from this gateway's own share would
+// come on top of that rate. A gateway that already paces by itself calls only once, so that a
+// lasting fault stalls the gateway only once.
 func (p *pacer) askOperator(ctx context.Context, r *round) ([]gatewayapi.SiteTurns, error) {
 	clock := p.q.o.Clock
 	began := clock.Now()
@@ -200,6 +224,7 @@ func (p *pacer) handover(s *pacedSite) pace.Handover {
 	q := p.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	h := s.known
 	switch {
 	case h.Share > 0 && p.lostAt.Sub(s.answered) <= shareValidity:
@@ -211,15 +236,17 @@ func (p *pacer) handover(s *pacedSite) pace.Handover {
 	default:
 		h.Share = spareShare / float64(q.replicas-1)
 	}
+
 	s.aloneShare = h.Share
 	return h
 }
 
-// settle gives the turns to the requests of their lines.
+// settle hands the granted turns to the requests that wait in the lines of r.
 func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 	q := p.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	now := q.o.Clock.Now()
 	for i, s := range r.sites {
 		granted, soonest := turns[i], pace.MaxSilence
@@ -234,19 +261,22 @@ func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 			s.answered = now
 			s.aloneShare = 0
 		}
+
 		for j, ln := range r.lines[i] {
 			q.sites.serve(ln, granted.Lines[j].Turns, granted.Learned, now)
 			if ln.tickets.Len() == 0 {
 				continue
 			}
 			if len(granted.Lines[j].Turns) >= min(r.request.Sites[i].Lines[j].Waiting, gatewayapi.MaxTurns) {
-				soonest = 0 // the operator was not asked about the remaining requests, and may have turns for them
+				// The operator was not asked about the remaining requests, and may have turns for them.
+				soonest = 0
 				continue
 			}
+
 			next := granted.Lines[j].Next.Duration()
 			limit := r.request.Sites[i].RateLimit
 			interval := max(limit.Total.Interval(), limit.PerExit.Interval()/time.Duration(len(ln.offered)))
-			if r.partial[i] && s.exitBound { // another exit may be free
+			if r.partial[i] && s.exitBound { // An exit that was not offered may be free.
 				next = 0
 				interval = limit.Total.Interval()
 			}

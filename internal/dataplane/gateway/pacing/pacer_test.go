@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 )
 
-// Each crawl runs in simulated time, at a site that allows perSecond requests. Its fault begins after faultAt.
+// Each crawl runs in simulated time, at a site that allows perSecond requests. Its fault begins
+// after faultAt.
 const (
 	perSecond          = 20
 	faultAt, crawlTime = 10 * time.Second, 40 * time.Second
@@ -47,6 +48,7 @@ func runCrawl(t *testing.T, gateways map[string]fault) []int {
 		c.began = time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), crawlTime)
 		defer cancel()
+
 		var running sync.WaitGroup
 		for name, f := range gateways {
 			q := c.newQueue(name, f)
@@ -69,7 +71,9 @@ func (c *crawl) newQueue(name string, f fault) *pacing.Queue {
 		}
 		return []gatewayapi.SiteTurns{c.operator.Grant(pace.Caller{Gateway: name}, &r.Sites[0], time.Now())}, nil
 	}
-	q := pacing.New(pacing.Options{Ask: ask, Sites: &site.Holder{}, Shared: func() bool { return false }, Clock: clock.RealClock{}})
+	q := pacing.New(pacing.Options{
+		Ask: ask, Sites: &site.Holder{}, Shared: func() bool { return false }, Clock: clock.RealClock{},
+	})
 	q.SetConnected(true)
 	if f.endsWatch {
 		time.AfterFunc(faultAt+100*time.Millisecond, func() { q.SetConnected(false) })
@@ -80,9 +84,11 @@ func (c *crawl) newQueue(name string, f fault) *pacing.Queue {
 func (c *crawl) takeTurns(ctx context.Context, t *testing.T, q *pacing.Queue) {
 	for {
 		turn := q.Await(ctx, &pacing.Request{
-			Host: "shop.test", Rate: site.Rate{Count: perSecond, Seconds: 1}, Arrived: time.Now(), Deadline: time.Now().Add(10 * time.Second),
+			Host: "shop.test", Rate: site.Rate{Count: perSecond, Seconds: 1},
+			Arrived: time.Now(), Deadline: time.Now().Add(10 * time.Second),
 			Offer: func(int) ([]pacing.Exit, bool) { return []pacing.Exit{{ID: "exit"}}, false },
 		}, func() bool { return false })
+
 		elapsed := time.Since(c.began)
 		if elapsed >= crawlTime {
 			return
@@ -91,6 +97,7 @@ func (c *crawl) takeTurns(ctx context.Context, t *testing.T, q *pacing.Queue) {
 			t.Errorf("a request was refused after %s", elapsed)
 			return
 		}
+
 		c.mu.Lock()
 		c.turns[elapsed/time.Second]++
 		c.mu.Unlock()
@@ -136,7 +143,9 @@ func TestARateThatIsNotReachedCostsLittleTime(t *testing.T) {
 			<-time.After(callTime) // further requests arrive meanwhile
 			return []gatewayapi.SiteTurns{operator.Grant(pace.Caller{}, &r.Sites[0], time.Now())}, nil
 		}
-		q := pacing.New(pacing.Options{Ask: ask, Sites: &site.Holder{}, Shared: func() bool { return false }, Clock: clock.RealClock{}})
+		q := pacing.New(pacing.Options{
+			Ask: ask, Sites: &site.Holder{}, Shared: func() bool { return false }, Clock: clock.RealClock{},
+		})
 		q.SetConnected(true)
 		go q.Run(t.Context())
 
@@ -147,10 +156,13 @@ func TestARateThatIsNotReachedCostsLittleTime(t *testing.T) {
 					<-time.After(pageTime + time.Duration(i)*700*time.Microsecond)
 					began := time.Now()
 					turn := q.Await(t.Context(), &pacing.Request{
-						Host: "shop.test", Rate: site.Rate{Count: 5000, Seconds: 1}, Arrived: began, Deadline: began.Add(time.Minute),
+						Host: "shop.test", Rate: site.Rate{Count: 5000, Seconds: 1},
+						Arrived: began, Deadline: began.Add(time.Minute),
 						Offer: func(int) ([]pacing.Exit, bool) { return []pacing.Exit{{ID: "exit"}}, false },
 					}, func() bool { return false })
-					// A request can arrive during one call, and the turns of the next are spread by the rate.
+
+					// A request can arrive during one call, and the turns of the next are spread by
+					// the rate.
 					if waited := time.Since(began); turn.Result != pacing.Granted || waited > 2*(askGap+callTime) {
 						t.Errorf("a request got the result %d after %s", turn.Result, waited)
 						return

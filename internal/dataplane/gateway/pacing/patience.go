@@ -8,36 +8,46 @@ import (
 )
 
 const (
-	// tolerance is by how much the ages differ at which clients with one timeout are seen to leave, because that is noticed late.
+	// tolerance is how much the ages of requests may differ when clients with the same timeout are
+	// seen to disconnect. The ages differ because the gateway notices a disconnection late.
 	tolerance = 2 * timing.Recheck
-	// enoughDepartures at one age show a timeout. Fewer may be requests that were cancelled.
+	// enoughDepartures is how many clients must disconnect at the same request age for that age to
+	// count as a client timeout. Fewer disconnections may just be cancelled requests.
 	enoughDepartures = 3
-	// A timeout is forgotten if no client has left at that age for timeoutMemory, plus twice the timeout itself.
+	// A client timeout is forgotten if no client has disconnected at that request age for
+	// timeoutMemory plus twice the timeout itself.
 	timeoutMemory = time.Minute
 
 	maxTimeouts, maxPageTimes = 16, 32
-	// slowPercentile is the percentage of the pages for which a request must have time left.
+	// slowPercentile is the percentile of recent page times that a request must have left before
+	// its client's timeout in order to get a turn.
 	slowPercentile = 90
-	// Where pages cannot be timed, as in a tunnel, a page is given half of the timeout, up to longestAssumedPage.
+	// Where the time of a page cannot be measured, as in a tunnel, a page is assumed to take half
+	// of the client's timeout, but at most longestAssumedPage.
 	longestAssumedPage = 5 * time.Second
 )
 
 // patience is what is known about how long the clients of one principal wait for one site.
 //
-// If a queue is longer than its clients' timeout, the oldest request is always about to be given up, so every turn would be wasted on it.
-// A request is therefore passed over while it is too close to a timeout for its page to arrive. If it outlasts that timeout, its client
-// is more patient, and it has its place back. Always serving the newest request would starve such clients, and would keep causing
-// timeouts once the queue is short enough again.
+// If the wait in a queue is longer than the clients' timeout, the client of the oldest request is
+// always about to give up, so every turn would be wasted. A request is therefore skipped while it
+// is too close to a known timeout for its page to arrive. If the request outlasts that timeout, its
+// client has a longer timeout, and the request gets its place back. Always serving the newest
+// request would starve such clients, and would keep causing timeouts once the queue is short enough
+// again.
 type patience struct {
-	// timeouts has several entries if different crawlers share the principal. The one that was seen last is at the end.
+	// timeouts has several entries if different crawlers share the principal. The timeout that was
+	// seen last is at the end.
 	timeouts []timeout
-	// pageTimes are the latest times from a turn to the end of its page, and slowPage is their slowPercentile, or 0. They are not the site's
-	// times in package quality, because a client's timeout also covers the delivery of a long body, and requests that are not inspected.
+	// pageTimes are the latest times from a turn to the end of its page, and slowPage is their
+	// slowPercentile, or 0. They are not the site's times in package quality, because a client's
+	// timeout also covers the delivery of a long body, and requests that are not inspected.
 	pageTimes []time.Duration
 	slowPage  time.Duration
 }
 
-// timeout is an age of requests at which clients have left.
+// timeout is a client timeout, inferred from the age that requests had when their clients
+// disconnected.
 type timeout struct {
 	// shortest and longest differ by at most tolerance.
 	shortest, longest time.Duration
@@ -49,13 +59,14 @@ func (t timeout) covers(age time.Duration) bool {
 	return max(t.longest, age)-min(t.shortest, age) <= tolerance
 }
 
-// addDeparture notes that a client has left a request of that age.
+// addDeparture records that a client has disconnected when its request had the given age.
 func (p *patience) addDeparture(age time.Duration, now time.Time) {
 	seen := timeout{shortest: age, first: now}
 	if i := slices.IndexFunc(p.timeouts, func(t timeout) bool { return t.covers(age) }); i >= 0 {
 		seen = p.timeouts[i]
 		p.timeouts = slices.Delete(p.timeouts, i, i+1)
 	}
+
 	seen.shortest = min(seen.shortest, age)
 	seen.longest = max(seen.longest, age)
 	seen.departures++
@@ -69,7 +80,8 @@ func (p *patience) addPageTime(took time.Duration) {
 	p.slowPage = sorted[len(sorted)*slowPercentile/100]
 }
 
-// appendLatest drops the oldest value if there would be more than most.
+// appendLatest appends value to values. It drops the oldest value if the length would otherwise
+// exceed most.
 func appendLatest[T any](values []T, value T, most int) []T {
 	if len(values) == most {
 		values = slices.Delete(values, 0, 1)
@@ -78,10 +90,13 @@ func appendLatest[T any](values []T, value T, most int) []T {
 }
 
 func (p *patience) expire(now time.Time) {
-	p.timeouts = slices.DeleteFunc(p.timeouts, func(t timeout) bool { return now.Sub(t.last) > timeoutMemory+2*t.longest })
+	p.timeouts = slices.DeleteFunc(p.timeouts, func(t timeout) bool {
+		return now.Sub(t.last) > timeoutMemory+2*t.longest
+	})
 }
 
-// timeForPage returns how long before t a request must have its turn.
+// timeForPage returns how long before the client timeout t a request must have its turn, so that
+// its page arrives in time.
 func (p *patience) timeForPage(t timeout) time.Duration {
 	if len(p.pageTimes) == 0 {
 		return min(t.shortest/2, longestAssumedPage)
@@ -89,7 +104,8 @@ func (p *patience) timeForPage(t timeout) time.Duration {
 	return p.slowPage + timing.Recheck
 }
 
-// hasTimeLeft reports whether a request of that age is likely to be read if its turn comes after delay.
+// hasTimeLeft reports whether a request of the given age is likely to get its response before its
+// client times out, if its turn comes after delay.
 func (p *patience) hasTimeLeft(age, delay time.Duration) bool {
 	for _, t := range p.timeouts {
 		isConfirmed := t.departures >= enoughDepartures
@@ -101,8 +117,9 @@ func (p *patience) hasTimeLeft(age, delay time.Duration) bool {
 	return true
 }
 
-// usualTimeout returns the timeout at which most clients have left. Clients that have all left at one moment do not count, because a
-// crawler that is stopped looks the same.
+// usualTimeout returns the timeout at which most clients have disconnected. A timeout does not
+// count if all its clients disconnected at the same moment, because stopping a crawler looks the
+// same.
 func (p *patience) usualTimeout() (usual timeout, found bool) {
 	for _, t := range p.timeouts {
 		if t.last.Sub(t.first) > tolerance && t.departures > usual.departures {

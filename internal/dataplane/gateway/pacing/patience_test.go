@@ -38,7 +38,9 @@ type crawler struct {
 
 func withQueue(t *testing.T, test func(t *testing.T, q *pacing.Queue)) {
 	synctest.Test(t, func(t *testing.T) {
-		q := pacing.New(pacing.Options{Sites: &site.Holder{}, Shared: func() bool { return true }, Clock: clock.RealClock{}})
+		q := pacing.New(pacing.Options{
+			Sites: &site.Holder{}, Shared: func() bool { return true }, Clock: clock.RealClock{},
+		})
 		go q.Run(t.Context())
 		test(t, q)
 	})
@@ -61,8 +63,10 @@ func (c *crawler) fetch(ctx context.Context, q *pacing.Queue) {
 		<-time.After(pageTime)
 		q.Finish(turn.Receipt, left())
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if left() {
 		c.timeouts++
 	} else if ctx.Err() == nil {
@@ -73,6 +77,7 @@ func (c *crawler) fetch(ctx context.Context, q *pacing.Queue) {
 func runCrawlers(t *testing.T, q *pacing.Queue, crawlers ...*crawler) {
 	ctx, cancel := context.WithTimeout(t.Context(), runTime)
 	defer cancel()
+
 	var running sync.WaitGroup
 	for _, c := range crawlers {
 		for range c.connections {
@@ -108,7 +113,8 @@ func TestPatientClientsKeepTheirShare(t *testing.T) {
 			patient := &crawler{principal: c.principal, connections: 16, timeout: c.timeout}
 			runCrawlers(t, q, hasty, patient)
 			if len(patient.served) < c.turns*9/10 || len(patient.served)+len(hasty.served) < turnsInRun*9/10 {
-				t.Errorf("%s: the patient crawler has %d pages, and the other has %d", name, len(patient.served), len(hasty.served))
+				t.Errorf("%s: the patient crawler has %d pages, and the other has %d",
+					name, len(patient.served), len(hasty.served))
 			}
 			if c.principal != hasty.principal && !slices.IsSortedFunc(patient.served, time.Time.Compare) {
 				t.Errorf("%s: the patient crawler was served out of order", name)
@@ -128,6 +134,7 @@ func TestTheAdviceEndsTheTimeouts(t *testing.T) {
 			if len(found) != 1 || found[0].Timeout != 10_000 || found[0].EnoughTimeout > 45_000 {
 				t.Fatalf("the findings are %+v", found)
 			}
+
 			advised := &crawler{connections: 64, timeout: 10 * time.Second}
 			follow(advised, found[0])
 			runCrawlers(t, q, advised)
@@ -154,6 +161,7 @@ func TestAStoppedCrawlerGetsNoTurnAndNoFinding(t *testing.T) {
 					}
 				})
 			}
+
 			running.Wait()
 			if found := findingsOf(q); len(found) > 0 {
 				t.Errorf("the findings are %+v", found)
@@ -164,15 +172,19 @@ func TestAStoppedCrawlerGetsNoTurnAndNoFinding(t *testing.T) {
 
 func TestDeparturesFromManySitesDisplaceOnlyThoseOfTheirPrincipal(t *testing.T) {
 	withQueue(t, func(t *testing.T, q *pacing.Queue) {
-		runCrawlers(t, q, &crawler{principal: "broad", connections: 32, timeout: 5 * time.Second}, &crawler{principal: "other", connections: 32, timeout: 5 * time.Second})
+		runCrawlers(t, q, &crawler{principal: "broad", connections: 32, timeout: 5 * time.Second}, &crawler{
+			principal: "other", connections: 32, timeout: 5 * time.Second,
+		})
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
+
 		for n := range 5000 {
 			r := slowRequest("broad")
 			r.Site = blocks.Key{Site: fmt.Sprint(n)}
 			r.Received = r.Received.Add(-time.Minute)
 			q.Await(ended, r, func() bool { return true })
 		}
+
 		if found := findingsOf(q); len(found) != 1 || found[0].Principal != "other" {
 			t.Errorf("the findings are %+v", found)
 		}

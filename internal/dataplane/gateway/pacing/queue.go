@@ -1,6 +1,7 @@
-// Package pacing queues the requests for paced sites until each has a turn, which is a time and an exit. The operator gives out the turns.
-// While it is away, the gateway does that itself, with its last share of the rates.
-// Requests are served in order, except for those whose clients are about to leave (patience.go).
+// Package pacing queues the requests for paced sites until each has a turn, which is a time and an
+// exit. The operator gives out the turns. While the operator is unreachable, the gateway gives out
+// the turns itself, using its last share of each site's rates. Requests are served in order, except
+// for requests whose clients are about to time out (patience.go).
 package pacing
 
 import (
@@ -19,7 +20,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// maxLimits bounds the rate limits of one site that the operator has not taken yet.
+// maxLimits is the most observed rate limits that are kept for one site until they are sent to the
+// operator.
 const maxLimits = 64
 
 // Options configure a Queue. None of the functions may call the Queue.
@@ -32,20 +34,23 @@ type Options struct {
 	Clock  clock.Clock
 }
 
-// Queue is safe for concurrent use. Requests get turns only while Run runs.
+// Queue holds the requests for paced sites until their turns come. It is safe for concurrent use.
+// Requests get turns only while Run is running.
 type Queue struct {
 	o      Options
 	poller *timing.Poller
-	// due tells Run that a line is new.
+	// due wakes Run when a new line of waiting requests has been created.
 	due timing.Signal
-	// learned has the limits that are not in sites yet.
+	// learned buffers the rate limits that were passed to Learn and have not been added to sites
+	// yet.
 	learned chan limit
 	// totalWait is the time that requests have waited for their turns.
 	totalWait atomic.Int64
 
 	mu    sync.Mutex
 	sites pacedSites
-	// connected says that the operator is delivering updates, and replicas counts its gateways. It is not asked again before retryAt.
+	// connected says that the operator is delivering updates, and replicas counts its gateways. It
+	// is not asked again before retryAt.
 	connected bool
 	replicas  int
 	retryAt   time.Time
@@ -53,24 +58,33 @@ type Queue struct {
 
 // New returns an empty queue.
 func New(o Options) *Queue {
-	return &Queue{o: o, poller: timing.NewPoller(o.Clock), due: timing.NewSignal(), learned: make(chan limit, 16*maxLimits), sites: newPacedSites()}
+	return &Queue{
+		o:       o,
+		poller:  timing.NewPoller(o.Clock),
+		due:     timing.NewSignal(),
+		learned: make(chan limit, 16*maxLimits),
+		sites:   newPacedSites(),
+	}
 }
 
-// Exit is one that a request could use.
+// Exit describes an exit (a proxy, or one address of a rotating proxy) that a request could use.
 type Exit struct {
-	// ID is that of the proxy, or the name of its exit if it rotates.
+	// ID is the ID of the proxy or, if the proxy rotates, the name of the exit.
 	ID             string
 	Proxy, ProxyID string
 	// InPool says that the proxy is a member of a pool, which may grow.
 	InPool bool
 }
 
-// Line is equal for requests that can use the same exits.
+// Line identifies a queue within a site. Requests that can use the same exits have equal Lines.
 type Line struct {
 	Login gatewayapi.Digest
-	// Exit is the ID of the only exit of the line. If it is empty, the line has the proxies of Selector in Tier, without those in Without.
+	// Exit is the ID of the only exit that the line's requests may use. If it is empty, they may
+	// use the proxies that match Selector and are in Tier, except for the proxies listed in
+	// Without.
 	Exit string
-	// Vendor is as in gatewayapi.Line.
+	// Vendor is the ID of the rotating proxy whose exit the line uses, or empty, as in
+	// gatewayapi.Line.
 	Vendor            string
 	Selector, Without string
 	Tier              policy.Tier
@@ -79,18 +93,21 @@ type Line struct {
 	Priority          Priority
 }
 
-// Priority separates requests for which different exits are usable.
+// Priority puts requests into separate lines when different exits are usable for them.
 type Priority uint8
 
 // The priorities.
 const (
-	// Regular is for most requests, Retry for one that has been rejected, and LastResort for one that may use an exit which is held back.
+	// Regular is for most requests, Retry for one that has been rejected, and LastResort for one
+	// that may use an exit which is held back.
 	Regular Priority = iota
 	Retry
 	LastResort
-	// SecondTry is for a try beside another, which tests no exit.
+	// SecondTry is for a try that runs while another try of the same request is still open. Such a
+	// try is never used to test an exit.
 	SecondTry
-	// Control comes first, because its exit is out of use meanwhile.
+	// Control is for the gateway's control requests. They are served first, because the exit that
+	// they check is out of use in the meantime.
 	Control
 )
 
@@ -98,34 +115,40 @@ const (
 type Request struct {
 	Site            blocks.Key
 	Host, Principal string
-	// Rate, unless it is zero, is the only limit, in place of those of the host's Site.
+	// Rate, unless it is zero, is the only rate limit for the request, and replaces the limits of
+	// the host's Site.
 	Rate site.Rate
 	Line Line
 	// Arrived orders the requests of a line, and should stay the same if the request has to queue again.
 	Arrived, Deadline time.Time
-	// Received is when the client began to wait. It is zero for a request of the gateway's own.
+	// Received is when the client began to wait. It is zero for a request that the gateway itself
+	// has created.
 	Received time.Time
-	// MayMoveUp says that a higher tier has an exit for the request.
+	// MayMoveUp says that a higher tier of proxies has an exit for the request.
 	MayMoveUp bool
-	// Offer returns up to most exits that suit the request now, and whether there may be more. It must not call the Queue.
+	// Offer returns the exits that the request can use now, limited to the number most, and whether
+	// there may be more. It must not call the Queue.
 	Offer func(most int) (exits []Exit, more bool)
-	// GivesUp reports whether the request leaves the queue before its deadline, although its client is still there. It can be nil.
-	// It is called like the function left of Await.
+	// GivesUp reports whether the request leaves the queue before its deadline, although its client
+	// is still there. It can be nil. Like the argument left of Await, it is also called from other
+	// goroutines, and must neither block nor call the Queue.
 	GivesUp func() bool
 }
 
-// Turn is the end of a request's wait.
+// Turn is the outcome of a request's wait in the queue.
 type Turn struct {
 	Result Result
 	// Exit and Receipt are set if the turn is granted, and RetryAfter if it is too late.
 	Exit       Exit
 	RetryAfter time.Duration
 	Receipt    Receipt
-	// Learned is the learned rate at which the turn was granted, or 0.
+	// Learned is the rate that had been learned for the site when the turn was granted, or 0 if
+	// there was none.
 	Learned float64
 }
 
-// Receipt identifies a granted turn for Finish. The zero value is for a request that has had none.
+// Receipt identifies a granted turn for Finish. The zero value stands for a request that has had no
+// turn.
 type Receipt struct {
 	request *Request
 	at      time.Time
@@ -139,12 +162,15 @@ const (
 	// Unsuited means that no exit suits the request any more.
 	Unsuited Result = iota
 	Granted
-	// MoveUp and TooLate mean that the turn would come after the deadline. With MoveUp, more exits would help.
+	// MoveUp and TooLate mean that the turn would come after the deadline. With MoveUp, more exits
+	// would help.
 	MoveUp
 	TooLate
 )
 
-// Applies reports whether a request for a site must wait for a turn. A learned rate applies only to an inspected request.
+// Applies reports whether a request for a site must wait for a turn. A rate that the Site states
+// applies to every request. A rate that was learned from the site's rate limits applies only to
+// inspected requests.
 func (q *Queue) Applies(key blocks.Key, stated site.RateLimit, inspected bool) bool {
 	if stated != (site.RateLimit{}) || !inspected {
 		return stated != site.RateLimit{}
@@ -156,7 +182,8 @@ func (q *Queue) Applies(key blocks.Key, stated site.RateLimit, inspected bool) b
 	return s != nil && s.learning
 }
 
-// LacksExits reports whether the requests for a site have to wait for their turns, and more exits would shorten that wait.
+// LacksExits reports whether the requests for a site have to wait for their turns, and more exits
+// would shorten that wait.
 func (q *Queue) LacksExits(key blocks.Key) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -164,9 +191,10 @@ func (q *Queue) LacksExits(key blocks.Key) bool {
 	return s != nil && s.exitBound && s.isBacklogged
 }
 
-// Await blocks until the turn of r has come, or r has left the queue without one. It gives up when ctx ends or left reports true. A turn
-// that the first response of the operator grants is taken even after the deadline. left is also called from other goroutines, and must
-// neither block nor call the Queue.
+// Await blocks until the turn of r has come, or until r has left the queue without a turn. It gives
+// up when ctx ends or the function left reports true. If the operator's first response grants a
+// turn, the request takes that turn even after its deadline. left is also called from other
+// goroutines, and must neither block nor call the Queue.
 func (q *Queue) Await(ctx context.Context, r *Request, left func() bool) Turn {
 	start, k := q.o.Clock.Now(), q.enqueue(r, left)
 	giveUp := policy.Later(r.Deadline, start).Add(operatorclient.CallTimeout)
@@ -176,20 +204,24 @@ func (q *Queue) Await(ctx context.Context, r *Request, left func() bool) Turn {
 		patient := q.poller.Wait(ctx, k.done, giveUp, leaves) && !givesUp()
 		waiting = q.stillQueued(k, patient, left())
 	}
+
 	for k.turn.Result == Granted && timing.Wait(ctx, q.o.Clock, nil, k.turn.Receipt.at) {
 	}
 	q.totalWait.Add(int64(q.o.Clock.Since(start)))
 	return k.turn
 }
 
-// Finish says that the request with that turn has just ended, with its whole response or because its client has left.
+// Finish records that the request that was granted the given turn has just ended, either with its
+// whole response or because its client has disconnected.
 func (q *Queue) Finish(turn Receipt, clientLeft bool) {
 	r := turn.request
 	if r == nil {
 		return
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	now := q.o.Clock.Now()
 	if clientLeft {
 		q.sites.departures.addAfterTurn(r, turn.at, q.sites.waitingIn(r.crawl()), now)
@@ -201,6 +233,7 @@ func (q *Queue) Finish(turn Receipt, clientLeft bool) {
 func (q *Queue) enqueue(r *Request, left func() bool) *ticket {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	now := q.o.Clock.Now()
 	s := q.sites.open(r.Site, now)
 	s.host = r.Host
@@ -212,10 +245,12 @@ func (q *Queue) enqueue(r *Request, left func() bool) *ticket {
 	return q.sites.add(s, r, left, now)
 }
 
-// stillQueued reports whether k is in its line. It takes k out if the request is not patient any more, or its client has left.
+// stillQueued reports whether k is still in its line. It first removes k if the request has stopped
+// waiting (patient is false), or if its client has disconnected (left is true).
 func (q *Queue) stillQueued(k *ticket, patient, left bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	switch {
 	case k.line == nil:
 	case left:
@@ -226,14 +261,16 @@ func (q *Queue) stillQueued(k *ticket, patient, left bool) bool {
 	return k.line != nil
 }
 
-// limit is a rate limit that shows what a site accepts.
+// limit is a rate limit that the gateway has run into at a site, and that shows which rate the site
+// accepts.
 type limit struct {
 	blocks.Limit
 	site blocks.Key
 }
 
-// Learn has a site paced from now on, and keeps l for the operator. Unlike the other methods, it may be called under a lock that
-// Request.Offer takes. If too many are waiting to be taken in, l is dropped.
+// Learn starts pacing a site, and keeps the observed rate limit l until it is sent to the operator.
+// Unlike the other methods, Learn may be called under a lock that Request.Offer takes. If the
+// buffer of unprocessed limits is full, l is dropped.
 func (q *Queue) Learn(site blocks.Key, l blocks.Limit) {
 	select {
 	case q.learned <- limit{l, site}:
@@ -256,7 +293,8 @@ func (q *Queue) takeLearnedLocked() {
 	}
 }
 
-// SetConnected says whether the operator is delivering updates. One that has just begun to is asked at once.
+// SetConnected records whether the operator is delivering updates. An operator that has just
+// connected is asked for turns at once, even if an earlier call has failed.
 func (q *Queue) SetConnected(connected bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -264,26 +302,31 @@ func (q *Queue) SetConnected(connected bool) {
 	q.retryAt = time.Time{}
 }
 
-// SetReplicas takes the number of gateways from the response to a report.
+// SetReplicas records the number of gateways, which the operator states in its response to a
+// report.
 func (q *Queue) SetReplicas(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.connected { // an operator that is stopping counts too few
+	if q.connected { // An operator that is stopping counts too few gateways.
 		q.replicas = n
 	}
 }
 
-// sharesOperator reports whether the operator is running and may have other gateways. Their number is 0 until the first report.
+// sharesOperator reports whether the operator is running and may have other gateways. The number of
+// gateways is 0 until the first report.
 func (q *Queue) sharesOperator() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.connected && q.replicas != 1
 }
 
-// AddDemand counts the requests that more exits would serve sooner as load on their proxies, by ID, so that an autoscaling pool grows.
+// AddDemand adds the queued requests that more exits would serve sooner to load, which is keyed by
+// proxy ID. They thus count as load on the proxies that they wait for, so that an autoscaling pool
+// grows.
 func (q *Queue) AddDemand(load map[string]int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for s := range q.sites.busy {
 		for _, ln := range s.lines {
 			if !s.exitBound || ln.key.Exit != "" {
@@ -296,7 +339,8 @@ func (q *Queue) AddDemand(load map[string]int) {
 	}
 }
 
-// AddFindings adds the crawls whose clients leave while they are queued to r. It also forgets old timeouts, so it must be called regularly.
+// AddFindings adds a finding to r for each crawl whose clients disconnect while their requests are
+// queued. It also forgets old client timeouts, so it must be called regularly.
 func (q *Queue) AddFindings(r *gatewayapi.Report) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -312,7 +356,8 @@ func (q *Queue) Sweep() {
 	q.sites.sweep(q.o.Clock.Now())
 }
 
-// Stats returns how many requests wait, and how long all earlier ones have waited.
+// Stats returns how many requests are queued, and the total time that all earlier requests have
+// waited.
 func (q *Queue) Stats() (waiting int, totalWait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -9,19 +9,20 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// pollWindow is how much too early a waiter may be polled, so that one wake-up polls many waiters.
+// pollWindow is how long before its due time a waiter may be polled, so that one wake-up polls many
+// waiters.
 const pollWindow = Recheck / 10
 
-// Poller polls for any number of waiting requests on one goroutine, which costs a fraction of
-// waking each of them. That goroutine runs only while a request waits. A Poller is safe for
-// concurrent use.
+// Poller periodically checks, on one goroutine, whether any of the waiting requests should stop
+// waiting. This costs much less than waking each request. That goroutine runs only while a request
+// waits. A Poller is safe for concurrent use.
 type Poller struct {
 	clock clock.Clock
-	// emptied tells the goroutine that the last waiter has gone.
+	// emptied tells the polling goroutine that the last waiter has been removed.
 	emptied Signal
 
 	mu sync.Mutex
-	// waiters is in the order in which they are due.
+	// waiters lists the waiting requests in the order in which they are due to be polled.
 	waiters list.List
 	running bool
 }
@@ -38,9 +39,10 @@ type waiter struct {
 // NewPoller returns a Poller without waiters.
 func NewPoller(c clock.Clock) *Poller { return &Poller{clock: c, emptied: NewSignal()} }
 
-// Wait is like the function Wait, but keeps blocking beyond Recheck until givesUp reports true or
-// the deadline is near. givesUp is called on another goroutine, at least once in each Recheck and
-// never after Wait has returned. It must not block.
+// Wait is like the package's function Wait, but does not return after the interval Recheck. Unless
+// it is woken or ctx ends, it blocks until givesUp reports true or the deadline is near. givesUp is
+// called on another goroutine, at least once in each interval Recheck, and never after Wait has
+// returned. It must not block.
 func (p *Poller) Wait(ctx context.Context, woken <-chan struct{}, deadline time.Time, givesUp func() bool) bool {
 	if -p.clock.Since(deadline) <= Recheck {
 		return Wait(ctx, p.clock, woken, deadline)
@@ -90,8 +92,9 @@ func (p *Poller) run() {
 	}
 }
 
-// pollFirst polls the first waiter if that is due, and otherwise returns when it will be. It takes
-// one waiter at a time, so that others can come and go during a long round.
+// pollFirst polls the first waiter if that waiter is due, and otherwise returns when it will be
+// due. It handles one waiter per call, so that other waiters can be added and removed while a long
+// list is being polled.
 func (p *Poller) pollFirst(now time.Time) (due time.Time, hasWaiters bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,6 +19,7 @@ func TestPoller_WakesAWaiterOnlyForAReason(t *testing.T) {
 		givesUp atomic.Bool
 		cancel  func()
 	}
+
 	for name, c := range map[string]struct {
 		event            func(*waiter)
 		earliest, latest time.Duration

@@ -1,4 +1,5 @@
-// Package timing has the ways in which the parts of the gateway wait.
+// Package timing provides the helpers with which the parts of the gateway wait: timed waits,
+// signals, polling and backoff.
 package timing
 
 import (
@@ -8,18 +9,21 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Recheck is how often a waiting request looks again without being woken, because cooldowns end by time and clients leave silently.
+// Recheck is how often a waiting request checks its situation again without being woken. This is
+// needed because nothing signals that a cooldown has expired or that a client has disconnected.
 const Recheck = 250 * time.Millisecond
 
-// Wait blocks until woken delivers or is closed, but at most for Recheck. woken can be nil. It reports false if the deadline had passed
-// already, or ctx has ended.
+// Wait blocks until woken delivers or is closed, but at most for the interval Recheck. woken can be
+// nil. It reports false if the deadline had passed already, or ctx has ended.
 func Wait(ctx context.Context, c clock.Clock, woken <-chan struct{}, deadline time.Time) bool {
 	left := -c.Since(deadline)
 	if left <= 0 {
 		return false
 	}
+
 	timer := c.NewTimer(min(left, Recheck))
 	defer timer.Stop()
+
 	select {
 	case <-woken:
 	case <-timer.C():
@@ -29,13 +33,14 @@ func Wait(ctx context.Context, c clock.Clock, woken <-chan struct{}, deadline ti
 	return true
 }
 
-// Signal wakes one receiver. Signals that nobody has received yet count as one.
+// Signal wakes one receiver. Several signals that are sent before any of them is received count as
+// one signal.
 type Signal chan struct{}
 
 // NewSignal returns a Signal that has not been sent.
 func NewSignal() Signal { return make(Signal, 1) }
 
-// Send does not block.
+// Send signals the receiver. It never blocks.
 func (s Signal) Send() {
 	select {
 	case s <- struct{}{}:
@@ -62,13 +67,16 @@ type Backoff struct {
 	until    time.Time
 }
 
-// Active reports whether it is avoided now.
+// Active reports whether the backoff is in effect, so that the thing that has failed is still
+// avoided.
 func (b *Backoff) Active(now time.Time) bool { return b.failures > 0 && b.until.After(now) }
 
-// Repeated reports whether it is avoided now, and has failed again after an earlier backoff.
+// Repeated reports whether the backoff is in effect, and was caused by another failure after an
+// earlier backoff.
 func (b *Backoff) Repeated(now time.Time) bool { return b.failures > 1 && b.Active(now) }
 
-// Fail extends the backoff. Tries that fail together count once.
+// Fail records a failure and starts the next, longer backoff. A failure during an active backoff is
+// ignored, so that tries that fail together count once.
 func (b *Backoff) Fail(now time.Time) {
 	if !b.Active(now) {
 		b.until = now.Add(min(firstBackoff<<min(b.failures, 8), longestBackoff))
@@ -76,7 +84,8 @@ func (b *Backoff) Fail(now time.Time) {
 	}
 }
 
-// Succeed forgets the failures, unless the try may have started before the last of them.
+// Succeed records a success, which resets the count of failures. A success during an active backoff
+// is ignored, because that try may have started before the last failure.
 func (b *Backoff) Succeed(now time.Time) {
 	if !b.Active(now) {
 		b.failures = 0
