@@ -13,11 +13,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// admission decides who is served, and counts the admitted clients of each principal.
+// admission decides which clients are served, and counts the admitted clients of each principal.
 type admission struct {
 	exits                           *exits.Manager
 	maxPerPrincipal, maxConnections int
-	// memory counts the clients that ask for inspection.
+	// memory is the quota of memory that is charged for each client that asks for inspection.
 	memory *fair.Quota
 
 	mu      sync.Mutex
@@ -25,10 +25,16 @@ type admission struct {
 }
 
 func newAdmission(o Options, all *exits.Manager, connections *fair.Quota) *admission {
-	return &admission{exits: all, maxPerPrincipal: o.MaxPerPrincipal, maxConnections: o.MaxConnections, memory: connections}
+	return &admission{
+		exits:           all,
+		maxPerPrincipal: o.MaxPerPrincipal,
+		maxConnections:  o.MaxConnections,
+		memory:          connections,
+	}
 }
 
-// admit checks the credentials and the principal's limits. The client counts against those until dismiss.
+// admit checks a client's credentials and the limits of its principal. An admitted client counts
+// against those limits until dismiss is called.
 func (a *admission) admit(username, password string) (*parameters, *message.Failure) {
 	p := &parameters{Client: exits.Client{Password: sha256.Sum256([]byte(password))}}
 	invalid := p.parse(username)
@@ -43,8 +49,10 @@ func (a *admission) admit(username, password string) (*parameters, *message.Fail
 	case p.inspect && !login.MayInspect:
 		return nil, failure.NoAuthority
 	case p.TTL > login.MaxTTL:
-		return nil, failure.InvalidParameter("ttl", "must not exceed the operator's --max-lease-ttl of "+login.MaxTTL.String())
+		return nil, failure.InvalidParameter("ttl",
+			"must not exceed the operator's --max-lease-ttl of "+login.MaxTTL.String())
 	}
+
 	p.Principal = login.Principal
 	p.TTL = cmp.Or(p.TTL, min(defaultTTL, login.MaxTTL))
 	if full := a.count(p); full != nil {
@@ -56,6 +64,7 @@ func (a *admission) admit(username, password string) (*parameters, *message.Fail
 func (a *admission) count(p *parameters) *message.Failure {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	switch {
 	case a.clients.Held(p.Principal) >= a.maxPerPrincipal:
 		return failure.TooManyOfPrincipal
@@ -64,6 +73,7 @@ func (a *admission) count(p *parameters) *message.Failure {
 	case p.inspect && !a.memory.Of(p.Principal).Take(memory.ConnectionCost):
 		return failure.NoMemoryForConnection
 	}
+
 	a.clients.Add(p.Principal, 1)
 	return nil
 }

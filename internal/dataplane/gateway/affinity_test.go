@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// kindsOfExits each give a web several exits.
+// kindsOfExits are the different ways to give a test web several exits.
 var kindsOfExits = map[string]func(*web){
 	"a pool":   func(w *web) { w.addExits("a", "b", "c") },
 	"a vendor": func(w *web) { w.addVendor(sticky()) },
@@ -28,13 +28,17 @@ var kindsOfExits = map[string]func(*web){
 }
 
 func TestAffinity_ASignedLinkIsFetchedThroughTheExitThatGotIt(t *testing.T) {
-	locations := []string{"/file/%s?for=%s", "https://FILES.test:443/file/%s?for=%s#top", "../file/%s?for=%s&name=ü", "//files.test/file/%s é?for=%s"}
+	locations := []string{
+		"/file/%s?for=%s", "https://FILES.test:443/file/%s?for=%s#top",
+		"../file/%s?for=%s&name=ü", "//files.test/file/%s é?for=%s",
+	}
 	for name, addExits := range kindsOfExits {
 		t.Run(name, func(t *testing.T) {
 			var next atomic.Int32
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 				if item, is := strings.CutPrefix(v.URL.Path, "/page/"); is {
-					rw.Header().Set("Location", fmt.Sprintf(locations[int(next.Add(1))%len(locations)], item, url.QueryEscape(v.exit)))
+					rw.Header().Set("Location",
+						fmt.Sprintf(locations[int(next.Add(1))%len(locations)], item, url.QueryEscape(v.exit)))
 					rw.WriteHeader(http.StatusFound)
 				} else if v.URL.Query().Get("for") != v.exit {
 					rw.WriteHeader(http.StatusForbidden)
@@ -51,12 +55,16 @@ func TestAffinity_ASignedLinkIsFetchedThroughTheExitThatGotIt(t *testing.T) {
 	}
 }
 
-// loginSite binds its cookie to the address. It sets that in response to the POST, or after redirects, and renews it if the path says so.
+// loginSite binds its cookie to the address. It sets the cookie in response to the POST, or after
+// redirects, and renews the cookie if the path says so.
 func loginSite(rw http.ResponseWriter, v visit) {
 	setCookie := func() {
 		http.SetCookie(rw, &http.Cookie{Name: "known", Value: "yes", Path: "/", Domain: "shop.test"})
-		http.SetCookie(rw, &http.Cookie{Name: "id", Value: fmt.Sprint(v.exit, "|", v.earlier), Path: "/", Domain: "shop.test"})
+		http.SetCookie(rw, &http.Cookie{
+			Name: "id", Value: fmt.Sprint(v.exit, "|", v.earlier), Path: "/", Domain: "shop.test",
+		})
 	}
+
 	id, _ := v.Cookie("id")
 	switch path := v.URL.Path; {
 	case path == "/login":
@@ -94,7 +102,9 @@ func TestAffinity_ALoginKeepsItsExit(t *testing.T) {
 			second.do(http.MethodPost, "/sso", strings.NewReader("user=2"))
 			w.want("the first login", fmt.Sprint(first.crawl(40, numbered)), "map[202:40]")
 			w.want("the second", fmt.Sprint(second.crawl(40, numbered)), "map[202:40]")
-			w.want("with a cookie that is renewed", fmt.Sprint(first.crawl(40, func(n int) string { return fmt.Sprint("/renew/", n) })), "map[202:40]")
+			w.want("with a cookie that is renewed",
+				fmt.Sprint(first.crawl(40, func(n int) string { return fmt.Sprint("/renew/", n) })),
+				"map[202:40]")
 			w.want("a forbidden page", first.get("/admin").String(), "403 1 banned")
 			w.want("the page after it", first.get("/next").String(), "202 1")
 		})
@@ -178,6 +188,7 @@ func TestAffinity_ACookieThatEachResponseRenewsKeepsItsExitUnlessItIsALoadBalanc
 				}
 			})
 			w.addExits("a", "b")
+
 			c := w.startInspector().withCookies("")
 			c.do(http.MethodPost, "/search", strings.NewReader("q=shoes"))
 			for n := range 6 {
@@ -195,7 +206,10 @@ func TestAffinity_ACookieMeansNothingForAnotherPrincipal(t *testing.T) {
 	own := g.withCookies("")
 	own.do(http.MethodPost, "/login", nil)
 	_, team := w.login(teamToken)
-	other := g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(team.Username+",inspect", team.Password.Reveal())})
+	other := g.crawlerAs(&url.URL{
+		Scheme: "http", Host: g.address,
+		User: url.UserPassword(team.Username+",inspect", team.Password.Reveal()),
+	})
 	other.Jar = own.Jar
 	w.want("two pages", fmt.Sprint(other.get("/1").StatusCode+other.get("/2").StatusCode), fmt.Sprint(200+202))
 }

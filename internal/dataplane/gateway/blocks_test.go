@@ -19,8 +19,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// blockAfter responds with a challenge to an exit after so many requests, unless its name begins with "new". A bare 403 takes 15 seconds
-// to tell from a limit, so test/pushback has that in simulated time.
+// blockAfter responds with a challenge to an exit after the given number of requests, unless its
+// name begins with "new". A bare 403 takes 15 seconds to tell from a limit, so test/pushback covers
+// that case in simulated time.
 func blockAfter(requests int) func(http.ResponseWriter, visit) {
 	return func(w http.ResponseWriter, v visit) {
 		if v.earlier >= requests && !strings.HasPrefix(v.exit, "new") {
@@ -35,30 +36,39 @@ func TestBlocks_ACrawlGetsEveryPageWhenAllExitsAreBannedAtOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		parameters, cookie string
 		limit              int32
-	}{"rotating": {}, "with cookies": {cookie: "id=secret"}, "in a session": {parameters: ",session=s"}, "capped": {limit: 2}} {
+	}{
+		"rotating": {}, "with cookies": {cookie: "id=secret"},
+		"in a session": {parameters: ",session=s"}, "capped": {limit: 2},
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, blockAfter(10))
 			limit := func(p *fleet.Proxy) { p.Cap = c.limit }
 			for _, name := range []string{"a", "b", "c"} {
 				w.addExit(name, limit)
 			}
+
 			crawler := w.startInspector().crawler(c.parameters)
 			if c.cookie != "" {
 				crawler.header.Set("Cookie", c.cookie)
 			}
 			w.want("the first page", crawler.get("/").String(), "200 1")
-			eventually.True(t, "a URL that needed a cookie has been tested without", func() bool { return c.cookie == "" || w.count("/") == 2 })
+			eventually.True(t, "a URL that needed a cookie has been tested without", func() bool {
+				return c.cookie == "" || w.count("/") == 2
+			})
+
 			var crawl sync.WaitGroup
 			crawl.Go(func() { w.want("statuses", fmt.Sprint(crawler.crawl(60, numbered)), "map[200:60]") })
 			w.awaitCooling("a b c")
 			w.addExit("new", limit)
 			crawl.Wait()
+
 			blocked := 0
 			for _, v := range w.seen() {
 				if v.earlier >= 10 && v.exit != "new" {
 					blocked++
 				}
 			}
+
 			if blocked > 3*10 {
 				t.Errorf("three bans took %d blocked requests", blocked)
 			}
@@ -67,7 +77,9 @@ func TestBlocks_ACrawlGetsEveryPageWhenAllExitsAreBannedAtOnce(t *testing.T) {
 }
 
 func TestBlocks_WhatASiteServesToBannedAddressesTooHidesNoBan(t *testing.T) {
-	for path, field := range map[string][2]string{"/favicon.ico": {"Server", "shop"}, "/logo": {"Content-Type", "image/png"}, "/cached": {"Age", "5"}} {
+	for path, field := range map[string][2]string{
+		"/favicon.ico": {"Server", "shop"}, "/logo": {"Content-Type", "image/png"}, "/cached": {"Age", "5"},
+	} {
 		t.Run(path[1:], func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
 				if v.URL.Path == path {
@@ -79,6 +91,7 @@ func TestBlocks_WhatASiteServesToBannedAddressesTooHidesNoBan(t *testing.T) {
 			w.addExit("a")
 			w.pin("browser")
 			w.addExit("new")
+
 			c := w.startInspector().crawler(",session=browser")
 			for n := range 5 {
 				c.get(path)
@@ -100,7 +113,10 @@ func TestBlocks_ACaptchaInACompressedBodyIsRetriedAndOtherBodiesArriveAsSent(t *
 		packed.Write(make([]byte, 1<<20))
 	})
 	w.addExits("a", "b")
-	w.setSite(site.Spec{Rules: []site.Rule{{Match: site.Match{Status: []int{200}, BodyContains: `id="captcha"`}, Result: site.Banned}}})
+	w.setSite(site.Spec{
+		Rules: []site.Rule{{Match: site.Match{Status: []int{200}, BodyContains: `id="captcha"`}, Result: site.Banned}},
+	})
+
 	c := w.startInspector().crawler("")
 	for n := range 5 {
 		w.want("the size of a page", fmt.Sprint(len(c.get(numbered(n)).body)), fmt.Sprint(1<<20))
@@ -113,7 +129,8 @@ func TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse(t *test
 		size             int
 		parameters, want string
 	}{
-		"small": {10, "", "403 2 banned"}, "too large to keep": {1 << 20, "", "403 3 banned"}, "in a session": {10, ",session=s", "403 2 banned"},
+		"small": {10, "", "403 2 banned"}, "too large to keep": {1 << 20, "", "403 3 banned"},
+		"in a session": {10, ",session=s", "403 2 banned"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
@@ -123,6 +140,7 @@ func TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse(t *test
 				}
 			})
 			w.addExits("a", "b", "c")
+
 			crawler := w.startInspector().crawler(c.parameters)
 			crawler.get("/")
 			for n := range 12 {
@@ -144,6 +162,7 @@ func TestBlocks_AnEndlessBlockedBodyIsRetriedWithoutBeingRead(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b")
+
 	c := w.startInspector().crawler("")
 	for n := range 3 {
 		w.want("the exit", c.get(numbered(n)).exit(), "b")
@@ -157,17 +176,25 @@ func TestBlocks_AControlHasTheHeadersOfTheBlockedRequestButNoSecretsAndNoOtherPr
 		}
 	})
 	w.addExit("a")
+
 	g := w.startInspector()
 	c := g.crawler("")
 	for _, path := range []string{"/old", "/known", "/with?query", "/robots.txt"} {
 		c.get(path)
 	}
+
 	_, team := w.login(teamToken)
-	g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword("team,inspect", team.Password.Reveal())}).get("/of-the-team")
-	c.header = http.Header{"User-Agent": {"crawler"}, "Cookie": {"id=1"}, "Authorization": {"Bearer 1"}, "If-None-Match": {"x"}}
+	g.crawlerAs(&url.URL{
+		Scheme: "http", Host: g.address, User: url.UserPassword("team,inspect", team.Password.Reveal()),
+	}).get("/of-the-team")
+	c.header = http.Header{
+		"User-Agent": {"crawler"}, "Cookie": {"id=1"}, "Authorization": {"Bearer 1"}, "If-None-Match": {"x"},
+	}
 	w.want("the forbidden page", c.get("/secret").String(), "403 1 banned")
+
 	control := w.seen()[6]
-	w.want("the control", fmt.Sprint(control.Host, control.URL.Path, " ", control.Header), "shop.test/known map[Accept-Encoding:[gzip] User-Agent:[crawler]]")
+	w.want("the control", fmt.Sprint(control.Host, control.URL.Path, " ", control.Header),
+		"shop.test/known map[Accept-Encoding:[gzip] User-Agent:[crawler]]")
 	if len(control.URL.Query().Get("_")) == 0 {
 		t.Errorf("a cache could serve %s", control.URL)
 	}
@@ -178,8 +205,10 @@ func TestBlocks_RequestsThatMayNotBeRepeatedReachTheSiteOnce(t *testing.T) {
 		method, body, parameters string
 		maxTries                 int
 	}{
-		"POST": {method: "POST", body: "order"}, "POST without a body": {method: "POST"}, "GET with a body": {method: "GET", body: "query"},
-		"a strict session": {method: "GET", parameters: ",session=s,strict=true"}, "maxTries 1": {method: "GET", maxTries: 1},
+		"POST": {method: "POST", body: "order"}, "POST without a body": {method: "POST"},
+		"GET with a body":  {method: "GET", body: "query"},
+		"a strict session": {method: "GET", parameters: ",session=s,strict=true"},
+		"maxTries 1":       {method: "GET", maxTries: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, blockAfter(1))
@@ -190,6 +219,7 @@ func TestBlocks_RequestsThatMayNotBeRepeatedReachTheSiteOnce(t *testing.T) {
 			if c.parameters == "" {
 				crawler.get("/")
 			}
+
 			page := crawler.do(c.method, "/once", strings.NewReader(c.body))
 			w.want("the response", page.String()+" from "+page.body, "403 1 banned from "+page.exit())
 			if c.maxTries == 1 {
@@ -207,6 +237,7 @@ func TestBlocks_WithoutAControlAnExitIsBannedOnceTheRequestSucceedsElsewhere(t *
 	w := newWeb(t, blockAfter(0))
 	w.addExits("a", "new")
 	g := w.startInspector()
+
 	// A tunnel makes the other exit the busier one.
 	w.want("the tunnel", g.connect("other.test", ",name=new").proxy, "new")
 	w.want("the first page", g.crawler("").get("/").String(), "200 2")
@@ -238,6 +269,7 @@ func TestBlocks_ABanCutsNoResponseThatIsUnderWay(t *testing.T) {
 		io.WriteString(w, "all of it")
 	})
 	w.addExit("a")
+
 	g := w.startInspector()
 	download := g.openShop().ask("GET", "/download", "Host: shop.test\r\n")
 	uninspected := g.connect("shop.test", "")
@@ -263,7 +295,10 @@ func TestBlocks_AResetOrSilenceIsRetriedElsewhereAndBansNothing(t *testing.T) {
 				}
 			})
 			w.addExits("a", "b")
-			c := w.startInspector(func(o *gateway.Options) { o.DialTimeout, o.Clock = 2*time.Second, clock.RealClock{} }).crawler("")
+
+			c := w.startInspector(func(o *gateway.Options) {
+				o.DialTimeout, o.Clock = 2*time.Second, clock.RealClock{}
+			}).crawler("")
 			for range 2 {
 				w.want("the exit", c.get("/").exit(), "b")
 			}
@@ -290,7 +325,8 @@ func TestBlocks_ASiteWhoseHandshakeFailsEverywhereMovesNoSession(t *testing.T) {
 	w.pin("s")
 	w.addExit("b")
 	// Port 80 of the site does not speak TLS.
-	w.want("the response", w.startInspector().crawler(",session=s").get("https://shop.test:80/").String(), "502 tls_protocol_error")
+	w.want("the response", w.startInspector().crawler(",session=s").get("https://shop.test:80/").String(),
+		"502 tls_protocol_error")
 	w.want("the session", w.sessionProxy("s"), "a")
 }
 
@@ -303,6 +339,7 @@ func TestBlocks_ABanHoldsWhileTheOperatorIsAwayAndIsReportedLater(t *testing.T) 
 	for n := range 20 {
 		w.want("a page", fmt.Sprint(c.get(numbered(n)).StatusCode), "200")
 	}
+
 	if requests := len(w.seen()); requests > 21+3 {
 		t.Errorf("21 pages took %d requests", requests)
 	}
@@ -321,8 +358,10 @@ func TestBlocks_ASlowPageIsFetchedOnce(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b")
+
 	g := w.startInspector(func(o *gateway.Options) { o.DialTimeout, o.Clock = 3*time.Second, clock.RealClock{} })
 	// A session gets no second try, however busy the machine is.
-	w.want("the page, which takes until the gateway has sent a control", g.crawler(",session=s").get("/slow").String(), "200 1")
+	w.want("the page, which takes until the gateway has sent a control",
+		g.crawler(",session=s").get("/slow").String(), "200 1")
 	w.want("requests for it", fmt.Sprint(w.count("/slow")), "1")
 }

@@ -29,7 +29,9 @@ func TestBroadCrawl_ARequestThatCannotChangeItsExitCostsOthersNoPage(t *testing.
 }
 
 func TestBroadCrawl_ANewSessionMovesUpOnlyIfTheHostBlocksThePool(t *testing.T) {
-	w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && !v.paid() || v.URL.Path == "/forbidden") })
+	w, _ := newTiers(t, func(v visit) int {
+		return forbidIf(v.Host == "shop.test" && !v.paid() || v.URL.Path == "/forbidden")
+	})
 	g := w.startInspector()
 	g.crawlHosts("http", 8)
 	c := g.crawler(",session=stays")
@@ -54,6 +56,7 @@ func TestBroadCrawl_ANewSessionFindsTheExitThatWorks(t *testing.T) {
 			rw.WriteHeader(http.StatusForbidden)
 		}
 	})
+
 	w.addExits("a", "b", "c")
 	g := w.startInspector()
 	g.crawlHosts("http", 8)

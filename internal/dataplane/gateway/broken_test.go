@@ -42,6 +42,7 @@ func TestBroken_APageThatBreaksOffIsFetchedAgain(t *testing.T) {
 			})
 			w.addExits("a", "b")
 			w.want("the page", w.startInspector().crawler(c.parameters).get("/").body, "whole")
+
 			seen := w.seen()
 			if stayed := seen[0].exit == seen[len(seen)-1].exit; stayed != (c.parameters != "") {
 				t.Errorf("the page was sent through %s and then through %s", seen[0].exit, seen[len(seen)-1].exit)
@@ -60,6 +61,7 @@ func TestBroken_APageThatAlwaysBreaksOffIsRelayedAsItIs(t *testing.T) {
 			t.Errorf("%s got %q and the error %v, want the beginning and an error", method, body, err)
 		}
 	}
+
 	if n := w.count("/POST"); n != 1 {
 		t.Errorf("the POST was sent %d times", n)
 	}
@@ -77,6 +79,7 @@ func TestBroken_ASessionMovesWhenItsProxyDiesDuringARequest(t *testing.T) {
 	a := w.addExit("a")
 	w.pin("s")
 	w.addExit("b")
+
 	c, page := w.startInspector().crawler(",session=s"), make(chan got, 1)
 	go func() { page <- c.get("/") }()
 	eventually.Receive(t, "the request", arrived)
@@ -98,6 +101,7 @@ func TestBroken_ARequestWhoseProxyIsDeadWaitsForAnother(t *testing.T) {
 				_, probed := w.probed.Load("a")
 				return probed
 			})
+
 			w.addExit("new")
 			w.want("the exit", eventually.Receive(t, "the page", page).body, "new")
 		})
@@ -115,6 +119,7 @@ func TestBroken_ARequestGoesOnThroughAListOfDeadEntriesUntilOneWorks(t *testing.
 	for _, name := range []string{"a", "b", "c", "d"} {
 		kill(w.addExit(name, listed))
 	}
+
 	g, page := w.startInspector(), make(chan got, 1)
 	go func() { page <- g.crawler("").get("/") }()
 	eventually.True(t, "more entries have failed than a pool would get", func() bool {
@@ -124,6 +129,7 @@ func TestBroken_ARequestGoesOnThroughAListOfDeadEntriesUntilOneWorks(t *testing.
 		}
 		return failed == 4 || len(page) > 0
 	})
+
 	w.addExit("renewed", listed)
 	w.want("the exit", eventually.Receive(t, "the page", page).body, "renewed")
 }

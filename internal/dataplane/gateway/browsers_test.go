@@ -23,7 +23,7 @@ func setsCookieOnce(rw http.ResponseWriter, v visit) {
 	}
 }
 
-func TestBrowsers_OneWithoutASessionIsToldAndStillUsesAllExits(t *testing.T) {
+func TestBrowsers_ABrowserWithoutASessionIsToldAndStillUsesAllExits(t *testing.T) {
 	w := newWeb(t, setsCookieOnce)
 	w.addExits("a", "b", "c")
 	browser := w.startInspector().withCookies("")

@@ -38,17 +38,20 @@ func (r *rig) spent(spec *budget.Spec) budget.Spend {
 	return status.Spent
 }
 
-// exhaust repeats an endless download, which must be cut each time, until the gateways have carried the Budget's bytes. That usually takes
-// one download. A gateway whose report is answered late cuts it at the end of its reserve, while the Budget still has something left.
+// exhaust repeats an endless download, which must be cut each time, until the gateways have carried
+// the Budget's bytes. That usually takes one download. A gateway whose report is answered late cuts
+// it at the end of its reserve, while the Budget still has something left.
 func (r *rig) exhaust(spec *budget.Spec, download func() *http.Response, gateways ...inspector) {
 	r.Helper()
 	eventually.True(r, "the gateways have carried the Budget's bytes", func() bool {
 		resp := download()
 		defer resp.Body.Close()
+
 		_, err := io.Copy(io.Discard, resp.Body)
 		if resp.StatusCode == http.StatusOK && (err == nil || wire.IsTimeout(err)) {
 			r.Fatalf("the download ended with %v", err)
 		}
+
 		var carried int64
 		for _, g := range gateways {
 			stats := g.Stats()
@@ -74,10 +77,13 @@ func TestBudget_CountsWhatTheVendorCounts(t *testing.T) {
 			for range 10 {
 				fetch(g)
 			}
+
 			eventually.Succeeds(t, "the counts agree", func() error {
 				spent, stats, billed := w.spent(spec), g.Stats(), v.bytes.Load()
-				if billed < 50_000 || spent.Bytes != billed || stats.BytesUp+stats.BytesDown != billed || int64(spent.Cost) != 4*billed {
-					return fmt.Errorf("the vendor has %d bytes, the Budget %+v and the gateway %+v", billed, spent, stats)
+				if billed < 50_000 || spent.Bytes != billed ||
+					stats.BytesUp+stats.BytesDown != billed || int64(spent.Cost) != 4*billed {
+					return fmt.Errorf("the vendor has %d bytes, the Budget %+v and the gateway %+v",
+						billed, spent, stats)
 				}
 				return nil
 			})
@@ -102,7 +108,9 @@ func TestBudget_OnceSpentItClosesConnectionsAndNamesItselfUntilItIsRaised(t *tes
 	before := len(v.connections())
 	for _, g := range []inspector{one, other, w.startInspector()} {
 		refused := g.crawler("").get("/")
-		w.want("a request", fmt.Sprint(refused, " ", strings.Contains(refused.body, "the Budget ns/acme is spent")), "503 budget_exhausted true")
+		w.want("a request",
+			fmt.Sprint(refused, " ", strings.Contains(refused.body, "the Budget ns/acme is spent")),
+			"503 budget_exhausted true")
 		w.want("a tunnel of a new session", g.via("shop.test", ",session=new"), "503 budget_exhausted")
 	}
 	w.want("the strict session", strict.get("/").String(), "503 budget_exhausted")
@@ -117,7 +125,9 @@ func TestBudget_NamesItselfAlsoIfItsProxyIsUnavailable(t *testing.T) {
 	w.addVendor(sticky(), func(p *fleet.Proxy) { p.Cordoned = true })
 	w.setBudget(0)
 	g := w.startInspector()
-	eventually.True(t, "the gateway has heard of the spent Budget, and names it", func() bool { return g.via("shop.test", ",wait=0") == "503 budget_exhausted" })
+	eventually.True(t, "the gateway has heard of the spent Budget, and names it", func() bool {
+		return g.via("shop.test", ",wait=0") == "503 budget_exhausted"
+	})
 }
 
 func TestBudget_OtherProxiesAndOtherPrincipalsGoOn(t *testing.T) {
@@ -132,7 +142,8 @@ func TestBudget_OtherProxiesAndOtherPrincipalsGoOn(t *testing.T) {
 	eventually.True(t, "a tunnel avoids the vendor", func() bool { return g.connect("shop.test", "").proxy == "a" })
 	w.want("the session, and a request without one", session.get("/").exit()+" "+g.crawler("").get("/").exit(), "a a")
 	_, team := w.login(teamToken)
-	w.want("another principal", g.send("CONNECT shop.test:443", team.Username+":"+team.Password.Reveal()).proxy, "vendor")
+	w.want("another principal",
+		g.send("CONNECT shop.test:443", team.Username+":"+team.Password.Reveal()).proxy, "vendor")
 }
 
 func TestBudget_WithoutTheOperatorAGatewaySpendsOnlyItsReserve(t *testing.T) {
@@ -166,7 +177,9 @@ func TestBudget_ABlockedPoolDoesNotHideIt(t *testing.T) {
 	c := w.startInspector().crawler("")
 	c.crawl(20, numbered)
 	w.setBudget(1)
-	eventually.True(t, "requests are told of the Budget", func() bool { return c.get("/").String() == "503 budget_exhausted" })
+	eventually.True(t, "requests are told of the Budget", func() bool {
+		return c.get("/").String() == "503 budget_exhausted"
+	})
 }
 
 func TestBudget_GoesOnCountingWhenItReturnsToThePublishedSet(t *testing.T) {
@@ -189,5 +202,7 @@ func TestBudget_GoesOnCountingWhenItReturnsToThePublishedSet(t *testing.T) {
 
 	w.setBudget(1e9)
 	eventually.True(t, "the Budget has returned", func() bool { return c.get("/").StatusCode == http.StatusOK })
-	eventually.True(t, "the last page is counted", func() bool { return w.spent(spec).Bytes >= v.bytes.Load()-uncovered })
+	eventually.True(t, "the last page is counted", func() bool {
+		return w.spent(spec).Bytes >= v.bytes.Load()-uncovered
+	})
 }

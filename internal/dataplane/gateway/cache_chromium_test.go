@@ -15,29 +15,38 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// serveScriptedPage sends 21 kB of HTML with eight shared scripts, which the browser runs only if they are intact.
+// serveScriptedPage sends 21 kB of HTML with eight shared scripts, which the browser runs only if
+// they are intact.
 func serveScriptedPage(w http.ResponseWriter, v visit) {
 	if strings.HasPrefix(v.URL.Path, "/static/") {
 		serveScripts(w, v)
 		return
 	}
+
 	hash := sha256.Sum256([]byte(script))
-	fmt.Fprintf(w, `<!doctype html><link rel="icon" href="data:,"><h1>%s</h1><p>%s</p><script>var count = 0</script>`, v.URL.Path, strings.Repeat("text ", 4200))
+	fmt.Fprintf(w, `<!doctype html><link rel="icon" href="data:,"><h1>%s</h1><p>%s</p><script>var count = 0</script>`,
+		v.URL.Path, strings.Repeat("text ", 4200))
 	for n := range 8 {
-		fmt.Fprintf(w, `<script src="/static/%d.js" integrity="sha256-%s"></script>`, n, base64.StdEncoding.EncodeToString(hash[:]))
+		fmt.Fprintf(w, `<script src="/static/%d.js" integrity="sha256-%s"></script>`,
+			n, base64.StdEncoding.EncodeToString(hash[:]))
 	}
 	io.WriteString(w, `<script>document.title = count</script>`)
 }
 
-// loadInNewContexts returns so many pages of a host, after one Chromium has loaded each in a context of its own.
+// loadInNewContexts returns so many pages of a host, after one Chromium has loaded each in a
+// context of its own.
 func (g inspector) loadInNewContexts(parameters, host string, count int) (pages []string) {
 	allocator, stop := chromedp.NewExecAllocator(g.Context(), append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("ignore-certificate-errors", true),
-		chromedp.Flag("proxy-server", g.withoutCredentials(parameters)), chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
+		chromedp.DisableGPU, chromedp.Flag("disable-quic",
+			true), chromedp.Flag("disable-component-update", true), chromedp.Flag("ignore-certificate-errors", true),
+		chromedp.Flag("proxy-server", g.withoutCredentials(parameters)), chromedp.Flag("host-resolver-rules",
+			"MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
 		chromedp.StartTimeout(eventually.DefaultLimit))...)
 	defer stop()
+
 	browser, closeBrowser := chromedp.NewContext(allocator)
 	defer closeBrowser()
+
 	g.must(chromedp.Do(browser))
 	for n := range count {
 		pages = append(pages, g.loadInNewContext(browser, "https://"+host+numbered(n)))
@@ -62,6 +71,7 @@ func TestChromium_TheCacheSavesFourFifthsOfTheBytesAndChangesNoPage(t *testing.T
 	w := newWeb(t, serveScriptedPage)
 	v := w.addVendor(sticky())
 	g := w.startInspector(withCache)
+
 	// Contexts share nothing, so one page shows what each costs without the cache.
 	uncached := g.loadInNewContexts(",mirror", "shop.test", 1)[0]
 	without := pages * v.bytes.Swap(0)
@@ -71,12 +81,15 @@ func TestChromium_TheCacheSavesFourFifthsOfTheBytesAndChangesNoPage(t *testing.T
 	if with > without/5 {
 		t.Error("that is more than a fifth")
 	}
+
 	for n := range 8 {
 		path := fmt.Sprintf("/static/%d.js", n)
 		w.want("the fetches of "+path+", of which the first was without the cache", fmt.Sprint(w.count(path)), "3")
 	}
+
 	for n := range pages {
-		if got[n] != strings.Replace(uncached, numbered(0), numbered(n), 1) || !strings.Contains(got[n], "<title>80000</title>") {
+		if got[n] != strings.Replace(uncached, numbered(0), numbered(n), 1) ||
+			!strings.Contains(got[n], "<title>80000</title>") {
 			t.Errorf("page %d differs, or has not run all of its scripts: %.200s", n, got[n])
 		}
 	}

@@ -15,8 +15,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// These configurations serve ROOT, and log each request's path and status there. They leave all that concerns caches at the servers'
-// defaults, and compress as Debian's packages do, which in nginx leaves out scripts.
+// These configurations serve ROOT, and log each request's path and status there. They leave all
+// that concerns caches at the servers' defaults, and compress as Debian's packages do, which in
+// nginx leaves out scripts.
 const (
 	nginxWithFiles = `daemon off; master_process off; pid nginx.pid; error_log stderr crit; events {}
 		http {
@@ -52,7 +53,8 @@ const (
 `
 )
 
-// writeScriptedPages returns a directory with so many pages. They share three scripts, which the browser runs only if they are intact.
+// writeScriptedPages returns a directory with so many pages. They share three scripts, which the
+// browser runs only if they are intact.
 func (w *tlsWeb) writeScriptedPages(pages int) (root string) {
 	root, err := os.MkdirTemp("", "site") // unlike in TempDir, Apache's user can read it
 	w.must(err)
@@ -62,14 +64,18 @@ func (w *tlsWeb) writeScriptedPages(pages int) (root string) {
 	write := func(path, content string) {
 		path = filepath.Join(root, path)
 		w.must(os.WriteFile(path, []byte(content), 0o644))
-		w.must(os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour))) // Apache changes the ETag of a file after its first second
+		// Apache changes the ETag of a file after its first second
+		w.must(os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)))
 	}
+
 	hash := sha256.Sum256([]byte(script))
 	page := `<!doctype html><link rel="icon" href="data:,"><script>var count = 0</script>`
 	for n := range 3 {
 		write(fmt.Sprint(n, ".js"), script)
-		page += fmt.Sprintf(`<script src="/%d.js" integrity="sha256-%s"></script>`, n, base64.StdEncoding.EncodeToString(hash[:]))
+		page += fmt.Sprintf(`<script src="/%d.js" integrity="sha256-%s"></script>`,
+			n, base64.StdEncoding.EncodeToString(hash[:]))
 	}
+
 	for n := range pages {
 		write(numbered(n), page+`<script>document.title = count</script>`)
 	}
@@ -79,49 +85,64 @@ func (w *tlsWeb) writeScriptedPages(pages int) (root string) {
 func TestChromium_PaysForEachScriptOfARealServerAtMostTwice(t *testing.T) {
 	needChromium(t)
 	const pages = 5
-	nginx, apache := []string{"nginx", "-p", ".", "-e", "stderr", "-c", "site.conf"}, []string{"apache2", "-X", "-d", ".", "-f", "site.conf"}
+	nginx, apache := []string{
+		"nginx", "-p", ".", "-e", "stderr", "-c", "site.conf",
+	}, []string{"apache2", "-X", "-d", ".", "-f", "site.conf"}
 	for name, server := range map[string]struct {
 		config, words string
 		command       []string
 	}{
-		"nginx":                         {strings.Replace(nginxWithFiles, "SETTING", "", 1), ",cache", nginx},
-		"nginx that compresses scripts": {strings.Replace(nginxWithFiles, "SETTING", "gzip_types application/javascript;", 1), ",cache,mirror", nginx},
-		"Apache":                        {apacheWithFiles, ",cache", apache},
+		"nginx": {strings.Replace(nginxWithFiles, "SETTING", "", 1), ",cache", nginx},
+		"nginx that compresses scripts": {
+			strings.Replace(nginxWithFiles, "SETTING", "gzip_types application/javascript;", 1),
+			",cache,mirror", nginx,
+		},
+		"Apache": {apacheWithFiles, ",cache", apache},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTLSWeb(t, serveScripts)
 			root := w.writeScriptedPages(pages)
-			w.runSite("site.conf", strings.ReplaceAll(server.config, "ROOT", root), server.command[0], server.command[1:]...)
+			w.runSite("site.conf", strings.ReplaceAll(server.config, "ROOT", root),
+				server.command[0], server.command[1:]...)
+
 			for n, page := range w.startInspector(withCache).loadInNewContexts(server.words, "shop.test", pages) {
 				if !strings.Contains(page, "<title>30000</title>") {
 					t.Errorf("page %d has not run all of its scripts: %.200s", n, page)
 				}
 			}
+
 			var log []byte
 			eventually.True(t, "the server has logged each request for a script", func() bool {
 				var err error
 				log, err = os.ReadFile(filepath.Join(root, "access.log"))
 				return err == nil && strings.Count(string(log), ".js ") >= 3*pages
 			})
+
 			for n := range 3 {
 				count := func(status int) int { return strings.Count(string(log), fmt.Sprintf("/%d.js %d", n, status)) }
-				w.want(fmt.Sprintf("the 200s and 304s for /%d.js", n), fmt.Sprint(count(http.StatusOK), count(http.StatusNotModified)), "2 3")
+				w.want(fmt.Sprintf("the 200s and 304s for /%d.js", n),
+					fmt.Sprint(count(http.StatusOK), count(http.StatusNotModified)), "2 3")
 			}
 		})
 	}
 }
 
-// serveLikeS3 sends CORS fields and Vary only to a request with an Origin. Only the pages of other.test load the script with crossorigin.
+// serveLikeS3 sends CORS fields and Vary only to a request with an Origin. Only the pages of
+// other.test load the script with crossorigin.
 func serveLikeS3(w http.ResponseWriter, v visit) {
 	if v.Host != "cdn.test" {
 		attribute := map[string]string{"other.test": "crossorigin"}[v.Host]
-		fmt.Fprintf(w, `<!doctype html><link rel="icon" href="data:,"><title>refused</title><script %s src="https://cdn.test/app.js"></script>`, attribute)
+		fmt.Fprintf(w,
+			`<!doctype html><link rel="icon" href="data:,"><title>refused</title><script %s src="https://cdn.test/app.js"></script>`,
+			attribute)
 		return
 	}
+
 	if v.Header.Get("Origin") != "" {
 		w.Header().Set("Access-Control-Allow-Origin", "*")
 		w.Header().Set("Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
 	}
+
 	w.Header().Set("Cache-Control", "max-age=3600")
 	w.Header().Set("Content-Type", "text/javascript")
 	io.WriteString(w, `document.title = "ran"`)

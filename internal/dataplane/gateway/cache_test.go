@@ -42,6 +42,7 @@ func serveScripts(w http.ResponseWriter, v visit) {
 	if strings.HasSuffix(v.URL.Path, "with-length") {
 		w.Header().Set("Content-Length", fmt.Sprint(len(content)))
 	}
+
 	switch strings.TrimSuffix(v.URL.Path, "-with-length") {
 	case "/vary":
 		w.Header().Set("Vary", "*")
@@ -59,8 +60,8 @@ func serveScripts(w http.ResponseWriter, v visit) {
 	io.WriteString(w, content)
 }
 
-// serveValidated sends a script that has only a validator, and a new cookie with each response. The script at /personal.js names the
-// cookie of its request, and so does its ETag.
+// serveValidated sends a script that has only a validator, and a new cookie with each response. The
+// script at /personal.js names the cookie of its request, and so does its ETag.
 func serveValidated(w http.ResponseWriter, v visit) {
 	content, tag := script, "1"
 	if v.URL.Path == "/personal.js" {
@@ -76,11 +77,15 @@ func serveValidated(w http.ResponseWriter, v visit) {
 func (g inspector) loader(parameters string) *crawler {
 	user, password, _ := strings.Cut(g.credentials(parameters), ":")
 	c := g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(user, password)})
-	c.header = http.Header{"Sec-Fetch-Dest": {"script"}, "Cache-Control": {"no-cache"}, "Pragma": {"no-cache"}, "Cookie": {"visitor=1"}}
+	c.header = http.Header{
+		"Sec-Fetch-Dest": {"script"}, "Cache-Control": {"no-cache"},
+		"Pragma": {"no-cache"}, "Cookie": {"visitor=1"},
+	}
 	return c
 }
 
-// loads counts the requests of loaders for path that have reached the site. The gateway's own page checks have no cookie.
+// loads counts the requests of loaders for path that have reached the site. The gateway's own page
+// checks have no cookie.
 func (w *web) loads(path string) (n int) {
 	for _, v := range w.seen() {
 		if v.URL.Path == path && v.Header.Get("Cookie") != "" {
@@ -92,7 +97,8 @@ func (w *web) loads(path string) (n int) {
 
 func isHit(resp *http.Response) bool { return resp.Header.Get("Cache-Status") == "egress-gateway; hit" }
 
-// hitsAgain fetches a URL twice, even if its body breaks off, and reports whether the second response is a hit.
+// hitsAgain fetches a URL twice, even if its body breaks off, and reports whether the second
+// response is a hit.
 func (c *crawler) hitsAgain(address string) (hit bool) {
 	for range 2 {
 		req, _ := http.NewRequest(http.MethodGet, address, nil)
@@ -101,6 +107,7 @@ func (c *crawler) hitsAgain(address string) (hit bool) {
 		if err != nil || resp.StatusCode != http.StatusOK {
 			c.t.Fatalf("%s: %v, %v", address, resp, err)
 		}
+
 		io.Copy(io.Discard, resp.Body)
 		resp.Body.Close()
 		hit = isHit(resp)
@@ -112,7 +119,8 @@ func (c *crawler) hitsAgain(address string) (hit bool) {
 func (r *rig) awaitBill(isWanted func(client.UsageCost) bool) {
 	r.Helper()
 	eventually.Succeeds(r, "the usage is reported", func() error {
-		report, err := r.client.UsageReport(r.Context(), client.UsageByPrincipal, time.Now().Add(-time.Hour), time.Time{})
+		report, err := r.client.UsageReport(r.Context(), client.UsageByPrincipal,
+			time.Now().Add(-time.Hour), time.Time{})
 		r.must(err)
 		if len(report.Usage) != 1 || !isWanted(report.Usage[0]) {
 			return fmt.Errorf("the usage is %+v", report.Usage)
@@ -122,7 +130,9 @@ func (r *rig) awaitBill(isWanted func(client.UsageCost) bool) {
 }
 
 func TestCache_FetchesAScriptOnceAndCountsWhatThatSaves(t *testing.T) {
-	for name, words := range map[string][2]string{"stored by HTTP/1.1": {"", ",mirror"}, "stored by HTTP/2": {",mirror", ""}} {
+	for name, words := range map[string][2]string{
+		"stored by HTTP/1.1": {"", ",mirror"}, "stored by HTTP/2": {",mirror", ""},
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, serveScripts)
 			w.addVendor(sticky(), atFourPerGB)
@@ -130,12 +140,16 @@ func TestCache_FetchesAScriptOnceAndCountsWhatThatSaves(t *testing.T) {
 			for _, path := range []string{"/app", "/app-with-length"} {
 				g.loader(",cache"+words[0]).crawl(10, func(int) string { return path })
 				hit := g.loader(",cache" + words[1]).get(path)
-				if w.loads(path) != 1 || hit.body != script || hit.exit() != "" || hit.Header.Get("Content-Type") != "text/javascript" {
+				if w.loads(path) != 1 || hit.body != script || hit.exit() != "" ||
+					hit.Header.Get("Content-Type") != "text/javascript" {
 					t.Errorf("after %d fetches, %s has %d bytes and %v", w.loads(path), path, len(hit.body), hit.Header)
 				}
 			}
+
 			saved := client.UsageCache{Hits: 20, SavedBytes: 2e6, SavedCost: "0.008", AvoidableCost: "0"}
-			w.awaitBill(func(u client.UsageCost) bool { return u.Cache == saved && u.Connections == 2 && u.Results.OK == 2 })
+			w.awaitBill(func(u client.UsageCost) bool {
+				return u.Cache == saved && u.Connections == 2 && u.Results.OK == 2
+			})
 		})
 	}
 }
@@ -152,9 +166,12 @@ func TestCache_RevalidatesThroughEachSessionsOwnExitAndCountsWhatThatSaves(t *te
 					number := fmt.Sprint(session, n)
 					c.header.Set("X-Number", number)
 					got := c.get("/app.js")
-					w.want("the response "+number, fmt.Sprint(got, " ", got.exit(), " ", got.body == script, got.Header["Set-Cookie"]), "200 1 vendor true [seen="+number+"]")
+					w.want("the response "+number,
+						fmt.Sprint(got, " ", got.exit(), " ", got.body == script, got.Header["Set-Cookie"]),
+						"200 1 vendor true [seen="+number+"]")
 				}
 			}
+
 			var exits, tags []string
 			for _, visit := range w.seen() {
 				if visit.Header.Get("Cookie") != "" { // the gateway's own page checks have none
@@ -162,13 +179,17 @@ func TestCache_RevalidatesThroughEachSessionsOwnExitAndCountsWhatThatSaves(t *te
 					tags = append(tags, cmp.Or(visit.Header.Get("If-None-Match"), "none"))
 				}
 			}
+
 			w.want("the conditions", strings.Join(tags, " "), `none "1" none "1" "1" "1"`)
 			w.want("the exits, and their changes", fmt.Sprint(distinct(exits), len(slices.Compact(exits))), "3 3")
 			if paid := v.bytes.Load(); paid > 3*int64(len(script)) {
 				t.Errorf("the vendor has counted %d bytes", paid)
 			}
+
 			saved := client.UsageCache{Hits: 4, SavedBytes: 400_000, SavedCost: "0.0016", AvoidableCost: "0"}
-			w.awaitBill(func(u client.UsageCost) bool { return u.Cache == saved && u.Connections == 6 && u.Results.OK == 6 })
+			w.awaitBill(func(u client.UsageCost) bool {
+				return u.Cache == saved && u.Connections == 6 && u.Results.OK == 6
+			})
 		})
 	}
 }
@@ -180,6 +201,7 @@ func TestCache_KeepsTheConnectionOfARevalidation(t *testing.T) {
 	for range 20 {
 		c.get("/app.js")
 	}
+
 	if opened := w.connections.Load(); opened > 5 { // a page check has a connection of its own
 		t.Errorf("20 requests have opened %d connections", opened)
 	}
@@ -195,8 +217,10 @@ func TestCache_TwoSessionsGetOnlyTheirOwnPersonalScriptAndCookie(t *testing.T) {
 		c.header.Set("Cookie", cookie)
 		c.header.Set("X-Number", fmt.Sprint(n))
 		got := c.get("/personal.js")
-		w.want("the script and the cookie", fmt.Sprint(got.body, " ", got.Header["Set-Cookie"]), fmt.Sprintf("// %s [seen=%d]", cookie, n))
+		w.want("the script and the cookie", fmt.Sprint(got.body, " ", got.Header["Set-Cookie"]),
+			fmt.Sprintf("// %s [seen=%d]", cookie, n))
 	}
+
 	revalidations := 0
 	for _, v := range w.seen() {
 		if tag := v.Header.Get("If-None-Match"); tag != "" {
@@ -204,6 +228,7 @@ func TestCache_TwoSessionsGetOnlyTheirOwnPersonalScriptAndCookie(t *testing.T) {
 			w.want("the ETag that was sent with "+v.Header.Get("Cookie"), tag, `"`+v.Header.Get("Cookie")+`"`)
 		}
 	}
+
 	if revalidations == 0 {
 		t.Error("no session has revalidated its own script")
 	}
@@ -217,6 +242,7 @@ func TestCache_NoLoginGetsTheFreshScriptOfAnother(t *testing.T) {
 		io.WriteString(w, "// "+login)
 	})
 	w.addVendor(sticky())
+
 	g := w.startInspector(withCache)
 	for n, session := range "aaabacbbbca" {
 		c := g.loader(",cache,session=" + string(session))
@@ -244,7 +270,9 @@ func TestCache_AHitNeedsNoExit(t *testing.T) {
 	c := w.startInspector(withCache).loader(",cache,wait=0")
 	c.get("/app")
 	w.ban("a", "shop.test")
-	eventually.True(t, "the gateway has the ban", func() bool { return c.get("/vary").StatusCode == http.StatusServiceUnavailable })
+	eventually.True(t, "the gateway has the ban", func() bool {
+		return c.get("/vary").StatusCode == http.StatusServiceUnavailable
+	})
 	w.want("a stored script", c.get("/app").String(), "200")
 }
 
@@ -258,11 +286,15 @@ func TestCache_StoresOnlyWholePublicScriptsStylesAndFonts(t *testing.T) {
 			t.Errorf("/%s was stored", path)
 		}
 	}
+
 	if c.hitsAgain("https://shop.test/unframed") || c.hitsAgain("http://shop.test/app") {
 		t.Error("a body without framing or without TLS was stored")
 	}
+
 	eventually.True(t, "the cache holds no body", func() bool { return g.Stats().CacheUsed < 10_000 })
-	for destination, want := range map[string]bool{"script": true, "style": true, "font": true, "document": false, "empty": false, "image": false} {
+	for destination, want := range map[string]bool{
+		"script": true, "style": true, "font": true, "document": false, "empty": false, "image": false,
+	} {
 		c.header.Set("Sec-Fetch-Dest", destination)
 		if got := c.hitsAgain("https://shop.test/" + destination); got != want {
 			t.Errorf("the destination %s is stored: %t, want %t", destination, got, want)
@@ -279,9 +311,11 @@ func TestCache_StoresNothingThatAProxyCouldHaveForged(t *testing.T) {
 	})
 	w.addExit("a")
 	w.setSite(site.Spec{UnverifiedHosts: []string{"shop.test"}})
+
 	g := w.startInspector(withCache)
 	ordinary, signing := g.loader(",cache,name=a"), g.loader(",cache,name=signing")
-	stored := fmt.Sprint(ordinary.hitsAgain("https://cdn.test/app"), ordinary.hitsAgain("https://shop.test/app"), signing.hitsAgain("https://cdn.test/app"))
+	stored := fmt.Sprint(ordinary.hitsAgain("https://cdn.test/app"),
+		ordinary.hitsAgain("https://shop.test/app"), signing.hitsAgain("https://cdn.test/app"))
 	w.want("stored if verified, unverified, and through a vendor with a CA", stored, "true false false")
 }
 
@@ -291,14 +325,18 @@ func TestCache_SharesNothingBetweenPrincipalsOrSelectors(t *testing.T) {
 	g := w.startInspector(withCache)
 	loaders := []*crawler{g.loader(",cache"), g.loader(",cache,country=de"), g.loader(",cache,country=us")}
 	w.client, w.access = w.login(teamToken)
+
 	team := g.loader(",cache")
 	for i, c := range append(loaders, team) {
 		if !c.hitsAgain("https://shop.test/app") || w.loads("/app") != i+1 {
 			t.Errorf("%d clients have caused %d fetches", i+1, w.loads("/app"))
 		}
 	}
+
 	w.setTeam(&server.Principal{Name: "team", Selector: map[string]string{"country": "fr"}})
-	eventually.True(t, "the token's new selector causes a fetch", func() bool { return team.get("/app").exit() == "vendor" })
+	eventually.True(t, "the token's new selector causes a fetch", func() bool {
+		return team.get("/app").exit() == "vendor"
+	})
 }
 
 func TestCache_TokensAndSitesApplyBeforeItInAnOpenTunnel(t *testing.T) {

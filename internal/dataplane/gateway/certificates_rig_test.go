@@ -35,7 +35,8 @@ func (c certified) pem() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }
 
-// tlsWeb is a web whose test chooses the site's certificates. Its plain server has the files that those link to.
+// tlsWeb is a web whose test chooses the site's certificates. Its plain server has the files that
+// those certificates link to.
 type tlsWeb struct {
 	*web
 	root certified
@@ -50,12 +51,14 @@ func newTLSWeb(t *testing.T, files func(http.ResponseWriter, visit)) *tlsWeb {
 	return w
 }
 
-// issue returns a site's certificate for a name with a dot, and otherwise a CA's. Without an issuer, it is self-signed.
+// issue returns a site's certificate for a name with a dot, and otherwise a CA's. Without an
+// issuer, it is self-signed.
 func (w *tlsWeb) issue(name string, issuer certified, change ...func(*certified)) certified {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	w.must(err)
 	c := certified{key: key, Certificate: &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true,
+		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-2 * time.Hour),
+		NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true,
 	}}
 	if strings.Contains(name, ".") {
 		c.DNSNames = []string{name, "*." + name, "other.test"}
@@ -63,12 +66,14 @@ func (w *tlsWeb) issue(name string, issuer certified, change ...func(*certified)
 		c.IsCA = true
 		c.KeyUsage = x509.KeyUsageCertSign
 	}
+
 	for _, f := range change {
 		f(&c)
 	}
 	if issuer.key == nil {
 		issuer = c
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, c.Certificate, issuer.Certificate, c.key.Public(), issuer.key)
 	w.must(err)
 	c.Certificate, err = x509.ParseCertificate(der)
@@ -93,7 +98,9 @@ func presenting(chain ...certified) *tls.Config {
 }
 
 func (w *tlsWeb) startSite(config *tls.Config) {
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { io.WriteString(rw, "page") }))
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+		io.WriteString(rw, "page")
+	}))
 	s.TLS = config
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
@@ -101,23 +108,30 @@ func (w *tlsWeb) startSite(config *tls.Config) {
 	w.siteAddress = s.Listener.Addr().String()
 }
 
-// addExit starts a proxy that leads port 443 of every host to the site, and every other port to the files. It returns its Proxy.
+// addExit starts a proxy that leads port 443 of every host to the site, and every other port to the
+// files. It returns its Proxy.
 func (w *tlsWeb) addExit(name string, change ...func(*fleet.Proxy)) *fleet.Proxy {
-	_, address, _ := w.serve(forwardproxy.Config{SOCKS5: true, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		to := w.plain.Addr().String()
-		if strings.HasSuffix(address, ":443") {
-			to = w.siteAddress
-		}
-		c, err := new(net.Dialer).DialContext(ctx, network, to)
-		if err == nil {
-			w.connections.Add(1)
-			w.exits.Store(c.LocalAddr().String(), name)
-		}
-		return c, err
-	}})
+	_, address, _ := w.serve(forwardproxy.Config{SOCKS5: true,
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			to := w.plain.Addr().String()
+			if strings.HasSuffix(address, ":443") {
+				to = w.siteAddress
+			}
+
+			c, err := new(net.Dialer).DialContext(ctx, network, to)
+			if err == nil {
+				w.connections.Add(1)
+				w.exits.Store(c.LocalAddr().String(), name)
+			}
+			return c, err
+		}})
+
 	p := &fleet.Proxy{
-		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": name},
-		Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port())},
+		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true,
+		Attributes: map[string]string{"name": name},
+		Endpoint: fleet.Endpoint{
+			Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port()),
+		},
 	}
 	w.put(p, change...)
 	return p

@@ -37,6 +37,7 @@ func TestCertificates_SitesThatABrowserOpensAreServed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	onlySuite := func(suite uint16) func(*tlsWeb) *tls.Config {
 		return func(w *tlsWeb) *tls.Config {
 			config := presenting(w.issue("shop.test", w.root, keyed(rsaKey)))
@@ -45,6 +46,7 @@ func TestCertificates_SitesThatABrowserOpensAreServed(t *testing.T) {
 			return config
 		}
 	}
+
 	for name, config := range map[string]func(*tlsWeb) *tls.Config{
 		"RSA key exchange with GCM": onlySuite(tls.TLS_RSA_WITH_AES_256_GCM_SHA384),
 		"RSA key exchange with CBC": onlySuite(tls.TLS_RSA_WITH_AES_128_CBC_SHA),
@@ -56,7 +58,8 @@ func TestCertificates_SitesThatABrowserOpensAreServed(t *testing.T) {
 		},
 		"an expired cross-signature of the root": func(w *tlsWeb) *tls.Config {
 			ca := w.issue("CA", w.root)
-			return presenting(w.issue("shop.test", ca), ca, w.issue("Root", w.issue("Old", certified{}), keyed(w.root.key), expired))
+			return presenting(w.issue("shop.test", ca), ca,
+				w.issue("Root", w.issue("Old", certified{}), keyed(w.root.key), expired))
 		},
 		"a negative serial number": func(w *tlsWeb) *tls.Config { return presenting(w.withNegativeSerial()) },
 		"an optional client certificate": func(w *tlsWeb) *tls.Config {
@@ -83,8 +86,10 @@ func (w *tlsWeb) withNegativeSerial() certified {
 		Signed, Algorithm asn1.RawValue
 		Signature         asn1.BitString
 	}
-	_, err := asn1.Unmarshal(bytes.Replace(leaf.Raw, []byte{0x71, 0x72, 0x73, 0x74}, []byte{0x81, 0x72, 0x73, 0x74}, 1), &parts)
+	_, err := asn1.Unmarshal(bytes.Replace(leaf.Raw, []byte{0x71, 0x72, 0x73, 0x74}, []byte{0x81, 0x72, 0x73, 0x74}, 1),
+		&parts)
 	w.must(err)
+
 	digest := sha256.Sum256(parts.Signed.FullBytes)
 	signature, err := ecdsa.SignASN1(rand.Reader, w.root.key.(*ecdsa.PrivateKey), digest[:])
 	w.must(err)
@@ -133,7 +138,8 @@ func (w *tlsWeb) writeFile(content []byte) string {
 	return path
 }
 
-// opensslSite is a site that sends what the test writes to its input, and renegotiates on request. Go's server cannot.
+// opensslSite is a site that sends what the test writes to its input, and renegotiates on request.
+// Go's server cannot.
 type opensslSite struct {
 	input  io.Writer
 	output *bufio.Scanner
@@ -144,9 +150,11 @@ func (w *tlsWeb) startOpenSSL(options ...string) *opensslSite {
 	key, err := x509.MarshalPKCS8PrivateKey(leaf.key)
 	w.must(err)
 	file := w.writeFile(append(leaf.pem(), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...))
-	server := openssl(w.T, append([]string{"s_server", "-accept", "127.0.0.1:0", "-cert", file, "-state"}, options...)...)
+	server := openssl(w.T,
+		append([]string{"s_server", "-accept", "127.0.0.1:0", "-cert", file, "-state"}, options...)...)
 	input, err := server.StdinPipe()
 	w.must(err)
+
 	output, err := server.StdoutPipe()
 	w.must(err)
 	server.Stderr = server.Stdout
@@ -183,7 +191,9 @@ func testRenegotiations(t *testing.T, mirror bool) {
 	w := newTLSWeb(t, echoExit)
 	server := w.startOpenSSL("-tls1_2")
 	w.addExit("a")
-	w.setSite(site.Spec{Mirror: mirror, ControlPath: "/health"}) // a check of the front page would take the server's only connection
+
+	// a check of the front page would take the server's only connection
+	w.setSite(site.Spec{Mirror: mirror, ControlPath: "/health"})
 	g := w.startInspector()
 	tunnel := g.openShop()
 	const request = "POST / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 0\r\n\r\n"
@@ -196,6 +206,7 @@ func testRenegotiations(t *testing.T, mirror bool) {
 		io.WriteString(server.input, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\npage")
 		w.want("the response", text(tunnel.next("POST")), "page")
 	}
+
 	io.WriteString(tunnel.Conn, request)
 	server.await("POST /")
 	accepted := 0
@@ -211,7 +222,8 @@ func TestIntermediates_AreFetchedOnceThroughTheExit(t *testing.T) {
 		"DER": func(_ *tlsWeb, c certified) []byte { return c.Raw },
 		"PEM": func(_ *tlsWeb, c certified) []byte { return c.pem() },
 		"PKCS7": func(w *tlsWeb, c certified) []byte {
-			file, err := openssl(w.T, "crl2pkcs7", "-nocrl", "-outform", "DER", "-certfile", w.writeFile(append(w.root.pem(), c.pem()...))).Output()
+			file, err := openssl(w.T, "crl2pkcs7", "-nocrl", "-outform", "DER",
+				"-certfile", w.writeFile(append(w.root.pem(), c.pem()...))).Output()
 			w.must(err)
 			return file
 		},
@@ -229,11 +241,13 @@ func TestIntermediates_AreFetchedOnceThroughTheExit(t *testing.T) {
 			lower := w.issue("Lower", upper, linksTo("http://ca.test/moved"))
 			files["/upper"] = encode(w, upper)
 			files["/lower"] = encode(w, lower)
-			w.startSite(presenting(w.issue("shop.test", lower, linksTo("ldap://ca.test/lower", "http://ca.test/lower"))))
+			w.startSite(presenting(w.issue("shop.test", lower,
+				linksTo("ldap://ca.test/lower", "http://ca.test/lower"))))
 			w.addExit("a")
 			w.addExit("b", func(p *fleet.Proxy) { p.Endpoint.Scheme = "socks5" })
 			w.want("the statuses", fmt.Sprint(w.startInspector().crawler("").crawl(16, numbered)), "map[200:16]")
-			w.want("the downloads", fmt.Sprint(w.count("/lower"), w.count("/moved"), w.count("/upper"), len(w.seen())), "1 1 1 3")
+			w.want("the downloads",
+				fmt.Sprint(w.count("/lower"), w.count("/moved"), w.count("/upper"), len(w.seen())), "1 1 1 3")
 		})
 	}
 }
@@ -241,9 +255,12 @@ func TestIntermediates_AreFetchedOnceThroughTheExit(t *testing.T) {
 func TestIntermediates_ReplaceAnExpiredOneAndCountInTheUsage(t *testing.T) {
 	const padding = 50_000
 	var current certified
-	w := newTLSWeb(t, func(rw http.ResponseWriter, _ visit) { rw.Write(append(current.pem(), make([]byte, padding)...)) })
+	w := newTLSWeb(t, func(rw http.ResponseWriter, _ visit) {
+		rw.Write(append(current.pem(), make([]byte, padding)...))
+	})
 	current = w.issue("CA", w.root)
-	w.startSite(presenting(w.issue("shop.test", current, linksTo("http://ca.test/")), w.issue("CA", w.root, keyed(current.key), expired)))
+	w.startSite(presenting(w.issue("shop.test", current, linksTo("http://ca.test/")),
+		w.issue("CA", w.root, keyed(current.key), expired)))
 	w.addExit("a", capped)
 	w.want("the response", w.startInspector().crawler("").get("/").String(), "200 1")
 	eventually.True(t, "the download is in the usage", func() bool {
@@ -256,7 +273,8 @@ func TestIntermediates_ReplaceAnExpiredOneAndCountInTheUsage(t *testing.T) {
 }
 
 func TestIntermediates_ABadLinkIsRefusedWithinBounds(t *testing.T) {
-	// The exit leads every address to the test's own server, which would deliver the right certificate at /ca.
+	// The exit leads every address to the test's own server, which would deliver the right
+	// certificate at /ca.
 	for name, c := range map[string]struct {
 		link      string
 		downloads int
@@ -303,6 +321,7 @@ func TestIntermediates_ABadLinkIsRefusedWithinBounds(t *testing.T) {
 					<-v.Context().Done()
 				}
 			})
+
 			ca = w.issue("CA", w.root)
 			forged = w.issue("CA", certified{}, keyed(ca.key))
 			leaf = w.issue("shop.test", ca, linksTo(c.link))
@@ -331,6 +350,7 @@ func TestIntermediates_AForgedDownloadSpoilsNothingForAnotherProxy(t *testing.T)
 	w.addExit("honest")
 	w.addExit("forger")
 	w.addExit("vendor", func(p *fleet.Proxy) { p.SiteCA = string(vendorRoot.pem()) })
+
 	g := w.startInspector()
 	w.want("through the vendor", g.crawler(",name=vendor").get("/").String(), "200 1")
 	w.want("through the forger", g.crawler(",name=forger").get("/").String(), untrusted)
@@ -355,7 +375,9 @@ func TestTrust_ASiteSkipsVerificationOnlyForItsHostsAndNamespaceAndWhileItSaysSo
 	w.want("an exit of another namespace", g.crawler(",name=foreign").get("/").String(), untrusted)
 
 	w.setSite(site.Spec{})
-	eventually.True(t, "the idle connection is no longer used", func() bool { return crawler.get("/").String() == untrusted })
+	eventually.True(t, "the idle connection is no longer used", func() bool {
+		return crawler.get("/").String() == untrusted
+	})
 }
 
 func TestTrust_AProxysCACountsOnlyThroughThatProxyAndWhileItHasIt(t *testing.T) {
@@ -373,5 +395,7 @@ func TestTrust_AProxysCACountsOnlyThroughThatProxyAndWhileItHasIt(t *testing.T) 
 	w.want("through another proxy", g.crawler(",name=other").get("/").String(), untrusted)
 
 	w.put(vendor)
-	eventually.True(t, "the idle connection is no longer used", func() bool { return crawler.get("/").String() == untrusted })
+	eventually.True(t, "the idle connection is no longer used", func() bool {
+		return crawler.get("/").String() == untrusted
+	})
 }

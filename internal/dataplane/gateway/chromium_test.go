@@ -17,15 +17,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// withoutCredentials returns the address of a proxy that adds them, because Chromium takes none from its command line. It serves only
-// tunnels to rawHost and to hosts below .test.
+// withoutCredentials returns the address of a proxy that adds them, because Chromium takes none
+// from its command line. It serves only tunnels to rawHost and to hosts below .test.
 func (g inspector) withoutCredentials(parameters string) string {
 	l := servers.TCP(g, func(browser net.Conn) {
 		in := bufio.NewReader(browser)
 		req, err := http.ReadRequest(in)
-		if err != nil || req.Method != http.MethodConnect || !strings.HasSuffix(req.URL.Hostname(), ".test") && req.URL.Hostname() != rawHost {
+		if err != nil || req.Method != http.MethodConnect ||
+			!strings.HasSuffix(req.URL.Hostname(), ".test") && req.URL.Hostname() != rawHost {
 			return
 		}
+
 		gateway, err := net.Dial("tcp", g.address)
 		if err != nil {
 			return
@@ -41,13 +43,18 @@ func (g inspector) withoutCredentials(parameters string) string {
 
 // load returns the page once Chromium has loaded all its parts. A proxy without a scheme speaks HTTP.
 func (g inspector) load(proxy, address string) string {
-	ctx, cancel := context.WithTimeout(g.Context(), 5*time.Minute) // a thousand images take most of a minute on a busy machine
+	// a thousand images take most of a minute on a busy machine
+	ctx, cancel := context.WithTimeout(g.Context(), 5*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-		"--disable-component-update", "--ignore-certificate-errors", "--user-data-dir="+g.TempDir(), "--proxy-server="+proxy, "--dump-dom")
+
+	cmd := exec.CommandContext(ctx, "chromium", "--headless", "--disable-gpu",
+		"--disable-quic", "--no-first-run", "--disable-background-networking",
+		"--disable-component-update", "--ignore-certificate-errors",
+		"--user-data-dir="+g.TempDir(), "--proxy-server="+proxy, "--dump-dom")
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "--no-sandbox")
 	}
+
 	cmd.Args = append(cmd.Args, address)
 	cmd.WaitDelay = time.Second
 	page, err := cmd.Output()
@@ -71,11 +78,14 @@ func TestChromium_LoadsPagesWhoseImagesAnotherSiteRejects(t *testing.T) {
 			g, _ := w.startStoppedInspector()
 			proxy := g.withoutCredentials(",inspect,session=browser")
 			for n := range 4 {
-				if page := g.load(proxy, "https://shop.test"+numbered(n)); !strings.Contains(page, "cdn.test"+numbered(n)) {
+				if page := g.load(proxy,
+					"https://shop.test"+numbered(n)); !strings.Contains(page, "cdn.test"+numbered(n)) {
 					t.Errorf("page %d is %q", n, page)
 				}
 			}
-			w.want("the exits that the two sites have seen", fmt.Sprint(w.exitsOf("shop.test"), w.exitsOf("cdn.test")), "1 1")
+
+			w.want("the exits that the two sites have seen",
+				fmt.Sprint(w.exitsOf("shop.test"), w.exitsOf("cdn.test")), "1 1")
 			w.want("in cooldown", w.cooling(), "")
 		})
 	}

@@ -35,6 +35,7 @@ func (w *web) addTerseProxy(name string, status int) *terseProxy {
 		if err != nil {
 			return true
 		}
+
 		if strings.HasPrefix(req.Host, "down") || p.broken.Load() || p.flakes.Add(-1) >= 0 {
 			p.refusals.Add(1)
 			if status != closesSocket {
@@ -84,13 +85,15 @@ func TestDeadLink_FailsAfterFewTriesAndIsNoPage(t *testing.T) {
 			proxy := w.addTerseProxy("a", c.status)
 			g := w.startInspector()
 			w.want("a page", g.crawler("").get("/page").String(), "200 1")
-			w.want("the dead link", fmt.Sprint(g.crawler(c.parameters).get(c.scheme+"://down.test/dead").StatusCode), c.want)
+			w.want("the dead link",
+				fmt.Sprint(g.crawler(c.parameters).get(c.scheme+"://down.test/dead").StatusCode), c.want)
 			if tries := proxy.refusals.Load(); tries > c.mostTries {
 				t.Errorf("the proxy has got %d tries, want at most %d", tries, c.mostTries)
 			}
 			if history := w.history("/dead"); strings.HasSuffix(history, ": ok") {
 				t.Errorf("the request counts as a page: %s", history)
 			}
+
 			if _, failed := w.probed.Load("a"); failed {
 				t.Error("the proxy is reported as failing")
 			}
@@ -118,6 +121,7 @@ func TestDeadLink_A404IsAPageOnceTheHostHasWorked(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+
 	c := w.startInspector().crawler("")
 	for _, path := range []string{"/robots.txt", "/", "/missing"} {
 		c.get("http://shop.test" + path)
@@ -170,6 +174,7 @@ func TestDeadLink_ARequestOutlastsTheRenewalOfAList(t *testing.T) {
 			for n := range min(earlierHosts, 3) { // So few hosts in a row are taken for dead links.
 				c.get(fmt.Sprintf("https://lost%d.test/", n))
 			}
+
 			page := inBackground(func() got { return c.get("https://new.test/") })
 			w.awaitDoubt("old")
 			w.setHealth("old", fleet.Unhealthy)
@@ -189,6 +194,7 @@ func TestDeadLink_AProxyThatFailsForEveryHostIsToBlameAndNotTheSite(t *testing.T
 		w.must(err)
 		return len(status.Findings)
 	}
+
 	proxy.broken.Store(true)
 	page := inBackground(func() got { return c.get("http://shop.test/during") })
 	w.awaitDoubt("a")

@@ -12,26 +12,37 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// largeBody is the length above which a body is written to the front end's own sink, which can copy it from socket to socket. It takes so
-// many writes that one of them fails if the client leaves.
+// largeBody is the length above which a body is written directly to the front end's sink, which can
+// copy it from socket to socket. Such a body takes so many writes that one of them fails if the
+// client disconnects.
 const largeBody = 1 << 20
 
-// delivery is the body of a response on its way to the client. It finds out whether the client gets all of it.
+// delivery is the body of a response on its way to the client. It detects whether the client
+// receives the whole body.
 type delivery struct {
 	message.Body
 	message.Sink
 	g   *Gateway
 	req *pipeline.Request
-	// length is that of the response's head, and pending says that the sink has not flushed the head or some content yet.
+	// length is that of the response's head, and pending says that the sink has not flushed the
+	// head or some content yet.
 	length  int64
 	pending bool
 	// problem is the error code with which the request ends, or empty if the client has the whole body.
 	problem string
 }
 
-// watchDelivery makes req end as failed unless its client gets the whole body of resp, or as much as it wants.
+// watchDelivery wraps the body of resp, so that req is recorded as failed unless its client
+// receives the whole body, or as much of the body as the client wants.
 func (g *Gateway) watchDelivery(req *pipeline.Request, resp *message.Response) {
-	resp.Body = &delivery{Body: resp.Body, g: g, req: req, length: resp.Length, pending: true, problem: gatewayapi.CodeClientLeft}
+	resp.Body = &delivery{
+		Body:    resp.Body,
+		g:       g,
+		req:     req,
+		length:  resp.Length,
+		pending: true,
+		problem: gatewayapi.CodeClientLeft,
+	}
 }
 
 // Stream implements message.Body.
@@ -41,6 +52,7 @@ func (d *delivery) Stream(sink message.Sink) error {
 		d.Sink = sink
 		sink = d
 	}
+
 	mayWantPart := d.length > largeBody || d.req.Record.Ending.Status == http.StatusPartialContent
 	getsPart := mayWantPart && !d.req.Client.Left()
 	err := d.Body.Stream(sink)
@@ -54,14 +66,17 @@ func (d *delivery) Stream(sink message.Sink) error {
 			d.req.LastTry.Report(&exits.Outcome{Kind: exits.BrokeOff})
 		}
 	}
+
 	if d.problem == gatewayapi.CodeClientLeft && getsPart && d.leftOnPurpose() {
 		d.problem = ""
 	}
 	return err
 }
 
-// leftOnPurpose reports whether a client that has closed a file early has all that it wants of the response. A download manager such as
-// aria2 closes a response where its next range begins. Any other client has hardly met a timeout so soon.
+// leftOnPurpose reports whether a client that has closed a download early already has all that it
+// wants of the response. A download manager such as aria2, which requests ranges, closes a response
+// where its next range begins. Any other client counts only if it has left so soon that a timeout
+// is unlikely to be the cause.
 func (d *delivery) leftOnPurpose() bool {
 	return d.g.ranged.has(d.req) || d.g.o.Clock.Since(d.req.Record.Arrived) < quality.LeastSilence
 }
@@ -78,8 +93,9 @@ func (d *delivery) Flush() error {
 	return d.Sink.Flush()
 }
 
-// End implements message.Sink. The first write to a closed connection succeeds, and a client that has everything may leave at once. So the
-// moment before the last write is the only one at which to ask.
+// End implements message.Sink. It checks whether the client has disconnected, which is only
+// possible just before the last write: the first write to a closed connection still succeeds, and a
+// client that has received everything may disconnect at once.
 func (d *delivery) End(trailer []message.Field) {
 	hasAllContent := d.length >= 0 && !d.pending
 	if !hasAllContent && !d.wasPrompt() && d.req.Client.Left() {
@@ -88,7 +104,8 @@ func (d *delivery) End(trailer []message.Field) {
 	d.Sink.End(trailer)
 }
 
-// wasPrompt reports whether the whole body was there before any client would give up. Such a page is not worth a system call.
+// wasPrompt reports whether the whole body has arrived from the site before any client would time
+// out. For such a page, checking whether the client has left is not worth a system call.
 func (d *delivery) wasPrompt() bool {
 	isWhole := d.length >= 0 && d.req.Received >= d.length
 	return isWhole && d.req.Took < timing.Recheck

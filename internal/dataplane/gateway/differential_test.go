@@ -21,17 +21,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestDifferential has curl make the same exchanges through a tunnel and with inspection. DIFFERENTIAL_SEEDS sets how many mixes it tries.
+// TestDifferential has curl make the same exchanges through a tunnel and with inspection.
+// DIFFERENTIAL_SEEDS sets how many mixes it tries.
 func TestDifferential(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
 	tier.Standard(t)
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}
+
 	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("DIFFERENTIAL_SEEDS"), "1"), 10, 16)
 	if err != nil {
 		t.Fatal("DIFFERENTIAL_SEEDS: ", err)
 	}
+
 	for seed := range seeds {
 		t.Run(fmt.Sprint("HTTP/1.1, seed ", seed), func(t *testing.T) { compareOverHTTP1(t, seed) })
 		t.Run(fmt.Sprint("HTTP/2, seed ", seed), func(t *testing.T) { compareOverHTTP2(t, seed) })
@@ -40,7 +43,9 @@ func TestDifferential(t *testing.T) { //nolint:tparallel // the rig calls t.Para
 }
 
 func compareOverHTTP1(t *testing.T, seed uint64) {
-	site := &mixSite{options: []string{"--http1.1"}, mix: newMix(seed, 80, oddMethods, oddRequests, oddHeads, oddFramings)}
+	site := &mixSite{
+		options: []string{"--http1.1"}, mix: newMix(seed, 80, oddMethods, oddRequests, oddHeads, oddFramings),
+	}
 	g := newRawWeb(t, site.respond).startInspector()
 	site.compare(t, site.fetch(g, ""), site.fetch(g, ",inspect"))
 }
@@ -53,6 +58,7 @@ func (s *mixSite) compare(t *testing.T, tunneled, inspected []observed) {
 			t.Logf("curl fails with %s through a tunnel for %q", want.exitCode, x.traits)
 			continue
 		}
+
 		compared++
 		if got.exitCode != "0" || !got.inspected || want.inspected {
 			t.Errorf("%q: curl ends with %s, and the response is inspected: %t", x.traits, got.exitCode, got.inspected)
@@ -60,6 +66,7 @@ func (s *mixSite) compare(t *testing.T, tunneled, inspected []observed) {
 		wantSameLines(t, fmt.Sprintf("%q at the client", x.traits), got.response, want.response)
 		wantSameLines(t, fmt.Sprintf("%q at the site", x.traits), got.requests, want.requests)
 	}
+
 	if compared < len(s.mix)*2/3 {
 		t.Errorf("only %d of %d exchanges work through a tunnel", compared, len(s.mix))
 	}
@@ -153,7 +160,10 @@ var oddRequests = []trait{
 	{"many request fields", requestFields(numberedFields(900)...)},
 	{"a Host in another spelling", requestFields("hOST: EXAMPLE.com.:443")},
 	{"odd request fields", requestFields("x_a.b:1", "X-Empty;", "X-Name: \xe4\t\xff ", "Cookie: a=1", "cookie: b=2")},
-	{"an upgrade that the site ignores", requestFields("Connection: keep-alive", "Upgrade-Insecure-Requests: 1", "Upgrade: TLS/1.2")},
+	{
+		"an upgrade that the site ignores",
+		requestFields("Connection: keep-alive", "Upgrade-Insecure-Requests: 1", "Upgrade: TLS/1.2"),
+	},
 }
 
 func statusLine(line string) func(*oddExchange) { return func(x *oddExchange) { x.statusLine = line } }
@@ -240,10 +250,13 @@ func newMix(seed uint64, exchanges int, kinds ...[]trait) []*oddExchange {
 	for i := range mix {
 		size := []int{0, 1, 700, 70_000, 200_000}[random.IntN(5)]
 		mix[i] = &oddExchange{
-			target: "/", statusLine: "HTTP/1.1 200 OK", lineBreak: "\r\n", requestFields: []string{fmt.Sprint("X-Case: ", i)},
-			content: strings.Repeat("HTTP/1.1 200 OK\r\n\r\n0\r\n\r\n", size)[:size], segment: size/50 + 1<<random.IntN(18),
+			target: "/", statusLine: "HTTP/1.1 200 OK", lineBreak: "\r\n",
+			requestFields: []string{fmt.Sprint("X-Case: ", i)},
+			content:       strings.Repeat("HTTP/1.1 200 OK\r\n\r\n0\r\n\r\n", size)[:size],
+			segment:       size/50 + 1<<random.IntN(18),
 		}
 	}
+
 	for _, traits := range kinds {
 		for n, i := range random.Perm(len(mix)) {
 			chosen := traits[n%len(traits)]
@@ -264,17 +277,20 @@ type mixSite struct {
 	requests map[int][]string
 }
 
-// connectionField matches what describes one connection, which the gateway has two of.
+// connectionField matches the header fields that describe a single connection. The gateway has two
+// connections, one to each side.
 var connectionField = regexp.MustCompile(`(?i)^(Connection|Upgrade):`)
 
 func (s *mixSite) note(i int, head []string, body []byte, err error) {
 	lines := slices.DeleteFunc(head, connectionField.MatchString)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.requests[i] = append(append(s.requests[i], lines...), fmt.Sprintf("%d bytes, %x, %v", len(body), sha256.Sum256(body), err))
+	s.requests[i] = append(append(s.requests[i], lines...),
+		fmt.Sprintf("%d bytes, %x, %v", len(body), sha256.Sum256(body), err))
 }
 
-// isControl reports whether a request is the gateway's, which looks for a page that can serve as a control.
+// isControl reports whether a request is the gateway's, which looks for a page that can serve as a
+// control.
 func (x *oddExchange) isControl(header http.Header, target string) bool {
 	withoutCookies := header.Get("Cookie") == "" && strings.Contains(strings.Join(x.requestFields, ""), "Cookie")
 	return withoutCookies || strings.HasPrefix(target, "/?_=")
@@ -289,16 +305,19 @@ func (s *mixSite) respond(r rawRequest) bool {
 	if r.Header.Get("Expect") != "" {
 		io.WriteString(r.conn, "HTTP/1.1 100 Continue\r\n\r\n")
 	}
+
 	body, err := io.ReadAll(r.Body)
 	s.note(i, strings.Split(r.head, "\r\n"), body, err)
 	fields := x.fields
 	if x.end != staysOpen { // or the next request would race with the close
 		fields = append(slices.Clone(fields), "Connection: close")
 	}
+
 	response := x.interim + x.statusLine + x.lineBreak + strings.Join(fields, x.lineBreak) + x.lineBreak + x.lineBreak
 	if r.Method != "HEAD" {
 		response += x.framedContent
 	}
+
 	for segment := range slices.Chunk([]byte(response), x.segment+len(response)/200) {
 		r.conn.Write(segment)
 	}
@@ -324,23 +343,29 @@ func (s *mixSite) fetch(g inspector, parameters string) []observed {
 	for i, x := range s.mix {
 		g.must(os.WriteFile(file("fields", i), []byte(strings.Join(x.requestFields, "\n")), 0o600))
 		args = append(args, s.options...)
-		args = append(args, "--silent", "--insecure", "--max-time", "60", "--expect100-timeout", "60", "--suppress-connect-headers",
-			"--noproxy", "", "--proxy", "http://"+g.address, "--proxy-user", g.credentials(parameters), "--write-out", fmt.Sprintf("%03d:%%{exitcode} ", i),
-			"--dump-header", file("head", i), "--output", file("body", i), "--header", "@"+file("fields", i), "--request-target", x.target, "--request", x.method)
+		args = append(args, "--silent", "--insecure", "--max-time", "60",
+			"--expect100-timeout", "60", "--suppress-connect-headers",
+			"--noproxy", "", "--proxy", "http://"+g.address, "--proxy-user",
+			g.credentials(parameters), "--write-out", fmt.Sprintf("%03d:%%{exitcode} ", i),
+			"--dump-header", file("head", i), "--output", file("body", i), "--header",
+			"@"+file("fields", i), "--request-target", x.target, "--request", x.method)
 		if x.method == "HEAD" {
 			args = append(args, "--head")
 		}
+
 		if x.upload != "" {
 			g.must(os.WriteFile(file("upload", i), []byte(x.upload), 0o600))
 			args = append(args, "--data-binary", "@"+file("upload", i))
 		}
 		args = append(args, "https://"+rawHost, "--next")
 	}
+
 	out, err := exec.CommandContext(g.Context(), "curl", args[:len(args)-1]...).Output()
 	codes, requests := strings.Fields(string(out)), s.takeRequests()
 	if len(codes) != len(s.mix) {
 		g.Fatalf("curl: %v, after %q", err, out)
 	}
+
 	slices.Sort(codes)
 	all := make([]observed, len(s.mix))
 	for i, x := range s.mix {
@@ -350,8 +375,10 @@ func (s *mixSite) fetch(g inspector, parameters string) []observed {
 			body = nil
 		}
 		all[i] = observed{
-			exitCode: codes[i][len("000:"):], inspected: bytes.Contains(bytes.ToLower(head), []byte("x-egress-tries: 1\r\n")), requests: requests[i],
-			response: append(x.meaningOf(string(head)), fmt.Sprintf("%d bytes, %x", len(body), sha256.Sum256(body))),
+			exitCode:  codes[i][len("000:"):],
+			inspected: bytes.Contains(bytes.ToLower(head), []byte("x-egress-tries: 1\r\n")),
+			requests:  requests[i],
+			response:  append(x.meaningOf(string(head)), fmt.Sprintf("%d bytes, %x", len(body), sha256.Sum256(body))),
 		}
 	}
 	return all
@@ -372,8 +399,9 @@ var (
 	ownField   = regexp.MustCompile(`(?i)^(Connection|Transfer-Encoding|X-Egress-Proxy|X-Egress-Tries)$`)
 )
 
-// meaningOf returns the statuses, fields and trailers in what curl has dumped, in their order and letter case. It leaves out white space,
-// lines that are no fields, repeated lengths and the gateway's own fields.
+// meaningOf returns the statuses, fields and trailers in what curl has dumped, in their order and
+// letter case. It leaves out white space, lines that are no fields, repeated lengths and the
+// gateway's own fields.
 func (x *oddExchange) meaningOf(dump string) (lines []string) {
 	for line := range strings.SplitSeq(fold.ReplaceAllString(dump, " "), "\n") {
 		line = strings.ReplaceAll(line, "\r", " ")

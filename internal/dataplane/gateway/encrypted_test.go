@@ -74,7 +74,8 @@ func (r *rig) newKeyPair() (pair *tls.Certificate, certificate string) {
 	return &parsed, string(s.Data["tls.crt"])
 }
 
-// addCapturedProxy starts a Managed proxy that presents pair, or speaks plain HTTP if that is nil. The fleet expects the certificate pinned.
+// addCapturedProxy starts a Managed proxy that presents pair, or speaks plain HTTP if that is nil.
+// The fleet expects the certificate pinned.
 func (r *rig) addCapturedProxy(name string, pair *tls.Certificate, pinned string) *capture {
 	c := &capture{Listener: servers.Listen(r, ports.Address(r))}
 	var served net.Listener = c
@@ -90,13 +91,15 @@ func (r *rig) addCapturedProxy(name string, pair *tls.Certificate, pinned string
 			return new(net.Dialer).DialContext(ctx, network, r.site.Listener.Addr().String())
 		},
 	})
+
 	endpoint := fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: servers.Port(c)}
 	if pinned != "" {
 		endpoint.Scheme, endpoint.Certificate = "https", pinned
 	}
 	r.put(&fleet.Proxy{
-		Key: key(name), UID: name, Mode: v1alpha1.ModeManaged, Provisioned: true, Attributes: map[string]string{"name": name},
-		Endpoint: endpoint, Credentials: &provider.Credentials{Username: "user", Password: "the-password"},
+		Key: key(name), UID: name, Mode: v1alpha1.ModeManaged, Provisioned: true,
+		Attributes: map[string]string{"name": name},
+		Endpoint:   endpoint, Credentials: &provider.Credentials{Username: "user", Password: "the-password"},
 	})
 	return c
 }
@@ -106,7 +109,11 @@ var capturedLogin = base64.StdEncoding.EncodeToString([]byte("user:the-password"
 func TestEncryption_ACaptureShowsNeitherThePasswordNorTheSite(t *testing.T) {
 	r := newRig(t)
 	pair, certificate := r.newKeyPair()
-	captures := map[string]*capture{"plain": r.addCapturedProxy("plain", nil, ""), "encrypted": r.addCapturedProxy("encrypted", pair, certificate)}
+	captures := map[string]*capture{
+		"plain":     r.addCapturedProxy("plain", nil, ""),
+		"encrypted": r.addCapturedProxy("encrypted", pair, certificate),
+	}
+
 	g := r.startGateway()
 	for name, c := range captures {
 		r.want("a tunnel", g.via("shop.test", ",name="+name), name)
@@ -125,23 +132,29 @@ func TestEncryption_AProxyWithAnotherCertificateIsNeverUsed(t *testing.T) {
 	other, _ := r.newKeyPair()
 	r.addCapturedProxy("good", pair, certificate)
 	impostors := map[string]*capture{
-		"other":   r.addCapturedProxy("other", other, certificate),
-		"copied":  r.addCapturedProxy("copied", &tls.Certificate{Certificate: pair.Certificate, PrivateKey: other.PrivateKey}, certificate),
-		"chained": r.addCapturedProxy("chained", &tls.Certificate{Certificate: [][]byte{other.Certificate[0], pair.Certificate[0]}, PrivateKey: other.PrivateKey}, certificate),
-		"plain":   r.addCapturedProxy("plain", nil, certificate),
+		"other": r.addCapturedProxy("other", other, certificate),
+		"copied": r.addCapturedProxy("copied",
+			&tls.Certificate{Certificate: pair.Certificate, PrivateKey: other.PrivateKey}, certificate),
+		"chained": r.addCapturedProxy("chained", &tls.Certificate{
+			Certificate: [][]byte{other.Certificate[0], pair.Certificate[0]}, PrivateKey: other.PrivateKey,
+		}, certificate),
+		"plain": r.addCapturedProxy("plain", nil, certificate),
 	}
+
 	g := r.startGateway()
 	for name := range impostors {
 		if got := g.connect("shop.test", ",name="+name); got.StatusCode != http.StatusBadGateway {
 			t.Errorf("a tunnel through %s got %s", name, got.Status)
 		}
 	}
+
 	r.want("a tunnel through the genuine proxy", g.via("shop.test", ",name=good"), "good")
 	for range 5 { // There are more impostors than one request has tries.
 		if got := g.via("shop.test", ""); got != "good" && got != "502 upstream_failed" {
 			t.Errorf("a tunnel through any proxy got %s", got)
 		}
 	}
+
 	for name, c := range impostors {
 		if c.logins.Load() > 0 || c.shows(capturedLogin) {
 			t.Errorf("%s has received the password", name)

@@ -21,14 +21,17 @@ func TestBlocks_AServerErrorDoesNotShowThatAnExitWorks(t *testing.T) {
 			})
 			w.addExits("a", "b")
 			w.setSite(site.Spec{ControlPath: "/control"})
+
 			g := w.startInspector()
 			for _, exit := range []string{"a", "b"} {
 				c := g.crawler(",wait=0,name=" + exit)
 				w.want("a server error", c.get("/failing").String(), fmt.Sprint(status, " 1"))
 				w.want("a page", c.get("/").String(), "403 1 banned")
 			}
+
 			w.want("blocked groups", fmt.Sprint(g.Stats().BlockedGroups), "1")
-			w.want("a server error through the blocked group", g.crawler(",wait=0").get("/failing").String(), fmt.Sprint(status, " 1"))
+			w.want("a server error through the blocked group",
+				g.crawler(",wait=0").get("/failing").String(), fmt.Sprint(status, " 1"))
 			w.want("blocked groups after it", fmt.Sprint(g.Stats().BlockedGroups), "1")
 			w.wantNoBan(5)
 		})
@@ -53,6 +56,7 @@ func TestBlocks_OnlyAGETWithoutSecretsIsSentAgainAfterItHasSucceededElsewhere(t 
 				}
 			})
 			w.addExits("a", "b")
+
 			g := w.startInspector()
 			w.want("the tunnel that makes b the busier exit", g.connect("other.test", ",name=b").proxy, "b")
 			checker := g.crawler("")
@@ -61,12 +65,14 @@ func TestBlocks_OnlyAGETWithoutSecretsIsSentAgainAfterItHasSucceededElsewhere(t 
 			}
 			w.want("the link", checker.do(c.method, "/unsubscribe", nil).String(), "200 2")
 			w.want("a page that waits for any control request", g.crawler(",name=a").get("/").String(), "200 1")
+
 			var got []string
 			for _, v := range w.seen() {
 				if v.exit == "a" && v.URL.Path == "/unsubscribe" {
 					got = append(got, v.Method)
 				}
 			}
+
 			want := c.method
 			if c.repeated {
 				want += " GET"

@@ -36,10 +36,12 @@ func TestExpect_ReadsTheWholeHeldBody(t *testing.T) {
 	})
 	w.addExits("a", "b")
 	w.setSite(expectingText("price", ""))
+
 	c := w.startInspector().crawler("")
 	w.want("a page that ends with the text", c.get("/price").String(), "200 1")
 	got := c.get("/other")
-	w.want("a page without it, and whether it is whole", fmt.Sprint(got.Header.Get("X-Egress-Result"), " ", got.body == filler+"/other"), "banned true")
+	w.want("a page without it, and whether it is whole",
+		fmt.Sprint(got.Header.Get("X-Egress-Result"), " ", got.body == filler+"/other"), "banned true")
 	w.want("a page that is too large to hold", c.get("/huge").String(), "200 1")
 }
 
@@ -59,6 +61,7 @@ func TestExpect_ATextThatNoPageHasHadBlamesNoExit(t *testing.T) {
 			for n := range 24 {
 				w.want("the result", crawler.get(numbered(n)).Header.Get("X-Egress-Result"), "banned")
 			}
+
 			w.want("blocked groups and controls", fmt.Sprint(g.Stats().BlockedGroups, w.count("/")), "0 0")
 			w.wantNoBan(25)
 		})
@@ -76,6 +79,7 @@ func TestExpect_AnExitIsBannedOnceAPageHasLostItsText(t *testing.T) {
 	})
 	w.addExits("a", "b")
 	w.setSite(expectingText("price", "/page/"))
+
 	g, clock := w.startStoppedInspector()
 	c := g.crawler("")
 	c.crawl(4, numbered)
@@ -92,7 +96,9 @@ func TestExpect_AnExitIsBannedOnceAPageHasLostItsText(t *testing.T) {
 
 func TestExpect_ExitsThatAreBlockedFromTheStartLoseNoPage(t *testing.T) {
 	tier.Full(t, "it fetches 200 pages for each kind of crawl")
-	for name, c := range map[string]struct{ cookie, query string }{"plain": {}, "with a cookie": {cookie: "id=1"}, "with a query": {query: "?q=1"}} {
+	for name, c := range map[string]struct{ cookie, query string }{
+		"plain": {}, "with a cookie": {cookie: "id=1"}, "with a query": {query: "?q=1"},
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
 				if v.exit < "c" {
@@ -103,11 +109,14 @@ func TestExpect_ExitsThatAreBlockedFromTheStartLoseNoPage(t *testing.T) {
 			})
 			w.addExits("a", "b", "c", "d")
 			w.setSite(expectingText("price", "/page/"))
+
 			crawler := w.startInspector().crawler("")
 			if c.cookie != "" {
 				crawler.header.Set("Cookie", c.cookie)
 			}
-			w.want("statuses", fmt.Sprint(crawler.crawl(200, func(n int) string { return numbered(n) + c.query })), "map[200:200]")
+			w.want("statuses",
+				fmt.Sprint(crawler.crawl(200, func(n int) string { return numbered(n) + c.query })),
+				"map[200:200]")
 		})
 	}
 }

@@ -31,10 +31,12 @@ func TestFairness_SessionsOfOnePrincipalLeaveLeasesForAnother(t *testing.T) {
 			for i := range want {
 				r.want("a session", g.via("shop.test", fmt.Sprint(",session=", i)), "a")
 			}
+
 			r.want("one more session", g.via("shop.test", ",session=more"), "503 overloaded")
 			if _, err := r.client.Acquire(t.Context(), client.Request{}); err == nil {
 				t.Error("one more lease was granted")
 			}
+
 			if principals > 1 {
 				team := g.asTeam()
 				r.want("the session of another principal", team.via("shop.test", ",session=s"), "a")
@@ -88,7 +90,10 @@ func TestFairness_WaitingRequestsOfOnePrincipalLeaveRoomInTheQueue(t *testing.T)
 	for range 260 {
 		g.abandon(",wait=30")
 	}
-	eventually.True(t, "the principal has its share of the queue", func() bool { return g.server.Connections() == 260 && r.ledger.Waiting() == 192 })
+
+	eventually.True(t, "the principal has its share of the queue", func() bool {
+		return g.server.Connections() == 260 && r.ledger.Waiting() == 192
+	})
 	g.asTeam().abandon(",wait=30")
 	eventually.True(t, "another principal is queued", func() bool { return r.ledger.Waiting() == 193 })
 }

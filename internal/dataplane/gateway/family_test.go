@@ -16,8 +16,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// addIPv6Exits adds n exits that reach no site, and returns the count of their tries. If explains is set, they have the dialer of
-// egress-proxy, and the gateway does not know their addresses. Otherwise it knows them, and they give no reason.
+// addIPv6Exits adds n exits that reach no site, and returns the count of their tries. If explains
+// is set, they have the dialer of egress-proxy, and the gateway does not know their addresses.
+// Otherwise it knows them, and they give no reason.
 func (w *web) addIPv6Exits(n int, explains bool) *atomic.Int32 {
 	var tries atomic.Int32
 	dial := forwardproxy.NewDialer(forwardproxy.DestinationPolicy{}, netip.IPv6Loopback(), time.Minute)
@@ -28,6 +29,7 @@ func (w *web) addIPv6Exits(n int, explains bool) *atomic.Int32 {
 		}
 		return dial(ctx, network, w.plain.Addr().String())
 	}})
+
 	for i := range n {
 		w.addExit(fmt.Sprint("six-", i), func(p *fleet.Proxy) {
 			p.Endpoint.Port = int32(netip.MustParseAddrPort(address).Port())
@@ -39,16 +41,25 @@ func (w *web) addIPv6Exits(n int, explains bool) *atomic.Int32 {
 	return &tries
 }
 
-// uninspected returns a crawler that opens a tunnel for each HTTPS request, and accepts the site's own certificate.
+// uninspected returns a crawler that opens a tunnel for each HTTPS request, and accepts the site's
+// own certificate.
 func (g inspector) uninspected(parameters string) *crawler {
-	c := g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(g.access.Username+parameters, g.access.Password.Reveal())})
+	c := g.crawlerAs(&url.URL{
+		Scheme: "http", Host: g.address,
+		User: url.UserPassword(g.access.Username+parameters, g.access.Password.Reveal()),
+	})
 	c.Transport.(*http.Transport).TLSClientConfig.RootCAs = g.web.siteRoots
 	return c
 }
 
 func TestFamily_IPv6ExitsLoseNoRequestAndSendNoneToTheVendor(t *testing.T) {
 	for _, explains := range []bool{true, false} {
-		for _, kind := range []struct{ scheme, parameters string }{{"http", ""}, {"https", ""}, {"http", ",inspect"}, {"https", ",inspect"}} {
+		for _, kind := range []struct{ scheme, parameters string }{
+			{"http", ""},
+			{"https", ""},
+			{"http", ",inspect"},
+			{"https", ",inspect"},
+		} {
 			t.Run(fmt.Sprint(explains, " ", kind), func(t *testing.T) {
 				w := newWeb(t, func(http.ResponseWriter, visit) {})
 				w.addExit("four")
@@ -59,14 +70,17 @@ func TestFamily_IPv6ExitsLoseNoRequestAndSendNoneToTheVendor(t *testing.T) {
 				if kind.parameters != "" {
 					c = g.crawler("")
 				}
+
 				for n := range 20 {
 					// Each host is new, so nothing that the gateway has learned can help.
 					resp := c.get(fmt.Sprint(kind.scheme, "://shop", n, ".test/"))
 					w.want("status", fmt.Sprint(resp.StatusCode), "200")
 				}
+
 				own, paid := w.split()
 				if own < 20 || paid > 0 || tries.Load() == 0 {
-					t.Errorf("%d requests went through IPv4 and %d through the vendor, after %d tries through IPv6", own, paid, tries.Load())
+					t.Errorf("%d requests went through IPv4 and %d through the vendor, after %d tries through IPv6",
+						own, paid, tries.Load())
 				}
 			})
 		}
@@ -80,6 +94,7 @@ func TestFamily_ASessionMovesToAnExitThatHasARoute(t *testing.T) {
 			w.addExit("four")
 			w.addIPv6Exits(6, true)
 			w.addExit("acme", dear)
+
 			g := w.startInspector()
 			for n := range 5 {
 				resp := g.crawler(fmt.Sprint(",session=", n)).get(fmt.Sprint(scheme, "://shop", n, ".test/"))
@@ -107,6 +122,7 @@ func TestRetry_APlainRequestLeavesAProxyWhoseResolverIsBroken(t *testing.T) {
 	}})
 	w.addExit("broken", func(p *fleet.Proxy) { p.Endpoint.Port = int32(netip.MustParseAddrPort(address).Port()) })
 	w.addExit("working")
+
 	c := w.startInspector().uninspected("")
 	for range 4 {
 		w.want("status", c.get("http://shop.test/").Status, "200 OK")

@@ -58,12 +58,16 @@ func TestActivity_ReportsAClientThatKeepsRejectingTheCABesideOneThatWorks(t *tes
 	w.addExits("a")
 	g := w.startInspector()
 	g.crawler("").get("/")
+
 	for range 3 {
-		secure := tls.Client(g.open("shop.test:443", nil).Conn, &tls.Config{ServerName: "shop.test", RootCAs: x509.NewCertPool()})
+		secure := tls.Client(g.open("shop.test:443", nil).Conn, &tls.Config{
+			ServerName: "shop.test", RootCAs: x509.NewCertPool(),
+		})
 		if secure.Handshake() == nil {
 			t.Fatal("the client has accepted the certificate")
 		}
 	}
+
 	w.awaitShop("[rejects_ca false]", func() {}, func(row client.ActivityRow) any {
 		var found []any
 		for _, f := range row.Findings {
@@ -83,6 +87,7 @@ func TestRequests_TellTheWaitApartFromTheFetch(t *testing.T) {
 	})
 	w.addExits("a")
 	w.ban("a", "shop.test")
+
 	g, stopped := w.startStoppedInspector()
 	close(started)
 	done := inBackground(func() got { return g.crawler("").get("/page") })
@@ -90,10 +95,12 @@ func TestRequests_TellTheWaitApartFromTheFetch(t *testing.T) {
 	w.awaitShop("1", tick, func(row client.ActivityRow) any { return len(row.Waiting) })
 	w.must(w.client.ClearCooldowns(t.Context(), "ns", "a", "shop.test"))
 	w.want("the response", (<-done).String(), "200 1")
+
 	request := w.recentRequest("/page")
 	if request.WaitMillis == 0 || request.DurationMillis != request.WaitMillis+30 {
 		t.Errorf("the request has waited for %d of %d ms", request.WaitMillis, request.DurationMillis)
 	}
+
 	w.awaitShop(fmt.Sprint(request.DurationMillis, 30), tick, func(row client.ActivityRow) any {
 		if row.Inspected == nil {
 			return nil

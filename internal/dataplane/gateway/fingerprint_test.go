@@ -48,7 +48,8 @@ type tapped struct {
 
 func (t *tapped) Read(p []byte) (int, error) { return io.TeeReader(t.Conn, &t.read).Read(p) }
 
-// startFingerprinter starts a site that speaks only HTTP/2, and reports each connection whose first request is for /page.
+// startFingerprinter starts a site that speaks only HTTP/2, and reports each connection whose first
+// request is for /page.
 func (w *tlsWeb) startFingerprinter() <-chan fingerprint {
 	config := presenting(w.issue("shop.test", w.root))
 	config.NextProtos = []string{"h2"}
@@ -66,10 +67,12 @@ func takeFingerprint(socket *tapped, config *tls.Config, seen chan<- fingerprint
 		return config, nil
 	}})
 	defer c.Close()
+
 	c.SetDeadline(time.Now().Add(eventually.DefaultLimit))
 	if _, err := io.ReadFull(c, make([]byte, len(http2.ClientPreface))); err != nil {
 		return
 	}
+
 	framer := http2.NewFramer(c, c)
 	framer.ReadMetaHeaders = hpack.NewDecoder(1<<16, nil)
 	framer.WriteSettings()
@@ -78,6 +81,7 @@ func takeFingerprint(socket *tapped, config *tls.Config, seen chan<- fingerprint
 		if err != nil {
 			return
 		}
+
 		f.frames = append(f.frames, describeFrame(frame)...)
 		switch frame := frame.(type) {
 		case *http2.SettingsFrame:
@@ -93,7 +97,9 @@ func takeFingerprint(socket *tapped, config *tls.Config, seen chan<- fingerprint
 			fields := hpack.NewEncoder(&block)
 			fields.WriteField(hpack.HeaderField{Name: ":status", Value: "200"})
 			fields.WriteField(hpack.HeaderField{Name: "content-type", Value: "text/html", Sensitive: true})
-			framer.WriteHeaders(http2.HeadersFrameParam{StreamID: frame.StreamID, BlockFragment: block.Bytes(), EndHeaders: true})
+			framer.WriteHeaders(http2.HeadersFrameParam{
+				StreamID: frame.StreamID, BlockFragment: block.Bytes(), EndHeaders: true,
+			})
 			framer.WriteData(frame.StreamID, true, []byte("page"))
 		}
 	}
@@ -111,7 +117,8 @@ func describeFrame(frame http2.Frame) (lines []string) {
 	case *http2.PriorityFrame:
 		lines = append(lines, fmt.Sprintf("priority of stream %d %+v", frame.StreamID, frame.PriorityParam))
 	case *http2.MetaHeadersFrame:
-		lines = append(lines, fmt.Sprintf("request on stream %d, flags %#x, %+v", frame.StreamID, frame.Flags, frame.Priority))
+		lines = append(lines,
+			fmt.Sprintf("request on stream %d, flags %#x, %+v", frame.StreamID, frame.Flags, frame.Priority))
 		for _, field := range frame.Fields {
 			lines = append(lines, field.Name+": "+field.Value)
 		}
@@ -123,7 +130,8 @@ func describeFrame(frame http2.Frame) (lines []string) {
 
 const fingerprintedPage = "https://shop.test/page"
 
-// fetch gets fingerprintedPage through a proxy without credentials. It trusts the CAs in the given files.
+// fetch gets fingerprintedPage through a proxy without credentials. It trusts the CAs in the given
+// files.
 type fetch func(g inspector, proxy string, authorities []string)
 
 // compareFingerprints fetches the page through a tunnel and with mirror.
@@ -144,24 +152,29 @@ func compareFingerprints(t *testing.T, name string, get fetch) {
 			return fingerprint{}
 		}
 	}
+
 	tunnel := through("")
 	mirror := through(",mirror")
 	t.Log(tunnel.ja4, tunnel.frames)
-	w.want("inspected requests and fallbacks", fmt.Sprint(min(g.Stats().Results.Tries, 1), g.Stats().MirrorFallbacks), "1 0")
+	w.want("inspected requests and fallbacks",
+		fmt.Sprint(min(g.Stats().Results.Tries, 1), g.Stats().MirrorFallbacks), "1 0")
 	w.want("JA4", mirror.ja4, tunnel.ja4)
 	w.want("HTTP/2", strings.Join(mirror.frames, "\n"), strings.Join(tunnel.frames, "\n"))
 	if mirrortls.ID(mirror.hello) != mirrortls.ID(tunnel.hello) {
 		t.Errorf("the hellos differ in more than random values:\n%x\n%x", mirror.hello, tunnel.hello)
 	}
+
 	if *recordHellos {
-		pair := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "HELLO", Bytes: tunnel.hello}), pem.EncodeToMemory(&pem.Block{Type: "HELLO", Bytes: through("").hello}))
+		pair := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "HELLO", Bytes: tunnel.hello}),
+			pem.EncodeToMemory(&pem.Block{Type: "HELLO", Bytes: through("").hello}))
 		w.must(os.WriteFile("../mirrortls/testdata/"+name+".hellos", pair, 0o600))
 	}
 }
 
 func TestFingerprint_GoLooksAsThroughATunnel(t *testing.T) {
 	compareFingerprints(t, "go", func(g inspector, proxy string, _ []string) {
-		req, _ := http.NewRequest(http.MethodGet, fingerprintedPage, nil) // without further fields, which Go sends in random order
+		// without further fields, which Go sends in random order
+		req, _ := http.NewRequest(http.MethodGet, fingerprintedPage, nil)
 		resp, err := g.crawlerAs(&url.URL{Scheme: "http", Host: proxy}).Do(req)
 		g.must(err)
 		defer resp.Body.Close()
@@ -175,6 +188,7 @@ func TestFingerprint_RealClientsLookAsThroughATunnel(t *testing.T) {
 	if python == "" {
 		t.Skip("runs in make test-mirror")
 	}
+
 	script := func(program, option, source string) fetch {
 		return func(g inspector, proxy string, authorities []string) {
 			g.runClient(program, option, source, fingerprintedPage, "http://"+proxy, g.bundle(authorities))
@@ -184,11 +198,13 @@ func TestFingerprint_RealClientsLookAsThroughATunnel(t *testing.T) {
 		return script(python, "-c", `import sys, curl_cffi
 curl_cffi.get(sys.argv[1], proxy=sys.argv[2], verify=sys.argv[3], impersonate="`+browser+`").raise_for_status()`)
 	}
+
 	for name, get := range map[string]fetch{
 		"chromium": func(g inspector, proxy string, _ []string) { g.load(proxy, fingerprintedPage) },
 		"firefox":  fetchWithFirefox,
 		"curl": func(g inspector, proxy string, authorities []string) {
-			g.runClient("curl", "--disable", "--fail", "--http2", "--proxy", "http://"+proxy, "--cacert", g.bundle(authorities), fingerprintedPage)
+			g.runClient("curl", "--disable", "--fail", "--http2", "--proxy",
+				"http://"+proxy, "--cacert", g.bundle(authorities), fingerprintedPage)
 		},
 		"httpx": script(python, "-c", `import sys, ssl, httpx
 httpx.Client(http2=True, proxy=sys.argv[2], verify=ssl.create_default_context(cafile=sys.argv[3])).get(sys.argv[1]).raise_for_status()`),
@@ -213,6 +229,7 @@ func (g inspector) bundle(files []string) string {
 		g.must(err)
 		all = append(all, content...)
 	}
+
 	path := filepath.Join(g.TempDir(), "bundle.pem")
 	g.must(os.WriteFile(path, all, 0o600))
 	return path
@@ -236,16 +253,20 @@ func fetchWithFirefox(g inspector, proxy string, authorities []string) {
 	for i, file := range authorities {
 		g.runClient("certutil", "-A", "-n", fmt.Sprint("CA ", i), "-t", "C,,", "-i", file, "-d", "sql:"+profile)
 	}
+
 	host, port, _ := net.SplitHostPort(proxy)
 	var settings []byte
 	for name, value := range map[string]string{
-		"proxy.type": "1", "proxy.ssl": `"` + host + `"`, "proxy.ssl_port": port, "proxy.http": `"` + host + `"`, "proxy.http_port": port,
+		"proxy.type": "1", "proxy.ssl": `"` + host + `"`, "proxy.ssl_port": port,
+		"proxy.http": `"` + host + `"`, "proxy.http_port": port,
 		// Its own requests must not leave the proxy.
 		"proxy.failover_direct": "false", "proxy.allow_bypass": "false", "dns.disabled": "true", "trr.mode": "5",
 		"captive-portal-service.enabled": "false", "connectivity-service.enabled": "false",
 	} {
 		settings = fmt.Appendf(settings, "user_pref(\"network.%s\", %s);\n", name, value)
 	}
+
 	g.must(os.WriteFile(filepath.Join(profile, "user.js"), settings, 0o600))
-	g.runClient("firefox-esr", "--headless", "--no-remote", "--profile", profile, "--screenshot", filepath.Join(profile, "page.png"), fingerprintedPage)
+	g.runClient("firefox-esr", "--headless", "--no-remote", "--profile", profile,
+		"--screenshot", filepath.Join(profile, "page.png"), fingerprintedPage)
 }

@@ -14,7 +14,9 @@ import (
 )
 
 func TestFlaky_FailedConnectionsOfTheOnlyProxyAreNotBlamedOnTheSite(t *testing.T) {
-	for name, refuse := range map[string]func(net.Conn){"502": refuseWith(http.StatusBadGateway), "closing": refuseByClosing} {
+	for name, refuse := range map[string]func(net.Conn){
+		"502": refuseWith(http.StatusBadGateway), "closing": refuseByClosing,
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
 				w.Header().Set("Connection", "close")
@@ -28,6 +30,7 @@ func TestFlaky_FailedConnectionsOfTheOnlyProxyAreNotBlamedOnTheSite(t *testing.T
 				refuse(c)
 				return true
 			})
+
 			g := w.startInspector()
 			c := g.crawler("")
 			for n := range 16 {
@@ -47,6 +50,7 @@ func TestFlaky_AProxyThatForgesCertificatesCostsNoPage(t *testing.T) {
 	w.addExits("honest", "forger")
 	own := httptest.NewTLSServer(nil)
 	t.Cleanup(own.Close)
+
 	var forged atomic.Int32
 	w.intercept("forger", func(_ int, c net.Conn) bool {
 		forged.Add(1)
@@ -55,6 +59,7 @@ func TestFlaky_AProxyThatForgesCertificatesCostsNoPage(t *testing.T) {
 		tls.Server(c, own.TLS).Handshake()
 		return true
 	})
+
 	c := w.startInspector().crawler("")
 	for n := range 10 {
 		w.want("the exit", c.get(numbered(n)).body, "honest")
@@ -71,6 +76,7 @@ func TestFlaky_AProxyThatCutsTheResponsesToPostsIsAvoided(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b", "cutter")
+
 	g, _ := w.startStoppedInspector()
 	c, broken := g.crawler(""), 0
 	for range 45 {
@@ -80,6 +86,7 @@ func TestFlaky_AProxyThatCutsTheResponsesToPostsIsAvoided(t *testing.T) {
 			broken++
 		}
 	}
+
 	if broken > 5 {
 		t.Errorf("%d responses have broken off", broken)
 	}
@@ -92,6 +99,7 @@ func TestFlaky_ASlowExitIsPassedOverAndRecovers(t *testing.T) {
 		echoExit(w, v)
 	})
 	w.addExits("a", "b", "c", "slow")
+
 	g, stopped := w.startStoppedInspector()
 	c := g.crawler("")
 	crawl := func(slowTime time.Duration) map[string]int {
@@ -100,15 +108,18 @@ func TestFlaky_ASlowExitIsPassedOverAndRecovers(t *testing.T) {
 				stopped.Step(slowTime)
 			}
 		}))
+
 		shares := map[string]int{}
 		for n := range 40 {
 			shares[c.get(numbered(n)).body]++
 		}
 		return shares
 	}
+
 	if shares := crawl(900 * time.Millisecond); shares["slow"] > 3 || min(shares["a"], shares["b"], shares["c"]) < 8 {
 		t.Errorf("the shares are %v", shares)
 	}
+
 	stopped.Step(time.Minute)
 	if shares := crawl(0); shares["slow"] < 6 {
 		t.Errorf("after the recovery, the shares are %v", shares)
@@ -154,6 +165,7 @@ func TestRotation_AFixedProxyPaysFewRejectionsAndALongListNone(t *testing.T) {
 			for n := range entries {
 				w.addExit(fmt.Sprint("e", n), listed)
 			}
+
 			c := w.startInspector().crawler(",name=e0,wait=0")
 			c.get("/first")
 			c.get("/second")
@@ -173,6 +185,7 @@ func TestRotation_IDsAreRenewedBeforeALimitPerAddress(t *testing.T) {
 	for n := range 60 {
 		w.want("the status", fmt.Sprint(c.get(numbered(n)).StatusCode), "200")
 	}
+
 	if rejected := len(w.seen()) - 60; rejected > 6 {
 		t.Errorf("the site has rejected %d requests", rejected)
 	}

@@ -21,7 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// longPage is longer than what the rules of a Site read. Its text differs between versions and between places.
+// longPage is longer than what the rules of a Site read. Its text differs between versions and
+// between places.
 func longPage(version int) string {
 	var page strings.Builder
 	for n := 0; page.Len() < 150_000; n++ {
@@ -80,8 +81,9 @@ func inBackground[T any](f func() T) <-chan T {
 	return result
 }
 
-// advanceUntil lets the gateway's time pass quickly for as long as the awaited event should take, and then at about the real speed. Sockets
-// do not follow that clock, so on a busy machine it must not run on to the gateway's next deadline.
+// advanceUntil lets the gateway's time pass quickly for as long as the awaited event should take,
+// and then at about the real speed. Sockets do not follow that clock, so on a busy machine it must
+// not run on to the gateway's next deadline.
 func (w *web) advanceUntil(c *clocktesting.FakeClock, expected time.Duration, what string, done func() bool) {
 	w.Helper()
 	began := c.Now()
@@ -89,6 +91,7 @@ func (w *web) advanceUntil(c *clocktesting.FakeClock, expected time.Duration, wh
 		if done() {
 			return true
 		}
+
 		step := time.Second
 		if c.Since(began) >= expected {
 			step = 50 * time.Millisecond
@@ -130,11 +133,14 @@ func (w *web) awaitTrait(name, trait string) {
 	eventually.True(w, name+" is reported as "+trait, func() bool {
 		status, err := w.client.SiteStatus(w.Context())
 		w.must(err)
-		return slices.ContainsFunc(status.ProxyFindings, func(f client.ProxyFinding) bool { return f.Name == name && f.Trait == trait })
+		return slices.ContainsFunc(status.ProxyFindings, func(f client.ProxyFinding) bool {
+			return f.Name == name && f.Trait == trait
+		})
 	})
 }
 
-// intercept puts a listener before the named proxy. It passes a connection on unless handle, which gets its number from 1 on, reports true.
+// intercept puts a listener before the named proxy. It passes a connection on unless handle, which
+// gets its number from 1 on, reports true.
 func (w *web) intercept(name string, handle func(n int, c net.Conn) bool) {
 	behind := w.addressOf(name)
 	var accepted atomic.Int32

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// follower serves a request of epx run about its own run, which reaches no proxy. It implements forwardproxy.Route.
+// follower serves a request in which the command epx run asks the gateway about its own run. Such a
+// request is not sent to any proxy. follower implements forwardproxy.Route.
 type follower struct {
 	g      *Gateway
 	client *parameters

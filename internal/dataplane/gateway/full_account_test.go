@@ -20,7 +20,8 @@ type vendorList struct {
 	scheme         string
 	entries, limit int
 	refuse         func(net.Conn)
-	// fails, unless it is nil, reports whether an entry refuses a connection although the account has room.
+	// fails, unless it is nil, reports whether an entry refuses a connection although the account
+	// has room.
 	fails func(entry int) bool
 }
 
@@ -85,11 +86,14 @@ func TestFullAccount_NoPageIsLostAndProbesHaveRoom(t *testing.T) { //nolint:tpar
 
 func TestFullAccount_SparesOfAnotherEntryGiveWay(t *testing.T) {
 	w := newWeb(t, emptyPage)
-	account := w.addVendorList(vendorList{scheme: "http", entries: 4, limit: 4, refuse: refuseWith(http.StatusTooManyRequests)})
+	account := w.addVendorList(vendorList{
+		scheme: "http", entries: 4, limit: 4, refuse: refuseWith(http.StatusTooManyRequests),
+	})
 	g := w.startInspector(func(o *gateway.Options) { o.Clock = distantClock{clocktesting.NewFakeClock(time.Now())} })
 	for range 3 {
 		w.want("a tunnel", g.connect("shop.test", ",name=entry0").Status, "200 Connection established")
 	}
+
 	eventually.True(t, "a spare has the last connection", func() bool { return len(account.slots) == 4 })
 	if last := g.connect("shop.test", ""); last.StatusCode != http.StatusOK || last.proxy == "entry0" {
 		t.Errorf("a tunnel through another entry: %s through %q", last.Status, last.proxy)
@@ -113,7 +117,9 @@ func TestFullAccount_OtherRefusalsCloseNoIdleConnection(t *testing.T) { //nolint
 		t.Run(name, func(t *testing.T) {
 			const pages = 50
 			w := newWeb(t, emptyPage)
-			account := w.addVendorList(vendorList{scheme: "http", entries: c.entries, limit: 1000, refuse: refuseByClosing, fails: c.fails})
+			account := w.addVendorList(vendorList{
+				scheme: "http", entries: c.entries, limit: 1000, refuse: refuseByClosing, fails: c.fails,
+			})
 			w.startInspector().fetchFromHosts("https", 0, pages)
 			if kept := len(account.slots); kept < pages {
 				t.Errorf("%d of %d idle connections are left", kept, pages)
@@ -126,8 +132,10 @@ func TestFullAccount_AWrongPasswordIsReportedAndSetsNoCeiling(t *testing.T) {
 	var wrong atomic.Bool
 	w := newWeb(t, emptyPage)
 	account := w.addVendorList(vendorList{
-		scheme: "http", entries: 30, limit: 1000, refuse: refuseWith(http.StatusProxyAuthRequired), fails: func(int) bool { return wrong.Load() },
+		scheme: "http", entries: 30, limit: 1000, refuse: refuseWith(http.StatusProxyAuthRequired),
+		fails: func(int) bool { return wrong.Load() },
 	})
+
 	g := w.startInspector()
 	g.fetchFromHosts("https", 0, 12)
 	wrong.Store(true)
@@ -138,6 +146,7 @@ func TestFullAccount_AWrongPasswordIsReportedAndSetsNoCeiling(t *testing.T) {
 			return probed
 		})
 	}
+
 	wrong.Store(false)
 	g.fetchFromHosts("https", 12, 32)
 	if kept := len(account.slots); kept < 20 {

@@ -26,14 +26,16 @@ type limitedProxy struct {
 	refused atomic.Int32
 }
 
-// addLimitedProxy adds the proxy "vendor". refuse handles each connection above the limit, which waits if refuse is nil.
+// addLimitedProxy adds the proxy "vendor". refuse handles each connection above the limit, which
+// waits if refuse is nil.
 func (w *web) addLimitedProxy(scheme string, limit int, refuse func(net.Conn)) *limitedProxy {
 	p := &limitedProxy{slots: make(chan struct{}, limit)}
 	w.addExitBehind("vendor", scheme, func(c net.Conn, behind string) { p.serve(c, behind, refuse) })
 	return p
 }
 
-// addExitBehind adds a proxy whose connections go to serve, which is told the address of a working proxy.
+// addExitBehind adds a proxy whose connections go to serve, which is told the address of a working
+// proxy.
 func (w *web) addExitBehind(name, scheme string, serve func(c net.Conn, behind string), change ...func(*fleet.Proxy)) {
 	w.addExit(name, change...)
 	behind := w.addressOf(name)
@@ -135,7 +137,8 @@ func TestFullProxy_IdleConnectionsGiveWayAndNobodyIsBlamed(t *testing.T) { //nol
 	}
 }
 
-// The gateway cannot tell a connection that waits from one that is slow, so on a busy machine it makes room before the limit is reached.
+// The gateway cannot tell a connection that waits from one that is slow, so on a busy machine it
+// makes room before the limit is reached.
 func TestFullProxy_IdleConnectionsGiveWayToOneThatWaits(t *testing.T) {
 	w := newWeb(t, emptyPage)
 	vendor := w.addLimitedProxy("http", 10, nil)
@@ -151,7 +154,8 @@ func TestFullProxy_IdleConnectionsGiveWayToOneThatWaits(t *testing.T) {
 func TestFullProxy_APlainCrawlSurvivesRefusalsThatLookLikeTheSites(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
 	t.Parallel()
 	for name, refuse := range map[string]func(net.Conn){
-		"closing": refuseByClosing, "429": refuseWith(http.StatusTooManyRequests), "503": refuseWith(http.StatusServiceUnavailable),
+		"closing": refuseByClosing, "429": refuseWith(http.StatusTooManyRequests),
+		"503": refuseWith(http.StatusServiceUnavailable),
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, emptyPage)
@@ -160,6 +164,7 @@ func TestFullProxy_APlainCrawlSurvivesRefusalsThatLookLikeTheSites(t *testing.T)
 			for n := range 30 {
 				w.want("the status", fmt.Sprint(c.get(fmt.Sprintf("http://host%d.test/", n)).StatusCode), "200")
 			}
+
 			if n := vendor.refused.Load(); n == 0 || n > 3 {
 				t.Errorf("the proxy has refused %d connections", n)
 			}
@@ -175,7 +180,8 @@ func TestFullProxy_SparesGiveWay(t *testing.T) {
 		w.want("a tunnel", g.connect("shop.test", "").Status, "200 Connection established")
 	}
 	eventually.True(t, "a spare has the last connection", func() bool { return len(vendor.slots) == 4 })
-	w.want("a plain request, which cannot use the spare", fmt.Sprint(g.crawler("").get("http://shop.test/").StatusCode), "200")
+	w.want("a plain request, which cannot use the spare",
+		fmt.Sprint(g.crawler("").get("http://shop.test/").StatusCode), "200")
 	g.wantNoFailedTry()
 }
 
@@ -188,6 +194,7 @@ func TestFullProxy_ARefusalThatLastsReachesTheClient(t *testing.T) {
 	for range 2 {
 		w.want("a tunnel", g.connect("shop.test", "").Status, "200 Connection established")
 	}
+
 	before := vendor.refused.Load()
 	w.want("one too many", g.connect("shop.test", ",wait=0").Status, "502 upstream_refused")
 	if n := vendor.refused.Load() - before; n > 5 {

@@ -1,42 +1,52 @@
-// Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes each of their tunnels and requests
-// through a pipeline (route.go), which New builds:
+// Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes
+// each of their tunnels and requests through a pipeline (route.go), which New builds:
 //
 //	front end ──▶ filter ──▶ cache ──▶ pagewatch ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits
 //	                                                                                          └─▶ tries ──▶ send ──▶ transport
 //
-// A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
-// parts together. Each of them is a package below this one, and guards its own state.
+// A gateway stores nothing. It follows the operator's updates, and regularly reports back
+// (report.go). This package only wires the parts together. Each of them is a package below this
+// one, and guards its own state.
 //
 // An inspected request passes the parts in this order:
 //
-//  1. forwardproxy ends the client's TLS, and reads the request or stream into a message.Request. Under mirror, that carries the client's
-//     handshake. distrust notices clients that reject the certificate.
-//  2. gateway adds who the client is, asks ownership whose the request is, waits until memory has room for it, and passes it to the first
-//     pipeline.Stage.
-//  3. filter and robots reject what the client may not fetch, and affinity ties a redirect, a login or a signed link to its exit.
-//     cache responds by itself if the client has asked for it and the file is stored.
-//  4. retry begins its loop, and asks exits for a try. Only retry keeps the history of the request's tries.
-//  5. exits picks an exit from its inventory or asks the operator, and waits in pacing if the site is paced.
-//  6. send, which everything passes that goes to a site, checks and counts the request. transport sends it over an idle, shared or new
-//     connection, and returns a response or a fault. If it is late, tries starts a second try beside it.
-//  7. site classifies the response, and responsebody holds its body back. retry reports the result to exits, whose evidence has what
-//     quality knows about the proxy and what blocks knows about the site.
+//  1. forwardproxy ends the client's TLS, and reads the request or stream into a message.Request. Under
+//     mirror, the Request carries the client's handshake. distrust notices clients that reject the
+//     certificate.
+//  2. gateway adds who the client is, asks ownership whose the request is, waits until memory has
+//     room for it, and passes it to the first pipeline.Stage.
+//  3. filter and robots reject what the client may not fetch, and affinity ties a redirect, a login
+//     or a signed link to its exit. cache responds by itself if the client has asked for it and the
+//     file is stored.
+//  4. retry begins its loop, and asks exits for a try. Only retry keeps the history of the
+//     request's tries.
+//  5. exits picks an exit from its inventory or asks the operator, and waits in pacing if the site
+//     is paced.
+//  6. send, through which every request to a site passes, checks and counts the request. transport
+//     sends it over an idle, shared or new connection, and returns a response or a fault. If the
+//     response is late, tries starts a second try beside it.
+//  7. site classifies the response, and responsebody holds its body back. retry reports the result to
+//     exits, whose evidence has what quality knows about the proxy and what blocks knows about the site.
 //  8. retry.Decide says whether the client gets the response, or another try follows.
-//  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
-//  10. resume continues or repeats a body that breaks off, and pagewatch looks for block pages that no rule knows.
-//     Once the client has the body, the try ends, and accounting and requestlog record the request. If it belongs to an
-//     epx run, runs tells that how it has ended.
+//  9. After a blocked response, control sends the control requests that exits asks for, and the
+//     loop waits for the verdict.
+//  10. resume continues or repeats a body that breaks off, and pagewatch looks for block pages that
+//     no rule knows. Once the client has the body, the try ends, and accounting and requestlog
+//     record the request. If it belongs to an epx run, runs tells the run how the request has ended.
 //
 // A tunnel takes the same path as a request with the method CONNECT, without steps 7 and 9.
 //
-// Twice a second, a report extends the gateway's leases and carries its usage to the operator. Rows of usage are numbered, so that a repeated
-// report counts once. After a change of leader or an outage of an hour, one report can count twice.
+// Twice a second, a report extends the gateway's leases and carries its usage to the operator. Rows
+// of usage are numbered, so that a repeated report counts once. After a change of leader or an
+// outage of an hour, one report can count twice.
 //
 // Each kind of extension has one place:
 //
-//   - A kind of block: builtIn in site/builtin.go; and retry/decide_rejections.go if it is retried differently.
+//   - A kind of block: builtIn in site/builtin.go; and retry/decide_rejections.go if it is retried
+//     differently.
 //   - A filter: the list in filter.New.
-//   - An HTTP version: towards sites, transport.RoundTrip. Towards clients, a front end that calls a forwardproxy.Route.
+//   - An HTTP version: towards sites, transport.RoundTrip. Towards clients, a front end that calls
+//     a forwardproxy.Route.
 //
 // A new field of a Site needs several places. Add it to SiteSpec in api/v1alpha1, and then run
 // TestSiteSpec_EveryListOfFieldsIsComplete in internal/cli, which names each place that lacks it:
@@ -47,21 +57,25 @@
 //   - the flag in cli/cmd/site/create.go, and overlay in from.go beside it;
 //   - cli/advice/sites.go, if the field needs inspection.
 //
-// A switch also belongs in the state column in cli/cmd/site/get.go. make generate updates the CRD,
-// its copy in the chart, the deep copy and the reference pages.
+// A field that switches a feature on or off also belongs in the state column in cli/cmd/site/get.go.
+// make generate updates the CRD, its copy in the chart, the deep copy and the reference pages.
 //
 // # Guarantees
 //
 // These rules belong to docs/reference/guarantees.md, and make test-mutation breaks each in turn.
 //
-//   - R38. A capped proxy (one with a lease limit) is used only under a lease. When that lease ends, its connections are closed before the slot
-//     is reused.
-//   - R39. A ban closes the uninspected connections from that exit to the site, and no new connection or inspected request uses the exit for it.
-//   - R40. A drain waits until every gateway knows of it and has no connection through the proxy, or until --drain-timeout.
+//   - R38. A capped proxy (one with a lease limit) is used only under a lease. When that lease
+//     ends, its connections are closed before the slot is reused.
+//   - R39. A ban closes the uninspected connections from that exit to the site, and no new
+//     connection or inspected request uses the exit for it.
+//   - R40. A drain waits until every gateway knows of it and has no connection through the proxy,
+//     or until --drain-timeout.
 //   - R41. A connection needs a current password and uses only proxies that its principal may see.
-//   - R52. A request uses no tier above its maxTier, and a forbidden robots.txt sends no page to a higher tier.
-//   - R53. A spent Budget closes the connections that it covers, and holds while the operator is away, within the limits in
-//     docs/reference/gateway/limits.md. A request that has paid its whole price may finish.
+//   - R52. A request uses no tier above its maxTier, and a forbidden robots.txt sends no page to a
+//     higher tier.
+//   - R53. A spent Budget closes the connections that it covers, and holds while the operator is
+//     away, within the limits in docs/reference/gateway/limits.md. A request that has paid its
+//     whole price may finish.
 package gateway
 
 import (
@@ -110,61 +124,75 @@ import (
 )
 
 const (
-	// meterInterval is how often open connections are counted against their Budgets. Reports can be held up by an operator that hangs.
+	// meterInterval is how often the traffic of open connections is counted against their Budgets.
+	// This cannot be left to the reports, because an operator that hangs can delay them.
 	meterInterval = 100 * time.Millisecond
-	// maxRecentQueries bounds the operator's queries that wait for their response. It gets none for a further one.
+	// maxRecentQueries limits how many of the operator's queries may wait for the gateway's
+	// response. A query beyond this limit gets no response.
 	maxRecentQueries = 64
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Via, Destinations, Memory, CacheSize, Place, Clock, Log, IdleTime, ClientStopping, Run,
-// Applied and Network are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Via, Destinations, Memory, CacheSize, Place,
+// Clock, Log, IdleTime, ClientStopping, Run, Applied and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
 	TLS        *tls.Config
-	// SiteRoots verify the sites of inspected requests. Nil means the system's.
+	// SiteRoots are the CA certificates that verify the sites of inspected requests. Nil means the
+	// system's CA certificates.
 	SiteRoots *x509.CertPool
 	// Via is the proxy through which the other proxies are reached.
 	Via *upstream.Via
 	// Destinations has the internal addresses that clients may ask for.
 	Destinations forwardproxy.DestinationPolicy
-	// DialTimeout bounds one try to open a tunnel. A third of it bounds connecting to the proxy, and twice it all tries of a request.
+	// DialTimeout limits one try to open a tunnel. Connecting to the proxy may take a third of
+	// DialTimeout, and all tries of a request together may take twice DialTimeout.
 	DialTimeout time.Duration
-	// MaxStale is how long the view is used after the operator was last heard from.
+	// MaxStale is how long the gateway keeps serving from the operator's last updates after it has
+	// last heard from the operator.
 	MaxStale time.Duration
-	// MaxPerPrincipal bounds the open tunnels and running plain requests of a principal, and MaxSessions its sessions.
+	// MaxPerPrincipal bounds the open tunnels and running plain requests of a principal, and
+	// MaxSessions its sessions.
 	MaxPerPrincipal, MaxSessions int
-	// MaxConnections is the limit of the server, of which each of several principals gets a share.
+	// MaxConnections is the server's limit on client connections. If there are several principals,
+	// each gets a share of the limit.
 	MaxConnections int
-	// Memory bounds what inspected traffic uses.
+	// Memory limits how much memory inspected traffic uses.
 	Memory memory.Limits
-	// CacheSize is cache.Options.Size, as far as Memory allows it.
+	// CacheSize is the size of the response cache in bytes (cache.Options.Size). It is reduced if
+	// Memory does not allow that much.
 	CacheSize int
-	// Place is budget.Spending.Place.
+	// Place is reported to the operator as budget.Spending.Place. It is equal only for gateways
+	// that cannot serve at the same time, such as a killed gateway and its successor.
 	Place string
-	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults to the real clock.
+	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults
+	// to the real clock.
 	Clock clock.WithTickerAndDelayedExecution
 	Log   logr.Logger
-	// IdleTime is as in transport.Options.
+	// IdleTime is how long an unused connection is kept, as in transport.Options.
 	IdleTime time.Duration
-	// ClientStopping is as in exits.Options.
+	// ClientStopping reports whether the gateway's only client has been told to stop, as in
+	// exits.Options.
 	ClientStopping func() bool
-	// Run, unless it is nil, is the run to which every request belongs.
+	// Run, unless it is nil, is the run of the command epx run to which every request belongs.
 	Run *runs.Run
-	// Applied, unless it is nil, is called with each update of the operator once it is in effect. It must not block or change the update.
+	// Applied, unless it is nil, is called with each update from the operator once the update is in
+	// effect. It must not block, and must not change the update.
 	Applied func(*gatewayapi.Update)
 	// Network is zero outside a simulation.
 	Network Network
 }
 
-// Network replaces the sockets and the chance of a gateway, so that it can run in simulated time.
+// Network replaces the sockets and the random seed of a gateway, so that the gateway can run in
+// simulated time.
 type Network struct {
 	// Operator carries the calls to the API, and Sites the requests through proxies.
 	Operator http.RoundTripper
 	Sites    transport.Sender
-	// Seed is as in inventory.Options.
+	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors, as in
+	// inventory.Options. If it is 0, both are random.
 	Seed uint64
-	// Trace is told what the gateway concludes about sites, unless it is nil.
+	// Trace, unless it is nil, receives the gateway's conclusions about sites.
 	Trace blocks.Tracer
 }
 
@@ -211,13 +239,21 @@ func New(o Options) *Gateway {
 	}
 	g := &Gateway{o: o, budgetsSet: timing.NewSignal(), queries: make(chan gatewayapi.RecentQuery, maxRecentQueries)}
 	reportDue, patience := timing.NewSignal(), o.DialTimeout*2/3
-	g.operator = operatorclient.New(operatorclient.Options{API: o.API, Token: o.Token, TLS: o.TLS, Transport: o.Network.Operator, Clock: o.Clock, Log: o.Log})
+	g.operator = operatorclient.New(operatorclient.Options{
+		API:       o.API,
+		Token:     o.Token,
+		TLS:       o.TLS,
+		Transport: o.Network.Operator,
+		Clock:     o.Clock,
+		Log:       o.Log,
+	})
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.Sign})
 	g.usage = accounting.NewUsage(g.Shared)
 	g.budgets = accounting.NewBudgets(o.Place)
 	g.memory = memory.NewBudget(o.Memory, g.Shared, o.Clock)
 	g.transport = transport.New(transport.Options{
-		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime, Unused: g.usage.AddUnused, Backlog: g.memory.Optional, Clock: o.Clock,
+		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime,
+		Unused: g.usage.AddUnused, Backlog: g.memory.Optional, Clock: o.Clock,
 		Via: o.Via,
 	})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
@@ -225,38 +261,65 @@ func New(o Options) *Gateway {
 	g.ranged.seed = maphash.MakeSeed()
 	robotsFiles := robots.NewCache(&g.sites)
 	g.exits = exits.New(exits.Options{
-		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
+		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage,
+		Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: patience, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
-		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch, Seed: o.Network.Seed, Trace: o.Network.Trace,
+		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch,
+		Seed: o.Network.Seed, Trace: o.Network.Trace,
 	})
 	g.sender = send.New(cmp.Or[transport.Sender](o.Network.Sites, g.transport), g.history)
 	g.controls = control.NewSender(control.Options{
-		Sender: g.sender, Usage: g.usage, Allows: robotsFiles.Allows, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
+		Sender: g.sender, Usage: g.usage, Allows: robotsFiles.Allows,
+		Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
 	})
 	g.admission = newAdmission(o, g.exits, g.memory.Connections)
 
-	runner := &tries.Runner{Sender: g.sender, Controls: g.controls, Bodies: responsebody.NewStore(g.memory.Optional, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
+	runner := &tries.Runner{
+		Sender:   g.sender,
+		Controls: g.controls,
+		Bodies:   responsebody.NewStore(g.memory.Optional, o.Clock, o.Log),
+		Clock:    o.Clock,
+		Log:      o.Log,
+	}
 	retries := retry.New(retry.Options{
-		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.memory.Optional, o.DialTimeout),
+		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage,
+		Bodies:      requestbody.NewStore(g.memory.Optional, o.DialTimeout),
 		DialTimeout: o.DialTimeout, Patience: patience, Clock: o.Clock,
 	})
 	resuming := resume.New(runner.Bodies, o.Clock, o.Log, retries)
 	affinities := affinity.New(o.Clock, resuming)
-	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinities)
-	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Memory: g.memory.NewCache(), Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
+	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock},
+		affinities)
+	g.pages = pagewatch.New(pagewatch.Options{
+		Sites:  &g.sites,
+		Usage:  g.usage,
+		Memory: g.memory.NewCache(),
+		Shared: g.Shared,
+		Clock:  o.Clock,
+		Log:    o.Log,
+	}, polite)
 	g.cache = cache.New(cache.Options{
-		Size: o.Memory.BoundCache(o.CacheSize), Authenticate: g.exits.Authenticate, Usage: g.usage, Shared: g.Shared, Clock: o.Clock,
+		Size: o.Memory.BoundCache(o.CacheSize), Authenticate: g.exits.Authenticate,
+		Usage: g.usage, Shared: g.Shared, Clock: o.Clock,
 	}, g.pages)
-	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.cache)
+	g.filters = filter.New(filter.Options{
+		Internal:     o.Destinations.Internal,
+		HostsOf:      g.exits.HostsOf,
+		Sites:        &g.sites,
+		NamespacesOf: g.exits.NamespacesOf,
+	}, g.cache)
 	g.runs = runs.NewRegistry(o.Clock)
 	g.reporter = &reporter{
-		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, affinity: affinities, history: g.history,
-		sender: g.sender, usage: g.usage, budgets: g.budgets, runs: g.runs, distrust: &g.distrust, due: reportDue, clock: o.Clock,
+		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages,
+		affinity: affinities, history: g.history,
+		sender: g.sender, usage: g.usage, budgets: g.budgets, runs: g.runs,
+		distrust: &g.distrust, due: reportDue, clock: o.Clock,
 	}
 	return g
 }
 
-// Run follows the operator and reports to it until ctx ends. It then releases its leases, so the server must be shut down first.
+// Run applies the operator's updates and sends reports to the operator until ctx ends. It then
+// releases the gateway's leases, so the server must be shut down first.
 func (g *Gateway) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { g.operator.Follow(ctx, g.apply, g.disconnected) })
@@ -273,7 +336,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	g.operator.Close()
 }
 
-// apply passes an update to the parts that it concerns.
+// apply passes an update from the operator to the parts of the gateway that it concerns.
 func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	for _, query := range u.Recent {
 		select {
@@ -281,6 +344,7 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 		default:
 		}
 	}
+
 	if u.Sites != nil {
 		g.sites.Set(site.NewIndex(u.Sites.All))
 	}
@@ -290,12 +354,14 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	if snapshot {
 		g.pacing.SetConnected(true)
 	}
+
 	g.pages.Unban(u.Unbans)
 	g.exits.Apply(u, snapshot)
 	if u.Budgets != nil && g.budgets.Any() {
 		g.reporter.due.Send()
 		g.budgetsSet.Send()
 	}
+
 	if g.o.Applied != nil {
 		g.o.Applied(u)
 	}
@@ -314,6 +380,7 @@ func (g *Gateway) enforceBudgets(ctx context.Context) {
 			return
 		case <-g.budgetsSet:
 		}
+
 		for g.budgets.Any() && ctx.Err() == nil {
 			g.exits.EnforceBudgets()
 			timing.Wait(ctx, g.o.Clock, nil, g.o.Clock.Now().Add(meterInterval))
@@ -328,7 +395,9 @@ func (g *Gateway) answerQueries(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case query := <-g.queries:
-			_ = g.operator.Recent(ctx, g.answer(query)) // the operator tells its client that a gateway is missing
+			// If the call fails, the operator tells its client that a gateway's response is
+			// missing.
+			_ = g.operator.Recent(ctx, g.answer(query))
 		}
 	}
 }
@@ -340,7 +409,8 @@ func (g *Gateway) answer(q gatewayapi.RecentQuery) *gatewayapi.RecentResponse {
 	return g.requests.Search(q, g.o.Clock.Now())
 }
 
-// Ready reports whether the gateway has a view that is recent enough to serve from.
+// Ready reports whether the gateway's copy of the operator's state is recent enough to serve
+// clients.
 func (g *Gateway) Ready() bool { return g.exits.Ready() }
 
 // Shared reports whether the gateway serves more than one principal.
@@ -349,7 +419,8 @@ func (g *Gateway) Shared() bool { return g.exits.Shared() }
 // HasUnansweredRequests reports whether an inspected request waits for its response.
 func (g *Gateway) HasUnansweredRequests() bool { return g.unanswered.Load() > 0 }
 
-// CutAll closes every connection to a proxy, including those that are still being set up, and allows no new one.
+// CutAll closes every connection to a proxy, including connections that are still being set up, and
+// allows no new connections.
 func (g *Gateway) CutAll() {
 	g.exits.CutAll()
 	g.transport.CloseSpares()

@@ -47,14 +47,20 @@ func TestGateway_BadInputGetsItsCode(t *testing.T) {
 	} {
 		got := g.send("CONNECT shop.test:443", credentials)
 		body, _ := io.ReadAll(got.Body)
-		if got.Status != want[0] || !strings.Contains(string(body), want[1]) || got.Header.Get("Retry-After") != "" || !got.closed() {
+		if got.Status != want[0] || !strings.Contains(string(body), want[1]) ||
+			got.Header.Get("Retry-After") != "" || !got.closed() {
 			t.Errorf("%s: got %s %q, want %v", credentials, got.Status, body, want)
 		}
 	}
+
 	// The rig's proxy leads every destination to the test's own site, so none of these is ever dialled.
-	for _, host := range []string{"localhost", "a.LOCALHOST.", "127.0.0.1", "127.1", "0x7f000001", "2130706433", "10.0.0.1", "[::1]", "[::ffff:10.0.0.1]", "169.254.1.1"} {
+	for _, host := range []string{
+		"localhost", "a.LOCALHOST.", "127.0.0.1", "127.1", "0x7f000001",
+		"2130706433", "10.0.0.1", "[::1]", "[::ffff:10.0.0.1]", "169.254.1.1",
+	} {
 		r.want(host, g.via(host, ""), "403 destination_prohibited")
 	}
+
 	for _, host := range []string{"203.0.113.7", "[2001:db8::1]", "1.shop.test", "x.cafe"} {
 		r.want(host, g.via(host, ",namespace=ns,attr.name=a"), "a")
 	}
@@ -65,7 +71,11 @@ func TestGateway_IsNotReadyWithoutTheOperatorsToken(t *testing.T) {
 	r.addProxy("a")
 	g := r.startGateway(func(o *gateway.Options) { o.Token = apiToken })
 	r.want("before a snapshot", g.via("shop.test", ""), "503 not_ready")
-	for token, path := range map[string]string{apiToken: "/v1/gateway/watch?id=x", gatewayToken: "/v1/proxies", r.access.Password.Reveal(): "/v1/access"} {
+
+	for token, path := range map[string]string{
+		apiToken: "/v1/gateway/watch?id=x", gatewayToken: "/v1/proxies",
+		r.access.Password.Reveal(): "/v1/access",
+	} {
 		req, _ := http.NewRequest(http.MethodGet, "http://"+r.api+path, nil)
 		req.Header.Set("Authorization", "Bearer "+token)
 		resp, err := http.DefaultClient.Do(req)
@@ -82,10 +92,12 @@ func TestGateway_RotatesPlainRequestsOverEverySchemeAndCountsThem(t *testing.T) 
 	r.addProxy("capped", capped)
 	g := r.startGateway()
 	r.access.URL = "http://" + g.address
+
 	via, err := r.access.ProxyURL()
 	r.must(err)
 	c := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
 	defer c.CloseIdleConnections()
+
 	for i := range 10 {
 		host := fmt.Sprint("shop", i%5, ".test")
 		resp, err := c.Get("http://" + host)
@@ -93,17 +105,20 @@ func TestGateway_RotatesPlainRequestsOverEverySchemeAndCountsThem(t *testing.T) 
 		body, _ := io.ReadAll(resp.Body)
 		r.want("the site saw", string(body), host)
 	}
+
 	eventually.Succeeds(t, "the usage is reported", func() error {
 		got := ""
 		for u, err := range r.client.Usage(t.Context(), client.UsageByProxy, time.Hour) {
 			r.must(err)
 			got += fmt.Sprintln(u.Key, u.Connections, u.BytesUp > 0 && u.BytesDown > 0)
 		}
+
 		if got != "ns/http 5 true\nns/socks 5 true\n" {
 			return fmt.Errorf("got %q", got)
 		}
 		return nil
 	})
+
 	team, _ := r.login(teamToken)
 	for u := range team.Usage(t.Context(), client.UsageByPrincipal, time.Hour) {
 		t.Errorf("another principal sees %+v", u)
@@ -113,9 +128,11 @@ func TestGateway_RotatesPlainRequestsOverEverySchemeAndCountsThem(t *testing.T) 
 func TestLeases_OtherSchemesNeedToBeAskedFor(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("socks", func(p *fleet.Proxy) { p.Endpoint.Scheme = "socks5" })
-	if _, err := r.client.Acquire(t.Context(), client.Request{}); !errors.Is(err, client.ErrNoMatch) || !strings.Contains(err.Error(), "add it to schemes") {
+	if _, err := r.client.Acquire(t.Context(), client.Request{}); !errors.Is(err, client.ErrNoMatch) ||
+		!strings.Contains(err.Error(), "add it to schemes") {
 		t.Errorf("a request without schemes ended with %v", err)
 	}
+
 	l, err := r.client.Acquire(t.Context(), client.Request{Schemes: []string{"http", "socks5"}})
 	r.must(err)
 	listed, err := r.client.Proxy(t.Context(), "ns", "socks")
@@ -133,6 +150,7 @@ func TestGateway_PrefersTheLeastLoadedProxy(t *testing.T) {
 	for range 5 {
 		g.connect("shop.test", ",name=a")
 	}
+
 	for range 5 {
 		r.want("a new tunnel", g.connect("shop.test", "").proxy, "b")
 	}
@@ -151,14 +169,18 @@ func TestBan_ClosesTunnelsOfTheExitToThatSiteOnly(t *testing.T) {
 	if !banned.closed() || !twin.closed() || !otherSite.works() || !otherExit.works() {
 		t.Error("exactly the tunnels from the banned exit to the site must close")
 	}
+
 	for i := range 4 {
 		r.want("without a session", g.via("www.shop.test", ""), "b")
 		r.want("a new session", g.via("www.shop.test", fmt.Sprint(",session=", i)), "b")
 		r.want("a session for the site", g.via("cdn.test", fmt.Sprint(",target=shop.test,session=t", i)), "b")
 	}
-	if got := g.connect("shop.test", ",name=a,wait=0"); got.Status != "503 no_match" || got.Header.Get("Retry-After") == "" {
+
+	if got := g.connect("shop.test", ",name=a,wait=0"); got.Status != "503 no_match" ||
+		got.Header.Get("Retry-After") == "" {
 		t.Errorf("got %s %v", got.Status, got.Header)
 	}
+
 	waited := make(chan string)
 	go func() { waited <- g.via("www.shop.test", ",name=a,wait=30") }()
 	eventually.True(t, "the request waits", func() bool { return r.ledger.Waiting() == 1 })
@@ -200,8 +222,11 @@ func TestGateway_NeverRepeatsARequestThatTheSiteMayHaveSeen(t *testing.T) {
 	r.addProxy("a")
 	r.addProxy("b")
 	g := r.startGateway()
-	for _, line := range []string{"POST http://shop.test/drop", "GET http://shop.test/drop", "GET http://shop.test/pay"} {
-		if got, hits := g.send(line, g.credentials("")), r.hits.Swap(0); got.StatusCode != http.StatusBadGateway || hits != 1 {
+	for _, line := range []string{
+		"POST http://shop.test/drop", "GET http://shop.test/drop", "GET http://shop.test/pay",
+	} {
+		if got, hits := g.send(line, g.credentials("")), r.hits.Swap(0); got.StatusCode != http.StatusBadGateway ||
+			hits != 1 {
 			t.Errorf("%s: got %s after %d requests to the site", line, got.Status, hits)
 		}
 	}
@@ -243,13 +268,17 @@ func TestGateway_NarrowedOrRevokedTokenLosesItsConnections(t *testing.T) {
 	g := r.startGateway()
 	bystander := g.connect("shop.test", "")
 	_, r.access = r.login(teamToken)
+
 	a, b := g.connect("shop.test", ",name=a"), g.connect("shop.test", ",name=b")
 	r.team.Store(&server.Principal{Name: "team", Selector: map[string]string{"name": "b"}})
 	if !a.closed() || !b.works() {
 		t.Error("narrowing must close exactly the tunnels through proxies that the token no longer sees")
 	}
+
 	r.want("a hidden proxy", g.via("shop.test", ",name=a"), "503 no_match")
-	r.want("without a selector", g.connect("shop.test", "").proxy+g.connect("shop.test", "").proxy+g.connect("shop.test", "").proxy, "bbb")
+	r.want("without a selector",
+		g.connect("shop.test", "").proxy+g.connect("shop.test", "").proxy+g.connect("shop.test", "").proxy,
+		"bbb")
 	r.team.Store(nil)
 	if !b.closed() || !bystander.works() {
 		t.Error("revoking must close exactly that token's tunnels")
@@ -279,6 +308,7 @@ func TestDrain_WaitsForConnectionsButNotForIdleSessions(t *testing.T) {
 	if r.ledger.Withdraw(key) == 0 {
 		t.Fatal("the drain ended before the gateways knew of it")
 	}
+
 	eventually.True(t, "only the download is left", func() bool {
 		return r.ledger.Withdraw(key) == 1 && g.Stats().Available+other.Stats().Available == 0
 	})
@@ -311,6 +341,7 @@ func TestGateway_AvoidsAFailedProxyForLongerEachTime(t *testing.T) {
 	r.addProxy("good")
 	g, clock := r.startStoppedGateway()
 	g.connect("shop.test", ",name=good") // the dead proxy now has the lower load
+
 	for second, want := range []int64{1, 2, 2, 3, 3, 3, 3, 4} {
 		for range 2 {
 			r.want("the request", g.via("shop.test", ""), "good")

@@ -27,6 +27,7 @@ func blockGroup(t *testing.T) (w *web, g inspector, clock *clocktesting.FakeCloc
 	})
 	w.addExits("a", "b")
 	w.setSite(site.Spec{ControlPath: "/control"})
+
 	g, clock = w.startStoppedInspector()
 	w.want("the first request", g.crawler(",wait=0").get("/").String(), "403 2 banned")
 	w.want("blocked groups", fmt.Sprint(g.Stats().BlockedGroups), "1")
@@ -60,7 +61,9 @@ func TestBlockedGroup_OnlyAFewRequestsAreSent(t *testing.T) {
 
 	blocking.Store(false)
 	w.setSite(site.Spec{ControlPath: "/corrected"})
-	eventually.True(t, "a changed Site is tried at once", func() bool { return c.get("/page").StatusCode == http.StatusOK })
+	eventually.True(t, "a changed Site is tried at once", func() bool {
+		return c.get("/page").StatusCode == http.StatusOK
+	})
 }
 
 func TestBlockedGroup_OnlyATimedTrialBansAndANewMemberIsTriedOnce(t *testing.T) {
@@ -71,6 +74,7 @@ func TestBlockedGroup_OnlyATimedTrialBansAndANewMemberIsTriedOnce(t *testing.T) 
 	clock.Step(time.Second)
 	w.addExit("c")
 	eventually.True(t, "the gateway knows the new member", func() bool { return g.Stats().Available == 3 })
+
 	controls := w.count("/control")
 	w.want("the next request", g.crawler(",wait=0").get("/").exit(), "c")
 	g.crawler(",wait=0").get("/")
@@ -83,10 +87,12 @@ func TestBlockedGroup_IsSkippedForAnotherGroupUntilAnUnban(t *testing.T) {
 	w.want("a tunnel without another group", g.connect("shop.test", "").Status, "200 Connection established")
 	w.addExit("vendor", func(p *fleet.Proxy) { p.Pool = "" })
 	eventually.True(t, "the gateway knows the vendor", func() bool { return g.Stats().Available == 3 })
+
 	for range 3 {
 		w.want("a tunnel", g.connect("shop.test", "").proxy, "vendor")
 		w.want("a page", g.crawler("").get("/").String(), "200 1")
 	}
+
 	clock.Step(time.Minute)
 	w.want("the trial", g.crawler("").get("/").String(), "200 2")
 	blocking.Store(false)

@@ -22,7 +22,9 @@ func echoSocket(w http.ResponseWriter, v visit) {
 func (g inspector) openSocket(parameters, destination, serverName, host string) *tunnel {
 	t := g.connect(destination, parameters)
 	g.must(t.secure(unverified(serverName)))
-	g.want("the upgrade", t.ask("GET", "/", "Host: "+host+"\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n").Status, "101 Switching Protocols")
+	g.want("the upgrade",
+		t.ask("GET", "/", "Host: "+host+"\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n").Status,
+		"101 Switching Protocols")
 	return t
 }
 
@@ -45,8 +47,9 @@ func TestHosts_AChangedListAppliesToOpenConnections(t *testing.T) {
 	kept := []*tunnel{g.openSocket("", shop, shop, shop), g.openSocket(",inspect", shop, shop, shop)}
 	cut := map[string]*tunnel{
 		"destination": g.openSocket("", news, shop, shop), "server name": g.openSocket("", shop, news, shop),
-		"inspected destination": g.openSocket(",inspect", news, shop, shop), "inspected server name": g.openSocket(",inspect", shop, news, shop),
-		"Host": g.openSocket(",inspect", shop, shop, news),
+		"inspected destination": g.openSocket(",inspect", news, shop, shop),
+		"inspected server name": g.openSocket(",inspect", shop, news, shop),
+		"Host":                  g.openSocket(",inspect", shop, shop, news),
 	}
 	idle, silent := g.open(news+":443", unverified(news)), g.connect(shop, "")
 	w.limitTeam(shop, "")

@@ -42,7 +42,10 @@ func serveAgentPage() func(http.ResponseWriter, visit) {
 			w.Header().Set("Content-Type", "image/svg+xml")
 			io.WriteString(w, `<svg xmlns="http://www.w3.org/2000/svg" width="1" height="1"/>`)
 		case "/socket":
-			websocket.Handler(func(c *websocket.Conn) { io.WriteString(c, "hello"); io.Copy(io.Discard, c) }).ServeHTTP(w, v.Request)
+			websocket.Handler(func(c *websocket.Conn) {
+				io.WriteString(c, "hello")
+				io.Copy(io.Discard, c)
+			}).ServeHTTP(w, v.Request)
 		case "/done":
 			close(done)
 		case "/held":
@@ -63,6 +66,7 @@ func (g inspector) socksWithoutCredentials() string {
 			return
 		}
 		defer gateway.Close()
+
 		fmt.Fprintf(gateway, "\x05\x01\x02\x01%c%s%c%s", len(user), user, len(password), password)
 		io.CopyN(io.Discard, gateway, 4)
 		io.CopyN(io.Discard, browser, 3)
@@ -78,6 +82,7 @@ func TestChromium_ReachesOnlyTheHostsOfItsToken(t *testing.T) {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Skip("chromium is not installed; run hack/install docs")
 	}
+
 	for name, c := range map[string]struct {
 		proxy    func(inspector) string
 		protocol string

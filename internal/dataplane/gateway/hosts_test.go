@@ -58,6 +58,7 @@ func (r *rig) awaitRefusals(code string, hosts ...string) {
 				logged = append(logged, req.Host)
 			}
 		}
+
 		slices.Sort(logged)
 		return slices.Equal(logged, hosts)
 	})
@@ -89,6 +90,7 @@ func (r *rig) awaitRefusedUsage(want map[string]int64) {
 			}
 			got[u.Key] = u.Refused
 		}
+
 		if !maps.Equal(got, want) {
 			return fmt.Errorf("got %v, want %v", got, want)
 		}
@@ -99,10 +101,14 @@ func (r *rig) awaitRefusedUsage(want map[string]int64) {
 func TestHosts_ADestinationThatIsNotAllowedCostsNothingAndIsLogged(t *testing.T) {
 	w := newLimitedWeb(t, echoExit)
 	g := w.startInspector()
-	socks, err := proxy.SOCKS5("tcp", g.address, &proxy.Auth{User: w.access.Username, Password: w.access.Password.Reveal()}, nil)
+	socks, err := proxy.SOCKS5("tcp", g.address,
+		&proxy.Auth{User: w.access.Username, Password: w.access.Password.Reveal()}, nil)
 	w.must(err)
 	var logged []string
-	for host, canonical := range map[string]string{"news.test": "news.test", "ADS.shop.test.": "ads.shop.test", "192.0.2.1": "192.0.2.1", "[2001:db8::1]": "2001:db8::1"} {
+	for host, canonical := range map[string]string{
+		"news.test": "news.test", "ADS.shop.test.": "ads.shop.test",
+		"192.0.2.1": "192.0.2.1", "[2001:db8::1]": "2001:db8::1",
+	} {
 		for _, parameters := range []string{"", ",inspect", ",mirror", ",session=s", ",pin/ns/a"} {
 			w.want("a tunnel to "+host+parameters, g.connect(host, parameters).Status, notAllowed)
 		}
@@ -125,7 +131,10 @@ func TestHosts_ADestinationThatIsNotAllowedCostsNothingAndIsLogged(t *testing.T)
 		c.Close()
 	}
 	// A pinned request is in no usage, and news.test was also a server name.
-	w.awaitRefusedUsage(map[string]int64{"news.test": 7, "ads.shop.test": 6, "192.0.2.1": 6, "2001:db8::1": 6, "shop.test": 0, "www.shop.test": 0})
+	w.awaitRefusedUsage(map[string]int64{
+		"news.test": 7, "ads.shop.test": 6, "192.0.2.1": 6, "2001:db8::1": 6,
+		"shop.test": 0, "www.shop.test": 0,
+	})
 }
 
 func TestFilters_TheRefusalOfAnInspectedTunnelIsLogged(t *testing.T) {
@@ -145,6 +154,7 @@ func TestHosts_ApplyToEachInspectedRequest(t *testing.T) {
 	other := g.open("shop.test:443", unverified("news.test"))
 	w.want("another server name", other.ask("GET", "/", "Host: shop.test\r\n").Status, notAllowed)
 	w.want("connections", fmt.Sprint(w.connections.Load()), "0")
+
 	for name, in := range map[string]*tunnel{"TLS": g.openShop(), "a plain tunnel": g.open("shop.test:80", nil)} {
 		for _, c := range []struct{ target, fields, want string }{
 			{"/", "Host: WWW.shop.test.:443\r\n", "200 OK"},
@@ -159,6 +169,7 @@ func TestHosts_ApplyToEachInspectedRequest(t *testing.T) {
 			w.want(name+": "+c.target+" "+c.fields, resp.Status, c.want)
 		}
 	}
+
 	mirrored := g.crawler(",mirror")
 	w.want("HTTP/2", mirrored.protocols("/"), "HTTP/2.0 HTTP/2.0")
 	req, _ := http.NewRequest(http.MethodGet, "https://shop.test/", nil)
@@ -184,13 +195,15 @@ func TestHosts_RobotsTxtIsNotFollowedToAnotherHost(t *testing.T) {
 func TestHosts_AnOlderGatewayIsGivenNoSuchPrincipal(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
-	front := httptest.NewServer(&httputil.ReverseProxy{ErrorLog: log.New(io.Discard, "", 0), Rewrite: func(p *httputil.ProxyRequest) {
-		p.SetURL(&url.URL{Scheme: "http", Host: r.api})
-		query := p.Out.URL.Query()
-		query.Del(gatewayapi.HostsParameter)
-		p.Out.URL.RawQuery = query.Encode()
-	}})
+	front := httptest.NewServer(&httputil.ReverseProxy{ErrorLog: log.New(io.Discard, "", 0),
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.SetURL(&url.URL{Scheme: "http", Host: r.api})
+			query := p.Out.URL.Query()
+			query.Del(gatewayapi.HostsParameter)
+			p.Out.URL.RawQuery = query.Encode()
+		}})
 	t.Cleanup(front.Close)
+
 	g := r.startGateway(func(o *gateway.Options) { o.API = front.URL })
 	administrator := g.credentials("")
 	r.client, r.access = r.login(teamToken)

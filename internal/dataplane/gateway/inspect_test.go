@@ -30,7 +30,12 @@ import (
 func echoExit(w http.ResponseWriter, v visit) { io.WriteString(w, v.exit) }
 
 func TestInspect_RotatesEachRequestAndReusesOneConnectionPerExit(t *testing.T) {
-	for _, c := range []struct{ client, site string }{{"http", "https"}, {"socks5", "https"}, {"socks5", "http"}, {"http", "http"}} {
+	for _, c := range []struct{ client, site string }{
+		{"http", "https"},
+		{"socks5", "https"},
+		{"socks5", "http"},
+		{"http", "http"},
+	} {
 		t.Run(c.site+" over "+c.client, func(t *testing.T) {
 			w := newWeb(t, echoExit)
 			w.addExit("a")
@@ -39,12 +44,14 @@ func TestInspect_RotatesEachRequestAndReusesOneConnectionPerExit(t *testing.T) {
 			user, password, _ := strings.Cut(g.credentials(",inspect"), ":")
 			crawler := g.crawlerAs(&url.URL{Scheme: c.client, Host: g.address, User: url.UserPassword(user, password)})
 			byExit := map[string]int{}
+
 			for range 6 {
 				page := crawler.get(c.site + "://shop.test/")
 				w.want("the response", page.String(), "200 1")
 				w.want("the exit that the site saw", page.body, page.exit())
 				byExit[page.body]++
 			}
+
 			w.want("pages by exit", fmt.Sprint(byExit), "map[a:3 b:3]")
 			w.want("connections to the site", fmt.Sprint(w.connections.Load()), "2")
 			for _, v := range w.seen() {
@@ -61,8 +68,11 @@ func TestInspect_SharesNoConnectionBetweenPrincipalsOrSessions(t *testing.T) {
 	_, team := w.login(teamToken)
 	crawlers := []*crawler{
 		g.crawler(""), g.crawler(",session=one"), g.crawler(",session=two"),
-		g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword("team,inspect", team.Password.Reveal())}),
+		g.crawlerAs(&url.URL{
+			Scheme: "http", Host: g.address, User: url.UserPassword("team,inspect", team.Password.Reveal()),
+		}),
 	}
+
 	users := map[string]int{}
 	for range 2 {
 		for i, c := range crawlers {
@@ -93,11 +103,13 @@ func TestInspect_BadParametersAndAMissingCAGetTheirRemedy(t *testing.T) {
 	w.addExit("a")
 	g := w.startInspector()
 	for parameters, want := range map[string]string{
-		",wait=300,inspect": "200 Connection established", ",inspect,wait=301": "400 invalid_parameter", ",wait=31": "400 invalid_parameter",
+		",wait=300,inspect": "200 Connection established",
+		",inspect,wait=301": "400 invalid_parameter", ",wait=31": "400 invalid_parameter",
 		",inspect=true": "503 no_match", // it is still an attribute
 	} {
 		w.want(parameters, g.connect("shop.test", parameters).Status, want)
 	}
+
 	w.want("a private address", g.connect("10.0.0.1", ",inspect").Status, "403 destination_prohibited")
 	w.stopAPI()
 	w.ca.Store(nil)
@@ -105,7 +117,8 @@ func TestInspect_BadParametersAndAMissingCAGetTheirRemedy(t *testing.T) {
 	eventually.True(t, "inspect names the missing flag", func() bool {
 		refused := g.connect("shop.test", ",inspect")
 		defer refused.Conn.Close()
-		return refused.StatusCode == http.StatusBadRequest && strings.Contains(text(refused.Response), "--inspect-ca-cert-file")
+		return refused.StatusCode == http.StatusBadRequest &&
+			strings.Contains(text(refused.Response), "--inspect-ca-cert-file")
 	})
 }
 
@@ -114,7 +127,9 @@ func TestInspect_ARevokedTokenGetsNoFurtherRequestThroughItsOpenTunnel(t *testin
 	w.addExit("a")
 	g := w.startInspector()
 	_, team := w.login(teamToken)
-	c := g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword("team,inspect", team.Password.Reveal())})
+	c := g.crawlerAs(&url.URL{
+		Scheme: "http", Host: g.address, User: url.UserPassword("team,inspect", team.Password.Reveal()),
+	})
 	w.want("before", c.get("/").String(), "200 1")
 	w.team.Store(nil)
 	eventually.True(t, "the token is revoked", func() bool { return !g.Shared() })
@@ -125,20 +140,26 @@ func TestInspect_RelaysAWebSocketThroughTheExit(t *testing.T) {
 	w := newWeb(t, func(w http.ResponseWriter, v visit) {
 		c, in, _ := http.NewResponseController(w).Hijack()
 		defer c.Close()
-		fmt.Fprintf(c, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: %s\r\nConnection: %s\r\n\r\n%s\n", v.Header.Get("Upgrade"), v.Header.Get("Connection"), v.exit)
+		fmt.Fprintf(c, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: %s\r\nConnection: %s\r\n\r\n%s\n",
+			v.Header.Get("Upgrade"), v.Header.Get("Connection"), v.exit)
 		io.Copy(c, in)
 	})
 	w.addExit("a")
+
 	g := w.startInspector()
 	check := func(socket *tunnel, target, fields string) {
-		resp := socket.ask("GET", target, "Host: shop.test\r\nConnection: keep-alive, Upgrade\r\nUpgrade: websocket\r\n"+fields)
-		w.want("the response", fmt.Sprint(resp.StatusCode, resp.Header["Upgrade"], resp.Header["Connection"]), "101 [websocket] [Upgrade]")
+		resp := socket.ask("GET", target,
+			"Host: shop.test\r\nConnection: keep-alive, Upgrade\r\nUpgrade: websocket\r\n"+fields)
+		w.want("the response", fmt.Sprint(resp.StatusCode, resp.Header["Upgrade"], resp.Header["Connection"]),
+			"101 [websocket] [Upgrade]")
 		io.WriteString(socket.Conn, "ping\n")
+
 		for _, want := range []string{"a\n", "ping\n"} {
 			line, _ := socket.in.ReadString('\n')
 			w.want("a frame", line, want)
 		}
 	}
+
 	check(g.openShop(), "/", "")
 	// aiohttp asks for a ws:// URL without a tunnel.
 	for _, parameters := range []string{"", ",inspect"} {
@@ -172,11 +193,13 @@ func TestInspect_KeepsMessagesAsTheyAre(t *testing.T) {
 			io.WriteString(w, large)
 		}
 	})
+
 	w.addExit("a")
 	w.setSite(site.Spec{Rules: []site.Rule{{Match: site.Match{BodyContains: "captcha"}, Result: site.Banned}}})
 	g := w.startInspector()
 	c := g.openShop()
 	const host = "Host: shop.test\r\n"
+
 	// The site offers HTTP/2. A stray byte after one of these responses would spoil the next.
 	w.want("HEAD", c.ask("HEAD", "/", host).Status, "200 OK")
 	w.want("204", c.ask("GET", "/204", host).Status, "204 No Content")
@@ -185,11 +208,13 @@ func TestInspect_KeepsMessagesAsTheyAre(t *testing.T) {
 	final := c.next("GET")
 	w.want("the final response", text(final), "page")
 	w.want("its trailer", final.Trailer.Get("Checksum"), "42")
+
 	resp := c.ask("GET", "/cookies", host+"Cookie: a=1\r\ncookie: b=2\r\n")
 	w.want("repeated fields", fmt.Sprint(resp.Header["Set-Cookie"], resp.Header["X-Egress-Result"]), "[a=1 b=2] []")
 	if text(c.ask("GET", "/large", host)) != large {
 		t.Error("a large body has changed")
 	}
+
 	w.history("/large") // the client has the last byte before the connection to the site is free again
 	uploader := g.crawler("")
 	uploader.header.Set("Expect", "100-continue")
@@ -215,9 +240,14 @@ func TestInspect_StreamsEventsOneByOneDespiteABodyRule(t *testing.T) {
 					}
 				}
 			})
+
 			w.addExit("a")
 			// HTML would otherwise be held until it is complete.
-			w.setSite(site.Spec{Streaming: kind == "text/html", Rules: []site.Rule{{Match: site.Match{BodyContains: "captcha"}, Result: site.Banned}}})
+			w.setSite(site.Spec{
+				Streaming: kind == "text/html",
+				Rules:     []site.Rule{{Match: site.Match{BodyContains: "captcha"}, Result: site.Banned}},
+			})
+
 			events := bufio.NewReader(w.startInspector().openShop().ask("GET", "/", "").Body)
 			for n := range 3 {
 				line, err := events.ReadString('\n')
@@ -238,6 +268,7 @@ func TestInspect_ASiteThatClosesIdleConnectionsCausesNoError(t *testing.T) {
 	})
 	w.addExit("a")
 	w.setSite(site.Spec{MaxTries: 1})
+
 	c := w.startInspector().crawler("")
 	for range 5 {
 		w.want("a page", c.get("/").String(), "200 1")
@@ -268,11 +299,13 @@ func TestInspect_ServesAClientWithoutAServerName(t *testing.T) {
 func TestInspect_ASiteThatCannotBeVerifiedGetsNoRequestAndBlamesNoExit(t *testing.T) {
 	w := newWeb(t, echoExit)
 	w.addExits("a", "b")
-	w.want("another name", w.startInspector().crawler("").get("https://wrong.shop.test/").String(), "502 tls_certificate_error")
+	w.want("another name", w.startInspector().crawler("").get("https://wrong.shop.test/").String(),
+		"502 tls_certificate_error")
 	withoutRoots := inspector{w.startGateway(func(o *gateway.Options) { o.SiteRoots = x509.NewCertPool() }), w}
 	w.want("an unknown root", withoutRoots.crawler("").get("/").String(), "502 tls_certificate_error")
 	w.want("requests, and connections through both exits", fmt.Sprint(len(w.seen()), w.connections.Load()), "0 4")
 	w.wantNoBan(2)
+
 	for u, err := range w.client.Usage(t.Context(), client.UsageByProxy, time.Hour) {
 		w.must(err)
 		w.want("failures of "+u.Key, fmt.Sprint(u.Failures), "0")
@@ -315,7 +348,9 @@ func TestInspect_RelaysWhatItCannotOrMustNotRead(t *testing.T) {
 	greeting, _ := g.open("mail.test:25", nil).in.ReadString('\n')
 	w.want("a server that speaks first", greeting, "220 hello\r\n")
 
-	eventually.True(t, "the gateway has connected for the silent client", func() bool { return w.connections.Load() > before })
+	eventually.True(t, "the gateway has connected for the silent client", func() bool {
+		return w.connections.Load() > before
+	})
 	w.must(tls.Client(slow.Conn, &tls.Config{ServerName: "shop.test", RootCAs: w.trusted}).Handshake())
 }
 
@@ -330,6 +365,7 @@ func TestInspect_ASlowClientOutlastsASiteThatClosesSilentConnections(t *testing.
 		close(closed)
 		return false
 	})
+
 	slow := w.startInspector().open("shop.test:8443", nil)
 	eventually.Receive(t, "the gateway has given up the connection that the site has closed", closed)
 	w.must(tls.Client(slow.Conn, &tls.Config{ServerName: "shop.test", RootCAs: w.trusted}).Handshake())
@@ -353,6 +389,7 @@ func TestInspect_NoFieldOfARequestChangesTheDestination(t *testing.T) {
 		destinations <- req.Method + " " + req.RequestURI
 		return false
 	})
+
 	g := w.startInspector()
 	named := g.open("shop.test:443", &tls.Config{ServerName: "localhost", RootCAs: w.trusted})
 	for _, c := range []*tunnel{named, g.open("shop.test:443", nil)} {
@@ -385,10 +422,12 @@ func TestInspect_TheAccessLogHasTheResultButNothingOfTheRequest(t *testing.T) {
 	lines := make(chan string, 10)
 	log := funcr.NewJSON(func(line string) { lines <- line }, funcr.Options{Verbosity: 1})
 	_, g.address, _ = w.serve(forwardproxy.Config{Backend: g.Gateway, Log: log})
+
 	c := g.crawler(",wait=0")
 	c.header.Set("Cookie", "id=marked")
 	c.get("/marked?marked")
 	c.do("POST", "/marked?marked", strings.NewReader("marked"))
+
 	for line := ""; !strings.Contains(line, `"result":"banned"`); {
 		if line = eventually.Receive(t, "a line with the result", lines); strings.Contains(line, "marked") {
 			t.Errorf("the log has a part of the request: %s", line)

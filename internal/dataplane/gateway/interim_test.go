@@ -27,10 +27,12 @@ func TestInterim_EarlyHintsPreventNoRetryAndAreNotRepeated(t *testing.T) {
 					}
 				})
 				w.addExits("a", "b")
-				ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
-					hinted <- struct{}{}
-					return nil
-				}})
+
+				ctx := httptrace.WithClientTrace(t.Context(),
+					&httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
+						hinted <- struct{}{}
+						return nil
+					}})
 				req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "https://shop.test/page", nil)
 				resp, err := w.startInspector().crawler(parameters).Do(req)
 				w.must(err)

@@ -34,12 +34,14 @@ func crawlPastBlockPage(t *testing.T, spec site.Spec, block sitetest.Page, pages
 	for _, name := range []string{"a", "b", "c", "d"} {
 		w.addExit(name, func(p *fleet.Proxy) { p.Price.PerGB = 1 })
 	}
+
 	w.setSite(spec)
 	c := w.startInspector().crawler("")
 	for n := range 4 {
 		c.get(numbered(-n))
 	}
 	switched.Store(true)
+
 	var workers sync.WaitGroup
 	for first := range 4 {
 		workers.Go(func() {
@@ -50,10 +52,12 @@ func crawlPastBlockPage(t *testing.T, spec site.Spec, block sitetest.Page, pages
 			}
 		})
 	}
+
 	workers.Wait()
 	if blocked.Load() == 0 {
 		t.Error("no request has met the block page")
 	}
+
 	for _, v := range w.seen() {
 		if v.Method == http.MethodHead {
 			t.Fatal("a control has used HEAD, which cannot show the page")
@@ -79,6 +83,7 @@ func TestKnownPages_AnubisIsOnlyMarked(t *testing.T) {
 		if p.Defence != "Anubis" {
 			continue
 		}
+
 		t.Run(fmt.Sprint(p.Status), func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, _ visit) { p.Send(w) })
 			w.addExits("a", "b")
@@ -99,6 +104,7 @@ func TestKnownPages_ASiteThatChallengesEveryAddressBuysOnlyTrials(t *testing.T) 
 	for n := range 4 { // further requests would not be sent
 		w.want("the result", c.get(numbered(n)).Header.Get("X-Egress-Result"), "banned")
 	}
+
 	clock.Step(time.Minute)
 	w.awaitCooling(c.get("/").exit())
 }

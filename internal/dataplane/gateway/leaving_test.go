@@ -25,7 +25,9 @@ func TestLeaving_AClientThatClosesOnlyItsTLSGetsNoTurnAndNoPage(t *testing.T) {
 			w.setSite(site.Spec{RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: 160}}})
 			g := w.startInspector()
 			g.crawler("").get("/")
-			client := g.open("shop.test:443", &tls.Config{ServerName: "shop.test", RootCAs: w.trusted, MaxVersion: version})
+			client := g.open("shop.test:443", &tls.Config{
+				ServerName: "shop.test", RootCAs: w.trusted, MaxVersion: version,
+			})
 			io.WriteString(client.Conn, "GET /late HTTP/1.1\r\nHost: shop.test\r\n\r\n")
 			eventually.True(t, "the request waits", func() bool { return g.Stats().Queued == 1 })
 			w.must(client.Conn.(*tls.Conn).CloseWrite())
@@ -56,20 +58,24 @@ func TestLeaving_AClientThatClosesAFileHasFailedOnlyIfItMayHaveTimedOut(t *testi
 					_, err = w.Write(chunk)
 				}
 			})
+
 			w.addExit("a")
 			ledger := losses.NewLedger()
 			run := runs.New(ledger)
 			g, stopped := w.startStoppedInspector(func(o *gateway.Options) { o.Run = run })
 			shop := g.openShop()
 			shop.ask("GET", "/file", "Host: shop.test\r\n")
+
 			want := losses.Progress{Pages: 1}
 			if c.fails {
 				want = losses.Progress{Failures: 1}
 			}
+
 			if c.asksForRange {
 				text(g.openShop().ask("GET", "/file", "Host: shop.test\r\nRange: bytes=5000000-\r\n"))
 				want.Pages++
 			}
+
 			stopped.Step(c.after)
 			shop.Conn.Close()
 			eventually.True(t, "the requests end", func() bool { return run.State().Receiving == 0 })
@@ -86,11 +92,16 @@ func TestLeaving_ARunLearnsThatItsClientTimesOutInTheQueue(t *testing.T) {
 	run := runs.New(losses.NewLedger())
 	g := w.startInspector(func(o *gateway.Options) { o.Run = run })
 	g.crawler("").get("/")
+
 	client := g.openShop()
 	io.WriteString(client.Conn, "GET /late HTTP/1.1\r\nHost: shop.test\r\n\r\n")
 	eventually.True(t, "the request waits", func() bool { return g.Stats().Queued == 1 })
 	queued := time.Now()
-	eventually.True(t, "the request is too old to have been cancelled", func() bool { return time.Since(queued) > time.Second })
+	eventually.True(t, "the request is too old to have been cancelled", func() bool {
+		return time.Since(queued) > time.Second
+	})
 	client.Conn.Close()
-	eventually.True(t, "the run counts it", func() bool { return run.State().LeftQueue == 1 && run.State().LeftAfter >= 1000 })
+	eventually.True(t, "the run counts it", func() bool {
+		return run.State().LeftQueue == 1 && run.State().LeftAfter >= 1000
+	})
 }

@@ -23,10 +23,12 @@ func withMemory(limits memory.Limits) func(*gateway.Options) {
 // roomForOneRequest also leaves room for a few connections.
 var roomForOneRequest = withMemory(memory.Limits{Total: 2*memory.RequestCost - 1})
 
-// stalledBeginning is short enough to be held. An eighth of it, which held bodies leave of a Budget of that size, has room for a request.
+// stalledBeginning is short enough to be held. An eighth of it, which held bodies leave of a Budget
+// of that size, has room for a request.
 var stalledBeginning = strings.Repeat("x", 7<<18)
 
-// newStallingWeb returns a site that sends the beginning of /stalled, and the rest once finish is closed.
+// newStallingWeb returns a site that sends the beginning of /stalled, and the rest once finish is
+// closed.
 func newStallingWeb(t *testing.T) (_ *web, finish chan struct{}) {
 	finish = make(chan struct{})
 	w := newWeb(t, func(w http.ResponseWriter, v visit) {
@@ -40,6 +42,7 @@ func newStallingWeb(t *testing.T) (_ *web, finish chan struct{}) {
 		}
 		io.WriteString(w, "end")
 	})
+
 	w.addExit("a")
 	return w, finish
 }
@@ -53,12 +56,17 @@ func (g inspector) beginStalled() *http.Response {
 
 func (g inspector) teamCrawler() *crawler {
 	_, access := g.login(teamToken)
-	return g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(access.Username+",inspect", access.Password.Reveal())})
+	return g.crawlerAs(&url.URL{
+		Scheme: "http", Host: g.address,
+		User: url.UserPassword(access.Username+",inspect", access.Password.Reveal()),
+	})
 }
 
 func (g inspector) awaitWaitingForMemory(requests int) {
 	g.Helper()
-	eventually.True(g, fmt.Sprint(requests, " requests wait for memory"), func() bool { return g.Stats().WaitingForMemory == requests })
+	eventually.True(g, fmt.Sprint(requests, " requests wait for memory"), func() bool {
+		return g.Stats().WaitingForMemory == requests
+	})
 }
 
 // The gateway's clock stands still, so a body that is held never begins.
@@ -125,17 +133,20 @@ func TestMemory_TheOwnRequestsOfTheGatewayDoNotWaitForTheirClientsMemory(t *test
 		if v.URL.Path == "/robots.txt" {
 			return
 		}
+
 		w.Header().Set("ETag", `"1"`)
 		if v.Header.Get("Range") != "" {
 			http.ServeContent(w, v.Request, "", time.Time{}, strings.NewReader(longPage(1)))
 			return
 		}
+
 		w.Header().Set("Accept-Ranges", "bytes")
 		w.Header().Set("Content-Type", "application/zip")
 		w.Header().Set("Content-Length", fmt.Sprint(len(longPage(1))))
 		sendPart(w, longPage(1)[:100_000])
 		panic(http.ErrAbortHandler)
 	})
+
 	w.addExit("a")
 	w.setSite(site.Spec{Robots: "mybot"})
 	if got := w.startInspector(roomForOneRequest).crawler("").get("/file"); got.body != longPage(1) {
@@ -152,6 +163,7 @@ func TestMemory_InspectedConnectionsAreLimitedAndGiveTheirMemoryBack(t *testing.
 	for ; last.StatusCode == http.StatusOK && len(open) < 20; last = g.open("shop.test:443", nil) {
 		open = append(open, last)
 	}
+
 	w.want("the connection beyond the limit", last.Status, "503 overloaded")
 	w.want("a tunnel that is not inspected", g.connect("shop.test", "").Status, "200 Connection established")
 	for _, c := range open {
@@ -172,6 +184,7 @@ func TestMemory_TheSamplesOfAllPrincipalsHaveOneLimit(t *testing.T) {
 		}
 		c.CloseIdleConnections()
 	}
+
 	eventually.True(t, "only the samples are left, within their limit", func() bool {
 		used := g.Stats().MemoryUsed
 		return used > 2*pageSize && used <= limit && g.server.Connections() == 0

@@ -20,7 +20,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// pickySite records whose hellos it gets: "copy" for those of a marked crawler, and "own" for the gateway's.
+// pickySite records whose hellos it gets: "copy" for those of a marked crawler, and "own" for the
+// gateway's.
 type pickySite struct {
 	mu     sync.Mutex
 	hellos []string
@@ -40,6 +41,7 @@ func (w *tlsWeb) startPickySite(leaf certified, check func(kind string, c net.Co
 		s.hellos = append(s.hellos, kind)
 		return nil, check(kind, hello.Conn)
 	}
+
 	w.startSite(config)
 	return s
 }
@@ -75,12 +77,14 @@ func TestMirror_AFallbackIsRememberedForOneExitAndThenForOnePrincipal(t *testing
 	for _, name := range []string{"a", "b", "c"} {
 		w.addExit(name)
 	}
+
 	g, clock := w.startStoppedInspector()
 	sessions := 0
 	through := func(exit string) string { // each session has connections of its own
 		sessions++
 		return fmt.Sprint(",mirror,name=", exit, ",session=s", sessions)
 	}
+
 	expect := func(what string, c *crawler, address, hellos string) {
 		t.Helper()
 		w.want(what, fmt.Sprint(c.get(address), ": ", picky.take()), "200 1: "+hellos)
@@ -91,12 +95,17 @@ func TestMirror_AFallbackIsRememberedForOneExitAndThenForOnePrincipal(t *testing
 	expect("a third exit", marked(g.crawler(through("c"))), "/", "own")
 	expect("another host", marked(g.crawler(through("a"))), "https://other.test/", "copy own")
 	expect("another handshake", marked(g.crawler(through("a")), tls.CurveP256), "/", "copy own")
+
 	_, team := w.login(teamToken)
-	proxy := &url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(team.Username+through("a"), team.Password.Reveal())}
+	proxy := &url.URL{
+		Scheme: "http", Host: g.address,
+		User: url.UserPassword(team.Username+through("a"), team.Password.Reveal()),
+	}
 	expect("another principal", marked(g.crawlerAs(proxy)), "/", "copy own")
 	clock.Step(11 * time.Minute)
 	expect("later", marked(g.crawler(through("b"))), "/", "copy own")
-	w.want("fallbacks, failures and cooldowns", fmt.Sprint(g.Stats().MirrorFallbacks, g.Stats().UpstreamFailures, w.cooling()), "8 0")
+	w.want("fallbacks, failures and cooldowns",
+		fmt.Sprint(g.Stats().MirrorFallbacks, g.Stats().UpstreamFailures, w.cooling()), "8 0")
 }
 
 func TestMirror_AFirewallOrABanDowngradesNothing(t *testing.T) {
@@ -117,6 +126,7 @@ func TestMirror_AFirewallOrABanDowngradesNothing(t *testing.T) {
 				c.block(conn)
 				return io.EOF
 			})
+
 			w.addExit("a")
 			w.addExit("b")
 			w.setSite(site.Spec{MaxTries: 1})
@@ -125,9 +135,11 @@ func TestMirror_AFirewallOrABanDowngradesNothing(t *testing.T) {
 				response := marked(g.crawler(",mirror,name=" + exit)).get("/")
 				w.want("while it lasts", fmt.Sprint(response.StatusCode, " ", picky.take()), "502 "+c.hellos)
 			}
+
 			lifted.Store(true)
 			response := marked(g.crawler(",mirror")).get("/")
-			w.want("afterwards", fmt.Sprint(response, " ", picky.take(), " ", g.Stats().MirrorFallbacks), "200 1 copy 0")
+			w.want("afterwards",
+				fmt.Sprint(response, " ", picky.take(), " ", g.Stats().MirrorFallbacks), "200 1 copy 0")
 		})
 	}
 }
@@ -141,7 +153,8 @@ func TestMirror_BothHandshakesVerifyTheSite(t *testing.T) {
 			w.setSite(site.Spec{Hosts: []string{"trusted.test"}, UnverifiedHosts: []string{"trusted.test"}})
 			c := marked(w.startInspector().crawler(",mirror"))
 			w.want("another name", fmt.Sprint(c.get("https://wrong.test/"), " ", picky.take()), untrusted+" "+hellos)
-			w.want("a Site that skips verification", fmt.Sprint(c.get("https://trusted.test/"), " ", picky.take()), "200 1 "+hellos)
+			w.want("a Site that skips verification",
+				fmt.Sprint(c.get("https://trusted.test/"), " ", picky.take()), "200 1 "+hellos)
 		})
 	}
 }
@@ -180,7 +193,8 @@ func TestMirror_AHelloThatIsTooLargeFallsBack(t *testing.T) {
 	g := w.startInspector()
 	c := marked(g.crawler(",mirror"))
 	c.Transport.(*http.Transport).TLSClientConfig.NextProtos = slices.Repeat([]string{strings.Repeat("x", 200)}, 100)
-	w.want("the response, hellos and fallbacks", fmt.Sprint(c.get("/"), " ", picky.take(), " ", g.Stats().MirrorFallbacks), "200 1 own 1")
+	w.want("the response, hellos and fallbacks",
+		fmt.Sprint(c.get("/"), " ", picky.take(), " ", g.Stats().MirrorFallbacks), "200 1 own 1")
 }
 
 // OpenSSL offers more than utls implements, and has no extension for renegotiation in its first hello.
@@ -192,20 +206,24 @@ func TestMirror_CurlIsServedByOpenSSL(t *testing.T) {
 	}{
 		"a renegotiation":           {options: []string{"-tls1_2"}, renegotiates: true},
 		"CBC with encrypt-then-MAC": {options: []string{"-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-SHA"}, fallbacks: 1},
-		"CBC with SHA-384":          {options: []string{"-tls1_2", "-serverpref", "-cipher", "ECDHE-ECDSA-AES256-SHA384:ECDHE-ECDSA-AES128-GCM-SHA256"}, fallbacks: 1},
-		"X448":                      {options: []string{"-serverpref", "-groups", "X448:P-384"}, fallbacks: 1},
+		"CBC with SHA-384": {options: []string{
+			"-tls1_2", "-serverpref", "-cipher", "ECDHE-ECDSA-AES256-SHA384:ECDHE-ECDSA-AES128-GCM-SHA256",
+		}, fallbacks: 1},
+		"X448": {options: []string{"-serverpref", "-groups", "X448:P-384"}, fallbacks: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tier.Standard(t)
 			if _, err := exec.LookPath("curl"); err != nil {
 				t.Skip("curl is not installed")
 			}
+
 			w := newTLSWeb(t, echoExit)
 			server := w.startOpenSSL(c.options...)
 			w.addExit("a")
 			g := w.startInspector()
 			var page strings.Builder
-			curl := exec.CommandContext(t.Context(), "curl", "--disable", "--silent", "--insecure", "--curves", "X25519:X448:P-256:P-384",
+			curl := exec.CommandContext(t.Context(), "curl", "--disable",
+				"--silent", "--insecure", "--curves", "X25519:X448:P-256:P-384",
 				"--proxy", g.withoutCredentials(",mirror"), "https://shop.test/")
 			curl.Env = []string{}
 			curl.Stdout = &page
@@ -214,9 +232,11 @@ func TestMirror_CurlIsServedByOpenSSL(t *testing.T) {
 			if c.renegotiates && !server.renegotiate() {
 				t.Error("the renegotiation has failed")
 			}
+
 			io.WriteString(server.input, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\npage")
 			w.must(curl.Wait())
-			w.want("the page and the fallbacks", fmt.Sprint(&page, " ", g.Stats().MirrorFallbacks), fmt.Sprint("page ", c.fallbacks))
+			w.want("the page and the fallbacks", fmt.Sprint(&page, " ", g.Stats().MirrorFallbacks),
+				fmt.Sprint("page ", c.fallbacks))
 		})
 	}
 }

@@ -31,6 +31,7 @@ func TestPace_ATotalHoldsAcrossGatewaysForEveryKindOfRequest(t *testing.T) {
 	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: onceAnHour}})
 	first, second := w.startInspector(), w.startInspector()
 	w.want("the first request", first.crawler(",wait=0").get("/").String(), "200 1")
+
 	for _, parameters := range []string{"", ",session=s", ",name=capped"} {
 		refused := second.crawler(parameters).get("https://www.shop.test/")
 		w.want("a request with "+parameters, refused.String(), "503 rate_limited")
@@ -39,6 +40,7 @@ func TestPace_ATotalHoldsAcrossGatewaysForEveryKindOfRequest(t *testing.T) {
 		}
 		w.want("a tunnel with "+parameters, second.connect("shop.test", parameters).Status, "503 rate_limited")
 	}
+
 	w.want("another site", second.crawler("").get("https://other.test/").String(), "200 1")
 	w.want("requests to the paced site", fmt.Sprint(len(w.seen())), "2")
 }
@@ -54,6 +56,7 @@ func TestPace_EachExitGetsItsOwnTurnsAcrossGateways(t *testing.T) {
 	for n := range 30 {
 		exits[crawlers[n%2].get("/").body] = true
 	}
+
 	w.want("exits", fmt.Sprint(len(exits)), "30")
 	w.want("one more request", w.startInspector().crawler(",wait=0").get("/").String(), "503 rate_limited")
 }
@@ -65,12 +68,17 @@ func TestPace_APrincipalWithFewClientsGetsItsShareAndALineKeepsItsOrder(t *testi
 	g := w.startInspector()
 	g.crawler("").get("/")
 	_, team := w.login(teamToken)
-	small := g.crawlerAs(&url.URL{Scheme: "http", Host: g.address, User: url.UserPassword("team,inspect,wait=300", team.Password.Reveal())})
+	small := g.crawlerAs(&url.URL{
+		Scheme: "http", Host: g.address,
+		User: url.UserPassword("team,inspect,wait=300", team.Password.Reveal()),
+	})
+
 	var crawl sync.WaitGroup
 	for n, c := range []*crawler{g.crawler(",wait=300"), g.crawler(",wait=300"), small} {
 		crawl.Go(func() { c.get(numbered(n)) })
 		eventually.True(t, "the request waits", func() bool { return g.Stats().Queued == n+1 })
 	}
+
 	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: 1}}})
 	crawl.Wait()
 	var order []string
@@ -102,15 +110,19 @@ func TestPace_OnlyWaitingForAnExitIsLoadAndAClientThatLeavesGivesUpItsPlace(t *t
 					reports.Add(1)
 				}
 			}))
+
 			g.crawler("").get("/")
 			var clients []*tunnel
 			for range 3 {
 				clients = append(clients, g.openShop())
 				io.WriteString(clients[len(clients)-1].Conn, "GET / HTTP/1.1\r\n\r\n")
 			}
+
 			eventually.True(t, "the requests wait", func() bool { return g.Stats().Queued == 3 })
 			before := reports.Load()
-			eventually.True(t, "the load is reported", func() bool { return reports.Load() > before+1 && int(load.Load()) == c.load })
+			eventually.True(t, "the load is reported", func() bool {
+				return reports.Load() > before+1 && int(load.Load()) == c.load
+			})
 			for _, client := range clients {
 				client.Conn.Close()
 			}
@@ -182,11 +194,13 @@ func TestPace_WithoutTheOperatorAGatewayLeavesATenthForOneThatHadNoTraffic(t *te
 	w.addExit("a")
 	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: onceAnHour}})
 	w.startInspector()
+
 	c := w.startInspector().crawler("")
 	for n := range 2 { // the response to the first report has told it of the other gateway
 		c.get("https://other.test/")
 		w.wantNoBan(n + 1)
 	}
+
 	w.want("before", c.get("/").String(), "200 1")
 	w.stopAPI()
 	if after, _ := strconv.Atoi(c.get("/").Header.Get("Retry-After")); after < 3800 {

@@ -28,7 +28,8 @@ func pricedPerRequest(p *fleet.Proxy) {
 	p.Tier = 2
 }
 
-// addUnblocker adds a vendor with the preset zyte. The site stands in for the part of the vendor that ends TLS.
+// addUnblocker adds a vendor with the preset zyte. The site stands in for the part of the vendor
+// that ends TLS.
 func (w *web) addUnblocker() *vendor { return w.addVendor(w.preset("zyte"), pricedPerRequest) }
 
 func (w *web) preset(name string) *v1alpha1.Rotating {
@@ -57,6 +58,7 @@ func TestPerRequest_EachPageIsSentAndCountedOnce(t *testing.T) {
 	c := g.crawler("")
 	c.header.Set("Cookie", "visitor=1") // another proxy would get a page check for this
 	w.want("the statuses", fmt.Sprint(c.crawl(199, numbered)), "map[200:199]")
+
 	plain := g.send("GET http://shop.test/", g.credentials(""))
 	text(plain.Response)
 	w.awaitBill(func(u client.UsageCost) bool { return u.Connections == 200 && u.TrafficCost == "0.2" })
@@ -71,7 +73,11 @@ func TestPerRequest_ABudgetStopsAtItsLimitAndLetsPaidRequestsFinish(t *testing.T
 		}
 	})
 	w.addUnblocker()
-	spec := &budget.Spec{ID: "uid", Namespace: "ns", Name: "acme", Period: budget.Month, Measure: budget.Cost, Limit: int64(50 * requestPrice)}
+
+	spec := &budget.Spec{
+		ID: "uid", Namespace: "ns", Name: "acme", Period: budget.Month,
+		Measure: budget.Cost, Limit: int64(50 * requestPrice),
+	}
 	w.budgets.SetBudgets([]*budget.Spec{spec})
 	c := w.startInspector().crawler("")
 	slow := make(chan got)
@@ -109,6 +115,7 @@ func TestPerRequest_ARequestGetsAtMostTwoTriesAndNoControl(t *testing.T) {
 				}
 			})
 			w.addUnblocker()
+
 			crawler := w.startInspector().crawler(",wait=0")
 			crawler.get("/before")
 			w.want("the response", crawler.get("/bad").String(), c.want)
@@ -128,6 +135,7 @@ func TestPerRequest_AFileThatBreaksOffIsRepeatedAndNotResumed(t *testing.T) {
 		io.WriteString(rw, strings.Repeat(script, 1+len(w.seen())))
 	})
 	w.addUnblocker()
+
 	file := w.startInspector().crawler("").get("/file")
 	if len(file.body) != 3*len(script) || w.billed() != "/file /file" || w.seen()[1].Header.Get("Range") != "" {
 		t.Errorf("the client got %s with %d bytes, and the vendor %s", file, len(file.body), w.billed())
@@ -135,7 +143,9 @@ func TestPerRequest_AFileThatBreaksOffIsRepeatedAndNotResumed(t *testing.T) {
 }
 
 func TestVendorErrors_InsideATunnelCountOnlyIfTheVendorEndsTLS(t *testing.T) {
-	for want, change := range map[string]func(*fleet.Proxy){"502 site_prohibited": pricedPerRequest, "404 1": atFourPerGB} {
+	for want, change := range map[string]func(*fleet.Proxy){
+		"502 site_prohibited": pricedPerRequest, "404 1": atFourPerGB,
+	} {
 		t.Run(want, func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, _ visit) {
 				rw.Header().Set("X-Reason", "restricted target")
@@ -157,6 +167,7 @@ func TestVendorHeaders_ReplaceTheClientsAndReachNoOtherProxy(t *testing.T) {
 	})
 	w.addUnblocker()
 	w.addExit("last", func(p *fleet.Proxy) { p.Tier = 3 })
+
 	g := w.startInspector()
 	for _, parameters := range []string{"", ",mirror"} {
 		c := g.crawler(parameters)
@@ -186,11 +197,14 @@ func TestPerRequest_TunnelsAndDirectLeasesNeverGetIt(t *testing.T) {
 	v := w.addVendor(sticky(), pricedPerRequest)
 	g := w.startInspector()
 	w.want("a script of a session", g.loader(",inspect,session=bound").get("/").exit(), "vendor")
+
 	for _, parameters := range []string{"", ",session=new", ",session=bound", ",pin/ns/vendor"} {
-		if refused := g.openPlain(parameters); refused.StatusCode == http.StatusOK || !strings.Contains(text(refused.Response), "add inspect") {
+		if refused := g.openPlain(parameters); refused.StatusCode == http.StatusOK ||
+			!strings.Contains(text(refused.Response), "add inspect") {
 			t.Errorf("a tunnel with %q got %s", parameters, refused.Status)
 		}
 	}
+
 	if _, err := w.client.Acquire(t.Context(), client.Request{}); !errors.Is(err, client.ErrNoMatch) {
 		t.Errorf("a direct lease got %v", err)
 	}
@@ -212,13 +226,15 @@ func TestPerRequest_AnOlderGatewayGetsNeitherTheProxyNorALease(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a", pricedPerRequest)
 	call := func(method, path, body string, into any) {
-		req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+r.api+path+"?id=older&hosts=true", strings.NewReader(body))
+		req, _ := http.NewRequestWithContext(t.Context(), method,
+			"http://"+r.api+path+"?id=older&hosts=true", strings.NewReader(body))
 		req.Header = http.Header{"Authorization": {"Bearer " + gatewayToken}, "Content-Type": {"application/json"}}
 		resp, err := http.DefaultClient.Do(req)
 		r.must(err)
 		defer resp.Body.Close()
 		r.must(json.NewDecoder(resp.Body).Decode(into))
 	}
+
 	var snapshot struct{ Proxies []gatewayapi.Proxy }
 	g := r.startGateway()
 	r.want("a current gateway's proxy", g.send("GET http://shop.test/", g.credentials("")).proxy, "a")
@@ -226,7 +242,9 @@ func TestPerRequest_AnOlderGatewayGetsNeitherTheProxyNorALease(t *testing.T) {
 	if p := snapshot.Proxies[0]; p.Available || p.Serving || p.Upstream.Host != "" {
 		t.Errorf("an older gateway is told %+v", p)
 	}
+
 	var granted gatewayapi.LeaseResponse
-	call(http.MethodPost, gatewayapi.LeasePath, `{"principal":{"name":"default"},"host":"shop.test","ttl":60000}`, &granted)
+	call(http.MethodPost, gatewayapi.LeasePath,
+		`{"principal":{"name":"default"},"host":"shop.test","ttl":60000}`, &granted)
 	r.want("its lease", string(granted.Refusal), string(gatewayapi.NothingMatches))
 }

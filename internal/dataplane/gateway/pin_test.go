@@ -36,20 +36,25 @@ func TestPin_SendsOnceThroughOneProxyAndTeachesNothing(t *testing.T) {
 			g := w.startInspector()
 			pinned := g.crawler(",pin/ns/a")
 			w.want("a reset", pinned.get("/reset").String(), "502 connection_terminated")
-			for path, want := range map[string]string{"/": "200 1 a ", "/blocked": "403 1 banned a status 403", "/limited": "429 1 rate_limited a status 429"} {
+			for path, want := range map[string]string{
+				"/": "200 1 a ", "/blocked": "403 1 banned a status 403",
+				"/limited": "429 1 rate_limited a status 429",
+			} {
 				got := pinned.get(path)
 				w.want(path, fmt.Sprint(got, " ", got.exit(), " ", got.Header.Get("X-Egress-Rule")), want)
 			}
 			w.want("requests at the site", fmt.Sprint(len(w.seen())), "4")
 			w.want("an ordinary request", g.crawler(",name=a,wait=20").get("/").String(), "200 1")
 			w.wantNoBan(1)
-			w.want("counted results", fmt.Sprintf("%+v", g.Stats().Results), "{OK:1 Banned:0 RateLimited:0 Tries:1 BlockedTries:0}")
+			w.want("counted results", fmt.Sprintf("%+v", g.Stats().Results),
+				"{OK:1 Banned:0 RateLimited:0 Tries:1 BlockedTries:0}")
 
 			w.ban("a", "shop.test")
 			w.want("in cooldown", pinned.get("/").exit(), "a")
 			tunnel := g.openPlain(",pin/ns/a")
 			w.ban("a", "test")
-			w.want("a tunnel after another ban", tunnel.ask(http.MethodGet, "/", "Host: shop.test\r\n").Status, "200 OK")
+			w.want("a tunnel after another ban",
+				tunnel.ask(http.MethodGet, "/", "Host: shop.test\r\n").Status, "200 OK")
 		})
 	}
 }
@@ -61,21 +66,30 @@ func TestPin_GivesNoFurtherRights(t *testing.T) {
 	w.addExit("cordoned", func(p *fleet.Proxy) { p.Cordoned = true })
 	w.addExit("full", capped)
 	w.addVendor(sticky())
-	w.setSite(site.Spec{BarredTiers: policy.Above(0), RateLimit: site.RateLimit{PerExit: site.Rate{Count: 1, Seconds: 3600}}})
+	w.setSite(site.Spec{
+		BarredTiers: policy.Above(0), RateLimit: site.RateLimit{PerExit: site.Rate{Count: 1, Seconds: 3600}},
+	})
 	w.setBudget(0)
 	w.team.Store(&server.Principal{Name: "team", Selector: map[string]string{"name": "dear"}})
+
 	g := w.startGateway()
-	w.want("the first requests", g.connect("shop.test", ",pin/ns/a").proxy+" "+g.connect("other.test", ",pin/ns/full").proxy, "a full")
+	w.want("the first requests",
+		g.connect("shop.test", ",pin/ns/a").proxy+" "+g.connect("other.test", ",pin/ns/full").proxy, "a full")
 	for parameters, want := range map[string]string{
-		",pin/ns/a": "503 rate_limited", ",pin/ns/dear": "503 no_match", ",pin/ns/cordoned": "503 no_match", ",pin/ns/vendor": "503 budget_exhausted",
+		",pin/ns/a": "503 rate_limited", ",pin/ns/dear": "503 no_match",
+		",pin/ns/cordoned": "503 no_match", ",pin/ns/vendor": "503 budget_exhausted",
 		",pin/ns/none": "503 no_match", ",pin/ns/a,name=dear": "503 no_match", ",pin/ns/full,wait=0": "503 no_match",
-		",pin/a": "400 invalid_parameter", ",pin/ns/a,pin/ns/a": "400 invalid_parameter", ",pin/ns/a,session=s": "400 invalid_parameter",
-		",pin/a=b": "503 no_match",
+		",pin/a": "400 invalid_parameter", ",pin/ns/a,pin/ns/a": "400 invalid_parameter",
+		",pin/ns/a,session=s": "400 invalid_parameter",
+		",pin/a=b":            "503 no_match",
 	} {
 		w.want(parameters, g.connect("shop.test", parameters).Status, want)
 	}
+
 	_, team := w.login(teamToken)
-	w.want("another principal", g.send("CONNECT other.test:443", team.Username+",pin/ns/a:"+team.Password.Reveal()).Status, "503 no_match")
+	w.want("another principal",
+		g.send("CONNECT other.test:443", team.Username+",pin/ns/a:"+team.Password.Reveal()).Status,
+		"503 no_match")
 }
 
 func TestUsage_ARequestThatGetsNoProxyCountsAsFailed(t *testing.T) {
@@ -90,6 +104,7 @@ func TestUsage_ARequestThatGetsNoProxyCountsAsFailed(t *testing.T) {
 		}
 		return false
 	})
+
 	for u := range r.client.Usage(r.Context(), client.UsageByProxy, time.Hour) {
 		t.Errorf("there is a row for the proxy %q", u.Key)
 	}

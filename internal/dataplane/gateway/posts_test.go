@@ -22,14 +22,17 @@ func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {
 		chunked, expect         bool
 		want                    string
 	}{
-		"a listed POST":            {method: "POST", path: "/graphql?op=1", size: 100, want: repeated},
-		"without a body":           {method: "POST", path: "/graphql", want: repeated},
-		"the largest":              {method: "POST", path: "/graphql", size: requestbody.MaxSize, want: repeated},
-		"in chunks":                {method: "POST", path: "/graphql", size: 100_000, chunked: true, want: repeated},
-		"with an expectation":      {method: "POST", path: "/graphql", size: 100, expect: true, want: repeated},
-		"a QUERY":                  {method: "QUERY", path: "/search", size: 100, want: repeated},
-		"too large":                {method: "POST", path: "/graphql", size: requestbody.MaxSize + 1, want: once},
-		"too large, in chunks":     {method: "POST", path: "/graphql", size: 2 * requestbody.MaxSize, chunked: true, expect: true, want: once},
+		"a listed POST":       {method: "POST", path: "/graphql?op=1", size: 100, want: repeated},
+		"without a body":      {method: "POST", path: "/graphql", want: repeated},
+		"the largest":         {method: "POST", path: "/graphql", size: requestbody.MaxSize, want: repeated},
+		"in chunks":           {method: "POST", path: "/graphql", size: 100_000, chunked: true, want: repeated},
+		"with an expectation": {method: "POST", path: "/graphql", size: 100, expect: true, want: repeated},
+		"a QUERY":             {method: "QUERY", path: "/search", size: 100, want: repeated},
+		"too large":           {method: "POST", path: "/graphql", size: requestbody.MaxSize + 1, want: once},
+		"too large, in chunks": {
+			method: "POST", path: "/graphql", size: 2 * requestbody.MaxSize,
+			chunked: true, expect: true, want: once,
+		},
 		"another path":             {method: "POST", path: "/order", size: 100, want: once},
 		"a PUT":                    {method: "PUT", path: "/graphql", size: 100, want: once},
 		"another namespace's Site": {method: "POST", path: "/graphql", namespace: "other", size: 100, want: once},
@@ -45,6 +48,7 @@ func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {
 			})
 			w.addExits("a", "b")
 			w.setSite(site.Spec{Namespace: c.namespace, RepeatablePosts: []string{"/graphql"}})
+
 			client, content := w.startInspector().crawler(""), strings.Repeat("query {}\n", c.size/9+1)[:c.size]
 			var body io.Reader = strings.NewReader(content)
 			if c.chunked {
@@ -53,6 +57,7 @@ func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {
 			if c.expect {
 				client.header.Set("Expect", "100-continue")
 			}
+
 			got := client.do(c.method, c.path, body)
 			w.want("the response", got.String(), c.want)
 			w.want("the hash of what has arrived", got.body, fmt.Sprintf("%x", sha256.Sum256([]byte(content))))
@@ -67,7 +72,8 @@ func TestPosts_AGarbledQueryIsTheClientsFault(t *testing.T) {
 		}
 	})
 	w.addExit("a")
-	resp := w.startInspector().openShop().ask("QUERY", "/", "Host: shop.test\r\nTransfer-Encoding: chunked\r\n\r\n1\nx\n0\n")
+	resp := w.startInspector().openShop().ask("QUERY", "/",
+		"Host: shop.test\r\nTransfer-Encoding: chunked\r\n\r\n1\nx\n0\n")
 	w.want("the response", resp.Status, "400 http_request_error")
 }
 
@@ -80,6 +86,7 @@ func TestPosts_FinishedQueriesLeaveRoomForMore(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+
 	const bodies = 4
 	g := w.startInspector(withMemory(memory.Limits{Optional: bodies * requestbody.MaxSize}))
 	client, content := g.crawler(""), strings.Repeat("x", requestbody.MaxSize)

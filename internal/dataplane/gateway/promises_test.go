@@ -39,6 +39,7 @@ func (w *auditedWeb) crawler(g inspector, session string, header http.Header) *c
 	if session != "" {
 		parameters = ",session=" + session
 	}
+
 	c := g.crawler(parameters)
 	c.Transport = w.log.Client(c.Transport, "default", session)
 	if header != nil {
@@ -78,7 +79,9 @@ func TestPromises_ASlowResponseCostsNoBatchAndNoLink(t *testing.T) {
 		"a cursor in the query":   {path: func(int) string { return "/cursor?id=a" }},
 		"a cursor in the session": {path: numbered, header: http.Header{"Cookie": {"PHPSESSID=1"}}},
 		"a cursor of a key":       {path: numbered, header: http.Header{"X-Api-Key": {apiKey}}},
-		"random links":            {path: func(n int) string { return fmt.Sprintf("/link/5f2b9c1e7a3d4e8f0a6b1c2d3e4f5a6%d", n) }},
+		"random links": {
+			path: func(n int) string { return fmt.Sprintf("/link/5f2b9c1e7a3d4e8f0a6b1c2d3e4f5a6%d", n) },
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var batches atomic.Int32
@@ -96,18 +99,21 @@ func TestPromises_ASlowResponseCostsNoBatchAndNoLink(t *testing.T) {
 					fmt.Fprint(w, batch)
 				}
 			})
+
 			w.addExits("a", "b")
 			g, stopped := w.startStoppedInspector()
 			crawler := g.crawler("")
 			if c.header != nil {
 				crawler.header = c.header
 			}
+
 			got := inBackground(func() (all string) {
 				for n := range 6 {
 					all += crawler.get(c.path(n)).body
 				}
 				return all
 			})
+
 			eventually.Receive(t, "the slow request", late.arrived)
 			// The second try of a later request shows that the gateway has seen the time pass.
 			inBackground(func() fetched { return g.crawler("").fetch(t.Context(), "https://other.test/witness") })
@@ -132,6 +138,7 @@ func TestPromises_TheErrorOfASecondTryDoesNotBeatTheFirst(t *testing.T) {
 		io.WriteString(w, "the file")
 	})
 	w.addExits("a", "b")
+
 	g, stopped := w.startStoppedInspector()
 	page := inBackground(func() got { return g.crawler("").get("/download/7") })
 	eventually.Receive(t, "the first try", late.arrived)
@@ -146,7 +153,7 @@ func TestPromises_TheErrorOfASecondTryDoesNotBeatTheFirst(t *testing.T) {
 func TestPromises_NoControlTakesABatch(t *testing.T) {
 	for name, c := range map[string]struct {
 		cookie, controlPath string
-		// batchesBefore is how many the client has when it meets a 403.
+		// batchesBefore is how many batches the client has when it meets a 403.
 		batchesBefore int
 	}{
 		"without a cookie":                {batchesBefore: 3},
@@ -166,11 +173,13 @@ func TestPromises_NoControlTakesABatch(t *testing.T) {
 			})
 			w.addExits("a", "b")
 			w.setSite(site.Spec{ControlPath: c.controlPath})
+
 			g := w.startInspector()
 			crawler, all := w.crawler(g, "", nil), ""
 			if c.cookie != "" {
 				crawler.header.Set("Cookie", c.cookie)
 			}
+
 			for n := range 6 {
 				all += crawler.get("/cursor?id=a").body
 				if n+1 == c.batchesBefore {
@@ -195,6 +204,7 @@ func TestPromises_APageCheckUsesTheControlPath(t *testing.T) {
 	})
 	w.addExit("a")
 	w.setSite(site.Spec{ControlPath: "/health"})
+
 	g := w.startInspector()
 	crawler := w.crawler(g, "", nil)
 	crawler.crawl(20, func(n int) string { return fmt.Sprint("/order/", n) })
@@ -209,7 +219,9 @@ func (w *web) awaitConclusion(conclusion string) {
 	eventually.True(w, "the site has the finding "+conclusion, func() bool {
 		status, err := w.client.SiteStatus(w.Context())
 		w.must(err)
-		return slices.ContainsFunc(status.Findings, func(f client.SiteFinding) bool { return f.Conclusion == conclusion })
+		return slices.ContainsFunc(status.Findings, func(f client.SiteFinding) bool {
+			return f.Conclusion == conclusion
+		})
 	})
 }
 
@@ -229,6 +241,7 @@ func TestPromises_NoControlShowsAnAccountFromAnotherAddress(t *testing.T) {
 	for n := range 32 {
 		w.addExit(fmt.Sprint("exit-", n))
 	}
+
 	g := w.startInspector()
 	var accounts sync.WaitGroup
 	for account := range 8 {
@@ -236,10 +249,12 @@ func TestPromises_NoControlShowsAnAccountFromAnotherAddress(t *testing.T) {
 		crawler := w.crawler(g, fmt.Sprint("s", account), header)
 		accounts.Go(func() {
 			for n := range 25 {
-				w.want("the status", fmt.Sprint(crawler.get(fmt.Sprintf("/account/%d/page/%d", account, n)).StatusCode), "200")
+				w.want("the status",
+					fmt.Sprint(crawler.get(fmt.Sprintf("/account/%d/page/%d", account, n)).StatusCode), "200")
 			}
 		})
 	}
+
 	accounts.Wait()
 	w.audit(g, audit.Terms{})
 	if g.Stats().Sent["control"] == 0 {
@@ -268,6 +283,7 @@ func TestPromises_ARefusalWithoutAControlAdvisesAControlPath(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+
 	crawler := w.startInspector().crawler("")
 	for n := range 10 {
 		crawler.get(numbered(n) + "?api_key=" + apiKey)

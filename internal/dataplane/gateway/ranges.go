@@ -7,10 +7,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// rangedSlots is far more than the downloads that run at once. A URL that loses its slot only has an early close counted as a failure.
+// rangedSlots is the number of slots in rangedURLs, which is far more than the number of downloads
+// that run at once. If another URL overwrites a URL's slot, the only effect is that a download that
+// is closed early counts as a failure.
 const rangedSlots = 4096
 
-// rangedURLs remembers, as hashes, the URLs of which a principal has recently asked for a range. It is safe for concurrent use.
+// rangedURLs remembers, as hashes, the URLs for which a principal has recently sent a Range
+// request. It is safe for concurrent use.
 type rangedURLs struct {
 	seed  maphash.Seed
 	slots [rangedSlots]atomic.Uint64

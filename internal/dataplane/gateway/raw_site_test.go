@@ -25,8 +25,8 @@ type rawRequest struct {
 	conn *tls.Conn
 }
 
-// newRawWeb returns a web with one exit, whose site on port 443 leaves everything after a request's head to respond. That reports whether
-// the connection stays open.
+// newRawWeb returns a web with one exit, whose site on port 443 leaves everything after a request's
+// head to respond. The function respond reports whether the connection stays open.
 func newRawWeb(t *testing.T, respond func(rawRequest) bool) *web {
 	w := newWeb(t, emptyPage)
 	template := httptest.NewTLSServer(nil)
@@ -49,10 +49,12 @@ func serveRaw(c *tls.Conn, respond func(rawRequest) bool) {
 			}
 			head.WriteString(line)
 		}
+
 		// net/http decodes the body, but would reject many targets.
 		line, fields, _ := strings.Cut(head.String(), "\r\n")
 		method, _, _ := strings.Cut(line, " ")
-		req, err := http.ReadRequest(bufio.NewReaderSize(io.MultiReader(strings.NewReader(method+" / HTTP/1.1\r\n"+fields), byteByByte{in}), 16))
+		req, err := http.ReadRequest(bufio.NewReaderSize(io.MultiReader(strings.NewReader(method+
+			" / HTTP/1.1\r\n"+fields), byteByByte{in}), 16))
 		if err != nil || !respond(rawRequest{Request: req, head: head.String(), conn: c}) {
 			return
 		}
@@ -100,11 +102,15 @@ func TestOdd_ARequestHeadMayHave64KiBAndOnlyOneLength(t *testing.T) {
 	w := newRawWeb(t, func(r rawRequest) bool { return r.reply(fmt.Sprint(len(r.head))) })
 	g := w.startInspector()
 	cookie := func(headSize int) string {
-		return "Host: a\r\nCookie: " + strings.Repeat("x", headSize-len("GET / HTTP/1.1\r\nHost: a\r\nCookie: \r\n\r\n")) + "\r\n"
+		return "Host: a\r\nCookie: " +
+			strings.Repeat("x", headSize-len("GET / HTTP/1.1\r\nHost: a\r\nCookie: \r\n\r\n")) + "\r\n"
 	}
 	w.want("the size at the site", text(g.openRaw().ask("GET", "/", cookie(64<<10))), "65536")
 	w.want("one byte more", g.openRaw().ask("GET", "/", cookie(64<<10+1)).Status, "431 http_request_error")
-	for _, lengths := range []string{"Content-Length: 1\r\nContent-Length: 2\r\n", "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n"} {
+
+	for _, lengths := range []string{
+		"Content-Length: 1\r\nContent-Length: 2\r\n", "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n",
+	} {
 		w.want(lengths, g.openRaw().ask("POST", "/", lengths).Status, "400 http_request_error")
 	}
 }

@@ -18,7 +18,8 @@ func TestRefuse_GoesByPurposeOrElseByExtension(t *testing.T) {
 	w.setSite(site.Spec{Refuse: []site.Resource{site.Image}})
 	g, sent := w.startInspector(), 0
 	for _, c := range []struct{ path, purpose, want string }{
-		{"/pixel", "image", refusedByRule}, {"http://shop.test/a.png", "", refusedByRule}, {"/a.png", "document", "200 1"},
+		{"/pixel", "image", refusedByRule}, {"http://shop.test/a.png", "", refusedByRule},
+		{"/a.png", "document", "200 1"},
 	} {
 		client := g.crawler("")
 		if c.purpose != "" {
@@ -54,6 +55,7 @@ func TestRefuse_TakesOnlyTheExitsOfItsNamespace(t *testing.T) {
 			g := w.startInspector()
 			w.want("an image", g.crawler("").get("/a.png").body, "foreign")
 			w.want("with a selector", g.crawler(",name=a").get("/a.png").String(), refusedByRule)
+
 			session := g.crawler(",session=s")
 			w.want("a page of a session", session.get("/").body, "a")
 			w.want("its image", session.get("/a.png").String(), refusedByRule)

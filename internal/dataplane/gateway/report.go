@@ -25,7 +25,8 @@ const (
 	sweepInterval  = 5 * time.Minute
 )
 
-// reporter tells the operator what the parts have to say, and gives them its response. One goroutine runs it.
+// reporter collects data from the parts of the gateway, reports it to the operator, and passes the
+// operator's response back to those parts. It is used by only one goroutine.
 type reporter struct {
 	operator *operatorclient.Client
 	exits    *exits.Manager
@@ -38,16 +39,17 @@ type reporter struct {
 	budgets  *accounting.Budgets
 	runs     *runs.Registry
 	distrust *distrust.Table
-	// due asks for a prompt report.
+	// due is signalled to send a report at once, without waiting for the next interval.
 	due   timing.Signal
 	clock clock.WithTicker
-	// swept is when old knowledge was last dropped.
+	// swept is when sweep last made the parts of the gateway drop their outdated records.
 	swept time.Time
 }
 
 func (r *reporter) run(ctx context.Context) {
 	ticker := r.clock.NewTicker(reportInterval)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -77,8 +79,9 @@ func (r *reporter) report(ctx context.Context, kind exits.ReportKind) {
 	if report == nil {
 		return
 	}
+
 	resp, err := r.operator.Report(ctx, report)
-	if err != nil { // the client has logged and counted it
+	if err != nil { // The operator client has logged and counted the error.
 		r.exits.Undelivered(report)
 		r.budgets.Fund(report.Spending, nil, sent)
 	} else {
@@ -93,16 +96,20 @@ func (r *reporter) report(ctx context.Context, kind exits.ReportKind) {
 	r.exits.ReviewBudgets()
 }
 
-// compose returns nil before the first snapshot. It takes the usage first, so that no request is reported before a ban that it has caused.
+// compose builds the next report. It returns nil before the operator's first snapshot has arrived.
+// It collects the usage first, so that no request is reported earlier than a ban that the request
+// has caused.
 func (r *reporter) compose(kind exits.ReportKind, now time.Time) *gatewayapi.Report {
 	report := &gatewayapi.Report{Leaving: kind == exits.Last}
 	if kind != exits.Prompt {
 		r.exits.Meter()
 		r.usage.Fill(report)
 	}
+
 	if !r.exits.Report(report, kind) {
 		return nil
 	}
+
 	if !report.Uncounted {
 		r.pacing.AddDemand(report.Unleased)
 		r.pacing.AddFindings(report)

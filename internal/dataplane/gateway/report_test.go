@@ -23,7 +23,8 @@ import (
 
 // reportSession posts a report on a session, and returns the status.
 func (r *rig) reportSession(token, session, body string) string {
-	req, err := http.NewRequest(http.MethodPost, "http://"+r.api+"/v1/sessions/"+session+"/report", strings.NewReader(body))
+	req, err := http.NewRequest(http.MethodPost,
+		"http://"+r.api+"/v1/sessions/"+session+"/report", strings.NewReader(body))
 	r.must(err)
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Close = true
@@ -80,12 +81,14 @@ func TestReportSession_ChecksTheProxyThatItNames(t *testing.T) {
 	r.want("an unknown session", r.reportSession(apiToken, "t", `{"result":"banned","proxy":"ns/a"}`), "404 Not Found")
 	r.want("a hidden proxy", r.reportSession(teamToken, "t", `{"result":"banned","proxy":"ns/b"}`), "404 Not Found")
 	r.want("the cooldowns", r.cooldowns(), "")
-	r.want("a proxy from before the ledger's memory", r.reportSession(apiToken, "s", `{"result":"banned","proxy":"ns/b","target":"x.test"}`), "204 No Content")
+	r.want("a proxy from before the ledger's memory",
+		r.reportSession(apiToken, "s", `{"result":"banned","proxy":"ns/b","target":"x.test"}`),
+		"204 No Content")
 	r.want("the cooldowns", r.cooldowns(), "b x.test;")
 }
 
-// quietClock notices the timer with which the gateway waits for tunnels to become quiet. Counting all timers would not do, because
-// that of a finished lease request is stopped in the background.
+// quietClock notices the timer with which the gateway waits for tunnels to become quiet. Counting
+// all timers would not do, because that of a finished lease request is stopped in the background.
 type quietClock struct {
 	*clocktesting.FakeClock
 	awaitsQuiet atomic.Bool
@@ -104,33 +107,41 @@ func TestRateLimit_ClosesQuietTunnelsBeforeTheReportReturns(t *testing.T) {
 	r.addProxy("a")
 	clock := &quietClock{FakeClock: clocktesting.NewFakeClock(time.Now())}
 	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
-	session, rotating, otherSite, waiting := g.connect("shop.test", ",session=s"), g.connect("www.shop.test", ""), g.connect("news.test", ""), g.connect("shop.test", "")
+	session, rotating, otherSite, waiting := g.connect("shop.test",
+		",session=s"), g.connect("www.shop.test", ""), g.connect("news.test", ""), g.connect("shop.test", "")
 	session.works()
 	io.WriteString(waiting.Conn, "GET /slow HTTP/1.1\r\nHost: site\r\n\r\n")
 	eventually.True(t, "the slow request has reached the site", func() bool { return r.hits.Load() == 2 })
-	r.must(r.ledger.ReportSession(t.Context(), "s", key("a"), nil, lease.Report{Principal: "default", Result: lease.ResultRateLimited}))
+	r.must(r.ledger.ReportSession(t.Context(), "s", key("a"), nil, lease.Report{
+		Principal: "default", Result: lease.ResultRateLimited,
+	}))
 	eventually.True(t, "the gateway waits for the tunnels to become quiet", clock.awaitsQuiet.Load)
+
 	acknowledged := make(chan struct{})
 	go func() { r.ledger.AwaitGateways(t.Context()); close(acknowledged) }()
 	if !session.works() {
 		t.Error("a tunnel was closed before it was quiet")
 	}
+
 	clock.Step(300 * time.Millisecond)
 	<-acknowledged
 	if !session.closed() || !rotating.closed() || !otherSite.works() {
 		t.Error("exactly the quiet tunnels to the site must close")
 	}
+
 	close(r.slow)
 	if resp, err := http.ReadResponse(waiting.in, nil); err != nil {
 		t.Fatalf("a response that was under way was lost: %v", err)
 	} else {
 		io.ReadAll(resp.Body)
 	}
+
 	eventually.True(t, "that tunnel closes once it is quiet", func() bool {
 		clock.Step(time.Second)
 		open := r.ledger.OpenOnEach([]*fleet.Proxy{r.fleet.Get(key("a"))})
 		return open[0] == 1
 	})
+
 	if !waiting.closed() {
 		t.Error("the tunnel is still open")
 	}
@@ -156,7 +167,9 @@ func TestRateLimit_ATunnelThatNeverPausesIsClosedToo(t *testing.T) {
 	clock := &quietClock{FakeClock: clocktesting.NewFakeClock(time.Now())}
 	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
 	busy := g.connect("shop.test", ",session=s")
-	r.must(r.ledger.ReportSession(t.Context(), "s", key("a"), nil, lease.Report{Principal: "default", Result: lease.ResultRateLimited}))
+	r.must(r.ledger.ReportSession(t.Context(), "s", key("a"), nil, lease.Report{
+		Principal: "default", Result: lease.ResultRateLimited,
+	}))
 	eventually.True(t, "the gateway knows of the rate limit", clock.awaitsQuiet.Load)
 	eventually.True(t, "the tunnel is closed", func() bool {
 		clock.Step(100 * time.Millisecond)
@@ -169,6 +182,7 @@ func TestCap_ALongSessionIsUsedOnlyWhileTheOperatorConfirmsIt(t *testing.T) {
 	r.addProxy("a", capped)
 	g, clock := r.startStoppedGateway()
 	open := g.connect("shop.test", ",session=s,ttl=600")
+
 	expiry := func() time.Time {
 		l, err := r.ledger.Get(r.ledger.SessionLease("default", "s"), "default")
 		r.must(err)
@@ -181,9 +195,11 @@ func TestCap_ALongSessionIsUsedOnlyWhileTheOperatorConfirmsIt(t *testing.T) {
 		// A report is sent only after the response to the last one has been applied.
 		r.ban("a", "news.test")
 	}
+
 	if !open.works() {
 		t.Fatal("the tunnel was closed although the operator is there")
 	}
+
 	r.stopAPI()
 	clock.Step(gatewayapi.CappedValidity)
 	if !open.closed() {

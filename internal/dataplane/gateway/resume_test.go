@@ -59,14 +59,20 @@ func TestResume_AHeldFileThatCannotBeResumedArrivesWhole(t *testing.T) {
 		want     string
 		requests int
 	}{
-		"the file has changed":          {func(w http.ResponseWriter, v visit) { serveFile(w, v, `"2"`, newer) }, newer, 2},
+		"the file has changed": {
+			func(w http.ResponseWriter, v visit) { serveFile(w, v, `"2"`, newer) }, newer, 2,
+		},
 		"the new version has no length": {func(w http.ResponseWriter, _ visit) { sendPart(w, newer) }, newer, 2},
 		"the site ignores If-Range": {func(w http.ResponseWriter, v visit) {
 			v.Header.Del("If-Range")
 			serveFile(w, v, `"2"`, newer)
 		}, newer, 3},
-		"the same validator has other bytes": {func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, longPage(2)) }, longPage(2), 3},
-		"the range cannot be satisfied":      {func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, "short") }, "short", 3},
+		"the same validator has other bytes": {
+			func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, longPage(2)) }, longPage(2), 3,
+		},
+		"the range cannot be satisfied": {
+			func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, "short") }, "short", 3,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onEveryPath(t, func(t *testing.T, p path) {
@@ -78,13 +84,16 @@ func TestResume_AHeldFileThatCannotBeResumedArrivesWhole(t *testing.T) {
 					c.later(w, v)
 				})
 				w.addExit("a", p.scheme)
+
 				got := w.startInspector().crawler(p.parameters).get(p.site + "/")
 				if got.body != c.want {
 					t.Errorf("got %d bytes that are not the expected version", len(got.body))
 				}
+
 				w.want("the status and the tries", got.String(), fmt.Sprint("200 ", c.requests))
 				w.want("the requests", fmt.Sprint(w.count("/")), fmt.Sprint(c.requests))
-				if tries := w.history("/"); !strings.HasPrefix(tries, "http_response_incomplete, resumed") || !strings.HasSuffix(tries, "ok: ok") {
+				if tries := w.history("/"); !strings.HasPrefix(tries, "http_response_incomplete, resumed") ||
+					!strings.HasSuffix(tries, "ok: ok") {
 					t.Errorf("the tries are %s", tries)
 				}
 			})
@@ -108,6 +117,7 @@ func TestResume_ANewVersionThatBreaksOffIsCompletedToo(t *testing.T) {
 					serveFile(w, v, c.tag, longPage(2))
 				}
 			})
+
 			w.addExit("a")
 			if w.startInspector().crawler("").get("/").body != longPage(2) {
 				t.Error("the file is not the second version")
@@ -126,7 +136,9 @@ func TestResume_AStatedMaxTriesBoundsAllFruitlessRequests(t *testing.T) {
 			v.Header.Del("If-Range")
 			serveFile(cutAfter(70_000, w), v, fmt.Sprintf(`"%d"`, n), longPage(n))
 		},
-		"each response is cut early": func(w http.ResponseWriter, v visit, _ int) { serveFile(cutAfter(2000, w), v, `"1"`, longPage(1)) },
+		"each response is cut early": func(w http.ResponseWriter, v visit, _ int) {
+			serveFile(cutAfter(2000, w), v, `"1"`, longPage(1))
+		},
 		"the site ignores Range": func(w http.ResponseWriter, v visit, _ int) {
 			v.Header.Del("Range")
 			serveFile(cutAfter(70_000, w), v, `"1"`, longPage(1))
@@ -179,6 +191,7 @@ func newPausingWeb(t *testing.T, finish <-chan struct{}) *web {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Content-Length", fmt.Sprint(len(file)))
 		sendPart(w, file[:70_000])
+
 		select {
 		case <-finish:
 			io.WriteString(w, file[70_000:])
@@ -224,6 +237,7 @@ func TestResume_AHeldFileThatFallsSilentIsReplacedByANewVersion(t *testing.T) {
 		serveFile(w, v, fmt.Sprintf(`"%d"`, n), longPage(n))
 	})
 	w.addExit("a")
+
 	g, stopped := w.startStoppedInspector()
 	file := inBackground(func() fetched { return g.crawler("").fetch(t.Context(), "https://shop.test/") })
 	w.advanceUntil(stopped, 0, "the rest is asked for", func() bool { return w.count("/") > 1 })
@@ -244,6 +258,7 @@ func TestResume_AFileSurvivesMoreCutsThanMaxTries(t *testing.T) {
 		if tries := w.history("/"); !strings.HasSuffix(tries, "resumed http_response_incomplete, resumed ok: ok") {
 			t.Errorf("the tries are %s", tries)
 		}
+
 		c.header.Set("Range", "bytes=1000-299999")
 		if c.get(p.site+"/").body != file[1000:300_000] {
 			t.Error("the client's own range differs")
@@ -266,6 +281,7 @@ func TestResume_NeverJoinsWhatDoesNotFit(t *testing.T) {
 				serveFile(cutAfter(70_000, w), v, `"1"`, file)
 			})
 			w.addExit("a")
+
 			got := w.startInspector().crawler("").fetch(t.Context(), "https://shop.test/")
 			if got.err == nil || !strings.HasPrefix(file, got.body) {
 				t.Errorf("got %d bytes and the error %v, want a true beginning and an error", len(got.body), got.err)
@@ -287,8 +303,11 @@ func TestResume_ContinuesAFileThatFallsSilent(t *testing.T) {
 				serveFile(w, v, `"1"`, longPage(1))
 			})
 			w.addExit("a")
+
 			g, stopped := w.startStoppedInspector()
-			file := inBackground(func() fetched { return g.crawler(parameters).fetch(t.Context(), "https://shop.test/") })
+			file := inBackground(func() fetched {
+				return g.crawler(parameters).fetch(t.Context(), "https://shop.test/")
+			})
 			w.advanceUntil(stopped, 7*time.Second, "the rest is asked for", func() bool { return w.count("/") > 1 })
 			if eventually.Receive(t, "the file", file).body != longPage(1) {
 				t.Error("the file differs")

@@ -21,9 +21,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// addFaulty adds a proxy that passes its probes, and lets respond handle each request. It closes the connection if respond returns false.
-// The result counts the requests.
-func (r *rig) addFaulty(name string, respond func(c net.Conn, req *http.Request, earlier int) bool, change ...func(*fleet.Proxy)) *atomic.Int32 {
+// addFaulty adds a proxy that passes its probes, and lets respond handle each request. It closes
+// the connection if respond returns false. The result counts the requests.
+func (r *rig) addFaulty(
+	name string, respond func(c net.Conn, req *http.Request, earlier int) bool, change ...func(*fleet.Proxy),
+) *atomic.Int32 {
 	var requests atomic.Int32
 	l := servers.TCP(r, func(c net.Conn) {
 		in := bufio.NewReader(c)
@@ -38,9 +40,11 @@ func (r *rig) addFaulty(name string, respond func(c net.Conn, req *http.Request,
 			}
 		}
 	})
+
 	r.put(&fleet.Proxy{
-		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": name},
-		Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: servers.Port(l)},
+		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true,
+		Attributes: map[string]string{"name": name},
+		Endpoint:   fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: servers.Port(l)},
 	}, change...)
 	return &requests
 }
@@ -79,6 +83,7 @@ func (r *rig) wantUsage(by client.UsageBy, want string) {
 			r.must(err)
 			got += fmt.Sprintln(u.Key, u.Connections, u.Failures)
 		}
+
 		if got != want {
 			return fmt.Errorf("by %s: got %q, want %q", by, got, want)
 		}
@@ -97,9 +102,11 @@ func TestRetry_AProxyThatRejectsASiteLosesItsTunnelsAndSessions(t *testing.T) {
 				r.pin("strict")
 				r.addProxy("good", func(p *fleet.Proxy) { p.Cap = limit })
 				g, _ := r.startStoppedGateway()
-				if got := g.connect("shop.test", ",session=strict,strict=true"); got.StatusCode < http.StatusBadGateway {
+				if got := g.connect("shop.test",
+					",session=strict,strict=true"); got.StatusCode < http.StatusBadGateway {
 					t.Errorf("a strict session got %s", got.Status)
 				}
+
 				r.want("the strict session", r.sessionProxy("strict"), "bad")
 				for range 5 {
 					r.want("in a session", g.via("shop.test", ",session=s"), "good")
@@ -114,7 +121,9 @@ func TestRetry_AProxyThatRejectsASiteLosesItsTunnelsAndSessions(t *testing.T) {
 					if status >= http.StatusInternalServerError { // such a refusal can be chance
 						perSession = 4
 					}
-					r.want("requests to the bad proxy, for two sessions and the other site", fmt.Sprint(requests.Load()), fmt.Sprint(2*perSession+1))
+
+					r.want("requests to the bad proxy, for two sessions and the other site",
+						fmt.Sprint(requests.Load()), fmt.Sprint(2*perSession+1))
 				}
 			})
 		}
@@ -151,6 +160,7 @@ func TestRetry_OnlySafeMethodsAreRepeatedAfterAReusedConnectionCloses(t *testing
 		return earlier == 0 && responding(http.StatusOK)(c, nil, 0)
 	})
 	g := r.startGateway()
+
 	send := func(method, parameters string) string {
 		response := g.send(method+" http://shop.test/", g.credentials(parameters))
 		response.Conn.Close()
@@ -161,6 +171,7 @@ func TestRetry_OnlySafeMethodsAreRepeatedAfterAReusedConnectionCloses(t *testing
 		r.want(method, send(method, ""), "200 Status")
 		r.want(method+" in a strict session", send(method, ",session=s,strict=true"), "200 Status")
 	}
+
 	requests.Store(0)
 	r.want("POST", send("POST", ""), "502 upstream_failed")
 	r.want("requests for the POST", fmt.Sprint(requests.Load()), "1")
@@ -181,9 +192,12 @@ func TestRetry_AGETGoesToAnotherProxyIfItGetsNoResponse(t *testing.T) {
 func TestRetry_StopsAtTheTotalDeadline(t *testing.T) {
 	r := newRig(t)
 	// Without streaming, each step of the clock could start a second try.
-	r.sites.Set(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, Streaming: true}}))
+	r.sites.Set(site.NewIndex([]*site.Spec{
+		{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, Streaming: true},
+	}))
 	clock := clocktesting.NewFakeClock(time.Now())
 	var tries atomic.Int32
+
 	for i := range 3 {
 		r.addFaulty(fmt.Sprint("slow", i), func(c net.Conn, _ *http.Request, _ int) bool {
 			tries.Add(1)
@@ -191,6 +205,7 @@ func TestRetry_StopsAtTheTotalDeadline(t *testing.T) {
 			return responding(http.StatusGatewayTimeout)(c, nil, 0)
 		})
 	}
+
 	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
 	r.want("the tunnel", g.via("shop.test", ""), "504 connection_timeout")
 	r.want("the tries", fmt.Sprint(tries.Load()), "2")
@@ -201,7 +216,8 @@ func (g *replica) abandon(parameters string) (leave func()) {
 	c, err := net.Dial("tcp", g.address)
 	g.must(err)
 	g.Cleanup(func() { c.Close() })
-	fmt.Fprintf(c, "CONNECT shop.test:443 HTTP/1.1\r\nProxy-Authorization: Basic %s\r\n\r\n", base64.StdEncoding.EncodeToString([]byte(g.credentials(parameters))))
+	fmt.Fprintf(c, "CONNECT shop.test:443 HTTP/1.1\r\nProxy-Authorization: Basic %s\r\n\r\n",
+		base64.StdEncoding.EncodeToString([]byte(g.credentials(parameters))))
 	return func() { c.Close() }
 }
 
@@ -216,6 +232,7 @@ func TestRetry_StopsWhenTheClientHasLeft(t *testing.T) {
 			return false
 		})
 	}
+
 	g := r.startGateway()
 	leave := g.abandon("")
 	eventually.True(t, "the first try is under way", func() bool { return tries.Load() == 1 })
@@ -237,9 +254,11 @@ func TestWait_EndsAsAFailureWhenTheClientHasLeft(t *testing.T) {
 		clock.Step(50 * time.Millisecond) // the gateway may set its timer only after the first step
 		return g.server.Connections() == 0 && r.ledger.Waiting() == 0
 	})
+
 	if n := r.ledger.Live(); n != 0 {
 		t.Errorf("%d leases are live", n)
 	}
+
 	eventually.True(t, "the request counts as failed", func() bool {
 		clock.Step(time.Second)
 		for u, err := range r.client.Usage(t.Context(), client.UsageByPrincipal, time.Hour) {
@@ -255,11 +274,13 @@ func TestUsage_CountsARequestOnceAndBlamesNoProxyForASiteThatIsDown(t *testing.T
 	for i := range 3 {
 		r.addProxy(fmt.Sprint("p", i))
 	}
+
 	g := r.startGateway()
 	for i := range 10 {
 		r.want("without a session", g.via("down.test", ""), "502 destination_unavailable")
 		r.want("in a session", g.via("down.test", fmt.Sprint(",session=", i)), "502 destination_unavailable")
 	}
+
 	r.wantUsage(client.UsageByPrincipal, "default 20 20\n")
 	var connections, failures int64
 	for u, err := range r.client.Usage(t.Context(), client.UsageByProxy, time.Hour) {
@@ -276,6 +297,7 @@ func TestReport_NamesAProxyAsWorkingOnlyIfASiteHasResponded(t *testing.T) {
 	for _, name := range []string{"tunnel", "plain", "leased", "unused"} {
 		r.addProxy(name)
 	}
+
 	g := r.startGateway()
 	r.want("the proxy's own error", g.send("GET http://shop.test/", g.credentials(",name=erring")).Status, "503 Status")
 	g.connect("shop.test", ",name=unused")
@@ -287,6 +309,7 @@ func TestReport_NamesAProxyAsWorkingOnlyIfASiteHasResponded(t *testing.T) {
 	for _, name := range []string{"tunnel", "plain", "leased"} {
 		eventually.True(t, name+" is reported", func() bool { _, ok := r.working.Load(name); return ok })
 	}
+
 	for _, name := range []string{"erring", "unused"} {
 		if _, ok := r.working.Load(name); ok {
 			t.Errorf("%s was reported as working", name)
@@ -302,6 +325,7 @@ func TestGateway_AcceptsAUserNameThatIsStillPercentEncoded(t *testing.T) {
 	for _, parameters := range []string{",name%3Db,session%3Ds", "%2Cname%3Db%2Csession%3Ds", "%2cname=b,session=s"} {
 		r.want(parameters, g.via("shop.test", parameters), "b")
 	}
+
 	r.want("the session", r.sessionProxy("s"), "b")
 	r.want("a broken escape", g.via("shop.test", ",name=%zz"), "400 invalid_parameter")
 	r.want("an encoded line break", g.via("shop.test", ",name=a%0D%0Ab"), "400 invalid_parameter")
@@ -312,11 +336,15 @@ func TestGateway_AClientThatSendsALargeBodyFirstStillGetsItsRejection(t *testing
 	r.addProxy("dead")()
 	g := r.startGateway()
 	body := make([]byte, 32<<20)
-	for credentials, want := range map[string]int{"": 407, "default:wrong": 403, g.credentials(",name=none"): 503, g.credentials(""): 502} {
+	for credentials, want := range map[string]int{
+		"": 407, "default:wrong": 403, g.credentials(",name=none"): 503, g.credentials(""): 502,
+	} {
 		c, err := net.Dial("tcp", g.address)
 		r.must(err)
 		defer c.Close()
-		fmt.Fprintf(c, "POST http://shop.test/ HTTP/1.1\r\nProxy-Authorization: Basic %s\r\nContent-Length: %d\r\n\r\n", base64.StdEncoding.EncodeToString([]byte(credentials)), len(body))
+
+		fmt.Fprintf(c, "POST http://shop.test/ HTTP/1.1\r\nProxy-Authorization: Basic %s\r\nContent-Length: %d\r\n\r\n",
+			base64.StdEncoding.EncodeToString([]byte(credentials)), len(body))
 		if _, err := c.Write(body); err != nil {
 			t.Errorf("sending the body before a %d: %v", want, err)
 		}
@@ -333,9 +361,12 @@ func TestRetry_APlainRequestLeavesAProxyThatSaysItIsFull(t *testing.T) {
 			t.Run(fmt.Sprint(name, " after ", status), func(t *testing.T) {
 				r := newRig(t)
 				requests := r.addFaulty("full", func(c net.Conn, _ *http.Request, _ int) bool {
-					fmt.Fprintf(c, "HTTP/1.1 %d Full\r\nProxy-Status: vendor; error=connection_limit_reached\r\nContent-Length: 0\r\n\r\n", status)
+					fmt.Fprintf(c,
+						"HTTP/1.1 %d Full\r\nProxy-Status: vendor; error=connection_limit_reached\r\nContent-Length: 0\r\n\r\n",
+						status)
 					return true
 				})
+
 				r.addProxy("free")
 				g, _ := r.startStoppedGateway()
 				g.connect("shop.test", ",name=free") // the full proxy now has the lower load
@@ -343,8 +374,11 @@ func TestRetry_APlainRequestLeavesAProxyThatSaysItIsFull(t *testing.T) {
 					got := g.send("GET http://shop.test/", g.credentials(parameters))
 					r.want("the response", got.Status+" through "+got.proxy, "200 OK through free")
 				}
+
 				r.want("requests to the full proxy", fmt.Sprint(requests.Load()), "1")
-				r.want("a POST", g.send("POST http://shop.test/", g.credentials(parameters+",name=full")).Status, "502 upstream_refused")
+				r.want("a POST",
+					g.send("POST http://shop.test/", g.credentials(parameters+",name=full")).Status,
+					"502 upstream_refused")
 				r.want("paused or limited tries", fmt.Sprint(g.Stats().Results.BlockedTries), "0")
 			})
 		}

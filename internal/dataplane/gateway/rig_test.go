@@ -43,7 +43,8 @@ import (
 
 const apiToken, teamToken, gatewayToken = "token-of-the-default-principal", "token-of-a-team", "token-of-the-gateways"
 
-// rig is the operator's real ledger and API over a fleet that the test sets, with real proxies and one site that has every name.
+// rig is the operator's real ledger and API over a fleet that the test sets, with real proxies and
+// one site that has every name.
 type rig struct {
 	*testing.T
 	fleet   *fleet.Store
@@ -65,7 +66,8 @@ type rig struct {
 	trusted         *x509.CertPool
 	sites           site.Holder
 	budgets         budget.Book
-	// newToken, unless it is empty, is the GATEWAY_TOKEN of the next operator, and previousToken its GATEWAY_TOKEN_PREVIOUS.
+	// newToken, unless it is empty, is the GATEWAY_TOKEN of the next operator, and previousToken
+	// its GATEWAY_TOKEN_PREVIOUS.
 	newToken, previousToken string
 }
 
@@ -113,6 +115,7 @@ func newRig(t *testing.T, change ...func(*lease.Options)) *rig {
 		fmt.Fprint(w, req.Host, req.Header.Get("Proxy-Authorization"))
 	}))
 	t.Cleanup(r.site.Close)
+
 	ca, trusted := r.newCA()
 	r.ca.Store(ca)
 	r.trusted = trusted
@@ -146,22 +149,27 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 	for _, c := range change {
 		c(&o)
 	}
+
 	ledger, err := lease.New(o)
 	r.must(err)
 	var inspection server.InspectionOptions
 	if r.ca.Load() != nil {
 		inspection.Authority = r.ca.Load
 	}
+
 	api, err := server.New(server.Options{
-		Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, Limits: listener.Limits{ShutdownTimeout: time.Millisecond},
+		Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{},
+		Limits:     listener.Limits{ShutdownTimeout: time.Millisecond},
 		Inspection: inspection, Sites: &r.sites, Budgets: &r.budgets,
 		Gateway: server.GatewayOptions{
-			Token: cmp.Or(r.newToken, gatewayToken), PreviousToken: r.previousToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
-			Probe:   func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
-			Doubt:   func(key types.NamespacedName) { r.doubted.Store(key.Name, true) },
-			Working: func(key types.NamespacedName) { r.working.Store(key.Name, true) },
+			Token: cmp.Or(r.newToken, gatewayToken), PreviousToken: r.previousToken,
+			ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+			Probe:         func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
+			Doubt:         func(key types.NamespacedName) { r.doubted.Store(key.Name, true) },
+			Working:       func(key types.NamespacedName) { r.working.Store(key.Name, true) },
 		},
 	})
+
 	r.must(err)
 	r.ledger = ledger
 	r.background(func(ctx context.Context) { ledger.Start(ctx) })
@@ -188,7 +196,8 @@ func (r *rig) serve(config forwardproxy.Config) (s *forwardproxy.Server, address
 
 func (r *rig) addressOf(proxy string) string { return r.fleet.Get(key(proxy)).Endpoint.Address() }
 
-// addProxy starts a proxy that leads every name but down.test to the site, and returns the function that kills it.
+// addProxy starts a proxy that leads every name but down.test to the site, and returns the function
+// that kills it.
 func (r *rig) addProxy(name string, change ...func(*fleet.Proxy)) (kill func()) {
 	_, address, kill := r.serve(forwardproxy.Config{
 		SOCKS5: true, Authorize: forwardproxy.StaticCredentials(name, "secret"),
@@ -200,8 +209,11 @@ func (r *rig) addProxy(name string, change ...func(*fleet.Proxy)) (kill func()) 
 		},
 	})
 	r.put(&fleet.Proxy{
-		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": name},
-		Endpoint:    fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port())},
+		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true,
+		Attributes: map[string]string{"name": name},
+		Endpoint: fleet.Endpoint{
+			Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port()),
+		},
 		Credentials: &provider.Credentials{Username: name, Password: "secret"},
 	}, change...)
 	return kill
@@ -231,7 +243,8 @@ type replica struct {
 	stop func()
 }
 
-// patientClock is the real clock, but never finds a try late. Otherwise a busy machine would add second tries to the requests that a test counts.
+// patientClock is the real clock, but never finds a try late. Otherwise a busy machine would add
+// second tries to the requests that a test counts.
 type patientClock struct{ clock.RealClock }
 
 func (c patientClock) AfterFunc(d time.Duration, f func()) clock.Timer {
@@ -246,15 +259,23 @@ type patientTimer struct{ clock.Timer }
 func (t patientTimer) Reset(time.Duration) bool { return t.Timer.Reset(time.Hour) }
 
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
-	o := gateway.Options{API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000, MaxConnections: 2000}
+	o := gateway.Options{
+		API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute,
+		MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000, MaxConnections: 2000,
+	}
 	o.Clock = patientClock{}
 	o.IdleTime = time.Hour // on a busy machine, the connections that a test counts would expire
 	for _, c := range change {
 		c(&o)
 	}
+
 	g := &replica{rig: r, Gateway: gateway.New(o)}
 	g.stop = r.background(g.Run)
-	g.server, g.address, _ = r.serve(forwardproxy.Config{Backend: g.Gateway, MaxConnections: o.MaxConnections, DisplaceIdle: g.Shared, Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour})
+	g.server, g.address, _ = r.serve(forwardproxy.Config{
+		Backend: g.Gateway, MaxConnections: o.MaxConnections, DisplaceIdle: g.Shared,
+		Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour,
+	})
+
 	if o.Token == gatewayToken {
 		eventually.True(r, "the gateway is ready", g.Ready)
 	}
@@ -277,14 +298,17 @@ func (g *replica) send(line, credentials string) *tunnel {
 		g.Error(err)
 		return &tunnel{Response: &http.Response{}}
 	}
+
 	g.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(eventually.DefaultLimit))
-	fmt.Fprintf(c, "%s HTTP/1.1\r\nProxy-Authorization: Basic %s\r\n\r\n", line, base64.StdEncoding.EncodeToString([]byte(credentials)))
+	fmt.Fprintf(c, "%s HTTP/1.1\r\nProxy-Authorization: Basic %s\r\n\r\n",
+		line, base64.StdEncoding.EncodeToString([]byte(credentials)))
 	t := &tunnel{Conn: c, in: bufio.NewReader(c)}
 	if t.Response, err = http.ReadResponse(t.in, nil); err != nil {
 		g.Errorf("%s: %v", line, err)
 		t.Response = &http.Response{}
 	}
+
 	t.proxy = strings.TrimPrefix(t.Header.Get("X-Egress-Proxy"), "ns/")
 	return t
 }
@@ -301,6 +325,7 @@ func (g *replica) connect(host, parameters string) *tunnel {
 func (g *replica) via(host, parameters string) string {
 	t := g.connect(host, parameters)
 	defer t.Conn.Close()
+
 	if t.StatusCode != http.StatusOK {
 		return t.Status
 	}

@@ -20,7 +20,8 @@ const (
 	disallowed  = "403 robots_disallowed"
 )
 
-// newPoliteWeb has a Site with robots. robots responds to the requests for the file, and pages to all others.
+// newPoliteWeb has a Site with robots. robots responds to the requests for the file, and pages to
+// all others.
 func newPoliteWeb(t *testing.T, robots, pages func(http.ResponseWriter, visit)) *web {
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		if strings.HasPrefix(v.URL.Path, "/robots") {
@@ -46,11 +47,17 @@ func TestRobots_AreFetchedOnceForEachHostAndObeyed(t *testing.T) {
 	w.addExits("a", "b")
 	g := w.startInspector()
 	c := g.crawler("")
-	w.want("a crawl", fmt.Sprint(c.crawl(40, func(n int) string { return fmt.Sprint([]string{"/page/", "/private/"}[n%2], n) })), "map[200:20 403:20]")
+	w.want("a crawl",
+		fmt.Sprint(c.crawl(40, func(n int) string { return fmt.Sprint([]string{"/page/", "/private/"}[n%2], n) })),
+		"map[200:20 403:20]")
 	w.want("requests, and those for the file", fmt.Sprint(len(w.seen()), w.count("/robots.txt")), "21 1")
+
 	for _, parameters := range []string{",session=s", ",pin/ns/a", ",mirror"} {
-		w.want(parameters, g.crawler(parameters).get("https://"+strings.Trim(parameters[:4], ",")+".shop.test/private").String(), disallowed)
+		w.want(parameters,
+			g.crawler(parameters).get("https://"+strings.Trim(parameters[:4], ",")+".shop.test/private").String(),
+			disallowed)
 	}
+
 	w.want("plain HTTP", c.get("http://shop.test/private").String(), disallowed)
 	w.want("a host without the Site", c.get("https://news.test/private").String(), "200 1")
 	c.header.Set("Sec-Fetch-Dest", "script")
@@ -59,12 +66,14 @@ func TestRobots_AreFetchedOnceForEachHostAndObeyed(t *testing.T) {
 
 func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
 	const obeyed, missing, unavailable = "200 403", "200 200", "503 503"
-	// The file is compressed in advance, because under the race detector that can take longer than a request waits for it.
+	// The file is compressed in advance, because under the race detector that can take longer than
+	// a request waits for it.
 	var compressed strings.Builder
 	z, _ := gzip.NewWriterLevel(&compressed, gzip.BestSpeed)
 	io.WriteString(z, privateRule)
 	z.Write(make([]byte, 20<<20))
 	z.Close()
+
 	redirect := func(times int) func(http.ResponseWriter, visit) {
 		return func(w http.ResponseWriter, v visit) {
 			if n := len(v.URL.Path) - len("/robots.txt"); n < times {
@@ -73,6 +82,7 @@ func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
 			io.WriteString(w, privateRule)
 		}
 	}
+
 	for name, c := range map[string]struct {
 		robots func(http.ResponseWriter, visit)
 		want   string
@@ -100,7 +110,8 @@ func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
 			w := newPoliteWeb(t, c.robots, echoExit)
 			w.addExits("a", "b")
 			client := w.startInspector().crawler(map[string]string{unavailable: ",wait=0"}[c.want])
-			w.want("an open and a private page", fmt.Sprint(client.get("/page").StatusCode, client.get("/private").StatusCode), c.want)
+			w.want("an open and a private page",
+				fmt.Sprint(client.get("/page").StatusCode, client.get("/private").StatusCode), c.want)
 		})
 	}
 }
@@ -111,7 +122,8 @@ func TestRobots_ARedirectToAPrivateAddressIsNotFollowed(t *testing.T) {
 	}, echoExit)
 	w.addExit("a")
 	page := w.startInspector().crawler("").get("/")
-	w.want("the page, and whether it names the redirect", fmt.Sprint(page, strings.Contains(page.body, "10.0.0.1")), "403 destination_prohibited true")
+	w.want("the page, and whether it names the redirect",
+		fmt.Sprint(page, strings.Contains(page.body, "10.0.0.1")), "403 destination_prohibited true")
 	w.want("requests", fmt.Sprint(len(w.seen())), "1")
 }
 
@@ -146,11 +158,14 @@ func TestRobots_TheFileIsFetchedWithTheFieldsThatDescribeTheClientAndNoOthers(t 
 	}
 	w := newPoliteWeb(t, demandLanguage(serve(privateRule)), demandLanguage(echoExit))
 	w.addExit("a")
+
 	c := w.startInspector().crawler("")
 	c.header = http.Header{
-		"Accept-Language": {"de"}, "User-Agent": {"mybot/1"}, "Sec-Ch-Ua-Mobile": {"?0"}, "Accept": {"application/json"}, "Accept-Encoding": {"br, gzip"},
+		"Accept-Language": {"de"}, "User-Agent": {"mybot/1"}, "Sec-Ch-Ua-Mobile": {"?0"},
+		"Accept": {"application/json"}, "Accept-Encoding": {"br, gzip"},
 		"Cookie": {"id=1"}, "Authorization": {"Bearer 1"}, "X-Api-Key": {"1"}, "Range": {"bytes=0-1"},
 	}
+
 	w.want("a private and an open page", fmt.Sprint(c.get("/private"), ", ", c.get("/page")), disallowed+", 200 1")
 	w.want("the fields for the file", fmt.Sprint(w.seen()[0].Header),
 		"map[Accept:[*/*] Accept-Encoding:[gzip] Accept-Language:[de] Sec-Ch-Ua-Mobile:[?0] User-Agent:[mybot/1]]")
@@ -172,9 +187,12 @@ func TestRobots_AFailureForOneClientDoesNotHoldForAnother(t *testing.T) {
 func TestRobots_OldRulesStayWhileTheSiteFails(t *testing.T) {
 	var file atomic.Value
 	file.Store(serve(privateRule))
-	w := newPoliteWeb(t, func(rw http.ResponseWriter, v visit) { file.Load().(func(http.ResponseWriter, visit))(rw, v) }, echoExit)
+	w := newPoliteWeb(t, func(rw http.ResponseWriter, v visit) {
+		file.Load().(func(http.ResponseWriter, visit))(rw, v)
+	}, echoExit)
 	w.setSite(site.Spec{Robots: "mybot", MaxTries: 1})
 	w.addExit("a")
+
 	g, clock := w.startStoppedInspector()
 	c := g.crawler("")
 	after := func(d time.Duration) string {
@@ -215,6 +233,7 @@ func TestRobots_AnAbsurdDelayHoldsAcrossGatewaysForItsHostAlone(t *testing.T) {
 		}
 	}, echoExit)
 	w.addExits("a", "b")
+
 	first, second := w.startInspector(), w.startInspector()
 	w.want("the first page", first.crawler("").get("/").String(), "200 1")
 	late := second.crawler("").get("/")
@@ -222,8 +241,12 @@ func TestRobots_AnAbsurdDelayHoldsAcrossGatewaysForItsHostAlone(t *testing.T) {
 	if !strings.Contains(late.body, "Crawl-delay of 24h0m0s") {
 		t.Errorf("the response does not name the delay: %s", late.body)
 	}
-	w.want("a tunnel", w.startInspector().send("CONNECT shop.test:443", first.credentials("")).Status, "503 rate_limited")
-	w.want("another host of the Site", fmt.Sprint(second.crawler("").crawl(3, func(int) string { return "https://www.shop.test/" })), "map[200:3]")
+
+	w.want("a tunnel", w.startInspector().send("CONNECT shop.test:443", first.credentials("")).Status,
+		"503 rate_limited")
+	w.want("another host of the Site",
+		fmt.Sprint(second.crawler("").crawl(3, func(int) string { return "https://www.shop.test/" })),
+		"map[200:3]")
 }
 
 func TestRobots_TheDelayAlsoSpacesTunnelsToAPlainSiteOnAnotherPort(t *testing.T) {
@@ -231,5 +254,7 @@ func TestRobots_TheDelayAlsoSpacesTunnelsToAPlainSiteOnAnotherPort(t *testing.T)
 	w.addExit("a")
 	g := w.startInspector()
 	first := g.send("CONNECT shop.test:8080", g.credentials(""))
-	w.want("two tunnels", fmt.Sprint(first.StatusCode, " ", g.send("CONNECT shop.test:8080", g.credentials("")).Status), "200 503 rate_limited")
+	w.want("two tunnels",
+		fmt.Sprint(first.StatusCode, " ", g.send("CONNECT shop.test:8080", g.credentials("")).Status),
+		"200 503 rate_limited")
 }

@@ -23,7 +23,9 @@ func TestRollout_OldAndNewPasswordsWorkWhileThePreviousTokenIsConfigured(t *test
 	r.client, r.access = r.login(apiToken)
 	newGateway := r.startGateway(func(o *gateway.Options) { o.Token = r.newToken })
 	for name, g := range map[string]*replica{"old": oldGateway, "new": newGateway} {
-		eventually.True(t, "the "+name+" gateway takes the new password", func() bool { return g.via("shop.test", "") == "a" })
+		eventually.True(t, "the "+name+" gateway takes the new password", func() bool {
+			return g.via("shop.test", "") == "a"
+		})
 		r.want("the old password at the "+name+" gateway", g.send("CONNECT shop.test:443", oldCredentials).proxy, "a")
 	}
 	if !open.works() || oldCredentials == newGateway.credentials("") {
@@ -42,7 +44,8 @@ func TestRollout_OldAndNewPasswordsWorkWhileThePreviousTokenIsConfigured(t *test
 	}
 }
 
-// silentLeader carries the calls to the operator. Once it is frozen, it leaves requests for leases unanswered.
+// silentLeader carries the calls to the operator. Once it is frozen, it leaves requests for leases
+// unanswered.
 type silentLeader struct {
 	http.Transport
 	frozen atomic.Bool
@@ -63,6 +66,7 @@ func TestRollout_ANewSessionAsksTheNextLeaderWhenTheWatchOfASilentOneIsLost(t *t
 	r.addProxy("a")
 	leader := &silentLeader{asked: make(chan struct{})}
 	t.Cleanup(leader.CloseIdleConnections)
+
 	g := r.startGateway(func(o *gateway.Options) { o.Network.Operator = leader })
 	leader.frozen.Store(true)
 	used := make(chan string)

@@ -24,21 +24,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// route joins the front end to the pipeline for one tunnel or request, and accounts for it afterwards. It implements forwardproxy.Route.
+// route connects the front end to the pipeline for one tunnel or request, and records the usage of
+// that tunnel or request afterwards. It implements forwardproxy.Route.
 type route struct {
 	g      *Gateway
 	client *parameters
-	// inside says that the request is inside an inspected tunnel, whose own route has admitted the client.
+	// inside says that the request is inside an inspected tunnel, whose own route has admitted the
+	// client.
 	inside bool
-	// counted says that it counts against the limits of its principal all the same, because the tunnel has several requests at once.
+	// counted says that the request counts against the limits of its principal although it is
+	// inside a tunnel, because that tunnel carries several requests at once.
 	counted bool
-	// opened says that the request is a tunnel that has been opened, and so is in the usage already.
+	// opened says that the request is a tunnel that has been opened, and has therefore already been
+	// counted in the usage.
 	opened bool
-	// reserved says that the request has memory, which Close gives back.
+	// reserved says that memory has been reserved for the request. Close releases that memory.
 	reserved bool
-	// inspected describes the tunnel once Inspect has accepted it. It has no namespace.
+	// inspected describes the tunnel once Inspect has accepted it. Its Namespace field is not set.
 	inspected *distrust.Tunnel
-	// req has no message before RoundTrip.
+	// req is the request that passes through the pipeline. Its embedded message.Request is nil
+	// before RoundTrip is called.
 	req pipeline.Request
 }
 
@@ -47,6 +52,7 @@ func (g *Gateway) Admit(username, password string, ok bool) (forwardproxy.Route,
 	if !ok {
 		return nil, forwardproxy.Unauthenticated
 	}
+
 	client, rejected := g.admission.admit(username, password)
 	if rejected != nil {
 		return nil, rejected
@@ -54,8 +60,11 @@ func (g *Gateway) Admit(username, password string, ok bool) (forwardproxy.Route,
 	if client.followedID != "" {
 		return follower{g: g, client: client}, nil
 	}
+
 	client.run = g.o.Run
-	if client.run == nil && client.runID != "" { // A run whose stream has broken goes on without one.
+	if client.run == nil && client.runID != "" {
+		// If the stream to epx run has broken, no run is found, and the client is served without a
+		// run.
 		client.run = g.runs.Find(client.Principal, client.runID)
 	}
 	if client.run != nil {
@@ -80,14 +89,16 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	if m.Find("Range") != nil {
 		r.g.ranged.add(&r.req)
 	}
+
 	client := m.Client
 	r.req.Tracked.Join(m, record.Arrived)
 	resp, failed := r.pass(ctx)
 	if failed != nil {
 		record.StopWaiting(r.g.o.Clock.Now())
 	}
+
 	switch {
-	case failed == nil && m.IsTunnel(): // it can stay open for long
+	case failed == nil && m.IsTunnel(): // A tunnel is counted now, because it can stay open long.
 		r.opened = true
 		r.count()
 	case failed == nil && resp.Tunnel == nil:
@@ -99,6 +110,7 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	default:
 		record.Ending = failure.Ending(failed)
 	}
+
 	switch tracked := r.req.Tracked; {
 	case tracked == nil:
 	case failed == nil:
@@ -109,27 +121,33 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	return resp, failed
 }
 
-// track tells the run of the request about it, if it has one.
+// track registers the request with the run (of epx run) to which its client belongs, if there is
+// such a run.
 func (r *route) track() {
 	if r.client.run != nil && r.req.SiteHost != gatewayapi.CheckHost {
 		r.req.Tracked = r.client.run.Begin(r.req.Request, r.req.SiteHost)
 	}
 }
 
-// pass sends the request through the pipeline. If it is inspected, the stages are told whose it is. Such a request also waits for its memory
-// here, so the gateway's own requests never do.
+// pass sends the request through the pipeline. For an inspected request, it first determines whose
+// request it is (req.Traits), and waits until memory is reserved for it. Because that wait happens
+// here, the gateway's own requests never wait for memory.
 func (r *route) pass(ctx context.Context) (*message.Response, *message.Failure) {
 	req, history := &r.req, r.g.history
 	if !req.Inspected {
 		return r.g.filters.RoundTrip(ctx, req)
 	}
+
 	r.g.unanswered.Add(1)
 	defer r.g.unanswered.Add(-1)
+
 	req.Traits = history.Describe(r.client.Principal, req.Request, req.Record.Arrived)
-	r.reserved = r.g.memory.Requests.Reserve(ctx, r.client.Principal, r.memoryCost(), req.Client, req.Record.Arrived.Add(r.client.Wait))
+	r.reserved = r.g.memory.Requests.Reserve(ctx, r.client.Principal,
+		r.memoryCost(), req.Client, req.Record.Arrived.Add(r.client.Wait))
 	if !r.reserved {
 		return nil, failure.NoMemoryForRequest
 	}
+
 	resp, failed := r.g.filters.RoundTrip(ctx, req)
 	if failed == nil && req.Classification.Result == site.OK {
 		history.Got(r.client.Principal, req.Request, resp.Status, r.g.o.Clock.Now())
@@ -144,14 +162,23 @@ func (r *route) memoryCost() int {
 	return memory.RequestCost
 }
 
-// count adds the request to the usage. A pinned one counts only with its bytes, because it would distort the figures of the crawl that it
-// is meant to explain. One without a try counts only if a rule has refused it, or if it has failed for want of a proxy.
+// count adds the request to the usage. For a request that is pinned to a proxy, only the bytes
+// count, because it would distort the figures of the crawl that it is meant to diagnose. A request
+// that has had no try counts only if a rule has refused it, or if it has failed because no proxy
+// was available.
 func (r *route) count() {
 	req, ending := &r.req, r.req.Record.Ending
-	counted := accounting.Request{Ending: ending, Took: req.Took, LastTry: req.Record.LastTry, Inspected: req.Inspected, Tunnel: req.IsTunnel()}
-	if req.Inspected && req.Took == 0 { // the client has got no response of the site
+	counted := accounting.Request{
+		Ending:    ending,
+		Took:      req.Took,
+		LastTry:   req.Record.LastTry,
+		Inspected: req.Inspected,
+		Tunnel:    req.IsTunnel(),
+	}
+	if req.Inspected && req.Took == 0 { // The client has received no response from the site.
 		counted.Took = r.g.o.Clock.Since(req.Record.Arrived)
 	}
+
 	switch t := req.LastTry; {
 	case r.client.Pin != "":
 	case gatewayapi.IsRefusal(ending.Error):
@@ -181,7 +208,8 @@ func (r *route) Observe(e forwardproxy.Event) {
 // CertificateRejected implements forwardproxy.Inspection.
 func (r *route) CertificateRejected() { r.g.distrust.Rejected(r.unusedTunnel(), r.g.o.Clock.Now()) }
 
-// unusedTunnel gives the inspected tunnel a namespace, because the operator shows a finding only to those who see its namespace.
+// unusedTunnel returns the description of the inspected tunnel with one of the client's namespaces
+// added, because the operator shows a finding only to users who may see the finding's namespace.
 func (r *route) unusedTunnel() distrust.Tunnel {
 	tunnel := *r.inspected
 	if namespaces := r.g.exits.NamespacesOf(&r.client.Client); len(namespaces) > 0 {
@@ -196,10 +224,12 @@ func (r *route) LogValues() []any {
 	if r.client.Session != "" {
 		values = append(values, "session", r.client.Session)
 	}
+
 	t := r.req.LastTry
 	if t == nil {
 		return values
 	}
+
 	values = append(values, "proxy", t.Proxy().Name, "failedTries", r.req.FailedTries)
 	if exit := t.ExitName(); exit != "" {
 		values = append(values, "exit", exit)
@@ -218,6 +248,7 @@ func (r *route) Close() {
 	if !r.inside || r.counted {
 		r.g.admission.dismiss(r.client)
 	}
+
 	req := &r.req
 	if req.Tracked != nil {
 		r.endTracking()
@@ -225,11 +256,16 @@ func (r *route) Close() {
 	if r.client.run != nil && !r.inside {
 		r.client.run.Dismiss()
 	}
-	if req.Request == nil || req.LastTry == nil && req.SiteHost == gatewayapi.CheckHost { // an inspected tunnel has no record of its own
+
+	if req.Request == nil || req.LastTry == nil && req.SiteHost == gatewayapi.CheckHost {
+		// An inspected tunnel is not recorded itself; the requests inside it are.
 		return
 	}
+
 	r.g.requests.Add(r.client.Principal, r.client.Session, req.SiteHost, &req.Record, r.g.o.Clock.Now())
-	if !r.opened || gatewayapi.IsRefusal(req.Record.Ending.Error) { // an open tunnel can still be refused for its server name
+	if !r.opened || gatewayapi.IsRefusal(req.Record.Ending.Error) {
+		// A tunnel that was counted when it opened can still be refused afterwards, because of its
+		// TLS server name.
 		r.count()
 	}
 	r.finishTurn()
@@ -240,10 +276,15 @@ func (r *route) endTracking() {
 	if record.LeftWhileQueued() {
 		tracked.LeftQueue(r.g.o.Clock.Since(record.Arrived))
 	}
-	tracked.End(record.Ending, gatewayapi.Results{Tries: int64(r.req.Responses + r.req.PaidFailures), BlockedTries: record.BlockedTries})
+	tracked.End(record.Ending, gatewayapi.Results{
+		Tries:        int64(r.req.Responses + r.req.PaidFailures),
+		BlockedTries: record.BlockedTries,
+	})
 }
 
-// finishTurn tells the queue whether the request's turn has come in time for its client. A tunnel does not show when a page ends.
+// finishTurn tells the pacing queue whether the request was sent early enough for its client to get
+// the response. Tunnels are left out, because the gateway cannot see when a page ends inside a
+// tunnel.
 func (r *route) finishTurn() {
 	if r.req.LastTry == nil || r.req.IsTunnel() || r.req.Upgrades() {
 		return
@@ -258,10 +299,12 @@ func (r *route) Inspect(ctx context.Context, m *message.Request) (forwardproxy.I
 	if !r.client.inspect || r.Exempt(m.Host) {
 		return nil, nil
 	}
+
 	req := r.newRequest(m)
 	if rejected := r.g.filters.Check(&req); rejected != nil {
 		return nil, r.refuse(&req, rejected)
 	}
+
 	if err := r.g.issuer.Await(ctx); errors.Is(err, issuer.ErrNoAuthority) {
 		return nil, failure.NoAuthority
 	} else if err != nil {
@@ -271,7 +314,8 @@ func (r *route) Inspect(ctx context.Context, m *message.Request) (forwardproxy.I
 	return r, nil
 }
 
-// refuse gives a record to a tunnel that has not entered the pipeline, and returns why.
+// refuse records the rejection of a tunnel that has not entered the pipeline. It returns its
+// argument why.
 func (r *route) refuse(req *pipeline.Request, why *message.Failure) *message.Failure {
 	r.req = *req
 	r.req.Record.Begin(req.Method, req.Path, r.g.o.Clock.Now())
@@ -311,7 +355,8 @@ func (r *route) CanRelay(host string) bool {
 	return !r.g.exits.HasOnlyPaidExits(&r.client.Client, message.CanonicalHost(host))
 }
 
-// Exempt implements forwardproxy.Inspection. A Site with passthrough counts only if the client could get an exit of its namespace.
+// Exempt implements forwardproxy.Inspection. A Site with passthrough exempts a host from inspection
+// only if the client could get an exit in that Site's namespace.
 func (r *route) Exempt(host string) bool {
 	namespaces := r.g.sites.Index().PassthroughNamespaces(message.CanonicalHost(host))
 	return r.hasExitIn(namespaces)
@@ -336,7 +381,9 @@ func (r *route) Stream() (forwardproxy.Route, *message.Failure) {
 // UploadMemory implements forwardproxy.Inspection.
 func (r *route) UploadMemory() fair.Account { return r.g.memory.Optional.Of(r.client.Principal) }
 
-// Mirrors implements forwardproxy.Inspection. A Site counts as for Exempt, and only the exits of its namespace show the handshake.
+// Mirrors implements forwardproxy.Inspection. As in Exempt, a Site that asks for mirroring applies
+// only if the client could get an exit in that Site's namespace. Only the exits in that namespace
+// then send the client's TLS handshake to the site.
 func (r *route) Mirrors(host string) bool {
 	if r.client.Mirror {
 		return true
@@ -352,5 +399,7 @@ func (r *route) Mirror(hello []byte) *message.Mirror {
 
 // hasExitIn reports whether the client could get an exit in one of the namespaces.
 func (r *route) hasExitIn(namespaces []string) bool {
-	return len(namespaces) > 0 && slices.ContainsFunc(r.g.exits.NamespacesOf(&r.client.Client), func(own string) bool { return slices.Contains(namespaces, own) })
+	return len(namespaces) > 0 && slices.ContainsFunc(r.g.exits.NamespacesOf(&r.client.Client), func(own string) bool {
+		return slices.Contains(namespaces, own)
+	})
 }

@@ -27,11 +27,13 @@ func TestSecondTries_OvertakeASilentTry(t *testing.T) {
 				io.WriteString(w, "whole")
 				return
 			}
+
 			if v.URL.Path == "/body" {
 				sendPart(w, longPage(1))
 			}
 			<-v.Context().Done()
 		})
+
 		w.addExit("only", p.scheme)
 		w.addExit("dear", func(p *fleet.Proxy) { p.Tier = 1 })
 		g, stopped := w.startStoppedInspector()
@@ -43,7 +45,8 @@ func TestSecondTries_OvertakeASilentTry(t *testing.T) {
 			w.advanceUntil(stopped, silence, "the second try arrives", func() bool { return w.count(where) > 1 })
 			response := eventually.Receive(t, "the page", page)
 			w.want("the page and its exit", response.body+" "+response.exit(), "whole only")
-			if tries := w.history(where); !strings.Contains(tries, "overtaken") || !strings.HasSuffix(tries, "second ok: ok") {
+			if tries := w.history(where); !strings.Contains(tries, "overtaken") ||
+				!strings.HasSuffix(tries, "second ok: ok") {
 				t.Errorf("the tries are %s", tries)
 			}
 		}
@@ -57,6 +60,7 @@ func TestSecondTries_TryADeadProxyOnlyOnce(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+
 	g, stopped := w.startStoppedInspector()
 	page := inBackground(func() got { return g.crawler("").get("/") })
 	eventually.True(t, "the first try arrives", func() bool { return w.count("/") == 1 })
@@ -81,10 +85,13 @@ func TestSecondTries_ARejectionDoesNotEndTheFirstTry(t *testing.T) {
 	})
 	w.addExit("a")
 	w.setSite(site.Spec{MaxTries: 20})
+
 	g, stopped := w.startStoppedInspector()
 	page := inBackground(func() got { return g.crawler("").get("/") })
 	eventually.True(t, "the first try arrives", func() bool { return w.count("/") == 1 })
-	w.advanceUntil(stopped, 15*time.Second, "a second try was rejected, and another has followed", func() bool { return w.count("/") > 2 })
+	w.advanceUntil(stopped, 15*time.Second, "a second try was rejected, and another has followed", func() bool {
+		return w.count("/") > 2
+	})
 	close(finish)
 	w.want("the page", eventually.Receive(t, "the page", page).body, "slow")
 	w.want("control requests", fmt.Sprint(g.Stats().Controls), "0")
@@ -100,7 +107,10 @@ func TestSecondTries_SpareTheRequestsThatADuplicateCouldBreak(t *testing.T) {
 		<-finish
 	})
 	w.addExits("a", "b")
-	w.sites.Set(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "live", Hosts: []string{"live.test"}, Streaming: true}}))
+	w.sites.Set(site.NewIndex([]*site.Spec{
+		{Namespace: "ns", Name: "live", Hosts: []string{"live.test"}, Streaming: true},
+	}))
+
 	g, stopped := w.startStoppedInspector()
 	script := http.Header{"User-Agent": {"Mozilla/5.0"}, "Accept": {"*/*"}, "Referer": {"http://shop.test/"}}
 	spared := []struct {
@@ -116,15 +126,19 @@ func TestSecondTries_SpareTheRequestsThatADuplicateCouldBreak(t *testing.T) {
 		{address: "/once", header: http.Header{"Sec-Fetch-Dest": {"empty"}}},
 		{address: "http://shop.test/once", header: script},
 	}
+
 	var clients sync.WaitGroup
 	for _, request := range spared {
 		c := g.crawler(request.parameters)
 		maps.Copy(c.header, request.header)
 		clients.Go(func() { c.do(request.method, request.address, nil) })
 	}
+
 	eventually.True(t, "all arrive", func() bool { return w.count("/once") == len(spared) })
 	clients.Go(func() { g.crawler("").get("/page") })
-	w.advanceUntil(stopped, 25*time.Second, "a later page has got two more tries", func() bool { return w.count("/page") > 2 })
+	w.advanceUntil(stopped, 25*time.Second, "a later page has got two more tries", func() bool {
+		return w.count("/page") > 2
+	})
 	w.want("requests at the site", fmt.Sprint(w.count("/once")), fmt.Sprint(len(spared)))
 	close(finish)
 	clients.Wait()
@@ -132,7 +146,9 @@ func TestSecondTries_SpareTheRequestsThatADuplicateCouldBreak(t *testing.T) {
 
 func TestSecondTries_RaceAConnectionThatHangs(t *testing.T) {
 	for name, send := range map[string]func(inspector) string{
-		"a POST":           func(g inspector) string { return g.crawler("").do("POST", "/", strings.NewReader(longPage(1))).body },
+		"a POST": func(g inspector) string {
+			return g.crawler("").do("POST", "/", strings.NewReader(longPage(1))).body
+		},
 		"a strict session": func(g inspector) string { return g.crawler(",session=s,strict=true").get("/").body },
 		"a tunnel":         func(g inspector) string { return g.openPlain("").seenAs() },
 	} {
@@ -152,6 +168,7 @@ func TestSecondTries_RaceAConnectionThatHangs(t *testing.T) {
 				}
 				return n == 1
 			})
+
 			g, stopped := w.startStoppedInspector()
 			exit := inBackground(func() string { return send(g) })
 			eventually.True(t, "the first connection hangs", func() bool { return opened.Load() == 1 })

@@ -91,7 +91,9 @@ func (w *web) forbidHost(name, host, response string) {
 }
 
 func TestSession_MovesOnlyForAHostOfItsOwnSite(t *testing.T) {
-	for name, response := range map[string]string{"403": "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n", "502": refusals["502"], "a close": ""} {
+	for name, response := range map[string]string{
+		"403": "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n", "502": refusals["502"], "a close": "",
+	} {
 		for host, want := range map[string]string{"ads.example": "a", "static.shop.test": "b"} {
 			t.Run(name+" for "+host, func(t *testing.T) {
 				w := newWeb(t, echoExit)
@@ -114,7 +116,9 @@ func TestSession_IsToldOfEachMoveWithItsCause(t *testing.T) {
 		gatewayapi.MovedGone:     func(w *web, name string) { w.fleet.Remove(key(name), name) },
 		gatewayapi.MovedDraining: func(w *web, name string) { w.ledger.Withdraw(w.fleet.Get(key(name)).LeaseKey()) },
 		gatewayapi.MovedBroken: func(w *web, name string) {
-			w.fleet.SetVerdict(key(name), fleet.Verdict{Subject: w.fleet.Get(key(name)).Subject(), Health: fleet.Unhealthy})
+			w.fleet.SetVerdict(key(name), fleet.Verdict{
+				Subject: w.fleet.Get(key(name)).Subject(), Health: fleet.Unhealthy,
+			})
 		},
 	} {
 		t.Run(string(cause), func(t *testing.T) {
@@ -125,8 +129,12 @@ func TestSession_IsToldOfEachMoveWithItsCause(t *testing.T) {
 			first := pages.get("/first")
 			w.want("before the move", first.moved()+otherPages.get("/first").moved(), "")
 			spoil(w, first.body)
+
 			awaitMove := func(c *crawler) (page got) {
-				eventually.True(t, "the session moves", func() bool { page = c.get("/moving"); return page.body != first.body })
+				eventually.True(t, "the session moves", func() bool {
+					page = c.get("/moving")
+					return page.body != first.body
+				})
 				return page
 			}
 			w.want("the first response through the new exit", awaitMove(pages).moved(), string(cause))
@@ -134,8 +142,10 @@ func TestSession_IsToldOfEachMoveWithItsCause(t *testing.T) {
 			if awaitMove(otherPages).moved() == "" {
 				t.Error("the other replica has not told its client")
 			}
-			w.want("the moves that the replicas have counted", g.moves()+other.moves(), fmt.Sprintf("map[%s:1]map[]", cause))
+			w.want("the moves that the replicas have counted",
+				g.moves()+other.moves(), fmt.Sprintf("map[%s:1]map[]", cause))
 		})
+
 		t.Run(string(cause)+", at a replica that has not seen the session", func(t *testing.T) {
 			w := newWeb(t, echoExit)
 			w.addExits("a", "b")
@@ -143,7 +153,8 @@ func TestSession_IsToldOfEachMoveWithItsCause(t *testing.T) {
 			successor := w.startInspector()
 			pages := successor.crawler(",session=s")
 			w.want("the first response", pages.get("/moving").moved(), string(cause))
-			w.want("the next, and that of a third replica", pages.get("/next").moved()+w.startInspector().crawler(",session=s").get("/next").moved(), "")
+			w.want("the next, and that of a third replica",
+				pages.get("/next").moved()+w.startInspector().crawler(",session=s").get("/next").moved(), "")
 			w.want("moves", successor.moves(), fmt.Sprintf("map[%s:1]", cause))
 		})
 	}
@@ -159,9 +170,11 @@ func TestSession_IsToldOfAMoveForABrokenProxyOrARejection(t *testing.T) {
 		r.addProxy("b")
 		eventually.True(t, "the gateway has both proxies", func() bool { return g.Stats().Available == 2 })
 		kill()
-		r.want("the tunnel that moves", g.connect("shop.test", ",session=s").Header.Get(gatewayapi.MovedField), "broken")
+		r.want("the tunnel that moves",
+			g.connect("shop.test", ",session=s").Header.Get(gatewayapi.MovedField), "broken")
 		r.want("the next", g.connect("shop.test", ",session=s").Header.Get(gatewayapi.MovedField), "")
 	})
+
 	for name, addExits := range kindsOfExits {
 		t.Run("a challenge through "+name, func(t *testing.T) {
 			w := newWeb(t, challengeAfter(5))
@@ -184,7 +197,8 @@ func TestSession_AnEndedSessionHasNotMoved(t *testing.T) {
 	w.must(w.client.EndSession(t.Context(), "s"))
 	next := g.crawler(",session=s").get("/")
 	if next.body == first || next.moved() != "" || g.moves() != "map[]" {
-		t.Errorf("the new session has the exit %s after %s, the field %q and the moves %s", next.body, first, next.moved(), g.moves())
+		t.Errorf("the new session has the exit %s after %s, the field %q and the moves %s",
+			next.body, first, next.moved(), g.moves())
 	}
 }
 
@@ -196,6 +210,7 @@ func TestSession_ABrowserIsToldOfAMoveUntilItsScriptCanSeeIt(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b")
+
 	g := w.startInspector()
 	pages, images := g.crawler(",session=s"), g.images(",session=s")
 	images.header.Set("Sec-Fetch-Site", "same-origin")
@@ -238,6 +253,7 @@ func TestSession_TheRefusalOfAnOldCookieGoesToTheClientAndShowsNoLimit(t *testin
 			for n := range 12 {
 				w.want("a page with the old cookie", c.get(numbered(n)).String(), "403 1 banned")
 			}
+
 			w.want("the verdict", w.recentRequest(numbered(0)).Tries[0].Verdict, "old_cookies")
 			c.do(http.MethodPost, "/login", nil)
 			w.want("a page after the next login", c.get("/after").String(), "200 1")
@@ -258,6 +274,7 @@ func TestSession_GoesOnIfItsNextExitIsRefusedToo(t *testing.T) {
 	w.addExit("b", func(p *fleet.Proxy) { p.Tier = 1 })
 	w.addExit("c", func(p *fleet.Proxy) { p.Tier = 2 })
 	w.setSite(site.Spec{ControlPath: "/health"})
+
 	c := w.startInspector().crawler(",session=s")
 	c.header.Set("Cookie", "tracking=1")
 	w.want("before", c.get("/first").exit(), "a")
@@ -274,6 +291,7 @@ func TestSession_RetriesRefusalsAgainOnceItsCookiesHaveWorked(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b")
+
 	c := w.startInspector().crawler(",session=s")
 	c.header.Set("Cookie", "tracking=1")
 	w.ban(c.get("/first").exit(), "shop.test")
@@ -292,6 +310,7 @@ func TestSession_IsNotPutOnAProxyThatHasJustFailed(t *testing.T) {
 	for requests.Load() == 0 {
 		g.via("shop.test", "")
 	}
+
 	for i := range 6 {
 		g.via("shop.test", fmt.Sprint(",session=", i))
 	}
@@ -326,27 +345,35 @@ func TestSession_ASilentConnectionCostsNoStyleSheetAndNoPage(t *testing.T) {
 					io.WriteString(rw, longPage(1))
 					return
 				}
+
 				if c.begun {
 					<-mayBegin
 					sendPart(rw, longPage(1)[:part])
 				}
 				<-v.Context().Done()
 			})
+
 			w.addExit("a", func(p *fleet.Proxy) { p.Cap = c.cap })
 			w.addExit("b", func(p *fleet.Proxy) { p.Cap = c.cap })
 			g, clock := w.startStoppedInspector()
 			browser := g.crawler(",session=s")
 			browser.get("/first")
 			browser.header = c.header
+
 			result := inBackground(func() fetched { return browser.fetch(t.Context(), "https://shop.test/wanted") })
 			eventually.True(t, "the site has the request", fellSilent.Load)
 			if c.begun { // a body that is still arriving at the end of its hold is passed on
 				before := g.Stats().MemoryUsed
 				close(mayBegin)
-				eventually.True(t, "the gateway holds the part", func() bool { return g.Stats().MemoryUsed >= before+part })
+				eventually.True(t, "the gateway holds the part", func() bool {
+					return g.Stats().MemoryUsed >= before+part
+				})
 			}
+
 			began := clock.Now()
-			w.advanceUntil(clock, c.within/2, "the request is sent again", func() bool { return w.count("/wanted") >= 2 })
+			w.advanceUntil(clock, c.within/2, "the request is sent again", func() bool {
+				return w.count("/wanted") >= 2
+			})
 			if waited := clock.Since(began); waited > c.within {
 				t.Errorf("by the gateway's clock, the request was sent again only after %v", waited)
 			}

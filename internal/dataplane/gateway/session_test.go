@@ -17,6 +17,7 @@ func TestSession_ConcurrentFirstUsesOnTwoReplicasShareOneLease(t *testing.T) {
 	for i := range 4 {
 		r.addProxy(fmt.Sprint("p", i), capped)
 	}
+
 	replicas := []*replica{r.startGateway(), r.startGateway()}
 	var all sync.WaitGroup
 	got := make([]string, 40)
@@ -24,18 +25,22 @@ func TestSession_ConcurrentFirstUsesOnTwoReplicasShareOneLease(t *testing.T) {
 		all.Go(func() { got[i] = replicas[i%2].via("shop.test", ",session=s,wait=0") })
 	}
 	all.Wait()
+
 	l, err := r.client.Session(t.Context(), "s")
 	r.must(err)
 	for _, name := range got {
 		r.want("a connection", name, l.Proxy.Name)
 	}
+
 	direct, err := r.client.Acquire(t.Context(), client.Request{Session: "s"})
 	r.must(err)
 	if r.ledger.Live() != 1 || direct.ID() != l.ID || l.Target != "shop.test" {
 		t.Errorf("%d leases are live; the session is %+v", r.ledger.Live(), l)
 	}
+
 	r.want("another selector", replicas[0].via("shop.test", ",session=s,namespace=ns"), "400 invalid_parameter")
-	r.want("another selector on a new replica", r.startGateway().via("shop.test", ",session=s,namespace=ns"), "400 invalid_parameter")
+	r.want("another selector on a new replica",
+		r.startGateway().via("shop.test", ",session=s,namespace=ns"), "400 invalid_parameter")
 }
 
 func TestSession_MovesUnlessStrict(t *testing.T) {
@@ -47,7 +52,9 @@ func TestSession_MovesUnlessStrict(t *testing.T) {
 		"deleted":   func(r *rig, name string) { r.fleet.Remove(key(name), name) },
 		"withdrawn": func(r *rig, name string) { r.ledger.Withdraw(r.fleet.Get(key(name)).LeaseKey()) },
 		"unhealthy": func(r *rig, name string) {
-			r.fleet.SetVerdict(key(name), fleet.Verdict{Subject: r.fleet.Get(key(name)).Subject(), Health: fleet.Unhealthy})
+			r.fleet.SetVerdict(key(name), fleet.Verdict{
+				Subject: r.fleet.Get(key(name)).Subject(), Health: fleet.Unhealthy,
+			})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -58,10 +65,15 @@ func TestSession_MovesUnlessStrict(t *testing.T) {
 			first := g.via("shop.test", ",session=s")
 			r.want("the other replica", other.via("shop.test", ",session=s"), first)
 			spoil(r, first)
-			eventually.True(t, "a strict use fails", func() bool { return g.via("shop.test", ",session=s,strict=true") == "503 session_lost" })
+			eventually.True(t, "a strict use fails", func() bool {
+				return g.via("shop.test", ",session=s,strict=true") == "503 session_lost"
+			})
+
 			second := map[string]string{"a": "b", "b": "a"}[first]
 			r.want("after the move", g.via("shop.test", ",session=s"), second)
-			eventually.True(t, "the other replica follows, for every site", func() bool { return other.via("news.test", ",session=s") == second })
+			eventually.True(t, "the other replica follows, for every site", func() bool {
+				return other.via("news.test", ",session=s") == second
+			})
 		})
 	}
 }
@@ -96,6 +108,7 @@ func TestEndSession_ClosesConnectionsAndGivesAnotherProxy(t *testing.T) {
 	for i := range 3 { // the busy proxy would otherwise lose the next pick
 		g.via("shop.test", fmt.Sprint(",name=b,session=", i))
 	}
+
 	first := g.connect("shop.test", ",session=s")
 	r.must(r.client.EndSession(t.Context(), "s"))
 	if first.proxy != "a" || !first.closed() {
@@ -113,6 +126,7 @@ func TestSession_LivesWhileInUseAndThenEnds(t *testing.T) {
 	first, err := r.client.Session(t.Context(), "open")
 	r.must(err)
 	g.via("shop.test", ",session=idle,ttl=1")
+
 	expired := func(id string) func() bool {
 		return func() bool { _, err := r.client.Session(t.Context(), id); return errors.Is(err, client.ErrExpired) }
 	}
@@ -120,6 +134,7 @@ func TestSession_LivesWhileInUseAndThenEnds(t *testing.T) {
 	if now, err := r.client.Session(t.Context(), "open"); err != nil || now.ID != first.ID {
 		t.Errorf("the older session with an open tunnel: %+v, %v", now, err)
 	}
+
 	open.Conn.Close()
 	eventually.True(t, "it ends after its tunnel", expired("open"))
 	eventually.True(t, "the gateway forgets both", func() bool { return g.Stats().Sessions == 0 })
@@ -134,6 +149,7 @@ func TestCap_SlotIsReusedOnlyAfterItsConnectionsAreClosed(t *testing.T) {
 	r.ban(old.proxy, "shop.test")
 	eventually.True(t, "the session moves", func() bool { return other.via("shop.test", ",session=s") != old.proxy })
 	r.want("while the old tunnel is open", other.via("news.test", ",wait=0"), "503 no_match")
+
 	waited := make(chan string)
 	go func() { waited <- other.via("news.test", ",wait=30") }()
 	eventually.True(t, "the request waits", func() bool { return r.ledger.Waiting() == 1 })
@@ -167,11 +183,13 @@ func TestSession_KeepsItsProxyThroughARestartOfTheOperator(t *testing.T) {
 	for i := range 5 {
 		before = append(before, g.via("shop.test", fmt.Sprint(",session=", i)))
 	}
+
 	check := func(when string) {
 		for i := 4; i >= 0; i-- {
 			r.want(when, g.via("shop.test", fmt.Sprint(",session=", i)), before[i])
 		}
 	}
+
 	r.stopAPI()
 	eventually.True(t, "the gateway notices", func() bool { return !g.Stats().Connected })
 	check("without the operator")

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 )
 
-// startWithSlowResponses returns a gateway with four exits. Its clock moves only for the visits that are slow.
+// startWithSlowResponses returns a gateway with four exits. Its clock moves only for the visits
+// that are slow.
 func startWithSlowResponses(t *testing.T, isSlow func(visit) bool) inspector {
 	stopped := clocktesting.NewFakeClock(time.Now())
 	w := newWeb(t, func(w http.ResponseWriter, v visit) {
@@ -22,12 +23,14 @@ func startWithSlowResponses(t *testing.T, isSlow func(visit) bool) inspector {
 		if v.URL.Path == "/login" {
 			http.SetCookie(w, &http.Cookie{Name: "id", Value: "the-cookie-of-a-user"})
 		}
+
 		if page, redirects := strings.CutPrefix(v.URL.Path, "/to"); redirects {
 			http.Redirect(w, v.Request, page, http.StatusFound)
 			return
 		}
 		echoExit(w, v)
 	})
+
 	w.addExits("a", "b", "c", "d")
 	return w.startInspector(func(o *gateway.Options) { o.Clock = stopped })
 }

@@ -33,6 +33,7 @@ func (p *slowPage) respond(w http.ResponseWriter, v visit) {
 	if p.hasLength {
 		w.Header().Set("Content-Length", fmt.Sprint(len(rest)))
 	}
+
 	select {
 	case <-p.broken:
 		p.refetches.Add(1)
@@ -40,6 +41,7 @@ func (p *slowPage) respond(w http.ResponseWriter, v visit) {
 		return
 	default:
 	}
+
 	for n := 70_000; ; n = 10 {
 		sendPart(w, rest[:n])
 		rest = rest[n:]
@@ -49,6 +51,7 @@ func (p *slowPage) respond(w http.ResponseWriter, v visit) {
 		case <-p.broken:
 		case <-v.Context().Done():
 		}
+
 		if p.silent {
 			<-v.Context().Done()
 		}
@@ -56,7 +59,8 @@ func (p *slowPage) respond(w http.ResponseWriter, v visit) {
 	}
 }
 
-// fetchAndBreak asks for the page with a cookie, and breaks it after eleven seconds of the gateway's time.
+// fetchAndBreak asks for the page with a cookie, and breaks it after eleven seconds of the
+// gateway's time.
 func (p *slowPage) fetchAndBreak(t *testing.T) (*web, inspector, *clocktesting.FakeClock, <-chan fetched) {
 	p.trickle = timing.NewSignal()
 	p.broken = make(chan struct{})
@@ -70,15 +74,19 @@ func (p *slowPage) fetchAndBreak(t *testing.T) (*web, inspector, *clocktesting.F
 		p.trickle.Send()
 		return len(head) > 0
 	})
+
 	resp := <-head
 	result := inBackground(func() fetched {
 		body, err := io.ReadAll(resp.Body)
 		return fetched{string(body), err}
 	})
+
 	stopped.Step(max(11*time.Second-stopped.Since(began), 0))
 	close(p.broken)
 	if p.silent {
-		w.advanceUntil(stopped, 7*time.Second, "the page is fetched again", func() bool { return p.refetches.Load() > 0 })
+		w.advanceUntil(stopped, 7*time.Second, "the page is fetched again", func() bool {
+			return p.refetches.Load() > 0
+		})
 	}
 	return w, g, stopped, result
 }
@@ -116,6 +124,7 @@ func TestSlowPages_APageThatHasChangedEndsWithAnError(t *testing.T) {
 			stopped.Step(timing.Recheck)
 			return len(result) > 0
 		})
+
 		if got := <-result; got.err == nil || !strings.HasPrefix(longPage(1), got.body) {
 			t.Errorf("got %d bytes and the error %v, want a true beginning and an error", len(got.body), got.err)
 		}

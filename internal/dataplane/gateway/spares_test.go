@@ -24,20 +24,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// distantClock stands still, but whatever is timed with it has taken 20 ms. That makes a proxy on loopback a distant one.
+// distantClock stands still, but whatever is timed with it has taken 20 ms. That makes a proxy on
+// loopback a distant one.
 type distantClock struct{ *clocktesting.FakeClock }
 
 func (c distantClock) Since(t time.Time) time.Duration {
 	return c.FakeClock.Since(t) + 20*time.Millisecond
 }
 
-// front is the network in front of a real proxy. It sees which connections carry no request yet, and can break them.
+// front is the network in front of a real proxy. It sees which connections carry no request yet,
+// and can break them.
 type front struct {
 	*replica
 	clock *clocktesting.FakeClock
 
 	mu sync.Mutex
-	// unused has the open connections without a request, and for each what happens to its request in place of the proxy, or nil.
+	// unused has the open connections without a request, and for each what happens to its request
+	// in place of the proxy, or nil.
 	unused map[net.Conn]func(net.Conn)
 	// accepted counts all connections.
 	accepted atomic.Int32
@@ -55,18 +58,25 @@ func newFront(t *testing.T, scheme string, change ...func(*gateway.Options)) *fr
 		s := httptest.NewTLSServer(nil)
 		s.Close()
 		l = tls.NewListener(l, s.TLS)
-		trust = &v1alpha1.EndpointTLS{CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})}
+		trust = &v1alpha1.EndpointTLS{
+			CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}),
+		}
 	}
+
 	servers.Accept(r, l, func(c net.Conn) {
 		f.accepted.Add(1)
 		f.relay(c, behind, scheme)
 	})
+
 	r.put(r.fleet.Get(key("vendor")), func(p *fleet.Proxy) {
 		p.Endpoint.Scheme = scheme
 		p.Endpoint.Port = servers.Port(l)
 		p.TLS = trust
 	})
-	f.replica = r.startGateway(append([]func(*gateway.Options){func(o *gateway.Options) { o.Clock = distantClock{f.clock} }}, change...)...)
+
+	f.replica = r.startGateway(append([]func(*gateway.Options){func(o *gateway.Options) {
+		o.Clock = distantClock{f.clock}
+	}}, change...)...)
 	return f
 }
 
@@ -75,11 +85,13 @@ func (f *front) relay(c net.Conn, behind, scheme string) {
 	if secure, is := c.(*tls.Conn); is && secure.Handshake() != nil {
 		return
 	}
+
 	proxy, err := net.Dial("tcp", behind)
 	if err != nil {
 		return
 	}
 	defer proxy.Close()
+
 	if scheme == "socks5" { // the greeting and the login are not yet a request
 		for _, size := range []int{4, 3 + len("vendor") + len("secret")} {
 			if _, err := io.CopyN(proxy, c, int64(size)); err != nil {
@@ -88,6 +100,7 @@ func (f *front) relay(c net.Conn, behind, scheme string) {
 			io.CopyN(c, proxy, 2)
 		}
 	}
+
 	f.mu.Lock()
 	f.unused[c] = nil
 	f.mu.Unlock()
@@ -104,6 +117,7 @@ func (f *front) relay(c net.Conn, behind, scheme string) {
 		fault(c)
 		return
 	}
+
 	proxy.Write(first)
 	go io.Copy(c, proxy)
 	io.Copy(proxy, c)
@@ -134,7 +148,8 @@ func (f *front) awaitNoSpares() {
 	eventually.True(f, "the spares are closed", func() bool { return f.spares() == 0 })
 }
 
-// untilASpareIsUsed opens tunnels until one begins on a connection that was open before it. fault then handles its request.
+// untilASpareIsUsed opens tunnels until one begins on a connection that was open before it. fault
+// then handles its request.
 func (f *front) untilASpareIsUsed(fault func(net.Conn)) {
 	f.Helper()
 	var used atomic.Bool
@@ -181,6 +196,7 @@ func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) { 
 			if n := f.accepted.Load(); n > 3+2*tunnels+most {
 				t.Errorf("%d connections for %d tunnels", n, 3+2*tunnels)
 			}
+
 			open := f.connect("shop.test", "")
 			f.clock.Step(8 * time.Second)
 			f.awaitNoSpares()
@@ -200,6 +216,7 @@ func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) { //nolint:
 			io.Copy(io.Discard, c)
 		}
 	}
+
 	for name, fault := range map[string]func(net.Conn){
 		"it closes as the request arrives": func(net.Conn) {},
 		"it times out just then":           respond(http.StatusRequestTimeout),
@@ -214,6 +231,7 @@ func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) { //nolint:
 			f.wantNoBlame()
 		})
 	}
+
 	t.Run("it was closed after an error page", func(t *testing.T) {
 		f := newFront(t, "http")
 		f.makeBusy()
@@ -257,6 +275,7 @@ func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) { //noli
 func TestSpares_AreNotOpenedWhereTheyWouldCostMoreThanTheySave(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
 	t.Parallel()
 	const requests = 10
+
 	// with changes the proxy, and continues with a gateway that knows of that.
 	with := func(change func(*front)) func(*front) {
 		return func(f *front) {
@@ -268,6 +287,7 @@ func TestSpares_AreNotOpenedWhereTheyWouldCostMoreThanTheySave(t *testing.T) { /
 	changing := func(change func(*fleet.Proxy)) func(*front) {
 		return with(func(f *front) { f.put(f.fleet.Get(key("vendor")), change) })
 	}
+
 	for name, use := range map[string]func(*front){
 		"capped":   changing(func(p *fleet.Proxy) { p.Cap = 100 }),
 		"priced":   changing(func(p *fleet.Proxy) { p.Price.PerGB = 1 }),

@@ -40,6 +40,7 @@ func TestReplicas_OnlyALoginThatReachesSeveralIsToldToUseASession(t *testing.T) 
 			inSession[i].get("https://auth.test/page")
 			split[i].get("/page")
 		}
+
 		status, err := w.client.SiteStatus(w.Context())
 		w.must(err)
 		for _, f := range status.Findings {

@@ -8,30 +8,41 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
 
-// Stats are the figures for metrics.
+// Stats holds the values that the gateway exports as metrics.
 type Stats struct {
 	exits.Stats
 	accounting.Totals
-	// Queued counts the requests that wait for their turn at a paced site. TotalWait, which only grows, is how long earlier ones have waited.
+	// Queued counts the requests that wait for their turn at a paced site. TotalWait, which only
+	// grows, is how long earlier ones have waited.
 	Queued    int
 	TotalWait time.Duration
-	// MemoryUsed is the bytes of the memory budget that are in use, and WaitingForMemory counts the requests that wait for room in it.
+	// MemoryUsed is the bytes of the memory budget that are in use, and WaitingForMemory counts the
+	// requests that wait for room in it.
 	MemoryUsed, WaitingForMemory int
 	// CacheUsed is the bytes in the cache of responses.
 	CacheUsed int
-	// MirrorFallbacks counts the connections to sites that have used Go's handshake instead of the client's.
+	// MirrorFallbacks counts the connections to sites that have used Go's own TLS handshake instead
+	// of a copy of the client's handshake.
 	MirrorFallbacks int64
-	// Sent counts the requests that were sent towards sites, by their reason. It has every reason.
+	// Sent counts the requests that were sent towards sites, by their reason. The map has an entry
+	// for every reason.
 	Sent map[string]int64
-	// SessionMoves counts the moves that this gateway has made, by their cause.
+	// SessionMoves counts how often this gateway has moved a session to another exit, by the cause
+	// of the move.
 	SessionMoves map[gatewayapi.MoveCause]int64
-	// FailedCalls counts the requests to the operator that have failed, by their kind. It has every kind.
+	// FailedCalls counts the requests to the operator that have failed, by their kind. The map has
+	// an entry for every kind.
 	FailedCalls map[string]int64
 }
 
 // Stats returns the present figures.
 func (g *Gateway) Stats() Stats {
-	s := Stats{Stats: g.exits.Stats(), Totals: g.usage.Totals(), FailedCalls: g.operator.FailedCalls(), Sent: g.sender.Sent()}
+	s := Stats{
+		Stats:       g.exits.Stats(),
+		Totals:      g.usage.Totals(),
+		FailedCalls: g.operator.FailedCalls(),
+		Sent:        g.sender.Sent(),
+	}
 	s.Queued, s.TotalWait = g.pacing.Stats()
 	s.SessionMoves = g.usage.SessionMoves()
 	s.MemoryUsed = g.memory.Used()

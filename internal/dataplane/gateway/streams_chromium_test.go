@@ -45,16 +45,21 @@ func TestChromium_KeepsToSixConnectionsAtNginxWithOnlyHTTP11(t *testing.T) {
 	await := together(t, 6)
 	backend := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) {
 		if !strings.HasPrefix(req.URL.Path, "/image/") {
-			io.WriteString(rw, `<!doctype html><body onload="document.title = [...document.images].filter(i => i.naturalWidth).length">`+imageTags(60, "/image"))
+			io.WriteString(rw,
+				`<!doctype html><body onload="document.title = [...document.images].filter(i => i.naturalWidth).length">`+
+					imageTags(60, "/image"))
 			return
 		}
 		await()
 		serveImage(rw)
 	}))
 	t.Cleanup(backend.Close)
+
 	w := newTLSWeb(t, emptyPage)
 	w.runNginx("limit_conn_zone $binary_remote_addr zone=clients:1m; limit_conn clients 10", "", backend.URL)
-	w.setSite(site.Spec{Streaming: true}) // on a busy machine, the second try of a late image would need another connection
+
+	// on a busy machine, the second try of a late image would need another connection
+	w.setSite(site.Spec{Streaming: true})
 	images := w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/")
 	w.want("the images, and the connections", fmt.Sprint(images, " ", w.connections.Load()), "60 6")
 }
@@ -66,12 +71,14 @@ func TestChromium_LeavesPagesBeforeTheirImagesArrive(t *testing.T) {
 	for n := range await {
 		await[n] = together(t, images+1)
 	}
+
 	done := make(chan struct{})
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		n, _ := strconv.Atoi(v.URL.Query().Get("page"))
 		switch {
 		case v.URL.Path == "/": // its image shows whether the connection has ended meanwhile
-			io.WriteString(rw, `<!doctype html><img src="/held" onload="document.title = 'loaded'"><iframe src="/frame"></iframe>`)
+			io.WriteString(rw,
+				`<!doctype html><img src="/held" onload="document.title = 'loaded'"><iframe src="/frame"></iframe>`)
 		case v.URL.Path == "/held":
 			select {
 			case <-done:
@@ -81,7 +88,8 @@ func TestChromium_LeavesPagesBeforeTheirImagesArrive(t *testing.T) {
 		case n == pages:
 			close(done)
 		case v.URL.Path == "/frame":
-			fmt.Fprintf(rw, `<!doctype html><body>%s<script>fetch("/asked?page=%d").then(() => location = "/frame?page=%d")</script>`,
+			fmt.Fprintf(rw,
+				`<!doctype html><body>%s<script>fetch("/asked?page=%d").then(() => location = "/frame?page=%d")</script>`,
 				imageTags(images, fmt.Sprint("/image?page=", n, "&n=")), n, n+1)
 		case v.URL.Path == "/asked":
 			await[n]()
@@ -90,6 +98,7 @@ func TestChromium_LeavesPagesBeforeTheirImagesArrive(t *testing.T) {
 			<-v.Context().Done()
 		}
 	})
+
 	w.addExit("a")
 	w.setSite(site.Spec{Streaming: true}) // on a busy machine, the image would be late enough for a second try
 	title := w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/")

@@ -27,7 +27,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// awaitWindow reads frames until the window of a stream has grown by at least n, and reports false if the connection ends first.
+// awaitWindow reads frames until the window of a stream has grown by at least n, and reports false
+// if the connection ends first.
 func (f frames) awaitWindow(id uint32, n int) bool {
 	for n > 0 {
 		frame, err := f.ReadFrame()
@@ -53,6 +54,7 @@ func TestStreams_TheSiteGetsEachWindowThatTheClientGrants(t *testing.T) {
 	})
 	c := w.startInspector().openFrames(",mirror")
 	c.ask(1, http.MethodGet, "/")
+
 	for range 2 {
 		c.WriteWindowUpdate(1, window)
 		w.want("the site has the window", fmt.Sprint(eventually.Receive(t, "the window", granted)), "true")
@@ -73,6 +75,7 @@ func TestStreams_ADistantClientGetsTheWindowForItsUploadAtOnce(t *testing.T) {
 		},
 	})
 	io.WriteString(conn, framing.ClientPreface)
+
 	c := newFrames(conn)
 	c.WriteSettings()
 	c.ask(1, http.MethodPost, "/open", "content-length", fmt.Sprint(10<<20))
@@ -90,6 +93,7 @@ func TestStreams_AClientThatPausesItsDownloadSharesNoConnectionWithAnother(t *te
 		rw.Write(make([]byte, size))
 	}))
 	w.addExit("a")
+
 	g, window := w.startInspector(), framing.Setting{ID: framing.SettingInitialWindowSize, Val: 1 << 30}
 	listener, downloader := g.openFrames(",mirror,session=s", window), g.openFrames(",mirror,session=s", window)
 	listener.WriteWindowUpdate(0, 1<<30)
@@ -120,6 +124,7 @@ func TestStreams_AnUploadThatTheSiteRefusesHalfwayIsSentAgain(t *testing.T) {
 					if !is || data.StreamID != id {
 						continue
 					}
+
 					body = append(body, data.Data()...)
 					if len(body) >= refuseAt {
 						site.WriteGoAway(0, framing.ErrCodeNo, nil)
@@ -131,8 +136,10 @@ func TestStreams_AnUploadThatTheSiteRefusesHalfwayIsSentAgain(t *testing.T) {
 					}
 				}
 			})
+
 			// The client cannot send such a body again by itself.
-			req, _ := http.NewRequest(http.MethodPost, "https://shop.test/", io.MultiReader(strings.NewReader(string(content))))
+			req, _ := http.NewRequest(http.MethodPost, "https://shop.test/",
+				io.MultiReader(strings.NewReader(string(content))))
 			req.ContentLength = length
 			resp, err := w.startInspector().crawler(",mirror").Do(req)
 			w.must(err)
@@ -157,7 +164,8 @@ func together(t *testing.T, n int32) func() {
 	}
 }
 
-// Java fails each request beyond the limit of the gateway, and Go's server, which Caddy uses, allows 250.
+// Java fails each request beyond the limit of the gateway, and Go's server, which Caddy uses,
+// allows 250.
 func TestStreams_AConnectionCarriesMoreThanTheSiteAllowsOnOne(t *testing.T) {
 	const streams = 400
 	await := together(t, streams)
@@ -167,11 +175,13 @@ func TestStreams_AConnectionCarriesMoreThanTheSiteAllowsOnOne(t *testing.T) {
 	for n := range uint32(streams) {
 		c.ask(2*n+1, http.MethodGet, "/")
 	}
+
 	for n := range streams {
 		if response := c.next(); response != "200 " {
 			t.Fatalf("response %d is %q", n, response)
 		}
 	}
+
 	if n := w.connections.Load(); n > 10 { // a new connection takes 100 until the site has stated its limit
 		t.Errorf("the site has got %d connections", n)
 	}
@@ -199,6 +209,7 @@ func TestStreams_JavaSends200RequestsAtOnce(t *testing.T) {
 	if _, err := exec.LookPath("javac"); err != nil {
 		t.Skip("Java is not installed; run hack/install docs")
 	}
+
 	await := together(t, 200)
 	w := newWeb(t, func(_ http.ResponseWriter, v visit) {
 		if v.URL.Path == "/burst" {
@@ -206,6 +217,7 @@ func TestStreams_JavaSends200RequestsAtOnce(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+
 	host, port, _ := strings.Cut(w.startInspector().withoutCredentials(",mirror"), ":")
 	source := filepath.Join(t.TempDir(), "Burst.java")
 	w.must(os.WriteFile(source, []byte(javaBurst), 0o600))
@@ -238,12 +250,15 @@ func TestStreams_OnlyABrowserIsKeptToSixConnectionsWithHTTP11(t *testing.T) {
 			if c.purpose != "" {
 				client.header.Set("Sec-Fetch-Dest", c.purpose)
 			}
+
 			client.getAtOnce(requests, "https://"+rawHost)
-			if n := w.connections.Load(); n > c.connections+1 { // the first request may not have returned its connection in time
+			if n := w.connections.Load(); n > c.connections+1 {
+				// the first request may not have returned its connection in time
 				t.Errorf("the site has got %d connections", n)
 			}
 		})
 	}
+
 	t.Run("a browser's images over HTTP/2", func(t *testing.T) {
 		await := together(t, requests)
 		w := newWeb(t, func(http.ResponseWriter, visit) { await() })
@@ -262,6 +277,7 @@ func TestStreams_RequestsConnectTogetherToASiteThatHasOnlyHTTP11(t *testing.T) {
 		io.WriteString(r.conn, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
 		return false
 	})
+
 	await := together(t, images)
 	w.intercept("a", func(n int, _ net.Conn) bool {
 		if n > 1 {
@@ -269,13 +285,15 @@ func TestStreams_RequestsConnectTogetherToASiteThatHasOnlyHTTP11(t *testing.T) {
 		}
 		return false
 	})
+
 	g, _ := w.startStoppedInspector(func(o *gateway.Options) { o.DialTimeout = time.Hour })
 	browser := g.crawler(",mirror")
 	browser.getAtOnce(1, "https://"+rawHost)
 	browser.getAtOnce(images, "https://"+rawHost)
 }
 
-// Together, the browsers have more connections than a proxy keeps of those that a broad crawl has used once.
+// Together, the browsers have more connections than a proxy keeps of those that a broad crawl has
+// used once.
 func TestStreams_BrowsersKeepTheirConnectionsForTheNextPage(t *testing.T) {
 	const browsers, images = 20, 6
 	var await atomic.Pointer[func()]
@@ -286,6 +304,7 @@ func TestStreams_BrowsersKeepTheirConnectionsForTheNextPage(t *testing.T) {
 		return r.reply("")
 	})
 	w.setSite(site.Spec{Hosts: []string{rawHost}, MaxTries: 1}) // so that the gateway sends no request of its own
+
 	g, _ := w.startStoppedInspector()
 	var all []*crawler
 	for n := range browsers {
@@ -294,6 +313,7 @@ func TestStreams_BrowsersKeepTheirConnectionsForTheNextPage(t *testing.T) {
 		browser.header.Set("Sec-Fetch-Dest", "image")
 		all = append(all, browser)
 	}
+
 	loadPages := func() int32 {
 		for _, browser := range all {
 			await.Store(new(together(t, images)))

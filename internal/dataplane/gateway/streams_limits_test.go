@@ -36,6 +36,7 @@ func TestStreams_AClientThatCancelsOrLeavesBlamesNoExit(t *testing.T) {
 				}
 			})
 			w.addExits("a", "b")
+
 			g := w.startInspector()
 			g.crawler(",mirror").crawl(4, numbered)
 			for _, method := range []string{"GET", "POST", "GET", "POST", "GET", "GET"} {
@@ -45,6 +46,7 @@ func TestStreams_AClientThatCancelsOrLeavesBlamesNoExit(t *testing.T) {
 				giveUp(c, 1)
 				eventually.Receive(t, "the site is told", ended)
 			}
+
 			w.wantNoBan(10)
 			g.wantNoFailedTry()
 			w.want("requests, with any controls", fmt.Sprint(len(w.seen())), "10")
@@ -60,10 +62,12 @@ func TestStreams_AFloodAffectsNoOtherConnection(t *testing.T) {
 	neighbour, flood := g.openFrames(",mirror"), g.openFrames(",mirror")
 	neighbour.ask(1, http.MethodGet, "/open")
 	<-arrived
+
 	for id := uint32(1); id < 2000; id += 2 {
 		flood.ask(id, http.MethodPost, "/", "content-length", "1")
 		flood.WriteRSTStream(id, framing.ErrCodeCancel)
 	}
+
 	for end := flood.next(); end != "GOAWAY ENHANCE_YOUR_CALM"; end = flood.next() {
 		if end != "REFUSED_STREAM" {
 			t.Fatalf("the flood ended with %q", end)
@@ -77,7 +81,9 @@ func TestStreams_OneBeyondTheLimitOfItsPrincipalIsResetIfItsClientDoesNotRead(t 
 	tier.Standard(t)
 	w := newWeb(t, echoExit)
 	w.addExit("a")
-	c := w.startInspector(func(o *gateway.Options) { o.MaxPerPrincipal = 1 }).openFrames(",mirror", framing.Setting{ID: framing.SettingInitialWindowSize})
+	c := w.startInspector(func(o *gateway.Options) { o.MaxPerPrincipal = 1 }).openFrames(",mirror", framing.Setting{
+		ID: framing.SettingInitialWindowSize,
+	})
 	w.want("the end of the stream", c.get(1, "/"), "INTERNAL_ERROR")
 }
 
@@ -90,6 +96,7 @@ func TestStreams_ABudgetCountsEveryByteAlsoOfCancelledDownloads(t *testing.T) {
 	c, open := g.crawler(",mirror,session=s"), make(chan got)
 	go func() { open <- c.get("/open") }() // it keeps the connection open, so that all arrives that the vendor has sent
 	<-arrived
+
 	for range 3 {
 		resp, err := c.Get("https://shop.test/endless")
 		w.must(err)
@@ -97,6 +104,7 @@ func TestStreams_ABudgetCountsEveryByteAlsoOfCancelledDownloads(t *testing.T) {
 		resp.Body.Close()
 		c.crawl(4, numbered)
 	}
+
 	eventually.Succeeds(t, "the counts agree", func() error {
 		spent, stats, billed := w.spent(spec), g.Stats(), v.bytes.Load()
 		if billed < 360_000 || spent.Bytes != billed || stats.BytesUp+stats.BytesDown != billed {
@@ -120,11 +128,12 @@ func TestStreams_ASpentBudgetClosesTheConnection(t *testing.T) {
 		w.must(err)
 		return resp
 	}, g)
+
 	eventually.True(t, "the vendor has no connection", func() bool { return v.open.Load() == 0 })
 	w.want("the next stream", c.get("/").String(), "503 budget_exhausted")
 }
 
-func TestStreams_ACappedProxyCarriesOneOnEachConnection(t *testing.T) {
+func TestStreams_ACappedProxyCarriesOneStreamOnEachConnection(t *testing.T) {
 	var open atomic.Int32
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		defer open.Add(-1)
@@ -159,6 +168,7 @@ func TestStreams_ADrainingGatewayFinishesOpenOnes(t *testing.T) {
 	w.want("a page", idle.get(1, "/"), "200 a")
 	busy.ask(1, http.MethodGet, "/open")
 	<-arrived
+
 	drained := make(chan error)
 	go func() { drained <- g.server.Shutdown(context.Background()) }()
 	w.want("the idle connection", idle.next()+", "+idle.next(), "GOAWAY NO_ERROR, EOF")
@@ -169,7 +179,7 @@ func TestStreams_ADrainingGatewayFinishesOpenOnes(t *testing.T) {
 	w.must(eventually.Receive(t, "the end of the shutdown", drained))
 }
 
-func TestStreams_AnIdleOneGets504AndAnIdleConnectionGOAWAY(t *testing.T) {
+func TestStreams_AnIdleStreamGets504AndAnIdleConnectionGOAWAY(t *testing.T) {
 	arrived := make(chan struct{})
 	w := newWeb(t, holdOpen(arrived, nil, echoExit))
 	w.addExit("a")
@@ -207,7 +217,11 @@ func TestStreams_FollowTheRulesAndRepeatablePostsOfASite(t *testing.T) {
 		fmt.Fprint(rw, v.Proto, " ", size)
 	})
 	w.addExits("a", "b", "c")
-	w.setSite(site.Spec{Mirror: true, RepeatablePosts: []string{"/graphql"}, Rules: []site.Rule{{Match: site.Match{BodyContains: "slow down"}, Result: site.RateLimited}}})
+	w.setSite(site.Spec{
+		Mirror: true, RepeatablePosts: []string{"/graphql"},
+		Rules: []site.Rule{{Match: site.Match{BodyContains: "slow down"}, Result: site.RateLimited}},
+	})
+
 	c := w.startInspector().crawler("")
 	query := c.do(http.MethodPost, "/graphql", io.MultiReader(strings.NewReader(strings.Repeat("x", 300_000))))
 	w.want("a query", fmt.Sprint(query, " ", query.body), "200 2 HTTP/2.0 300000")

@@ -13,7 +13,8 @@ import (
 
 // oddLengths are fields with which an HTTP/2 site sends the content "page".
 var oddLengths = [][]string{
-	{"content-length", "2"}, {"content-length", "0"}, {"content-length", "900"}, {"content-length", "four"}, {"content-length", "-1"},
+	{"content-length", "2"}, {"content-length", "0"}, {"content-length", "900"},
+	{"content-length", "four"}, {"content-length", "-1"},
 	{"content-length", "4, 4"}, {"content-length", "4", "content-length", "5"},
 }
 
@@ -38,16 +39,19 @@ func TestStreams_AResponseWithAWrongLengthIsLeftToTheClient(t *testing.T) {
 }
 
 // oddLines are lines with which an HTTP/1.1 site sends the content "page".
-var oddLines = []string{"X-Odd: a\x01b\xe4", "X-Odd: a\x7fb\xe4\x1b", "X-Odd: \x0ca\x00b\xe4", "X-Odd: a b\xe4\r\nTE: gzip"}
+var oddLines = []string{
+	"X-Odd: a\x01b\xe4", "X-Odd: a\x7fb\xe4\x1b", "X-Odd: \x0ca\x00b\xe4", "X-Odd: a b\xe4\r\nTE: gzip",
+}
 
-// newOddLinesWeb is newOddLengthsWeb for oddLines.
+// newOddLinesWeb is like newOddLengthsWeb, but serves oddLines.
 func newOddLinesWeb(t *testing.T, home string) *web {
 	return newRawWeb(t, func(r rawRequest) bool {
 		line, content := "Content-Type: text/html", home
 		if i, err := strconv.Atoi(strings.Fields(r.head)[1][1:]); err == nil {
 			line, content = oddLines[i], "page"
 		}
-		fmt.Fprintf(r.conn, "HTTP/1.1 200 OK\r\n%s\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n%[1]s\r\n\r\n", line, len(content), content)
+		fmt.Fprintf(r.conn, "HTTP/1.1 200 OK\r\n%s\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n%[1]s\r\n\r\n",
+			line, len(content), content)
 		return true
 	})
 }
@@ -61,6 +65,7 @@ func TestStreams_FieldsOfHTTP11BecomeValidInHTTP2(t *testing.T) {
 			t.Errorf("%q: %v", line, err)
 			continue
 		}
+
 		content, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		got := fmt.Sprint(resp.StatusCode, resp.Header["X-Odd"], resp.Header["Te"], string(content), err)

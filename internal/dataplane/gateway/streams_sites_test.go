@@ -32,19 +32,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// runSite runs a real server on w.siteAddress, in a directory with site.pem and the given file. It skips the test without the program.
+// runSite runs a real server on w.siteAddress, in a directory with site.pem and the given file. It
+// skips the test without the program.
 func (w *tlsWeb) runSite(file, content, program string, arguments ...string) {
 	tier.Standard(w)
 	path, err := exec.LookPath(program)
 	if err != nil {
 		w.Skipf("%s is not installed", program)
 	}
+
 	dir, leaf := w.TempDir(), w.issue("shop.test", w.root)
 	key, err := x509.MarshalPKCS8PrivateKey(leaf.key)
 	w.must(err)
-	w.must(os.WriteFile(filepath.Join(dir, "site.pem"), append(leaf.pem(), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
+	w.must(os.WriteFile(filepath.Join(dir, "site.pem"),
+		append(leaf.pem(), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
 	w.siteAddress = ports.Address(w)
 	w.must(os.WriteFile(filepath.Join(dir, file), []byte(strings.ReplaceAll(content, "ADDRESS", w.siteAddress)), 0o600))
+
 	server := exec.CommandContext(w.Context(), path, arguments...)
 	server.Dir = dir
 	server.Stderr = w.Output()
@@ -61,7 +65,8 @@ func (w *tlsWeb) runSite(file, content, program string, arguments ...string) {
 	w.addExit("a")
 }
 
-// runNginx runs nginx in front of backend, with a setting for its http block and an option for its listener.
+// runNginx runs nginx in front of backend, with a setting for its http block and an option for its
+// listener.
 func (w *tlsWeb) runNginx(setting, option, backend string) {
 	w.runSite("nginx.conf", `daemon off; master_process off; pid nginx.pid; error_log stderr crit; events {}
 		http {
@@ -74,7 +79,8 @@ func (w *tlsWeb) runNginx(setting, option, backend string) {
 		}`, "nginx", "-p", ".", "-e", "stderr", "-c", "nginx.conf")
 }
 
-// postAtOnce has 16 workers send 96 POSTs of that size, and checks that the site has got each of them once over HTTP/2.
+// postAtOnce has 16 workers send 96 POSTs of that size, and checks that the site has got each of
+// them once over HTTP/2.
 func (w *tlsWeb) postAtOnce(c *crawler, size int) {
 	content := strings.Repeat("x", size)
 	c.get("/") // so that the workers share one connection
@@ -83,7 +89,8 @@ func (w *tlsWeb) postAtOnce(c *crawler, size int) {
 		workers.Go(func() {
 			for n := range 6 {
 				path := fmt.Sprint("/post/", size, "/", worker, "/", n)
-				got := c.do(http.MethodPost, path, io.MultiReader(strings.NewReader(content))) // the client cannot send this again
+				// the client cannot send this again
+				got := c.do(http.MethodPost, path, io.MultiReader(strings.NewReader(content)))
 				w.want(path, fmt.Sprint(got, " ", got.body), fmt.Sprint("200 1 2.0 ", size, " 1"))
 			}
 		})
@@ -105,9 +112,11 @@ func TestStreams_NginxGetsEachPostOnce(t *testing.T) {
 			backend := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) {
 				size, _ := io.Copy(io.Discard, req.Body)
 				times, _ := seen.LoadOrStore(req.URL.Path, new(atomic.Int32))
-				fmt.Fprint(rw, strings.TrimPrefix(req.Header.Get("X-Protocol"), "HTTP/"), " ", size, " ", times.(*atomic.Int32).Add(1))
+				fmt.Fprint(rw, strings.TrimPrefix(req.Header.Get("X-Protocol"), "HTTP/"),
+					" ", size, " ", times.(*atomic.Int32).Add(1))
 			}))
 			t.Cleanup(backend.Close)
+
 			w := newTLSWeb(t, emptyPage)
 			w.runNginx(c.setting, "http2", backend.URL)
 			g := w.startInspector()
@@ -132,6 +141,7 @@ func TestStreams_NodeWithOnlyHTTP2AndPushesGetsEachPostOnce(t *testing.T) {
 				res.end([req.httpVersion, size, seen[req.url], ...req.stream.pushAllowed ? ['pushed'] : []].join(' '));
 			});
 		}).listen(port, host);`, "node", "site.js")
+
 	g := w.startInspector()
 	w.postAtOnce(g.crawler(",mirror"), 1000)
 	allowsPushes := g.openFrames(",mirror")
@@ -153,7 +163,9 @@ func newFrames(conn net.Conn) frames {
 }
 
 func (g inspector) openHTTP2(parameters string) (net.Conn, error) {
-	secure := tls.Client(g.connect("shop.test", parameters).Conn, &tls.Config{ServerName: "shop.test", RootCAs: g.web.trusted, NextProtos: []string{"h2", "http/1.1"}})
+	secure := tls.Client(g.connect("shop.test", parameters).Conn, &tls.Config{
+		ServerName: "shop.test", RootCAs: g.web.trusted, NextProtos: []string{"h2", "http/1.1"},
+	})
 	return secure, secure.Handshake()
 }
 
@@ -172,11 +184,14 @@ func (f frames) headers(id uint32, last bool, fields ...string) {
 	for i := 0; i < len(fields); i += 2 {
 		hpack.NewEncoder(&block).WriteField(hpack.HeaderField{Name: fields[i], Value: fields[i+1], Sensitive: true})
 	}
-	f.WriteHeaders(framing.HeadersFrameParam{StreamID: id, EndStream: last, EndHeaders: true, BlockFragment: block.Bytes()})
+	f.WriteHeaders(framing.HeadersFrameParam{
+		StreamID: id, EndStream: last, EndHeaders: true, BlockFragment: block.Bytes(),
+	})
 }
 
 func (f frames) ask(id uint32, method, path string, fields ...string) {
-	f.headers(id, method == http.MethodGet, append([]string{":path", path, ":scheme", "https", ":method", method, ":authority", "shop.test"}, fields...)...)
+	f.headers(id, method == http.MethodGet,
+		append([]string{":path", path, ":scheme", "https", ":method", method, ":authority", "shop.test"}, fields...)...)
 }
 
 func (f frames) get(id uint32, path string) string {
@@ -206,14 +221,15 @@ func (f frames) next() string {
 		default:
 			continue
 		}
+
 		if frame.Header().Flags.Has(framing.FlagDataEndStream) {
 			return response.String()
 		}
 	}
 }
 
-// newFrameWeb returns a web with one exit, whose site passes each request over HTTP/2 to respond, with the frames that have preceded it.
-// Over HTTP/1.1, it responds with the name of that.
+// newFrameWeb returns a web with one exit, whose site passes each request over HTTP/2 to respond,
+// with the frames that have preceded it. Over HTTP/1.1, it responds with the name of that protocol.
 func newFrameWeb(t *testing.T, respond func(site frames, request *framing.MetaHeadersFrame, opening string)) *tlsWeb {
 	w := newTLSWeb(t, emptyPage)
 	config := presenting(w.issue("shop.test", w.root))
@@ -225,6 +241,7 @@ func newFrameWeb(t *testing.T, respond func(site frames, request *framing.MetaHe
 			return
 		}
 		defer conn.Close()
+
 		io.CopyN(io.Discard, conn, int64(len(framing.ClientPreface)))
 		site, opening := newFrames(conn), ""
 		site.WriteSettings()
@@ -241,12 +258,13 @@ func newFrameWeb(t *testing.T, respond func(site frames, request *framing.MetaHe
 			}
 		}
 	})
+
 	w.siteAddress = l.Addr().String()
 	w.addExit("a")
 	return w
 }
 
-func TestStreams_ARefusedOneIsSentAgain(t *testing.T) {
+func TestStreams_ARefusedStreamIsSentAgain(t *testing.T) {
 	var refusals atomic.Int32
 	w := newFrameWeb(t, func(site frames, request *framing.MetaHeadersFrame, _ string) {
 		if refusals.Add(-1) >= 0 {
@@ -259,12 +277,14 @@ func TestStreams_ARefusedOneIsSentAgain(t *testing.T) {
 	refusals.Store(2)
 	w.want("a small POST", g.crawler(",mirror").do(http.MethodPost, "/", strings.NewReader("x")).String(), "200 1")
 	refusals.Store(1)
+
 	c := g.openFrames(",mirror")
 	c.ask(1, http.MethodPost, "/")
 	w.want("a POST whose body has not arrived", c.next(), "200 ")
 	w.wantNoBan(2)
 	refusals.Store(1000)
-	w.want("a site that refuses all", g.crawler(",mirror").do(http.MethodPost, "/", nil).String(), "502 connection_terminated")
+	w.want("a site that refuses all", g.crawler(",mirror").do(http.MethodPost, "/", nil).String(),
+		"502 connection_terminated")
 }
 
 func TestStreams_TheRefusalOfAnUploadThatIsTooLargeToKeepReachesTheClient(t *testing.T) {
@@ -279,8 +299,11 @@ func TestStreams_TheRefusalOfAnUploadThatIsTooLargeToKeepReachesTheClient(t *tes
 					}
 				}
 			})
-			req, _ := http.NewRequest(http.MethodPost, "https://shop.test/", io.MultiReader(bytes.NewReader(make([]byte, 3<<20))))
-			if _, err := w.startInspector().crawler(",mirror").Do(req); err == nil || !strings.Contains(err.Error(), code.String()) {
+
+			req, _ := http.NewRequest(http.MethodPost, "https://shop.test/",
+				io.MultiReader(bytes.NewReader(make([]byte, 3<<20))))
+			if _, err := w.startInspector().crawler(",mirror").Do(req); err == nil ||
+				!strings.Contains(err.Error(), code.String()) {
 				t.Errorf("the client has got %v", err)
 			}
 		})
@@ -304,7 +327,9 @@ func TestStreams_ASiteMayRequireHTTP11(t *testing.T) {
 		"for a connection": func(site frames, _ uint32) { site.WriteGoAway(0, framing.ErrCodeHTTP11Required, nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newFrameWeb(t, func(site frames, request *framing.MetaHeadersFrame, _ string) { demand(site, request.StreamID) })
+			w := newFrameWeb(t, func(site frames, request *framing.MetaHeadersFrame, _ string) {
+				demand(site, request.StreamID)
+			})
 			c := w.startInspector().openFrames(",mirror")
 			w.want("a page", c.get(1, "/"), "200 HTTP/1.1")
 			c.ask(3, http.MethodPost, "/")
@@ -327,9 +352,13 @@ func TestStreams_AControlRequestLooksLikeItsClient(t *testing.T) {
 		}
 		site.headers(request.StreamID, true, ":status", status)
 	})
-	c := w.startInspector().openFrames(",mirror", framing.Setting{ID: framing.SettingInitialWindowSize, Val: 99999}, framing.Setting{ID: framing.SettingEnablePush})
+
+	c := w.startInspector().openFrames(",mirror",
+		framing.Setting{ID: framing.SettingInitialWindowSize, Val: 99999},
+		framing.Setting{ID: framing.SettingEnablePush})
 	w.want("the pages", c.get(1, "/")+c.get(3, "/forbidden"), "200 403 ")
-	w.want("the control request", eventually.Receive(t, "a control request", seen), "[INITIAL_WINDOW_SIZE = 99999][ENABLE_PUSH = 0] +1048576 :path :scheme :method :authority z a")
+	w.want("the control request", eventually.Receive(t, "a control request", seen),
+		"[INITIAL_WINDOW_SIZE = 99999][ENABLE_PUSH = 0] +1048576 :path :scheme :method :authority z a")
 }
 
 func TestStreams_AClientsFirstIDCannotMakeAnExitFail(t *testing.T) {
@@ -343,7 +372,8 @@ func TestStreams_AnOpeningThatTheSiteRejectsBlamesNoExit(t *testing.T) {
 	w.addExit("a")
 	g, twice := w.startInspector(), framing.Setting{ID: framing.SettingEnablePush}
 	g.crawler(",mirror").get("/")
-	w.want("a setting that Go's server accepts only once", g.openFrames(",mirror,wait=0", twice, twice).get(1, "/"), "502 "+message.ProtocolError.Text+"\n")
+	w.want("a setting that Go's server accepts only once",
+		g.openFrames(",mirror,wait=0", twice, twice).get(1, "/"), "502 "+message.ProtocolError.Text+"\n")
 	w.want("another client", g.crawler(",mirror,wait=0").get("/").String(), "200 1")
 	w.want("control requests", fmt.Sprint(g.Stats().Controls), "0")
 }
@@ -355,9 +385,13 @@ func TestStreams_PassH2spec(t *testing.T) {
 		io.WriteString(rw, "a page of some length")
 	})
 	w.addExit("a")
-	// One case opens 1,000 streams, which can still count against the principal when the next case connects.
+
+	// One case opens 1,000 streams, which can still count against the principal when the next case
+	// connects.
 	g := w.startInspector(func(o *gateway.Options) { o.MaxPerPrincipal = 10_000 })
-	// h2spec knows no proxies, and offers no HTTP/1.1. It speaks in the clear to a port that leads into an inspected tunnel.
+
+	// h2spec knows no proxies, and offers no HTTP/1.1. It speaks in the clear to a port that leads
+	// into an inspected tunnel.
 	l := servers.Listen(t, servers.AnyPort)
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
@@ -366,10 +400,14 @@ func TestStreams_PassH2spec(t *testing.T) {
 			go func() { io.Copy(c, tunnel); c.(*net.TCPConn).CloseWrite() }()
 		}
 	}()
+
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	// By default, h2spec fails a case after two seconds without a frame, which would make this a test of the machine's speed.
-	report, err := exec.Command("../../../hack/tool", "h2spec", "--strict", "--timeout", "40", "--host", "127.0.0.1", "--port", port).CombinedOutput()
-	if _, failures, _ := strings.Cut(string(report), "Failures:"); err != nil || !strings.Contains(string(report), " 0 skipped, 0 failed") {
+	// By default, h2spec fails a case after two seconds without a frame, which would make this a
+	// test of the machine's speed.
+	report, err := exec.Command("../../../hack/tool", "h2spec", "--strict",
+		"--timeout", "40", "--host", "127.0.0.1", "--port", port).CombinedOutput()
+	if _, failures, _ := strings.Cut(string(report), "Failures:"); err != nil ||
+		!strings.Contains(string(report), " 0 skipped, 0 failed") {
 		t.Errorf("%v\n%s", err, cmp.Or(failures, string(report)))
 	}
 }

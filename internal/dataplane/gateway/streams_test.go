@@ -26,7 +26,7 @@ import (
 
 func echoProtocol(w http.ResponseWriter, v visit) { io.WriteString(w, v.Proto) }
 
-// protocols returns those that the client and the site have spoken.
+// protocols returns the HTTP versions that the client and the site have spoken.
 func (c *crawler) protocols(address string) string {
 	got := c.get(address)
 	return got.Proto + " " + got.body
@@ -42,10 +42,14 @@ func TestStreams_OnlyMirrorSpeaksHTTP2(t *testing.T) {
 	w.want("inspect alone", g.crawler("").protocols("https://news.test/"), "HTTP/1.1 HTTP/1.1")
 	w.want("a Site", g.crawler(",name=a").protocols("/"), "HTTP/2.0 HTTP/2.0")
 	w.want("the Site of another namespace", g.crawler(",name=foreign").protocols("/"), "HTTP/1.1 HTTP/1.1")
+
 	both := g.crawler("")
-	// The exits need not take turns, because a request can still count as load when its client has the response.
+	// The exits need not take turns, because a request can still count as load when its client has
+	// the response.
 	for _, want := range []string{"HTTP/2.0 HTTP/1.1", "HTTP/2.0 HTTP/2.0"} {
-		eventually.True(t, "an exit of each namespace serves the client: "+want, func() bool { return both.protocols("/") == want })
+		eventually.True(t, "an exit of each namespace serves the client: "+want, func() bool {
+			return both.protocols("/") == want
+		})
 	}
 }
 
@@ -59,6 +63,7 @@ func TestStreams_MirrorRetriesForAClientThatOffersOnlyHTTP2(t *testing.T) {
 		echoProtocol(rw, v)
 	})
 	w.addExit("a")
+
 	c := w.startInspector().crawler(",mirror")
 	transport := c.Transport.(*http.Transport)
 	transport.Protocols = new(http.Protocols)
@@ -68,12 +73,14 @@ func TestStreams_MirrorRetriesForAClientThatOffersOnlyHTTP2(t *testing.T) {
 	w.want("the status and the tries", got.String(), "200 2")
 }
 
-// versionsOfSites runs f against a site that speaks HTTP/2, and against one that the gateway must translate for.
+// versionsOfSites runs f against a site that speaks HTTP/2, and against one that the gateway must
+// translate for.
 func versionsOfSites(t *testing.T, respond func(http.ResponseWriter, visit), f func(*web, *crawler)) {
 	for name, parameters := range map[string]string{"HTTP/2": ",mirror,name=a", "HTTP/1.1": ""} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, respond)
 			w.addExit("a")
+
 			// The Site makes the client speak HTTP/2, but its own exit is never used.
 			w.addExit("unused", func(p *fleet.Proxy) { p.Key.Namespace = "other"; p.Tier = 1 })
 			w.setSite(site.Spec{Namespace: "other", Mirror: true, BarredTiers: policy.Above(0)})
@@ -93,6 +100,7 @@ func TestStreams_CarryBodiesOfAnySizeInBothDirections(t *testing.T) {
 		}
 		w.Write(body)
 	}
+
 	largest := 5 << 20
 	if tier.Race { // on a busy machine, the full size would take longer than a crawler waits
 		largest /= 4
@@ -126,13 +134,16 @@ func TestStreams_CarryTrailersHintsAndCookies(t *testing.T) {
 	}
 	versionsOfSites(t, respond, func(w *web, c *crawler) {
 		var hint string
-		ctx := httptrace.WithClientTrace(w.Context(), &httptrace.ClientTrace{Got1xxResponse: func(code int, h textproto.MIMEHeader) error {
-			hint = fmt.Sprint(code, h["Link"])
-			return nil
-		}})
-		req, _ := http.NewRequestWithContext(ctx, http.MethodPut, "https://shop.test/", io.MultiReader(strings.NewReader("x")))
+		ctx := httptrace.WithClientTrace(w.Context(),
+			&httptrace.ClientTrace{Got1xxResponse: func(code int, h textproto.MIMEHeader) error {
+				hint = fmt.Sprint(code, h["Link"])
+				return nil
+			}})
+		req, _ := http.NewRequestWithContext(ctx, http.MethodPut,
+			"https://shop.test/", io.MultiReader(strings.NewReader("x")))
 		req.Header.Set("Cookie", "a=1; b=2")
 		req.Trailer = http.Header{"Signature": {"signed"}}
+
 		resp, err := c.Do(req)
 		w.must(err)
 		defer resp.Body.Close()
@@ -150,6 +161,7 @@ func TestStreams_CarryAConversation(t *testing.T) {
 		rw.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
 	})
 	w.addExit("a")
+
 	body, questions := io.Pipe()
 	go fmt.Fprintln(questions, 0)
 	req, _ := http.NewRequest(http.MethodPost, "https://shop.test/", body)
@@ -157,6 +169,7 @@ func TestStreams_CarryAConversation(t *testing.T) {
 	resp, err := w.startInspector().crawler(",mirror").Do(req)
 	w.must(err)
 	defer resp.Body.Close()
+
 	n := 0
 	for answers := bufio.NewScanner(resp.Body); answers.Scan(); {
 		w.want("an answer", answers.Text(), fmt.Sprint("trailers ", n))
@@ -180,6 +193,7 @@ func TestStreams_ResponsesWithoutABodyAndBrokenOnes(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}
 	}
+
 	versionsOfSites(t, respond, func(w *web, c *crawler) {
 		head := c.do(http.MethodHead, "/", nil)
 		w.want("HEAD", fmt.Sprint(head, " ", head.ContentLength), "200 1 100000")
@@ -189,19 +203,24 @@ func TestStreams_ResponsesWithoutABodyAndBrokenOnes(t *testing.T) {
 			defer resp.Body.Close()
 			_, err = io.ReadAll(resp.Body)
 		}
+
 		if err == nil {
 			w.Error("a response that broke off looks complete")
 		}
 	})
 }
 
-// holdOpen is a site whose page /open stays open until release is closed, and which tells arrived of each request for it.
-func holdOpen(arrived chan<- struct{}, release <-chan struct{}, other func(http.ResponseWriter, visit)) func(http.ResponseWriter, visit) {
+// holdOpen is a site whose page /open stays open until release is closed, and which tells arrived
+// of each request for it.
+func holdOpen(
+	arrived chan<- struct{}, release <-chan struct{}, other func(http.ResponseWriter, visit),
+) func(http.ResponseWriter, visit) {
 	return func(w http.ResponseWriter, v visit) {
 		if v.URL.Path != "/open" {
 			other(w, v)
 			return
 		}
+
 		arrived <- struct{}{}
 		select {
 		case <-release:
@@ -211,7 +230,7 @@ func holdOpen(arrived chan<- struct{}, release <-chan struct{}, other func(http.
 	}
 }
 
-func TestStreams_ABlockedOneIsRetriedWhileItsNeighbourGoesOn(t *testing.T) {
+func TestStreams_ABlockedStreamIsRetriedWhileItsNeighbourGoesOn(t *testing.T) {
 	arrived, release := make(chan struct{}), make(chan struct{})
 	w := newWeb(t, holdOpen(arrived, release, blockAfter(2)))
 	w.addExit("a")
@@ -220,6 +239,7 @@ func TestStreams_ABlockedOneIsRetriedWhileItsNeighbourGoesOn(t *testing.T) {
 	c.get("/first")
 	go func() { neighbour <- c.get("/open") }()
 	<-arrived
+
 	blocked := c.get("/second")
 	w.want("the blocked request", fmt.Sprint(blocked, " ", blocked.body), "200 2 new")
 	w.awaitCooling("a")
@@ -235,7 +255,8 @@ func TestStreams_ShareAConnectionOnlyWithinAPrincipalSessionAndHandshake(t *test
 	crawls := 0
 	count := func(c *crawler) string {
 		crawls++ // repeated URLs would cause a check of the front page
-		w.want("the pages", fmt.Sprint(c.crawl(32, func(n int) string { return numbered(100*crawls + n) })), "map[200:32]")
+		w.want("the pages", fmt.Sprint(c.crawl(32, func(n int) string { return numbered(100*crawls + n) })),
+			"map[200:32]")
 		return fmt.Sprint(w.connections.Load())
 	}
 	w.want("eight requests at once", count(g.crawler(",mirror")), "1")
@@ -256,20 +277,24 @@ func TestStreams_CountAgainstTheLimitOfTheirPrincipal(t *testing.T) {
 		open.Go(func() { w.want("an open request", c.get("/open").String(), "200 1") })
 		<-arrived
 	}
+
 	w.want("a third stream in the tunnel", c.get("/").String(), "503 overloaded")
 	close(release)
 	open.Wait()
 }
 
-// Some versions of curl drop a complete response if its stream is reset during the upload, although the protocol allows that.
+// Some versions of curl drop a complete response if its stream is reset during the upload, although
+// the protocol allows that.
 func TestStreams_AnEarlyResponseLetsTheUploadFinish(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}
+
 	w := newWeb(t, echoExit)
 	w.addExit("a")
 	g := w.startInspector()
-	curl := exec.CommandContext(t.Context(), "curl", "--disable", "--silent", "--insecure", "--http2", "--max-time", "10", "--noproxy", "",
+	curl := exec.CommandContext(t.Context(), "curl", "--disable", "--silent",
+		"--insecure", "--http2", "--max-time", "10", "--noproxy", "",
 		"--proxy", "http://"+g.address, "--proxy-user", g.credentials(",mirror"), "--data-binary", "@-",
 		"--write-out", " %{http_code} %{exitcode},", "https://shop.test/[1-3]")
 	curl.Stdin = bytes.NewReader(make([]byte, 4<<20))

@@ -19,7 +19,8 @@ func (g inspector) images(parameters string) *crawler {
 	return c
 }
 
-// rejectImages has cdn.test respond with that status and those pairs of fields. Each page of another host has so many images there.
+// rejectImages has cdn.test respond with that status and those pairs of fields. Each page of
+// another host has so many images there.
 func rejectImages(images, status int, fields ...string) func(http.ResponseWriter, visit) {
 	return func(w http.ResponseWriter, v visit) {
 		if v.Host != "cdn.test" {
@@ -30,6 +31,7 @@ func rejectImages(images, status int, fields ...string) func(http.ResponseWriter
 			io.WriteString(w, v.exit)
 			return
 		}
+
 		for i := 0; i < len(fields); i += 2 {
 			w.Header().Set(fields[i], fields[i+1])
 		}
@@ -56,10 +58,13 @@ func TestSubresources_AreNotHeldForAPauseAndStayInTheirTier(t *testing.T) {
 		limit      int32
 		want       string
 	}{
-		"429":          {status: 429, want: "429 1 rate_limited, 429 1 rate_limited, 503 rate_limited"},
-		"503":          {status: 503, want: "503 1 rate_limited, 503 1 rate_limited, 503 rate_limited"},
-		"capped":       {status: 429, limit: 4, want: "429 1 rate_limited, 429 1 rate_limited, 503 rate_limited"},
-		"in a session": {status: 429, parameters: ",session=s", want: "429 1 rate_limited, 503 rate_limited, 503 rate_limited"},
+		"429":    {status: 429, want: "429 1 rate_limited, 429 1 rate_limited, 503 rate_limited"},
+		"503":    {status: 503, want: "503 1 rate_limited, 503 1 rate_limited, 503 rate_limited"},
+		"capped": {status: 429, limit: 4, want: "429 1 rate_limited, 429 1 rate_limited, 503 rate_limited"},
+		"in a session": {
+			status: 429, parameters: ",session=s",
+			want: "429 1 rate_limited, 503 rate_limited, 503 rate_limited",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, rejectImages(0, c.status, "Retry-After", "120"))
@@ -72,6 +77,7 @@ func TestSubresources_AreNotHeldForAPauseAndStayInTheirTier(t *testing.T) {
 			for n := range 3 {
 				got = append(got, browser.get(fmt.Sprint("https://cdn.test/", n)).String())
 			}
+
 			w.want("three images", strings.Join(got, ", "), c.want)
 			for _, v := range w.seen() {
 				if v.exit == "dear" {
@@ -92,6 +98,7 @@ func TestSubresources_BanNothingAndMoveNoSession(t *testing.T) {
 				}
 			})
 			w.addExits("a", "b", "c")
+
 			g := w.startInspector()
 			pages, images := g.crawler(",session=s"), g.images(",session=s")
 			w.want("an image that works", images.get("https://cdn.test/allowed").String(), "200 1")
@@ -101,6 +108,7 @@ func TestSubresources_BanNothingAndMoveNoSession(t *testing.T) {
 					w.want("an image", images.get(fmt.Sprint("https://cdn.test/", page, n)).String(), "403 1 banned")
 				}
 			}
+
 			w.want("exits and requests", fmt.Sprint(w.exitsOf("shop.test"), len(w.seen())), "1 40")
 			w.wantNoBan(40)
 		})
@@ -143,6 +151,7 @@ func TestSubresources_KeepAStatedRateAndSurviveADeadProxy(t *testing.T) {
 	for range 2 {
 		w.want("an image", images.get("https://cdn.test/").String(), "200 1")
 	}
+
 	w.want("the first image of a paced site", images.get("/1.png").String(), "200 1")
 	w.want("the second", images.get("/2.png").String(), "503 rate_limited")
 }
@@ -164,6 +173,7 @@ func TestSubresources_ALimitedImageOfTheSameSiteHoldsNoPage(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+
 	g := w.startInspector()
 	pages, images := g.crawler(",session=s"), g.images(",session=s")
 	images.header.Set("Sec-Fetch-Site", "same-origin")

@@ -32,6 +32,7 @@ func TestTiedLinks_StayOnTheExitThatHasGotTheirPlaylist(t *testing.T) {
 					}
 				})
 				addExits(w)
+
 				g, _ := w.startStoppedInspector() // a request that is held for a pause never ends
 				c, origin := g.crawler(""), scheme+"://shop.test"
 				exit := c.get(origin + "/playlist").body
@@ -40,6 +41,7 @@ func TestTiedLinks_StayOnTheExitThatHasGotTheirPlaylist(t *testing.T) {
 					eventually.True(t, "the last lease is given back", func() bool { return w.ledger.Live() == 0 })
 					w.want("a link", fmt.Sprint(c.get(origin+signedLink(exit, n)).StatusCode), "200")
 				}
+
 				if got := rejections.Load(); got > 2 {
 					t.Errorf("the site has rejected %d requests", got)
 				}
@@ -57,11 +59,14 @@ func TestTiedLinks_RefusalsByChanceKeepNoCrawlOnOneExit(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b", "c")
-	// With the real clock, a busy machine can make an exit look slow, and the gateway then passes it over.
+
+	// With the real clock, a busy machine can make an exit look slow, and the gateway then passes
+	// it over.
 	g, _ := w.startStoppedInspector()
 	c := g.crawler("")
 	for c.get("/playlist").exit() != "a" {
 	}
+
 	var exits []string
 	for n := range 45 {
 		exits = append(exits, c.get(signedLink("", n)).exit())

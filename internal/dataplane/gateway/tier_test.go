@@ -23,7 +23,8 @@ func dear(p *fleet.Proxy) { p.Tier = 1 }
 
 func (v visit) paid() bool { return strings.HasPrefix(v.exit, "acme") }
 
-// newTiers returns a web with a pool of five and a vendor in tier 1, whose site responds with the status that it is given.
+// newTiers returns a web with a pool of five and a vendor in tier 1, whose site responds with the
+// status that it is given.
 func newTiers(t *testing.T, status func(visit) int) (*web, *vendor) {
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		rw.WriteHeader(status(v))
@@ -55,17 +56,21 @@ func (w *web) split() (own, paid int) {
 func TestTiers_OnlyASiteThatBlocksThePoolGoesToTheVendor(t *testing.T) {
 	w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && !v.paid()) })
 	g := w.startInspector()
-	// How many requests overtake the first control requests depends on the scheduler, so test/pushback bounds that in simulated time.
+
+	// How many requests overtake the first control requests depends on the scheduler, so
+	// test/pushback bounds that in simulated time.
 	first := 0
 	for c := g.crawler(""); g.Stats().BlockedGroups == 0 && first < 200; first++ {
 		w.want("an early page", fmt.Sprint(c.get(fmt.Sprint("/early/", first)).StatusCode), "200")
 	}
 	w.want("statuses", fmt.Sprint(g.crawler("").crawl(200-first, numbered)), fmt.Sprintf("map[200:%d]", 200-first))
+
 	blocked, paid := w.split()
 	t.Log("blocked requests:", blocked)
 	if blocked > 20 || paid != 200 {
 		t.Errorf("%d requests were blocked, and %d went to the vendor", blocked, paid)
 	}
+
 	easy := func(n int) string { return "https://easy.test" + numbered(n) }
 	w.want("statuses of another site", fmt.Sprint(g.crawler("").crawl(100, easy)), "map[200:100]")
 	_, later := w.split()
@@ -85,15 +90,19 @@ func TestTiers_ALoneSessionMovesUpFromAPoolThatTheSiteBlocks(t *testing.T) {
 func TestTiers_ANewSessionReturnsIfTheVendorIsRefusedToo(t *testing.T) {
 	for name, otherHosts := range map[string]int{"one site": 0, "a broad crawl": 8} {
 		t.Run(name, func(t *testing.T) {
-			w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && v.URL.Path != "/allowed") })
+			w, _ := newTiers(t, func(v visit) int {
+				return forbidIf(v.Host == "shop.test" && v.URL.Path != "/allowed")
+			})
 			g := w.startInspector()
 			g.crawlHosts("http", otherHosts)
 			session := g.crawler(",session=s")
 			w.want("a forbidden URL", fmt.Sprint(session.get("/forbidden").StatusCode), "403")
+
 			_, before := w.split()
 			if before == 0 || before > 2 {
 				t.Errorf("the vendor got %d requests, want one try and at most one control request", before)
 			}
+
 			w.want("the next page", session.get("/allowed").String(), "200 1")
 			_, after := w.split()
 			w.want("its requests through the vendor", fmt.Sprint(after-before), "0")
@@ -111,10 +120,12 @@ func TestTiers_ANewSessionReturnsIfItGetsNoResponseThroughTheVendor(t *testing.T
 	})
 	session := w.startInspector().crawler(",session=s")
 	w.want("a forbidden URL", fmt.Sprint(session.get("/forbidden").StatusCode), "403")
+
 	_, before := w.split()
 	if before == 0 {
 		t.Error("the session has not tried the vendor")
 	}
+
 	w.want("the next page", session.get("/allowed").String(), "200 1")
 	_, after := w.split()
 	w.want("its requests through the vendor", fmt.Sprint(after-before), "0")
@@ -152,8 +163,10 @@ func TestTiers_AForbiddenURLGetsOneTryAndProvesNothingAboutTheVendor(t *testing.
 	for n := range urls {
 		w.want("a forbidden URL", c.get(fmt.Sprint("/private/", n)).String(), "403 3 banned")
 	}
+
 	_, paid := w.split()
-	w.want("requests through the vendor, and blocked groups", fmt.Sprint(paid, g.Stats().BlockedGroups), fmt.Sprint(urls, 0))
+	w.want("requests through the vendor, and blocked groups",
+		fmt.Sprint(paid, g.Stats().BlockedGroups), fmt.Sprint(urls, 0))
 	w.wantNoBan(urls)
 }
 
@@ -164,15 +177,19 @@ func TestTiers_AForbiddenRobotsFileSendsNoPageToTheVendor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) { rw.WriteHeader(status(v)) })
-			// The first request meets the whole pool. Later requests repeat the URL, which keeps it from being a control anyway.
+			// The first request meets the whole pool. Later requests repeat the URL, which keeps it
+			// from being a control anyway.
 			w.addExits("a", "b")
 			w.addVendor(sticky(), dear)
 			c := w.startInspector().crawler("")
 			for range 3 {
 				c.get("/robots.txt")
 			}
+
 			w.want("statuses", fmt.Sprint(c.crawl(50, numbered)), "map[200:50]")
-			if i := slices.IndexFunc(w.seen(), func(v visit) bool { return v.paid() && v.URL.Path != "/robots.txt" }); i >= 0 {
+			if i := slices.IndexFunc(w.seen(), func(v visit) bool {
+				return v.paid() && v.URL.Path != "/robots.txt"
+			}); i >= 0 {
 				t.Errorf("%s went to the vendor", w.seen()[i].URL)
 			}
 			w.wantNoBan(53)
@@ -192,12 +209,15 @@ func TestTiers_RequestsWaitForAControlRequestRatherThanMoveUp(t *testing.T) {
 	w.addExit("a")
 	w.addVendor(sticky(), dear)
 	w.setSite(site.Spec{ControlPath: "/control"})
+
 	g, clock := w.startStoppedInspector()
 	var crawl sync.WaitGroup
 	crawl.Go(func() { w.want("a URL that only the vendor gets", g.crawler("").get("/private").String(), "200 2") })
 	<-asked
 	crawl.Go(func() { w.want("another request", g.crawler("").get("/page").exit(), "a") })
-	eventually.True(t, "both wait, beside the ticker of the reports", func() bool { return clock.Waiters() >= 3 || w.count("/page") > 0 })
+	eventually.True(t, "both wait, beside the ticker of the reports", func() bool {
+		return clock.Waiters() >= 3 || w.count("/page") > 0
+	})
 	close(respond)
 	crawl.Wait()
 }
@@ -222,6 +242,7 @@ func TestTiers_APausedExitIsWaitedForUnlessTheWaitWouldRunOut(t *testing.T) {
 	})
 	w.addExit("a")
 	w.addVendor(sticky(), dear)
+
 	g, clock := w.startStoppedInspector()
 	w.want("a request that cannot wait so long", g.crawler(",wait=10").get("/").exit(), "vendor")
 	var patient sync.WaitGroup
@@ -267,8 +288,10 @@ func TestTiers_MaxTierKeepsASiteFromTheVendor(t *testing.T) {
 	for _, parameters := range []string{",wait=0", ",wait=0,session=s"} {
 		w.want("statuses with "+parameters, fmt.Sprint(g.crawler(parameters).crawl(1, numbered)), "map[403:1]")
 	}
+
 	refused := g.crawler(",name=vendor").get("/")
-	w.want("asking for the vendor", fmt.Sprint(refused, " ", strings.Contains(refused.body, "maxTier")), "503 no_match true")
+	w.want("asking for the vendor",
+		fmt.Sprint(refused, " ", strings.Contains(refused.body, "maxTier")), "503 no_match true")
 	w.want("connections to the vendor", fmt.Sprint(len(v.connections())), "0")
 	w.want("another site", g.crawler("").get("https://other.test/").exit(), "vendor")
 }
@@ -285,6 +308,8 @@ func TestTiers_ARequestThatHasMovedUpIsReportedAsDemand(t *testing.T) {
 			reported.Store(fmt.Sprint(r.MovedUp[0].Host, r.MovedUp[0].Tier, r.MovedUp[0].Count))
 		}
 	}))
-	w.want("tunnels", g.connect("shop.test", "").proxy+" "+g.connect("shop.test", "").proxy+" "+g.connect("other.test", "").proxy, "vendor vendor a")
+	w.want("tunnels",
+		g.connect("shop.test", "").proxy+" "+g.connect("shop.test", "").proxy+" "+g.connect("other.test", "").proxy,
+		"vendor vendor a")
 	eventually.True(t, "two are reported", func() bool { return reported.Load() == "shop.test1 2" })
 }

@@ -20,10 +20,14 @@ func (g inspector) environmentOfRun() []string {
 	user, password, _ := strings.Cut(g.credentials(",inspect"), ":")
 	proxy := &url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(user, password)}
 	variables, _ := through.Environment{Proxy: proxy.String()}.Variables()
-	trust := through.Trust{CA: []byte(g.access.CACertificate), Roots: through.SystemRoots(), Getenv: func(string) string { return "" }, Dir: g.TempDir()}
+	trust := through.Trust{
+		CA: []byte(g.access.CACertificate), Roots: through.SystemRoots(),
+		Getenv: func(string) string { return "" }, Dir: g.TempDir(),
+	}
 	trusting, _, err := trust.Variables()
 	g.must(err)
 	maps.Copy(variables, trusting)
+
 	environment := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + g.TempDir()}
 	for name, value := range variables {
 		environment = append(environment, name+"="+value)
@@ -43,6 +47,7 @@ func TestInspect_ClientsThatIgnoreTheUsualVariablesTrustTheCA(t *testing.T) {
 			if _, err := exec.LookPath(program); err != nil {
 				t.Skip(program, "is not installed; run hack/install docs")
 			}
+
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 				rw.Header().Set("Content-Type", "video/mp4")
 				serve("the film")(rw, v)
@@ -50,6 +55,7 @@ func TestInspect_ClientsThatIgnoreTheUsualVariablesTrustTheCA(t *testing.T) {
 			w.addExit("a")
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
+
 			var log strings.Builder
 			cmd := exec.CommandContext(ctx, "sh", "-c", command, "sh", "https://shop.test/film.mp4")
 			cmd.Dir = t.TempDir()

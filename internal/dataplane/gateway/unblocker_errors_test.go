@@ -31,11 +31,13 @@ func TestUnblocker_OnlyItsOwnErrorsAreFreeAndEveryTryIsShown(t *testing.T) {
 		own := v1alpha1.VendorMatch{Header: &v1alpha1.HeaderMatch{Name: "Zyte-Error-Type"}}
 		return &v1alpha1.Rotating{Errors: []v1alpha1.VendorError{{Meaning: v1alpha1.MeaningNoExit, Match: own}}}
 	}
+
 	another := func(w *web) *v1alpha1.Rotating {
 		spec := w.preset("brightdata")
 		spec.FreeErrors = true
 		return spec
 	}
+
 	limit := withZytesField(http.StatusTooManyRequests, "/limits/over-user-limit")
 	for name, c := range map[string]struct {
 		spec    func(*web) *v1alpha1.Rotating
@@ -44,23 +46,37 @@ func TestUnblocker_OnlyItsOwnErrorsAreFreeAndEveryTryIsShown(t *testing.T) {
 		// tries counts the requests that the vendor gets, and billed those that cost their price.
 		tries, billed int64
 	}{
-		"a ban":                          {zyte, withZytesField(520, "/download/temporary-error"), "502 no_exit", 2, 0},
-		"a limit beyond the wait":        {zyte, limit, "503 vendor_limited", 1, 0},
-		"a suspended account":            {zyte, withZytesField(http.StatusForbidden, "/auth/account-suspended"), "503 account_exhausted", 1, 0},
-		"a reset":                        {zyte, func(http.ResponseWriter, visit) { panic(http.ErrAbortHandler) }, "502 connection_terminated", 2, 2},
-		"a page with the vendor's field": {zyte, withZytesField(http.StatusOK, "/limits/over-user-limit"), "200 1", 1, 1},
-		"the rules of a stored vendor":   {stored, limit, "502 no_exit", 2, 2},
-		"a field of another vendor":      {another, limit, "429 2 rate_limited", 2, 2},
-		"a 404 with such a field":        {another, withZytesField(http.StatusNotFound, "/download/temporary-error"), "404 1", 1, 1},
+		"a ban":                   {zyte, withZytesField(520, "/download/temporary-error"), "502 no_exit", 2, 0},
+		"a limit beyond the wait": {zyte, limit, "503 vendor_limited", 1, 0},
+		"a suspended account": {
+			zyte, withZytesField(http.StatusForbidden, "/auth/account-suspended"),
+			"503 account_exhausted", 1, 0,
+		},
+		"a reset": {
+			zyte, func(http.ResponseWriter, visit) { panic(http.ErrAbortHandler) },
+			"502 connection_terminated", 2, 2,
+		},
+		"a page with the vendor's field": {
+			zyte, withZytesField(http.StatusOK, "/limits/over-user-limit"), "200 1", 1, 1,
+		},
+		"the rules of a stored vendor": {stored, limit, "502 no_exit", 2, 2},
+		"a field of another vendor":    {another, limit, "429 2 rate_limited", 2, 2},
+		"a 404 with such a field": {
+			another, withZytesField(http.StatusNotFound, "/download/temporary-error"), "404 1", 1, 1,
+		},
 	} {
 		for _, url := range []string{"https://shop.test/", "http://shop.test/"} {
 			t.Run(name+" for "+url, func(t *testing.T) {
 				w := newWeb(t, c.respond)
 				w.addVendor(c.spec(w), pricedPerRequest)
-				spec := &budget.Spec{ID: "uid", Namespace: "ns", Name: "acme", Period: budget.Month, Measure: budget.Cost, Limit: int64(money.Unit)}
+				spec := &budget.Spec{
+					ID: "uid", Namespace: "ns", Name: "acme", Period: budget.Month,
+					Measure: budget.Cost, Limit: int64(money.Unit),
+				}
 				w.budgets.SetBudgets([]*budget.Spec{spec})
 				w.want("the response", w.startInspector().crawler(",wait=0").get(url).String(), c.want)
 				w.want("requests at the vendor", fmt.Sprint(len(w.seen())), fmt.Sprint(c.tries))
+
 				cost := money.Amount(c.billed) * requestPrice
 				w.awaitBill(func(u client.UsageCost) bool {
 					return u.Connections == 1 && u.Results.Tries == c.tries && u.TrafficCost == cost.String()
@@ -107,10 +123,12 @@ func TestVendorLimit_ATunnelGetsItsEndAndTheVendorIsLeftAloneUntilThen(t *testin
 	v.refuse(func(string, string) string {
 		return "429 Too Many Requests\r\nx-brd-err-code: client_10110\r\nRetry-After: 300"
 	})
+
 	g := w.startInspector()
 	for _, parameters := range []string{",wait=0", ",wait=0,session=a"} {
 		refused := g.openPlain(parameters)
-		if wait, err := time.ParseDuration(refused.Header.Get("Retry-After") + "s"); refused.Status != "503 vendor_limited" || err != nil || wait < time.Minute {
+		if wait, err := time.ParseDuration(refused.Header.Get("Retry-After") +
+			"s"); refused.Status != "503 vendor_limited" || err != nil || wait < time.Minute {
 			t.Errorf("a tunnel with %q got %s and %v", parameters, refused.Status, refused.Header)
 		}
 	}
@@ -125,10 +143,15 @@ func TestUnblocker_ServesSlowClientsOnOtherPorts(t *testing.T) {
 	w.ban("a", "hard.test")
 	g := w.startInspector()
 	w.want("the exit of the session", g.crawler(",session=bound").get("https://hard.test/").exit(), "vendor")
+
 	slow := map[string]*tunnel{}
-	for parameters, host := range map[string]string{",name=vendor": "shop.test", ",pin/ns/vendor": "shop.test", ",session=bound": "shop.test", "": "hard.test"} {
+	for parameters, host := range map[string]string{
+		",name=vendor": "shop.test", ",pin/ns/vendor": "shop.test",
+		",session=bound": "shop.test", "": "hard.test",
+	} {
 		slow[host+parameters] = g.send("CONNECT "+host+":8443", g.credentials(",inspect"+parameters))
 	}
+
 	// The gateway connects for this client only once it has been silent for as long as the others.
 	greeting, _ := g.open("mail.test:25", nil).in.ReadString('\n')
 	w.want("a server that speaks first, through another proxy", greeting, "220 hello\r\n")

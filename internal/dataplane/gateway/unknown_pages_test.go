@@ -43,7 +43,8 @@ func (w *web) findingOf(c *client.Client, conclusion string) client.SiteFinding 
 	return client.SiteFinding{}
 }
 
-// checkMark is a field that a check repeats. The search for a control page, which cookies cause, leaves it out.
+// checkMark is a field that a check repeats. The search for a control page, which cookies cause,
+// leaves it out.
 const checkMark = "Content-Language"
 
 // markedVisits counts the crawler's requests and the checks.
@@ -75,6 +76,7 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 		io.WriteString(z, holdOnRule+rand.Text())
 		z.Close()
 	}
+
 	for name, c := range map[string]struct {
 		block               func(http.ResponseWriter, visit)
 		cookie, title, rule string
@@ -83,7 +85,10 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 		"cookies and some exits": {block: holdOn, cookie: "a=b", title: "Hold on", rule: holdOnRule},
 		"compressed and chunked": {block: compressed, title: "Hold on", rule: holdOnRule},
 		"a redirect":             {block: redirectTo("/verify"), rule: "/verify"},
-		"an odd title":           {block: titledPage("'$(x)\x1b\n&lt;b>", "We are checking"), title: "'$(x) <b>", rule: "We are checking"},
+		"an odd title": {
+			block: titledPage("'$(x)\x1b\n&lt;b>", "We are checking"),
+			title: "'$(x) <b>", rule: "We are checking",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
@@ -94,6 +99,7 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 				}
 			})
 			w.addExits("a", "b", "c", "d")
+
 			g := w.startInspector()
 			crawler := g.crawlerWithCookie(c.cookie)
 			requests, blocks := 0, 0
@@ -106,6 +112,7 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 				}
 				return w.findingOf(w.client, "unknown_page").Responses > 0
 			})
+
 			g.stop()
 			f := w.findingOf(w.client, "unknown_page")
 			w.want("the finding", fmt.Sprintln(f.Title, f.RuleText, f.Responses), fmt.Sprintln(c.title, c.rule, blocks))
@@ -115,11 +122,13 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 			if checks := w.markedVisits() - requests; checks > requests/20 {
 				t.Errorf("%d checks for %d requests", checks, requests)
 			}
+
 			match := site.Match{BodyContains: f.RuleText}
 			if f.Redirect {
 				match = site.Match{Header: &site.HeaderMatch{Name: "Location", Contains: f.RuleText}}
 			}
 			w.setSite(site.Spec{Rules: []site.Rule{{Match: match, Result: site.Banned}}})
+
 			crawler = w.startInspector().crawlerWithCookie(c.cookie)
 			for n := range 12 {
 				if page := crawler.get(numbered(n)); !strings.Contains(page.body, "real product") {
@@ -148,6 +157,7 @@ func TestUnknownPage_OrdinarySitesCauseNoWarning(t *testing.T) {
 				}
 			})
 			w.addExits("a", "b")
+
 			g := w.startInspector()
 			crawler := g.crawlerWithCookie(c.cookie)
 			requests := 0
@@ -159,6 +169,7 @@ func TestUnknownPage_OrdinarySitesCauseNoWarning(t *testing.T) {
 				}
 				return w.markedVisits() >= requests+3
 			})
+
 			g.stop()
 			w.want("the warning", w.findingOf(w.client, "unknown_page").Target, "")
 			if checks := w.markedVisits() - requests; checks > requests/20 {
@@ -177,6 +188,7 @@ func TestRuleMatchesAll_IsReportedUntilAPagePasses(t *testing.T) {
 	})
 	w.setSite(site.Spec{Rules: []site.Rule{{Match: site.Match{BodyContains: "Shop"}, Result: site.Banned}}})
 	w.addExits("a", "b", "c", "d")
+
 	crawler := w.startInspector().crawler(",wait=0")
 	for _, want := range []string{"rules[0]", ""} {
 		eventually.True(t, "the finding names "+want, func() bool {

@@ -25,7 +25,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// lossyLink passes all requests of a gateway to the operator. While losing is set, it loses the responses for path, or else to reports.
+// lossyLink passes all requests of a gateway to the operator. While losing is set, it loses the
+// responses for path, or else to reports.
 type lossyLink struct {
 	path   string
 	losing atomic.Bool
@@ -42,6 +43,7 @@ func (r *rig) startGatewayBehind(link *lossyLink, change ...func(*gateway.Option
 		link.lost.Add(1)
 		return io.ErrUnexpectedEOF
 	}
+
 	s := httptest.NewServer(relay)
 	r.Cleanup(s.Close)
 	return r.startGateway(append(change, func(o *gateway.Options) { o.API = s.URL })...)
@@ -77,7 +79,9 @@ func TestUsage_CountsOnceWhenResponsesToReportsAreLost(t *testing.T) {
 }
 
 func TestOperator_CallsThatFailAreCountedAndLoggedOnce(t *testing.T) {
-	for call, path := range map[string]string{"report": gatewayapi.ReportPath, "pace": gatewayapi.PacePath, "lease": gatewayapi.LeasePath} {
+	for call, path := range map[string]string{
+		"report": gatewayapi.ReportPath, "pace": gatewayapi.PacePath, "lease": gatewayapi.LeasePath,
+	} {
 		t.Run(call, func(t *testing.T) {
 			w := newWeb(t, echoExit)
 			w.addExit("a")
@@ -92,28 +96,34 @@ func TestOperator_CallsThatFailAreCountedAndLoggedOnce(t *testing.T) {
 					}
 				}, funcr.Options{})
 			})
+
 			sessions := 0
 			cause := func() {
 				sessions++
 				g.via("shop.test", fmt.Sprint(",wait=0,session=", sessions))
 			}
+
 			w.background(func(ctx context.Context) {
 				eventually.Within(time.Hour).Holds(func() bool {
 					clock.Step(time.Second)
 					return ctx.Err() != nil
 				})
 			})
+
 			link.losing.Store(true)
 			eventually.True(t, "three failures are counted", func() bool {
 				cause()
 				return g.Stats().FailedCalls[call] >= 3
 			})
+
 			link.losing.Store(false)
 			eventually.True(t, "the recovery is logged", func() bool {
 				cause()
 				return len(lines) >= 2
 			})
-			if first, second := <-lines, <-lines; !strings.Contains(first, "status 502") || !strings.Contains(second, "succeed again") {
+
+			if first, second := <-lines, <-lines; !strings.Contains(first, "status 502") ||
+				!strings.Contains(second, "succeed again") {
 				t.Errorf("the log has %s and %s", first, second)
 			}
 		})

@@ -25,29 +25,36 @@ const (
 	maxAttributes                          = 32
 )
 
-// pinPrefix begins the word of a user name that sets exits.Client.Pin. The word has no =, because that would be a selector.
+// pinPrefix begins the parameter of a user name that pins requests to one proxy (exits.Client.Pin).
+// The parameter contains no "=", because it would then be read as an attribute selector.
 const pinPrefix = "pin/"
 
-// parameters are what a user name of the form PRINCIPAL[,inspect|,mirror][,cache][,pin/NAMESPACE/NAME][,run/ID][,key=value]… says.
-// TTL is 0 if it is not given.
+// parameters holds the settings that are parsed from a proxy user name of the form
+// PRINCIPAL[,inspect|,mirror][,cache][,pin/NAMESPACE/NAME][,run/ID][,key=value]…. TTL is 0 if the
+// user name does not set it.
 type parameters struct {
 	exits.Client
 	inspect bool
 	// runID and followedID are the IDs after runs.MemberWord and runs.FollowWord, or empty.
 	runID, followedID string
-	// run is nil unless the client belongs to one.
+	// run is the run (of epx run) to which the client belongs, or nil.
 	run *runs.Run
 }
 
-// parse reads username. It sets Principal even if a parameter is invalid, so that only a client with a valid password learns why.
+// parse reads username. It sets Principal even if a parameter is invalid, so that the password can
+// be checked first, and only a client with a valid password learns what is invalid.
 func (p *parameters) parse(username string) *message.Failure {
-	// Some clients, such as axios, send the user name as it stands in the URL. No valid name has a percent sign of its own.
+	// Some clients, such as axios, send the user name still percent-encoded, as it appears in the
+	// proxy URL. Decoding is safe, because no valid user name contains a percent sign.
 	if decoded, err := url.PathUnescape(username); err == nil {
 		username = decoded
 	}
 	principal, rest, more := strings.Cut(username, ",")
 	p.Principal, p.Wait = principal, defaultWait
-	// The words are bare, because inspect=true would be an attribute selector. They come first here, because they change the limit of wait.
+
+	// The parameters inspect, mirror and cache have no value, because inspect=true would be an
+	// attribute selector. They are read before the other parameters, because they change the upper
+	// limit of the parameter wait.
 	words := "," + rest + ","
 	p.Mirror = strings.Contains(words, ",mirror,")
 	p.Cache = strings.Contains(words, ",cache,")
@@ -55,6 +62,7 @@ func (p *parameters) parse(username string) *message.Failure {
 	if p.inspect {
 		p.Wait = defaultInspectedWait
 	}
+
 	var seen, selector []string
 	for more {
 		var pair string
@@ -62,6 +70,7 @@ func (p *parameters) parse(username string) *message.Failure {
 		if pair == "inspect" || pair == "mirror" || pair == "cache" {
 			continue
 		}
+
 		key, value, ok := strings.Cut(pair, "=")
 		if proxy, pinned := strings.CutPrefix(pair, pinPrefix); pinned && !ok {
 			if invalid := p.setPin(proxy); invalid != nil {
@@ -75,13 +84,16 @@ func (p *parameters) parse(username string) *message.Failure {
 			}
 			continue
 		}
+
 		name := strings.TrimPrefix(key, "attr.")
 		switch {
-		case len(content.IsLabelKey(name)) > 0: // it is not repeated in the response, because it can be anything
+		case len(content.IsLabelKey(name)) > 0:
+			// The invalid key is not quoted in the response, because it can contain anything.
 			return failure.InvalidParameter("a key", "is not valid; write PRINCIPAL,key=value,key=value")
 		case !ok:
 			return failure.InvalidParameter(key, "needs a value, as in "+key+"=VALUE")
 		}
+
 		known, problem := p.set(key, value)
 		if !known {
 			key, problem = "attr."+name, p.setAttribute(name, value)
@@ -92,14 +104,17 @@ func (p *parameters) parse(username string) *message.Failure {
 		if problem != "" {
 			return failure.InvalidParameter(name, problem)
 		}
+
 		seen = append(seen, key)
 		if !known || key == "namespace" {
 			selector = append(selector, key+"="+value)
 		}
 	}
+
 	if p.Pin != "" && p.Session != "" {
 		return failure.InvalidParameter("pin", "cannot be combined with session")
 	}
+
 	slices.Sort(selector)
 	p.Selector = strings.Join(selector, ",")
 	return nil
@@ -117,7 +132,9 @@ func (p *parameters) setPin(name string) *message.Failure {
 	return nil
 }
 
-// runWord returns the word about a run with which pair begins, and the field for its ID. That is nil if pair is no such word.
+// runWord checks whether pair begins with runs.MemberWord or runs.FollowWord. It returns that
+// prefix, and a pointer to the field that stores the ID after the prefix. The pointer is nil if
+// pair has neither prefix.
 func (p *parameters) runWord(pair string) (word string, id *string) {
 	switch {
 	case strings.HasPrefix(pair, runs.MemberWord):
@@ -139,12 +156,14 @@ func setRunID(id *string, word, pair string) *message.Failure {
 	return nil
 }
 
-// set applies a reserved key.
+// set applies a parameter whose key is reserved, such as session or ttl. known is false for any
+// other key.
 func (p *parameters) set(key, value string) (known bool, problem string) {
 	var ok bool
 	switch key {
 	case "session":
-		p.Session, ok, problem = value, gatewayapi.ValidSession(value), "must be 1 to 64 letters, digits and characters of ._~-"
+		p.Session, ok, problem = value, gatewayapi.ValidSession(value),
+			"must be 1 to 64 letters, digits and characters of ._~-"
 	case "ttl":
 		p.TTL, ok = seconds(value, time.Second, longestTTL)
 		problem = "must be a number of seconds from 1 to the operator's --max-lease-ttl"
@@ -158,10 +177,12 @@ func (p *parameters) set(key, value string) (known bool, problem string) {
 		d, valid := forwardproxy.ParseHost(value)
 		p.Target, ok, problem = message.CanonicalHost(d), valid, "must be a host name without scheme and port"
 	case "namespace":
-		p.Filter.Namespaces, ok, problem = []string{value}, len(content.IsDNS1123Label(value)) == 0, "must be the name of a namespace"
+		p.Filter.Namespaces, ok, problem = []string{value}, len(content.IsDNS1123Label(value)) == 0,
+			"must be the name of a namespace"
 	default:
 		return false, ""
 	}
+
 	if ok {
 		problem = ""
 	}
@@ -177,6 +198,7 @@ func (p *parameters) setAttribute(name, value string) (problem string) {
 	case p.Filter.Selector == nil:
 		p.Filter.Selector = map[string]string{}
 	}
+
 	p.Filter.Selector[name] = value
 	return ""
 }

@@ -26,7 +26,9 @@ func TestVendorRefusal_ConcernsOneRequestWhichAHigherTierMayTake(t *testing.T) {
 		`400 and "x-brd-error: (hidden) needs Premium permissions"`: refusingOnePath(http.StatusBadRequest, http.Header{
 			"X-Brd-Error-Code": {"premium"}, "X-Brd-Error": {"acme:secret needs Premium permissions"},
 		}),
-		`402 and "x-brd-err-code: policy_20140"`: refusingOnePath(http.StatusPaymentRequired, http.Header{"X-Brd-Err-Code": {"policy_20140"}}),
+		`402 and "x-brd-err-code: policy_20140"`: refusingOnePath(http.StatusPaymentRequired, http.Header{
+			"X-Brd-Err-Code": {"policy_20140"},
+		}),
 	} {
 		t.Run(words[:3], func(t *testing.T) {
 			w := newWeb(t, respond)
@@ -42,7 +44,8 @@ func TestVendorRefusal_ConcernsOneRequestWhichAHigherTierMayTake(t *testing.T) {
 
 			alone := g.crawler(",name=vendor").get("/refused")
 			w.want("without another proxy", alone.Status+": "+alone.body,
-				"502 request_refused: the vendor does not allow this request: the vendor responded with status "+words+"\n")
+				"502 request_refused: the vendor does not allow this request: the vendor responded with status "+
+					words+"\n")
 			post := g.openShop().ask(http.MethodPost, "/refused", "Host: shop.test\r\nContent-Length: 0\r\n")
 			w.want("a POST", post.Status, "502 request_refused")
 			w.want("billed", w.billed(), "/before /refused /after /refused /refused")
@@ -81,7 +84,8 @@ func TestVendorRefusal_AWrongKeyIsNotCalledAMissingExit(t *testing.T) {
 		return "407 Proxy Authentication Required\r\nZyte-Error-Type: /auth/key-not-found"
 	})
 	got := w.startInspector().crawler(",wait=0").get("/")
-	if got.Status != "502 upstream_refused" || !strings.Contains(got.body, `rejected the credentials: the vendor responded with status 407 and "Zyte-Error-Type: /auth/key-not-found"`) {
+	if got.Status != "502 upstream_refused" || !strings.Contains(got.body,
+		`rejected the credentials: the vendor responded with status 407 and "Zyte-Error-Type: /auth/key-not-found"`) {
 		t.Errorf("got %s: %s", got, got.body)
 	}
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// vendor is an endpoint that leads to the site of a web. The site sees the user name as the exit, with a number if that has no ID.
+// vendor is an endpoint that leads to the site of a web. The site sees the user name as the exit,
+// with a number if that has no ID.
 type vendor struct {
 	// refusal returns the status line and header fields of an error, or "".
 	refusal atomic.Pointer[func(user, host string) string]
@@ -64,8 +65,11 @@ func (w *web) addVendor(spec *v1alpha1.Rotating, change ...func(*fleet.Proxy)) *
 	s.Start()
 	w.Cleanup(s.Close)
 	w.put(&fleet.Proxy{
-		Key: key("vendor"), UID: "vendor", Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": "vendor"},
-		Endpoint:    fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(s.Listener.Addr().(*net.TCPAddr).Port)},
+		Key: key("vendor"), UID: "vendor", Mode: v1alpha1.ModeExternal,
+		Provisioned: true, Attributes: map[string]string{"name": "vendor"},
+		Endpoint: fleet.Endpoint{
+			Scheme: "http", Host: "127.0.0.1", Port: int32(s.Listener.Addr().(*net.TCPAddr).Port),
+		},
 		Credentials: &provider.Credentials{Username: "acme", Password: "secret"}, Rotating: fleet.RotatingSpec(spec),
 	}, change...)
 	return v
@@ -78,15 +82,18 @@ func (v *vendor) serve(w *web, client net.Conn, req *http.Request) {
 		fmt.Fprintf(client, "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", refusal)
 		return
 	}
+
 	to := w.plain
 	if req.URL.Port() == "443" {
 		to = w.secure
 	}
+
 	site, err := net.Dial("tcp", to.Addr().String())
 	if err != nil {
 		return
 	}
 	defer site.Close()
+
 	w.exits.Store(site.LocalAddr().String(), exit)
 	if req.Method == http.MethodConnect {
 		io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")

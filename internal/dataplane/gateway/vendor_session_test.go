@@ -27,6 +27,7 @@ func TestVendor_ASessionKeepsItsIDAndEachTunnelGetsAnother(t *testing.T) {
 	if !regexp.MustCompile(`^acme-cc-de-id-[1-9][0-9]{7}$`).MatchString(cart) {
 		t.Errorf("the vendor got the user name %q", cart)
 	}
+
 	w.want("through another gateway", other.openPlain(",session=cart,country=de").seenAs(), cart)
 	w.want("inspected", inspector{g, w}.crawler(",session=cart,country=de").get("http://shop.test/").body, cart)
 	exits := []string{cart}
@@ -34,6 +35,7 @@ func TestVendor_ASessionKeepsItsIDAndEachTunnelGetsAnother(t *testing.T) {
 		exits = append(exits, g.openPlain(parameters).seenAs())
 		exits = append(exits, text(other.send("GET http://shop.test/", g.credentials(parameters)).Response))
 	}
+
 	if distinct(exits) != 6 || strings.Contains(strings.Join(v.connections(), " "), "cart") {
 		t.Errorf("two sessions and four single connections left through %v", exits)
 	}
@@ -45,6 +47,7 @@ func TestVendor_OnlyAdmittedValuesReachTheVendor(t *testing.T) {
 	w.team.Store(&server.Principal{Name: "team", Selector: map[string]string{"country": "fr"}})
 	g := w.startGateway()
 	_, team := w.login(teamToken)
+
 	asTeam := func(parameters string) string {
 		return g.send("CONNECT shop.test:80", "team"+parameters+":"+team.Password.Reveal()).seenAs()
 	}
@@ -53,9 +56,11 @@ func TestVendor_OnlyAdmittedValuesReachTheVendor(t *testing.T) {
 		w.want("a key without choices", g.openPlain(session+",city=rome").seenAs(), "503 no_match")
 		w.want("against the principal's selector", asTeam(session+",country=de"), "503 no_match")
 	}
+
 	if got := v.connections(); len(got) > 0 {
 		t.Errorf("the vendor got %v", got)
 	}
+
 	for _, session := range []string{"", ",session=a"} {
 		if got := asTeam(session); !strings.HasPrefix(got, "acme-cc-fr-id-") {
 			t.Errorf("a principal that is restricted to fr left through %s", got)
@@ -70,9 +75,12 @@ func TestVendor_ReportsOfOneBlockMoveOneSessionOnce(t *testing.T) {
 	banned, twin, bystander := g.openPlain(",session=a"), other.openPlain(",session=a"), g.openPlain(",session=b")
 	exits := []string{banned.seenAs(), bystander.seenAs()}
 	for range 8 {
-		w.must(w.client.ReportSession(w.Context(), "a", client.Report{Result: client.ResultBanned, Proxy: "ns/vendor", Exit: banned.exitName()}))
+		w.must(w.client.ReportSession(w.Context(), "a", client.Report{
+			Result: client.ResultBanned, Proxy: "ns/vendor", Exit: banned.exitName(),
+		}))
 		exits = append(exits, g.openPlain(",session=a").seenAs(), other.openPlain(",session=a").seenAs())
 	}
+
 	if distinct(exits[:2]) != 2 || distinct(exits[2:]) != 1 || distinct(exits) != 3 {
 		t.Errorf("the sessions a and b, and then a after each report, left through %v", exits)
 	}
@@ -92,18 +100,25 @@ func TestVendor_AReportWithoutASessionClosesOnlyTheReportersTunnels(t *testing.T
 	foreign := g.send("CONNECT shop.test:80", "team:"+team.Password.Reveal())
 	elsewhere := g.send("CONNECT other.test:80", g.credentials(""))
 	report := func(result client.Result, exit string) {
-		w.must(w.client.ReportProxy(w.Context(), "ns", "vendor", client.Report{Result: result, Target: "shop.test", Exit: exit}))
+		w.must(w.client.ReportProxy(w.Context(), "ns", "vendor", client.Report{
+			Result: result, Target: "shop.test", Exit: exit,
+		}))
 	}
 	report(client.ResultBanned, first.exitName())
 	report(client.ResultBanned, foreign.exitName())
 	if !first.closed() || !strings.HasPrefix(second.seenAs(), "acme") {
 		t.Error("a report that names an exit must close that exit's tunnel and no other")
 	}
+
 	report(client.ResultRateLimited, "")
 	if !second.closed() {
 		t.Error("a report without an exit has left the reporter's tunnel open")
 	}
-	for name, tunnel := range map[string]*tunnel{"a session": session, "another principal": foreign, "another site": elsewhere, "a new tunnel": g.openPlain("")} {
+
+	for name, tunnel := range map[string]*tunnel{
+		"a session": session, "another principal": foreign,
+		"another site": elsewhere, "a new tunnel": g.openPlain(""),
+	} {
 		if got := tunnel.seenAs(); !strings.HasPrefix(got, "acme") {
 			t.Errorf("%s: %s", name, got)
 		}
@@ -114,9 +129,13 @@ func TestVendor_AReportWithoutASessionClosesOnlyTheReportersTunnels(t *testing.T
 func TestVendor_ASessionMovesWhenItsIDEndsUnlessItIsStrict(t *testing.T) {
 	for name, end := range map[string]func(w *web, v *vendor, old *tunnel, clock *clocktesting.FakeClock){
 		"it is reported": func(w *web, _ *vendor, old *tunnel, _ *clocktesting.FakeClock) {
-			w.must(w.client.ReportProxy(w.Context(), "ns", "vendor", client.Report{Result: client.ResultBanned, Exit: old.exitName()}))
+			w.must(w.client.ReportProxy(w.Context(), "ns", "vendor", client.Report{
+				Result: client.ResultBanned, Exit: old.exitName(),
+			}))
 		},
-		"it is too old": func(_ *web, _ *vendor, _ *tunnel, clock *clocktesting.FakeClock) { clock.Step(31 * time.Second) },
+		"it is too old": func(_ *web, _ *vendor, _ *tunnel, clock *clocktesting.FakeClock) {
+			clock.Step(31 * time.Second)
+		},
 		"the vendor has no exit for it": func(_ *web, v *vendor, _ *tunnel, _ *clocktesting.FakeClock) {
 			gone := v.connections()[0]
 			v.refuse(func(user, _ string) string { return map[string]string{gone: noExit}[user] })
@@ -130,6 +149,7 @@ func TestVendor_ASessionMovesWhenItsIDEndsUnlessItIsStrict(t *testing.T) {
 				spec := sticky()
 				spec.MaxAge = &v1alpha1.Duration{}
 				spec.MaxAge.Duration.Duration = 30 * time.Second
+
 				v := w.addVendor(spec)
 				g := w.startGateway(func(o *gateway.Options) { o.Clock = clock })
 				old := g.openPlain(",session=a,strict=" + strict)
@@ -181,9 +201,13 @@ func TestVendor_ASessionGetsAnIDWhenItsProxyBeginsToRotate(t *testing.T) {
 	g := w.startGateway()
 	w.want("before", g.openPlain(",session=a").seenAs(), "acme1")
 	w.put(w.fleet.Get(key("vendor")), func(p *fleet.Proxy) { p.Rotating = fleet.RotatingSpec(sticky()) })
-	eventually.True(t, "the session has an ID", func() bool { return strings.Contains(g.openPlain(",session=a").seenAs(), "-id-") })
+	eventually.True(t, "the session has an ID", func() bool {
+		return strings.Contains(g.openPlain(",session=a").seenAs(), "-id-")
+	})
 	w.put(w.fleet.Get(key("vendor")), func(p *fleet.Proxy) { p.Rotating = nil })
-	eventually.True(t, "the session has none", func() bool { return regexp.MustCompile(`^acme\d+$`).MatchString(g.openPlain(",session=a").seenAs()) })
+	eventually.True(t, "the session has none", func() bool {
+		return regexp.MustCompile(`^acme\d+$`).MatchString(g.openPlain(",session=a").seenAs())
+	})
 }
 
 func TestVendor_AStrictSessionIsLostWhenTheFormOfTheIDsChanges(t *testing.T) {
@@ -195,6 +219,7 @@ func TestVendor_AStrictSessionIsLostWhenTheFormOfTheIDsChanges(t *testing.T) {
 		p.Rotating = fleet.RotatingSpec(sticky())
 		p.Rotating.IDs = rotating.Words(6, 10)
 	})
+
 	var next string
 	eventually.True(t, "the change has arrived", func() bool {
 		next = g.openPlain(",session=a,strict=true").seenAs()
@@ -225,10 +250,12 @@ func TestVendor_ANewSessionDoesNotLeaveItsProxyForOneThatKeepsNoSessions(t *test
 				echoExit(rw, v)
 			})
 			w.addExit("fixed")
+
 			v := w.addVendor(&v1alpha1.Rotating{})
 			got := w.startInspector().crawler(",session=cart,wait=10").get("http://shop.test/item")
 			if got.StatusCode != http.StatusOK || got.body != "fixed" || len(v.connections()) > 0 {
-				t.Errorf("got %s from %q, and the vendor had %d connections", got.Status, got.body, len(v.connections()))
+				t.Errorf("got %s from %q, and the vendor had %d connections",
+					got.Status, got.body, len(v.connections()))
 			}
 		})
 	}

@@ -27,12 +27,17 @@ func TestVendor_ACrawlGetsEveryPageAndReusesTheIDsThatWork(t *testing.T) {
 	if got := g.crawler("").crawl(600, numbered); got[http.StatusOK] != 600 {
 		t.Errorf("the responses are %v", got)
 	}
-	// A control request opens a second connection through an ID if that has gone on to another request meanwhile.
+
+	// A control request opens a second connection through an ID if that has gone on to another
+	// request meanwhile.
 	if all := v.connections(); len(all) > 60 || distinct(all) < 600/30 {
 		t.Errorf("600 pages took %d connections through %d IDs", len(all), distinct(all))
 	}
+
 	w.wantNoBan(600)
-	eventually.True(t, "the connections of refused IDs are closed", func() bool { return int(v.open.Load()) <= len(v.connections())-15 })
+	eventually.True(t, "the connections of refused IDs are closed", func() bool {
+		return int(v.open.Load()) <= len(v.connections())-15
+	})
 }
 
 func TestVendor_RequestsShareAnIDOnlyInTurnAndForOneSiteAndSelector(t *testing.T) {
@@ -49,6 +54,7 @@ func TestVendor_RequestsShareAnIDOnlyInTurnAndForOneSiteAndSelector(t *testing.T
 	g := w.startInspector()
 	c := g.crawler("")
 	c.crawl(8, func(int) string { return "/together" })
+
 	first := v.connections()
 	if distinct(first) != 8 {
 		t.Errorf("eight requests at once left through %v", first)
@@ -56,6 +62,7 @@ func TestVendor_RequestsShareAnIDOnlyInTurnAndForOneSiteAndSelector(t *testing.T
 	if got := c.get("/"); !slices.Contains(first, got.body) || len(got.Header.Get("X-Egress-Exit")) != 16 {
 		t.Errorf("the next request left through %s, named %q", got.body, got.Header.Get("X-Egress-Exit"))
 	}
+
 	_, team := w.login(teamToken)
 	for name, got := range map[string]string{
 		"another site":      c.get("https://other.test/").body,
@@ -95,6 +102,7 @@ func TestVendor_AForbiddenURLCostsNoID(t *testing.T) {
 	for range 20 {
 		w.want("the forbidden URL", c.get("/private").String(), "403 2 banned")
 	}
+
 	if got := v.connections(); len(got) > 4 {
 		t.Errorf("it took the IDs %v", got)
 	}
@@ -106,12 +114,14 @@ func TestVendor_ASiteThatBlocksEveryExitCostsABoundedNumberOfIDs(t *testing.T) {
 	v := w.addVendor(sticky())
 	g := w.startInspector()
 	w.want("the first page", g.crawler(",wait=30").get("/first").Status, "403 Forbidden")
+
 	c := g.crawler(",wait=0")
 	for n := range 30 {
 		if got := c.get(numbered(n)); got.StatusCode != http.StatusForbidden && got.String() != "503 no_match" {
 			t.Errorf("page %d: %s", n, got)
 		}
 	}
+
 	if got := v.connections(); len(got) > 13 || g.Stats().BlockedGroups != 1 {
 		t.Errorf("it took %d IDs, and %d groups are blocked", len(got), g.Stats().BlockedGroups)
 	}
@@ -126,6 +136,7 @@ func TestVendor_ARateLimitPausesOneID(t *testing.T) {
 		echoExit(rw, v)
 	})
 	w.addVendor(sticky())
+
 	g := w.startInspector()
 	c := g.crawler(",wait=5")
 	first := c.get("/").body
@@ -148,10 +159,12 @@ func TestVendor_TheRateOfAnExitAppliesToEachID(t *testing.T) {
 	w.want("the second tunnel of an ID", w.startGateway().openPlain(",session=a,wait=1").seenAs(), "503 rate_limited")
 }
 
-// eachKind calls f with functions that fetch a page in each way, and return the status, the gateway's code and the body.
+// eachKind calls f with functions that fetch a page in each way, and return the status, the
+// gateway's code and the body.
 func eachKind(g inspector, parameters string, f func(kind string, fetch func() string)) {
 	describe := func(resp *http.Response, body string) string {
-		return fmt.Sprint(resp.StatusCode, " ", strings.TrimPrefix(resp.Header.Get("Proxy-Status"), "egress-gateway; error="), " ", body)
+		return fmt.Sprint(resp.StatusCode, " ",
+			strings.TrimPrefix(resp.Header.Get("Proxy-Status"), "egress-gateway; error="), " ", body)
 	}
 	f("a tunnel", func() string {
 		t := g.openPlain(parameters)
@@ -160,10 +173,12 @@ func eachKind(g inspector, parameters string, f func(kind string, fetch func() s
 		}
 		return describe(t.Response, text(t.Response))
 	})
+
 	f("a plain request", func() string {
 		t := g.send("GET http://shop.test/", g.credentials(parameters))
 		return describe(t.Response, text(t.Response))
 	})
+
 	f("an inspected request", func() string {
 		got := g.crawler(parameters).get("/")
 		return describe(got.Response, got.body)
@@ -175,9 +190,18 @@ func TestVendor_AnErrorNamesTheReasonAndAnotherProxyIsTried(t *testing.T) {
 		response       string
 		tries, blocked int
 	}{
-		exhausted:  {`503 account_exhausted the vendor's account is exhausted or suspended: the vendor responded with status 407 and "X-Reason: Traffic limit reached for (hidden)"`, 1, 0},
-		noExit:     {`502 no_exit the vendor has no exit for this request: the vendor responded with status 503 and "NO_RAY"`, 5, 0},
-		restricted: {`502 site_prohibited the vendor does not allow this site: the vendor responded with status 403 and "X-Reason: restricted target"`, 1, 1},
+		exhausted: {
+			`503 account_exhausted the vendor's account is exhausted or suspended: the vendor responded with status 407 and "X-Reason: Traffic limit reached for (hidden)"`,
+			1, 0,
+		},
+		noExit: {
+			`502 no_exit the vendor has no exit for this request: the vendor responded with status 503 and "NO_RAY"`,
+			5, 0,
+		},
+		restricted: {
+			`502 site_prohibited the vendor does not allow this site: the vendor responded with status 403 and "X-Reason: restricted target"`,
+			1, 1,
+		},
 	} {
 		t.Run(refusal[:3], func(t *testing.T) {
 			w := newWeb(t, echoExit)
@@ -192,11 +216,16 @@ func TestVendor_AnErrorNamesTheReasonAndAnotherProxyIsTried(t *testing.T) {
 					t.Errorf("%s was tried through %v, want %d IDs", kind, tried, c.tries)
 				}
 			})
+
 			for _, parameters := range []string{"", "", ",session=a", ",session=b"} {
-				eachKind(g, parameters, func(kind string, fetch func() string) { w.want(kind+parameters, fetch(), "200  own") })
+				eachKind(g, parameters, func(kind string, fetch func() string) {
+					w.want(kind+parameters, fetch(), "200  own")
+				})
 			}
+
 			if got := g.Stats(); got.BlockedGroups != c.blocked || got.Results.BlockedTries > 0 {
-				t.Errorf("%d groups are blocked, and %d tries count as blocked", got.BlockedGroups, got.Results.BlockedTries)
+				t.Errorf("%d groups are blocked, and %d tries count as blocked",
+					got.BlockedGroups, got.Results.BlockedTries)
 			}
 			w.wantNoBan(15)
 		})
@@ -210,8 +239,10 @@ func TestVendor_AnExhaustedAccountIsProbedAndItsVerdictIsPassedOn(t *testing.T) 
 	g.openPlain("")
 	eventually.True(t, "a probe is asked for", func() bool { _, asked := w.probed.Load("vendor"); return asked })
 	w.fleet.SetVerdict(key("vendor"), fleet.Verdict{
-		Subject: w.fleet.Get(key("vendor")).Subject(), Health: fleet.Unhealthy, Reason: v1alpha1.ReasonAccountExhausted, Message: "no traffic is left",
+		Subject: w.fleet.Get(key("vendor")).Subject(), Health: fleet.Unhealthy,
+		Reason: v1alpha1.ReasonAccountExhausted, Message: "no traffic is left",
 	})
+
 	eventually.True(t, "the gateway has the verdict", func() bool { return g.Stats().Available == 0 })
 	eachKind(g, ",wait=0", func(kind string, fetch func() string) {
 		w.want(kind, fetch(), "503 account_exhausted ns/vendor: no traffic is left\n")
@@ -238,7 +269,8 @@ func TestVendor_AnExitThatFailsIsReplacedByAnotherID(t *testing.T) {
 func TestVendor_ACappedProxyStillReusesItsIDs(t *testing.T) {
 	w := newWeb(t, echoExit)
 	v := w.addVendor(sticky(), capped)
-	if got := w.startInspector().crawler("").crawl(16, numbered); got[http.StatusOK] != 16 || distinct(v.connections()) != 1 {
+	if got := w.startInspector().crawler("").crawl(16, numbered); got[http.StatusOK] != 16 ||
+		distinct(v.connections()) != 1 {
 		t.Errorf("the responses are %v, through %v", got, v.connections())
 	}
 }
@@ -256,11 +288,15 @@ func TestVendor_ForbiddenURLsCostLessThanHalfAsMuchAsPagesAndAllIsCounted(t *tes
 	spec := w.setBudget(1e9)
 	c := w.startInspector().crawler("")
 	c.get("/")
+
 	before := v.bytes.Load()
 	for n := range 20 {
 		w.want("a forbidden URL", c.get(fmt.Sprint("/private/", n)).String(), "403 2 banned")
 	}
-	eventually.True(t, "the gateway counts what the vendor does", func() bool { return w.spent(spec).Bytes == v.bytes.Load() })
+	eventually.True(t, "the gateway counts what the vendor does", func() bool {
+		return w.spent(spec).Bytes == v.bytes.Load()
+	})
+
 	cost := v.bytes.Load() - before
 	t.Log("bytes:", cost)
 	if cost > 10*int64(len(page)) {

@@ -37,7 +37,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// web is a rig with a site that has every name, speaks TLS on port 443 and knows the exit of each request.
+// web is a rig with a site that has every name, speaks TLS on port 443 and knows the exit of each
+// request.
 type web struct {
 	*rig
 	secure, plain net.Listener
@@ -72,10 +73,14 @@ func newWeb(t *testing.T, respond func(http.ResponseWriter, visit)) *web {
 	w := &web{rig: newRig(t)}
 	siteCA, siteRoots := w.newCA()
 	w.siteRoots = siteRoots
-	names := issuer.New(issuer.Options{Clock: clock.RealClock{}, Sign: func(_ context.Context, key []byte) ([][]byte, error) { return siteCA.Sign(key, time.Now()) }})
+	names := issuer.New(issuer.Options{
+		Clock: clock.RealClock{},
+		Sign:  func(_ context.Context, key []byte) ([][]byte, error) { return siteCA.Sign(key, time.Now()) },
+	})
 	names.SetAuthority(siteCA.ID())
 	w.background(names.Run)
 	w.must(names.Await(t.Context()))
+
 	handler := http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) { respond(rw, w.record(req)) })
 	start := func(config *tls.Config) net.Listener {
 		l := servers.Listen(t, servers.AnyPort)
@@ -88,6 +93,7 @@ func newWeb(t *testing.T, respond func(http.ResponseWriter, visit)) *web {
 		t.Cleanup(func() { s.Close() })
 		return l
 	}
+
 	w.plain = start(nil)
 	w.certificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return names.Certificate(strings.TrimPrefix(cmp.Or(hello.ServerName, "2001:4860::1"), "wrong."))
@@ -101,6 +107,7 @@ func (w *web) record(req *http.Request) visit {
 	v := visit{Request: req, exit: exit.(string)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for _, old := range w.visits {
 		if old.exit == v.exit {
 			v.earlier++
@@ -126,7 +133,8 @@ func (w *web) count(path string) (n int) {
 	return n
 }
 
-// addExit starts a member of the pool "own". It leads every name to the site, but stalled.test to a server that says nothing.
+// addExit starts a member of the pool "own". It leads every name to the site, but stalled.test to a
+// server that says nothing.
 func (w *web) addExit(name string, change ...func(*fleet.Proxy)) *forwardproxy.Server {
 	exit, address, _ := w.serve(forwardproxy.Config{
 		SOCKS5: true, Authorize: forwardproxy.StaticCredentials(name, "secret"),
@@ -144,6 +152,7 @@ func (w *web) addExit(name string, change ...func(*fleet.Proxy)) *forwardproxy.S
 			case strings.HasSuffix(address, ":443"):
 				to = w.secure
 			}
+
 			c, err := new(net.Dialer).DialContext(ctx, network, to.Addr().String())
 			if err == nil {
 				w.connections.Add(1)
@@ -152,9 +161,13 @@ func (w *web) addExit(name string, change ...func(*fleet.Proxy)) *forwardproxy.S
 			return c, err
 		},
 	})
+
 	w.put(&fleet.Proxy{
-		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": name}, Pool: "own",
-		Endpoint:    fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port())},
+		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true,
+		Attributes: map[string]string{"name": name}, Pool: "own",
+		Endpoint: fleet.Endpoint{
+			Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port()),
+		},
 		Credentials: &provider.Credentials{Username: name, Password: "secret"},
 	}, change...)
 	return exit
@@ -203,11 +216,15 @@ func (g inspector) crawler(parameters string) *crawler {
 
 func (g inspector) crawlerAs(proxy *url.URL) *crawler {
 	transport := &http.Transport{
-		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: g.web.trusted}, MaxIdleConnsPerHost: 8, ForceAttemptHTTP2: true,
+		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: g.web.trusted},
+		MaxIdleConnsPerHost: 8, ForceAttemptHTTP2: true,
 		ExpectContinueTimeout: time.Hour,
 	}
 	g.Cleanup(transport.CloseIdleConnections)
-	return &crawler{Client: &http.Client{Transport: transport, Timeout: eventually.DefaultLimit}, t: g.T, header: http.Header{}}
+	return &crawler{
+		Client: &http.Client{Transport: transport, Timeout: eventually.DefaultLimit},
+		t:      g.T, header: http.Header{},
+	}
 }
 
 // got is a response with its body.
@@ -219,7 +236,8 @@ type got struct {
 // String gives the status and what the gateway says about the request.
 func (g got) String() string {
 	code := strings.TrimPrefix(g.Header.Get("Proxy-Status"), "egress-gateway; error=")
-	return strings.Join(strings.Fields(fmt.Sprint(g.StatusCode, " ", g.Header.Get("X-Egress-Tries"), " ", g.Header.Get("X-Egress-Result"), code)), " ")
+	return strings.Join(strings.Fields(fmt.Sprint(g.StatusCode, " ",
+		g.Header.Get("X-Egress-Tries"), " ", g.Header.Get("X-Egress-Result"), code)), " ")
 }
 
 func (g got) exit() string { return strings.TrimPrefix(g.Header.Get("X-Egress-Proxy"), "ns/") }
@@ -236,6 +254,7 @@ func (c *crawler) do(method, address string, body io.Reader) got {
 		return got{Response: &http.Response{}}
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		c.t.Errorf("%s %s: reading the body: %v", method, address, err)
@@ -317,7 +336,8 @@ func (w *web) awaitCooling(want string) {
 	})
 }
 
-// wantNoBan waits until the operator has the usage of so many requests, which no earlier ban can have come after.
+// wantNoBan waits until the operator has the usage of so many requests, which no earlier ban can
+// have come after.
 func (w *web) wantNoBan(requests int) {
 	w.Helper()
 	eventually.True(w, "the usage is reported", func() bool {

@@ -50,11 +50,14 @@ func TestWholePages_ABodyThatStaysBrokenCountsAsFailedAndIsBilled(t *testing.T) 
 			if got := w.startInspector().crawler("").fetch(t.Context(), "https://shop.test/"); got.err == nil {
 				t.Error("the body has ended as if it were whole")
 			}
+
 			w.wantNoBan(1)
 			for u, err := range w.client.Usage(t.Context(), client.UsageByPrincipal, time.Hour) {
 				w.must(err)
 				billed := u.BytesDown > int64(c.requests*len(longPage(1)))
-				w.want("pages, failures, requests and billing", fmt.Sprint(u.Results.OK, u.Failures, w.count("/"), billed), fmt.Sprint(0, 1, c.requests, true))
+				w.want("pages, failures, requests and billing",
+					fmt.Sprint(u.Results.OK, u.Failures, w.count("/"), billed),
+					fmt.Sprint(0, 1, c.requests, true))
 			}
 		})
 	}
@@ -67,6 +70,7 @@ func TestWholePages_ARequestWhoseClientHasLeftCountsAsFailed(t *testing.T) {
 		echoExit(w, v)
 	})
 	w.addExit("a")
+
 	g, stopped := w.startStoppedInspector()
 	shop := g.openShop()
 	io.WriteString(shop.Conn, "GET / HTTP/1.1\r\nHost: shop.test\r\n\r\n")
@@ -91,8 +95,10 @@ func TestWholePages_StreamsAndLargeBodiesBeginBeforeTheyEnd(t *testing.T) {
 				<-v.Context().Done()
 			})
 			w.addExit("a")
+
 			g, _ := w.startStoppedInspector()
-			_, err := io.CopyN(io.Discard, g.openShop().ask("GET", "/", "Host: shop.test\r\n").Body, int64(len(c.beginning)))
+			_, err := io.CopyN(io.Discard, g.openShop().ask("GET", "/", "Host: shop.test\r\n").Body,
+				int64(len(c.beginning)))
 			w.must(err)
 		})
 	}
@@ -110,6 +116,7 @@ func TestWholePages_APageThatPausesIsPassedOnAndStaysWhole(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+
 	g, stopped := w.startStoppedInspector()
 	shop := g.openShop()
 	head := inBackground(func() *http.Response { return shop.ask("GET", "/", "Host: shop.test\r\n") })
