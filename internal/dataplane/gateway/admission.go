@@ -15,8 +15,9 @@ import (
 
 // admission decides which clients are served, and counts the admitted clients of each principal.
 type admission struct {
-	exits                           *exits.Manager
-	maxPerPrincipal, maxConnections int
+	exits           *exits.Manager
+	maxPerPrincipal int
+	maxConnections  int
 	// memory is the quota of memory that is charged for each client that asks for inspection.
 	memory *fair.Quota
 

@@ -24,9 +24,9 @@ type delivery struct {
 	message.Sink
 	g   *Gateway
 	req *pipeline.Request
-	// length is that of the response's head, and pending says that the sink has not flushed the
-	// head or some content yet.
-	length  int64
+	// length is the length of the body according to the response's head.
+	length int64
+	// pending says that the sink has not yet flushed the head or some of the content.
 	pending bool
 	// problem is the error code with which the request ends, or empty if the client has the whole body.
 	problem string

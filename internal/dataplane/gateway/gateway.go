@@ -135,9 +135,12 @@ const (
 // Options configure a Gateway. All but TLS, SiteRoots, Via, Destinations, Memory, CacheSize, Place,
 // Clock, Log, IdleTime, ClientStopping, Run, Applied and Network are required.
 type Options struct {
-	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
-	API, Token string
-	TLS        *tls.Config
+	// API is the operator's URL.
+	API string
+	// Token is the value of GATEWAY_TOKEN, with which the gateway authenticates to the operator.
+	Token string
+	// TLS configures the connections to the operator if API is an https URL.
+	TLS *tls.Config
 	// SiteRoots are the CA certificates that verify the sites of inspected requests. Nil means the
 	// system's CA certificates.
 	SiteRoots *x509.CertPool
@@ -151,9 +154,10 @@ type Options struct {
 	// MaxStale is how long the gateway keeps serving from the operator's last updates after it has
 	// last heard from the operator.
 	MaxStale time.Duration
-	// MaxPerPrincipal bounds the open tunnels and running plain requests of a principal, and
-	// MaxSessions its sessions.
-	MaxPerPrincipal, MaxSessions int
+	// MaxPerPrincipal limits the open tunnels and running plain requests of each principal.
+	MaxPerPrincipal int
+	// MaxSessions limits the sessions of each principal.
+	MaxSessions int
 	// MaxConnections is the server's limit on client connections. If there are several principals,
 	// each gets a share of the limit.
 	MaxConnections int
@@ -186,9 +190,10 @@ type Options struct {
 // Network replaces the sockets and the random seed of a gateway, so that the gateway can run in
 // simulated time.
 type Network struct {
-	// Operator carries the calls to the API, and Sites the requests through proxies.
+	// Operator carries the calls to the operator's API.
 	Operator http.RoundTripper
-	Sites    transport.Sender
+	// Sites carries the requests that go through proxies to sites.
+	Sites transport.Sender
 	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors, as in
 	// inventory.Options. If it is 0, both are random.
 	Seed uint64
@@ -226,10 +231,10 @@ type Gateway struct {
 	runs     *runs.Registry
 	reporter *reporter
 
-	// budgetsSet asks for Budgets to be enforced, and queries are the operator's, for recent
-	// requests and usable exits.
+	// budgetsSet wakes enforceBudgets when an update from the operator has set Budgets.
 	budgetsSet timing.Signal
-	queries    chan gatewayapi.RecentQuery
+	// queries holds the operator's unanswered queries for recent requests and for usable exits.
+	queries chan gatewayapi.RecentQuery
 }
 
 // New returns a gateway that rejects every client until Run has received a snapshot.

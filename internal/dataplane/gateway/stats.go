@@ -12,13 +12,15 @@ import (
 type Stats struct {
 	exits.Stats
 	accounting.Totals
-	// Queued counts the requests that wait for their turn at a paced site. TotalWait, which only
-	// grows, is how long earlier ones have waited.
-	Queued    int
+	// Queued counts the requests that are queued for a site whose rate is limited.
+	Queued int
+	// TotalWait is the total time that earlier requests have spent in those pacing queues. It only
+	// grows.
 	TotalWait time.Duration
-	// MemoryUsed is the bytes of the memory budget that are in use, and WaitingForMemory counts the
-	// requests that wait for room in it.
-	MemoryUsed, WaitingForMemory int
+	// MemoryUsed is the number of bytes of the memory budget that are in use.
+	MemoryUsed int
+	// WaitingForMemory counts the requests that wait for room in the memory budget.
+	WaitingForMemory int
 	// CacheUsed is the bytes in the cache of responses.
 	CacheUsed int
 	// MirrorFallbacks counts the connections to sites that have used Go's own TLS handshake instead

@@ -18,11 +18,15 @@ import (
 )
 
 const (
-	defaultTTL, longestTTL = 600 * time.Second, 24 * time.Hour
-	defaultWait, maxWait   = 10 * time.Second, 30 * time.Second
-	// An inspected request can wait for a new VM. The default is just below Scrapy's timeout.
-	defaultInspectedWait, maxInspectedWait = 170 * time.Second, exits.MaxWait
-	maxAttributes                          = 32
+	defaultTTL  = 600 * time.Second
+	longestTTL  = 24 * time.Hour
+	defaultWait = 10 * time.Second
+	maxWait     = 30 * time.Second
+	// defaultInspectedWait is how long an inspected request waits by default. It is long because
+	// such a request can wait for a new VM, and it is just below Scrapy's timeout.
+	defaultInspectedWait = 170 * time.Second
+	maxInspectedWait     = exits.MaxWait
+	maxAttributes        = 32
 )
 
 // pinPrefix begins the parameter of a user name that pins requests to one proxy (exits.Client.Pin).
@@ -35,8 +39,12 @@ const pinPrefix = "pin/"
 type parameters struct {
 	exits.Client
 	inspect bool
-	// runID and followedID are the IDs after runs.MemberWord and runs.FollowWord, or empty.
-	runID, followedID string
+	// runID is the ID that follows runs.MemberWord in the user name, or empty. It names the run (of
+	// epx run) to which the client belongs.
+	runID string
+	// followedID is the ID that follows runs.FollowWord in the user name, or empty. It names the
+	// run (of epx run) about which the client asks.
+	followedID string
 	// run is the run (of epx run) to which the client belongs, or nil.
 	run *runs.Run
 }

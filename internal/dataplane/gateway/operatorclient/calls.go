@@ -34,9 +34,10 @@ type callLog struct {
 
 type callState struct {
 	failures int64
-	// failing says that the last line was about a failure. It was written at logged.
+	// failing says that the last log line about this kind of call reported a failure.
 	failing bool
-	logged  time.Time
+	// logged is when a failure was last logged.
+	logged time.Time
 }
 
 func newCallLog(c clock.PassiveClock, log logr.Logger) *callLog {

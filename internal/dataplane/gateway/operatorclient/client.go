@@ -39,9 +39,12 @@ const (
 
 // Options configure a Client.
 type Options struct {
-	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
-	API, Token string
-	TLS        *tls.Config
+	// API is the operator's URL.
+	API string
+	// Token is the value of GATEWAY_TOKEN, with which the gateway authenticates to the operator.
+	Token string
+	// TLS configures the connections to the operator if API is an https URL.
+	TLS *tls.Config
 	// Transport is nil outside a simulation.
 	Transport http.RoundTripper
 	Clock     clock.Clock
@@ -52,14 +55,17 @@ type Options struct {
 // until the operator has responded, the call has timed out, or ctx ends. The Client logs and counts
 // the calls that fail.
 type Client struct {
-	url, query, authorization string
-	// leases has a connection limit of its own, so that requests for leases cannot hold up the
-	// watch or a report.
-	leases, control *http.Client
-	calls           *callLog
-	waiting         waitingCalls
-	clock           clock.Clock
-	log             logr.Logger
+	url           string
+	query         string
+	authorization string
+	// leases is the HTTP client for lease requests. It has a connection limit of its own, so that
+	// those requests cannot delay the watch or a report.
+	leases  *http.Client
+	control *http.Client
+	calls   *callLog
+	waiting waitingCalls
+	clock   clock.Clock
+	log     logr.Logger
 }
 
 // New returns a Client that identifies its gateway to the operator by a new random ID.

@@ -23,10 +23,12 @@ const (
 	// maxSnapshotTimeout is the upper limit of the snapshot timeout, which is how long a watch may
 	// deliver no data before its first snapshot is complete. The snapshot timeout doubles each time
 	// it expires, because a slow operator would otherwise begin its snapshot again and again.
-	maxSnapshotTimeout = 16 * watchTimeout
-	// maxReconnectDelay is short because a new leader acknowledges bans without waiting for
-	// gateways that it does not know yet.
-	firstReconnectDelay, maxReconnectDelay = 50 * time.Millisecond, 400 * time.Millisecond
+	maxSnapshotTimeout  = 16 * watchTimeout
+	firstReconnectDelay = 50 * time.Millisecond
+	// maxReconnectDelay is the longest delay before a new watch. It is short because a newly
+	// elected operator acknowledges bans without waiting for gateways that have not connected to it
+	// yet.
+	maxReconnectDelay = 400 * time.Millisecond
 )
 
 var (

@@ -18,9 +18,12 @@ const (
 	// cutPageFactor estimates how long a page would have taken if its client had not disconnected:
 	// the time from the turn to the disconnection is multiplied by this factor.
 	cutPageFactor = 2
-	// loadPeriod is about how far back the advice to the user looks, and adviceMargin allows for a
-	// rate that varies.
-	loadPeriod, adviceMargin = 4 * time.Minute, 2
+	// loadPeriod is roughly the period over which a queue's load is measured for the advice to the
+	// user.
+	loadPeriod = 4 * time.Minute
+	// adviceMargin is the safety factor in the advised timeout and number of connections. It allows
+	// for a rate that varies.
+	adviceMargin = 2
 )
 
 // crawlKey identifies a crawl, which consists of the requests of one principal for one site.
@@ -45,10 +48,13 @@ type impatientCrawl struct {
 
 // load is how long the queue of a crawl is, and how fast it moves.
 type load struct {
-	// turns counts from since. rate is in turns per second, as of the last departure, so that it
-	// does not fall once the crawl has ended.
-	since       time.Time
-	turns, rate float64
+	// since is the start of the period in which turns are counted.
+	since time.Time
+	// turns counts the turns that the crawl was granted in the period that starts at since.
+	turns float64
+	// rate is the crawl's turns per second at the time when a client last disconnected. It is not
+	// updated in between, so that it does not fall once the crawl has ended.
+	rate        float64
 	mostWaiting int
 }
 

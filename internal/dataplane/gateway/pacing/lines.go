@@ -17,9 +17,12 @@ import (
 const (
 	// maxPacedSites limits how many sites are remembered although no request is waiting for them.
 	maxPacedSites = 20_000
-	// pacedRetention is how long such a site is remembered. Only a site with a learned rate needs
-	// more than a moment.
-	pacedRetention, learningRetention = time.Minute, time.Hour
+	// pacedRetention is how long a site without waiting requests is remembered. It is short,
+	// because only a site with a learned rate needs to be remembered for longer.
+	pacedRetention = time.Minute
+	// learningRetention is how long a site without waiting requests is remembered if it has a
+	// learned rate.
+	learningRetention = time.Hour
 	// rememberedFor is for how long the gateway offers a site's learned rate to a newly elected
 	// operator. After that time, the previous operator would have forgotten the unused rate too.
 	rememberedFor = 6 * time.Minute
@@ -49,12 +52,17 @@ type pacedSite struct {
 	// false to true.
 	learningSince time.Time
 	limits        []blocks.Limit
-	// known, remembered and sharers are from the operator's last response, at answered.
-	known      pace.Handover
+	// known is what the gateway needs to pace the site by itself, such as its share of the rates
+	// according to the operator's last response.
+	known pace.Handover
+	// remembered is the site's learned rate according to the operator's last response.
 	remembered *gatewayapi.LearnedRate
-	sharers    int
-	answered   time.Time
-	used       time.Time
+	// sharers is how many gateways have a share of the site's rates, according to the operator's
+	// last response.
+	sharers int
+	// answered is when the operator last responded about the site.
+	answered time.Time
+	used     time.Time
 	// aloneShare is the fraction of the site's rates that the gateway uses while it paces the site
 	// without the operator. It is 0 otherwise.
 	aloneShare float64
@@ -85,8 +93,9 @@ type ticket struct {
 	turn    Turn
 	line    *line
 	element *list.Element
-	// left reports whether the client has left. The request has been in its line since queued.
-	left   func() bool
+	// left reports whether the client has disconnected.
+	left func() bool
+	// queued is when the request entered its line.
 	queued time.Time
 }
 

@@ -13,26 +13,33 @@ import (
 )
 
 const (
-	// askGap is the least time between two rounds, and askPeriod the least between two about a line
-	// that lacks turns.
-	askGap, askPeriod = 5 * time.Millisecond, 50 * time.Millisecond
+	// askGap is the minimum time between two calls for turns.
+	askGap = 5 * time.Millisecond
+	// askPeriod is the minimum time between two calls about a line that has not got enough turns
+	// for its requests.
+	askPeriod = 50 * time.Millisecond
 	// retryTime limits for how long a failed call to the operator is repeated. It is half of the
 	// time that a tunnel waits by default.
 	retryTime = 5 * time.Second
 	// aloneTime is for how long the gateway paces sites by itself after it has given up a call to
 	// the operator. That period ends early if the gateway connects to the operator again.
 	aloneTime = 5 * time.Second
-	// shareValidity is how old a share may be when the operator is lost. The gateways without one
-	// together take spareShare, which the others leave them.
-	shareValidity, spareShare = 2 * pace.MaxSilence, 0.1
+	// shareValidity is how old the gateway's share of a site's rates may be at the moment when the
+	// operator becomes unreachable. An older share is not used.
+	shareValidity = 2 * pace.MaxSilence
+	// spareShare is the fraction of a site's rates that the gateways without a valid share use
+	// together while the operator is unreachable. The other gateways leave this fraction unused.
+	spareShare = 0.1
 )
 
 // pacer asks the operator for turns (a time and an exit) for the waiting requests. It is used by
 // only one goroutine.
 type pacer struct {
 	q *Queue
-	// own is nil while the operator gives out the turns. It was lost at lostAt.
-	own    *pace.Scheduler
+	// own is the gateway's own scheduler of turns. It is nil while the operator gives out the
+	// turns.
+	own *pace.Scheduler
+	// lostAt is when the operator became unreachable.
 	lostAt time.Time
 }
 

@@ -18,7 +18,8 @@ const (
 	// timeoutMemory plus twice the timeout itself.
 	timeoutMemory = time.Minute
 
-	maxTimeouts, maxPageTimes = 16, 32
+	maxTimeouts  = 16
+	maxPageTimes = 32
 	// slowPercentile is the percentile of recent page times that a request must have left before
 	// its client's timeout in order to get a turn.
 	slowPercentile = 90
@@ -39,20 +40,25 @@ type patience struct {
 	// timeouts has several entries if different crawlers share the principal. The timeout that was
 	// seen last is at the end.
 	timeouts []timeout
-	// pageTimes are the latest times from a turn to the end of its page, and slowPage is their
-	// slowPercentile, or 0. They are not the site's times in package quality, because a client's
-	// timeout also covers the delivery of a long body, and requests that are not inspected.
+	// pageTimes are the latest durations from a request's turn to the end of its page. The site's
+	// response times in package quality are not used instead, because a client's timeout also
+	// covers the delivery of a long body, and requests that are not inspected.
 	pageTimes []time.Duration
-	slowPage  time.Duration
+	// slowPage is the percentile slowPercentile of pageTimes, or 0 if there are no page times.
+	slowPage time.Duration
 }
 
 // timeout is a client timeout, inferred from the age that requests had when their clients
 // disconnected.
 type timeout struct {
-	// shortest and longest differ by at most tolerance.
-	shortest, longest time.Duration
-	departures        int
-	first, last       time.Time
+	// shortest is the lowest request age at which a client with this timeout has disconnected.
+	shortest time.Duration
+	// longest is the highest request age at which a client with this timeout has disconnected. It
+	// exceeds shortest by at most tolerance.
+	longest    time.Duration
+	departures int
+	first      time.Time
+	last       time.Time
 }
 
 func (t timeout) covers(age time.Duration) bool {

@@ -49,11 +49,13 @@ type Queue struct {
 
 	mu    sync.Mutex
 	sites pacedSites
-	// connected says that the operator is delivering updates, and replicas counts its gateways. It
-	// is not asked again before retryAt.
+	// connected says that the operator is delivering updates.
 	connected bool
-	replicas  int
-	retryAt   time.Time
+	// replicas is the number of gateways that the operator has.
+	replicas int
+	// retryAt is the earliest time at which the operator is asked for turns again after a failed
+	// call.
+	retryAt time.Time
 }
 
 // New returns an empty queue.
@@ -70,8 +72,9 @@ func New(o Options) *Queue {
 // Exit describes an exit (a proxy, or one address of a rotating proxy) that a request could use.
 type Exit struct {
 	// ID is the ID of the proxy or, if the proxy rotates, the name of the exit.
-	ID             string
-	Proxy, ProxyID string
+	ID      string
+	Proxy   string
+	ProxyID string
 	// InPool says that the proxy is a member of a pool, which may grow.
 	InPool bool
 }
@@ -85,12 +88,17 @@ type Line struct {
 	Exit string
 	// Vendor is the ID of the rotating proxy whose exit the line uses, or empty, as in
 	// gatewayapi.Line.
-	Vendor            string
-	Selector, Without string
-	Tier              policy.Tier
-	// Inspected and Pinned are as in gatewayapi.Line.
-	Inspected, Pinned bool
-	Priority          Priority
+	Vendor   string
+	Selector string
+	Without  string
+	Tier     policy.Tier
+	// Inspected says that the requests are inspected, so that a learned rate applies to them, as in
+	// gatewayapi.Line.
+	Inspected bool
+	// Pinned says that the learned rate applies only to all exits together, and not to each exit,
+	// as in gatewayapi.Line.
+	Pinned   bool
+	Priority Priority
 }
 
 // Priority puts requests into separate lines when different exits are usable for them.
@@ -98,10 +106,11 @@ type Priority uint8
 
 // The priorities.
 const (
-	// Regular is for most requests, Retry for one that has been rejected, and LastResort for one
-	// that may use an exit which is held back.
+	// Regular is the priority of most requests.
 	Regular Priority = iota
+	// Retry is for a request that the site has already rejected.
 	Retry
+	// LastResort is for a request that may use an exit which is otherwise held back from the site.
 	LastResort
 	// SecondTry is for a try that runs while another try of the same request is still open. Such a
 	// try is never used to test an exit.
@@ -113,14 +122,17 @@ const (
 
 // Request asks for a turn.
 type Request struct {
-	Site            blocks.Key
-	Host, Principal string
+	Site      blocks.Key
+	Host      string
+	Principal string
 	// Rate, unless it is zero, is the only rate limit for the request, and replaces the limits of
 	// the host's Site.
 	Rate site.Rate
 	Line Line
-	// Arrived orders the requests of a line, and should stay the same if the request has to queue again.
-	Arrived, Deadline time.Time
+	// Arrived is the time by which the requests of a line are ordered. It should stay the same if
+	// the request has to queue again.
+	Arrived  time.Time
+	Deadline time.Time
 	// Received is when the client began to wait. It is zero for a request that the gateway itself
 	// has created.
 	Received time.Time
@@ -138,10 +150,12 @@ type Request struct {
 // Turn is the outcome of a request's wait in the queue.
 type Turn struct {
 	Result Result
-	// Exit and Receipt are set if the turn is granted, and RetryAfter if it is too late.
-	Exit       Exit
+	// Exit is the exit that the request is to use. It is set if Result is Granted.
+	Exit Exit
+	// RetryAfter is when the client may try again. It is set if Result is TooLate.
 	RetryAfter time.Duration
-	Receipt    Receipt
+	// Receipt identifies the turn for Finish. It is set if Result is Granted.
+	Receipt Receipt
 	// Learned is the rate that had been learned for the site when the turn was granted, or 0 if
 	// there was none.
 	Learned float64
@@ -162,9 +176,10 @@ const (
 	// Unsuited means that no exit suits the request any more.
 	Unsuited Result = iota
 	Granted
-	// MoveUp and TooLate mean that the turn would come after the deadline. With MoveUp, more exits
-	// would help.
+	// MoveUp means that the turn would come after the deadline, and that more exits would help, so
+	// the request should move to a higher tier of proxies.
 	MoveUp
+	// TooLate means that the turn would come after the request's deadline.
 	TooLate
 )
 

@@ -56,9 +56,14 @@ func Earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// Something that has failed is avoided for firstBackoff, and twice as long after each further failure.
-// longestBackoff keeps the failed tries rare, and still notices a recovery within about half a minute.
-const firstBackoff, longestBackoff = time.Second, 32 * time.Second
+const (
+	// firstBackoff is for how long something is avoided after its first failure. The time doubles
+	// with each further failure.
+	firstBackoff = time.Second
+	// longestBackoff is the upper limit of a backoff. It keeps failed tries rare, and still lets a
+	// recovery be noticed within about half a minute.
+	longestBackoff = 32 * time.Second
+)
 
 // Backoff says for how long something that has failed is avoided. It is not safe for concurrent use.
 type Backoff struct {
