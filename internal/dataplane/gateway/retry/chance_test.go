@@ -40,10 +40,12 @@ func TestChance_AFlakyProxyCostsAPageNoTries(t *testing.T) {
 			order, 4, []played{reset.signed().flaky()}, "fail connection_terminated (unclear)",
 		},
 		"nor is a page whose response has begun": {
-			page, 4, []played{fault(transport.Closed, transport.Answered).signed().flaky()}, "fail connection_terminated (unclear)",
+			page, 4, []played{fault(transport.Closed, transport.Answered).signed().flaky()},
+			"fail connection_terminated (unclear)",
 		},
 		"a dead host ends the free tries": {
-			page, 1, times(maxOrdinary+1, deadHost.flaky()), "... retry (chance), fail destination_unavailable (unclear)",
+			page, 1, times(maxOrdinary+1, deadHost.flaky()),
+			"... retry (chance), fail destination_unavailable (unclear)",
 		},
 	})
 }
@@ -54,7 +56,8 @@ func TestChance_TheOnlyProxyGetsAnotherConnectionIfThatCanHelp(t *testing.T) {
 			tunnel, 4, []played{closedSocket, noExit}, "retry if free (proxy), retry if free",
 		},
 		"a vendor has refused the port of one exit": {
-			tunnel, 4, []played{dead.with(func(e *played) { e.Rotating = true }), noExit}, "retry if free (proxy), retry if free",
+			tunnel, 4, []played{dead.with(func(e *played) { e.Rotating = true }), noExit},
+			"retry if free (proxy), retry if free",
 		},
 		"a stale connection has had its repeat already": {
 			get, 4, []played{stale, noExit}, "retry (nobody), fail no_match",

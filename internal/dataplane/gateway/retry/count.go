@@ -8,21 +8,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
-// countResponse adds the inspected response of t to the usage, and returns its ending.
+// countResponse adds the inspected response of t to the usage, and returns how the try has ended,
+// for the log of requests.
 func (r *run) countResponse(t *tries.RoundTrip) gatewayapi.Ending {
 	r.req.Responses++
 	reported := t.Summary
-	if reported.Outcome == site.Failed && t.Exit.LimitsWith(reported.Sign) { // the usage and the log count such a server error as the limit that it is
+	if reported.Outcome == site.Failed && t.Exit.LimitsWith(reported.Sign) {
+		// This site is known to signal rate limits with this server error, so the usage and the log
+		// count it as a rate limit.
 		reported.Outcome = site.Limited
 		reported.Result = site.RateLimited
 	}
-	if r.state.Binding != Pinned { // it would distort the figures of the crawl that it is meant to explain
+
+	if r.state.Binding != Pinned {
+		// A pinned request is left out, because it would distort the figures of the crawl that it
+		// is meant to diagnose.
 		r.o.Usage.AddTry(t.Exit.UsageKey(), reported, reported.Outcome != site.Unreachable)
 	}
 	return ending(&reported, t.Status)
 }
 
-// countFailure adds a failure to the usage if the site may have caused it, or if it was sent at a price per request. It returns e.
+// countFailure adds a failed try to the usage if the site may have caused the failure, or if the
+// try was sent through a proxy that charges per request. It returns e unchanged.
 func (r *run) countFailure(e Event) Event {
 	isSites := e.Sign != (site.Sign{}) && !e.Setback.Ordinary
 	switch {
@@ -36,7 +43,8 @@ func (r *run) countFailure(e Event) Event {
 	return e
 }
 
-// signOfPaidFailure names e in gatewayapi.Usage.Rejections.
+// signOfPaidFailure returns the name under which the failed try e, sent through a proxy that
+// charges per request, is counted in gatewayapi.Usage.Rejections.
 func signOfPaidFailure(e *Event, isSites bool) string {
 	switch {
 	case isSites:
@@ -49,7 +57,9 @@ func signOfPaidFailure(e *Event, isSites bool) string {
 	return gatewayapi.NoResponse
 }
 
-// countOthers adds the tries that have lost a race to the usage and the log. If none has succeeded, they count against the Site's maxTries.
+// countOthers handles the tries that ran in parallel with the try whose result is used, and adds
+// them to the usage and the log. If none of the parallel tries has succeeded, they count against
+// the Site's maxTries.
 func (r *run) countOthers(result *tries.Result) {
 	r.state.addLosses(result.Losses)
 	for _, t := range result.Others {
@@ -57,12 +67,14 @@ func (r *run) countOthers(result *tries.Result) {
 		if t.Status != 0 {
 			end = r.countResponse(t)
 		}
+
 		switch {
 		case t.Stopped == tries.Overtaken, t.Stopped == tries.Needless, t.Fault == nil && end.Result == gatewayapi.OK:
 			end = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeOvertaken}
 		case t.Fault != nil:
 			end = failedEnding(t, r.state.assess(&Event{Fault: *t.Fault}).cause)
 		}
+
 		r.record(t, end)
 		if t.WasSent() {
 			r.state.stated.unjudged++
@@ -73,14 +85,15 @@ func (r *run) countOthers(result *tries.Result) {
 	}
 }
 
-// record notes how t has ended, unless it was a tunnel test.
+// record adds to the request's log entry how the try t has ended. It skips a tunnel test, which
+// only checks whether another exit reaches the site.
 func (r *run) record(t *tries.RoundTrip, e gatewayapi.Ending) {
 	if isTunnelTest := t == r.last && t.Exit != r.req.LastTry; !isTunnelTest {
 		r.req.Record.AddTry(t.Exit.Proxy(), t.Exit.ExitName(), t.Kind, e)
 	}
 }
 
-// failedEnding describes a try with a fault for the log of requests.
+// failedEnding describes how a failed try has ended, for the log of requests.
 func failedEnding(t *tries.RoundTrip, cause *message.Failure) gatewayapi.Ending {
 	switch {
 	case t.Stopped == tries.ClientLeft:
@@ -91,7 +104,7 @@ func failedEnding(t *tries.RoundTrip, cause *message.Failure) gatewayapi.Ending 
 	return failure.Ending(cause)
 }
 
-// ending describes a response with that status for the log of requests.
+// ending describes a response with the summary s and the given status, for the log of requests.
 func ending(s *site.Summary, status int) gatewayapi.Ending {
 	switch {
 	case s.Outcome == site.Failed && s.Result == site.OK:

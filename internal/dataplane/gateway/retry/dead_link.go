@@ -11,22 +11,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// Proxies report a host that is down in many ways, and some of those are also how a proxy or a site fails. For a host that has never worked,
-// this file takes them to mean that the host cannot be reached.
+// Proxies report a host that is down in many ways, and some of those ways look the same as a
+// failure of the proxy or of the site. If the host has never worked, the rules in this file take
+// such a failure to mean that the host cannot be reached.
 
 const (
-	// probeTime is enough for the operator to fail a proxy on three probes, and probePause spaces the tries meanwhile.
+	// probeTime is enough for the operator to fail a proxy on three probes, and probePause spaces
+	// the tries meanwhile.
 	probeTime, probePause = 3500 * time.Millisecond, 400 * time.Millisecond
-	// firstPageTime lets a site that limits with 503 serve its first page to another request, which shows that it works.
+	// firstPageTime is the minimum time before repeated error pages are taken for a dead link. In
+	// that time, a site that signals rate limits with 503 can serve its first page to another
+	// request, which shows that the site works.
 	firstPageTime = 3 * time.Second
 )
 
-// closedTunnel reports whether the proxy has accepted a connection, and has closed it instead of opening a tunnel.
+// closedTunnel reports whether the proxy has accepted a connection, and has closed it instead of
+// opening a tunnel.
 func closedTunnel(f *transport.Fault) bool {
 	return f.Cause == transport.Closed && f.Progress == transport.Connected && !f.Reused
 }
 
-// mayBeDeadLink reports whether a proxy can report a host that is down by e.
+// mayBeDeadLink reports whether the failure e is one of the ways in which a proxy reports that a
+// host is down.
 func mayBeDeadLink(e *Event) bool {
 	if e.wasInterrupted() {
 		return false
@@ -34,11 +40,14 @@ func mayBeDeadLink(e *Event) bool {
 	return closedTunnel(&e.Fault) || e.Fault.Sign() == site.NoConnection
 }
 
-// hasWorked reports whether the host is known to have worked. SiteHasWorked alone leaves out the sessions of a vendor.
+// hasWorked reports whether the host is known to have worked. It also checks GroupHasWorked,
+// because SiteHasWorked does not cover sessions through a vendor.
 func hasWorked(a *exits.Assessment) bool { return a.SiteHasWorked || a.GroupHasWorked }
 
-// readAsDeadLink turns a closed tunnel into a refused one, unless the proxy is the likelier cause. Only an inspected request can wait for
-// a probe, so any other needs a proxy that serves other hosts.
+// readAsDeadLink changes e from "the proxy has closed the connection instead of opening a tunnel"
+// to "the proxy could not reach the host", unless the proxy is the likelier cause. Only an
+// inspected request can wait for a health probe of the proxy. For any other request, e is therefore
+// changed only if the proxy serves other hosts.
 func readAsDeadLink(e *Event, inspected bool) {
 	if e.wasInterrupted() || !closedTunnel(&e.Fault) || hasWorked(&e.Assessment) {
 		return
@@ -46,6 +55,7 @@ func readAsDeadLink(e *Event, inspected bool) {
 	if !inspected && !e.ServesOthers {
 		return
 	}
+
 	e.Fault.Cause = transport.TunnelRefused
 	e.Fault.Status = http.StatusBadGateway
 	if inspected {
@@ -54,15 +64,18 @@ func readAsDeadLink(e *Event, inspected bool) {
 	}
 }
 
-// probeWait keeps a request from failing before probes have shown whether its proxies are broken, as when a vendor renews its list. The
-// request then waits for a working proxy like any other.
+// probeWait keeps a request from failing before the operator's health probes have shown whether its
+// proxies are broken, as they are when a vendor renews its proxy list. If they are, the request
+// waits for a working proxy like any other request.
 type probeWait struct {
-	// until is zero before the first failure that needs a probe. applies says that the latest try was such a failure, and was before until.
+	// until is zero before the first failure that needs a probe. applies says that the latest try
+	// was such a failure, and was before until.
 	until   time.Time
 	applies bool
 }
 
-// outlasts notes e, and reports whether the request goes on although the other rules have decided on a.
+// outlasts records e, and reports whether the request is retried while it waits for health probes,
+// although the other rules have decided in a that it fails.
 func (w *probeWait) outlasts(e *Event, a *Action, r *Request) bool {
 	if e.NeedsProbe && w.until.IsZero() {
 		w.until = e.Now.Add(probeTime)
@@ -70,6 +83,7 @@ func (w *probeWait) outlasts(e *Event, a *Action, r *Request) bool {
 	if e.Kind != NoExit {
 		w.applies = e.NeedsProbe && e.Now.Before(w.until) && e.Effort != breadth.Single
 	}
+
 	mayWait := r.Binding != Pinned && !r.BestEffort && !e.ClientLeft && e.Now.Add(probePause).Before(r.Deadline)
 	if a.Step != Fail || !w.applies || !mayWait {
 		return false
@@ -78,8 +92,10 @@ func (w *probeWait) outlasts(e *Event, a *Action, r *Request) bool {
 	return true
 }
 
-// errorPages counts the responses in a row that may be a proxy's own error page, for a host that has never worked. They are judged like
-// the site's, because some sites send 503 to some addresses. But they do not get the further tries that outlast a limit.
+// errorPages counts a request's consecutive responses that may be a proxy's own error page, for a
+// host that has never worked. These responses are judged as if they came from the site, because
+// some sites send 503 to some addresses. But the request does not get the additional tries that are
+// meant to outlast a rate limit.
 type errorPages struct {
 	count int
 	since time.Time
@@ -96,7 +112,9 @@ func (p *errorPages) update(e *Event) {
 	}
 }
 
-// showDeadLink reports whether the request has had enough of them, at the verdict e. A higher tier gets its chance first.
+// showDeadLink reports, when the verdict e arrives, whether the request has had enough error pages
+// to conclude that its host is down. It reports false while a higher tier of proxies can still be
+// tried.
 func (p *errorPages) showDeadLink(e *Event) bool {
 	hasHadEnough := p.count >= e.MaxTries && e.Now.Sub(p.since) >= firstPageTime
 	return hasHadEnough && !hasWorked(&e.Assessment) && !e.HasDearer

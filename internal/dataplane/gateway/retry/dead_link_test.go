@@ -52,7 +52,8 @@ func TestDeadLink_ARequestOutlastsTheProbesOfAListThatItsVendorRenews(t *testing
 			page, 4, []played{closedSocket}, "retry if free (unclear)",
 		},
 		"a proxy that reports the dead host ends the wait": {
-			page, 1, []played{closedSocket, deadHost}, "retry in 400ms (unclear), fail destination_unavailable (unclear)",
+			page, 1, []played{closedSocket, deadHost},
+			"retry in 400ms (unclear), fail destination_unavailable (unclear)",
 		},
 		"so does the lack of a working proxy": {
 			page, 1, []played{closedSocket, noExit}, "retry in 400ms (unclear), fail destination_unavailable",
@@ -76,7 +77,9 @@ func TestDeadLink_ARequestOutlastsTheProbesOfAListThatItsVendorRenews(t *testing
 }
 
 func TestDeadLink_AProxysUnmarked503GetsNoPatienceOfALimit(t *testing.T) {
-	errorPage := played{Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Failed, Name: "503"}, MayBeErrorPage: true}}
+	errorPage := played{
+		Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Failed, Name: "503"}, MayBeErrorPage: true},
+	}
 	checkStories(t, map[string]story{
 		"the tries end with maxTries": {
 			page, 2, []played{errorPage, held, errorPage, held.after(firstPageTime)}, "verdict, retry, verdict, replay",

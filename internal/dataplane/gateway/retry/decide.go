@@ -11,33 +11,40 @@ import (
 )
 
 const (
-	// maxFailedExits bounds the exits that may fail one request in a row, and also the tries that the gateway itself cuts.
+	// maxFailedExits limits how many exits in a row may fail for one request. It also limits the
+	// request's tries that the gateway itself aborts.
 	maxFailedExits = 3
-	// maxUnserved bounds the IDs that one request tries although their vendor has no exit for them.
+	// maxUnserved limits how many IDs of a rotating proxy one request tries when the vendor
+	// responds that it has no exit for the ID.
 	maxUnserved = 5
-	// maxForged bounds the exits that may show one request a bad certificate for a site that has worked.
+	// maxForged limits how many exits one request tries when they present a bad certificate for a
+	// site that has worked before.
 	maxForged = 6
-	// connectTimeouts is how many dial timeouts those tries may take together.
+	// connectTimeouts is how many dial timeouts the failed tries of one request may take together.
 	connectTimeouts = 2
-	// maxForbidden is through how many exits a URL is tried although their controls are normal. The second try gets past a random 403.
+	// maxForbidden is through how many exits a rejected URL is tried when control requests through
+	// those exits get normal responses. The second try gets past a random 403.
 	maxForbidden = 2
-	// triesPerTier is after how many tries that have failed, or were blocked without refusing an exit, a request moves up a tier. Some
-	// sites drop the packets of whole networks.
+	// triesPerTier is after how many unsuccessful tries a request moves up to a higher tier of
+	// proxies. A try counts if it has failed, or if it was blocked without the exit being found to
+	// be refused. Failed tries count because some sites drop the packets of whole networks.
 	triesPerTier = 2
 
-	// maxFree bounds the tries that do not count against maxTries, because their exit or their login was the cause.
-	// The first quickFree of them follow each other at once, or quickEnds if the site has stated an end.
-	// That gets a request past a list that is mostly banned, without sending one URL through every exit of a large one.
+	// maxFree bounds the tries that do not count against maxTries, because their exit or their
+	// login was the cause. The first quickFree of them follow each other at once, or quickEnds if
+	// the site has stated an end. That gets a request past a list that is mostly banned, without
+	// sending one URL through every exit of a large one.
 	maxFree, quickFree, quickEnds = 32, 8, 4
-	// quickAsGuest takes the place of quickFree for a host that only seems to belong to a platform.
+	// quickAsGuest replaces quickFree, the number of retries without a pause, for a host that has
+	// served no page yet and only seems to belong to a hosting platform.
 	quickAsGuest = 2
 )
 
-// Decide says what follows e for a request in the state s. The rules for failures are in
-// decide_failures.go, chance.go, dead_link.go, same_exit.go and proxy_outage.go, and the rules for
-// rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and
-// stated_tries.go and per_request.go have the last word. history.go then works out which exits the
-// next try may use.
+// Decide returns the new state of a request and its next action, given its state s and the event e.
+// The rules for failures are in decide_failures.go, chance.go, dead_link.go, same_exit.go and
+// proxy_outage.go, and the rules for rejections are in decide_rejections.go and tied_link.go.
+// effort.go shortens or extends both, and stated_tries.go and per_request.go can override all the
+// other rules. history.go then works out which exits the next try may use.
 func Decide(s State, e Event) (State, Action) {
 	was := s.nextTry()
 	s.history.learn(&e, was)
@@ -49,23 +56,29 @@ func Decide(s State, e Event) (State, Action) {
 		a = s.applyRules(&e)
 		a = s.history.link.steer(&e, s.blocked.sign, a)
 	}
+
 	s.history.follow(&e, &a, was)
-	if was.tunnelTest && !s.testsTunnel() { // the test may have gone up the tiers, and its session has not
+	if was.tunnelTest && !s.testsTunnel() {
+		// The tunnel test has ended. It may have moved to higher tiers, but its session has not.
 		s.history.tiers.returnToLowest()
 	}
 	return s, a
 }
 
 func (s *State) applyRules(e *Event) Action {
-	if e.SiteHasWorked { // the tries from before the site had ever worked say nothing about the URL
+	if e.SiteHasWorked {
+		// Tries from before the site had ever worked say nothing about the URL, so they no longer
+		// count against maxTries.
 		s.blocked.spent -= s.blocked.early
 		s.blocked.early = 0
 	}
+
 	spent := s.blocked.spent
 	s.stated.update(e)
 	s.paid.update(e)
 	s.errorPages.update(e)
 	s.noteOutage(e)
+
 	var a Action
 	switch e.Kind {
 	case NoExit:
@@ -74,7 +87,8 @@ func (s *State) applyRules(e *Event) Action {
 		a = s.afterFailure(e)
 	case Opened, Normal:
 		a.Step = Relay
-		if s.testsTunnel() { // the site is up, so the session moves
+		if s.testsTunnel() {
+			// The tunnel test has shown that the site is up, so the session moves to another exit.
 			s.failures.tunnelTestFor = nil
 			a.Step = Retry
 		}
@@ -85,6 +99,7 @@ func (s *State) applyRules(e *Event) Action {
 	case HostServes, HostStillFails:
 		a.Step = Retry
 	}
+
 	if !e.SiteHasWorked && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
 		s.blocked.early += s.blocked.spent - spent
 	}
@@ -96,7 +111,8 @@ func (s *State) applyRules(e *Event) Action {
 	return withinPaidTries(s, e, s.withinStatedTries(e, a))
 }
 
-// afterAdvice follows what has changed while the request has looked for an exit.
+// afterAdvice acts on the advice that package exits returns when the situation has changed while
+// the request was looking for an exit.
 func (s *State) afterAdvice(e *Event) Action {
 	a := Action{Step: ChooseAgain}
 	switch e.Advice {
@@ -112,8 +128,10 @@ func (s *State) afterAdvice(e *Event) Action {
 	return a
 }
 
-// giveUp ends the tries with response, unless the site has given a better response. The request first
-// waits for the end of an outage of its proxies, and a session that has moved up in vain first returns.
+// giveUp ends the tries. The client gets the error in the argument response, unless an earlier try
+// has got a better response from the site. Before that, a request whose proxies have an outage
+// waits for the outage to end, and a session that has moved to a higher tier without success moves
+// back down.
 func (s *State) giveUp(e *Event, response *message.Failure) Action {
 	response = cmp.Or(s.failures.tunnelTestFor, response)
 	s.failures.tunnelTestFor = nil
@@ -136,9 +154,12 @@ func (s *State) giveUp(e *Event, response *message.Failure) Action {
 }
 
 func (s *State) afterRefusal(e *Event) Action {
-	if e.Refusal.Code == failure.CodeBudgetExhausted { // it may be why the last try was cut
+	if e.Refusal.Code == failure.CodeBudgetExhausted {
+		// The exhausted Budget may be why the last try was aborted, so the client is told about the
+		// Budget.
 		return s.giveUp(e, e.Refusal)
 	}
+
 	mayGoOn := !e.ClientLeft && !s.testsTunnel()
 	// Without another exit, the exits that have failed may be worth another try.
 	if pause := s.failures.retry; pause > 0 && mayGoOn && e.Now.Add(pause).Before(s.Deadline) {
@@ -146,6 +167,7 @@ func (s *State) afterRefusal(e *Event) Action {
 		s.failures.again = false
 		return Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(pause)}
 	}
+
 	if s.failures.again && mayGoOn {
 		s.failures.again = false
 		return Action{Step: Retry, next: sameExits}

@@ -8,21 +8,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// remedy is what could help after a failure.
+// remedy is the kind of retry that could help after a failed try.
 type remedy uint8
 
 const (
 	noRemedy remedy = iota
-	// sameExit tries again over a new connection, through any exit that suits.
+	// sameExit tries again over a new connection. Any suitable exit may be used, including the exit
+	// that has just failed.
 	sameExit
-	// otherExit tries another exit, and moves the session to it if there is one.
+	// otherExit tries another exit. If the request has a session, the session moves to that exit.
 	otherExit
-	// testTunnelFirst looks for another exit that reaches the site, and moves the session only if there is one. A site that is down
-	// therefore moves no session.
+	// testTunnelFirst looks for another exit that reaches the site, and moves the session only if
+	// such an exit is found. A site that is down therefore moves no session.
 	testTunnelFirst
 )
 
-// failedTry is a failure with what follows from the state of its request.
+// failedTry is the event of a failed try, together with the conclusions that depend on the state of
+// its request.
 type failedTry struct {
 	// Event is a copy, because a pointer would move the event of every request to the heap.
 	Event
@@ -30,9 +32,11 @@ type failedTry struct {
 	blame exits.Blame
 	// sent says that the site may have the request, and repeatable that it may get it again.
 	sent, repeatable bool
-	// spent says that the request has been sent as often as its Site allows, and late that too little time is left for another try.
+	// spent says that the request has been sent as often as its Site allows, and late that too
+	// little time is left for another try.
 	spent, late bool
-	// unreachable says that an inspected request without a session cannot reach its site, and nothing is known about that.
+	// unreachable says that an inspected request without a session could not reach its site, and
+	// that the reason is not known.
 	unreachable bool
 }
 
@@ -52,7 +56,9 @@ func (s *State) afterFailure(e *Event) Action {
 	if s.isBrief(e) {
 		return s.afterBriefFailure(e)
 	}
-	if e.Kind == BrokenOff { // some sites end every response too early, and some clients accept that
+	if e.Kind == BrokenOff {
+		// Some sites end every response too early, and some clients accept that, so the client is
+		// still owed a response.
 		s.blocked.responses++
 		s.phase = owingResponse
 	}
@@ -83,7 +89,8 @@ func (s *State) afterFailure(e *Event) Action {
 		a = s.giveUp(e, t.cause)
 	case sameExit:
 		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.SiteHasWorked {
-			a.NotBefore = s.resumeAfter(forLimit.after(s.blocked.spent-1), e.Now) // the site may limit by closing connections
+			// The site may enforce a rate limit by closing connections, so the retry is delayed.
+			a.NotBefore = s.resumeAfter(forLimit.after(s.blocked.spent-1), e.Now)
 		}
 	case otherExit:
 		if s.failures.exits >= triesPerTier && e.HasDearer && t.blame != exits.BlameCertificate {
@@ -101,7 +108,8 @@ func (s *State) afterFailure(e *Event) Action {
 	return a
 }
 
-// waitAfter lets the request wait for another exit only if nothing about t suggests that the site is down.
+// waitAfter says whether the request waits for another exit after the failed try t. It waits only
+// if nothing about t suggests that the site is down.
 func (s *State) waitAfter(t *failedTry) exits.Wait {
 	connectionBroke := t.cause == failure.SiteReset || t.cause == failure.SiteHandshake || t.mayBeForged()
 	siteMayWork := connectionBroke || t.blame == exits.BlameProxy || t.blame == exits.BlameNobody
@@ -113,27 +121,37 @@ func (s *State) waitAfter(t *failedTry) exits.Wait {
 	return exits.NoWait
 }
 
-// mayCountAtSite reports whether the site may have got the request, or may have turned its connection away.
+// mayCountAtSite reports whether the site may have got the request, or may have turned its
+// connection away.
 func (t *failedTry) mayCountAtSite() bool { return t.sent || t.unreachable }
 
-// isFinal reports whether the site may have a request that it must not get again.
+// isFinal reports whether a retry is ruled out because the site may have received the request, and
+// the request must not be sent twice.
 func (t *failedTry) isFinal() bool { return t.sent && !t.repeatable }
 
 func (s *State) assess(e *Event) failedTry {
 	f := &e.Fault
-	t := failedTry{Event: *e, sent: f.Progress >= transport.Sent, late: s.failures.deadline.Sub(e.Now) < s.DialTimeout/3}
+	t := failedTry{
+		Event: *e,
+		sent:  f.Progress >= transport.Sent,
+		late:  s.failures.deadline.Sub(e.Now) < s.DialTimeout/3,
+	}
 	if f.Progress != transport.Answered {
 		isSafePlain := s.Repeat == IfUnanswered && !s.inspected()
 		t.repeatable = s.Repeat == Always || isSafePlain
 	}
+
 	t.cause, t.blame = diagnose(&t, s.inspected())
-	if t.blame == exits.BlameRoute && t.repeatable { // any other request may have been sent, because a site can imitate the proxy's response
+	if t.blame == exits.BlameRoute && t.repeatable {
+		// Only a repeatable request is treated as not sent. Any other request may have reached the
+		// site, because a site can imitate the proxy's error response.
 		t.sent = false
 	}
 	return t
 }
 
-// describe is assess, and counts the try against the Site's maxTries unless the site cannot have been the cause.
+// describe returns the same assessment of a failed try as assess. It also counts the try against
+// the Site's maxTries, unless the site cannot have been the cause.
 func (s *State) describe(e *Event) failedTry {
 	t, f := s.assess(e), &e.Fault
 	closedWhileIdle := f.Reused && f.Cause != transport.TimedOut
@@ -143,7 +161,8 @@ func (s *State) describe(e *Event) failedTry {
 	return t
 }
 
-// afterUnreachable has control requests find out why a site that has worked cannot be reached.
+// afterUnreachable handles a failure to reach a site that has worked before. It asks for control
+// requests, which find out the cause.
 func (s *State) afterUnreachable(e *Event) Action {
 	t := s.assess(e)
 	a := Action{Step: AwaitVerdict}
@@ -152,19 +171,22 @@ func (s *State) afterUnreachable(e *Event) Action {
 	} else {
 		s.failures = failures{last: t.cause, wait: exits.WaitForAny}
 	}
+
 	a.Suspect = s.suspicion(e, a.Step == AwaitVerdict)
 	a.Cause = t.cause
 	return a
 }
 
-// remedy says what could help after t. It can correct the blame of t.
+// remedy returns the kind of retry that could help after the failed try t. It may also correct
+// t.blame.
 func (s *State) remedy(t *failedTry) remedy {
 	f := &s.failures
 	switch {
-	case t.ClientLeft, t.Aborted != nil, t.Fault.Cause == transport.Withheld, t.isFinal(), t.blame == exits.BlameSite, s.Binding == Pinned && t.blame != exits.BlameNobody:
+	case t.ClientLeft, t.Aborted != nil, t.Fault.Cause == transport.Withheld, t.isFinal(),
+		t.blame == exits.BlameSite, s.Binding == Pinned && t.blame != exits.BlameNobody:
 	// Another try is not wanted, not allowed, or would fail in the same way.
 	case t.blame == exits.BlameNobody:
-		// The connection was stale, or the gateway has cut it.
+		// An idle connection turned out to be closed, or the gateway itself has aborted the try.
 		if f.mayCutAgain() {
 			return sameExit
 		}
@@ -175,31 +197,35 @@ func (s *State) remedy(t *failedTry) remedy {
 		// An exit of the other address family may have a route.
 		return sameExit
 	case t.cause == failure.SiteReset && s.inSession() && !t.spent:
-		// A new connection through the same exit shows whether the proxy has died, and then moves the session.
+		// A new connection through the same exit shows whether the proxy has died, and then moves
+		// the session.
 		t.blame = exits.BlameNobody
 		return sameExit
 	case s.inspected() && t.mayCountAtSite() && !t.blame.Certain():
-		// The site may be the cause, so its maxTries applies.
+		// The site may be the cause, so the Site's maxTries limits the retries.
 		if !t.spent && !s.inSession() {
 			return otherExit
 		}
 	case t.mayBeForged() && f.exits+1 < maxForged && !t.late && !s.inSession():
-		// Many entries of a list can forge certificates, and their tries do not reach the site.
+		// In a proxy list, many proxies may forge certificates. Tries through them do not reach the
+		// site, so more exits are tried.
 		return otherExit
 	case f.exits+1 >= maxFailedExits, t.late, s.Binding == StrictSession:
-		// The request has no exit or no time left.
+		// The request may try no further exit, or has no time left.
 	case t.OutsideSession && !t.showsBrokenProxy():
-		// The exit may still work for the session's own site.
+		// The request is for a host outside the session's site, and the exit may still work for the
+		// session's own site.
 	case !s.inSession(), t.blame.Certain():
 		return otherExit
 	case !t.sent, t.blame == exits.BlameRoute:
-		// A site that is down must move no session.
+		// The session must not move just because the site is down, so a tunnel test first checks
+		// whether another exit reaches the site.
 		return testTunnelFirst
 	}
 	return noRemedy
 }
 
-// add counts t, and notes whether the next try waits for an exit.
+// add counts the failed try t, and records whether the next try waits for an exit.
 func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.wait = wait
 	f.again = help == otherExit && t.isWorthRepeating()
@@ -207,16 +233,20 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	if t.unreachable && help == otherExit {
 		f.retry = forRecovery.after(f.exits)
 	}
+
 	if t.blame == exits.BlameNobody {
 		f.stale = true
 		if t.Cut {
 			f.cuts++
 		}
-		if t.Cut && t.sent { // the client has been waiting already
+		if t.Cut && t.sent {
+			// The client has already waited for this try, so it gets this error if no other try
+			// follows.
 			f.last = t.cause
 		}
 		return
 	}
+
 	if t.blame == exits.BlameID {
 		f.unserved++
 		if help == sameExit {
@@ -224,6 +254,7 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 		}
 		t.blame = exits.BlameAllIDs
 	}
+
 	f.last = t.cause
 	if t.blame == exits.BlameRoute && f.unroutable < maxFree {
 		f.unroutable++

@@ -22,7 +22,8 @@ func TestFailures_OnlyTriesThatMayHaveReachedTheSiteSpendMaxTries(t *testing.T) 
 			page, 2, []played{silence.reused(), reset}, "retry if free (unclear), last resort (unclear)",
 		},
 		"a plain GET has no maxTries, and fails three exits": {
-			get, 9, times(3, reset), "retry if free (suspected), retry if free (suspected), fail upstream_failed (suspected)",
+			get, 9, times(3, reset),
+			"retry if free (suspected), retry if free (suspected), fail upstream_failed (suspected)",
 		},
 		"a session's resets end with maxTries": {
 			bound(page, Session), 2, times(2, reset), "retry (nobody), fail connection_terminated (unclear)",
@@ -46,7 +47,8 @@ func TestFailures_ARequestThatTheSiteMayHaveIsRepeatedOnlyIfThatIsSafe(t *testin
 			search, 4, []played{reset}, "retry if free (suspected)",
 		},
 		"not an inspected one whose body is gone": {
-			Request{Mode: InspectedPlain, Repeat: IfUnanswered}, 4, []played{reset}, "fail connection_terminated (unclear)",
+			Request{Mode: InspectedPlain, Repeat: IfUnanswered}, 4, []played{reset},
+			"fail connection_terminated (unclear)",
 		},
 		"a site can imitate a proxy that has no route": {
 			post, 4, []played{fault(transport.Unroutable, transport.Sent)}, "fail destination_ip_unroutable (route)",
@@ -123,13 +125,15 @@ func TestFailures_ASiteThatHasNeverWorkedGetsTimeToRecover(t *testing.T) {
 			page, 4, []played{deadHost, noExit.left()}, "retry if free (unclear), fail destination_unavailable",
 		},
 		"no pause outlasts the wait": {
-			page, 4, []played{deadHost, deadHost.after(time.Minute)}, "retry if free (unclear), retry if free (unclear)",
+			page, 4, []played{deadHost, deadHost.after(time.Minute)},
+			"retry if free (unclear), retry if free (unclear)",
 		},
 		"a higher tier needs no pause": {
 			page, 4, times(2, deadHost.dearer()), "retry if free (unclear), retry higher if free (unclear)",
 		},
 		"an advert holds up no page": {
-			advert, 4, times(3, deadHost), "retry if free (unclear), retry if free (unclear), fail destination_unavailable (unclear)",
+			advert, 4, times(3, deadHost),
+			"retry if free (unclear), retry if free (unclear), fail destination_unavailable (unclear)",
 		},
 		"a session pauses between resets, which may be a limit": {
 			bound(page, Session), 4, times(2, reset), "retry (nobody), retry in 500ms (nobody)",
@@ -141,7 +145,8 @@ func TestFailures_ASiteThatHasNeverWorkedGetsTimeToRecover(t *testing.T) {
 			bound(page, Session), 4, times(2, reached(brokenOff)), "retry (nobody), retry (nobody)",
 		},
 		"a session tests another exit before it gives up": {
-			bound(page, Session), 4, fourTimes(deadHost, opened), thrice + "retry testing if free (unclear), retry if free",
+			bound(page, Session), 4, fourTimes(deadHost, opened),
+			thrice + "retry testing if free (unclear), retry if free",
 		},
 		"a failed handshake is worth waiting for another exit": {
 			page, 4, []played{badHandshake.signed()}, "retry (unclear)",
@@ -175,7 +180,8 @@ func TestFailures_FurtherExitsAreTriedWithinBounds(t *testing.T) {
 	const late = connectTimeouts*dialTimeout - time.Second
 	checkStories(t, map[string]story{
 		"forged certificates": {
-			page, 4, times(maxForged, reached(untrusted)), "... retry (certificate), fail tls_certificate_error (certificate)",
+			page, 4, times(maxForged, reached(untrusted)),
+			"... retry (certificate), fail tls_certificate_error (certificate)",
 		},
 		"forged certificates that take long": {
 			page, 4, []played{reached(untrusted).after(late)}, "fail tls_certificate_error (certificate)",
@@ -190,7 +196,8 @@ func TestFailures_FurtherExitsAreTriedWithinBounds(t *testing.T) {
 			tunnel, 4, []played{noID.after(late)}, "fail no_exit (all IDs)",
 		},
 		"a long list of IPv6 exits for an IPv4 site": {
-			tunnel, 4, times(maxFree+maxFailedExits, unroutable), "... retry (route), fail destination_ip_unroutable (route)",
+			tunnel, 4, times(maxFree+maxFailedExits, unroutable),
+			"... retry (route), fail destination_ip_unroutable (route)",
 		},
 		"IPv6 exits that take long": {
 			tunnel, 4, []played{unroutable.after(late)}, "fail destination_ip_unroutable (route)",
@@ -210,7 +217,8 @@ func TestFailures_OnlyASilentPageGetsALastResort(t *testing.T) {
 			advert, 4, []played{silence, noExit}, "retry if free (unclear), fail http_response_timeout",
 		},
 		"nor a page whose proxy has frozen before it was sent": {
-			page, 4, []played{fault(transport.TimedOut, transport.Connected), noExit}, "retry if free (suspected), fail upstream_timeout",
+			page, 4, []played{fault(transport.TimedOut, transport.Connected), noExit},
+			"retry if free (suspected), fail upstream_timeout",
 		},
 		"nor one whose response has stopped in its head": {
 			page, 4, []played{fault(transport.TimedOut, transport.Answered)}, "fail http_response_timeout (unclear)",

@@ -21,16 +21,20 @@ func (s *State) afterRejection(e *Event) Action {
 	if s.inSession() {
 		s.sessionTier.askForVerdict()
 	}
+
 	a := Action{Step: AwaitVerdict}
 	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.HasRetryAfter
 	onlyExitRefused := s.Binding == StrictSession && e.Sign.Outcome == site.Refused && !saysLimit
 	if !s.mayRepeat(e.MaxTries) || onlyExitRefused {
 		a.Step = Relay
-	} else { // the site can be reached, so the earlier failures count no more
+	} else {
+		// The site has responded, so the earlier failures to reach it no longer count.
 		s.blocked.responses++
 		s.failures = failures{}
 	}
-	// The resource of another site's page bans nothing, but still heeds a limit.
+
+	// The rejection of a third-party resource of a page causes no ban, but it is still reported if
+	// it signals a rate limit.
 	isEvidence := !s.BestEffort || saysLimit
 	if !s.phase.isLast() && isEvidence {
 		a.Suspect = s.suspicion(e, a.Step == AwaitVerdict)
@@ -38,8 +42,9 @@ func (s *State) afterRejection(e *Event) Action {
 	return a
 }
 
-// suspicion describes the rejection that package blocks judges. It spares control requests, except on the last try of a request that waits for
-// its verdict, and for an image that has too little time for further tries.
+// suspicion describes the rejection e so that package blocks can judge it. It lets blocks guess the
+// cause instead of sending a control request, with two exceptions: the last try of a request that
+// waits for its verdict, and an image that has too little time left for further tries.
 func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
 	b := &s.blocked
 	b.sign = e.Sign
@@ -51,14 +56,22 @@ func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
 	case !awaited:
 		guesses = 1
 	}
-	return &exits.Suspect{Sign: e.Sign, RetryAfter: e.RetryAfter, Guesses: guesses, Last: !awaited, NeedsProof: awaited && !s.stated.hasLeft(2)}
+
+	return &exits.Suspect{
+		Sign:       e.Sign,
+		RetryAfter: e.RetryAfter,
+		Guesses:    guesses,
+		Last:       !awaited,
+		NeedsProof: awaited && !s.stated.hasLeft(2),
+	}
 }
 
 func (s *State) afterVerdict(e *Event) Action {
 	switch v := e.Verdict; {
 	case s.sessionTier.isInHigherTier(e) && v != blocks.ExitRefused:
 		return s.abandon(e)
-	case v == blocks.Undecided, e.Final, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
+	case v == blocks.Undecided, e.Final,
+		v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
 		return s.abandon(e)
 	case s.errorPages.showDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
 		return s.abandon(e)
@@ -76,7 +89,9 @@ func (s *State) abandon(e *Event) Action {
 	return s.giveUp(e, cmp.Or(s.failures.last, failure.NothingFree))
 }
 
-// afterExitsFault makes the try free for as long as the request may wait, because it says nothing about the URL so far.
+// afterExitsFault handles a rejection for which the exit is the likely cause. Until the request's
+// deadline, such a try does not count against maxTries, because it says nothing about the URL so
+// far.
 func (s *State) afterExitsFault(e *Event) Action {
 	b := &s.blocked
 	b.free++
@@ -84,57 +99,79 @@ func (s *State) afterExitsFault(e *Event) Action {
 		b.forbidden = 0
 		b.extra = 0
 	}
+
 	b.wait = exits.WaitForAny
 	if free := e.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(e.MaxTries) {
 		return s.abandon(e)
 	}
+
 	var pause time.Duration
 	switch {
-	case e.Verdict == blocks.ExitRefused: // the next exit is a new start
-	case b.sign.HasRetryAfter && b.free >= quickEnds: // a site may state the same near end for ever
+	case e.Verdict == blocks.ExitRefused:
+		// The site refuses this exit, which says nothing about the next exit, so no pause is
+		// needed.
+	case b.sign.HasRetryAfter && b.free >= quickEnds:
+		// A site may keep sending the same short Retry-After for ever, so the pauses grow.
 		pause = forFalseEnd.after(b.free - quickEnds)
-	case e.Guest && b.free >= quickAsGuest: // the host may reject everybody, so other hosts are the better tests of the platform
+	case e.Guest && b.free >= quickAsGuest:
+		// This host may reject every client, so the request pauses, and requests for the platform's
+		// other hosts test the platform instead.
 		pause = forGuest.after(b.free - quickAsGuest)
-	case b.free > quickFree: // the limit is probably not per address, and a long list must not use up the tries
+	case b.free > quickFree:
+		// The rate limit is probably not per address. The request pauses, so that it does not use
+		// up its tries on a long list of exits.
 		pause = forLimit.after((b.free - quickFree) / 3)
-	case e.Verdict == blocks.ProbablyOccasional && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries: // the next try may be the last
+	case e.Verdict == blocks.ProbablyOccasional && b.byChance > 0 &&
+		b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries:
+		// The next try may be the request's last, so the pause is long enough to outlast a quota
+		// per second.
 		pause = e.restOf(lastPause)
-	case e.Strikes > 0 && e.Verdict != blocks.Paused: // the next exit alone has not helped
+	case e.Strikes > 0 && e.Verdict != blocks.Paused:
+		// Changing the exit without a pause has not helped.
 		pause = e.restOf(forRecovery.after(e.Strikes - 1))
 	}
 	return Action{Step: Retry, NotBefore: s.resumeAfter(pause, e.Now)}
 }
 
-// afterChance tries again after a short pause. Only a refusal may be better in a higher tier.
+// afterChance handles a rejection that was judged to be random. It tries again after a short pause.
+// It moves to a higher tier of proxies only after a refusal, because only then may that tier do
+// better.
 func (s *State) afterChance(e *Event) Action {
 	b := &s.blocked
 	pause := e.restOf(forLuck.after(b.byChance + e.Strikes))
-	if b.sign.Outcome == site.Limited { // the limit may be on a part of the site
+	if b.sign.Outcome == site.Limited {
+		// The rate limit may apply to only a part of the site, so Retry-After is obeyed.
 		pause = max(pause, b.retryAfter)
 	}
 	b.byChance++
 	b.spent++
 	b.wait = exits.WaitForAny
+
 	left := e.MaxTries - b.spent - e.Strikes + e.ExtraTries
 	if left == 1 && b.sign.Outcome == site.Limited && e.Now.Add(lastPause).Before(s.Deadline) {
 		pause = max(pause, e.restOf(lastPause))
 	}
+
 	resume := e.Now.Add(pause)
 	if left <= 0 || resume.After(s.Deadline) {
 		return s.abandon(e)
 	}
+
 	mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.HasRetryAfter && e.ExtraTries == 0
 	movesUp := mayBeNetwork && e.HasDearer && left == 1
 	if !movesUp {
 		return Action{Step: Retry, NotBefore: resume}
 	}
-	if !e.ExitNotCleared { // the exit was not the cause, so this is the one paid try of a forbidden URL
+	if !e.ExitNotCleared {
+		// The exit was not the cause, so the URL counts as forbidden, and gets only one try in the
+		// higher, more expensive tier.
 		b.extra |= policy.Above(e.Tier)
 	}
 	return Action{Step: Retry, NotBefore: resume, next: higherTier}
 }
 
-// afterForbidden follows a refusal for which the URL may be to blame.
+// afterForbidden decides what to do after a refusal for which the URL, rather than the exit, may be
+// to blame.
 func (s *State) afterForbidden(e *Event) Action {
 	b := &s.blocked
 	extra := b.extra.Has(e.Tier)
@@ -142,11 +179,14 @@ func (s *State) afterForbidden(e *Event) Action {
 		b.extra |= policy.Above(e.Tier)
 		b.forbidden++
 	}
+
 	rejectsMany := e.ExtraTries > 0 && e.SiteHasWorked && !e.Unpromising && !s.HasBody
 	looksLikeLimit := b.sign.HasRetryAfter || rejectsMany
 	mayBeLimit := e.Verdict == blocks.Unknown && looksLikeLimit
 	excused := 0
-	// A stated end from a group that works is worth more patience than a higher tier is worth its price.
+
+	// If a site that works through this group of exits sends Retry-After, it is better to keep
+	// retrying in this tier than to pay for a higher tier.
 	statesLimit := b.sign.HasRetryAfter && rejectsMany
 	worthPatience := !e.HasDearer || statesLimit
 	if mayBeLimit && worthPatience {
@@ -161,16 +201,19 @@ func (s *State) afterForbidden(e *Event) Action {
 		}
 		return s.abandon(e)
 	}
+
 	later := Action{Step: Retry, NotBefore: s.resumeAfter(forRecovery.after(b.spent-1), e.Now)}
 	tierHasFailed := e.Unpromising || b.inTier >= triesPerTier
 	staysInTier := !e.HasDearer || mayBeLimit
 	switch {
 	case s.inSession() && b.forbidden < maxForbidden:
-		// Another request may soon find a page that shows whether the exit is refused, and a control may just have got past a limit.
+		// The session tries again later: another request may soon find a page that shows whether
+		// the exit is refused, and a control request may have got past a rate limit by luck.
 		b.wait = exits.WaitForAny
 		return later
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
-	// A URL is no reason to move a session, and another exit could only get the login form.
+	// A forbidden URL is no reason to move a session. A logged-in request would only get the login
+	// form through another exit.
 	case tierHasFailed && !staysInTier, e.HasDearer && b.spent+1 == e.MaxTries+excused:
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		b.inTier = 0
@@ -179,7 +222,8 @@ func (s *State) afterForbidden(e *Event) Action {
 	case b.forbidden >= maxForbidden:
 	// The URL is forbidden through every exit that was worth trying.
 	case e.Verdict == blocks.Unknown && staysInTier:
-		// It may be a limit that the controls have met too.
+		// The rejection may be a rate limit that the control requests have run into too, so the
+		// retry is delayed.
 		return later
 	default:
 		return Action{Step: Retry}

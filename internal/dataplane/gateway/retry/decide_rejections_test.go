@@ -102,16 +102,19 @@ func TestRejections_AnUnexplained403GetsPatienceOnlyIfItLooksLikeALimit(t *testi
 			page, 2, []played{blocked, busy, blocked, reached(forbidden).excused(1)}, "... verdict, replay",
 		},
 		"a stated end keeps the request in its tier": {
-			page, 4, times(2, blockedForNow, unknown.dearer()), "verdict, retry in 250ms if free, verdict, retry in 500ms if free",
+			page, 4, times(2, blockedForNow, unknown.dearer()),
+			"verdict, retry in 250ms if free, verdict, retry in 500ms if free",
 		},
 		"but earns no further tries where a higher tier is at hand": {
 			page, 2, []played{blockedForNow, unknown.dearer().excused(1)}, "verdict, retry higher if free",
 		},
 		"unless the group works": {
-			page, 2, times(2, blockedForNow, busy.dearer()), "verdict, retry in 250ms if free, verdict, retry higher if free",
+			page, 2, times(2, blockedForNow, busy.dearer()),
+			"verdict, retry in 250ms if free, verdict, retry higher if free",
 		},
 		"any other refusal moves up after two tries": {
-			page, 9, times(2, blocked, reached(unknown).dearer()), "verdict, retry if free, verdict, retry higher if free",
+			page, 9, times(2, blocked, reached(unknown).dearer()),
+			"verdict, retry if free, verdict, retry higher if free",
 		},
 		"and after one if the group seems to be blocked": {
 			page, 9, []played{blocked, unknown.dearer().unpromising()}, "verdict, retry higher if free",
@@ -132,7 +135,8 @@ func TestRejections_AForbiddenURLCostsFewTries(t *testing.T) {
 			bound(page, Login), 4, []played{blocked, unknown}, "verdict, retry in 250ms if free",
 		},
 		"a response that breaks off in its head is not hidden by an earlier refusal": {
-			page, 4, []played{blocked, forbidden, fault(transport.Garbled, transport.Answered)}, "... fail http_protocol_error (site)",
+			page, 4, []played{blocked, forbidden, fault(transport.Garbled, transport.Answered)},
+			"... fail http_protocol_error (site)",
 		},
 	})
 }
@@ -150,7 +154,9 @@ func TestRejections_AskForTheEvidenceThatTheRequestIsWorth(t *testing.T) {
 		"an advert's 403 bans nothing":           {advert, 4, []played{blocked}, noEvidence},
 		"its 429 is heeded":                      {advert, 4, []played{limited(0)}, spares},
 		"so is its 403 with a stated end":        {advert, 4, []played{blockedForNow}, spares},
-		"a last resort may use a banned exit":    {page, 4, []played{blocked.large(), judged(blocks.Undecided), blocked}, noEvidence},
+		"a last resort may use a banned exit": {
+			page, 4, []played{blocked.large(), judged(blocks.Undecided), blocked}, noEvidence,
+		},
 	} {
 		turns, got := playTurns(s.request, s.maxTries, s.events), spares
 		switch suspect := turns[len(turns)-1].action.Suspect; {
@@ -161,6 +167,7 @@ func TestRejections_AskForTheEvidenceThatTheRequestIsWorth(t *testing.T) {
 		case suspect.Guesses == 0:
 			got = needsControl
 		}
+
 		if got != s.want {
 			t.Errorf("%s: got %q, want %q", name, got, s.want)
 		}

@@ -18,12 +18,15 @@ const (
 	fieldRule   = "X-Egress-Rule"
 )
 
-// isOwnField keeps a site from speaking for the gateway.
+// isOwnField reports whether f is one of the header fields that the gateway itself sets. Such
+// fields are removed from a site's response, so that a site cannot forge them.
 func isOwnField(f message.Field) bool {
-	return f.Is(fieldProxy) || f.Is(fieldExit) || f.Is(fieldTries) || f.Is(fieldResult) || f.Is(fieldRule) || f.Is(gatewayapi.MovedField)
+	return f.Is(fieldProxy) || f.Is(fieldExit) || f.Is(fieldTries) ||
+		f.Is(fieldResult) || f.Is(fieldRule) || f.Is(gatewayapi.MovedField)
 }
 
-// withheld is a whole response in memory, with the try that has got it.
+// withheld is a complete response that was held back from the client and is kept in memory,
+// together with the try that received it.
 type withheld struct {
 	response       *message.Response
 	try            *exits.Try
@@ -31,13 +34,19 @@ type withheld struct {
 	ending         gatewayapi.Ending
 }
 
-// withhold closes the response of the current try, and keeps it if it fits in memory.
+// withhold closes the response of the current try without passing it to the client. It keeps a copy
+// if the response fits in memory.
 func (r *run) withhold() {
 	kept := r.last.Response.Copy(site.BodyLimit)
 	r.last.Close()
 	r.state.withheld(kept != nil)
 	if kept != nil {
-		r.withheld = &withheld{response: kept, try: r.current, classification: r.req.Classification, ending: r.req.Record.Ending}
+		r.withheld = &withheld{
+			response:       kept,
+			try:            r.current,
+			classification: r.req.Classification,
+			ending:         r.req.Record.Ending,
+		}
 	}
 }
 
@@ -49,7 +58,8 @@ func (r *run) replay() *message.Response {
 	return w.response
 }
 
-// relay gives the client the response of the current try, which ends when its body is closed.
+// relay gives the client the response of the current try. The try ends when the response's body is
+// closed.
 func (r *run) relay(c exits.Conclusion) *message.Response {
 	resp, t := r.last.Response, r.current
 	r.conclusion = c
@@ -59,12 +69,16 @@ func (r *run) relay(c exits.Conclusion) *message.Response {
 	if resp.Tunnel != nil {
 		resp.Meter = t
 	}
+
 	r.req.Spent = r.state.spent()
 	r.describe(resp, t)
-	if r.req.IsTunnel() { // it can stay open for long, and needs nothing of its try
+	if r.req.IsTunnel() {
+		// A tunnel can stay open for a long time and no longer needs r.last, which is therefore
+		// released now.
 		r.last.Release()
 		r.last = nil
 	}
+
 	r.Body = resp.Body
 	resp.Body = r
 	return resp
@@ -88,12 +102,15 @@ func (r *run) describe(resp *message.Response, t *exits.Try) {
 		}
 	}
 	add(fieldProxy, t.Proxy().Name)
-	if t.Proxy().Rotating != nil { // the operator takes reports only about such exits
+	if t.Proxy().Rotating != nil {
+		// The operator accepts reports that name an exit only for rotating proxies.
 		add(fieldExit, t.ExitName())
 	}
+
 	if !r.req.Inspected {
 		return
 	}
+
 	r.req.Took = r.o.Clock.Since(r.req.Record.Arrived)
 	add(fieldTries, strconv.Itoa(r.req.Responses))
 	if result := r.req.Classification.Result; result != site.OK {

@@ -20,7 +20,8 @@ var vendorBlame = map[proxyspec.Meaning]exits.Blame{
 	proxyspec.SiteLimited:    exits.BlameLimit,
 }
 
-// diagnose explains a failed try to the client, and assigns the blame.
+// diagnose returns the error that explains a failed try to the client, and says who is to blame for
+// the failure.
 func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 	f := &t.Fault
 	switch {
@@ -33,6 +34,7 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 	case t.Cut:
 		return failure.UpstreamFailed, exits.BlameNobody
 	}
+
 	switch f.Cause {
 	case transport.Explained:
 		return failure.OfVendor(f.Vendor), vendorBlame[f.Vendor.Meaning]
@@ -51,7 +53,8 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 	case transport.HandshakeFailed:
 		return failure.SiteHandshake, exits.BlameUnclear
 	case transport.Rejected:
-		if t.sent && !t.repeatable { // the site may have sent a 402
+		if t.sent && !t.repeatable {
+			// The rejection may be a 402 from the site itself, so the proxy is only suspected.
 			return failure.UpstreamRefused, exits.BlameSuspected
 		}
 		return failure.UpstreamRefused, exits.BlameProxy
@@ -95,7 +98,7 @@ func diagnoseClose(t *failedTry, inspected bool) (*message.Failure, exits.Blame)
 	switch {
 	case t.Fault.Reused:
 		return failure.UpstreamFailed, exits.BlameNobody
-	case t.sent && inspected: // some sites block by a reset
+	case t.sent && inspected: // Some sites block clients by resetting the connection.
 		return failure.SiteReset, exits.BlameUnclear
 	case t.sent && t.Fault.SOCKS:
 		return failure.UpstreamFailed, exits.BlameSite

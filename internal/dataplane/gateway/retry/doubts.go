@@ -4,13 +4,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
 
-// maxSetbacks bounds the setbacks that one request remembers.
+// maxSetbacks limits how many setbacks (failed tries that may later count against their proxies)
+// one request remembers.
 const maxSetbacks = 16
 
-// doubts has the failed tries that count against their proxies once a later try shows that the site works.
+// doubts holds the failed tries of a request whose cause is not known yet. They count against their
+// proxies once a later try shows that the site works.
 type doubts struct{ exits.Doubts }
 
-// update forgets the doubts that a try has settled, and adds that try if it is a setback itself.
+// update takes the findings about the latest try. It forgets the earlier failed tries whose cause
+// that try has settled, and adds the try itself if it is a setback, which may count against its
+// proxy later.
 func (d *doubts) update(found *exits.Findings) {
 	if found.SuspectsSettled {
 		d.forgetSuspects()

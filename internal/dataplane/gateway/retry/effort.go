@@ -11,31 +11,40 @@ import (
 )
 
 const (
-	// briefTries is how many exits of a tier a brief effort tries if the host may refuse only some addresses, and briefRetries if only
-	// chance could help. briefConnections is for a connection that fails.
+	// briefTries is how many exits of a tier a brief effort tries if the host may refuse only some
+	// addresses, and briefRetries if only chance could help. briefConnections is for a connection
+	// that fails.
 	briefTries, briefRetries, briefConnections = 4, 2, 3
-	// maxExplored bounds the exits that one request tries at a site that has served none so far.
-	// If the site accepts a fifth of a list, that finds a working exit for 99 requests in 100.
+	// maxExplored limits how many exits one request tries at a site that has served no exit so far.
+	// If the site accepts a fifth of a proxy list, this many tries find a working exit for 99
+	// requests in 100.
 	maxExplored = 20
 )
 
-// briefEffort is about the tries of a request that a broad crawl has no time for.
+// briefEffort is the state of a request that gets only a few quick tries, because it is part of a
+// broad crawl (a few URLs from each of many hosts), which has no time for failing hosts.
 type briefEffort struct {
-	// tries counts the tries in tier, and is 0 unless the effort has been brief.
+	// tries counts the request's tries in the tier that the field tier names. It is 0 unless the
+	// request has been limited to a brief effort.
 	tries int
 	tier  policy.Tier
-	// waitedForRoom says that the request has had its extra try for a proxy that may have been full.
+	// waitedForRoom says that the request has used its one extra try for a proxy that may have
+	// reached its connection limit.
 	waitedForRoom bool
-	// awaitedFirstPage says that the request has waited for the other tries at its host, which it does only once.
+	// awaitedFirstPage says that the request has waited for the outcome of other requests' tries at
+	// the same host. It does so only once.
 	awaitedFirstPage bool
 }
 
-// isBrief reports whether e is a failure or a rejection for which the host is not worth a pause or a control request.
+// isBrief reports whether the failure or rejection e gets only a brief effort: a few quick tries,
+// because the host is not worth a pause or a control request.
 func (s *State) isBrief(e *Event) bool {
 	if e.Effort == breadth.Full || !s.inspected() {
 		return false
 	}
-	// A session that moves up pays for all of its pages, so the cause of its refusal is worth a verdict.
+
+	// A session that moves to a higher tier pays more for all of its pages, so it is worth finding
+	// out why the session was refused.
 	if s.sessionTier.hasAskedForVerdict() || s.sessionTier.mayMoveUp(e, e.Sign, s.Path) {
 		return false
 	}
@@ -46,18 +55,20 @@ func (s *State) isBrief(e *Event) bool {
 	return blame == exits.BlameUnclear || blame == exits.BlameSuspected || blame == exits.BlameCertificate
 }
 
-// briefLimit returns how many tries a brief effort gets in the tier of e.
+// briefLimit returns how many tries a request gets in the tier of e if it is limited to a brief
+// effort, as in a broad crawl.
 func briefLimit(e *Event) int {
 	switch {
 	case e.Effort == breadth.Single:
 		return 1
 	case e.Sign == site.Timeout, e.Fault.Cause == transport.TimedOut, e.Fault.Cause == transport.HandshakeTimedOut:
-		// Second tries have had their chance, and the client has waited long enough.
+		// After a timeout there is no retry: parallel second tries have already had their chance,
+		// and the client has waited long enough.
 		return 1
 	case e.Kind == Failed && e.Fault.Cause != transport.Untrusted:
 		return briefConnections
 	case e.Tier == 0 && e.HostRejections+1 >= briefTries:
-		// The other URLs of the host have tried enough exits.
+		// Requests for other URLs of this host have already tried enough exits.
 		return briefRetries
 	case blocks.MayBeBan(e.Sign):
 		return briefTries
@@ -65,33 +76,43 @@ func briefLimit(e *Event) int {
 	return briefRetries
 }
 
-// tryBriefly counts e, and says whether another exit follows at once.
+// tryBriefly counts e as one try of a brief effort. It returns the action for the next try, and
+// whether the request goes on to another exit at once.
 func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 	if s.brief.tier != e.Tier {
 		s.brief = briefEffort{tier: e.Tier, awaitedFirstPage: s.brief.awaitedFirstPage}
 	}
 	s.blocked.wait = exits.NoWait
-	if e.MadeRoom && e.Effort == breadth.Brief && !s.brief.waitedForRoom { // the refusal may have been the proxy's
+	if e.MadeRoom && e.Effort == breadth.Brief && !s.brief.waitedForRoom {
+		// The proxy may have refused the connection because it was full, so the request gets one
+		// extra try.
 		s.brief.waitedForRoom = true
 		return Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(forLuck.first)}, true
 	}
+
 	s.brief.tries++
-	if blocks.IsRobots(s.Path) { // it is often forbidden to everybody, so it is no reason for a control request in a tier that costs more
+	if blocks.IsRobots(s.Path) {
+		// robots.txt is often forbidden to everybody, so its rejection does not justify a control
+		// request in a tier that costs more.
 		s.blocked.extra |= policy.Above(e.Tier)
 	}
+
 	if s.brief.tries < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
 		if e.Sign.Final || s.brief.awaitedFirstPage {
 			return Action{Step: Retry}, true
 		}
-		// A busy host can turn requests away with any sign except a challenge.
+		// A busy host can reject requests in any way except with a challenge page, so the request
+		// first waits to see whether the host serves another request.
 		s.brief.awaitedFirstPage = true
 		return Action{Step: AwaitFirstPage}, true
 	}
-	// A host can refuse a whole network.
+
+	// A host can refuse a whole network, so a higher tier of proxies may still help.
 	return Action{Step: Retry, next: higherTier}, e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign)
 }
 
-// afterBriefRejection ends with the host's own response.
+// afterBriefRejection handles a rejection of a request that gets only a few quick tries. When those
+// are used up, the client gets the host's own response.
 func (s *State) afterBriefRejection(e *Event) Action {
 	a, goesOn := s.tryBriefly(e)
 	movesSession := e.SessionHasBetterExit && blocks.MayBeBan(e.Sign)
@@ -100,6 +121,7 @@ func (s *State) afterBriefRejection(e *Event) Action {
 	if !goesOn || !s.mayRepeat(e.MaxTries) || sessionHasRetried {
 		return Action{Step: Relay}
 	}
+
 	s.blocked.responses++
 	s.failures = failures{}
 	a.PassExit = a.next != sameExits && !keepsExit
@@ -118,8 +140,9 @@ func (s *State) afterBriefFailure(e *Event) Action {
 	return a
 }
 
-// persistence says how often the transport repeats a connection that the proxy cannot open. Most such hosts are dead, so only the last
-// connection of a brief effort asks whether the proxy is merely full.
+// persistence says how often the transport repeats a connection that the proxy cannot open. In a
+// broad crawl, most hosts with such failures are dead, so only a request's last connection checks
+// whether the proxy has merely reached its connection limit.
 func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 	switch {
 	case effort == breadth.Full, s.inSession():
@@ -130,7 +153,8 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 	return transport.RepeatNone
 }
 
-// endsBriefEffort reports whether the step after e ends a brief effort without a page.
+// endsBriefEffort reports whether step, which follows e, gives up a request that has had only a
+// brief effort (a few quick tries) and has got no page.
 func (s *State) endsBriefEffort(e *Event, step Step) bool {
 	isLast := step == Relay || step == Replay || step == Fail
 	isJudgedBriefly := s.sessionTier.hasAskedForVerdict() && e.Effort == breadth.Brief
@@ -138,7 +162,8 @@ func (s *State) endsBriefEffort(e *Event, step Step) bool {
 	return wasBrief && isLast && e.Kind != Normal
 }
 
-// reach returns which exits a brief effort of the request can try.
+// reach says whether a brief effort (a few quick tries) for the request can use any exit, or only
+// the request's own exit.
 func (s *State) reach() breadth.Reach {
 	if s.inSession() || s.Repeat != Always {
 		return breadth.OwnExit
@@ -146,13 +171,16 @@ func (s *State) reach() breadth.Reach {
 	return breadth.AnyExit
 }
 
-// mayExplore reports whether the request goes on to an exit that the site has not rejected, beyond its maxTries. The site may accept only a
-// few addresses, and the request may be all that its client has. Where a higher tier is at hand, the usual rules get the page sooner.
+// mayExplore reports whether the request may exceed its maxTries to try an exit that the site has
+// not rejected yet. This is allowed because the site may accept only a few addresses, and the
+// client may have no other request that could find them. If a higher tier of proxies is available,
+// the usual rules get the page sooner.
 func (s *State) mayExplore(e *Event) bool {
 	if s.blocked.explored >= maxExplored || !e.Now.Before(s.Deadline) {
 		return false
 	}
-	if s.blocked.extra.Has(e.Tier) || s.blocked.leftWorkingGroup { // the URL is the likely cause, and each try here costs more
+	if s.blocked.extra.Has(e.Tier) || s.blocked.leftWorkingGroup {
+		// The URL is the likely cause, and each try in this higher tier costs more.
 		return false
 	}
 	if s.inSession() {
@@ -162,15 +190,18 @@ func (s *State) mayExplore(e *Event) bool {
 	return e.CanExplore && !e.HasDearer && s.Binding == Unbound
 }
 
-// explores is mayExplore after a verdict, unless that has shown the URL to be the cause.
+// explores reports whether, after the verdict e, the request tries a further exit that the site has
+// not rejected yet (see mayExplore). It does not if the verdict has shown the URL to be the cause.
 func (s *State) explores(e *Event) bool {
 	isUnexplained := e.Verdict != blocks.Forbidden || e.ExitNotCleared && !e.NoSearch
 	return isUnexplained && blocks.MayBeBan(s.blocked.sign) && s.mayExplore(e)
 }
 
-// exploresAfter is mayExplore after a connection that the site may have turned away.
+// exploresAfter reports whether, after a connection that the site may have turned away, the request
+// tries a further exit that the site has not rejected yet (see mayExplore).
 func (s *State) exploresAfter(t *failedTry) bool {
-	// Only a reset shows that the site is up, and a site that is down moves no session.
+	// For a session, only a connection reset counts, because only a reset shows that the site is
+	// up. A session must not move when the site is down.
 	turnedAway := t.cause == failure.SiteReset
 	if !s.inSession() {
 		turnedAway = turnedAway || t.Sign == site.NoConnection
@@ -178,7 +209,8 @@ func (s *State) exploresAfter(t *failedTry) bool {
 	return t.Kind == Failed && turnedAway && !t.isFinal() && !t.ClientLeft && s.mayExplore(&t.Event)
 }
 
-// exploreAfter is explore after such a connection.
+// exploreAfter calls explore to try a further exit after a connection that the site may have turned
+// away, and records the cause of that failure.
 func (s *State) exploreAfter(t *failedTry) Action {
 	s.failures.last = t.cause
 	a := s.explore(&t.Event)
@@ -187,7 +219,8 @@ func (s *State) exploreAfter(t *failedTry) Action {
 	return a
 }
 
-// explore tries the next exit at once. It leaves the request its last two tries with their pauses, in case the site fails only for a moment.
+// explore tries the next exit at once. It never spends the last two of the request's maxTries,
+// which remain available with their pauses, in case the site fails only for a moment.
 func (s *State) explore(e *Event) Action {
 	b := &s.blocked
 	b.explored++

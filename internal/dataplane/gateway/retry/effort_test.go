@@ -13,10 +13,12 @@ func TestBriefEffort_TriesAFewExitsWithoutAPause(t *testing.T) {
 	full := deadHost.with(func(e *played) { e.MadeRoom = true })
 	checkStories(t, map[string]story{
 		"a frozen proxy or a silent host gets one try": {
-			page, 4, []played{brief(fault(transport.TimedOut, transport.Connected))}, "fail upstream_timeout (suspected)",
+			page, 4, []played{brief(fault(transport.TimedOut, transport.Connected))},
+			"fail upstream_timeout (suspected)",
 		},
 		"an expired certificate gets two": {
-			page, 4, times(2, brief(untrusted)), "first page, retry if free (certificate), fail tls_certificate_error (certificate)",
+			page, 4, times(2, brief(untrusted)),
+			"first page, retry if free (certificate), fail tls_certificate_error (certificate)",
 		},
 		"a challenge is no sign of a busy host": {
 			page, 4, []played{brief(challenged)}, "retry if free",
@@ -26,7 +28,8 @@ func TestBriefEffort_TriesAFewExitsWithoutAPause(t *testing.T) {
 			"first page, retry if free, retry if free, retry if free",
 		},
 		"robots.txt gets only one try there": {
-			robots, 4, append(times(4, brief(challenged).dearer()), brief(challenged).inTier1()), "... retry higher if free, relay",
+			robots, 4, append(times(4, brief(challenged).dearer()), brief(challenged).inTier1()),
+			"... retry higher if free, relay",
 		},
 		"a POST gets the first refusal": {
 			order, 4, []played{brief(blocked)}, "relay",
@@ -47,10 +50,12 @@ func TestBriefEffort_TriesAFewExitsWithoutAPause(t *testing.T) {
 			bound(page, Session), 4, times(2, brief(challenged)), "retry if free, relay",
 		},
 		"a new session goes on through better exits": {
-			bound(page, Session), 4, times(3, brief(challenged.movable())), "retry if free, retry if free, retry if free",
+			bound(page, Session), 4, times(3, brief(challenged.movable())),
+			"retry if free, retry if free, retry if free",
 		},
 		"a session's tunnel test is not cut short": {
-			bound(page, Session), 4, times(4, brief(unreachable)), "... retry testing if free (unclear), retry testing if free (unclear)",
+			bound(page, Session), 4, times(4, brief(unreachable)),
+			"... retry testing if free (unclear), retry testing if free (unclear)",
 		},
 	})
 }
@@ -64,11 +69,13 @@ func TestBriefEffort_GivesUpAHostOnlyIfItEndsWithoutAPage(t *testing.T) {
 		"the host is dead":                      {page, 4, times(3, brief(deadHost)), forAll},
 		"a session has tried only its own exit": {session, 4, times(2, brief(blocked)), forOwnExit},
 		"so has a POST":                         {order, 4, []played{brief(blocked)}, forOwnExit},
-		"a new session has asked for a verdict": {session, 4, []played{brief(newSession(blocked)), brief(undecided)}, forOwnExit},
-		"a session has had the full effort":     {session, 4, []played{blocked, undecided}, keeps},
-		"the request has tries left":            {page, 4, []played{brief(blocked)}, keeps},
-		"the second exit gets the page":         {page, 4, []played{brief(blocked), normal}, keeps},
-		"only the proxies are dead":             {page, 4, times(3, brief(dead)), keeps},
+		"a new session has asked for a verdict": {
+			session, 4, []played{brief(newSession(blocked)), brief(undecided)}, forOwnExit,
+		},
+		"a session has had the full effort": {session, 4, []played{blocked, undecided}, keeps},
+		"the request has tries left":        {page, 4, []played{brief(blocked)}, keeps},
+		"the second exit gets the page":     {page, 4, []played{brief(blocked), normal}, keeps},
+		"only the proxies are dead":         {page, 4, times(3, brief(dead)), keeps},
 	} {
 		turns, got := playTurns(s.request, s.maxTries, s.events), keeps
 		if last := turns[len(turns)-1]; last.state.endsBriefEffort(&last.event, last.action.Step) {
@@ -108,13 +115,15 @@ func TestExploring_LooksForOneOfTheFewAddressesThatASiteAccepts(t *testing.T) {
 			page, 2, times(2, blocked, forbidden.explorable()), "... verdict, replay",
 		},
 		"nor in the tier that a forbidden URL has moved up to": {
-			page, 2, []played{blocked, forbidden.dearer(), blocked, untried.inTier1()}, "verdict, retry higher if free, verdict, replay",
+			page, 2, []played{blocked, forbidden.dearer(), blocked, untried.inTier1()},
+			"verdict, retry higher if free, verdict, replay",
 		},
 		"it does search the higher tier of a site that has never worked": {
 			page, 2, []played{blocked, unknown.dearer(), blocked, untried.inTier1()}, "... verdict, retry if free",
 		},
 		"and of one that has blocked the lower group": {
-			page, 2, []played{blocked, reached(unknown).dearer().unpromising(), blocked, untried.inTier1()}, "... verdict, retry if free",
+			page, 2, []played{blocked, reached(unknown).dearer().unpromising(), blocked, untried.inTier1()},
+			"... verdict, retry if free",
 		},
 		"a higher tier gets the page sooner": {
 			page, 2, []played{blocked, untried.dearer()}, "verdict, retry in 250ms higher",
@@ -129,7 +138,8 @@ func TestExploring_LooksForOneOfTheFewAddressesThatASiteAccepts(t *testing.T) {
 			session, 2, times(briefTries+1, blocked, chance.movable()), "... verdict, retry if free",
 		},
 		"but only briefly in a broad crawl": {
-			session, 2, times(briefTries+1, blocked, brief(chance.movable())), "... verdict, retry if free, verdict, retry in 250ms",
+			session, 2, times(briefTries+1, blocked, brief(chance.movable())),
+			"... verdict, retry if free, verdict, retry in 250ms",
 		},
 		"and never for a forbidden URL": {
 			session, 2, times(2, blocked, doubtful.movable()), "... verdict, replay",

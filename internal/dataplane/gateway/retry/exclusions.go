@@ -15,7 +15,8 @@ func (x *exclusions) exclude(t *exits.Try, until exits.Lapse) {
 	x.Failed = with(x.Failed, exits.Failure{Try: t, Until: until})
 }
 
-// addFailure excludes the proxy of a try that has got no usable response, unless another connection through that proxy may do better.
+// addFailure excludes the proxy of a try that has got no usable response, unless another connection
+// through that proxy may do better.
 func (x *exclusions) addFailure(e *Event, blame exits.Blame, was tryKind) {
 	isWholeProxy := blame.Certain() || blame == exits.BlameRoute
 	switch {
@@ -36,7 +37,8 @@ func (x *exclusions) readmit() {
 	x.Failed = slices.DeleteFunc(slices.Clone(x.Failed), func(f exits.Failure) bool { return !f.Final })
 }
 
-// pass keeps further tries from the exit of a try whose rejection may have been about the URL.
+// pass excludes the exit of a rejected try from the request's further tries, although the cause of
+// the rejection may have been the URL.
 func (x *exclusions) pass(e *Event, was tryKind) {
 	switch {
 	case e.Rotating:
@@ -48,7 +50,8 @@ func (x *exclusions) pass(e *Event, was tryKind) {
 	}
 }
 
-// addVerdict has further tries avoid an exit that is not the cause of its rejection, because that exit has not helped.
+// addVerdict updates the exclusions after the verdict on a rejected try. Further tries avoid the
+// exit even if it was not the cause of the rejection, because that exit has not helped.
 func (x *exclusions) addVerdict(e *Event, was tryKind) {
 	switch e.Basis {
 	case rules.ConcurrentPage, rules.IdleExit:
@@ -58,10 +61,13 @@ func (x *exclusions) addVerdict(e *Event, was tryKind) {
 		return
 	case rules.OwnRejection:
 	}
+
 	if e.Verdict == blocks.Paused || e.Verdict == blocks.PausedOnSuspicion {
-		// The request waits from now on, and the exits that it has passed may be the only ones that work.
+		// The request waits for an exit from now on. The exits that it has left earlier are allowed
+		// again, because they may be the only exits that work.
 		x.Passed = nil
 	}
+
 	if passesExit(e, was) {
 		x.pass(e, was)
 	}
@@ -70,23 +76,26 @@ func (x *exclusions) addVerdict(e *Event, was tryKind) {
 	}
 }
 
-// passesExit reports whether the request goes on through another exit after a verdict, even if its present exit stays usable.
+// passesExit reports whether the request goes on through another exit after a verdict, even if its
+// present exit stays usable.
 func passesExit(e *Event, was tryKind) bool {
 	switch v := e.Verdict; {
 	case v == blocks.Undecided, v == blocks.ExitRefused:
 		return false
 	case v == blocks.Paused, v == blocks.PausedOnSuspicion:
-		// Only a new session does not wait for its exit, if the site serves other exits of the group.
+		// A request normally waits for its paused exit. Only a new session moves on instead, and
+		// only if the site serves other exits of the group.
 		return e.GroupHasWorked && e.SessionHasBetterExit
 	case e.SessionHasBetterExit && v != blocks.Forbidden:
 		return true
 	case was.inSession && (v == blocks.Unknown || v == blocks.Forbidden):
-		// A URL is no reason to move a session.
+		// A rejection that may be caused by the URL is no reason to move a session.
 		return false
 	case e.Rotating:
 		return true
 	case v == blocks.ProbablyOccasional, v == blocks.Occasional, v == blocks.Unknown && e.LacksControl:
-		// The exit may be the last, and other requests will soon judge it.
+		// The exit stays allowed, because it may be the last usable exit, and other requests will
+		// soon show whether it works.
 		return false
 	}
 	return !e.MayRotate

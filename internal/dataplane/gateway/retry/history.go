@@ -14,8 +14,9 @@ import (
 // maxRejections bounds the rejections that one request remembers.
 const maxRejections = 32
 
-// history is what the tries of a request mean for the choice of its next exit. Only this package changes it, and package exits reads it as
-// an exits.Need. A copy of a history can be changed without changing the original, and no method looks into an exits.Try.
+// history records how the earlier tries of a request affect the choice of its next exit. Only this
+// package changes a history; package exits reads it as an exits.Need. A copy of a history can be
+// changed without changing the original, and no method reads the contents of an exits.Try.
 type history struct {
 	tiers      tiers
 	exclusions exclusions
@@ -25,11 +26,12 @@ type history struct {
 	link       tiedLink
 	limit      exits.EarlierLimit
 	rejections []*blocks.RejectedTry
-	// misrouted is as in exits.Need.
+	// misrouted is the last try whose address family may have kept it from reaching the site, or
+	// nil, as in exits.Need.
 	misrouted *exits.Try
 }
 
-// with returns list with value at its end, and leaves the memory of list as it is.
+// with returns list with value appended. It never writes to the backing array of list.
 func with[T any](list []T, value T) []T { return append(slices.Clip(list), value) }
 
 // fill adds the history to need.
@@ -51,7 +53,7 @@ func (h *history) fill(need *exits.Need) {
 // tryKind describes the try that an event is about.
 type tryKind struct{ inspected, inSession, tunnelTest bool }
 
-// learn takes in the facts of e, before the rules decide on it.
+// learn records the facts of the event e, before the rules decide what follows e.
 func (h *history) learn(e *Event, was tryKind) {
 	switch e.Kind {
 	case Failed, BrokenOff, Rejected:
@@ -66,16 +68,19 @@ func (h *history) learn(e *Event, was tryKind) {
 		h.rejections = e.Rejections[:min(len(e.Rejections), maxRejections)]
 		h.renewal.update(e)
 		h.exclusions.addVerdict(e, was)
-		if e.OnLogin { // no other tier helps against a limit on credentials
+		if e.OnLogin {
+			// The site limits the request's credentials, so a higher tier does not help.
 			h.tiers.returnToLowest()
 		}
-	case HostServes: // the exits that the request has met are not to blame
+	case HostServes:
+		// The host serves another request now, so the exits that this request has tried were not to
+		// blame.
 		h.exclusions = exclusions{}
 	case NoExit, Normal, HostStillFails:
 	}
 }
 
-// follow takes in what the rules have decided on e.
+// follow updates the history with the action a, which the rules have chosen after the event e.
 func (h *history) follow(e *Event, a *Action, was tryKind) {
 	switch {
 	case a.Suspect != nil:
@@ -85,6 +90,7 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 	case a.PassExit:
 		h.exclusions.pass(e, was)
 	}
+
 	switch a.next {
 	case anyExit:
 	case sameExits:
@@ -102,7 +108,8 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 	}
 }
 
-// addSuspicion follows a try that is about to be judged. The site has got that try, so the earlier failures of the request count no more.
+// addSuspicion updates the history for a try that is about to be judged. That try has reached the
+// site, so the earlier failures of the request no longer count.
 func (h *history) addSuspicion(e *Event, r *exits.Suspect) {
 	if !e.SessionIsNew { // a new session must not return to the exits that it has left
 		h.exclusions.readmit()
@@ -111,12 +118,14 @@ func (h *history) addSuspicion(e *Event, r *exits.Suspect) {
 	if r.Sign.Outcome == site.Failed {
 		h.tiers.afterServerError()
 	}
-	if r.Sign.Outcome == site.Unreachable { // the site may have caused the setbacks too
+	if r.Sign.Outcome == site.Unreachable {
+		// The site may also have caused the earlier failed tries, so they are not held against
+		// their proxies.
 		h.doubts.Setbacks = nil
 	}
 }
 
-// addRejection follows the end of a suspected try.
+// addRejection remembers a rejected try that was submitted for a verdict, once that try has ended.
 func (h *history) addRejection(r *blocks.RejectedTry) {
 	if len(h.rejections) < maxRejections {
 		h.rejections = with(h.rejections, r)
@@ -130,14 +139,17 @@ func (h *history) addFailure(e *Event, blame exits.Blame, was tryKind) {
 	if blame == exits.BlameRoute || blame == exits.BlameUnclear && e.IPv6 { // many sites have no IPv6 address
 		h.misrouted = e.Try
 	}
-	if blame == exits.BlameChance && e.Setback.Try == nil { // a repeated connection counts against its proxy once the site is known to work
+
+	if blame == exits.BlameChance && e.Setback.Try == nil {
+		// A failed connection that is repeated counts against its proxy later, once the site is
+		// known to work.
 		h.doubts.addSetback(exits.Setback{Try: e.Try, Step: quality.Connecting})
 	}
 	h.doubts.addFailure(e.Try, blame)
 	h.exclusions.addFailure(e, blame, was)
 }
 
-// addLosses takes in the tries of a race that have ended without being its result.
+// addLosses records the parallel tries of the request that have ended without providing its result.
 func (h *history) addLosses(losses []tries.Loss) {
 	for _, loss := range losses {
 		h.doubts.addSetback(loss.Setback)
@@ -147,8 +159,9 @@ func (h *history) addLosses(losses []tries.Loss) {
 	}
 }
 
-// continues prepares the first try of a request that asks for the rest of the body of t, which is in that tier. If t is still open, the
-// request is a second try.
+// continues prepares the history of a request that fetches the rest of the body that the try t has
+// begun. tier is the tier of t. If t is still open, the request is a second try in parallel with t,
+// and may use no higher tier.
 func (h *history) continues(t *exits.Try, tier policy.Tier, isOpen bool) {
 	h.doubts.addSetback(exits.Setback{Try: t, Step: quality.Receiving})
 	if isOpen {
@@ -156,13 +169,16 @@ func (h *history) continues(t *exits.Try, tier policy.Tier, isOpen bool) {
 	}
 }
 
-// mayBeMisrouted reports whether the request has not failed through IPv6 yet, so that one try through IPv4 is worth it.
+// mayBeMisrouted reports whether the request has not failed through IPv6 yet, so that it is worth
+// trying an IPv4 exit once.
 func (h *history) mayBeMisrouted() bool { return h.misrouted == nil }
 
-// sessionMove is about a session whose exit cannot reach the site. The fields are as in exits.Need.
+// sessionMove tracks the move of a session whose exit cannot reach the site. Its fields become
+// Leaving and Successor in exits.Need.
 type sessionMove struct{ leaving, successor *exits.Try }
 
-// idRenewal is about the IDs of a rotating proxy. The fields are as in exits.Need.
+// idRenewal tracks whether a request asks for a new ID of a rotating proxy, and the last try that
+// was rejected on a new ID. Its fields become Escapes and RejectedNew in exits.Need.
 type idRenewal struct {
 	escapes     bool
 	rejectedNew *exits.Try

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
-// script plays the tries of one request through named exits, as the loop does, and describes what each further try needs.
+// script plays the tries of one request through named exits, as the loop does, and describes what
+// each further try needs.
 type script struct {
 	state State
 	names map[*exits.Try]string
@@ -36,10 +37,14 @@ func newScript(r Request) *script {
 	return &script{state: NewState(r), names: map[*exits.Try]string{}}
 }
 
-// through begins a try. The digit at the end of the exit's name is its tier, and a name that begins with "id" is an exit of a vendor.
+// through begins a try. The digit at the end of the exit's name is its tier, and a name that begins
+// with "id" is an exit of a vendor.
 func (s *script) through(exit string) Event {
 	s.state.attempt(start)
-	s.current = Event{Now: start, Try: new(exits.Try), MaxTries: 4, Tier: policy.Tier(exit[len(exit)-1] - '0'), Rotating: strings.HasPrefix(exit, "id")}
+	s.current = Event{
+		Now: start, Try: new(exits.Try), MaxTries: 4,
+		Tier: policy.Tier(exit[len(exit)-1] - '0'), Rotating: strings.HasPrefix(exit, "id"),
+	}
 	s.names[s.current.Try] = exit
 	return s.current
 }
@@ -77,7 +82,8 @@ func opens(exit string) step {
 	}
 }
 
-// rejects is a refusal that gets that verdict, if one is asked for. fits says whether the response fits in memory.
+// rejects is a refusal that gets that verdict, if one is asked for. fits says whether the response
+// fits in memory.
 func rejects(exit string, fits bool, verdict blocks.Verdict, changes ...func(*Event)) step {
 	return func(s *script) {
 		e := s.through(exit)
@@ -86,6 +92,7 @@ func rejects(exit string, fits bool, verdict blocks.Verdict, changes ...func(*Ev
 		if s.last.Step == Relay {
 			return
 		}
+
 		s.state.withheld(fits)
 		if s.last.Step == AwaitVerdict {
 			e = s.current
@@ -120,7 +127,10 @@ func (s *script) describe(need *exits.Need) string {
 			add(t != nil, "%s %s", name, s.names[t])
 		}
 	}
-	lapses := map[exits.Lapse]string{exits.SiteWorks: " until the site works", exits.ExitIsServed: " until it is served"}
+
+	lapses := map[exits.Lapse]string{
+		exits.SiteWorks: " until the site works", exits.ExitIsServed: " until it is served",
+	}
 	for _, f := range need.Exclusions.Failed {
 		add(true, "not %s%s", s.names[f.Try], lapses[f.Until])
 	}
@@ -131,6 +141,7 @@ func (s *script) describe(need *exits.Need) string {
 	for _, setback := range need.Doubts.Setbacks {
 		list("setback", setback.Try)
 	}
+
 	list("move to", need.Successor)
 	list("IPv4 after", need.Misrouted)
 	add(need.TunnelTest, "test for %s", s.names[need.Leaving])
@@ -138,6 +149,7 @@ func (s *script) describe(need *exits.Need) string {
 	for tier := range policy.TopTier {
 		add(need.Tiers.Dearer == policy.Above(tier), "up to tier %d", tier)
 	}
+
 	add(need.LastResort, "last resort")
 	add(need.Wait == exits.NoWait, "if free")
 	return strings.Join(parts, ", ")
@@ -157,6 +169,7 @@ func checkHistories(t *testing.T, cases map[string]historyCase) {
 			for _, play := range c.steps {
 				play(s)
 			}
+
 			got := s.describe(new(s.state.Need()))
 			if len(c.steps) > 0 && s.last.Step <= Replay {
 				got = stepNames[s.last.Step]
@@ -187,23 +200,58 @@ func ofNewSession(e *Event) { e.SessionIsNew, e.SessionHasBetterExit = true, tru
 func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
 	basis := func(b rules.Basis) func(*Event) { return func(e *Event) { e.Basis = b } }
 	checkHistories(t, map[string]historyCase{
-		"a dead proxy":                             {aTunnel, []step{fails("a0", deadProxy)}, "not a0, if free"},
-		"a dead vendor":                            {aTunnel, []step{fails("id0", deadProxy)}, "not id0, if free"},
-		"not a vendor whose single exit fails":     {aTunnel, []step{fails("id0", noRoute)}, "suspect id0, if free"},
-		"a failure at a new site lapses":           {aPage, []step{fails("a0", noRoute)}, "not a0 until the site works, suspect a0, if free"},
-		"the only proxy is readmitted":             {aTunnel, []step{fails("a0", noRoute), findsNone(exits.NoAdvice, 0)}, "suspect a0, if free"},
-		"a rejection readmits the failed proxies":  {aPage, []step{fails("a0", deadProxy), refuses("b0", blocks.ExitRefused)}, ""},
-		"a forbidden URL passes its proxy":         {aPage, []step{refuses("a0", blocks.Forbidden)}, "passed a0, if free"},
-		"or only its ID":                           {aPage, []step{refuses("id0", blocks.Forbidden)}, "passed ID id0, if free"},
-		"chance passes no proxy":                   {aPage, []step{refuses("a0", blocks.Occasional)}, ""},
-		"a list's only entry may rotate":           {aPage, []step{refuses("a0", blocks.Unknown, func(e *Event) { e.MayRotate = true })}, "if free"},
-		"a pause readmits the passed proxies":      {aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused)}, "unproven a0"},
-		"but a limit on connections does not":      {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Paused, basis(rules.ConcurrentPage))}, "passed a0"},
-		"an earlier exit turns out to be at fault": {aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused, basis(rules.EarlierExit))}, ""},
-		"or does so while the request finds none":  {aPage, []step{refuses("a0", blocks.Unknown, unproven), findsNone(exits.WaitAfterAll, 0)}, "unproven a0"},
-		"that wait is for one try":                 {aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.WaitAfterAll, 0), refuses("b0", blocks.Unknown)}, "passed b0, if free"},
-		"a brief effort passes without a verdict":  {aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostStillFails})}, "passed a0, if free"},
-		"until its host serves another request":    {aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostServes})}, "if free"},
+		"a dead proxy":                         {aTunnel, []step{fails("a0", deadProxy)}, "not a0, if free"},
+		"a dead vendor":                        {aTunnel, []step{fails("id0", deadProxy)}, "not id0, if free"},
+		"not a vendor whose single exit fails": {aTunnel, []step{fails("id0", noRoute)}, "suspect id0, if free"},
+		"a failure at a new site lapses": {
+			aPage, []step{fails("a0", noRoute)}, "not a0 until the site works, suspect a0, if free",
+		},
+		"the only proxy is readmitted": {
+			aTunnel, []step{fails("a0", noRoute), findsNone(exits.NoAdvice, 0)}, "suspect a0, if free",
+		},
+		"a rejection readmits the failed proxies": {
+			aPage, []step{fails("a0", deadProxy), refuses("b0", blocks.ExitRefused)}, "",
+		},
+		"a forbidden URL passes its proxy": {
+			aPage, []step{refuses("a0", blocks.Forbidden)}, "passed a0, if free",
+		},
+		"or only its ID": {
+			aPage, []step{refuses("id0", blocks.Forbidden)}, "passed ID id0, if free",
+		},
+		"chance passes no proxy": {aPage, []step{refuses("a0", blocks.Occasional)}, ""},
+		"a list's only entry may rotate": {
+			aPage, []step{refuses("a0", blocks.Unknown, func(e *Event) { e.MayRotate = true })}, "if free",
+		},
+		"a pause readmits the passed proxies": {
+			aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused)}, "unproven a0",
+		},
+		"but a limit on connections does not": {
+			aPage,
+			[]step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Paused, basis(rules.ConcurrentPage))},
+			"passed a0",
+		},
+		"an earlier exit turns out to be at fault": {
+			aPage,
+			[]step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused, basis(rules.EarlierExit))},
+			"",
+		},
+		"or does so while the request finds none": {
+			aPage, []step{refuses("a0", blocks.Unknown, unproven), findsNone(exits.WaitAfterAll, 0)},
+			"unproven a0",
+		},
+		"that wait is for one try": {
+			aPage,
+			[]step{refuses("a0", blocks.Unknown), findsNone(exits.WaitAfterAll, 0), refuses("b0", blocks.Unknown)},
+			"passed b0, if free",
+		},
+		"a brief effort passes without a verdict": {
+			aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostStillFails})},
+			"passed a0, if free",
+		},
+		"until its host serves another request": {
+			aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostServes})},
+			"if free",
+		},
 	})
 }
 
@@ -212,35 +260,79 @@ func TestHistory_RemembersWhatEachKindOfFailureSaysAboutItsExit(t *testing.T) {
 	lacksControl := func(e *Event) { e.LacksControl = true }
 	full := func(e *Event) { e.MadeRoom = true }
 	checkHistories(t, map[string]historyCase{
-		"a vendor without a route is left as a whole":   {aTunnel, []step{fails("id0", unroutable.Fault)}, "not id0, IPv4 after id0"},
-		"a vague refusal through IPv6 asks for IPv4":    {aTunnel, []step{fails("a0", noRoute, throughIPv6)}, "not a0, suspect a0, IPv4 after a0, if free"},
-		"a dead proxy with IPv6 does not":               {aTunnel, []step{fails("a0", deadProxy, throughIPv6)}, "not a0, if free"},
-		"a failure at a site that works does not lapse": {aPage, []step{fails("a0", forbiddenHost.Fault, atKnownSite)}, "not a0, suspect a0, if free"},
-		"a presumed limit readmits the passed proxies":  {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.PausedOnSuspicion)}, ""},
-		"an exit without a control stays a candidate":   {aPage, []step{refuses("a0", blocks.Unknown, lacksControl)}, "unproven a0, if free"},
-		"unless the URL is known to be forbidden":       {aPage, []step{refuses("a0", blocks.Forbidden, lacksControl)}, "passed a0, if free"},
-		"a page waits for a paused exit":                {aPage, []step{refuses("a0", blocks.Paused, atKnownSite)}, ""},
-		"a proxy that may have been full is not passed": {aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl, full)}, "if free"},
-		"a session in a broad crawl keeps its exit":     {aSessionPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl)}, "if free"},
+		"a vendor without a route is left as a whole": {
+			aTunnel, []step{fails("id0", unroutable.Fault)}, "not id0, IPv4 after id0",
+		},
+		"a vague refusal through IPv6 asks for IPv4": {
+			aTunnel, []step{fails("a0", noRoute, throughIPv6)}, "not a0, suspect a0, IPv4 after a0, if free",
+		},
+		"a dead proxy with IPv6 does not": {
+			aTunnel, []step{fails("a0", deadProxy, throughIPv6)}, "not a0, if free",
+		},
+		"a failure at a site that works does not lapse": {
+			aPage, []step{fails("a0", forbiddenHost.Fault, atKnownSite)}, "not a0, suspect a0, if free",
+		},
+		"a presumed limit readmits the passed proxies": {
+			aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.PausedOnSuspicion)}, "",
+		},
+		"an exit without a control stays a candidate": {
+			aPage, []step{refuses("a0", blocks.Unknown, lacksControl)}, "unproven a0, if free",
+		},
+		"unless the URL is known to be forbidden": {
+			aPage, []step{refuses("a0", blocks.Forbidden, lacksControl)}, "passed a0, if free",
+		},
+		"a page waits for a paused exit": {aPage, []step{refuses("a0", blocks.Paused, atKnownSite)}, ""},
+		"a proxy that may have been full is not passed": {
+			aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl, full)}, "if free",
+		},
+		"a session in a broad crawl keeps its exit": {
+			aSessionPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl)}, "if free",
+		},
 		"even a new one, after a server error": {
-			aSessionPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl, ofNewSession, func(e *Event) { e.Sign = serverError.Sign })}, "if free",
+			aSessionPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl, ofNewSession, func(e *Event) {
+				e.Sign = serverError.Sign
+			})}, "if free",
 		},
 	})
 }
 
 func TestHistory_MovesASessionOnlyWhenThatCanHelp(t *testing.T) {
 	checkHistories(t, map[string]historyCase{
-		"one refusal excludes nothing":               {aSessionTunnel, []step{fails("a0", noRoute)}, "setback a0"},
-		"a dead proxy is left":                       {aSessionTunnel, []step{keepsFailing("a0", deadProxy)}, "not a0, if free"},
-		"an unreachable site is tested elsewhere":    {aSessionTunnel, []step{keepsFailing("a0", noRoute)}, "not a0, suspect a0, test for a0, if free"},
-		"a failed test does not change what is left": {aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy)}, "not a0, not b0, suspect a0, test for a0, if free"},
-		"a passed test names the successor":          {aSessionTunnel, []step{keepsFailing("a0", noRoute), opens("b0")}, "not a0, suspect a0, move to b0, if free"},
-		"a session stays for a forbidden URL":        {aSessionPage, []step{refuses("a0", blocks.Forbidden, ofNewSession)}, ""},
-		"and for an unknown cause":                   {aSessionPage, []step{refuses("a0", blocks.Unknown)}, ""},
-		"a new session leaves for an unknown cause":  {aSessionPage, []step{refuses("a0", blocks.Unknown, ofNewSession)}, "not a0 until it is served, if free"},
-		"and does not return after the next":         {aSessionPage, []step{refuses("a0", blocks.Occasional, ofNewSession), refuses("b0", blocks.ExitRefused, ofNewSession)}, "not a0 until it is served"},
-		"it leaves a pause if others are served":     {aSessionPage, []step{refuses("a0", blocks.Paused, ofNewSession, atKnownSite)}, "not a0 until it is served"},
-		"and otherwise waits":                        {aSessionPage, []step{refuses("a0", blocks.Paused, ofNewSession)}, ""},
+		"one refusal excludes nothing": {aSessionTunnel, []step{fails("a0", noRoute)}, "setback a0"},
+		"a dead proxy is left": {
+			aSessionTunnel, []step{keepsFailing("a0", deadProxy)}, "not a0, if free",
+		},
+		"an unreachable site is tested elsewhere": {
+			aSessionTunnel, []step{keepsFailing("a0", noRoute)}, "not a0, suspect a0, test for a0, if free",
+		},
+		"a failed test does not change what is left": {
+			aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy)},
+			"not a0, not b0, suspect a0, test for a0, if free",
+		},
+		"a passed test names the successor": {
+			aSessionTunnel, []step{keepsFailing("a0", noRoute), opens("b0")},
+			"not a0, suspect a0, move to b0, if free",
+		},
+		"a session stays for a forbidden URL": {
+			aSessionPage, []step{refuses("a0", blocks.Forbidden, ofNewSession)}, "",
+		},
+		"and for an unknown cause": {aSessionPage, []step{refuses("a0", blocks.Unknown)}, ""},
+		"a new session leaves for an unknown cause": {
+			aSessionPage, []step{refuses("a0", blocks.Unknown, ofNewSession)},
+			"not a0 until it is served, if free",
+		},
+		"and does not return after the next": {
+			aSessionPage,
+			[]step{refuses("a0", blocks.Occasional, ofNewSession), refuses("b0", blocks.ExitRefused, ofNewSession)},
+			"not a0 until it is served",
+		},
+		"it leaves a pause if others are served": {
+			aSessionPage, []step{refuses("a0", blocks.Paused, ofNewSession, atKnownSite)},
+			"not a0 until it is served",
+		},
+		"and otherwise waits": {
+			aSessionPage, []step{refuses("a0", blocks.Paused, ofNewSession)}, "",
+		},
 	})
 }
 
@@ -249,31 +341,65 @@ func TestHistory_MovesBetweenTiers(t *testing.T) {
 	fourRefusals := slices.Repeat([]step{refuses("a0", blocks.Unknown, blockedGroup)}, 4)
 	twoFailures := []step{fails("a0", deadProxy, withDearer), fails("b0", deadProxy, withDearer)}
 	checkHistories(t, map[string]historyCase{
-		"two failures move up":              {aTunnel, twoFailures, "not a0, not b0, from tier 1, if free"},
-		"unless there is no higher tier":    {aTunnel, []step{fails("a0", deadProxy), fails("b0", deadProxy)}, "not a0, not b0, if free"},
-		"a long queue moves up":             {aPage, []step{findsNone(exits.HigherTier, 1)}, "from tier 2"},
-		"a limit on the login moves down":   {aPage, []step{findsNone(exits.HigherTier, 0), refuses("a1", blocks.Paused, func(e *Event) { e.OnLogin = true })}, ""},
-		"a tunnel test moves up alone":      {aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer), opens("c1")}, "not a0, not b0, suspect a0, move to c1, if free"},
-		"and stays there while it lasts":    {aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer)}, "not a0, not b0, suspect a0, test for a0, from tier 1, if free"},
+		"two failures move up": {aTunnel, twoFailures, "not a0, not b0, from tier 1, if free"},
+		"unless there is no higher tier": {
+			aTunnel, []step{fails("a0", deadProxy), fails("b0", deadProxy)}, "not a0, not b0, if free",
+		},
+		"a long queue moves up": {aPage, []step{findsNone(exits.HigherTier, 1)}, "from tier 2"},
+		"a limit on the login moves down": {
+			aPage,
+			[]step{findsNone(exits.HigherTier, 0), refuses("a1", blocks.Paused, func(e *Event) { e.OnLogin = true })},
+			"",
+		},
+		"a tunnel test moves up alone": {
+			aSessionTunnel,
+			[]step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer), opens("c1")},
+			"not a0, not b0, suspect a0, move to c1, if free",
+		},
+		"and stays there while it lasts": {
+			aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer)},
+			"not a0, not b0, suspect a0, test for a0, from tier 1, if free",
+		},
 		"a new session tries a higher tier": {aSessionPage, fourRefusals, "from tier 1, if free"},
-		"and returns for good":              {aSessionPage, with(fourRefusals, refuses("b1", blocks.Unknown)), "up to tier 0, if free"},
+		"and returns for good": {
+			aSessionPage, with(fourRefusals, refuses("b1", blocks.Unknown)), "up to tier 0, if free",
+		},
 	})
 }
 
 func TestHistory_HasOneLastResort(t *testing.T) {
-	tooLarge := []step{findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Unknown, unproven), findsNone(exits.NoAdvice, 0)}
+	tooLarge := []step{
+		findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Unknown, unproven),
+		findsNone(exits.NoAdvice, 0),
+	}
+
 	finalLink := func(e *Event) { e.MayReturn, e.Final = true, true }
 	twoStated := func(e *Event) { e.MaxTries, e.StatesMaxTries, e.Unexplained = 2, true, 1 }
 	checkHistories(t, map[string]historyCase{
-		"a response that fits needs none":              {aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.NoAdvice, 0)}, "replay"},
-		"a larger response readmits all exits":         {aPage, tooLarge, "unproven a1, last resort, if free"},
-		"also for a link that may be tied to an exit":  {aPage, []step{findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Forbidden, finalLink)}, "last resort, if free"},
-		"the client gets the response to that try":     {aPage, with(tooLarge, refuses("b0", blocks.Undecided)), "relay"},
-		"or the failure to find an exit":               {aPage, with(tooLarge, findsNone(exits.NoAdvice, 0)), "fail"},
-		"a site that refuses all exits readmits none":  {aPage, []step{fails("a0", deadProxy), findsNone(exits.LastResort, 0)}, "not a0, last resort"},
-		"a pinned request begins with it":              {Request{Mode: Plain, Binding: Pinned}, nil, "last resort"},
-		"the last stated try still heeds the evidence": {aPage, []step{rejects("a0", false, blocks.Paused, twoStated)}, ""},
-		"but is relayed":                               {aPage, []step{rejects("a0", false, blocks.Paused, twoStated), refuses("b0", blocks.Undecided, twoStated)}, "relay"},
+		"a response that fits needs none": {
+			aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.NoAdvice, 0)}, "replay",
+		},
+		"a larger response readmits all exits": {aPage, tooLarge, "unproven a1, last resort, if free"},
+		"also for a link that may be tied to an exit": {
+			aPage, []step{findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Forbidden, finalLink)},
+			"last resort, if free",
+		},
+		"the client gets the response to that try": {
+			aPage, with(tooLarge, refuses("b0", blocks.Undecided)), "relay",
+		},
+		"or the failure to find an exit": {aPage, with(tooLarge, findsNone(exits.NoAdvice, 0)), "fail"},
+		"a site that refuses all exits readmits none": {
+			aPage, []step{fails("a0", deadProxy), findsNone(exits.LastResort, 0)}, "not a0, last resort",
+		},
+		"a pinned request begins with it": {Request{Mode: Plain, Binding: Pinned}, nil, "last resort"},
+		"the last stated try still heeds the evidence": {
+			aPage, []step{rejects("a0", false, blocks.Paused, twoStated)}, "",
+		},
+		"but is relayed": {
+			aPage,
+			[]step{rejects("a0", false, blocks.Paused, twoStated), refuses("b0", blocks.Undecided, twoStated)},
+			"relay",
+		},
 	})
 }
 

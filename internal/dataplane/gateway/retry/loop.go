@@ -1,7 +1,8 @@
-// Package retry sends a request until the client can have a response. loop.go has the only loop, and Decide (decide.go) is the pure
-// function that says what follows each try, whether that try has got a response or has failed. A request's State (state.go) has all of its
-// history (history.go), which package exits only reads. The package has no sockets and no locks.
-// The client gets the interim responses of only one try, such as 103 Early Hints.
+// Package retry sends a request until the client can have a response. loop.go has the only loop,
+// and Decide (decide.go) is the pure function that says what follows each try, whether that try has
+// got a response or has failed. A request's State (state.go) has all of its history (history.go),
+// which package exits only reads. The package has no sockets and no locks. The client gets the
+// interim responses of only one try, such as 103 Early Hints.
 package retry
 
 import (
@@ -52,9 +53,11 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		if r.state.endsBriefEffort(&event, next.Step) {
 			r.search.GiveUpHost(r.current, r.state.reach())
 		}
+
 		if next.Step == Relay {
 			return r.relay(conclusion), nil
 		}
+
 		r.endTry(event.Kind, next.Cause, conclusion)
 		if next.Suspect != nil {
 			r.state.history.addRejection(r.current.RejectedTry())
@@ -62,6 +65,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		if givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail; givesUp {
 			r.search.GiveBack(r.current, r.state.history.rejections)
 		}
+
 		switch next.Step {
 		case Replay:
 			req.Record.StopWaiting(s.o.Clock.Now())
@@ -91,7 +95,8 @@ func (r *run) decide(event *Event) (next Action) {
 	return next
 }
 
-// endTry gives the exit of the last try back, if an event of that kind has left it open. cause explains a failure.
+// endTry ends the last try and releases its exit, if kind is a kind of event after which the try is
+// still open. If the try has failed, cause is the error that is recorded for it.
 func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
 	r.req.FailedTries = r.state.failures.tries() + r.state.outage.tries
 	switch kind {
@@ -111,11 +116,13 @@ func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
 func (r *run) awaitVerdict(ctx context.Context) Event {
 	r.req.Client.Suspend()
 	began := r.o.Clock.Now()
-	explanation, assessment := r.current.AwaitVerdict(ctx, r.currentNeed(), policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
+	explanation, assessment := r.current.AwaitVerdict(ctx, r.currentNeed(),
+		policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
 	r.req.Record.SetVerdict(explanation.Verdict)
 	if explanation.BlamesCookies {
 		r.req.Record.BlameOldCookies()
 	}
+
 	event := r.event(ctx, Judged)
 	event.Explanation = explanation
 	event.Assessment = assessment

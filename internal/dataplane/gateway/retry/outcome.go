@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
-// report tells the exit of the last try how that try has gone, and starts the control requests that this calls for.
+// report passes the outcome of the last try to package exits, and starts the control requests that
+// exits asks for in return.
 func (r *run) report(o exits.Outcome) exits.Findings {
 	o.Earlier = r.currentNeed()
 	found := r.current.Report(&o)
@@ -24,7 +25,7 @@ func (r *run) report(o exits.Outcome) exits.Findings {
 	return found
 }
 
-// responded says what comes of the response to the last try.
+// responded reports the response to the last try, and returns the Event that it amounts to.
 func (r *run) responded(ctx context.Context) Event {
 	t, req, head := r.last, r.req.Request, &r.last.Response.Head
 	outcome := exits.Outcome{Kind: exits.Relayed, FromSite: t.Attempt.IsSurelySites(req, head)}
@@ -44,7 +45,8 @@ func (r *run) responded(ctx context.Context) Event {
 	return r.inspect(ctx, outcome.FromSite)
 }
 
-// anotherTryMayHelp reports whether a proxy's own error page is kept from the client.
+// anotherTryMayHelp reports whether the request is retried after the proxy's own error page,
+// instead of passing that page to the client.
 func (r *run) anotherTryMayHelp(page *message.Head) bool {
 	s := &r.state
 	if s.Repeat != Always || page.Status == http.StatusGatewayTimeout {
@@ -56,8 +58,9 @@ func (r *run) anotherTryMayHelp(page *message.Head) bool {
 	return s.mayAskPeer() && r.peerMayHelp(page)
 }
 
-// peerMayHelp reports whether the proxy's error page may have a cause that is the exit's own: its address family or its resolver.
-// For an inspected request, the evidence about the site shows a bad resolver.
+// peerMayHelp reports whether another exit may avoid the proxy's error page, because the cause may
+// be this exit's address family or its DNS resolver. The resolver is not considered for an
+// inspected request, because the evidence that is collected about the site reveals a bad resolver.
 func (r *run) peerMayHelp(page *message.Head) bool {
 	if r.mayLackRoute() {
 		return true
@@ -65,26 +68,32 @@ func (r *run) peerMayHelp(page *message.Head) bool {
 	return !r.req.Inspected && transport.IsFailedLookup(page) && r.current.HasPeer()
 }
 
-// mayLackRoute reports whether the last try was the request's first through IPv6, and its tier has an exit with another address family.
+// mayLackRoute reports whether the last try was the request's first through IPv6, and its tier has
+// an exit with another address family.
 func (r *run) mayLackRoute() bool {
 	return r.state.history.mayBeMisrouted() && r.current.HasPeerWithIPv4()
 }
 
-// inspect reports an inspected response.
+// inspect reports the response to an inspected request to package exits, and returns the Event that
+// the response amounts to.
 func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	t, summary := r.last, &r.last.Summary
 	isNormal, mayBeErrorPage := summary.Outcome == site.Normal, r.mayBeErrorPage(t)
 	isUnmarkedError := !fromSite && summary.Outcome == site.Failed && summary.Result == site.OK
 	mayBeDeadLink := isUnmarkedError || summary.Outcome == site.Unreachable
 	found := r.report(exits.Outcome{
-		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary, Fields: platforms.FieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
-		MayBeChance: !isNormal && mayBeErrorPage && r.mayBlameChance(quality.Connecting, transport.Sent), Step: quality.Connecting, Sign: summary.Sign,
-		NeedsHTTP2: isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored, MayBeDeadLink: mayBeDeadLink,
+		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary,
+		Fields: platforms.FieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
+		MayBeChance: !isNormal && mayBeErrorPage && r.mayBlameChance(quality.Connecting, transport.Sent),
+		Step:        quality.Connecting, Sign: summary.Sign,
+		NeedsHTTP2:       isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,
+		MayBeDeadLink:    mayBeDeadLink,
 		MayBeUnknownName: !fromSite && t.Response.Status == http.StatusNotFound,
 	})
 	if found.Setback.Ordinary {
 		return r.failedWithErrorPage(ctx, found)
 	}
+
 	r.takeInspected()
 	if found.Unconfirmed && !blocks.IsRobots(r.state.Path) { // many sites have no robots.txt
 		r.req.Record.Ending.Result = gatewayapi.Failed
@@ -92,6 +101,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	if isNormal || summary.Outcome == site.Unwelcome {
 		return Event{Kind: Normal}
 	}
+
 	event := r.event(ctx, Rejected)
 	event.Findings = found
 	event.Sign = summary.Sign
@@ -100,7 +110,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	return event
 }
 
-// takeInspected makes the response to the last try the request's latest.
+// takeInspected records the inspected response to the last try as the request's latest response.
 func (r *run) takeInspected() {
 	t := r.last
 	r.req.Classification = t.Summary.Classification
@@ -110,13 +120,15 @@ func (r *run) takeInspected() {
 	r.record(t, r.countResponse(t))
 }
 
-// mayBeErrorPage reports whether the response to t may be how a proxy refuses a connection for a plain request. Most proxies do not mark that page.
+// mayBeErrorPage reports whether the response to t may be the error page with which a proxy reports
+// a failed connection for a plain HTTP request. Most proxies do not mark that page as their own.
 func (r *run) mayBeErrorPage(t *tries.RoundTrip) bool {
 	if t.Summary.Outcome == site.Unreachable {
 		return true
 	}
 	isGatewayError := t.Status == http.StatusBadGateway || t.Status == http.StatusServiceUnavailable
-	return isGatewayError && t.Summary.Result == site.OK && !t.Attempt.Reused && !t.Attempt.IsSurelySites(r.req.Request, &t.Response.Head)
+	return isGatewayError && t.Summary.Result == site.OK && !t.Attempt.Reused &&
+		!t.Attempt.IsSurelySites(r.req.Request, &t.Response.Head)
 }
 
 func (r *run) mayBlameChance(step quality.Step, progress transport.Progress) bool {
@@ -125,42 +137,54 @@ func (r *run) mayBlameChance(step quality.Step, progress transport.Progress) boo
 
 // failedWithErrorPage treats the response to the last try as a connection that the proxy has refused.
 func (r *run) failedWithErrorPage(ctx context.Context, found exits.Findings) Event {
-	r.last.Fault = &transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Sent, Status: r.last.Response.Status}
+	r.last.Fault = &transport.Fault{
+		Cause:    transport.TunnelRefused,
+		Progress: transport.Sent,
+		Status:   r.last.Response.Status,
+	}
 	event := r.explain(ctx, Failed)
 	event.Findings = found
 	return r.countFailure(event)
 }
 
-// failed says what comes of the fault of the last try.
+// failed reports the failure of the last try, and returns the Event that it amounts to.
 func (r *run) failed(ctx context.Context) Event {
 	t, kind := r.last, Failed
 	if t.Step == quality.Receiving {
 		kind = BrokenOff
 		r.countResponse(t)
 	}
+
 	event := r.explain(ctx, kind)
 	event.Findings = r.report(exits.Outcome{
-		Kind: exits.Failed, MayBeChance: mayBeChance(&event) && r.mayBlameChance(t.Step, t.Fault.Progress), Step: t.Step, Sign: event.Sign,
-		NeedsHTTP2: t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned, MayBeDeadLink: mayBeDeadLink(&event),
-		Vendor: t.Fault.Vendor,
+		Kind: exits.Failed, MayBeChance: mayBeChance(&event) && r.mayBlameChance(t.Step, t.Fault.Progress),
+		Step: t.Step, Sign: event.Sign,
+		NeedsHTTP2:    t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned,
+		MayBeDeadLink: mayBeDeadLink(&event),
+		Vendor:        t.Fault.Vendor,
 	})
+
 	readAsDeadLink(&event, r.state.inspected())
 	return r.countFailure(event)
 }
 
-// explain returns the event for the fault of the last try, without its findings.
+// explain returns the Event for the failure of the last try. It does not set the event's Findings.
 func (r *run) explain(ctx context.Context, kind Kind) Event {
 	event, fault := r.event(ctx, kind), r.last.Fault
 	event.Fault = *fault
-	if fault.Sign() == site.NoConnection && r.state.Binding == Unbound && r.mayLackRoute() { // most proxies give no reason
+	if fault.Sign() == site.NoConnection && r.state.Binding == Unbound && r.mayLackRoute() {
+		// Most proxies do not say why a connection has failed, so a first failure through IPv6 is
+		// taken for a missing route.
 		event.Fault.Cause = transport.Unroutable
 	}
+
 	event.Cut = r.current.WasCut()
 	event.Aborted = r.req.Client.Aborted()
 	if r.current.WasSilenced() {
 		event.Cut = false
 		event.Fault.Cause = transport.TimedOut
 	}
+
 	closedWhileIdle := fault.Reused && event.Fault.Cause == transport.Closed && !r.current.LimitsWith(site.Reset)
 	if kind == Failed && r.state.inspected() && !closedWhileIdle && !event.Cut && event.Aborted == nil {
 		event.Sign = event.Fault.Sign()
@@ -172,8 +196,11 @@ func (r *run) explain(ctx context.Context, kind Kind) Event {
 func (r *run) event(ctx context.Context, kind Kind) Event {
 	t, last := r.current, r.req.LastExit
 	return Event{
-		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Try: t, MaxTries: r.maxTries(t), StatesMaxTries: t.Site().StatesMaxTries(),
-		Tier: t.Proxy().Tier, Listed: t.IsListed(), Rotating: t.ExitName() != "", IPv6: t.UsesIPv6(), MadeRoom: r.last.Attempt.MadeRoom,
-		MayReturn: last != exits.Ref{} && last != t.Ref() && last.Tier <= t.Proxy().Tier, PerRequest: exits.FeeOf(t).Applies(), Paid: exits.FeeOf(t).WasReserved(),
+		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Try: t,
+		MaxTries: r.maxTries(t), StatesMaxTries: t.Site().StatesMaxTries(),
+		Tier: t.Proxy().Tier, Listed: t.IsListed(), Rotating: t.ExitName() != "",
+		IPv6: t.UsesIPv6(), MadeRoom: r.last.Attempt.MadeRoom,
+		MayReturn:  last != exits.Ref{} && last != t.Ref() && last.Tier <= t.Proxy().Tier,
+		PerRequest: exits.FeeOf(t).Applies(), Paid: exits.FeeOf(t).WasReserved(),
 	}
 }

@@ -24,38 +24,75 @@ func TestErrorPage_APlainRequestTriesOnePeerIfTheCauseMayBeTheExits(t *testing.T
 	plain := []option{uninspected}
 	firstHasIPv6 := []gatewayapi.Proxy{proxy("a", withIPv6), exitstest.Proxy("b")}
 	checkTrips(t, map[string]trip{
-		"a broken resolver":           {options: plain, replies: []reply{failedLookup, served}, want: "a destination_unavailable, b relayed 200 -> 200"},
-		"a name that does not exist":  {options: plain, replies: []reply{failedLookup}, want: "a destination_unavailable, b relayed 503 -> 503"},
-		"a site that is down":         {options: plain, replies: []reply{squidPage}, want: "a relayed 503 -> 503"},
-		"a POST":                      {options: []option{uninspected, withBody(http.MethodPost)}, replies: []reply{failedLookup}, want: "a relayed 503 -> 503"},
-		"a pinned request":            {options: []option{uninspected, pinned}, replies: []reply{failedLookup}, want: "a relayed 503 -> 503"},
-		"the only proxy":              {proxies: onlyProxy, options: plain, replies: []reply{failedLookup}, want: "a relayed 503 -> 503"},
-		"an IPv6 exit":                {proxies: firstHasIPv6, options: plain, replies: []reply{squidPage, served}, want: "a destination_ip_unroutable, b relayed 200 -> 200"},
-		"but not after a timeout":     {proxies: firstHasIPv6, options: plain, replies: []reply{status(504, "X-Squid-Error: ERR_CONNECT_FAIL 110")}, want: "a relayed 504 -> 504"},
-		"nor for the site's own page": {proxies: firstHasIPv6, options: plain, replies: []reply{status(503)}, want: "a relayed 503 -> 503"},
+		"a broken resolver": {
+			options: plain, replies: []reply{failedLookup, served},
+			want: "a destination_unavailable, b relayed 200 -> 200",
+		},
+		"a name that does not exist": {
+			options: plain, replies: []reply{failedLookup},
+			want: "a destination_unavailable, b relayed 503 -> 503",
+		},
+		"a site that is down": {options: plain, replies: []reply{squidPage}, want: "a relayed 503 -> 503"},
+		"a POST": {
+			options: []option{uninspected, withBody(http.MethodPost)},
+			replies: []reply{failedLookup}, want: "a relayed 503 -> 503",
+		},
+		"a pinned request": {
+			options: []option{uninspected, pinned}, replies: []reply{failedLookup},
+			want: "a relayed 503 -> 503",
+		},
+		"the only proxy": {
+			proxies: onlyProxy, options: plain, replies: []reply{failedLookup}, want: "a relayed 503 -> 503",
+		},
+		"an IPv6 exit": {
+			proxies: firstHasIPv6, options: plain, replies: []reply{squidPage, served},
+			want: "a destination_ip_unroutable, b relayed 200 -> 200",
+		},
+		"but not after a timeout": {
+			proxies: firstHasIPv6, options: plain,
+			replies: []reply{status(504, "X-Squid-Error: ERR_CONNECT_FAIL 110")}, want: "a relayed 504 -> 504",
+		},
+		"nor for the site's own page": {
+			proxies: firstHasIPv6, options: plain, replies: []reply{status(503)}, want: "a relayed 503 -> 503",
+		},
 	})
 }
 
 func TestRoute_OneVagueRefusalThroughIPv6IsTakenForAMissingRoute(t *testing.T) {
-	mixed, twoTries := []gatewayapi.Proxy{proxy("a", withIPv6), proxy("b", withIPv6), exitstest.Proxy("c")}, site.Spec{MaxTries: 2}
+	mixed, twoTries := []gatewayapi.Proxy{
+		proxy("a", withIPv6), proxy("b", withIPv6), exitstest.Proxy("c"),
+	}, site.Spec{MaxTries: 2}
 	checkTrips(t, map[string]trip{
-		"a site with only IPv4": {proxies: mixed, replies: []reply{refusedTunnel, served}, want: "a destination_ip_unroutable, c ok 200 -> 200"},
+		"a site with only IPv4": {
+			proxies: mixed, replies: []reply{refusedTunnel, served},
+			want: "a destination_ip_unroutable, c ok 200 -> 200",
+		},
 		"a site that is down": {
 			proxies: mixed, site: twoTries, replies: []reply{refusedTunnel},
 			want: "a destination_ip_unroutable, c destination_unavailable, b destination_unavailable -> destination_unavailable",
 		},
-		"a dead proxy":     {proxies: mixed, replies: []reply{deadProxy, served}, want: "a upstream_failed, b ok 200 -> 200"},
-		"a pinned request": {proxies: mixed, options: []option{pinned}, replies: []reply{refusedTunnel}, want: "a destination_unavailable -> destination_unavailable"},
+		"a dead proxy": {
+			proxies: mixed, replies: []reply{deadProxy, served}, want: "a upstream_failed, b ok 200 -> 200",
+		},
+		"a pinned request": {
+			proxies: mixed, options: []option{pinned}, replies: []reply{refusedTunnel},
+			want: "a destination_unavailable -> destination_unavailable",
+		},
 	})
 }
 
-// Most proxies do not mark their error pages, so outside a tunnel a 502 or 503 may be a connection that has failed by chance.
+// Most proxies do not mark their error pages, so outside a tunnel a 502 or 503 may be a connection
+// that has failed by chance.
 func TestErrorPage_OfAFlakyProxyIsRepeatedLikeAFailedConnection(t *testing.T) {
 	once := func(first reply, want string, options ...option) trip {
-		return trip{proxies: onlyProxy, hasWorked: true, options: append(options, outsideTunnel), replies: []reply{first, served}, want: want}
+		return trip{
+			proxies: onlyProxy, hasWorked: true, options: append(options, outsideTunnel),
+			replies: []reply{first, served}, want: want,
+		}
 	}
 	insideTunnel := once(status(502), "a failed 502, a ok 200 -> 200")
 	insideTunnel.options = nil
+
 	ruledOut := once(status(503), "a rate_limited 503, a ok 200 -> 200")
 	ruledOut.site.Rules = []site.Rule{{Match: site.Match{Status: []int{503}}, Result: site.RateLimited}}
 	allowed := once(status(503), "a ok 503 -> 503")
@@ -82,6 +119,7 @@ func TestErrorPage_ADeadLinkGetsFewerTriesThanASiteThatLimitsWith503(t *testing.
 			t.Errorf("%s gets %d tries, and the site's own 503 gets %d", name, got, ofSite)
 		}
 	}
+
 	if got, want := triesOf(status(429), outsideTunnel), triesOf(status(429)); got != want {
 		t.Errorf("a 429 gets %d tries outside a tunnel, and %d inside", got, want)
 	}
@@ -92,10 +130,16 @@ func TestErrorPage_A404FromAHostThatHasNeverWorkedMayBeTheProxys(t *testing.T) {
 		trip trip
 		want gatewayapi.RequestResult
 	}{
-		"outside a tunnel":     {trip{options: []option{outsideTunnel}, replies: []reply{status(404)}}, gatewayapi.Failed},
-		"inside a tunnel":      {trip{replies: []reply{status(404)}}, gatewayapi.OK},
-		"another status":       {trip{options: []option{outsideTunnel}, replies: []reply{status(410)}}, gatewayapi.OK},
-		"at a host that works": {trip{hasWorked: true, options: []option{outsideTunnel}, replies: []reply{status(404)}}, gatewayapi.OK},
+		"outside a tunnel": {
+			trip{options: []option{outsideTunnel}, replies: []reply{status(404)}},
+			gatewayapi.Failed,
+		},
+		"inside a tunnel": {trip{replies: []reply{status(404)}}, gatewayapi.OK},
+		"another status":  {trip{options: []option{outsideTunnel}, replies: []reply{status(410)}}, gatewayapi.OK},
+		"at a host that works": {
+			trip{hasWorked: true, options: []option{outsideTunnel}, replies: []reply{status(404)}},
+			gatewayapi.OK,
+		},
 	} {
 		if got := c.trip.run(t).ending.Result; got != c.want {
 			t.Errorf("%s: the request counts as %s, want %s", name, got, c.want)
@@ -144,7 +188,10 @@ func TestLog_CountsOnlyAServerErrorAsTheLimitThatItIsKnownToBe(t *testing.T) {
 
 func TestChance_ABrokenBodyIsFetchedAgainThroughTheOnlyProxy(t *testing.T) {
 	checkTrips(t, map[string]trip{
-		"at a site that works": {proxies: onlyProxy, hasWorked: true, replies: []reply{brokenOff, served}, want: "a http_response_incomplete, a ok 200 -> 200"},
+		"at a site that works": {
+			proxies: onlyProxy, hasWorked: true, replies: []reply{brokenOff, served},
+			want: "a http_response_incomplete, a ok 200 -> 200",
+		},
 	})
 }
 
@@ -153,6 +200,7 @@ func TestDelivery_ASiteCannotSpeakForTheGateway(t *testing.T) {
 	for _, name := range []string{"Proxy", "Exit", "Tries", "Result", "Rule", "Moved"} {
 		forged = append(forged, "X-Egress-"+name+": forged")
 	}
+
 	for _, f := range (trip{replies: []reply{status(http.StatusOK, forged...)}}).run(t).fields {
 		if f.Value == "forged" {
 			t.Errorf("the client gets the site's %s", f.Name)

@@ -13,16 +13,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
-// This file has the rules for proxies with a price per request. Such a vendor retries and changes addresses by itself.
+// This file has the rules for proxies with a price per request. Such a vendor retries and changes
+// addresses by itself.
 
 const (
-	// maxPaidTries bounds what one request pays. A vendor can return a block page, and bill it.
+	// maxPaidTries limits how many tries of one request go through proxies that charge per request.
+	// Such a vendor can return a block page and still bill it.
 	maxPaidTries = 2
-	// paidResponseTime is the default, and outlasts the vendors' own retries, because they can bill a
-	// request that is given up. Bright Data asks for 180 seconds, and Zyte allows 200.
+	// paidResponseTime is the default response timeout for a proxy that charges per request. It is
+	// longer than the vendors' own retries take, because a vendor can bill a request that the
+	// gateway has given up. Bright Data asks for 180 seconds, and Zyte allows 200.
 	paidResponseTime = 210 * time.Second
-	// vendorPause follows a vendor's single limit. It also follows the vendor's other errors, which can
-	// be limits that no rule names.
+	// vendorPause is the pause after a vendor has rejected a single try because of its own limit.
+	// It is also the pause after the vendor's other errors, which can be limits that no rule
+	// recognizes.
 	vendorPause = time.Second
 )
 
@@ -34,14 +38,16 @@ func perRequestUseOf(req *pipeline.Request) exits.PerRequestUse {
 		return exits.NotWorthPaying
 	case req.Reason == send.Robots:
 		return exits.PayIfOnlyChoice
-	case req.From.Session == "" && req.IsPartOfPage(): // a session has only its own exit
+	case req.From.Session == "" && req.IsPartOfPage():
+		// A session is left out of this case, because it can use only its own exit.
 		return exits.PayIfOnlyChoice
 	}
 	return exits.WorthPaying
 }
 
-// paidTries counts the tries of a request that were sent at a price per request, even if the vendor has then billed nothing. It leaves out
-// those that have met the vendor's limit.
+// paidTries counts the tries of a request that were sent at a price per request, even if the vendor
+// has then billed nothing. It leaves out tries that the vendor has rejected because of its own
+// limit.
 type paidTries int
 
 func (n *paidTries) update(e *Event) {
@@ -50,7 +56,8 @@ func (n *paidTries) update(e *Event) {
 	}
 }
 
-// restrict takes all from the plan of a paid try that would send a further request.
+// restrict changes the plan of a try that is charged per request: it turns off everything that
+// would send an additional request.
 func (n *paidTries) restrict(p *tries.Plan) {
 	p.Races = false
 	p.Duplicates = 0
@@ -63,7 +70,9 @@ func (n *paidTries) restrict(p *tries.Plan) {
 	}
 }
 
-// afterPaidRejection asks for no verdict, which would take control requests. The rejection is therefore no evidence about the site.
+// afterPaidRejection handles a rejection through a proxy that charges per request. It asks for no
+// verdict, because a verdict would need control requests. The rejection therefore does not count as
+// evidence about the site.
 func afterPaidRejection(s *State, e *Event) Action {
 	s.stated.unjudged++
 	resume := e.Now.Add(e.RetryAfter)
@@ -85,7 +94,8 @@ func afterPaidRejection(s *State, e *Event) Action {
 	return Action{Step: Relay}
 }
 
-// withinPaidTries returns a, or the end of the tries if the last paid try has failed.
+// withinPaidTries enforces maxPaidTries. It returns the action a, or an action that fails the
+// request if the last try that it may pay for has failed.
 func withinPaidTries(s *State, e *Event, a Action) Action {
 	switch {
 	case !e.Paid, e.isVendorsLimit(), !a.Step.sendsAgain():

@@ -24,8 +24,9 @@ type proxyOutage struct {
 	// rounds counts the rounds that have failed, and tries their tries.
 	rounds int
 	tries  int
-	// tiers are those from before the outage. Each round begins with them, because a higher tier
-	// would otherwise be paid for the page once the outage is over.
+	// tiers records which tiers the request could use before the outage. Each round begins with
+	// those tiers, because the page would otherwise be fetched through a higher, more expensive
+	// tier once the outage is over.
 	tiers tiers
 }
 
@@ -33,8 +34,9 @@ type outageState uint8
 
 const (
 	noOutage outageState = iota
-	// roundFailed means that a proxy has failed since the last pause. The request then takes only a
-	// free exit, because the proxies that it has not tried may be dead for good.
+	// roundFailed means that a proxy has failed since the last pause. The request then takes only
+	// an exit that is available at once, because the proxies that it has not tried may be
+	// permanently dead.
 	roundFailed
 	// roundBegun means that no proxy has failed since the last pause, so the request waits for any exit.
 	roundBegun
@@ -48,8 +50,9 @@ func (o *proxyOutage) waitCause() gatewayapi.WaitCause {
 	return gatewayapi.ForPause
 }
 
-// stoppedAtProxy reports whether the site has had no part in t. A server error, a timeout or a reset
-// behind the proxy does not count, because a site's firewall looks like that.
+// stoppedAtProxy reports whether the try t has failed at the proxy, without the site being
+// involved. A server error, a timeout or a reset behind the proxy does not count, because a site's
+// firewall looks like that.
 func (t *failedTry) stoppedAtProxy() bool {
 	f := &t.Fault
 	isRefusal := f.Status >= http.StatusMultipleChoices && f.Status < http.StatusInternalServerError
@@ -60,19 +63,23 @@ func (t *failedTry) stoppedAtProxy() bool {
 	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel || wasCutWhileDialing)
 }
 
-// shouldHaveWorked reports whether a failure at the proxy is likely to pass. A proxy that refuses a
-// destination which it has not reached before probably forbids that host or port. A broken entry of
-// a list says nothing about the other entries.
+// shouldHaveWorked reports whether a failure at the proxy is likely to be temporary. If a proxy
+// refuses a destination that it has not reached before, it probably forbids that host or port. A
+// broken proxy from a list counts as temporary, because it says nothing about the list's other
+// proxies.
 func (t *failedTry) shouldHaveWorked() bool {
 	return t.JustReached || t.Listed && t.blame == exits.BlameProxy
 }
 
-// failedAtVia reports whether the proxy in front of all proxies has failed the try.
+// failedAtVia reports whether the try has failed at the via proxy, through which all other proxies
+// are reached.
 func (e *Event) failedAtVia() bool {
 	return e.Fault.Cause == transport.ViaFailed && !e.wasInterrupted()
 }
 
-// afterViaFailure ends the round at once and blames nobody, because another exit would fail alike.
+// afterViaFailure handles a failure of the via proxy, through which all other proxies are reached.
+// It ends the round of tries at once and blames no exit, because any other exit would fail in the
+// same way.
 func (s *State) afterViaFailure(e *Event) Action {
 	s.failures.last = failure.ViaFailed
 	a := s.giveUp(e, failure.ViaFailed)
@@ -80,7 +87,7 @@ func (s *State) afterViaFailure(e *Event) Action {
 	return a
 }
 
-// noteOutage follows e before the other rules see it.
+// noteOutage updates the state of the request's proxy outage with e, before the other rules see e.
 func (s *State) noteOutage(e *Event) {
 	switch e.Kind {
 	case NoExit:
@@ -94,7 +101,9 @@ func (s *State) noteOutage(e *Event) {
 	}
 }
 
-// addLosses takes in the second tries of a race. A proxy that has failed one of them may be back soon, too.
+// addLosses records the parallel second tries that have not provided the request's result. If a
+// proxy has failed one of those tries, that counts as an outage too, because the proxy may be back
+// soon.
 func (s *State) addLosses(losses []tries.Loss) {
 	s.history.addLosses(losses)
 	if slices.ContainsFunc(losses, func(l tries.Loss) bool { return l.Dead != nil }) {
@@ -102,7 +111,8 @@ func (s *State) addLosses(losses []tries.Loss) {
 	}
 }
 
-// failRound notes that a proxy has failed, unless the request is of a kind that does not wait for one.
+// failRound records that a proxy has failed in the current round of tries. It does nothing for the
+// kinds of request that do not wait for a proxy outage to end.
 func (s *State) failRound() {
 	if s.Mode < InspectedPlain || s.Binding >= StrictSession || s.BestEffort {
 		return
@@ -114,7 +124,8 @@ func (s *State) failRound() {
 	s.outage.state = roundFailed
 }
 
-// outlastsOutage reports whether the request goes on although the other rules give up after e.
+// outlastsOutage reports whether the request waits out an outage of its proxies, although the other
+// rules give up after e.
 func (s *State) outlastsOutage(e *Event) bool {
 	isOverBudget := e.Kind == NoExit && e.Refusal.Code == failure.CodeBudgetExhausted
 	if s.outage.state != roundFailed || isOverBudget || e.ClientLeft || !e.Now.Before(s.Deadline) {
@@ -127,7 +138,8 @@ func (s *State) outlastsOutage(e *Event) bool {
 	return t.stoppedAtProxy()
 }
 
-// beginRound pauses the request, and forgets the failures of its last round. Those failures blame no proxy.
+// beginRound pauses the request before a new round of tries during a proxy outage, and forgets the
+// failures of the last round. No proxy is blamed for those failures.
 func (s *State) beginRound(e *Event) Action {
 	o := &s.outage
 	resume := s.resumeAfter(forProxies.after(o.rounds), e.Now)

@@ -84,7 +84,8 @@ func TestProxyOutage_LeavesOtherFailuresToTheirRules(t *testing.T) {
 			page, 4, []played{down, noExit, untrusted.justReached(), noExit}, "... fail tls_certificate_error",
 		},
 		"the site is down as well": {
-			page, 2, []played{down, deadHost.justReached(), deadHost.justReached()}, "... fail destination_unavailable (unclear)",
+			page, 2, []played{down, deadHost.justReached(), deadHost.justReached()},
+			"... fail destination_unavailable (unclear)",
 		},
 		"a POST that the site may have": {
 			order, 4, []played{down, rejectedAfterSending}, "... fail upstream_refused (suspected)",
@@ -144,7 +145,9 @@ func TestProxyOutage_BlamesNobodyForTheViaProxy(t *testing.T) {
 	checkStories(t, map[string]story{
 		"a first request waits":    {page, 1, times(2, viaDown), "retry in 250ms (nobody), retry in 500ms (nobody)"},
 		"a session keeps its exit": {bound(page, Session), 4, times(5, viaDown), "... retry in 2s (nobody)"},
-		"the wait is over":         {page, 4, []played{viaDown, viaDown.after(time.Minute)}, "... fail upstream_failed (nobody)"},
-		"a strict session fails":   {bound(page, StrictSession), 4, []played{viaDown}, "fail upstream_failed (nobody)"},
+		"the wait is over": {
+			page, 4, []played{viaDown, viaDown.after(time.Minute)}, "... fail upstream_failed (nobody)",
+		},
+		"a strict session fails": {bound(page, StrictSession), 4, []played{viaDown}, "fail upstream_failed (nobody)"},
 	})
 }

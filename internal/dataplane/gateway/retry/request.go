@@ -6,13 +6,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
 
-// Request is what the tries of a request have in common.
+// Request holds the properties of a request that are common to all of its tries.
 type Request struct {
 	Mode    Mode
 	Binding Binding
-	// Repeat is for the current try.
+	// Repeat says whether the request may be sent again after the current try. It can differ
+	// between tries.
 	Repeat Repeat
-	// Page is zero unless the request is inspected. With BestEffort, the request gets the first whole response, and its failures are treated like a tunnel's.
+	// Page describes the requested page, and is zero unless the request is inspected. If
+	// Page.BestEffort is set, the client gets the first complete response, and failed tries are
+	// handled like those of a tunnel.
 	exits.Page
 	// DialTimeout bounds one try to open a tunnel.
 	DialTimeout time.Duration
@@ -21,7 +24,7 @@ type Request struct {
 // Mode says what the gateway does with a request.
 type Mode uint8
 
-// The modes. The first two are relayed without a look at the response.
+// The modes. In the modes Tunnel and Plain, the gateway relays the response without inspecting it.
 const (
 	Tunnel Mode = iota
 	Plain
@@ -34,14 +37,14 @@ type Binding uint8
 
 // The bindings.
 const (
-	// Unbound may use any exit.
+	// Unbound is a request that may use any exit.
 	Unbound Binding = iota
-	// Login prefers the exit that has got its cookies.
+	// Login is a request that prefers the exit through which its cookies were received.
 	Login
 	// Session keeps its exit while that exit works, and StrictSession always.
 	Session
 	StrictSession
-	// Pinned is sent once, through one proxy.
+	// Pinned is a request that is sent only once, through one specific proxy.
 	Pinned
 )
 
@@ -50,9 +53,10 @@ type Repeat uint8
 
 // The values of Repeat.
 const (
-	// Never is for a request that can have an effect, or whose body is gone.
+	// Never is for a request that can have an effect, or whose body is no longer available.
 	Never Repeat = iota
-	// IfUnanswered is for a safe request with a body, unless it is inspected.
+	// IfUnanswered is for a request with a safe method and a body. It may be sent again if it has
+	// got no response, unless it is inspected.
 	IfUnanswered
 	Always
 )

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
-// run is one request on its way through the loop. Once the client has a response, the run is also the body of that response.
+// run holds the state of one request while it passes through the retry loop. Once the client has a
+// response, the run also serves as the body of that response.
 type run struct {
 	o      *Options
 	req    *pipeline.Request
@@ -24,7 +25,7 @@ type run struct {
 	// last is the latest try, and current is its exit.
 	last    *tries.RoundTrip
 	current *exits.Try
-	// conclusion is for current once the client has its response.
+	// conclusion is what the try in current is ended with, once the client has read its response.
 	conclusion exits.Conclusion
 	// reason is why the next try is sent.
 	reason send.Reason
@@ -38,11 +39,20 @@ type run struct {
 
 func newRun(o *Options, req *pipeline.Request) *run {
 	r, page := &run{o: o, req: req, reason: req.Reason}, pageOf(req)
-	r.state = NewState(Request{Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), Page: page, DialTimeout: o.DialTimeout})
+	r.state = NewState(Request{
+		Mode:        modeOf(req),
+		Binding:     bindingOf(req),
+		Repeat:      repeatOf(req.Request),
+		Page:        page,
+		DialTimeout: o.DialTimeout,
+	})
+
 	r.search.Begin(o.Exits, exits.Query{
-		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
+		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client,
+		Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
 		Received: req.Record.Arrived, LastExit: req.LastExit, PerRequest: perRequestUseOf(req),
 	})
+
 	if t := req.Continues; t != nil {
 		r.state.history.continues(t, t.Proxy().Tier, t.Supersede())
 	}
@@ -59,26 +69,36 @@ func pageOf(req *pipeline.Request) exits.Page {
 	if !req.Inspected {
 		return exits.Page{}
 	}
+
 	page := exits.Page{
-		Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: req.Traits.Refetch(), OwnExit: req.BelongsToExit(),
-		IsPost: req.Method == http.MethodPost, IsHead: req.Method == http.MethodHead, HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
-		Key: req.Traits.Key, HasCookies: req.Traits.HasCookies(), BestEffort: req.IsThirdParty(), Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
+		Address: req.Address, ServerName: req.ServerName, Path: req.Path,
+		Use: req.Traits.Refetch(), OwnExit: req.BelongsToExit(),
+		IsPost: req.Method == http.MethodPost, IsHead: req.Method == http.MethodHead,
+		HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
+		Key: req.Traits.Key, HasCookies: req.Traits.HasCookies(), BestEffort: req.IsThirdParty(),
+		Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
 	}
 	if page.Decoration {
 		page.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))
-	} else if !page.BestEffort { // one image must not stop the pages of its login
+	} else if !page.BestEffort {
+		// A rejected image must not hold up the pages with the same login, so only other requests
+		// get the login.
 		page.Login = req.Traits.Login
 	}
+
 	if host := req.Find("Host"); host != nil {
 		page.Authority = host.Value
 	}
 	return page
 }
 
-// decorationWait is as long as a tunnel waits by default.
+// decorationWait limits the wait of an image, font or media file that a page works without. It is
+// as long as a tunnel waits by default.
 const decorationWait = 10 * time.Second
 
-// isDecoration reports whether a browser waits for req before it calls a page loaded, although the page works without it.
+// isDecoration reports whether req is a browser's request for an image, a font or media. The
+// browser waits for such a resource before it considers the page loaded, although the page works
+// without it.
 func isDecoration(req *message.Request) bool {
 	purpose := req.Find("Sec-Fetch-Dest")
 	if purpose == nil || purpose.Value == "empty" {

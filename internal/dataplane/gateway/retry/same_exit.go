@@ -8,41 +8,48 @@ import (
 )
 
 const (
-	// maxRepeats is how often in a row a failed connection is repeated through the exit of a session or a login. If a proxy refuses one
-	// connection in 25, four in a row fail about once in 400,000.
+	// maxRepeats is how often in a row a failed connection is repeated through the exit of a session or
+	// a login. If a proxy refuses one connection in 25, four in a row fail about once in 400,000.
 	maxRepeats = 3
-	// maxBriefRepeats replaces it for the hosts that are often dead: those of a broad crawl, and the other sites of a browser's page.
+	// maxBriefRepeats replaces maxRepeats for hosts that are often dead: the hosts of a broad
+	// crawl, and the third-party hosts of a browser's page.
 	maxBriefRepeats = 2
 )
 
-// hasRepeatsLeft reports whether the request is bound to its exit, and may open another connection through it before that counts as failing.
+// hasRepeatsLeft reports whether the request is bound to its exit by a session or a login, and may
+// open another connection through that exit before the exit counts as having failed.
 func (s *State) hasRepeatsLeft(limit int) bool {
 	keepsExit := s.inSession() || s.Binding == Login
 	return keepsExit && s.failures.ordinary+s.failures.repeats < limit
 }
 
-// repeatsConnection reports whether t is repeated through the same exit. A move can end a login and costs money if it leads to a higher
-// tier, while a refused connection has sent nothing.
+// repeatsConnection reports whether the failed try t is repeated through the same exit. That is
+// preferred because moving to another exit can end a login, and costs money if it leads to a higher
+// tier, while a refused connection has sent nothing to the site.
 func (s *State) repeatsConnection(t *failedTry) bool {
 	limit := maxRepeats
 	if t.OutsideSession || t.Effort != breadth.Full {
 		limit = maxBriefRepeats
 	}
-	// An HTTP proxy gets a plain request before it connects, so a refusal follows that request.
+
+	// An HTTP proxy receives a plain request before it connects to the site, so even a refused
+	// connection counts as sent. Such a request is still repeated if that is safe.
 	isSafePlain := !s.inspected() && t.repeatable
 	switch {
 	case !s.hasRepeatsLeft(limit), t.wasInterrupted():
 		return false
 	case t.sent && !isSafePlain:
 		return false
-	case s.failures.deadline.Sub(t.Now) < s.DialTimeout: // the rest of the time is for another exit
+	case s.failures.deadline.Sub(t.Now) < s.DialTimeout:
+		// The remaining time is kept for a try through another exit.
 		return false
 	}
 	return mayPassByItself(&t.Fault)
 }
 
-// mayPassByItself reports whether the next connection of a working proxy is likely to do better. After a timeout, second tries have had
-// that chance already.
+// mayPassByItself reports whether the fault f is likely to be temporary, so that the next
+// connection through the same working proxy does better. A timeout does not count, because parallel
+// second tries have already had that chance.
 func mayPassByItself(f *transport.Fault) bool {
 	switch f.Cause {
 	case transport.Closed:
@@ -66,8 +73,8 @@ func (s *State) repeatConnection(t *failedTry) Action {
 	return Action{Step: Retry, Cause: t.cause, Blame: exits.BlameChance}
 }
 
-// showsBrokenProxy reports whether the proxy would fail in the same way for any host. Some proxies close the connection for a host that they
-// forbid or cannot reach.
+// showsBrokenProxy reports whether the proxy would fail in the same way for any host. Some proxies
+// close the connection for a host that they forbid or cannot reach.
 func (t *failedTry) showsBrokenProxy() bool {
 	isAboutHost := t.Fault.Cause == transport.Closed && t.Fault.Progress >= transport.Connected
 	return t.blame == exits.BlameProxy && !isAboutHost

@@ -22,13 +22,16 @@ func TestSameExit_IsKeptThroughAFailedConnection(t *testing.T) {
 			bound(post, Session), 4, []played{reset}, "fail upstream_failed (suspected)",
 		},
 		"only twice in a broad crawl, whose hosts are often dead": {
-			bound(page, Session), 4, times(3, brief(deadHost)), "retry (chance), retry (chance), retry testing if free (unclear)",
+			bound(page, Session), 4, times(3, brief(deadHost)),
+			"retry (chance), retry (chance), retry testing if free (unclear)",
 		},
 		"for another site's host, if the proxy closes the socket": {
-			bound(tunnel, Session), 4, times(3, closedSocket.outside()), "retry (chance), retry (chance), fail upstream_failed (proxy)",
+			bound(tunnel, Session), 4, times(3, closedSocket.outside()),
+			"retry (chance), retry (chance), fail upstream_failed (proxy)",
 		},
 		"but not if the proxy refuses the credentials": {
-			bound(tunnel, Session), 4, []played{fault(transport.Rejected, transport.Connected).outside()}, "retry if free (proxy)",
+			bound(tunnel, Session), 4, []played{fault(transport.Rejected, transport.Connected).outside()},
+			"retry if free (proxy)",
 		},
 	})
 }

@@ -21,22 +21,27 @@ func TestSessionTier_ANewSessionPaysMoreOnlyIfItsNetworkMayBeBlocked(t *testing.
 			bound(robots, Session), 2, times(2, blocked, newSession(unknown)), "... verdict, replay",
 		},
 		"the group may still work": {
-			session, 2, times(2, blocked, newSession(unknown).with(func(e *played) { e.Unpromising = false })), "... verdict, replay",
+			session, 2, times(2, blocked, newSession(unknown).with(func(e *played) { e.Unpromising = false })),
+			"... verdict, replay",
 		},
 		"a banned exit of the higher tier does not bring it back": {
 			session, 2, slices.Concat(movedUp, []played{blocked.inTier1(), refused.inTier1()}), "... verdict, retry",
 		},
 		"a client that has left gets no try to bring it back": {
-			session, 2, slices.Concat(movedUp, []played{blocked.inTier1(), unknown.inTier1().left()}), "... verdict, replay",
+			session, 2, slices.Concat(movedUp, []played{blocked.inTier1(), unknown.inTier1().left()}),
+			"... verdict, replay",
 		},
 		"nor is a request sent again whose response has begun": {
-			session, 2, slices.Concat(movedUp, []played{fault(transport.Garbled, transport.Answered).inTier1()}), "... fail http_protocol_error (site)",
+			session, 2,
+			slices.Concat(movedUp, []played{fault(transport.Garbled, transport.Answered).inTier1()}),
+			"... fail http_protocol_error (site)",
 		},
 		"a broad crawl asks for a verdict before it moves up": {
 			session, 4, []played{brief(newSession(blocked))}, "verdict",
 		},
 		"and keeps asking": {
-			session, 4, []played{brief(newSession(blocked)), brief(unknown), brief(blocked)}, "verdict, retry in 250ms, verdict",
+			session, 4, []played{brief(newSession(blocked)), brief(unknown), brief(blocked)},
+			"verdict, retry in 250ms, verdict",
 		},
 	})
 }

@@ -34,7 +34,8 @@ import (
 
 const (
 	dialTimeout = 15 * time.Second
-	// The replies of a trip are for the paths that begin with pagePath. Every other path is served, so that control requests succeed.
+	// The replies of a trip are for the paths that begin with pagePath. Every other path is served,
+	// so that control requests succeed.
 	pagePath = "/page"
 )
 
@@ -109,7 +110,9 @@ var (
 	served        = status(http.StatusOK)
 	reset         = failing(transport.Fault{Cause: transport.Closed, Progress: transport.Sent})
 	deadProxy     = failing(transport.Fault{Cause: transport.Closed})
-	refusedTunnel = failing(transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Connected, Status: http.StatusBadGateway})
+	refusedTunnel = failing(transport.Fault{
+		Cause: transport.TunnelRefused, Progress: transport.Connected, Status: http.StatusBadGateway,
+	})
 )
 
 // network gives the tries their replies in order, and repeats the last one.
@@ -118,7 +121,9 @@ type network struct {
 	replies []reply
 }
 
-func (n *network) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
+func (n *network) RoundTrip(
+	ctx context.Context, req *message.Request, a *transport.Attempt,
+) (*message.Response, *transport.Fault) {
 	if a.Connected == nil {
 		a.Connected = func() {}
 	}
@@ -128,9 +133,11 @@ func (n *network) RoundTrip(ctx context.Context, req *message.Request, a *transp
 func (n *network) next(path string) reply {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if !strings.HasPrefix(path, pagePath) {
 		return served
 	}
+
 	next := n.replies[0]
 	if len(n.replies) > 1 {
 		n.replies = n.replies[1:]
@@ -214,26 +221,38 @@ func newStage(t *testing.T, fleet *exitstest.Fleet, replies []reply) *retry.Stag
 	now := clock.RealClock{}
 	sender := send.New(&network{replies: replies}, fleet.History)
 	controls := control.NewSender(control.Options{
-		Sender: sender, Usage: fleet.Usage, Allows: func(string, *message.Request) bool { return true }, Timeout: dialTimeout, Clock: now,
+		Sender: sender, Usage: fleet.Usage, Allows: func(string, *message.Request) bool { return true },
+		Timeout: dialTimeout, Clock: now,
 	})
 	t.Cleanup(func() { controls.Stop(func() {}) })
-	room := memory.NewBudget(memory.Limits{Total: 1 << 30, Optional: 1 << 30}, func() bool { return false }, now).Optional
+
+	room := memory.NewBudget(memory.Limits{Total: 1 << 30, Optional: 1 << 30}, func() bool {
+		return false
+	}, now).Optional
 	return retry.New(retry.Options{
 		Exits: fleet.Manager, Controls: controls, Usage: fleet.Usage, Bodies: requestbody.NewStore(room, dialTimeout),
-		Tries:       &tries.Runner{Sender: sender, Controls: controls, Bodies: responsebody.NewStore(room, now, logr.Discard()), Clock: now},
+		Tries: &tries.Runner{
+			Sender: sender, Controls: controls,
+			Bodies: responsebody.NewStore(room, now, logr.Discard()), Clock: now,
+		},
 		DialTimeout: dialTimeout, Patience: dialTimeout * 2 / 3, Clock: now,
 	})
 }
 
 func newRequest(fleet *exitstest.Fleet, path string, options ...option) *pipeline.Request {
-	req := &pipeline.Request{From: exitstest.Client(), SiteHost: exitstest.Host, Inspected: true, Request: &message.Request{
-		Head: message.Head{Method: http.MethodGet}, Authority: exitstest.Host, Path: path, Client: message.NoClient{},
-		Destination: message.Destination{Host: exitstest.Host, Address: exitstest.Address, Inside: message.PlainTunnel},
-	}}
+	req := &pipeline.Request{From: exitstest.Client(), SiteHost: exitstest.Host,
+		Inspected: true, Request: &message.Request{
+			Head: message.Head{Method: http.MethodGet}, Authority: exitstest.Host,
+			Path: path, Client: message.NoClient{},
+			Destination: message.Destination{
+				Host: exitstest.Host, Address: exitstest.Address, Inside: message.PlainTunnel,
+			},
+		}}
 	req.From.Wait = time.Minute
 	for _, change := range options {
 		change(req)
 	}
+
 	req.Record.Begin(req.Method, path, time.Now())
 	if req.Inspected {
 		req.Traits = fleet.History.Describe(exitstest.Principal, req.Request, time.Now())
@@ -248,21 +267,27 @@ func (tr trip) run(t *testing.T) (o outcome) {
 		}
 		fleet := exitstest.NewFleet(tr.proxies...)
 		fleet.SetSite(tr.site)
+
 		for load, p := range tr.proxies { // the least loaded proxy goes first
 			for range load {
 				fleet.TryAt(t, "other.test", p.Name, "/")
 			}
 		}
+
 		stage := newStage(t, fleet, tr.replies)
 		if tr.hasWorked {
 			fetch(t, stage, newRequest(fleet, "/known"))
 		}
+
 		if tr.facts != nil {
 			key := fleet.Sites.Index().Find(exitstest.Namespace, exitstest.Host).Key
-			told := gatewayapi.RejectingSite{Namespace: exitstest.Namespace, Site: key, Principal: exitstest.Principal, Facts: tr.facts}
+			told := gatewayapi.RejectingSite{
+				Namespace: exitstest.Namespace, Site: key, Principal: exitstest.Principal, Facts: tr.facts,
+			}
 			response := &gatewayapi.ReportResponse{Gateways: 2, Rejecting: []gatewayapi.RejectingSite{told}}
 			fleet.Manager.Delivered(&gatewayapi.Report{}, response, time.Now())
 		}
+
 		o = fetch(t, stage, newRequest(fleet, pagePath, tr.options...))
 		var report gatewayapi.Report
 		fleet.Usage.Fill(&report)
@@ -279,6 +304,7 @@ func fetch(t *testing.T, stage *retry.Stage, req *pipeline.Request) (o outcome) 
 		o.fields = slices.Clone(resp.Fields)
 		resp.Body.Close()
 	}
+
 	var log requestlog.Log
 	log.Add(exitstest.Principal, "", exitstest.Host, &req.Record, time.Now())
 	o.tries = log.Search(gatewayapi.RecentQuery{}, time.Now()).Requests[0].Tries

@@ -8,21 +8,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// statedTries counts the tries of a request against a maxTries that the user has stated. The other rules excuse a try as soon as its exit
-// is the likely cause. That is not enough for a stated limit, so a try counts here until its exit has been shown to be the cause.
+// statedTries counts the tries of a request against a maxTries that the user has set explicitly.
+// The other rules stop counting a try as soon as its exit is the likely cause of the rejection.
+// That is not strict enough for an explicit limit, so here a try counts until its exit has been
+// shown to be the cause.
 type statedTries struct {
-	// limit is 0 if the Site states none.
+	// limit is the Site's explicit maxTries, or 0 if the Site sets none.
 	limit int
-	// rejected is exits.Assessment.Unexplained. unjudged counts the tries that were sent and have got no verdict, such as second tries.
+	// rejected is exits.Assessment.Unexplained. unjudged counts the tries that were sent and have
+	// got no verdict, such as second tries.
 	rejected, unjudged int
 }
 
 func (t *statedTries) used() int { return t.rejected + t.unjudged }
 
-// hasLeft reports whether so many further tries may reach the site.
+// hasLeft reports whether the given number of further tries may reach the site.
 func (t *statedTries) hasLeft(tries int) bool { return t.limit == 0 || t.used()+tries <= t.limit }
 
-// update takes what every event after a try has.
+// update copies the limit and the number of unexplained rejections from e. Every event that follows
+// a try has both, and other events are ignored.
 func (t *statedTries) update(e *Event) {
 	if e.MaxTries == 0 {
 		return
@@ -34,7 +38,8 @@ func (t *statedTries) update(e *Event) {
 	t.rejected = e.Unexplained
 }
 
-// mayBeURLsFailure reports whether e is a try that has reached the site, and has failed without its proxy being the known cause.
+// mayBeURLsFailure reports whether e is a try that has reached the site, and has failed without its
+// proxy being the known cause.
 func mayBeURLsFailure(e *Event, a *Action) bool {
 	closedWhileIdle := e.Fault.Reused && e.Fault.Cause == transport.Closed && e.Sign == site.Sign{} && !e.Cut
 	switch {
@@ -43,12 +48,15 @@ func mayBeURLsFailure(e *Event, a *Action) bool {
 	case e.Kind != Failed, e.Fault.Progress < transport.Sent:
 		return false
 	}
-	// Until a proxy has shown itself to be flaky, chance is only a guess.
+
+	// A failure that looks random is blamed on the proxy only if the proxy is known to be flaky.
+	// Until then, that would only be a guess.
 	isProxysFault := a.Blame.Certain() || e.Setback.Ordinary && e.Flaky
 	return !closedWhileIdle && !isProxysFault
 }
 
-// withinStatedTries returns a, or the end of the tries if a would exceed a stated maxTries.
+// withinStatedTries returns the action a, or an action that ends the tries if a would exceed a
+// maxTries that the user has set explicitly.
 func (s *State) withinStatedTries(e *Event, a Action) Action {
 	if a.Suspect == nil && mayBeURLsFailure(e, &a) {
 		s.stated.unjudged++
@@ -58,9 +66,14 @@ func (s *State) withinStatedTries(e *Event, a Action) Action {
 	case !s.stated.hasLeft(1) && s.kept:
 		return Action{Step: Replay, Cause: a.Cause, Blame: a.Blame}
 	case !s.stated.hasLeft(1):
-		return Action{Step: Fail, Response: cmp.Or(a.Cause, s.failures.last, failure.NothingFree), Cause: a.Cause, Blame: a.Blame}
+		return Action{
+			Step:     Fail,
+			Response: cmp.Or(a.Cause, s.failures.last, failure.NothingFree),
+			Cause:    a.Cause,
+			Blame:    a.Blame,
+		}
 	case !s.stated.hasLeft(2) && s.phase == owingResponse:
-		// No try is left for the last resort, so the client gets whatever the next one brings.
+		// No try would be left for a last resort, so the client gets whatever the next try brings.
 		s.phase = lastTry
 	}
 	return a

@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// stated marks e as coming from a Site that states its maxTries, after so many rejections that no exit has been shown to have caused.
+// stated marks e as coming from a Site that states its maxTries, after so many rejections that no
+// exit has been shown to have caused.
 func (e played) stated(unexplained int) played {
 	return e.with(func(e *played) {
 		e.StatesMaxTries = true
@@ -26,15 +27,18 @@ func TestDecide_AStatedMaxTriesBinds(t *testing.T) {
 		byChance = reset.with(func(e *played) { e.Setback.Ordinary = true })
 		ofFlaky  = func(e played) played { return e.with(func(e *played) { e.Flaky = true }) }
 	)
+
 	for name, c := range map[string]struct {
 		events []played
 		want   string
 	}{
 		"a pause on suspicion excuses nothing": {
-			[]played{rejected.stated(0), paused.stated(1), rejected.stated(1), paused.stated(2)}, "verdict, retry, verdict, replay",
+			[]played{rejected.stated(0), paused.stated(1), rejected.stated(1), paused.stated(2)},
+			"verdict, retry, verdict, replay",
 		},
 		"an exit that is shown to be the cause does": {
-			[]played{rejected.stated(0), paused.stated(1), rejected.stated(1), paused.stated(1)}, "verdict, retry, verdict, retry",
+			[]played{rejected.stated(0), paused.stated(1), rejected.stated(1), paused.stated(1)},
+			"verdict, retry, verdict, retry",
 		},
 		"failures and rejections count together": {
 			[]played{reset.stated(0), rejected.stated(0), paused.stated(1)}, "retry (unclear), verdict, replay",
@@ -58,7 +62,8 @@ func TestDecide_AStatedMaxTriesBinds(t *testing.T) {
 			times(2, ofFlaky(byChance).stated(0)), "retry (chance), retry (chance)",
 		},
 		"a flaky proxy does not excuse every failure": {
-			[]played{ofFlaky(reset).stated(0), rejected.stated(0), paused.stated(1)}, "retry (unclear), verdict, replay",
+			[]played{ofFlaky(reset).stated(0), rejected.stated(0), paused.stated(1)},
+			"retry (unclear), verdict, replay",
 		},
 		"the last try takes the place of the last resort": {
 			[]played{rejected.large().stated(0), paused.stated(1), rejected.large().stated(1)}, "verdict, retry, relay",

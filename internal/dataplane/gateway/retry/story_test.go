@@ -30,7 +30,8 @@ type played struct {
 	Event
 	// tooLarge says that a withheld response has not fitted in memory.
 	tooLarge bool
-	// oftenFails says that such proxies often fail by chance, so that the loop asks whether this failure may be one of those.
+	// oftenFails says that such proxies often fail by chance, so that the loop asks whether this
+	// failure may be one of those.
 	oftenFails bool
 }
 
@@ -62,7 +63,8 @@ func (e played) excused(tries int) played { return e.with(func(e *played) { e.Ex
 // unpromising says that the site seems to refuse the whole group of the exit.
 func (e played) unpromising() played { return e.with(func(e *played) { e.Unpromising = true }) }
 
-// explorable says that the site has served no exit yet, and that the tier has one that it has not rejected.
+// explorable says that the site has served no exit yet, and that the tier has one that it has not
+// rejected.
 func (e played) explorable() played { return e.with(func(e *played) { e.CanExplore = true }) }
 
 // movable says that the session is new, and that its tier has a better exit.
@@ -81,24 +83,36 @@ func fault(cause transport.Cause, progress transport.Progress) played {
 }
 
 func vendor(m proxyspec.Meaning) played {
-	return fault(transport.Explained, transport.Connected).with(func(e *played) { e.Fault.Vendor = &proxyspec.VendorError{Meaning: m} })
+	return fault(transport.Explained, transport.Connected).with(func(e *played) {
+		e.Fault.Vendor = &proxyspec.VendorError{Meaning: m}
+	})
 }
 
 func judged(v blocks.Verdict) played {
-	return played{Event: Event{Kind: Judged, Explanation: exits.Explanation{Diagnosis: blocks.Diagnosis{Ruling: rules.Ruling{Verdict: v}}}}}
+	return played{Event: Event{
+		Kind:        Judged,
+		Explanation: exits.Explanation{Diagnosis: blocks.Diagnosis{Ruling: rules.Ruling{Verdict: v}}},
+	}}
 }
 
 func limited(end time.Duration) played {
-	return played{Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: end > 0}, RetryAfter: end}}
+	return played{
+		Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: end > 0}, RetryAfter: end},
+	}
 }
 
 func (e played) strikes(n int) played { return e.with(func(e *played) { e.Strikes = n }) }
 
 var (
-	stepNames  = map[Step]string{Fail: "fail", Relay: "relay", Replay: "replay", Retry: "retry", LastResort: "last resort", AwaitVerdict: "verdict"}
+	stepNames = map[Step]string{
+		Fail: "fail", Relay: "relay", Replay: "replay", Retry: "retry",
+		LastResort: "last resort", AwaitVerdict: "verdict",
+	}
 	blameNames = map[exits.Blame]string{
-		exits.BlameNobody: "nobody", exits.BlameSite: "site", exits.BlameUnclear: "unclear", exits.BlameSuspected: "suspected", exits.BlameProxy: "proxy",
-		exits.BlameID: "ID", exits.BlameAllIDs: "all IDs", exits.BlameProhibition: "prohibition", exits.BlameChance: "chance", exits.BlameCertificate: "certificate",
+		exits.BlameNobody: "nobody", exits.BlameSite: "site", exits.BlameUnclear: "unclear",
+		exits.BlameSuspected: "suspected", exits.BlameProxy: "proxy",
+		exits.BlameID: "ID", exits.BlameAllIDs: "all IDs", exits.BlameProhibition: "prohibition",
+		exits.BlameChance: "chance", exits.BlameCertificate: "certificate",
 		exits.BlameRoute: "route", exits.BlameLimit: "limit",
 	}
 )
@@ -124,14 +138,17 @@ func playTurns(r Request, maxTries int, events []played) (turns []turn) {
 			if e.Fault.Progress >= transport.Sent {
 				step = quality.Waiting
 			}
-			e.Setback.Ordinary = e.Setback.Ordinary || e.oftenFails && mayBeChance(&e.Event) && s.mayBlameChance(step, e.Fault.Progress, maxTries)
+			e.Setback.Ordinary = e.Setback.Ordinary ||
+				e.oftenFails && mayBeChance(&e.Event) && s.mayBlameChance(step, e.Fault.Progress, maxTries)
 			readAsDeadLink(&e.Event, s.inspected())
 		}
+
 		var a Action
 		s, a = Decide(s, e.Event)
 		if e.Kind == Rejected && a.Step != Relay {
 			s.withheld(!e.tooLarge)
 		}
+
 		turns = append(turns, turn{e.Event, a, s})
 		if a.Step == AwaitFirstPage {
 			cause, blame := a.Cause, a.Blame
@@ -148,6 +165,7 @@ func (t turn) String() string {
 	if a.Step == AwaitFirstPage {
 		return "first page"
 	}
+
 	words := stepNames[a.Step]
 	add := func(applies bool, text ...any) {
 		if applies {
@@ -157,6 +175,7 @@ func (t turn) String() string {
 	if a.Step == Fail {
 		add(true, a.Response.Code)
 	}
+
 	add(a.NotBefore.After(t.event.Now), "in ", a.NotBefore.Sub(t.event.Now))
 	add(a.next == higherTier, "higher")
 	add(a.next == lowerTier, "lower")
@@ -210,27 +229,38 @@ var (
 	robots = Request{Mode: InspectedInTunnel, Repeat: Always, Page: exits.Page{Path: "/robots.txt"}}
 	bound  = func(r Request, b Binding) Request { r.Binding = b; return r }
 
-	opened, normal, blocked = played{Event: Event{Kind: Opened}}, played{Event: Event{Kind: Normal}}, played{Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Refused}}}
-	noExit                  = played{Event: Event{Kind: NoExit, Refusal: failure.NothingFree}}
-	noMoney                 = played{Event: Event{Kind: NoExit, Refusal: &message.Failure{Code: failure.CodeBudgetExhausted}}}
-	dead, reset, silence    = fault(transport.Closed, transport.Dialing), fault(transport.Closed, transport.Sent), fault(transport.TimedOut, transport.Sent)
-	unreachable             = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) { e.Fault.Status = 502 })
-	stale                   = reset.with(func(e *played) { e.Fault.Reused = true })
-	cut                     = reset.with(func(e *played) { e.Cut = true })
-	brokenOff               = reset.with(func(e *played) { e.Kind = BrokenOff })
-	listed                  = dead.with(func(e *played) { e.Listed = true })
-	noID                    = vendor(proxyspec.NoExit)
-	refused, forbidden      = judged(blocks.ExitRefused), judged(blocks.Forbidden)
-	held, chance            = judged(blocks.Paused), judged(blocks.Occasional)
-	crowded                 = chance.with(func(e *played) { e.ExtraTries = 3 })
-	guessed                 = judged(blocks.ProbablyOccasional)
-	untried                 = chance.with(func(e *played) { e.CanExplore = true })
-	brief                   = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Brief }) }
-	single                  = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Single }) }
-	reached                 = func(e played) played { return e.with(func(e *played) { e.SiteHasWorked = true }) }
-	forbiddenHost           = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) { e.Fault.Status = 403 })
-	newSession              = func(e played) played {
-		return e.with(func(e *played) { e.Assessment = exits.Assessment{SessionHasDearerExit: true, Unpromising: true} })
+	opened, normal, blocked = played{Event: Event{Kind: Opened}}, played{Event: Event{Kind: Normal}}, played{
+		Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Refused}},
+	}
+	noExit  = played{Event: Event{Kind: NoExit, Refusal: failure.NothingFree}}
+	noMoney = played{
+		Event: Event{Kind: NoExit, Refusal: &message.Failure{Code: failure.CodeBudgetExhausted}},
+	}
+	dead, reset, silence = fault(transport.Closed,
+		transport.Dialing), fault(transport.Closed, transport.Sent), fault(transport.TimedOut, transport.Sent)
+	unreachable = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) {
+		e.Fault.Status = 502
+	})
+	stale              = reset.with(func(e *played) { e.Fault.Reused = true })
+	cut                = reset.with(func(e *played) { e.Cut = true })
+	brokenOff          = reset.with(func(e *played) { e.Kind = BrokenOff })
+	listed             = dead.with(func(e *played) { e.Listed = true })
+	noID               = vendor(proxyspec.NoExit)
+	refused, forbidden = judged(blocks.ExitRefused), judged(blocks.Forbidden)
+	held, chance       = judged(blocks.Paused), judged(blocks.Occasional)
+	crowded            = chance.with(func(e *played) { e.ExtraTries = 3 })
+	guessed            = judged(blocks.ProbablyOccasional)
+	untried            = chance.with(func(e *played) { e.CanExplore = true })
+	brief              = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Brief }) }
+	single             = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Single }) }
+	reached            = func(e played) played { return e.with(func(e *played) { e.SiteHasWorked = true }) }
+	forbiddenHost      = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) {
+		e.Fault.Status = 403
+	})
+	newSession = func(e played) played {
+		return e.with(func(e *played) {
+			e.Assessment = exits.Assessment{SessionHasDearerExit: true, Unpromising: true}
+		})
 	}
 	serverError  = blocked.with(func(e *played) { e.Sign.Outcome = site.Failed })
 	deadHost     = unreachable.with(func(e *played) { e.Sign = site.NoConnection })

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// tiedLink is about a random URL, which a site may have signed for the address that has got the page with the link.
+// tiedLink tracks the retry of a random-looking URL. A site may have signed such a URL for the
+// address that fetched the page with the link, so that it works only through that exit.
 //
 //	linkUntested ── the first refusal may be the link's fault ──> linkReturning ── another rejection ──> linkTested
 //	linkUntested ── any other verdict ──> linkTested
@@ -15,12 +16,14 @@ type tiedLink uint8
 
 const (
 	linkUntested tiedLink = iota
-	// linkReturning tries the exit that has last served the client's connection.
+	// linkReturning means that the request is retried through the exit that last served the
+	// client's connection.
 	linkReturning
 	linkTested
 )
 
-// steer sends the first retry of a refused link to the exit that has last served the client's connection. It adds no try.
+// steer sends the first retry of a refused link to the exit that has last served the client's
+// connection. It only redirects a retry that a has already decided on, and adds no try.
 func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
 	switch {
 	case e.Kind == Rejected && *l == linkReturning:

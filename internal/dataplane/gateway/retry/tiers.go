@@ -9,21 +9,23 @@ type tiers struct {
 	// floor and dearer are as in exits.Tiers.
 	floor  policy.Tier
 	dearer policy.Tiers
-	// movedUpFrom is the tier that the request has last left.
+	// movedUpFrom is the tier that the request has most recently left for a higher tier.
 	movedUpFrom policy.Tier
-	// forFailures says that it has left that tier because it got no response there.
+	// forFailures says that the request has left the tier movedUpFrom because it got no response
+	// there.
 	forFailures bool
 }
 
-// moveUp keeps further tries above the tier of e.
+// moveUp restricts the request's further tries to the tiers above the tier of e.
 func (t *tiers) moveUp(e *Event) {
 	t.movedUpFrom = e.Tier
 	t.forFailures = e.Kind == Failed
 	t.floor = e.Tier + 1
 }
 
-// afterServerError undoes a move for failed connections. The site is in trouble, so no tier is better, and a higher one would be paid for
-// the page once the site is back.
+// afterServerError undoes a move to a higher tier that was made because connections failed. A
+// server error shows that the site itself is in trouble, so no tier does better, and the page would
+// be fetched through the more expensive tier once the site is back.
 func (t *tiers) afterServerError() {
 	if t.forFailures {
 		t.returnToLowest()

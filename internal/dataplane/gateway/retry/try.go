@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
-// try gets an exit, sends the request through it, and says what has come of that.
+// try gets an exit, sends the request through it, and returns the outcome as an Event.
 func (r *run) try(ctx context.Context) Event {
 	t, refusal := r.search.Acquire(ctx, r.currentNeed())
 	r.req.Record.Moved = cmp.Or(r.search.Moved(), r.req.Record.Moved)
@@ -25,10 +25,12 @@ func (r *run) try(ctx context.Context) Event {
 		r.adopt(&tries.RoundTrip{Exit: t, Fault: &transport.Fault{Cause: transport.BadRequestBody}})
 		return r.failed(ctx)
 	}
+
 	plan := r.plan(t)
 	if exits.FeeOf(t).Applies() {
 		r.state.paid.restrict(&plan)
 	}
+
 	began := r.o.Clock.Now()
 	r.req.Record.StopWaiting(began)
 	result := r.o.Tries.Run(ctx, &plan)
@@ -36,13 +38,18 @@ func (r *run) try(ctx context.Context) Event {
 	if result.WasSent() && !plan.Request.IsTunnel() {
 		r.reason = r.reason.Again()
 	}
+
 	r.countOthers(&result)
 	r.adopt(result.Trip)
 	switch {
 	case r.last.Fault != nil:
 		return r.failed(ctx)
 	case plan.Request.IsTunnel():
-		return Event{Kind: Opened, Try: r.current, Findings: r.report(exits.Outcome{Kind: exits.Opened, FromSite: true, Timing: r.last.Timing})}
+		return Event{
+			Kind:     Opened,
+			Try:      r.current,
+			Findings: r.report(exits.Outcome{Kind: exits.Opened, FromSite: true, Timing: r.last.Timing}),
+		}
 	}
 	return r.responded(ctx)
 }
@@ -52,10 +59,18 @@ func (r *run) refused(ctx context.Context, refusal *exits.Refusal) Event {
 	if refusal.Reason == exits.Barred {
 		response = cmp.Or(r.req.BarredBy, failure.NothingFree)
 	}
-	return Event{Kind: NoExit, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Refusal: response, Advice: refusal.Advice, Tier: refusal.Tier}
+	return Event{
+		Kind:       NoExit,
+		Now:        r.o.Clock.Now(),
+		ClientLeft: r.clientLeft(ctx),
+		Refusal:    response,
+		Advice:     refusal.Advice,
+		Tier:       refusal.Tier,
+	}
 }
 
-// AcquireSecond implements tries.ExitSource. The state does not change during a race, so any goroutine may read it.
+// AcquireSecond implements tries.ExitSource. The state does not change while parallel tries are
+// running, so any goroutine may read it.
 func (r *run) AcquireSecond(ctx context.Context, beside []*exits.Try, losses []tries.Loss) *exits.Try {
 	need := r.state.needBeside(beside[0].Proxy().Tier, losses)
 	return r.search.AcquireSecond(ctx, &need, beside)
@@ -73,21 +88,26 @@ func (r *run) adopt(t *tries.RoundTrip) {
 func (r *run) plan(t *exits.Try) tries.Plan {
 	s, maxTries := &r.state, r.maxTries(t)
 	p := tries.Plan{
-		Request: r.req.Request, Principal: r.req.From.Principal, Reason: r.reason, Arrived: r.req.Record.Arrived, Exits: r, Exit: t,
+		Request: r.req.Request, Principal: r.req.From.Principal, Reason: r.reason,
+		Arrived: r.req.Record.Arrived, Exits: r, Exit: t,
 		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), Repeatable: s.mayResend(maxTries),
 	}
 	if s.checksSilence(maxTries) {
 		p.Patience = r.o.Patience
 	}
+
 	p.Attempt.Filter = r.req
 	p.Attempt.Persistence = s.persistence(t.Effort)
-	if s.testsTunnel() { // no data of the client passes, but the handshake with an inspected site must work too
+	if s.testsTunnel() {
+		// A tunnel test sends no data of the client. For an inspected site, the TLS handshake must
+		// succeed too.
 		p.Request = &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: r.req.Destination}
 		return p
 	}
 	if t.Site().Streams() || s.Binding == Pinned {
 		return p
 	}
+
 	p.Races = true
 	p.Holds = r.req.Continues == nil
 	if p.Inspected && p.Repeatable {
@@ -96,7 +116,8 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	return p
 }
 
-// planSecondTries says what happens if a request that can be repeated stays silent.
+// planSecondTries sets in p what happens if a repeatable request gets no response for a long time:
+// whether parallel second tries start, and whether the try may be aborted.
 func (r *run) planSecondTries(p *tries.Plan, maxTries int, isStated bool) {
 	further := maxTries - 1
 	if isStated {
@@ -106,13 +127,15 @@ func (r *run) planSecondTries(p *tries.Plan, maxTries int, isStated bool) {
 	if p.Overlap.Allowed() {
 		p.Duplicates = further
 	}
-	// Under a stated maxTries, the second tries may leave none for the request to be sent again.
+
+	// If the user has set maxTries explicitly, the parallel second tries may use up all tries, so
+	// that none is left to send the request again.
 	hasTryLeft := !isStated || further > p.Duplicates
 	p.MayGiveUp = p.Overlap != ownership.Never && r.state.failures.mayCutAgain() && hasTryLeft
 	p.WasCut = r.state.failures.cuts > 0
 }
 
-// maxTries returns the limit for the request while it uses t.
+// maxTries returns the most tries that the request may have while it uses the exit of t.
 func (r *run) maxTries(t *exits.Try) int { return cmp.Or(r.req.MaxTries, t.Site().MaxTries()) }
 
 func (r *run) clientLeft(ctx context.Context) bool { return ctx.Err() != nil || r.req.Client.Left() }

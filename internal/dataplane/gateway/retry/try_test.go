@@ -19,12 +19,20 @@ func TestRepeat_ARequestWithABodyIsSentAgainOnlyIfItIsAQuery(t *testing.T) {
 		"a POST that the Site lists": {site: listed, options: []option{post}, replies: replies, want: repeated},
 		"a QUERY":                    {options: []option{withBody("QUERY")}, replies: replies, want: repeated},
 		"not any other POST":         {options: []option{post}, replies: replies, want: once},
-		"nor a PUT":                  {site: listed, options: []option{withBody(http.MethodPut)}, replies: replies, want: once},
-		"nor another site's beacon":  {site: listed, options: []option{post, ofAnotherSite}, replies: replies, want: once},
-		"nor a pinned QUERY": {
-			options: []option{withBody("QUERY"), pinned}, replies: []reply{reset.overOldConnection(), served}, want: "a upstream_failed -> upstream_failed",
+		"nor a PUT": {
+			site: listed, options: []option{withBody(http.MethodPut)}, replies: replies, want: once,
 		},
-		"nor a plain POST": {site: listed, options: []option{post, uninspected}, replies: replies, want: "a upstream_failed -> upstream_failed"},
+		"nor another site's beacon": {
+			site: listed, options: []option{post, ofAnotherSite}, replies: replies, want: once,
+		},
+		"nor a pinned QUERY": {
+			options: []option{withBody("QUERY"), pinned}, replies: []reply{reset.overOldConnection(), served},
+			want: "a upstream_failed -> upstream_failed",
+		},
+		"nor a plain POST": {
+			site: listed, options: []option{post, uninspected}, replies: replies,
+			want: "a upstream_failed -> upstream_failed",
+		},
 	})
 }
 
@@ -32,8 +40,10 @@ func TestSecondTry_JoinsASilentTryOnlyIfTheSiteMayGetTheRequestTwice(t *testing.
 	const alone = "a ok 200 -> 200"
 	slowFirst := []reply{served.after(8 * time.Second), served}
 	checkTrips(t, map[string]trip{
-		"a page":                     {replies: slowFirst, want: "a overtaken, b ok 200 -> 200"},
-		"not a plain GET":            {options: []option{uninspected}, replies: slowFirst, want: "a relayed 200 -> 200"},
+		"a page": {replies: slowFirst, want: "a overtaken, b ok 200 -> 200"},
+		"not a plain GET": {
+			options: []option{uninspected}, replies: slowFirst, want: "a relayed 200 -> 200",
+		},
 		"nor a POST":                 {options: []option{withBody(http.MethodPost)}, replies: slowFirst, want: alone},
 		"nor a pinned request":       {options: []option{pinned}, replies: slowFirst, want: alone},
 		"nor at a site that streams": {site: site.Spec{Streaming: true}, replies: slowFirst, want: alone},
@@ -48,16 +58,23 @@ func TestSecondTry_ASilentRequestIsCutOnlyIfItCanBeSentAgain(t *testing.T) {
 			hasWorked: true, replies: []reply{slow, reset, reset, reset, served},
 			want: "b connection_terminated, a connection_terminated, b connection_terminated, a upstream_failed, a ok 200 -> 200",
 		},
-		"not without a try left of a stated maxTries": {hasWorked: true, site: site.Spec{MaxTries: 2}, replies: []reply{slow, reset}, want: "b connection_terminated, " + waits},
+		"not without a try left of a stated maxTries": {
+			hasWorked: true, site: site.Spec{MaxTries: 2},
+			replies: []reply{slow, reset}, want: "b connection_terminated, " + waits,
+		},
 		"nor with credentials, which must not be at the site twice": {
-			hasWorked: true, options: []option{withFields("Authorization: Bearer x")}, replies: []reply{slow}, want: waits,
+			hasWorked: true, options: []option{withFields("Authorization: Bearer x")},
+			replies: []reply{slow}, want: waits,
 		},
 	})
 }
 
 func TestWait_IsShortForWhatAPageWorksWithout(t *testing.T) {
-	asPicture := func(r *pipeline.Request) { r.Path += ".png" } // only the purpose counts, because a script may need the file
-	for purpose, waits := range map[string]bool{"image": false, "font": false, "video": false, "script": true, "empty": true} {
+	// only the purpose counts, because a script may need the file
+	asPicture := func(r *pipeline.Request) { r.Path += ".png" }
+	for purpose, waits := range map[string]bool{
+		"image": false, "font": false, "video": false, "script": true, "empty": true,
+	} {
 		got := trip{
 			proxies: onlyProxy, hasWorked: true, options: []option{asPicture, withFields("Sec-Fetch-Dest: " + purpose)},
 			replies: []reply{status(http.StatusTooManyRequests, "Retry-After: 30"), served},

@@ -7,15 +7,16 @@ func (e *Event) isVendorsLimit() bool {
 	return e.Fault.Vendor != nil && e.Fault.Vendor.Meaning.IsLimit()
 }
 
-// afterVendorsLimit counts the try against nothing, because the site has not got it.
-// Package exits holds the next try through that vendor back for vendorPause, or for as long as the
-// vendor is paused. It refuses that try once the request's wait is over.
+// afterVendorsLimit handles a try that the vendor has rejected because of its own limit. The try
+// counts against no limit on tries, because the site has not received it. Package exits delays the
+// next try through that vendor by vendorPause, or for as long as the vendor is paused, and refuses
+// that try once the request's wait is over.
 func afterVendorsLimit(s *State, e *Event) Action {
 	s.history.limit = exits.EarlierLimit{Try: e.Try, Until: e.Now.Add(vendorPause)}
 
 	t := s.assess(e)
 	a := Action{Step: Retry}
-	// A site can imitate the vendor's response, so a request with an effect is not sent again.
+	// A site can imitate the vendor's response, so a request with side effects is not sent again.
 	if t.isFinal() || s.Binding == Pinned {
 		a = s.giveUp(e, t.cause)
 	}

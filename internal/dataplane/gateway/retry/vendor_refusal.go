@@ -16,7 +16,9 @@ func afterVendorsRefusal(s *State, e *Event) Action {
 	t := s.assess(e)
 	s.failures.add(&t, otherExit, exits.NoWait)
 	a := Action{Step: Retry}
-	// One request is no reason to move a session or a login.
+
+	// A vendor's refusal of a single request is no reason to move a session or a login to another
+	// exit.
 	if t.isFinal() || s.Binding != Unbound || s.failures.exits >= maxFailedExits {
 		a = s.giveUp(e, t.cause)
 	}
