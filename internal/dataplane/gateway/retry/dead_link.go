@@ -16,9 +16,12 @@ import (
 // such a failure to mean that the host cannot be reached.
 
 const (
-	// probeTime is enough for the operator to fail a proxy on three probes, and probePause spaces
-	// the tries meanwhile.
-	probeTime, probePause = 3500 * time.Millisecond, 400 * time.Millisecond
+	// probeTime is long enough for the operator to mark a proxy as failed after three health
+	// probes.
+	probeTime = 3500 * time.Millisecond
+	// probePause is the pause between the tries of a request that waits for health probes of its
+	// proxy.
+	probePause = 400 * time.Millisecond
 	// firstPageTime is the minimum time before repeated error pages are taken for a dead link. In
 	// that time, a site that signals rate limits with 503 can serve its first page to another
 	// request, which shows that the site works.
@@ -68,9 +71,11 @@ func readAsDeadLink(e *Event, inspected bool) {
 // proxies are broken, as they are when a vendor renews its proxy list. If they are, the request
 // waits for a working proxy like any other request.
 type probeWait struct {
-	// until is zero before the first failure that needs a probe. applies says that the latest try
-	// was such a failure, and was before until.
-	until   time.Time
+	// until is when the wait for health probes ends. It is zero before the first failure that needs
+	// a probe.
+	until time.Time
+	// applies says that the latest try has failed in a way that needs a health probe, and did so
+	// before the time until.
 	applies bool
 }
 

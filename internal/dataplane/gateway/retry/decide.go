@@ -30,11 +30,16 @@ const (
 	// be refused. Failed tries count because some sites drop the packets of whole networks.
 	triesPerTier = 2
 
-	// maxFree bounds the tries that do not count against maxTries, because their exit or their
-	// login was the cause. The first quickFree of them follow each other at once, or quickEnds if
-	// the site has stated an end. That gets a request past a list that is mostly banned, without
-	// sending one URL through every exit of a large one.
-	maxFree, quickFree, quickEnds = 32, 8, 4
+	// maxFree limits the tries of a request that do not count against maxTries, because their exit
+	// or their login was the cause of the rejection.
+	maxFree = 32
+	// quickFree is how many of the tries that do not count against maxTries follow each other
+	// without a pause. That gets a request past a proxy list that is mostly banned, without sending
+	// one URL through every exit of a large list.
+	quickFree = 8
+	// quickEnds replaces quickFree, the number of retries without a pause, if the site has stated
+	// when its limit ends.
+	quickEnds = 4
 	// quickAsGuest replaces quickFree, the number of retries without a pause, for a host that has
 	// served no page yet and only seems to belong to a hosting platform.
 	quickAsGuest = 2

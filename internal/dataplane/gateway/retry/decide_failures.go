@@ -30,11 +30,14 @@ type failedTry struct {
 	Event
 	cause *message.Failure
 	blame exits.Blame
-	// sent says that the site may have the request, and repeatable that it may get it again.
-	sent, repeatable bool
-	// spent says that the request has been sent as often as its Site allows, and late that too
-	// little time is left for another try.
-	spent, late bool
+	// sent says that the site may have received the request.
+	sent bool
+	// repeatable says that the request may be sent again even if the site has received it.
+	repeatable bool
+	// spent says that the request has been sent as often as its Site allows.
+	spent bool
+	// late says that too little time is left for another try.
+	late bool
 	// unreachable says that an inspected request without a session could not reach its site, and
 	// that the reason is not known.
 	unreachable bool

@@ -11,10 +11,15 @@ import (
 )
 
 const (
-	// briefTries is how many exits of a tier a brief effort tries if the host may refuse only some
-	// addresses, and briefRetries if only chance could help. briefConnections is for a connection
-	// that fails.
-	briefTries, briefRetries, briefConnections = 4, 2, 3
+	// briefTries is how many exits of a tier a request of a broad crawl tries if the host may
+	// refuse only some addresses.
+	briefTries = 4
+	// briefRetries is how many exits of a tier a request of a broad crawl tries if a retry could
+	// only help by chance.
+	briefRetries = 2
+	// briefConnections is how many exits of a tier a request of a broad crawl tries if its
+	// connections fail.
+	briefConnections = 3
 	// maxExplored limits how many exits one request tries at a site that has served no exit so far.
 	// If the site accepts a fifth of a proxy list, this many tries find a working exit for 99
 	// requests in 100.

@@ -16,36 +16,46 @@ type Event struct {
 	Now        time.Time
 	ClientLeft bool
 
-	// Refusal and Advice are set for NoExit. With exits.HigherTier, Tier is set too.
+	// Refusal is the error that says why the request has got no exit. It is set for the kind
+	// NoExit.
 	Refusal *message.Failure
-	Advice  exits.Advice
+	// Advice says how the request should look for an exit again. It is set for the kind NoExit. If
+	// it is exits.HigherTier, Tier is set too.
+	Advice exits.Advice
 
 	// The fields from here on describe the try. They are set for the kinds Failed, BrokenOff,
 	// Rejected and Judged. For the kind Opened, only Try and Findings are set.
 	Try *exits.Try
 	exits.Findings
-	// MaxTries is the maxTries of the try's Site, and StatesMaxTries says that the user has chosen it.
-	MaxTries       int
+	// MaxTries is the maxTries of the try's Site.
+	MaxTries int
+	// StatesMaxTries says that the user has set the Site's maxTries explicitly.
 	StatesMaxTries bool
 	Tier           policy.Tier
-	// Listed says that the proxy is an entry of a list, Rotating that it has many exits, and IPv6
-	// that its exit has such an address.
-	Listed, Rotating, IPv6 bool
+	// Listed says that the try's proxy is an entry of a proxy list.
+	Listed bool
+	// Rotating says that the try's proxy has many exits.
+	Rotating bool
+	// IPv6 says that the try's exit has an IPv6 address.
+	IPv6 bool
 	// MayReturn says that the URL may be signed for the address of another exit, to which the
 	// request could return: the exit that last served the client's connection, if that exit costs
 	// no more.
 	MayReturn bool
-	// PerRequest says that the proxy has a price per request, and Paid that the try has got as far
-	// as reserving it.
-	PerRequest, Paid bool
+	// PerRequest says that the try's proxy has a price per request.
+	PerRequest bool
+	// Paid says that the try has got as far as reserving its proxy's price per request.
+	Paid bool
 	// MadeRoom says that unused connections were closed because the proxy may have refused the try
 	// for lack of room, as in transport.Attempt.
 	MadeRoom bool
 
-	// Fault is set for Failed and BrokenOff. Cut says that the gateway has ended the try, and
-	// Aborted is as in message.Client.
-	Fault   transport.Fault
-	Cut     bool
+	// Fault says how the try has failed. It is set for the kinds Failed and BrokenOff.
+	Fault transport.Fault
+	// Cut says that the gateway itself has ended the try.
+	Cut bool
+	// Aborted is the response that the client gets because its front end has ended the request, or
+	// nil, as in message.Client.
 	Aborted *message.Failure
 	// Sign says in which way the site has rejected the try. It is set for the kind Rejected, and
 	// for Failed if the request is inspected and the site may have caused the failure.
@@ -53,9 +63,11 @@ type Event struct {
 	// NeedsProbe says that only a health probe of the proxy can tell whether the cause of the
 	// failure is the proxy, or a host that has never worked.
 	NeedsProbe bool
-	// RetryAfter and MayBeErrorPage are set for Rejected. The second says that the response may be
-	// the proxy's own.
-	RetryAfter     time.Duration
+	// RetryAfter is how long the site has asked the client to wait. It is set for the kind
+	// Rejected.
+	RetryAfter time.Duration
+	// MayBeErrorPage says that the response may be the proxy's own error page. It is set for the
+	// kind Rejected.
 	MayBeErrorPage bool
 	// Explanation holds the verdict on a rejected try, and is set for the kind Judged. The verdict
 	// is blocks.Undecided if none was reached in time.
@@ -80,33 +92,41 @@ type Kind uint8
 const (
 	// NoExit means that the request has got no exit, so that there was no try.
 	NoExit Kind = iota
-	// Failed is a try without a response, and BrokenOff is a try whose response has ended too early.
+	// Failed is a try that has got no response.
 	Failed
+	// BrokenOff is a try whose response has ended too early.
 	BrokenOff
-	// Opened is a tunnel, and Normal is any response that no further try could improve.
+	// Opened is a try that has opened a tunnel.
 	Opened
+	// Normal is a try with any response that no further try could improve.
 	Normal
-	// Rejected is a limit, a refusal or a server error. Judged follows once it is clear what that
-	// means, or why the site was unreachable.
+	// Rejected is a try whose response is a rate limit, a refusal or a server error.
 	Rejected
+	// Judged follows once it is clear what a rejection means, or why the site was unreachable.
 	Judged
-	// HostServes and HostStillFails end the step AwaitFirstPage.
+	// HostServes ends the step AwaitFirstPage if the host has served a page.
 	HostServes
+	// HostStillFails ends the step AwaitFirstPage if the host has served no page.
 	HostStillFails
 )
 
 // Action is what the retry loop does after an Event. It is the result of Decide.
 type Action struct {
 	Step Step
-	// NotBefore is when a Retry may begin, or zero. Response is what the client gets for Fail.
+	// NotBefore is the earliest time at which a Retry may begin, or zero.
 	NotBefore time.Time
-	Response  *message.Failure
-	// Suspect, Blame and PassExit are the exits.Conclusion of the try. Cause explains a try that
-	// has failed.
-	Suspect  *exits.Suspect
-	Blame    exits.Blame
+	// Response is the error that the client gets if Step is Fail.
+	Response *message.Failure
+	// Suspect, unless it is nil, asks package exits what the try means for its exit. It is part of
+	// the try's exits.Conclusion.
+	Suspect *exits.Suspect
+	// Blame says who has caused a failed try. It is part of the try's exits.Conclusion.
+	Blame exits.Blame
+	// PassExit says that the request leaves the exit after a rejection that is not judged. It is
+	// part of the try's exits.Conclusion.
 	PassExit bool
-	Cause    *message.Failure
+	// Cause is the error that explains a failed try.
+	Cause *message.Failure
 
 	// next changes the set of exits that the next try may use. It is applied to the request's
 	// history after the current try has been added to that history.
@@ -118,10 +138,11 @@ type Step uint8
 
 // The steps.
 const (
-	// Fail gives the client Action.Response, Relay gives it the response of this try, and Replay
-	// gives it the response that was withheld.
+	// Fail gives the client the error in Action.Response.
 	Fail Step = iota
+	// Relay gives the client the response of the current try.
 	Relay
+	// Replay gives the client the response of an earlier try, which was held back in memory.
 	Replay
 	Retry
 	// LastResort is one final retry after the other rules have given the request up.
@@ -143,14 +164,15 @@ type nextExits uint8
 const (
 	// anyExit leaves the set of usable exits unchanged.
 	anyExit nextExits = iota
-	// sameExits readmits the proxies that have failed, and passedExits readmits the proxies that
-	// have refused the request.
+	// sameExits allows the proxies that have failed the request again.
 	sameExits
+	// passedExits allows the proxies through which the request was refused again.
 	passedExits
 	// allExits allows the proxies that have failed the request and the proxies that have refused it
 	// again, and also the lower tiers.
 	allExits
-	// higherTier leaves the tier of the try, and lowerTier undoes that for good.
+	// higherTier restricts further tries to the tiers above the tier of the current try.
 	higherTier
+	// lowerTier undoes higherTier, and keeps all further tries out of the higher tiers.
 	lowerTier
 )

@@ -29,9 +29,12 @@ type Options struct {
 	Controls *control.Sender
 	Usage    *accounting.Usage
 	Bodies   *requestbody.Store
-	// DialTimeout is as in Request, and Patience as in tries.Plan.
-	DialTimeout, Patience time.Duration
-	Clock                 clock.Clock
+	// DialTimeout limits one try to open a tunnel, as in Request.
+	DialTimeout time.Duration
+	// Patience is the shortest time without a response that causes a check of the exit, as in
+	// tries.Plan.
+	Patience time.Duration
+	Clock    clock.Clock
 }
 
 // Stage is the last stage of the pipeline.

@@ -21,9 +21,10 @@ import (
 //	any state ── the site responds or is suspected ──> noOutage
 type proxyOutage struct {
 	state outageState
-	// rounds counts the rounds that have failed, and tries their tries.
+	// rounds counts the rounds of tries that have failed during the outage.
 	rounds int
-	tries  int
+	// tries counts the tries of the rounds that have failed.
+	tries int
 	// tiers records which tiers the request could use before the outage. Each round begins with
 	// those tiers, because the page would otherwise be fetched through a higher, more expensive
 	// tier once the outage is over.

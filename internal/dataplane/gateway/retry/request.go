@@ -41,8 +41,9 @@ const (
 	Unbound Binding = iota
 	// Login is a request that prefers the exit through which its cookies were received.
 	Login
-	// Session keeps its exit while that exit works, and StrictSession always.
+	// Session is a request of a session, which keeps its exit while that exit works.
 	Session
+	// StrictSession is a request of a session that never changes its exit.
 	StrictSession
 	// Pinned is a request that is sent only once, through one specific proxy.
 	Pinned

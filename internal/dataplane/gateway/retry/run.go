@@ -22,8 +22,9 @@ type run struct {
 	// need is where currentNeed keeps its result, which saves an allocation for each call.
 	need exits.Need
 
-	// last is the latest try, and current is its exit.
-	last    *tries.RoundTrip
+	// last is the request's latest try.
+	last *tries.RoundTrip
+	// current is the exit that the latest try uses.
 	current *exits.Try
 	// conclusion is what the try in current is ended with, once the client has read its response.
 	conclusion exits.Conclusion

@@ -57,15 +57,18 @@ func (p phase) isLast() bool { return p >= lastTry }
 
 // failures tracks the tries of a request that have failed since its last response.
 type failures struct {
-	// exits counts the exits that have failed the request, unserved counts the IDs that a vendor
-	// had no exit for, and cuts counts the tries that the gateway itself has ended.
-	exits, unserved, cuts int
+	// exits counts the exits that have failed the request.
+	exits int
+	// unserved counts the IDs of a rotating proxy for which the vendor had no exit.
+	unserved int
+	// cuts counts the tries that the gateway itself has ended.
+	cuts int
 	// unroutable counts the exits that have no route to the site. They are not included in the
 	// field exits.
 	unroutable int
-	// last is what the client gets for those failures, and wait says whether the next try waits for
-	// an exit despite them.
+	// last is the error that the client gets if the request is given up after these failures.
 	last *message.Failure
+	// wait says whether the next try waits for an exit despite these failures.
 	wait exits.Wait
 	// retry is the pause before the exits that have already failed get the request again, or 0 if
 	// they do not get it again. It is set after a failure to reach a site that has never worked.
@@ -101,22 +104,28 @@ func (f *failures) mayCutAgain() bool { return f.cuts+1 < maxFailedExits }
 
 // blockedTries tracks the tries of a request that have reached the site.
 type blockedTries struct {
-	// spent counts the tries that count against the Site's maxTries, free counts the others, and
-	// responses counts all tries with a response.
-	spent, free, responses int
-	// unanswered and broken count the missing responses and the incomplete bodies that were put
-	// down to chance.
-	unanswered, broken int
+	// spent counts the tries that count against the Site's maxTries.
+	spent int
+	// free counts the tries that do not count against the Site's maxTries.
+	free int
+	// responses counts all tries that have got a response.
+	responses int
+	// unanswered counts the tries without a response that were considered random failures.
+	unanswered int
+	// broken counts the tries with an incomplete body that were considered random failures.
+	broken int
 	// early counts the tries in spent that were made before the site had ever worked.
 	early int
 	// explored counts the tries after which the request has gone on to an exit that the site had
 	// not seen.
 	explored int
-	// forbidden counts the verdicts Forbidden, and byChance counts the other verdicts that have not
-	// blamed the exit.
-	forbidden, byChance int
-	// sign and retryAfter are those of the last rejection.
-	sign       site.Sign
+	// forbidden counts the request's verdicts of the kind blocks.Forbidden.
+	forbidden int
+	// byChance counts the verdicts other than blocks.Forbidden that have not blamed the exit.
+	byChance int
+	// sign says in which way the site has last rejected the request.
+	sign site.Sign
+	// retryAfter is the wait that the site has asked for in its last rejection.
 	retryAfter time.Duration
 	// inTier counts the verdicts that have not found an exit to be refused, since the request last
 	// moved to a higher tier.

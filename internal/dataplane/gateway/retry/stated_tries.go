@@ -15,9 +15,12 @@ import (
 type statedTries struct {
 	// limit is the Site's explicit maxTries, or 0 if the Site sets none.
 	limit int
-	// rejected is exits.Assessment.Unexplained. unjudged counts the tries that were sent and have
-	// got no verdict, such as second tries.
-	rejected, unjudged int
+	// rejected counts the judged rejections whose exits have not been shown to be the cause. It is
+	// a copy of exits.Assessment.Unexplained.
+	rejected int
+	// unjudged counts the tries that were sent and have got no verdict, such as parallel second
+	// tries.
+	unjudged int
 }
 
 func (t *statedTries) used() int { return t.rejected + t.unjudged }

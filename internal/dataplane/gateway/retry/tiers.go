@@ -6,8 +6,9 @@ import (
 
 // tiers says which tiers the further tries of a request may use.
 type tiers struct {
-	// floor and dearer are as in exits.Tiers.
-	floor  policy.Tier
+	// floor is the lowest tier that the request may use, as in exits.Tiers.
+	floor policy.Tier
+	// dearer is the set of more expensive tiers that the request must not use, as in exits.Tiers.
 	dearer policy.Tiers
 	// movedUpFrom is the tier that the request has most recently left for a higher tier.
 	movedUpFrom policy.Tier
