@@ -50,21 +50,39 @@ type frameworkCrawl struct {
 	framework framework
 	// gateway is epx run with the flags that all rows share. It is empty if the framework crawls alone.
 	gateway []string
-	// proxies has the URL of each listed exit, including the dead ones.
+	// proxies has the URL of each entry of the crawl's list.
 	proxies []string
 	result  frameworkResult
 }
 
-// prepare starts the site and its proxies.
-func (c *frameworkCrawl) prepare(ctx context.Context, proxyProgram string) error {
+// prepare starts the site and its proxies. probe is the host:port of the health checks.
+func (c *frameworkCrawl) prepare(ctx context.Context, proxyProgram, probe string) error {
 	if err := c.start(ctx); err != nil {
 		return err
 	}
-	addresses, err := c.startListed(ctx, proxyProgram)
+
+	addresses, err := c.startProxies(ctx, proxyProgram, probe)
 	for _, address := range addresses {
 		c.proxies = append(c.proxies, "http://"+address)
 	}
 	return err
+}
+
+// startProxies returns the addresses of the crawl's list. A framework that crawls alone gets only the
+// living mock proxies, as if its user had checked the list first.
+func (c *frameworkCrawl) startProxies(ctx context.Context, proxyProgram, probe string) ([]string, error) {
+	if c.Mocks == nil {
+		return c.startListed(ctx, proxyProgram)
+	}
+
+	pool, err := c.startMocks(ctx, probe)
+	if err != nil {
+		return nil, err
+	}
+	if len(c.gateway) == 0 {
+		return pool.Living, nil
+	}
+	return pool.All, nil
 }
 
 // run measures the whole command, and so includes the start of the framework and of epx.
@@ -116,7 +134,12 @@ func (c *frameworkCrawl) command(ctx context.Context) (*exec.Cmd, error) {
 		args = slices.Concat(c.gateway, flags, []string{"--"}, args)
 		ownProxies = []string{}
 	}
-	job, err := json.Marshal(map[string]any{"urls": urls, "proxies": ownProxies, "concurrency": frameworkConcurrency})
+
+	settings := map[string]any{"urls": urls, "proxies": ownProxies, "concurrency": frameworkConcurrency}
+	if c.Mocks != nil && len(c.gateway) == 0 {
+		settings["timeout"] = c.Mocks.Timeout.Seconds()
+	}
+	job, err := json.Marshal(settings)
 	if err != nil {
 		return nil, err
 	}

@@ -4,16 +4,20 @@ import { Configuration, HttpCrawler, ProxyConfiguration } from '@crawlee/http';
 
 const job = await json(process.stdin);
 
+const withoutHTTP2 = (_, options) => { options.http2 = false; };
+
 const alone = () => ({
   proxyConfiguration: new ProxyConfiguration({ proxyUrls: job.proxies }),
   maxRequestRetries: 10,
+  // Through flaky proxies, asking whether the site has HTTP/2 would cost a further connection.
+  ...(job.timeout && { navigationTimeoutSecs: job.timeout, preNavigationHooks: [withoutHTTP2] }),
 });
 
 // These are the settings of docs/guides/clients.md.
 const behindGateway = () => ({
   proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.EGRESS_GATEWAY] }),
   navigationTimeoutSecs: 180,
-  preNavigationHooks: [(_, options) => { options.http2 = false; }],
+  preNavigationHooks: [withoutHTTP2],
 });
 
 const crawler = new HttpCrawler({
@@ -27,3 +31,5 @@ const crawler = new HttpCrawler({
   },
 }, new Configuration({ persistStorage: false, containerized: false }));
 await crawler.run(job.urls);
+// A connection to a silent proxy outlasts its timeout, and would keep the process running.
+process.exit();

@@ -46,7 +46,8 @@ func measureFrameworks(ctx context.Context, o options, sites *siteList, rows []r
 	}
 	harness.Note("starting the servers and proxies for Scrapy and Crawlee")
 	proxyProgram := filepath.Join(sites.Dir, "egress-proxy")
-	if err := harness.Each(ctx, len(crawls), preparers, func(i int) error { return crawls[i].prepare(ctx, proxyProgram) }); err != nil {
+	prepare := func(i int) error { return crawls[i].prepare(ctx, proxyProgram, probe.Host) }
+	if err := harness.Each(ctx, len(crawls), preparers, prepare); err != nil {
 		return err
 	}
 	harness.Note("crawling with them")
@@ -79,9 +80,13 @@ func compareInTurn(ctx context.Context, pairs []frameworkPair) (results []compar
 	for _, pair := range pairs {
 		name := pair.alone.framework.name + "_" + pair.alone.Name
 		record := func() error {
-			result := comparison{name: name, alone: pair.alone.result, behind: pair.behind.result}
+			r := pair.alone.row
+			result := comparison{
+				name: name, alone: pair.alone.result, behind: pair.behind.result,
+				leastSeconds: r.LeastSeconds, mocked: r.Mocks != nil,
+			}
 			results = append(results, result)
-			return result.checkRow(pair.alone.row)
+			return result.checkRow(r)
 		}
 		err := harness.RunPairs(ctx, 0, []harness.Pair{{Name: name, Ours: pair.behind.run, Peer: pair.alone.run, Report: record}})
 		problems = errors.Join(problems, err)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -14,7 +15,8 @@ import (
 )
 
 const (
-	// mostFrameworkTime bounds a framework's time behind the gateway over all rows, as a multiple of its time alone.
+	// mostFrameworkTime bounds a framework's time behind the gateway over all rows without mock
+	// proxies, as a multiple of its time alone.
 	mostFrameworkTime = 1.25
 	// frameworkSpeedGoal is the share of its pages a second that a framework should keep behind the gateway in each row. It fails nothing.
 	frameworkSpeedGoal = 0.8
@@ -30,10 +32,19 @@ func (r frameworkResult) plus(other frameworkResult) frameworkResult {
 	return frameworkResult{r.pages + other.pages, r.rejected + other.rejected, r.seconds + other.seconds}
 }
 
+// beats reports whether the crawl has got all pages of a row in less than the row's least time.
+func (r frameworkResult) beats(of row) bool {
+	return r.pages == of.Pages && r.seconds < of.LeastSeconds
+}
+
 // comparison has a framework's results alone and behind the gateway.
 type comparison struct {
 	name          string
 	alone, behind frameworkResult
+	// leastSeconds is the least possible time, or 0 if that is not known.
+	leastSeconds float64
+	// mocked says that the row has mock proxies.
+	mocked bool
 }
 
 // speed is the pages a second behind the gateway, divided by those alone.
@@ -41,15 +52,31 @@ func (c comparison) speed() float64 {
 	return (float64(c.behind.pages) / c.behind.seconds) / (float64(c.alone.pages) / c.alone.seconds)
 }
 
-// checkRow returns an error if the framework's crawl alone cannot serve as a comparison.
+// checkRow returns an error if the framework's crawl alone cannot serve as a comparison, if a crawl
+// disproves the row's least time, or if a row with mock proxies has missed its own bounds.
 func (c comparison) checkRow(r row) error {
 	switch {
 	case c.alone.pages == 0:
 		return fmt.Errorf("%s: the framework got no page alone, so it sets no bound", c.name)
 	case r.pushesBack() && c.alone.rejected == 0:
 		return fmt.Errorf("%s: the server rejected nothing, so the row tests nothing", c.name)
+	case c.alone.beats(r) || c.behind.beats(r):
+		return fmt.Errorf("%s: a crawl was faster than leastSeconds, so that figure is wrong", c.name)
+	case r.Mocks == nil:
+		return nil
 	}
-	return nil
+
+	return boundsError(c.name, outOfBounds([]figure{
+		{"pages", float64(c.behind.pages), float64(r.Pages), math.Inf(1)},
+		{"seconds", c.behind.seconds, 0, r.Mocks.MostTime * c.alone.seconds},
+	}))
+}
+
+func boundsError(name string, missed []string) error {
+	if len(missed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s misses a bound: %s", name, strings.Join(missed, "; "))
 }
 
 func (c comparison) figures() []figure {
@@ -73,11 +100,15 @@ func (c comparison) missed() []string {
 	})
 }
 
+// sumOf adds up the rows without mock proxies. A large gain in one of the others would hide a loss
+// in these.
 func sumOf(name string, rows []comparison) comparison {
 	sum := comparison{name: name}
 	for _, r := range rows {
-		sum.alone = sum.alone.plus(r.alone)
-		sum.behind = sum.behind.plus(r.behind)
+		if !r.mocked {
+			sum.alone = sum.alone.plus(r.alone)
+			sum.behind = sum.behind.plus(r.behind)
+		}
 	}
 	return sum
 }
@@ -85,18 +116,34 @@ func sumOf(name string, rows []comparison) comparison {
 // reportFramework prints the figures and a table of them. It returns an error if their sum has missed a bound.
 func reportFramework(name string, rows []comparison) error {
 	sum := sumOf(name+"_total", rows)
+	if sum.alone.seconds > 0 {
+		rows = slices.Concat(rows, []comparison{sum})
+	}
+
 	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "# ROW\tPAGES\tREJECTED\tSECONDS\tALONE PAGES\tALONE REJECTED\tALONE SECONDS\tSPEED (GOAL %g)\n", frameworkSpeedGoal)
-	for _, c := range slices.Concat(rows, []comparison{sum}) {
+	fmt.Fprintf(table, "# ROW\tPAGES\tREJECTED\tSECONDS\tALONE PAGES\tALONE REJECTED\tALONE SECONDS\t"+
+		"SPEED (GOAL %g)\tLEAST SECONDS\tPROXIES\n", frameworkSpeedGoal)
+	for _, c := range rows {
 		for _, f := range c.figures() {
 			harness.Print(c.name+"_"+f.name, f.value)
 		}
-		fmt.Fprintf(table, "# %s\t%d\t%d\t%.1f\t%d\t%d\t%.1f\t%.2f\n",
-			c.name, c.behind.pages, c.behind.rejected, c.behind.seconds, c.alone.pages, c.alone.rejected, c.alone.seconds, c.speed())
+		fmt.Fprintln(table, c.tableLine())
 	}
-	missed := sum.missed()
-	if err := table.Flush(); err != nil || len(missed) == 0 {
-		return err
+
+	return errors.Join(table.Flush(), boundsError(sum.name, sum.missed()))
+}
+
+func (c comparison) tableLine() string {
+	least := "-"
+	if c.leastSeconds > 0 {
+		least = fmt.Sprint(c.leastSeconds)
 	}
-	return fmt.Errorf("%s misses a bound: %s", sum.name, strings.Join(missed, "; "))
+	proxies := "local"
+	if c.mocked {
+		proxies = "mocks"
+	}
+
+	return fmt.Sprintf("# %s\t%d\t%d\t%.1f\t%d\t%d\t%.1f\t%.2f\t%s\t%s", c.name,
+		c.behind.pages, c.behind.rejected, c.behind.seconds,
+		c.alone.pages, c.alone.rejected, c.alone.seconds, c.speed(), least, proxies)
 }

@@ -95,6 +95,8 @@ settings: dict[str, Any] = {
 if job["proxies"]:
     settings["DOWNLOADER_MIDDLEWARES"] = {Rotation: 610}
     settings["RETRY_ENABLED"] = False
+if "timeout" in job:
+    settings["DOWNLOAD_TIMEOUT"] = job["timeout"]
 process = CrawlerProcess(settings)
 process.crawl(Pages)
 process.start()

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -42,6 +43,9 @@ func TestBadRowsAreRejected(t *testing.T) {
 		"{name: a, frameworks: true, listed: 2, nginx: {}, every: 1s}": "cannot be combined",
 		"{name: a, frameworks: true}":                                  "frameworks needs",
 		"{name: a, listed: 2, dead: 1}":                                "dead needs",
+		"{name: a, mocks: {profile: free}}":                            "mocks needs frameworks",
+		"{name: a, leastSeconds: 1}":                                   "leastSeconds needs",
+		"{name: a, frameworks: true, nginx: {}, mocks: {}}":            "needs timeout",
 		"{name: a, keepUp: true}":                                      "keepUp needs",
 	} {
 		if _, err := parseRows([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
@@ -157,6 +161,44 @@ func TestAFrameworksRowFailsIfItComparesNothing(t *testing.T) {
 	} {
 		if err := (comparison{alone: c.alone}).checkRow(c.row); (err == nil) != c.isValid {
 			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestARowWithMockProxiesHasItsOwnBounds(t *testing.T) {
+	r := row{Pages: 100, Nginx: &nginxLines{}, Mocks: &mocks{MostTime: 0.8}}
+	alone := frameworkResult{pages: 90, seconds: 10}
+	for want, behind := range map[string]frameworkResult{
+		"<nil>":                            {pages: 100, seconds: 8},
+		"a misses a bound: pages 99 < 100": {pages: 99, seconds: 8},
+		"a misses a bound: seconds 9 > 8":  {pages: 100, seconds: 9},
+	} {
+		if got := fmt.Sprint(comparison{name: "a", alone: alone, behind: behind}.checkRow(r)); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestAGainThroughMockProxiesHidesNoLossInTheSum(t *testing.T) {
+	quick := frameworkResult{pages: 100, seconds: 10}
+	slow := frameworkResult{pages: 100, seconds: 20}
+
+	sum := sumOf("total", []comparison{{alone: quick, behind: slow}, {alone: slow, behind: quick, mocked: true}})
+	if got, want := strings.Join(sum.missed(), "; "), "seconds 20 > 12.5"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAWholeCrawlBelowTheLeastTimeFailsItsRow(t *testing.T) {
+	r := row{Pages: 100, Nginx: &nginxLines{}, LeastSeconds: 10}
+	alone := frameworkResult{pages: 100, seconds: 10}
+	for behind, isValid := range map[frameworkResult]bool{
+		{pages: 100, seconds: 10}: true,
+		{pages: 99, seconds: 9}:   true,
+		{pages: 100, seconds: 9}:  false,
+	} {
+		if err := (comparison{alone: alone, behind: behind}).checkRow(r); (err == nil) != isValid {
+			t.Errorf("%+v: got %v", behind, err)
 		}
 	}
 }

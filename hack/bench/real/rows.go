@@ -73,6 +73,12 @@ type row struct {
 	// Their bounds apply to the sum of such rows, and replace Bounds.
 	Frameworks bool
 	Dead       int
+	// Mocks gives the frameworks flaky mock proxies in place of Listed ones. Such a row has its own
+	// bounds, and stays out of the sum.
+	Mocks *mocks
+	// LeastSeconds is the time that the frameworks' concurrency and the server's limit allow for all
+	// pages, or 0 if that is not known.
+	LeastSeconds float64 `yaml:"leastSeconds"`
 	// Rotate lets the pool replace banned exits.
 	Rotate bool
 	// Bans says that the server rejects only exits that are used up, so the pool may replace no other exit.
@@ -165,8 +171,12 @@ func (r row) validate(earlier []row) error {
 		return errors.New("only one of varnish and express can be set")
 	case r.Listed < 0 || r.Listed > mostListed:
 		return fmt.Errorf("listed must be 0 to %d", mostListed)
-	case r.Frameworks && (r.Listed == 0 || len(r.servers()) == 0):
-		return errors.New("frameworks needs a server and listed")
+	case r.Frameworks && (r.Listed == 0 && r.Mocks == nil || len(r.servers()) == 0):
+		return errors.New("frameworks needs a server, and listed or mocks")
+	case r.Mocks != nil && (!r.Frameworks || r.Nginx == nil || r.Listed > 0):
+		return errors.New("mocks needs frameworks and nginx, and no listed")
+	case r.LeastSeconds != 0 && (!r.Frameworks || r.LeastSeconds < 0):
+		return errors.New("leastSeconds needs frameworks, and must not be negative")
 	case r.Frameworks && r.setsOwnCrawler():
 		return errors.New("frameworks cannot be combined with client, search, window, hosts, outage, cookie or every")
 	case r.Dead != 0 && (!r.Frameworks || r.Dead < 0 || r.Dead >= r.Listed):
@@ -191,6 +201,12 @@ func (r row) validate(earlier []row) error {
 		return errors.New("a row with a client can have only one host")
 	case r.Bounds.Seconds <= 0 || r.Bounds.Seconds > longestCrawl.Seconds():
 		return fmt.Errorf("bounds.seconds must be above 0 and at most %g", longestCrawl.Seconds())
+	}
+
+	if r.Mocks != nil {
+		if err := r.Mocks.validate(); err != nil {
+			return err
+		}
 	}
 	_, err := r.paths()
 	return err

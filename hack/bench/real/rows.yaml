@@ -381,8 +381,10 @@ haproxy: |
 bounds: {bought: 10}
 ---
 # Scrapy and Crawlee crawl the remaining rows. Their 16 connections can fetch 16 pages a second, for which Crawlee needs half a core.
+# 300 pages therefore take at least 19 seconds.
 name: healthy
 frameworks: true
+leastSeconds: 19
 listed: 10
 pages: 300
 pageTime: 1s
@@ -390,14 +392,17 @@ nginx: {}
 ---
 name: dead_proxies
 frameworks: true
+leastSeconds: 19
 listed: 10
 pages: 300
 pageTime: 1s
 dead: 3
 nginx: {}
 ---
+# Each address gets four pages at once and then one every 1.5 seconds, so its 30th begins after 39 seconds.
 name: rate_limit
 frameworks: true
+leastSeconds: 40
 listed: 10
 pages: 300
 pageTime: 1s
@@ -405,9 +410,10 @@ nginx:
   http: limit_req_zone $binary_remote_addr zone=one:1m rate=40r/m;
   location: limit_req zone=one burst=3 nodelay; limit_req_status 429;
 ---
-# The pages fit into two windows.
+# The pages fit into two windows. The second begins after 30 seconds, and its 120 pages take eight more.
 name: stated_quota
 frameworks: true
+leastSeconds: 38
 listed: 10
 pages: 300
 pageTime: 1s
@@ -418,6 +424,7 @@ express: "windowMs: 30000, limit: 18"
 # The exit with the number n is banned for good after 8n requests, so about half of them last.
 name: bans
 frameworks: true
+leastSeconds: 19
 listed: 10
 pages: 300
 pageTime: 1s
@@ -429,6 +436,7 @@ haproxy: |
 ---
 name: half_banned
 frameworks: true
+leastSeconds: 19
 listed: 10
 pages: 300
 pageTime: 1s
@@ -438,9 +446,24 @@ nginx:
 ---
 name: random_503
 frameworks: true
+leastSeconds: 19
 listed: 10
 pages: 300
 pageTime: 1s
 nginx:
   http: split_clients $request_id $unlucky { 10% 1; * 0; }
   location: if ($unlucky) { return 503; }
+---
+name: shared_proxies
+frameworks: true
+mocks: {profile: shared, timeout: 10s, mostTime: 1}
+pages: 300
+pageTime: 1s
+nginx: {}
+---
+name: free_proxies
+frameworks: true
+mocks: {profile: free, timeout: 10s, mostTime: 1}
+pages: 300
+pageTime: 1s
+nginx: {}
