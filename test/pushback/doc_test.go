@@ -22,4 +22,27 @@
 //   - Controls has sites at which control requests can cost more than they decide, in a fifth as many worlds: long lists that are partly
 //     banned, an allowance for each address, a quota for guests, runs of missing files, and a method that never works.
 //   - Replicas spreads the requests over up to six gateways.
+//
+// # Reading the output
+//
+// In a comparison, the false findings count the worlds with a false statement that was given as
+// certain. A comparison keeps its results in dist/worlds, so that no program crawls a world twice.
+// You can delete that directory.
+//
+// make bench-worlds ends with how often each rule of package blocks/rules has decided, by the true
+// cause of the rejection, and names the rules that have decided nothing. With BASE, it prints the
+// rules whose counts have changed. A rule that blames the URL under "a limit", or bans under
+// "chance", is wrong that often. A decision about an exit alone counts for that exit's last
+// rejection.
+//
+// A trace is long, so filter it by its second column:
+//
+//   - site has each rejection with its true cause.
+//   - client has the requests that got no page.
+//   - gateway has each rule that decides, the verdicts and the phases of exits (blocks/exit.go).
+//   - pool has the purchases.
+//   - operator has the learned rate, with the limits that have changed it (gatewayapi/pacing.go).
+//     Their times are in milliseconds.
+//
+// To trace an ordinary test, run go test ./test/pushback -run NAME -v -args -trace.
 package pushback_test
