@@ -456,7 +456,7 @@ nginx:
 ---
 name: shared_proxies
 frameworks: true
-mocks: {profile: shared, timeout: 10s, mostTime: 1}
+mocks: {profile: shared, timeout: 10s, mostTime: 1.25}
 pages: 300
 pageTime: 1s
 nginx: {}
