@@ -12,6 +12,9 @@ import (
 // Waiting requests get settleTime to arrive and to be rejected, and are then measured for waitTime.
 const settleTime, waitTime = 3 * time.Second, 5 * time.Second
 
+// maxRounds bounds how often the requests that have not waited are replaced.
+const maxRounds = 10
+
 // waitingRow measures the share of a core that epx uses while requests wait. Each size has its own
 // run of epx, and the last one has the bound.
 func waitingRow(name string, run func(ctx context.Context, name string, requests int, hold func(*gateway) error) error) row {
@@ -50,7 +53,7 @@ func (g *gateway) coresWhileWaiting(ctx context.Context, requests int) (float64,
 
 	// The first requests may use up their tries before every exit is paused, and are replaced.
 	var waiting atomic.Int64
-	for range 2 {
+	for round := 0; round < 2 || int(waiting.Load()) < requests*99/100 && round < maxRounds; round++ {
 		if err := g.hold(ctx, requests-int(waiting.Load()), &waiting); err != nil {
 			return 0, err
 		}
