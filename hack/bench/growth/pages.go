@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
@@ -105,14 +106,16 @@ func sitesRow() row {
 // statedPauseRow lets the shop ask for a pause, and then crawls other hosts. Each gets two
 // requests, because a host that has served only one page is forgotten early.
 func statedPauseRow() row {
-	const name, hosts = "growth_requests_during_stated_pause", 100_000
+	const name, hosts, endTestInterval = "growth_requests_during_stated_pause", 100_000, 5 * time.Minute
 	measure := func(ctx context.Context, f harness.Figures) error {
 		var reached atomic.Int64
 		u := setup{name: "growth_stated_pause", proxies: 1, respond: func(host string, _ int) string {
 			if host != shop {
 				return served
 			}
-			reached.Add(1)
+			if reached.Add(1) == 1 { // a broad crawl ignores the pauses of a host that has never served
+				return served
+			}
 			return pausedForLong
 		}}
 		return u.withProbed(ctx, func(g *gateway) error {
@@ -125,6 +128,10 @@ func statedPauseRow() row {
 				_, err := g.crawl(ctx, 1, 1, onlyShop)
 				return err
 			}
+			if err := g.crawlAll(ctx, 1, 1, onlyShop); err != nil {
+				return err
+			}
+			began := time.Now()
 			if err := tryShop(); err != nil {
 				return err
 			}
@@ -133,6 +140,9 @@ func statedPauseRow() row {
 			}
 
 			before := reached.Load()
+			if time.Since(began) >= endTestInterval {
+				return fmt.Errorf("the crawl has taken more than %s, after which the gateway tests a stated end", endTestInterval)
+			}
 			err := tryShop()
 			f.Add(name, float64(reached.Load()-before))
 			return err

@@ -1,6 +1,7 @@
 package exits_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -186,6 +187,18 @@ func TestSmallHost_IsNotHeldBackByAPause(t *testing.T) {
 		g.pauses("a", time.Minute)
 		g.crawlsBroadly("a")
 		g.page().gets("a")
+	})
+}
+
+func TestStatedPause_OfASiteThatHasServed(t *testing.T) {
+	story(t, "holds after so many other hosts that the site counts as new", func(g *gateway) {
+		g.set("a")
+		g.serves("a")
+		g.pauses("a", 2*time.Hour)
+		for i := range 5000 {
+			g.page(at(fmt.Sprintf("host%d.test", i))).gets("a").ends(exits.Conclusion{})
+		}
+		g.page().isRefused(exits.RateLimited)
 	})
 }
 

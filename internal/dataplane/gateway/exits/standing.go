@@ -48,8 +48,11 @@ func (c *candidates) platformStanding(e inventory.Exit) blocks.Availability {
 func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	p := e.Proxy
 	known := c.known(p.Spec.Namespace)
-	if known == nil || c.effort(p.Spec.Namespace) != breadth.Full {
+	if known == nil {
 		return blocks.Availability{}
+	}
+	if c.effort(p.Spec.Namespace) != breadth.Full {
+		return c.statedPause(known, e)
 	}
 
 	described := c.m.view.Describe(e)
@@ -73,6 +76,20 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 		standing.Access = blocks.AwaitsControl
 	case c.needsWorkingExit() && (standing.Test || standing.Trial || standing.Unusable):
 		standing.Access = blocks.Excluded
+	}
+	return standing
+}
+
+// statedPause is siteStanding for a small host of a broad crawl. A site that has served can look
+// like one once package breadth has forgotten it, and a pause that it has stated must still hold.
+func (c *candidates) statedPause(known *blocks.Site, e inventory.Exit) blocks.Availability {
+	if !known.Overview().Reached {
+		return blocks.Availability{}
+	}
+
+	standing := known.Availability(c.m.view.Describe(e), c.now).For(c.client.Principal)
+	if standing.Access != blocks.AwaitsTest || !standing.Stated {
+		return blocks.Availability{}
 	}
 	return standing
 }
