@@ -31,7 +31,7 @@ func (m moment) doubtRefusals(r *RejectedTry, c gatewayapi.Conclusion) {
 	mayBeForbidden := r.Sign.Name == "403" && model.IsBareRefusal(r.Sign) && !m.knows(retryHelps, r.Sign)
 	if prefix := m.site.urls.RefusedPrefix(); mayBeForbidden && prefix != "" {
 		m.site.findings.AddDoubt(findings.Doubt{
-			Conclusion: c, Sign: r.Sign, Prefix: prefix, Principal: r.Origin.Principal,
+			Sign: r.Sign, OnLogin: c == gatewayapi.Limits, Prefix: prefix, Principal: r.Origin.Principal,
 		})
 	}
 }

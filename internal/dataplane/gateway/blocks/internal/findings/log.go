@@ -79,9 +79,9 @@ func (l *Log) isOutweighed(c gatewayapi.Conclusion) bool {
 // Doubt is a run of refusals for which requests were held back, although its URLs may simply be
 // forbidden.
 type Doubt struct {
-	// Conclusion is what the run alone has led to: Forbids, or Limits for a limit on a login.
-	Conclusion gatewayapi.Conclusion
-	Sign       site.Sign
+	Sign site.Sign
+	// OnLogin says that the run was taken for a limit on a login. Otherwise it was held against an exit.
+	OnLogin bool
 	// Prefix is what the refused paths have in common. Only Principal may see it.
 	Prefix    string
 	Principal string
@@ -95,13 +95,16 @@ func (l *Log) ClearDoubt() { l.doubt = Doubt{} }
 
 // Qualified returns f, which also names the possibly forbidden URLs if it rests on the last doubt.
 func (l *Log) Qualified(f gatewayapi.Finding) gatewayapi.Finding {
-	d := l.doubt
-	if f.Conclusion != d.Conclusion || f.Sign != d.Sign.Name || f.Principal != d.Principal {
+	d, doubted := l.doubt, gatewayapi.Forbids
+	if d.OnLogin {
+		doubted = gatewayapi.Limits
+	}
+	if f.Conclusion != doubted || f.Sign != d.Sign.Name || f.Principal != d.Principal {
 		return f
 	}
 
 	f.Unsure = true
-	f.Login = d.Conclusion == gatewayapi.Limits
+	f.Login = d.OnLogin
 	f.ForbiddenPath = d.Prefix
 	return f
 }
