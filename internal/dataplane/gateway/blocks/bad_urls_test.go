@@ -114,3 +114,18 @@ func TestURLsGetTwoTriesOnceRetriesHaveNeverHelped(t *testing.T) {
 		wantEqual(s, "final", s.request("/bad/next", withLogin(1), noGuess).failThrough(exitA, exitA).Final, false)
 	})
 }
+
+func TestTheBadURLsOfOnePrincipalCostNoOtherItsTries(t *testing.T) {
+	for principal, wantFinal := range map[string]bool{"team": true, "other": false} {
+		tell(t, principal, func(s *story) {
+			giveBackURLs(s, 3, status500)
+
+			s.defaults = []option{byPrincipal(principal), noGuess}
+			s.crawl(20, 0, exitA)
+			s.request("/bad/own").failThrough(exitA, exitA)
+			next := s.request("/bad/next")
+			next.try(exitA)
+			wantEqual(s, "the second try is the last", next.try(exitA).Final, wantFinal)
+		})
+	}
+}
