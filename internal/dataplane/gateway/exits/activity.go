@@ -9,7 +9,8 @@ const (
 	reachedNothing reach = iota
 	// reachedSite means that the data which arrives through the try comes from the site.
 	reachedSite
-	// openTunnel means the same as reachedSite, and also that the try is the client's tunnel.
+	// openTunnel means that the data which arrives through the try comes from the site, and that
+	// the try is the client's tunnel.
 	openTunnel
 )
 

@@ -18,8 +18,8 @@ type Affinity struct {
 	// exit names the exit that the requests should use, and is guarded by the Manager's mutex. If
 	// the exit stops working, the next exit that a request gets replaces it.
 	exit exitName
-	// cookiesInDoubt is also guarded by the Manager's mutex. It says that exit has been replaced,
-	// and that no request with cookies has got a page since.
+	// cookiesInDoubt says that the Affinity has moved to another exit, and that no request with
+	// cookies has got a page since. It is guarded by the Manager's mutex.
 	cookiesInDoubt bool
 }
 
@@ -46,7 +46,7 @@ func (t *Try) Ref() Ref {
 // If until is zero, they wait as the requests of a session do.
 func (r Ref) Affinity(until time.Time) *Affinity { return &Affinity{until: until, exit: r.name} }
 
-// IsLogin reports whether a keeps the requests of a login to a site on one exit. a can be nil.
+// IsLogin reports whether a keeps a client that has logged in to a site on one exit. a can be nil.
 func (a *Affinity) IsLogin() bool { return a != nil && a.until.IsZero() }
 
 // SharesExit reports whether a and other name the same exit. Neither Affinity may have been given
@@ -57,7 +57,8 @@ func (a *Affinity) SharesExit(other *Affinity) bool { return a.exit == other.exi
 type affinityResult struct {
 	// exit is the exit that the request must use, or zero.
 	exit inventory.Exit
-	// lost is the exit of the Affinity if that exit does not work any more, and otherwise zero.
+	// lost is the exit that the request's Affinity names, if that exit does not work any more.
+	// Otherwise it is zero.
 	lost exitName
 }
 

@@ -13,8 +13,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// heldBackQueueWait bounds a request's time in the operator's queue while the gateway holds some
-// exits back, because the operator cannot see when those exits become usable again.
+// heldBackQueueWait bounds a request's time in the operator's queue for leases while the gateway
+// itself excludes some exits, for example because of a pause. The operator cannot see when those
+// exits become usable again.
 const heldBackQueueWait = time.Second
 
 // leaseCall is a request for a lease that is on its way to the operator.
@@ -169,15 +170,15 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 	switch {
 	case l == nil:
 	case !c.mayUseLease(l), followed != nil && followed != l.Exit.Proxy:
-		// In the second case, the proxy that the request must stay on is full, and the lease is for
-		// another proxy.
+		// Either the lease is unusable, or the proxy that the request must stay on is full and the
+		// lease is for another proxy.
 		leases.DropIfUnused(l)
 	default:
 		surveyed := c.metHeldBackExit
 		if used := c.useLease(l); used.action != ask {
 			return used
 		}
-		if !surveyed { // the next call names the exits that are held back
+		if !surveyed { // the next lease request will exclude the exits that are held back
 			return again
 		}
 	}

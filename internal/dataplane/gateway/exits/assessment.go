@@ -14,36 +14,39 @@ type Assessment struct {
 	// SiteHasWorked says that the site has given a normal response, so that control requests can tell
 	// why it is unreachable. It is false for a session that uses an exit ID of a rotating vendor.
 	SiteHasWorked bool
-	// GroupHasWorked is blocks.GroupAvailability.HasWorked for the group of the try's proxy.
+	// GroupHasWorked says that the site has served some proxy of the try's group
+	// (blocks.GroupAvailability.HasWorked).
 	GroupHasWorked bool
-	// Unpromising is blocks.GroupAvailability.Unpromising for the group of the try's proxy.
+	// Unpromising says that the try's group of proxies has never worked at the site, and has been
+	// refused several times in a row (blocks.GroupAvailability.Unpromising).
 	Unpromising bool
 	// JustReached says that the request's host and port have recently responded through the try's group.
 	JustReached bool
 	// Flaky says that connections through the try's group often fail by chance.
 	Flaky  bool
 	Effort breadth.Effort
-	// Guest says that the host has served no page, and shares the pauses of a hosting platform. It
-	// is false while the request may be the only way to find the platform's limit, because no limit
-	// is known and the crawl has no other work.
+	// Guest says that the host has served no page, and shares the pauses of a hosting platform,
+	// whose hosts have one common rate limit. It is false while the request may be the only way to
+	// find the platform's limit, because no limit is known and the crawl has no other work.
 	Guest bool
-	// HostRejections counts the earlier rejections of all requests to the host that got only a
-	// brief effort (breadth.Brief).
+	// HostRejections counts the earlier rejections of all requests to the host that got only a few
+	// quick tries (breadth.Brief).
 	HostRejections int
-	// Unexplained counts the request's judged rejections whose exits have not been shown to be the
-	// cause.
+	// Unexplained counts the request's rejections that were investigated without showing that the
+	// exit was the cause.
 	Unexplained int
 	Renewal     evidence.Renewal
 
 	// HasDearer says that a higher tier has an exit for the request.
 	HasDearer bool
-	// CanExplore says that the site has served no exit of the group, and that the tier has an exit
-	// that the site has not rejected yet.
+	// CanExplore says that trying further exits may help: the site has served no exit of the try's
+	// group of proxies, and the tier has an exit that the site has not rejected yet.
 	CanExplore bool
-	// OutsideSession says that the try is for a session, and that its host is not the session's own.
+	// OutsideSession says that the try belongs to a session, but goes to a host outside the site
+	// that the session is for, such as an advertiser.
 	OutsideSession bool
-	// SessionIsNew says that neither the request's session nor the site has got anything through
-	// the exit, so that a move costs nothing.
+	// SessionIsNew says that the site has served nothing through the exit yet, neither to the request's
+	// session nor to other requests. Moving the session to another exit then costs nothing.
 	SessionIsNew bool
 	// SessionHasBetterExit says that a new session (see SessionIsNew) could move to another exit of
 	// its tier.
@@ -107,7 +110,8 @@ func isUnexplored(t *Try, known evidence.Assessment) bool {
 	case t.Site().StatesMaxTries(), r.isRobots():
 		return false
 	case !t.Site().Learns() && known.HasServed:
-		// The group's record does not count static files, and no control request can show that the
+		// The site has served this exit, although the record of its group may not show that,
+		// because it does not count static files. And no control request can show that the
 		// requested file is missing.
 		return false
 	case t.suspicion == nil:

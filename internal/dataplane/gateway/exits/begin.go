@@ -11,22 +11,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// admission says under which conditions an inspected try may be sent.
+// admission says under which conditions an inspected try may be sent, for example only as the
+// single test of a paused exit.
 type admission struct {
-	// isTest says that the try tests an exit or a group that is held back. Only one request at a
-	// time may do so.
+	// isTest says that the try tests whether the site again accepts a paused exit or a blocked
+	// group of proxies. Only one request at a time may do so.
 	isTest bool
-	// isTrial says that the try goes through a group that is blocked for the site.
+	// isTrial says that the site has blocked the try's group of proxies, and that the try tests
+	// whether the block has ended.
 	isTrial bool
-	// scopeTest is set if the try ignores a limit which only another class of requests has met. It
-	// names the dimension (path or owner) in which the classes differ.
+	// scopeTest is set if the try is sent despite a rate limit that only requests for other paths,
+	// or of other owners, have met. It says whether the path or the owner differs.
 	scopeTest scopes.Dimension
 	// testsPlatform says that the try tests an exit that is paused for the hosting platform of the host.
 	testsPlatform bool
 	// loginLimited says that the site limits the request's credentials.
 	loginLimited bool
-	// unpaced says that no learned rate applies to the try, because its vendor's exit ID is dropped
-	// before the ID meets the site's limit.
+	// unpaced says that no learned rate limit applies to the try, because its exit ID of a rotating
+	// proxy is replaced before the ID meets the site's limit.
 	unpaced bool
 }
 
@@ -36,10 +38,11 @@ func (a *admission) testsScope() bool { return a.scopeTest != scopes.NoDimension
 // is interpreted.
 type earlierTries struct {
 	rejections []*blocks.RejectedTry
-	// renewal says what earlier rejections have left open about the proxy's exit IDs. It is
-	// replaced once the try's own rejection has been judged.
+	// renewal says what the try should find out about the exit IDs of a rotating proxy, such as whether
+	// a new ID avoids the site's limit. It is replaced once the try's own rejection has been judged.
 	renewal evidence.Renewal
-	// forbiddenBelow says that a lower tier has found the URL forbidden.
+	// forbiddenBelow says that the site has already forbidden the request's URL through a cheaper
+	// tier of proxies.
 	forbiddenBelow bool
 }
 
@@ -184,8 +187,8 @@ func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
 			continue
 		}
 
-		// A new exit ID costs little, so the request does not test a paused ID. After a rejection,
-		// it does not take an unreliable ID either.
+		// A new exit ID of a rotating proxy costs little, so the request does not test a paused ID.
+		// After a rejection, it does not take an ID that the site often rejects either.
 		standing := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
 		isRisky := standing.Unreliable && len(c.need.Rejections) > 0
 		if standing.Access != blocks.AwaitsTest && !isRisky {

@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// firstPageWait bounds how long a request that gets only a brief effort (breadth.Brief) waits for
-// the other tries at its host.
+// firstPageWait bounds how long a request to a host that has never served a page (breadth.Brief)
+// waits for the results of other tries at that host.
 const firstPageWait = 3 * time.Second
 
 // AwaitFirstPage blocks while other tries are under way at a host that has never served a page. If
@@ -26,8 +26,9 @@ func (s *Search) AwaitFirstPage(ctx context.Context) (served bool) {
 	return served
 }
 
-// pendingTries reports whether the host is worth the full effort. changed is nil if there are no
-// other tries at the host to wait for. Otherwise it is closed when the result may have changed.
+// pendingTries reports whether the request's host, which had served no page, is now worth all
+// retries and waits (breadth.Full). changed is nil if there are no other tries at the host to wait
+// for. Otherwise it is closed when the result may have changed.
 func (s *Search) pendingTries() (served bool, changed <-chan struct{}) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
@@ -53,8 +54,9 @@ func (m *Manager) endBriefTry(t *Try) {
 	}
 }
 
-// GiveUpHost records that a request with a brief effort has ended without a page. last is the request's
-// last try. A request for robots.txt does not count, because many hosts refuse only that file.
+// GiveUpHost records that a request to a host that gets only a few quick tries (breadth.Brief) has
+// ended without a page. last is the request's last try. A request for robots.txt does not count,
+// because many hosts refuse only that file.
 func (s *Search) GiveUpHost(last *Try, reach breadth.Reach) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()

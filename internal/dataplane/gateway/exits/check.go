@@ -21,26 +21,27 @@ type absentPeer struct{}
 
 func (absentPeer) Left() bool { return false }
 
-// Check sends the control requests of a blocks.Check to the server of the request that has caused the
-// check. Whoever receives a Check must call Next and Report alternately, until Next returns nil.
+// Check finds out whether a site rejects an exit, by sending the control requests (requests for a page
+// that should work) of a blocks.Check. They go to the server of the request that has caused the check.
+// Whoever receives a Check must call Next and Report alternately, until Next returns nil.
 type Check struct {
 	m     *Manager
 	check *blocks.Check
 	// origin is the try whose exit is checked.
 	origin *Try
-	// try carries the next control request. It is nil during a pause, so that the check holds no
-	// lease and delays no drain.
+	// try carries the next control request. It is nil while the check waits between control
+	// requests, so that the check holds no lease and does not delay the drain of a proxy.
 	try *Try
 	// slowest is about the longest time that the site's recent responses had taken when the check
 	// began (quality.Site.Slowest).
 	slowest time.Duration
-	// forSilence says that tries which have got no response are waiting for the result of the first
-	// control request.
+	// forSilence says that tries which have got no response are waiting for the result of the
+	// check's first control request.
 	forSilence bool
 	// rotation is nil unless the check also tests whether the proxy rotates its address.
 	rotation *evidence.RotationCheck
-	// over says that the check has ended early, because the proxy was found to rotate or to be
-	// fixed after all.
+	// over says that the check has ended early, because the proxy has been reclassified: it was
+	// found to rotate its address, or to have a fixed address after all.
 	over bool
 	// sent is the last control request.
 	sent blocks.Step
@@ -48,8 +49,8 @@ type Check struct {
 	repeated int
 }
 
-// addOwnCheck appends a Check of the exit of t to checks, if t.check calls for one. l is the lease
-// for a control request that is sent at once, or nil.
+// addOwnCheck appends a Check, which tests the exit of t with control requests, to checks if
+// t.check calls for one. l is the lease for a control request that is sent at once, or nil.
 func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now time.Time) []*Check {
 	if t.check == nil {
 		return checks
@@ -71,8 +72,9 @@ func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now t
 	return checks
 }
 
-// forCheckOf returns a new Try to be the Check.origin of a check of e at the site of t. A check can
-// last for minutes, so the new Try must not keep the request of t in memory.
+// forCheckOf returns a new Try that represents the exit e at the site of t, for use as the
+// Check.origin of a check of e. A check can last for minutes, so the new Try must not keep the
+// request of t in memory.
 func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
 	origin := t.m.newTry(t.client, t.subject.Host, e, spec)
 	origin.purpose = forCheck
@@ -82,7 +84,8 @@ func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
 	return origin
 }
 
-// newCheck returns the check for q, which is about the exit of origin. rotation can be nil.
+// newCheck returns the Check that sends the control requests of q, which test the exit of the try
+// origin. rotation can be nil.
 func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.RotationCheck, now time.Time) *Check {
 	c := &Check{m: m, check: q, origin: origin, slowest: m.evidence.Performance.Slowest(&origin.subject)}
 	if rotation != nil {
@@ -102,7 +105,8 @@ func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.Rota
 	return c
 }
 
-// ControlRequest is one request of a Check.
+// ControlRequest is one request of a Check, which the gateway sends itself to test whether a site
+// rejects an exit.
 type ControlRequest struct {
 	Try *Try
 	blocks.Step
@@ -112,11 +116,12 @@ type ControlRequest struct {
 	// Slowest is about the longest time that the site's recent responses have taken.
 	Slowest    time.Duration
 	Connection quality.Connection
-	// NeedsConnection says that the next control request may have to use the same connection.
+	// NeedsConnection says that the connection must be kept open, because the next control request
+	// may have to use it.
 	NeedsConnection bool
 }
 
-// ControlResult is what a control request has shown.
+// ControlResult is the result of a control request, which the gateway sends itself to test an exit.
 type ControlResult = evidence.ControlResult
 
 // Next blocks until the next control request is due, and returns nil if there is none. It returns
@@ -142,8 +147,8 @@ func (c *Check) Next(ctx context.Context) *ControlRequest {
 
 func (c *Check) request(step blocks.Step) *ControlRequest {
 	t := c.try
-	// Repetitions keep the send time of the first request, because what other exits were doing
-	// counts from then.
+	// A repeated control request keeps the send time of the first attempt, because the results of
+	// other exits are compared from that time on.
 	if c.repeated == 0 {
 		t.sent = time.Time{}
 	}
@@ -179,8 +184,9 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 	return step
 }
 
-// isWanted reports whether a test of the held-back exit is worth sending. A crawl of many hosts has
-// usually left a small host by the time that the test is due.
+// isWanted reports whether it is worth sending a control request to test the paused or banned exit.
+// By the time that the test is due, a crawl of many hosts has usually finished with a host that has
+// few pages.
 func (c *Check) isWanted(step blocks.Step) bool {
 	crawled, now := c.origin.subject.Crawled, c.m.o.Clock.Now()
 	if step.IfWanted || crawled.IsSmall(now) {
@@ -266,9 +272,9 @@ func (c *Check) recordLocked(got ControlResult, now time.Time) []*Check {
 	return m.record(t, result, now)
 }
 
-// recordClassLocked records the response to a control request for the scopes of the site (package
-// scopes), but only if its class of paths is known already. A page that no client wants is no
-// reason to treat a section of the site separately.
+// recordClassLocked passes the response to a control request to package scopes, which finds the sections
+// of a site that have a limit of their own. It does so only if the class of the request's path is known
+// already, because a page that no client wants is no reason to treat a section separately.
 func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 	t, sites := c.try, c.m.evidence.Sites
 	control := scopes.Request{
@@ -282,8 +288,8 @@ func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 	}
 }
 
-// beginTest returns the try for a control request that is due as a test. It returns nil if the
-// check's next step has changed instead.
+// beginTest returns the try for a scheduled control request, which tests whether the site accepts
+// requests again. It returns nil if the check's next step has changed instead.
 func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 	client, now := *c.origin.client, c.m.o.Clock.Now()
 	client.Session = ""
@@ -316,8 +322,8 @@ func (c *Check) skipTest() {
 	c.m.record(c.origin, blocks.TestSkipped{Check: c.check}, c.m.o.Clock.Now())
 }
 
-// acquire returns the try for a test, or nil. The try goes through the proxy to which client is
-// pinned, or else through a working proxy of the checked exit's tier or a lower tier.
+// acquire returns the try for a control request of the check, or nil. The try goes through the proxy to
+// which client is pinned, or else through a working proxy of the checked exit's tier or a lower tier.
 func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
 	s, origin := &Search{}, &c.origin.subject
 	s.Begin(c.m, Query{
@@ -337,14 +343,15 @@ func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time)
 	}
 
 	t.subject.Crawled = origin.Crawled
-	if t.subject.SiteKey() == origin.SiteKey() { // the control request may belong to another scope
+	if t.subject.SiteKey() == origin.SiteKey() { // the control's path may be in another section of the site
 		t.subject.Scope = origin.Scope
 	}
 	return t
 }
 
-// claimTest reports whether the test of the exit is still due and should be sent, and if so records
-// that it is being sent. A test that is not worth sending is recorded as skipped.
+// claimTest reports whether the scheduled control request through the checked exit is still due and
+// should be sent, and if so records that it is being sent. A control request that is not worth
+// sending is recorded as skipped.
 func (c *Check) claimTest(ctx context.Context) bool {
 	m, o := c.m, c.origin
 	m.mu.Lock()

@@ -15,7 +15,7 @@ const (
 	// ask sends choice.call to the operator. When one of the chooser's steps returns it, it means
 	// that the step has found no exit and that the next step is tried.
 	ask action = iota
-	// use starts choice.try.
+	// use sends the request with the try in choice.try.
 	use
 	// reject gives up with choice.refusal.
 	reject
@@ -33,10 +33,10 @@ type choice struct {
 	// on its way.
 	overtime time.Duration
 	call     *leaseCall
-	// forCheck says that the wait is for a control request.
+	// forCheck says that the request waits for the result of a control request, which tests an exit.
 	forCheck bool
-	// sleeps says that the request sleeps in a waitQueue. The channel changed then signals when the
-	// request becomes active in that queue.
+	// sleeps says that the request does not look for an exit until earlier requests have left its
+	// waitQueue. The channel in the field changed then signals when it should look again.
 	sleeps bool
 }
 
@@ -76,8 +76,9 @@ type chooser struct {
 	deadline time.Time
 	// asked says that the request has asked the operator for a lease.
 	asked bool
-	// escapes says that the try must take a new exit ID. It starts as Need.Escapes, and is cleared
-	// once the request is queued at a paced site.
+	// escapes says that the try must take a new exit ID of a rotating proxy, to see whether that
+	// avoids the site's limit. It starts as Need.Escapes, and is cleared once the request is queued
+	// at a rate-limited site.
 	escapes   bool
 	following affinityResult
 }
@@ -119,7 +120,8 @@ func (c *chooser) decide() choice {
 		return rejectWith(because(InvalidCredentials))
 	case c.request.isRefusedBy(v.HostsOf(c.client)):
 		return rejectWith(because(HostNotAllowed))
-	case login.Contradicts(&c.client.Filter): // the choices of a proxy could satisfy each of the two selectors
+	case login.Contradicts(&c.client.Filter):
+		// one proxy could offer choices that satisfy each of two conflicting selectors
 		return rejectWith(because(NothingMatches))
 	case len(c.beside) > 0 && c.request.keepsExit():
 		local = c.sameExit()

@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// tierDemand counts the tries above tier 0 that have no lease, so that a pool of a lower tier can
-// grow for them.
+// tierDemand counts the tries that use a proxy above the cheapest tier (tier 0) without a lease. The
+// counts are reported to the operator, so that a pool of a cheaper tier can grow to serve such requests.
 type tierDemand struct {
 	byKey map[demandKey]*demand
 	// entries counts the entries of byKey for each principal.
@@ -30,8 +30,8 @@ type demand struct {
 	open   int
 }
 
-// begin counts t, and returns the entry whose count must be decreased when t ends. It returns nil
-// if the principal has no room for another entry.
+// begin counts t as a try that a cheaper tier could serve, and returns the entry whose count must
+// be decreased when t ends. It returns nil if the principal has no room for another entry.
 func (all *tierDemand) begin(t *Try, shared bool) *demand {
 	key := demandKey{login: t.client.Password, selector: t.client.Selector, host: t.subject.Host, tier: t.spec.Tier}
 	d := all.byKey[key]
@@ -47,8 +47,8 @@ func (all *tierDemand) begin(t *Try, shared bool) *demand {
 	return d
 }
 
-// report returns the counts for a report. Requests that have come and gone since the last report
-// count as one.
+// report returns, for the operator, how many open tries use a more expensive tier. An entry whose
+// tries have all ended since the last report counts as one try.
 func (all *tierDemand) report(
 	v *inventory.View, budgets *accounting.Budgets, now time.Time,
 ) (counts []gatewayapi.MovedUp) {

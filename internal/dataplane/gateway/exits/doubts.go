@@ -16,7 +16,9 @@ func (r *recorder) settleSuspects() {
 	for _, suspect := range doubts.Suspects {
 		sameProxy := suspect.exit.Proxy == t.exit.Proxy
 		if sameProxy && suspect.Effort != breadth.Full {
-			// With the full effort, the transport would have repeated the failed connection itself.
+			// The same proxy has now succeeded, so the failure does not count against it. If the
+			// request had got the full effort (breadth.Full), the transport would have repeated the
+			// failed connection itself.
 			continue
 		}
 
@@ -27,7 +29,9 @@ func (r *recorder) settleSuspects() {
 	}
 
 	for _, forged := range doubts.Untrusted {
-		// Another Site or CA may accept the same certificate, and a vendor's bad exit has been dropped.
+		// The certificate counts as forged only if both tries have used the same trust settings,
+		// because another Site or CA may accept it. A rotating vendor is not blamed, because its
+		// bad exit has already been dropped.
 		if forged.trust() == t.trust() && forged.exit.Vendor == nil && forged.exit.Proxy != t.exit.Proxy {
 			forged.countAsFailed()
 			r.m.evidence.Performance.Forged(&forged.subject, r.now)
@@ -56,8 +60,9 @@ func (r *recorder) settleSetbacks() {
 	r.found.SetbacksSettled = true
 }
 
-// settleUnproven is called after a normal response. It puts the exits under suspicion again that
-// have rejected the same request when no control request was possible.
+// settleUnproven is called after a normal response. Other exits may have rejected the same request
+// earlier, when no control request could test them. settleUnproven suspects those exits again,
+// because the URL is now known to work.
 func (r *recorder) settleUnproven() {
 	for _, earlier := range r.outcome.Earlier.Exclusions.Unproven {
 		if r.clearsURL(earlier) && isStillInUse(earlier, r.now) {

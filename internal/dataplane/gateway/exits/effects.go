@@ -37,7 +37,7 @@ func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (che
 			t.check = q
 		case p != nil:
 			checks = append(checks, m.newCheck(q, t.forCheckOf(anyExitOf(p), p.Spec), nil, now))
-		default: // that exit is gone
+		default: // the exit to check is gone
 			m.record(t, blocks.TestSkipped{Check: q}, now)
 		}
 	}
@@ -46,7 +46,8 @@ func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (che
 	return checks
 }
 
-// notify carries out the effects that need no try.
+// notify carries out the effects that do not depend on a particular try: it passes on learned
+// rates, asks for a report and wakes waiting requests.
 func (m *Manager) notify(effects evidence.Effects) {
 	for _, rate := range effects.Rates {
 		m.o.Pacing.Learn(rate.Key, rate.Limit)
@@ -64,7 +65,7 @@ func (t *Try) described() blocks.Request {
 	r, governing := t.request(), t.Site()
 	page := &r.Page
 	// A URL that has just worked is unlikely to be forbidden. Each of its rejections therefore gets
-	// a new ID, and counts as much as the rejection of another URL.
+	// a new request ID, and counts as much as the rejection of another URL.
 	if page.JustWorked || page.HasBody && r.id == 0 {
 		t.m.lastRequestID++
 		r.id = t.m.lastRequestID
@@ -98,8 +99,9 @@ func (t *Try) described() blocks.Request {
 	}
 }
 
-// recordClass records the response to a client's try for the scopes of its site. It moves t to its
-// scope if that has been separated meanwhile.
+// recordClass passes the response to a client's try to package scopes, which finds the parts of a
+// site that have a limit of their own. If t belongs to such a part by now, its further evidence
+// goes to the record of that part.
 func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 	r := t.request()
 	response := evidence.ClassResponse{
@@ -111,7 +113,7 @@ func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 		Summary: s, Tests: t.admission.scopeTest,
 	}
 	m.carryOut(t, m.evidence.Sites.RecordClass(&t.subject, &response, now), now)
-	if !t.admission.isTrial { // a trial must end in the scope in which it has begun
+	if !t.admission.isTrial { // the trial of a blocked group must end in the record in which it began
 		t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.classes)
 	}
 }

@@ -24,7 +24,8 @@ const (
 	unavailable
 	// outOfService means that even the present users of the proxy must leave it.
 	outOfService
-	// needsLease means that the proxy is capped.
+	// needsLease means that the proxy has a cap on connections, and so can be used only with a
+	// lease from the operator.
 	needsLease
 	// wrongTier means that the request has left the tier, or that a Site keeps the request from the
 	// tier or from the namespace.
@@ -42,7 +43,8 @@ const (
 	// (Exclusions.PassedIDs).
 	passedID
 	inCooldown
-	// heldBack means that the evidence about the site keeps the request from the exit for now.
+	// heldBack means that the evidence about the site, such as a pause or a block, keeps the
+	// request from the exit for now.
 	heldBack
 )
 
@@ -64,8 +66,8 @@ const (
 	forReturn = unseen | unwanted | unavailable | failed | inCooldown
 )
 
-// candidates says which exits suit one request with one Need. It is valid from a call of its method
-// at until the mutex is released.
+// candidates says which exits suit one request, given the results of its earlier tries (its Need). Call
+// its method named at after taking the Manager's mutex. It is then valid until the mutex is released.
 type candidates struct {
 	m       *Manager
 	request *request
@@ -78,10 +80,11 @@ type candidates struct {
 
 	now       time.Time
 	cooldowns inventory.HostCooldowns
-	// metHeldBackExit says that the request has met an exit that is held back. Until then, the
-	// request needs no survey of all its exits.
+	// metHeldBackExit says that the request has met an exit that it may not use because of the
+	// evidence about its site, such as a pause or a block. Until then, the request needs no survey
+	// of all its exits.
 	metHeldBackExit bool
-	// sharesSurvey says that the last survey of the request also holds for similar requests.
+	// sharesSurvey says that the request's last survey of its exits is also valid for similar requests.
 	sharesSurvey bool
 }
 

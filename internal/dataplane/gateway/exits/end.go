@@ -32,7 +32,7 @@ type Suspect struct {
 // Blame says who has caused a try to fail. A site that is down counts against no proxy.
 type Blame uint8
 
-// The kinds of blame.
+// The values of Blame say what has caused a try to fail, and so what is counted against its proxy.
 const (
 	// BlameNobody is for an idle connection that was closed as it was reused, for a try that was
 	// cut, and for the client's own faults.
@@ -56,7 +56,8 @@ const (
 	BlameProxy
 	// BlameID is for an exit ID that its rotating vendor cannot serve.
 	BlameID
-	// BlameAllIDs is like BlameID, but the request then gives up on the vendor.
+	// BlameAllIDs is for an exit ID that its rotating vendor cannot serve, when the request then
+	// gives up on the whole vendor.
 	BlameAllIDs
 	// BlameProhibition is for a site that the vendor does not allow.
 	BlameProhibition

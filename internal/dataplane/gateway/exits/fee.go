@@ -72,8 +72,9 @@ func (f Fee) Settle(fault *transport.Fault) money.Amount {
 	return t.spec.PerRequest
 }
 
-// coversRest reports whether the rest of the try costs a closed Budget nothing more. Cutting such a
-// try would only waste the price that has been reserved for it.
+// coversRest reports whether the rest of the try is already paid for, so that it costs nothing more
+// to a Budget that allows no further spending. Cutting such a try would only waste the price that
+// has been reserved for it.
 func (f Fee) coversRest(now time.Time) bool {
 	p := f.t.exit.Proxy
 	return f.WasReserved() && p.PerGB() == 0 && !p.Coverage().StopsBytes(f.t.client.Principal, now)

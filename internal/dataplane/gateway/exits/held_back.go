@@ -13,16 +13,16 @@ import (
 // it can. It is better to tell a crawler at once about a later end, such as that of a daily quota.
 const nearEnd = time.Hour
 
-// heldBack decides what a request does next if it has met an exit that is held back, and has found
-// no other exit in the gateway's view.
+// heldBack decides what a request does next if the evidence about its site, such as a pause or a
+// block, keeps it from an exit, and the gateway has found no other exit for it.
 func (c *chooser) heldBack(s *survey) choice {
 	if c.request.Page.BestEffort {
 		return c.withoutWaiting(s)
 	}
 
 	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left()
-	// The request waits only for the pause if no ban can end sooner, or if the site is down and no
-	// new exit is on its way.
+	// Only the end of the pause is worth waiting for if no ban can end sooner, or if the site is
+	// down and no new exit is on its way.
 	onlyPauseMatters := !s.cooling && s.trial.IsZero() || !s.pause.down.IsZero() && !s.replacing
 	switch {
 	case s.open, len(s.avoid) == 0:
@@ -43,8 +43,8 @@ func (c *chooser) heldBack(s *survey) choice {
 	return c.awaitChange(0, rateLimited(s.pause.until.Sub(c.now)))
 }
 
-// withoutWaiting decides what a best-effort request does when its exits are held back. Such a
-// request may only wait for a slot of a capped proxy, as a tunnel would.
+// withoutWaiting decides what a best-effort request (Page.BestEffort) does when pauses or blocks keep it
+// from its exits. Such a request may only wait for a free slot of a capped proxy, as a tunnel would.
 func (c *chooser) withoutWaiting(s *survey) choice {
 	switch {
 	case s.open:
@@ -58,21 +58,22 @@ func (c *chooser) withoutWaiting(s *survey) choice {
 	return choice{action: ask}
 }
 
-// awaitCheck waits for a control request, even if the request would not wait for a new exit.
+// awaitCheck makes the request wait for the result of a control request that is testing an exit. It
+// does so even if the request would not wait for a new exit.
 func (c *chooser) awaitCheck() choice {
 	waiting := c.awaitChange(max(c.request.Page.Deadline.Sub(c.now)-c.left(), 0)+callTimeout, because(NothingFree))
 	waiting.forCheck = true
 	return waiting
 }
 
-// pause is the pause of one exit.
+// pause describes a period in which one exit must not be used for a site.
 type pause struct {
 	// until is the end of the pause.
 	until time.Time
-	// stated says that the site has named the time in until.
+	// stated says that the site itself has said when the pause ends, for example with Retry-After.
 	stated bool
-	// site is the key of the site or the platform for which the exit is paused: a site.Site.Key or
-	// a site.PlatformKey.
+	// site is the key of the site or the hosting platform for which the exit is paused: a
+	// site.Site.Key or a site.PlatformKey.
 	site string
 	// down is since when the site has been down (blocks.Overview.DownSince), or zero.
 	down time.Time
@@ -87,8 +88,9 @@ func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Availability) pause {
 	return pause{until: s.Until, stated: s.Stated, site: site, down: c.known(namespace).Overview().DownSince}
 }
 
-// forPause returns how long the request may wait for p. During an outage of the site, the client's
-// wait counts from the start of the outage, so that the outage delays a client only once.
+// forPause returns how long the request may wait for the end of the pause p. During an outage of
+// the site, the client's wait counts from the start of the outage, so that the outage delays a
+// client only once.
 func (c *chooser) forPause(p pause) time.Duration {
 	deadline := c.request.Page.Deadline
 	if p.isOutage() {
@@ -97,7 +99,8 @@ func (c *chooser) forPause(p pause) time.Duration {
 	return deadline.Sub(c.now)
 }
 
-// awaitPause waits for a pause that ends in time, even if the request would not wait for a new exit.
+// awaitPause makes the request wait for the end of the exit's pause p if that comes before its
+// deadline, even if the request would not wait for a new exit.
 func (c *chooser) awaitPause(p pause) choice {
 	left, patience := p.until.Sub(c.now), c.forPause(p)
 	refusal := rateLimited(left)

@@ -10,24 +10,28 @@ import (
 const (
 	// lastResortBurst is how many requests of a principal are still sent to a site that refuses
 	// every exit. These requests show the client the site's own response, and find the end of a ban
-	// long before the next trial of a blocked group does.
+	// long before the next scheduled trial request through a blocked group of proxies does.
 	lastResortBurst = 3
-	// lastResortInterval is how often one further request is sent once lastResortBurst is used up.
+	// lastResortInterval is how often one further request is sent to a site that refuses every
+	// exit, once the first lastResortBurst requests are used up.
 	lastResortInterval = 2 * time.Minute
-	// maxRefusingSites bounds the sites that are remembered for one principal.
+	// maxRefusingSites bounds how many sites that refuse every exit are remembered for one principal.
 	maxRefusingSites = 1000
 )
 
-// lastResorts limits the requests that are sent although every group is blocked. Each principal has its
-// own allowance, because the forbidden URLs of another principal may be what has blocked the groups.
+// lastResorts limits the requests that are sent to a site although it has blocked every group of
+// proxies. Each principal has its own allowance, because the forbidden URLs of another principal
+// may be what has caused the blocks.
 type lastResorts struct {
-	// refilledAt has the time at which each allowance of requests will be fully refilled.
+	// refilledAt has, for each principal and site, the time at which it may again send a full burst
+	// of lastResortBurst requests.
 	refilledAt fair.LRU[lastResortKey, time.Time]
 }
 
 type lastResortKey struct{ principal, site string }
 
-// take reports whether a request may be sent now, and then counts it.
+// take reports whether a request of principal may be sent now to a site that refuses every exit. If
+// so, it counts the request against the principal's allowance.
 func (l *lastResorts) take(principal, site string, now time.Time) bool {
 	key := lastResortKey{principal, site}
 	refilledAt := policy.Later(l.refilledAt.Get(key), now).Add(lastResortInterval)
@@ -39,8 +43,8 @@ func (l *lastResorts) take(principal, site string, now time.Time) bool {
 	return true
 }
 
-// awaitLastResort decides what a request does if all its groups of proxies are blocked for longer
-// than it may wait.
+// awaitLastResort decides what a request does if the site has blocked all its groups of proxies for
+// longer than it may wait. The request may be sent despite the block, wait, or be refused.
 func (c *chooser) awaitLastResort(s *survey) choice {
 	switch {
 	case s.refusingSite == "": // only vendors prohibit the site, so the request does not reach it

@@ -45,7 +45,8 @@ func (l *link) WasCut() bool {
 	return l.isCut
 }
 
-// WasSilenced reports whether the try was cut because neither it nor a control request got a response.
+// WasSilenced reports whether the try was cut because it got no response, and neither did the
+// control request that tested its exit.
 func (l *link) WasSilenced() bool { return l.silenced.Load() }
 
 // overdue tells the connection that its response should have arrived by now.

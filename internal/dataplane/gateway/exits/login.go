@@ -12,20 +12,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// wholeLogin is the placeholder exit in the pacing queue of a login, because the rate of a login
-// applies to all exits together.
+// wholeLogin is the placeholder exit in the pacing queue for a site's rate limit on one set of
+// credentials, because that limit applies to all exits together.
 var wholeLogin = []pacing.Exit{{ID: "login"}}
 
-// loginAdmission is what a request must wait for because of a limit on its login.
+// loginAdmission says what a request must wait for because the site limits the rate of its credentials.
 type loginAdmission struct {
 	blocks.Turn
 	queue blocks.Key
-	// changed is closed when a login whose requests were paused may be usable again.
+	// changed is closed when requests with the paused credentials may be allowed again.
 	changed <-chan struct{}
 }
 
-// awaitLogin returns t if the site's limit on the request's login allows t to be sent now.
-// Otherwise it ends t and waits, and the request must choose an exit again.
+// awaitLogin returns t if the site's rate limit on the request's credentials allows t to be sent
+// now. Otherwise it ends t and waits, and the request must choose an exit again.
 func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 	a := s.admitLogin(t)
 	mustQueue := a.Paced && !s.turns.hasLoginTurn && s.m.o.Pacing.Applies(a.queue, site.RateLimit{}, true)
@@ -58,8 +58,8 @@ func (s *Search) admitLogin(t *Try) loginAdmission {
 	return loginAdmission{Turn: turn, queue: described.LoginKey(), changed: m.waiting.changed}
 }
 
-// beginLoginWait ends t, and refuses the request if its login is paused for longer than the request
-// may wait.
+// beginLoginWait ends t, and refuses the request if requests with its credentials are paused at the
+// site for longer than it may wait.
 func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
 	m := s.m
 	m.mu.Lock()
@@ -75,7 +75,8 @@ func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
 	return nil
 }
 
-// awaitLoginTurn queues the request of t, which has ended, for the learned rate of its login.
+// awaitLoginTurn makes the request wait in the pacing queue for the rate limit that the site was
+// found to put on its credentials. t is the request's try, which has already ended.
 func (s *Search) awaitLoginTurn(ctx context.Context, t *Try, queue blocks.Key) *Refusal {
 	s.turns.queued = cmp.Or(s.turns.queued, s.m.o.Clock.Now())
 	turn := s.m.o.Pacing.Await(ctx, &pacing.Request{

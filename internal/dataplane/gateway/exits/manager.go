@@ -41,19 +41,20 @@ type Options struct {
 	MayRefetch func(principal, address, path string) bool
 	// ReportDue is signalled when something should be reported to the operator without delay.
 	ReportDue timing.Signal
-	// MaxStale is how long the view is used after the operator was last heard from.
+	// MaxStale is how long the gateway keeps using its last known proxies and settings after it
+	// last heard from the operator.
 	MaxStale time.Duration
-	// Patience is how long the verdict on a refused try waits for the other open tries through the
-	// same exit.
+	// Patience is how long the gateway waits for the other open tries through the same exit before
+	// it decides why the site has refused a try.
 	Patience time.Duration
 	// ClientStopping reports whether the gateway's only client has been told to stop. It must not block.
 	ClientStopping func() bool
 	// MaxSessions bounds the sessions of one principal.
 	MaxSessions int
-	// Trace is nil outside a simulation.
+	// Trace receives the decisions about rejections in a simulation. Otherwise it is nil.
 	Trace blocks.Tracer
-	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors. See
-	// inventory.Options.
+	// Seed fixes the order in which idle proxies are first used, and the exit IDs that are
+	// generated for rotating proxies. See inventory.Options.
 	Seed  uint64
 	Clock clock.WithTickerAndDelayedExecution
 }
@@ -86,7 +87,8 @@ type Manager struct {
 	lastRequestID uint64
 }
 
-// New returns a Manager that has no exit until it gets a snapshot.
+// New returns a Manager that has no exit until the operator has sent its first full list of proxies
+// (a snapshot).
 func New(o Options) *Manager {
 	m := &Manager{
 		o:       o,
@@ -115,7 +117,7 @@ func New(o Options) *Manager {
 	return m
 }
 
-// Ready reports whether the view is recent enough to serve from.
+// Ready reports whether the gateway's information from the operator is recent enough to serve requests.
 func (m *Manager) Ready() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -201,13 +203,14 @@ type Stats struct {
 	Available int
 	// Sessions counts the cached sessions.
 	Sessions int
-	// BlockedGroups counts a group once for each site that blocks it.
+	// BlockedGroups counts the blocked groups of proxies. A group counts once for each site that
+	// blocks it.
 	BlockedGroups int
 	// Evictions counts the sites that were forgotten to make room.
 	Evictions blocks.Evictions
 }
 
-// Stats returns the present figures.
+// Stats returns the current values for the gateway's metrics.
 func (m *Manager) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()

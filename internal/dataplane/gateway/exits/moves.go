@@ -80,11 +80,11 @@ func (c *chooser) countMove(move inventory.Move, resp *gatewayapi.LeaseResponse)
 	}
 }
 
-// Moved returns the cause of the last move that the session has made for the request, or "".
+// Moved returns why the session last changed its exit during this request, or "" if it has not.
 func (s *Search) Moved() gatewayapi.MoveCause { return s.request.moved }
 
-// TellMove returns the cause of the last move of the session of t, or "" if the client has already
-// been told of it. If isNoticed is true, the client counts as told from now on. t may have ended.
+// TellMove returns why the session of t last moved to another exit, or "" if the client has already been
+// told of that move. If isNoticed is true, the client counts as told from now on. t may have ended.
 func TellMove(t *Try, isNoticed bool) gatewayapi.MoveCause {
 	s := t.session
 	if s == nil {
@@ -128,7 +128,8 @@ func mayRefuseOldCookies(t *Try, sign site.Sign) bool {
 	return r.Affinity.IsLogin() && r.Affinity.cookiesInDoubt
 }
 
-// noteServed records a normal response in the session or the login of t.
+// noteServed records that the site has given t a normal response. It updates the state of the
+// request's session, or of the Affinity that keeps its login to the site on one exit.
 func noteServed(t *Try, response *site.Summary) {
 	r := t.request()
 	provesCookies := r.Page.HasCookies && response.Grade == site.Served && !response.Static && !r.Page.BestEffort

@@ -6,8 +6,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// Need is what the earlier tries of a request mean for its next one. Package retry keeps that history,
-// and this package only reads it. The zero value is the Need of a first try that does not wait.
+// Need tells the search for an exit what follows from the earlier tries of a request, such as the
+// exits to exclude and whether to wait. Package retry keeps that history, and this package only
+// reads it. The zero value is the Need of a first try that does not wait.
 type Need struct {
 	Wait Wait
 	// TunnelTest asks for a tunnel through a proxy other than the session's, to see whether the
@@ -15,7 +16,7 @@ type Need struct {
 	TunnelTest bool
 	// Responded says that the site has responded to an earlier try.
 	Responded bool
-	// LastResort lets the try use an exit even if the evidence about the site holds that exit back.
+	// LastResort lets the try use an exit even if that exit is paused or blocked for the site.
 	// Nothing is concluded if such a try is blocked.
 	LastResort bool
 
@@ -30,17 +31,19 @@ type Need struct {
 	Misrouted *Try
 	// Leaving is the last failed try of the session, or nil.
 	Leaving *Try
-	// Successor is the tunnel test in which another proxy has reached the site since Leaving
-	// failed, or nil.
+	// Successor is the try that has opened a test tunnel to the site through another proxy after
+	// the session's own proxy failed (see Leaving), or nil. The session moves to that proxy.
 	Successor *Try
 	// Returns asks that the next try use Query.LastExit, if that exit still works.
 	Returns bool
 	// Escapes asks for a new exit ID of a rotating proxy, to see whether that avoids a limit. See
 	// evidence.Renewal.
 	Escapes bool
-	// RejectedNew is the last try that the site has rejected on a new exit ID, or nil.
+	// RejectedNew is the last try that the site has rejected although it was the first request
+	// through a new exit ID of a rotating proxy, or nil.
 	RejectedNew *Try
-	// Limit delays the next try through a vendor that has turned the request away.
+	// Limit is the last rate limit of a proxy vendor that the request has met. It delays the next
+	// try through that vendor.
 	Limit EarlierLimit
 }
 
@@ -48,7 +51,7 @@ type Need struct {
 // before it.
 type Wait uint8
 
-// The ways to wait.
+// The values of Wait, from never waiting for an exit to always waiting.
 const (
 	// NoWait takes only an exit that is free.
 	NoWait Wait = iota
@@ -61,21 +64,24 @@ const (
 type Tiers struct {
 	// Floor is the lowest tier that the request may use.
 	Floor policy.Tier
-	// Dearer has the tiers that a control request, a second try or a returning session must not use.
+	// Dearer has the more expensive tiers that the request must not use, as for a control
+	// request, for a second try in parallel, and for a session that returns to a cheaper tier.
 	Dearer policy.Tiers
-	// Extra has the tiers that get one try although a lower tier has found the URL forbidden.
+	// Extra has the higher tiers in which the request gets one try, although the site has forbidden
+	// its URL through a lower tier.
 	Extra policy.Tiers
 }
 
-// Allowed returns the tiers that the request has neither left behind nor ruled out.
+// Allowed returns the tiers that the request may still use: those from Floor upwards that are not
+// in Dearer.
 func (t Tiers) Allowed() policy.Tiers { return policy.AllTiers &^ policy.Below(t.Floor) &^ t.Dearer }
 
 // Exclusions has the exits that the next try must not use.
 type Exclusions struct {
 	// Failed has the tries whose proxies have failed the request, or that its session has left.
 	Failed []Failure
-	// Passed has the tries whose proxies have refused the request, although the URL may have been
-	// the cause.
+	// Passed has the tries that the site has refused, and whose proxies the request now skips,
+	// although the URL may have been the cause.
 	Passed []*Try
 	// PassedIDs is like Passed for tries through rotating proxies. Each excludes only its own exit
 	// ID, and not the whole proxy.
@@ -85,7 +91,7 @@ type Exclusions struct {
 	Unproven []*Try
 }
 
-// Failure excludes the proxy of a try.
+// Failure names a failed try, whose proxy the later tries of the request must not use.
 type Failure struct {
 	Try   *Try
 	Until Lapse
@@ -94,7 +100,8 @@ type Failure struct {
 	Final bool
 }
 
-// Lapse says when a Failure stops counting. That can happen while the request waits.
+// Lapse says when a failed proxy stops being excluded for a request (see Failure). That can happen
+// while the request waits.
 type Lapse uint8
 
 // The conditions under which a Failure stops counting.
@@ -124,6 +131,7 @@ type Doubts struct {
 type Setback struct {
 	Try  *Try
 	Step quality.Step
-	// Ordinary says that such proxies usually fail in this way, so that the failure does not stand out.
+	// Ordinary says that proxies of the same group often fail in this way, so that the failure does
+	// not stand out.
 	Ordinary bool
 }

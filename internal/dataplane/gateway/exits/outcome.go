@@ -21,13 +21,14 @@ type Outcome struct {
 	Timing quality.Timing
 	// Summary describes the response. It is set for the kind Inspected.
 	Summary *site.Summary
-	// Fields has the response's header fields that concern package platforms. It is set for the
-	// kind Inspected.
+	// Fields has the response's header fields from which package platforms recognizes a hosting
+	// platform. It is set for the kind Inspected.
 	Fields platforms.Fields
 	// MayBeErrorPage says that the response may be the proxy's own page for a refused connection.
 	MayBeErrorPage bool
 
-	// MayBeChance says that the request could simply be sent again if such proxies often fail like this.
+	// MayBeChance says that the failure may be a random fault of the proxy. If proxies of its group
+	// often fail in this way, the request can simply be sent again.
 	MayBeChance bool
 	// Step is how far the try has got.
 	Step quality.Step
@@ -48,9 +49,10 @@ type Outcome struct {
 // OutcomeKind is the kind of an Outcome.
 type OutcomeKind uint8
 
-// The kinds of outcome.
+// The values of OutcomeKind say whether a try has got a response, has opened a tunnel or has failed.
 const (
-	// Relayed is a response from which nothing is learned.
+	// Relayed is a response that the gateway passes on without inspecting it, and so learns nothing
+	// from.
 	Relayed OutcomeKind = iota
 	// Inspected is a response from which the gateway learns about the site.
 	Inspected
@@ -69,18 +71,20 @@ const (
 type Findings struct {
 	// Assessment is set if a decision depends on it, which is after a failure or a rejection.
 	Assessment
-	// Setback describes the try if it counts as a setback. Otherwise Setback.Try is nil.
+	// Setback describes the try if further tries should prefer other proxies because it has failed
+	// or was overtaken. Otherwise Setback.Try is nil.
 	Setback Setback
 	// SuspectsSettled says that the Suspects and the Untrusted tries of Need.Doubts have been
 	// counted against their proxies.
 	SuspectsSettled bool
 	// SetbacksSettled says that the Setbacks of Need.Doubts have been counted against their proxies.
 	SetbacksSettled bool
-	// ServesOthers is set for Outcome.MayBeDeadLink. It says that sites have recently responded
-	// through the group of the proxy.
+	// ServesOthers says that sites have recently responded through the proxy's group. It is set
+	// only for a try whose host may be down (Outcome.MayBeDeadLink).
 	ServesOthers bool
-	// Unconfirmed is set for Outcome.MayBeUnknownName. It says that the host has never worked, and
-	// that the response does not change that.
+	// Unconfirmed says that the response may be the proxy's own page for an unknown host name
+	// (Outcome.MayBeUnknownName), and that the host has never worked. The response then does not
+	// count as proof that the host works.
 	Unconfirmed bool
 	// Pool is the connection pool in which the connection of a rejected try must be kept if the
 	// try's exit is then suspected.

@@ -50,7 +50,7 @@ func matchesPerRequest(c *candidates) bool {
 func isTooCostly(c *candidates, k inventory.Kind) bool { return k.PerRequest && !mayPayPerRequest(c) }
 
 // HasOnlyPaidExits reports whether client can reach host only through a proxy with a price per
-// request, which takes no tunnel.
+// request. Such a proxy is not used for tunnels, whose requests cannot be counted.
 func (m *Manager) HasOnlyPaidExits(client *Client, host string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

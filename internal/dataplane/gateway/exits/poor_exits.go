@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// maxCompared bounds the proxies of a tier that a new session looks through for slow ones.
+// maxCompared bounds how many proxies of a tier are compared to find the slow ones, which a new
+// session should avoid.
 const maxCompared = 512
 
 // poorExits returns the proxies that a session should not be put on, because they are slow at its
@@ -45,8 +46,8 @@ func poorExitsIn(c *candidates, tier policy.Tier) (names []string) {
 	return names
 }
 
-// slownessOf returns how slow p is at the request's site, as quality.Speeds measures it. The result
-// is infinite for a proxy that has just failed.
+// slownessOf returns how many times as long p takes at the request's site as the faster exits, or 0
+// if p is not known to be slow. The result is infinite for a proxy that has just failed.
 func slownessOf(c *candidates, p *inventory.Proxy) float64 {
 	if c.isAvoided(p) {
 		return math.Inf(1)

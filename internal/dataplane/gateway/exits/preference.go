@@ -19,9 +19,10 @@ func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
 }
 
 // isRiskyFor reports, like isRisky, whether the site will probably reject an exit, but is less
-// strict for a request that is queued at a paced site. There, the exits that have worked may have
-// no turn for a long time, so the first retries of a request may also take an untried exit. If the
-// queue lacks exits, a first try may also take a resting exit early.
+// strict for a request that is queued at a rate-limited site. There, the exits that have worked may
+// be busy for a long time, so the first retries of a request may also take an untried exit. If more
+// exits would shorten the queue, a first try may also take, ahead of time, an exit that is
+// otherwise used only if no other can be (blocks.Availability.Rests).
 func (c *candidates) isRiskyFor(use searchUse, standing blocks.Availability) bool {
 	if use == forQueueThatLacksExits && standing.HasRested && len(c.need.Rejections) == 0 {
 		standing.Rests = false
@@ -77,8 +78,9 @@ func (c *candidates) pickIn(tier policy.Tier, proxies *inventory.TierList, suits
 	return nil
 }
 
-// preferConnected returns the proxy that is already connected to the request's small host, unless
-// that proxy is much busier than least, the least loaded proxy. Otherwise it returns least.
+// preferConnected returns the proxy that already has a connection to the request's host, if the
+// crawl fetches only a few pages from that host. It returns least, the least loaded proxy, if there
+// is no such proxy or if that proxy is much busier.
 func (c *candidates) preferConnected(least *inventory.Proxy, suits proxyTest) *inventory.Proxy {
 	p := c.m.view.Proxy(c.request.crawled.TakeConnected(c.now))
 	if p == nil || p.Tier != least.Tier || p.Load() > 2*(least.Load()+1) {

@@ -14,15 +14,16 @@ import (
 // MaxWait bounds Client.Wait.
 const MaxWait = inventory.MaxWait
 
-// Client is who makes a request, and what its user name asks for.
+// Client identifies the sender of a request, and has the options that its proxy user name asks for.
 type Client = inventory.Client
 
-// Query says what a Search is for.
+// Query describes the client's request for which a Search finds exits.
 type Query struct {
 	Client *Client
 	// Host is the name of the target host, in canonical form.
 	Host string
-	// Page is zero unless the request is inspected.
+	// Page describes the request if the gateway inspects it. It is zero for a request that is only
+	// relayed, such as a tunnel.
 	Page Page
 	// Peer is asked, from any goroutine, whether the client is still there.
 	Peer interface{ Left() bool }
@@ -41,7 +42,8 @@ type Query struct {
 	PerRequest PerRequestUse
 }
 
-// Page is an inspected request.
+// Page describes a request that the gateway inspects, which means that it reads the request and
+// learns from the response.
 type Page struct {
 	// Address is the host and port of the server.
 	Address string
@@ -52,25 +54,28 @@ type Page struct {
 	Path      string
 	// Use says whether the page may be fetched again as a control request.
 	Use ownership.Refetch
-	// OwnExit says that the page may be a control request only for the exit that has fetched it.
+	// OwnExit says that the gateway may fetch the page again as a control request (a test of an
+	// exit) only through the exit that has fetched it for the client.
 	OwnExit bool
-	// Login identifies the request's login, as in ownership.Traits. It is 0 if there is none.
+	// Login is a hash of the request's cookies and credentials, which is equal for the requests of
+	// one user of the site (ownership.Traits.Login). It is 0 if the request identifies no user.
 	Login uint64
-	// Key is as in ownership.Traits.
+	// Key is a hash of the request's credentials, without its cookies (ownership.Traits.Key).
 	Key uint64
 	// HasCookies says that the request has a Cookie field.
 	HasCookies bool
-	// IsPost says that the request may begin a login.
+	// IsPost says that the request is a POST, and so may be a client logging in to the site.
 	IsPost bool
 	IsHead bool
 	// HasBody says that the request has a body, so that its URL alone does not distinguish it from
 	// other requests.
 	HasBody bool
-	// JustWorked says that the URL has just worked, as in ownership.Traits. It is only for a
-	// request without a body.
+	// JustWorked says that the principal has got a response for the URL within the last minute
+	// (ownership.Traits.JustWorked). It is set only for a request without a body.
 	JustWorked bool
-	// BestEffort says that a page of another site waits for the request. The request does not wait for a
-	// pause, a learned rate or a new exit, and it changes neither its tier nor the exit of its session.
+	// BestEffort says that the request is for a third-party resource, which a page of another site
+	// waits for. The request does not wait for a pause, a learned rate or a new exit, and it
+	// changes neither its tier nor the exit of its session.
 	BestEffort bool
 	// Decoration says that the request is for an image or the like, which a page does not need. It
 	// has an early Deadline, and a pause does not move it up a tier.
@@ -85,23 +90,25 @@ func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
 // affects the choice of a later try.
 type request struct {
 	Query
-	// classes has the request's path class and owner (package scopes). It is zero unless the
-	// request is inspected.
+	// classes says which section of the site the request is for, and whose request it is, because a
+	// site can limit each of these separately (package scopes). It is zero unless the gateway
+	// inspects the request.
 	classes scopes.Classes
 	// crawled is the record of the host. It is nil unless the request is a part of a crawl.
 	crawled *breadth.Host
 	// isFirstURL says that this is the first URL that the crawl has requested from the host.
 	isFirstURL bool
-	// isHypothetical says that the request only represents the typical requests of a crawl, and is
-	// never sent.
+	// isHypothetical says that the request is never sent. It only stands in for a typical request
+	// of a crawl, to find out which exits such a request could use.
 	isHypothetical bool
 	// id distinguishes the request from others with the same URL. See blocks.Request.ID.
 	id uint64
-	// moved is the cause of the last move that the session has made for the request.
+	// moved is why the session last changed its exit during this request.
 	moved gatewayapi.MoveCause
 }
 
-// isControl reports whether a Check has made the request.
+// isControl reports whether this is a control request, which the gateway sends itself to test an
+// exit (see Check).
 func (r *request) isControl() bool { return r.Peer == controlPeer }
 
 // keepsExit reports whether the site should see all tries of the request from one address.

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// recorder passes the outcome of one try to package evidence, and collects the findings.
+// recorder passes the outcome of one try to package evidence, and collects the Findings that
+// Try.Report returns.
 type recorder struct {
 	m       *Manager
 	t       *Try
@@ -57,9 +58,9 @@ func (r *recorder) recordUnreached() {
 	}
 }
 
-// recordTunnel records that a tunnel has opened, and makes the try the client's tunnel from now on.
-// A tunnel test does not become the client's tunnel. Its success makes the session give up the exit
-// ID that has failed.
+// recordTunnel records that a tunnel has opened, and makes the try the client's tunnel from now on. The
+// exception is a tunnel that only tests, after a session's exit has failed, whether another exit reaches
+// the site (Need.TunnelTest). Its success makes the session give up the exit ID that has failed.
 func (r *recorder) recordTunnel() {
 	r.settleSetbacks()
 	r.m.evidence.Performance.Opened(&r.t.subject, r.outcome.Timing, r.now)
@@ -135,8 +136,8 @@ func (r *recorder) recordSpeed() {
 	r.m.carryOut(t, r.m.evidence.Performance.Responded(&t.subject, &response, r.now), r.now)
 }
 
-// recordServed records a normal response, and finds the checks that can now show whether the site
-// refuses other exits.
+// recordServed records a normal response. Because the site is now known to work, it also starts the
+// checks that can show whether the site refuses other exits.
 func (r *recorder) recordServed() {
 	m, t, req, s := r.m, r.t, r.t.request(), r.outcome.Summary
 	if s.Grade == site.Erred || t.isOutdated() {
@@ -180,8 +181,8 @@ func (r *recorder) recordFailure() {
 	r.recordVersion()
 }
 
-// recordSetback counts the failure of an inspected try. It reports whether that failure is
-// ordinary, and so says nothing about the site.
+// recordSetback counts the failure of an inspected try. It reports whether proxies of its group
+// often fail in that way, so that the failure says nothing about the site.
 func (r *recorder) recordSetback() (ordinary bool) {
 	t, o, performance := r.t, &r.outcome, &r.m.evidence.Performance
 	switch known := t.known(); {
@@ -197,7 +198,7 @@ func (r *recorder) recordSetback() (ordinary bool) {
 	}
 
 	ordinary = performance.Failed(&t.subject, o.Step, r.now)
-	if ordinary || o.Step == quality.Receiving { // package blocks judges the other steps
+	if ordinary || o.Step == quality.Receiving { // package blocks judges failures before the response body
 		r.found.Setback = Setback{Try: t, Step: o.Step, Ordinary: ordinary}
 	}
 	return ordinary

@@ -33,12 +33,13 @@ type Refusal struct {
 // found out.
 type Advice uint8
 
-// The kinds of advice.
+// The values of Advice say how a refused request could still get an exit.
 const (
 	NoAdvice Advice = iota
 	// LastResort means that the site refuses every exit for longer than the request may wait.
 	LastResort
-	// HigherTier means that the queue for Refusal.Tier is too long, and that a higher tier has an exit.
+	// HigherTier means that the request would wait too long for an exit of Refusal.Tier, and that a
+	// higher tier has an exit.
 	HigherTier
 	// WaitAfterAll means that the request has not waited for an exit but should, because an exit
 	// that has refused it may be to blame, and not the URL.
@@ -48,7 +49,7 @@ const (
 // Reason is the kind of a Refusal.
 type Reason uint8
 
-// The reasons for a refusal.
+// The values of Reason say why a request gets no exit.
 const (
 	// NothingFree means that every matching proxy is at capacity, in cooldown or unavailable.
 	NothingFree Reason = iota
@@ -80,7 +81,8 @@ const (
 	// PricedPerRequest means that the request may not use its only proxies, because they have a
 	// price per request.
 	PricedPerRequest
-	// VendorLimited means that a vendor's own limit lasts for longer than the request may wait.
+	// VendorLimited means that a proxy vendor's own rate limit lasts for longer than the request
+	// may wait.
 	VendorLimited
 )
 
@@ -111,12 +113,13 @@ type costBars struct {
 	budget *accounting.BudgetAccount
 	// tier says that the request's Site keeps it from the tier of an available proxy.
 	tier bool
-	// unavailable is a closed Budget that covers a proxy which is not available, or nil. Such a
-	// Budget pauses the probes that could make the proxy available.
+	// unavailable is a Budget that allows no further spending and covers a proxy which is not
+	// available, or nil. Such a Budget pauses the probes that could make the proxy available.
 	unavailable *accounting.BudgetAccount
 	// perRequest says that a price per request keeps the request from an available proxy.
 	perRequest bool
-	// others says that some available proxy is not excluded by any cost.
+	// others says that some available proxy is not excluded by a Budget, by its tier or by a price
+	// per request.
 	others bool
 }
 

@@ -9,7 +9,7 @@ import (
 // ReportKind says what a report contains.
 type ReportKind uint8
 
-// The kinds of report.
+// The values of ReportKind say how much a report to the operator contains.
 const (
 	// Prompt is a report that acknowledges an update or releases a lease. It can be sent very
 	// often, so it neither extends nor ends the other leases, and counts connections only if a

@@ -8,14 +8,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// scopeTest says whether a request may use an exit that is held back, because only another class of
-// requests has met the limit.
+// scopeTest says whether a request may use a paused or blocked exit to test how far the site's
+// limit reaches. It may if only requests for other paths, or of other owners, have met the limit.
 type scopeTest struct {
-	// by is set if the request may use the exit now. It names the dimension in which the request's
-	// class differs.
+	// by is set if the request may use the paused or blocked exit now. It says whether the request
+	// differs by its path or by its owner from the requests that have met the limit.
 	by scopes.Dimension
-	// due is when the request may use the exit, if by is not set. It is zero if that is no sooner
-	// than the end of the pause.
+	// due is when the request may use the exit to test the limit, if it may not do so now. It is
+	// zero if that is no sooner than the end of the exit's pause.
 	due time.Time
 }
 
@@ -45,8 +45,8 @@ func (c *candidates) mayTestPath(e inventory.Exit) bool {
 	return may && !at.After(c.now)
 }
 
-// suitsPathTest reports whether the response to the next try would show that a limit is only on
-// another path.
+// suitsPathTest reports whether the request can test if the site's rate limit applies only to other
+// URL paths, which a normal response to its next try would show.
 func (c *candidates) suitsPathTest() bool {
 	r := c.request
 	return r.crawled != nil && len(c.need.Rejections) == 0 && len(c.beside) == 0 && !r.Page.Decoration

@@ -65,8 +65,8 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 			t.sent = s.m.o.Clock.Now()
 			t.hasTurn = true
 			return t, nil
-		case s.turns.hasLoginTurn: // the request chooses again, and then goes
-		case len(s.chooser.beside) > 0: // the race asks again if it still needs a second try
+		case s.turns.hasLoginTurn: // the login's rate now lets the request go, so choose again
+		case len(s.chooser.beside) > 0: // the caller asks again if it still needs a second try
 			return nil, because(NothingFree)
 		}
 	}
@@ -89,7 +89,7 @@ func (s *Search) reconsider(refusal *Refusal) *Refusal {
 	return refusal
 }
 
-// choose begins a try without regard to pacing.
+// choose finds an exit and begins a try through it, without regard to the site's rate limits.
 func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
 	defer s.stopWaiting()
 	c := &s.chooser
@@ -139,8 +139,9 @@ func (s *Search) decide() choice {
 	return next
 }
 
-// enqueueLocked puts the request into the waitQueue that suits the choice next, or takes it out of
-// its queue. The request sleeps if enough other requests wait for the same change.
+// enqueueLocked puts the request into the waitQueue of the requests that wait for the same change,
+// or takes it out of its queue if next, its next action, is not such a wait. The request sleeps if
+// enough others in the queue are already looking for an exit.
 func (s *Search) enqueueLocked(next *choice) {
 	w, entry := &s.m.waiting, &s.waiting.entry
 	if next.action != wait || next.changed != w.changed {

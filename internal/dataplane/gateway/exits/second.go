@@ -32,7 +32,7 @@ func (s *Search) searchBeside(beside []*Try) *Search {
 	second.chooser.beside = beside
 	second.turns.queued = s.turns.queued
 
-	for k := range s.m.view.Kinds(s.request.Client) { // another namespace has other Sites
+	for k := range s.m.view.Kinds(s.request.Client) { // stay in one namespace, because another has other Sites
 		if k.Namespace != beside[0].spec.Namespace {
 			second.request.Barred = append(slices.Clip(second.request.Barred), k.Namespace)
 		}
@@ -65,7 +65,7 @@ func (t *Try) SharesExit(other *Try) bool { return t.exit == other.exit }
 // of the request may use it.
 type SecondTries struct{ t *Try }
 
-// SecondTries returns the SecondTries for t.
+// SecondTries returns the value that decides whether a second try may be sent in parallel if t is late.
 func (t *Try) SecondTries() SecondTries { return SecondTries{t} }
 
 // Expectation says how long tries like this one usually take.

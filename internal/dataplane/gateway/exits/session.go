@@ -8,8 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// session resumes the session, or waits for another of its connections that is asking the operator
-// already. That wait is worthwhile even if the client has set wait=0.
+// session lets the request use the cached lease of its session, or makes it wait for another
+// connection of the session that is already asking the operator for a lease. That wait is
+// worthwhile even if the client has set wait=0.
 func (c *chooser) session() choice {
 	resumed := c.resume(c.m.view.IsConnected())
 	if pending := c.m.inventory.Leases.PendingCall(c.client); resumed.action == ask && pending != nil {
@@ -18,8 +19,8 @@ func (c *chooser) session() choice {
 	return resumed
 }
 
-// resume uses the cached lease of the session. mayAsk says that the operator could confirm the
-// lease first.
+// resume lets the request use the cached lease of its session, if possible. mayAsk says that the
+// operator can be asked first whether the lease is still valid.
 func (c *chooser) resume(mayAsk bool) choice {
 	leases := c.m.inventory.Leases
 	l := leases.OfSession(c.client)
@@ -36,9 +37,9 @@ func (c *chooser) resume(mayAsk bool) choice {
 	case closed != nil && (c.client.Strict || closed.Status(c.now).State == budget.Unfunded):
 		// the session stays on its proxy
 		return c.awaitBudget(closed)
-	case slices.Contains(c.request.Barred, p.Spec.Namespace): // one refused URL is no reason to move
+	case slices.Contains(c.request.Barred, p.Spec.Namespace): // one refused URL must not move the session
 		return rejectWith(because(Barred))
-	case c.eligible(l.Exit, outOfService|tooCostly) == tooCostly: // one tunnel is no reason to move
+	case c.eligible(l.Exit, outOfService|tooCostly) == tooCostly: // one tunnel must not move the session
 		return rejectWith(because(PricedPerRequest))
 	case c.mustNotMove(p):
 		return rejectWith(because(NothingFree))
@@ -52,8 +53,8 @@ func (c *chooser) resume(mayAsk bool) choice {
 	return choice{action: ask}
 }
 
-// mustNotMove reports whether the request is best effort, and would move its session away from p
-// only because p cannot be used for the request's own host.
+// mustNotMove reports whether the request is best effort (Page.BestEffort), and would move its
+// session away from p although p is unusable only for this request's host.
 func (c *chooser) mustNotMove(p *inventory.Proxy) bool {
 	if !c.request.Page.BestEffort {
 		return false
@@ -62,13 +63,15 @@ func (c *chooser) mustNotMove(p *inventory.Proxy) bool {
 	return worksForOtherHosts && !c.isEligible(anyExitOf(p), wrongTier|inCooldown)
 }
 
-// mayUseLease reports whether l is valid and its exit is eligible. The exit can still be held back.
+// mayUseLease reports whether l is valid and the request may use its exit. It does not check
+// whether the exit is paused or blocked for the site.
 func (c *candidates) mayUseLease(l *inventory.Lease) bool {
 	hasOutdatedID := c.inSession() && !l.Exit.IsCurrent()
 	return !l.HasExpired(c.now) && !hasOutdatedID && c.isEligible(l.Exit, forLease)
 }
 
-// useLease starts a try under l, unless its exit is held back for an inspected request.
+// useLease starts a try under l, unless the request is inspected and the exit of l is paused or
+// blocked for its site.
 func (c *chooser) useLease(l *inventory.Lease) choice {
 	switch standing := c.standing(l.Exit); {
 	case standing.Access == blocks.Open:

@@ -15,16 +15,17 @@ const (
 	longSearch = 32
 	// maxShortlisted bounds the entries of all shortlists, which take up to 40 bytes each.
 	maxShortlisted = 400_000
-	// shortlistOverhead is how many entries a shortlist itself counts as.
+	// shortlistOverhead is added to the number of a shortlist's proxies when its size is counted
+	// against maxShortlisted.
 	shortlistOverhead = 32
 )
 
-// shortlists keep the time of a search independent of how many exits are held back. They only save
-// time, so any of them can be dropped.
+// shortlists caches lists of usable proxies, which keep the time of a search independent of how many
+// exits are paused, blocked or in cooldown. They only save time, so any of them can be dropped.
 type shortlists = fair.LRU[shortlistKey, *inventory.Shortlist]
 
-// shortlistKey is equal for the requests that pass over the same proxies, apart from the few that
-// a request has tried itself.
+// shortlistKey identifies a shortlist. It is equal for the requests that must skip the same
+// proxies, apart from the few that a request has tried itself.
 type shortlistKey struct {
 	surveyKey
 	use searchUse
@@ -77,8 +78,9 @@ func (s *tierSearch) key() shortlistKey {
 	}
 }
 
-// isHeld reports whether p is held back, and until when (an inventory.HoldTest). It ignores
-// obstacles that concern only this request, and those that end within a moment.
+// isHeld reports whether a cooldown or the evidence about the site keeps requests from p, and until
+// when (an inventory.HoldTest). It ignores obstacles that concern only this request, and those that
+// end within a moment.
 func (s *tierSearch) isHeld(p *inventory.Proxy) (until time.Time, _ bool) {
 	c, e := s.c, anyExitOf(p)
 	if c.isInCooldown(e) {

@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// silentTries has the tries that wait for a control request because they have got no response so far.
+// silentTries has the tries that have got no response so far, and wait for a control request to
+// show whether their exit still reaches the site.
 type silentTries map[silenceKey][]*Try
 
 type silenceKey struct {
@@ -44,9 +45,9 @@ func (m *Manager) checkSilence(t *Try, now time.Time) []*Check {
 	return checks
 }
 
-// end is called when the control request of t has ended. If that request has failed too, end cuts
-// the tries that still have no response. Their silence counts as evidence about the site only if
-// the control request has reached its proxy.
+// end is called when t, the control request that tests an exit without responses, has ended. If that
+// request has failed too, end cuts the tries through the exit that still have no response. Their silence
+// counts as evidence about the site only if the control request has reached its proxy.
 func (all silentTries) end(t *Try, control *ControlResult) {
 	key := silenceKeyOf(t)
 	failed := !control.Conclusive || control.Outcome == site.Unreachable

@@ -11,13 +11,14 @@ func (c *candidates) siteKey(namespace string) blocks.Key {
 	return blocks.Key{Namespace: namespace, Site: c.m.view.SiteOf(namespace, c.request.Host).Key}
 }
 
-// known returns what is known about the exits of a namespace for the site or the scope of the
-// request. The result can be nil.
+// known returns what is known about the exits of a namespace at the request's site, or at the
+// request's section of the site if that has a limit of its own. The result can be nil.
 func (c *candidates) known(namespace string) *blocks.Site {
 	return c.m.evidence.Sites.ForClasses(c.siteKey(namespace), c.request.classes)
 }
 
-// standing says whether the evidence about the site and its platform lets the request go through e.
+// standing says whether the evidence about the site, and about the hosting platform whose limit it
+// shares, lets the request go through e.
 func (c *candidates) standing(e inventory.Exit) blocks.Availability {
 	if !c.inspected() || c.need.LastResort {
 		return blocks.Availability{}
@@ -102,7 +103,8 @@ func isRefused(s blocks.Availability) bool {
 	return s.Access == blocks.Excluded || s.Access == blocks.GroupBlocked
 }
 
-// effort returns how much effort the gateway spends on the request through the exits of a namespace.
+// effort returns how hard the gateway tries to get the request's URL through the exits of a
+// namespace, for example with only a few quick tries (breadth.Brief).
 func (c *candidates) effort(namespace string) breadth.Effort {
 	host, effort := c.request.Host, c.request.crawled.Effort(c.now)
 	if effort == breadth.Full {

@@ -22,39 +22,42 @@ const (
 	// maxSurveyLifetime is for how long the survey of a long list of proxies lasts if the end of
 	// every pause and cooldown is known. Otherwise such a survey lasts for timing.Recheck.
 	maxSurveyLifetime = time.Second
-	// maxAvoided bounds the proxies that one request for a lease names.
+	// maxAvoided bounds the proxies that one request for a lease tells the operator to avoid.
 	maxAvoided = 1000
 )
 
-// survey sums up the exits that an inspected request could have in some tiers.
+// survey summarizes the state of the exits that an inspected request could use in some tiers, such
+// as their cooldowns, pauses and blocks. The request uses it to decide what to wait for.
 type survey struct {
 	// open says that the operator may have an exit for the request.
 	open bool
 	// avoid names the proxies that the operator must not choose.
 	avoid []string
-	// suspected says that some exit is being checked.
+	// suspected says that control requests are testing whether the site rejects some exit.
 	suspected bool
 	// cooling says that some exit is in cooldown.
 	cooling bool
-	// groupLeft says that some exit is not in a blocked group.
+	// groupLeft says that some exit belongs to a group of proxies that the site has not blocked.
 	groupLeft bool
 	// pause is the pause that ends first, or zero if there is none.
 	pause pause
-	// trial is the earliest time at which a request may try a blocked group again, or zero if there
-	// is none.
+	// trial is the earliest time at which a request may test a group of proxies that the site has
+	// blocked, or zero if there is none.
 	trial time.Time
-	// refusingSite is the site.Site.Key under which a group is blocked, unless only its vendor has
-	// prohibited the site.
+	// refusingSite is the site.Site.Key of a site that has blocked a group of proxies. It is not
+	// set for a group that is blocked only because its vendor prohibits the site.
 	refusingSite string
-	// replacing says that a member of a pool is in cooldown, so that a new member may be on its way.
+	// replacing says that a proxy of a pool is in cooldown, so that the pool may be creating a
+	// replacement.
 	replacing bool
-	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits affect no other
-	// field of the survey.
+	// unpaid is a Budget that keeps the request from some exit, or nil. An exit that a Budget
+	// excludes is not counted in the survey's other fields.
 	unpaid *accounting.BudgetAccount
 	// expires is when the survey must be taken again, which is no later than the first known end of
 	// a pause or a cooldown.
 	expires time.Time
-	// decisive names the proxies that have set suspected, cooling, replacing and pause.
+	// decisive names, for each of the survey's fields suspected, cooling, replacing and pause, the
+	// proxy that has determined its value.
 	decisive struct{ suspected, cooling, replacing, pause string }
 }
 
@@ -67,8 +70,8 @@ func (s *survey) expireAt(end, now time.Time) {
 	s.expires = timing.Earliest(s.expires, end)
 }
 
-// surveyCache has the recent surveys that have found no usable exit. They were taken no earlier
-// than the time in since, and are valid until changed is closed.
+// surveyCache has the recent surveys of exits that have found no usable exit. They were taken no
+// earlier than the time in the field since, and are valid until the channel changed is closed.
 type surveyCache struct {
 	byKey   map[surveyKey]*survey
 	since   time.Time
@@ -88,8 +91,8 @@ type surveyKey struct {
 	perRequest    PerRequestUse
 }
 
-// surveyKey returns a key that is equal for requests that get the same survey. That does not hold
-// for a request for which hasOwnStanding or excludesProxies is true.
+// surveyKey returns the key under which requests share a survey of their exits. Requests with equal
+// keys get the same survey, unless hasOwnStanding or excludesProxies is true for one of them.
 func (c *candidates) surveyKey(tiers policy.Tiers) surveyKey {
 	r := c.request
 	return surveyKey{
@@ -109,8 +112,9 @@ func (c *candidates) excludesProxies() bool {
 	return len(c.need.Exclusions.Failed)+len(c.need.Exclusions.Passed) > 0
 }
 
-// mayShare reports whether the survey s, which has ignored the exclusions of the request, is also valid
-// with those exclusions. A short list of proxies is surveyed again in any case, because that is cheap.
+// mayShare reports whether the request can use the shared survey s, which was taken without regard
+// to the proxies that this request excludes. A request with exclusions surveys a short list of
+// proxies again in any case, because that is cheap.
 func (c *candidates) mayShare(s *survey) bool {
 	if !c.excludesProxies() {
 		return true
@@ -123,8 +127,9 @@ func (c *candidates) mayShare(s *survey) bool {
 	return !s.open && len(s.avoid) > longSearch+len(excluded) && !slices.ContainsFunc(excluded, isDecisive)
 }
 
-// surveyClass returns the path class of the request if any of its sites keeps a record of that
-// class. All other requests for the host can share one survey.
+// surveyClass returns the class of the request's URL path if the site keeps a record of that class
+// in any of the client's namespaces. Otherwise it returns zero, so that all other requests for the
+// host can share one survey of their exits.
 func (c *candidates) surveyClass() scopes.Class {
 	for k := range c.m.view.Kinds(c.client) {
 		if c.m.evidence.Sites.Scopes(c.siteKey(k.Namespace)).Knows(c.request.classes.Path) {
@@ -151,13 +156,15 @@ func (c *candidates) cachedSurvey(tiers policy.Tiers) *survey {
 	return nil
 }
 
-// hasRecentSurvey reports whether there is a cachedSurvey that holds for the request.
+// hasRecentSurvey reports whether a similar request has just found no usable exit in those tiers,
+// and whether that result is also valid for this request.
 func (c *candidates) hasRecentSurvey(tiers policy.Tiers) bool {
 	s := c.cachedSurvey(tiers)
 	return s != nil && c.mayShare(s)
 }
 
-// survey sums up the exits of the request in those tiers, even if the request has left such a tier.
+// survey summarizes the state of the request's exits in the given tiers, even if the request has
+// already moved on to a higher tier.
 func (c *candidates) survey(tiers policy.Tiers) *survey {
 	c.sharesSurvey = false
 	if !c.hasOwnStanding() {
@@ -169,7 +176,8 @@ func (c *candidates) survey(tiers policy.Tiers) *survey {
 	return c.takeSurvey(tiers, c.need.Exclusions)
 }
 
-// commonSurvey returns a survey that ignores the exclusions of the request.
+// commonSurvey returns a survey of the exits in the given tiers that similar requests can share,
+// because it ignores the proxies that this request excludes.
 func (c *candidates) commonSurvey(tiers policy.Tiers) *survey {
 	if s := c.cachedSurvey(tiers); s != nil {
 		return s
@@ -177,7 +185,7 @@ func (c *candidates) commonSurvey(tiers policy.Tiers) *survey {
 
 	s, recent := c.takeSurvey(tiers, Exclusions{}), &c.m.surveys
 	isLong := len(s.avoid) > longSearch
-	if !isLong || s.suspected { // an exit that is too busy becomes free without a signal
+	if !isLong || s.suspected { // an overloaded exit becomes free without waking the waiting requests
 		s.expireAt(c.now.Add(surveyLifetime), c.now)
 	}
 	if !s.open && len(s.avoid) > 0 && (isLong || !c.excludesProxies()) {

@@ -17,13 +17,14 @@ import (
 type ticket struct {
 	pacing.Request
 	t *Try
-	// candidates says which exits suit the request. It is nil for the first try of a check, which
-	// keeps its exit regardless of any evidence against the exit.
+	// candidates says which exits suit the request. It is nil for the first control request of a
+	// Check, which must use the checked exit regardless of any evidence against that exit.
 	candidates *candidates
 	// keepsExit says that the try stays open while it waits. Otherwise the try has ended, so that
 	// it does not count as load, and its request gets the first exit that is free.
 	keepsExit bool
-	// lacksExits says that the request may take any exit, and that more exits would shorten its wait.
+	// lacksExits says that the request may take any exit, and that more exits would shorten its
+	// wait in the site's pacing queue.
 	lacksExits bool
 }
 
@@ -80,7 +81,7 @@ func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	if asksForPerRequest(c) {
 		text += "$"
 	}
-	if scope.Separate != nil { // such a scope has its own paused exits
+	if scope.Separate != nil { // a section with its own limit has its own paused exits
 		text += "!" + scope.Key.Site
 	}
 	return text
@@ -145,8 +146,8 @@ func (k *ticket) in(q queue) *ticket {
 	return k
 }
 
-// suits reports whether the request of k could use a turn through p. If k keeps its exit, p is the
-// proxy of that exit.
+// suits reports whether the queued request of k could be sent through p. If the request keeps its
+// exit while it waits, p is the proxy of that exit.
 func (k *ticket) suits(p *inventory.Proxy) bool {
 	switch t, c := k.t, k.candidates; {
 	case !k.keepsExit:
@@ -207,8 +208,8 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	return offered, arePreferred && len(proxies) == most
 }
 
-// searchTier returns up to most proxies that suit k. They are either all preferred, or all a last
-// choice.
+// searchTier returns up to most proxies of the tier that suit k. They are either all preferred, or
+// all proxies that are used only because no preferred proxy is left (see isLastChoice).
 func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy, arePreferred bool) {
 	c := k.candidates
 	var preferred, others []*inventory.Proxy
@@ -232,7 +233,7 @@ func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy,
 	}
 
 	for _, p := range preferred {
-		p.GiveWay() // the next offer begins with other proxies
+		p.GiveWay() // the next call offers other proxies first
 	}
 	search.foundInTier(seen - len(preferred))
 	return preferred, true

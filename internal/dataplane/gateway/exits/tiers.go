@@ -7,10 +7,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// lowestTier goes through the tiers of matching from the lowest, until a tier has a proxy for which
-// suits is true, or is worth waiting for. A proxy that keeps failing is used only if no tier offers
-// anything else. The action ask means that only the operator can still have a proxy, namely a
-// capped one.
+// lowestTier goes through the tiers of the proxies in matching, the cheapest first, until a tier
+// has a proxy for which suits is true, or is worth waiting for. A proxy that keeps failing is used
+// only if no tier offers anything else. If the returned action is ask, the operator may have a
+// capped proxy for the request, or else there is no proxy.
 func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice {
 	var failing *inventory.Proxy
 	for tier, proxies := range matching.ByTier(c.need.Tiers.Allowed()) {
@@ -55,8 +55,8 @@ func (c *chooser) otherFamily(
 	})
 }
 
-// knownHeldBack reports whether a request like this one has just found every exit of that tier held
-// back, which saves a search.
+// knownHeldBack reports whether a similar request has just found that pauses or blocks leave no
+// usable exit in that tier, which saves a search.
 func (c *chooser) knownHeldBack(tier policy.Tier) bool {
 	if !c.inspected() {
 		return false

@@ -24,7 +24,7 @@ type Try struct {
 	search  *Search
 	client  *Client
 	purpose purpose
-	// Effort is the effort of the request when the try began.
+	// Effort is how hard the gateway was trying to get the request's URL when the try began.
 	Effort breadth.Effort
 
 	exit inventory.Exit
@@ -36,10 +36,12 @@ type Try struct {
 	session *inventory.Session
 	// subject describes the try to package evidence.
 	subject evidence.Subject
-	// platform is the key of the host's platform when the try began, or zero.
+	// platform is the key of the hosting platform whose rate limit the host shared when the try
+	// began, or zero.
 	platform blocks.Key
 	// corroborated is the try's rejection as package platforms has recorded it. It is nil unless
-	// the rejection counts for the host's platform.
+	// the rejection counts against the limit that the host shares with the other hosts of its
+	// hosting platform.
 	corroborated *platforms.Rejection
 	// generation is the proxy's evidence.Proxy.Generation when the try began. That value changes
 	// when the proxy is found to rotate.
@@ -59,10 +61,10 @@ type Try struct {
 
 	// sent is when the request was about to be sent.
 	sent time.Time
-	// hasTurn says that the try has got its turn under the site's rate limits, and that no request
-	// has used that turn yet.
+	// hasTurn says that the site's pacing queues have let the try through, and that no request has
+	// used that permission yet.
 	hasTurn bool
-	// demand is the entry that counts the try as demand which a lower tier could serve, or nil.
+	// demand is the entry that counts the try as traffic which a cheaper tier could serve, or nil.
 	demand *demand
 	// blamed says that the usage statistics count the try as a failure of the proxy.
 	blamed bool
@@ -108,7 +110,7 @@ func (t *Try) Proxy() *gatewayapi.Proxy { return &t.spec.Proxy }
 // ExitName returns the name of the vendor's exit, or "" unless the proxy rotates.
 func (t *Try) ExitName() string { return t.exit.VendorName() }
 
-// IsListed reports whether the proxy is an entry of a list.
+// IsListed reports whether the proxy of t comes from a proxy list, such as a vendor's.
 func (t *Try) IsListed() bool { return t.spec.InList() }
 
 // UsesIPv6 reports whether the exit is known to have an IPv6 address.
@@ -117,11 +119,13 @@ func (t *Try) UsesIPv6() bool { return t.spec.IPv6 }
 // Site returns the site.Site that governs the try's host in the namespace of its exit.
 func (t *Try) Site() site.Site { return t.subject.Site }
 
-// known returns what is known about the site or the scope of t, which can be nil.
+// known returns what is known about the site of t, or about its section of the site if that has a
+// limit of its own. The result can be nil.
 func (t *Try) known() *blocks.Site { return t.m.evidence.Sites.Of(&t.subject) }
 
-// isOutdated reports whether the proxy of t was found to rotate, or to be fixed after all, since t
-// has begun. What t shows is then about the wrong kind of exit.
+// isOutdated reports whether the proxy of t has been reclassified since t began: it was found to
+// rotate its address, or to have a fixed address after all. The result of t is then evidence about
+// the wrong kind of exit.
 func (t *Try) isOutdated() bool {
 	if t.exit.Vendor != nil {
 		return t.exit.Proxy.Rotation() == nil
@@ -212,7 +216,7 @@ func (t *Try) Moved(up, down int) {
 	if down > 0 {
 		isFirst := a.received.Add(1) == 1
 		a.awaiting.Store(false)
-		if isFirst { // As in Report, a response counts before the client has it.
+		if isFirst { // Record that the proxy works before the client has the response.
 			t.m.noteData(t)
 		}
 	}

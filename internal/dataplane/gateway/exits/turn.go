@@ -10,25 +10,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 )
 
-// turnState is the place of one request in the queues of its site.
+// turnState is the state of one request in the pacing queues that enforce its site's rate limits.
 type turnState struct {
-	// queued is when the request first waited for a turn, or zero.
+	// queued is when the request first waited in a pacing queue, or zero.
 	queued time.Time
 	// receipt identifies the turn that the pacing queue has granted to the current try.
 	receipt pacing.Receipt
-	// hasLoginTurn says that the request has just been queued for the rate of its login, so that
-	// its next try is not queued for it again.
+	// hasLoginTurn says that the request has just waited in the pacing queue for the rate limit on
+	// its credentials, so that its next try is not queued there again.
 	hasLoginTurn bool
-	// rates has the learned rates at which the request's last turns were granted.
+	// rates has the learned rate limits that applied when the pacing queues last let the request
+	// through.
 	rates blocks.LearnedRates
 }
 
 // queue names one of the pacing queues in which a try may have to wait for its turn.
 type queue uint8
 
-// The queues, in the order in which a try passes through them. The rate that a Site states comes
-// after the learned rates of a platform and of a scope. A Crawl-delay comes last, so that no later
-// wait can bring two requests closer together again.
+// The pacing queues, in the order in which a try passes through them. The rate that a Site resource
+// states comes after the learned rates of a hosting platform and of a site's section. A Crawl-delay
+// comes last, so that no later wait can bring two requests closer together again.
 const (
 	ofPlatform queue = iota
 	ofScope
@@ -37,8 +38,8 @@ const (
 	queues
 )
 
-// waitsIn reports whether t needs a turn in q. The queue calls back into the Manager, so the
-// Manager's mutex must not be held.
+// waitsIn reports whether t must wait in the pacing queue q before it is sent. The queue calls back
+// into the Manager, so the Manager's mutex must not be held.
 func (t *Try) waitsIn(q queue) bool {
 	switch isSeparate := t.subject.Scope.Separate != nil; q {
 	case ofPlatform:
@@ -112,8 +113,8 @@ func (s *Search) awaitTurn(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	}
 }
 
-// takeTurn returns the try for turn. It returns nil if no turn was granted, or if its exit has
-// become unusable.
+// takeTurn returns the try to send once the pacing queue has answered the ticket k with turn. It
+// returns nil if the queue has granted no turn to send, or if the turn's exit has become unusable.
 func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	m, c := s.m, &s.chooser
 	m.mu.Lock()
@@ -143,14 +144,15 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	return nil
 }
 
-// Turn returns the receipt for the turn, at a paced site, in which the request of t was sent. The
-// request is waiting for or delivering that turn's response. The result is zero if there is no such
-// turn.
+// Turn returns the receipt with which the pacing queue of a rate-limited site has let the request
+// of t be sent. The request is waiting for or delivering the response. The result is zero if there
+// is no such receipt.
 func (t *Try) Turn() pacing.Receipt { return t.search.turns.receipt }
 
-// TakeTurn must precede each request that is sent through t. The first request of a Search has had
-// its turn already. Any other request is a control request, for which TakeTurn blocks until the
-// exit has a turn, if its site is paced. It reports false if the request gets no turn.
+// TakeTurn must be called before each request that is sent through t, to obey the site's rate
+// limits. The first request of a Search has already waited in the pacing queues. Any other request
+// is a control request, for which TakeTurn blocks until the queues let it through the exit. It
+// reports false if they do not.
 func (t *Try) TakeTurn(ctx context.Context) bool {
 	if t.hasTurn {
 		t.hasTurn = false

@@ -12,7 +12,7 @@ import (
 // said before.
 func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	if u.Budgets != nil {
-		m.Meter() // what has flowed so far counts for the old Budgets
+		m.Meter() // charge the traffic so far to the old Budgets
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -81,14 +81,17 @@ func limitsRate(u *gatewayapi.Update) bool {
 		slices.ContainsFunc(u.Spent, func(e gatewayapi.SpentExit) bool { return !e.Banned })
 }
 
-// acknowledgements says which updates a report may acknowledge.
+// acknowledgements tracks which of the operator's updates the gateway may acknowledge in its next
+// report.
 type acknowledgements struct {
 	// version is the version of the last update.
 	version uint64
-	// unsettled has an entry for each update whose tunnels may still have to be closed, the oldest
-	// first. The entry is the version before that update.
+	// unsettled has an entry for each update from the operator that cannot be acknowledged yet,
+	// because tunnels may still have to be closed for it. The entry is the version before that
+	// update, and the oldest comes first.
 	unsettled []uint64
-	// countDue says that a proxy has been withdrawn since connections were last counted.
+	// countDue says that the next report must count the open connections, because a proxy has been
+	// withdrawn since they were last counted.
 	countDue bool
 }
 
@@ -101,7 +104,8 @@ func (m *Manager) delayAcknowledgement() {
 	m.o.Clock.AfterFunc(quietTime, func() { go m.settleUpdate() })
 }
 
-// settleUpdate lets the oldest unsettled update be acknowledged.
+// settleUpdate closes the quiet tunnels whose exits are in cooldown, and then lets the gateway
+// acknowledge the oldest update that was waiting for that.
 func (m *Manager) settleUpdate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

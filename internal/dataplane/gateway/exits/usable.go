@@ -38,7 +38,9 @@ func (m *Manager) Unusable(principal string, hosts []string) map[string][]string
 	return byHost
 }
 
-// unusableFor returns the available proxies that none of the crawls of host would pick.
+// unusableFor returns the available proxies that requests of principal to host would not use, and
+// how many proxies it has checked. If principal is empty, it returns those that no principal that
+// crawls host would use.
 func (m *Manager) unusableFor(principal, host string) (names []string, checked int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -58,7 +60,8 @@ func (m *Manager) unusableFor(principal, host string) (names []string, checked i
 }
 
 // crawlersOf returns principal or, if that is empty, the principals that have recently crawled
-// host. They must be told apart because Budgets, platforms and some pauses apply to one principal.
+// host. They must be told apart because Budgets, the limits of hosting platforms and some pauses
+// apply to one principal.
 func (m *Manager) crawlersOf(principal, host string) (crawlers []string) {
 	if principal != "" {
 		return []string{principal}
@@ -86,8 +89,9 @@ func (m *Manager) ordinaryRequest(principal, host string, now time.Time) *candid
 	return s.candidatesLocked(&Need{}, now)
 }
 
-// wouldPick reports whether p gets its share of the requests that reach its tier. A proxy gets no share
-// if it is only a last choice, or if it may only carry the trial request of its blocked group.
+// wouldPick reports whether p gets its share of the requests that reach its tier. A proxy gets no
+// share if it is used only when no other is left, or if the site has blocked its group of proxies
+// and it may only carry the trial request that tests the block.
 func (c *candidates) wouldPick(p *inventory.Proxy) bool {
 	e := anyExitOf(p)
 	if !c.isEligible(e, forViews) || c.standing(e).Trial {

@@ -19,11 +19,11 @@ func heedsVendorLimits(t *Try) bool {
 	return t.spec.Rotating.HasErrorRules() && t.client.Pin == "" && t.search != nil && !t.request().isControl()
 }
 
-// EarlierLimit is the last limit of a vendor that a request has met.
+// EarlierLimit is the last rate limit of a proxy vendor that an earlier try of the request has met.
 type EarlierLimit struct {
-	// Try is nil if the request has met no limit.
+	// Try is the try that has met the vendor's rate limit, or nil if the request has met none.
 	Try *Try
-	// Until is when the request may be sent through the proxy of Try again.
+	// Until is when the request may again be sent through the proxy whose vendor has limited it.
 	Until time.Time
 }
 
@@ -113,7 +113,8 @@ func (s *Search) vendorDeadline() time.Time {
 	return s.request.Received.Add(s.request.Client.Wait)
 }
 
-// endOfVendorPause returns a time in the past once nothing keeps the request from the proxy of t.
+// endOfVendorPause returns when the vendor's rate limit stops keeping the request from the proxy of
+// t. If there is no such pause, the result is a time in the past, and never zero.
 func (s *Search) endOfVendorPause(t *Try) time.Time {
 	m := s.m
 	m.mu.Lock()

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// firstVendorPause is the length of a pause that may have begun by chance. The pause doubles
-	// with each test request that meets the limit again.
+	// firstVendorPause is the length of the first pause after a vendor's limit responses, which may
+	// have been chance. The pause doubles with each test request that meets the limit again.
 	firstVendorPause = 2 * time.Second
 	// longestVendorPause bounds the doubling of a pause.
 	longestVendorPause = time.Minute
-	// billedVendorPause is the shortest pause for a limit that cannot be put down to chance, if
-	// each test request costs money.
+	// billedVendorPause is the shortest pause after a vendor's rate limit if each request that
+	// tests the limit costs money, and if the limit responses cannot be put down to chance.
 	billedVendorPause = 20 * time.Second
 	// shortestSeries is how many limit responses in a row it takes to rule out chance.
 	shortestSeries = 3
@@ -25,8 +25,9 @@ const (
 	pagesPerLimit = 4
 	// longestRetryAfter bounds the pause that a vendor can ask for.
 	longestRetryAfter = 10 * time.Minute
-	// vendorTestTime is how long other requests keep waiting after the first request that follows a
-	// pause. A vendor reports its limit at once, while a page can take minutes.
+	// vendorTestTime is how long other requests keep waiting while the first request after a pause
+	// tests whether the vendor's rate limit has ended. They need not wait for its page: a vendor
+	// reports its limit at once, while a page can take minutes.
 	vendorTestTime = 2 * time.Second
 	// headStart is how much sooner the pause of a vendor's whole account ends than the pause of the
 	// host that has met the limit. Requests to other hosts then test the account, so a site that
@@ -36,19 +37,21 @@ const (
 	maxVendorPauses = 1000
 )
 
-// vendorPause is the state of one vendor's limit. The zero value is open.
+// vendorPause is the state of one rate limit of a proxy vendor. The zero value is open, which lets
+// requests through.
 //
 //	open --limits--> paused --until--> due --request--> testing --vendorTestTime--> open
 //
-// Vendors reject some requests at any rate, so a single limit starts no pause. A request's second
-// limit does, and so do a series of limits and a failed test. A page that was requested after the
-// pause ends all of these states.
+// Vendors reject some requests at any rate, so a single limit response starts no pause. A pause
+// starts with the second limit response to one request, with a series of limit responses, or with a
+// limit response to the test request after a pause. A page that was requested after the pause
+// returns any state to open.
 type vendorPause struct {
 	// length is the length of the last pause, or 0 if the vendor has served a page since.
 	length time.Duration
 	until  time.Time
-	// testedUntil is until when other requests wait for the first request after the pause. It is
-	// zero before that request.
+	// testedUntil is until when other requests wait while the first request after the pause tests
+	// the vendor's limit. It is zero before that request.
 	testedUntil time.Time
 	// series counts the vendor's recent limit responses, less one for every pagesPerLimit pages.
 	series float64
@@ -66,15 +69,16 @@ func (p vendorPause) afterLimit(l *vendorLimit, now time.Time) vendorPause {
 		p.length = 0
 	}
 
-	// Limits arrive sooner than pages, so a burst of many requests begins with a few limits in a row.
-	// They are a series only once they outnumber the requests that may still succeed.
+	// Limit responses arrive sooner than pages, so a burst of many requests begins with a few limit
+	// responses in a row. They count as a series, which starts a pause, only once they outnumber
+	// the requests that may still succeed.
 	isSeries := p.series >= shortestSeries && p.series > float64(l.otherTries)
 	isFailedTest := l.sent.Before(p.testedUntil)
 	length := min(max(2*p.length, firstVendorPause), longestVendorPause)
 	switch {
 	case l.sent.Before(p.until):
-		// The requests that meet a limit together count once, but they can show that the limit was
-		// not met by chance.
+		// Requests that meet the vendor's limit at the same time cause only one pause, but they can
+		// show that the limit was not met by chance.
 		if !isSeries || !l.billed || p.length >= billedVendorPause {
 			return p
 		}
@@ -87,16 +91,18 @@ func (p vendorPause) afterLimit(l *vendorLimit, now time.Time) vendorPause {
 	return vendorPause{length: length, until: policy.Later(p.until, now.Add(length)), series: p.series}
 }
 
-// afterPage returns the pause that follows a site's response to a request that was sent at sent.
-// Even the response to a request from before the end of the pause makes the next pause short again,
-// because slow pages would otherwise let the pauses under a steady limit grow to the longest.
+// afterPage returns the state of the pause after the site has responded, through the vendor, to a
+// request that was sent at the time sent. Any such response makes the next pause short again, even
+// if its request was sent before the end of the pause. With slow pages, the pauses under a steady
+// limit would otherwise grow to longestVendorPause.
 func (p vendorPause) afterPage(sent time.Time) vendorPause {
 	p.length = 0
 	p.series = max(p.series-1.0/pagesPerLimit, 0)
 	if p.until.IsZero() || sent.Before(p.until) {
 		return p
 	}
-	// The limits that have caused this pause must not turn the next single limit into a series.
+	// The limit responses that have caused this pause must not make the next single limit response
+	// count as a series, which would start another pause.
 	return vendorPause{series: min(p.series, 1)}
 }
 
@@ -107,7 +113,8 @@ func scopesOf(proxyID, host string) [2]vendorScope {
 	return [2]vendorScope{{proxyID: proxyID}, {proxyID: proxyID, host: host}}
 }
 
-// vendorLimit is a response in which a vendor has named its own limit.
+// vendorLimit is a response in which a proxy vendor has reported a rate limit of its own, and not
+// of the site.
 type vendorLimit struct {
 	response  *proxyspec.VendorError
 	principal string
@@ -116,14 +123,14 @@ type vendorLimit struct {
 	sent      time.Time
 	// billed says that the vendor has charged for the request.
 	billed bool
-	// repeated says that the request has met a limit before.
+	// repeated says that an earlier try of the request has also met a vendor's rate limit.
 	repeated bool
 	// otherTries counts the other open tries through the proxy.
 	otherTries int
 }
 
-// vendorPauses has the limits that vendors have named. They apply to all principals, and say
-// nothing about a site.
+// vendorPauses has the pauses for the rate limits that proxy vendors have reported as their own.
+// They apply to all principals, and say nothing about a site.
 type vendorPauses struct {
 	byScope fair.LRU[vendorScope, vendorPause]
 }
@@ -162,7 +169,7 @@ func (all *vendorPauses) limited(l vendorLimit, now time.Time) {
 }
 
 // sending records that a request is being sent through the proxy. The first request after a pause
-// is the test of the limit.
+// tests whether the vendor's rate limit has ended.
 func (all *vendorPauses) sending(proxyID, host string, now time.Time) {
 	for _, scope := range scopesOf(proxyID, host) {
 		if p := all.byScope.Get(scope); !p.until.IsZero() && p.testedUntil.IsZero() {
@@ -183,5 +190,6 @@ func (all *vendorPauses) served(proxyID, host string, sent time.Time) {
 	}
 }
 
-// replace overwrites an existing pause, which keeps the principal that it belongs to.
+// replace overwrites an existing pause. The entry still counts for the principal that it was first
+// stored for.
 func (all *vendorPauses) replace(scope vendorScope, p vendorPause) { all.byScope.Put("", scope, p, 1) }

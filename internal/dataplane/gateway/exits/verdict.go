@@ -23,7 +23,8 @@ type suspicion struct {
 	rejection *blocks.RejectedTry
 	// began is when the rejection was recorded.
 	began time.Time
-	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
+	// rotation is the test of whether the proxy rotates its address, for which the rejected
+	// connection is kept. It is nil if there is no reason for such a test.
 	rotation *evidence.RotationCheck
 	// overlapping has the tries that shared the exit when the site refused this try, if the site
 	// had not yet served the exit's group. The verdict waits for those tries, because a site that
@@ -33,8 +34,8 @@ type suspicion struct {
 	tracedRule string
 }
 
-// newRotationCheck returns nil unless a rejection of t with that sign is a reason to test whether
-// its proxy rotates.
+// newRotationCheck returns a test of whether the proxy of t rotates its address. It returns nil
+// unless the kind of rejection that t has got (sign) is a reason for such a test.
 func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationCheck {
 	if t.exit.Proxy.Rotation() != nil || !t.IsListed() {
 		return nil
@@ -42,8 +43,8 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 	return t.m.evidence.NewRotationCheck(&t.subject, sign, t.m.view.Describe(t.exit).GroupSize, now)
 }
 
-// judge records the rejection, carries out the effects, and returns the checks of other exits that
-// this begins. The rejected try is still registered as open.
+// judge records the site's rejection of the try, and carries out the effects. It returns the checks
+// of other exits that the rejection starts. The rejected try is still registered as open.
 func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
 	rejection := blocks.Rejection{
 		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses,
@@ -55,7 +56,7 @@ func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
 }
 
 // record fills in the remaining fields of the rejection, and passes it to the record of the try's
-// site, scope or platform.
+// site, of its section of the site, or of its hosting platform.
 func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, evidence.Effects) {
 	m, t := s.t.m, s.t
 	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
@@ -68,12 +69,12 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 
 	rejection.Sign = t.subject.Crawled.Platform().Interpret(rejection.Sign)
 	s.rotation = newRotationCheck(t, rejection.Sign, now)
-	if s.rotation.MayTest() { // the test begins with a control request
+	if s.rotation.MayTest() { // the rotation test begins with a control request
 		rejection.Guesses = 0
 	}
 
 	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
-	if scope := t.subject.Scope; scope.Separate != nil { // the scope's own limit explains the earlier rejections
+	if scope := t.subject.Scope; scope.Separate != nil { // the section's limit explains earlier rejections
 		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.RejectedTry) bool {
 			return r.Origin.Site != scope.Key
 		})
@@ -104,7 +105,8 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 	return m.evidence.RecordRejection(&t.subject, rejection, now)
 }
 
-// dismiss settles a rejection that needs no further judging, by applying the decision of rules.Intake.
+// dismiss gives a rejection its verdict at once, without further tests. dismissed is the decision
+// of the rules in rules.Intake, which recognize such rejections.
 func (s *suspicion) dismiss(rejection blocks.Rejection, dismissed rules.Decision[rules.Dismissal]) *blocks.RejectedTry {
 	m := s.t.m
 	if dismissed.Then.DropsID {
@@ -117,9 +119,9 @@ func (s *suspicion) dismiss(rejection blocks.Rejection, dismissed rules.Decision
 	return blocks.Settled(rejection, diagnosis)
 }
 
-// recordWithoutLearning records a rejection at a Site that has turned learning off. The rejection
-// adds no evidence about scopes, platforms or rotation. A vendor's exit ID is replaced unless the
-// request must keep it, because a new ID costs no time.
+// recordWithoutLearning records a rejection at a site whose Site resource has turned learning off. The
+// rejection adds no evidence about the site's sections, its hosting platform or the proxy's rotation. A
+// vendor's exit ID is replaced unless the request must keep it, because a new ID costs no time.
 func (s *suspicion) recordWithoutLearning(
 	rejection blocks.Rejection, now time.Time,
 ) (*blocks.RejectedTry, evidence.Effects) {
@@ -165,11 +167,12 @@ type Explanation struct {
 	// Rejections has the rejections of the request that still count, ending with the rejection of
 	// this try.
 	Rejections []*blocks.RejectedTry
-	// LacksControl says that requests like this one do not become ordinary control requests, so
-	// that a crawl of them must be judged by its own rejections (blocks.Request.LacksControl).
+	// LacksControl says that requests like this one, such as POSTs, cannot be repeated as control
+	// requests to test an exit. A crawl of them must therefore be judged by its own rejections
+	// (blocks.Request.LacksControl).
 	LacksControl bool
-	// MayRotate says that the proxy is the only entry of its list, and that its next connection may
-	// have another address.
+	// MayRotate says that the proxy is the only entry of its proxy list, and that its next
+	// connection may have another address.
 	MayRotate bool
 }
 
@@ -223,8 +226,8 @@ func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment
 	return found, assess(t, need, now), nil
 }
 
-// waitView describes the request's wait for its verdict to rules.WhileWaiting. waits says that the
-// request can still wait.
+// waitView returns the input for rules.WhileWaiting, the rules that can end a request's wait for
+// the verdict on its rejection early. waits says that the request can still wait.
 func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
 	if !waits {
 		return rules.Wait{IsOver: true}
@@ -246,7 +249,7 @@ func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
 // GiveBack records that the request ends without a page after the given rejections. last is the
 // request's last try.
 func (s *Search) GiveBack(last *Try, rejections []*blocks.RejectedTry) {
-	// A corroborated rejection is proven already.
+	// A rejection that other hosts of the hosting platform have corroborated needs no further evidence.
 	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.RejectedTry) bool { return r.Corroborated })
 	if len(rejections) == 0 {
 		return

@@ -11,7 +11,8 @@ import (
 // the requests differ in their deadlines and in the exits that they have tried.
 const maxActive = 64
 
-// waitQueues keeps the cost of waiting independent of the number of requests.
+// waitQueues groups the requests that wait for the same exits. Only the first requests of each
+// group look for an exit, so the cost of waiting is independent of the number of requests.
 type waitQueues map[waitKey]*waitQueue
 
 // waitKey is equal for the requests that wait for the same exits.
@@ -23,22 +24,24 @@ type waitKey struct {
 	inspected bool
 }
 
-// waitQueue has the requests with one waitKey. The first are active: they choose again after each
-// change and each timing.Recheck. The others sleep until an active request has left, or until their
-// deadline. If an exit becomes free, the active requests thus leave, and wake the others in the
-// order of their arrival.
+// waitQueue has the requests that wait for the same exits. The first maxActive are active: they
+// look for an exit again after each change and each timing.Recheck. The others sleep until an
+// active request has left, or until their deadline. When exits become free, the active requests
+// take them and leave, which wakes the others in the order of their arrival.
 type waitQueue struct {
 	key waitKey
-	// active counts the active requests.
+	// active counts the requests in the queue that look for an exit themselves, and do not sleep.
 	active int
-	// sleeping has a *waitEntry for each other request, the oldest first.
+	// sleeping has a *waitEntry for each request of the queue that is not actively looking for an
+	// exit, the oldest first.
 	sleeping list.List
 }
 
 // waitEntry is the entry of one request in a waitQueue. The zero value is in no queue.
 type waitEntry struct {
 	queue *waitQueue
-	// element is nil for an active request.
+	// element is the request's element in waitQueue.sleeping. It is nil while the request is
+	// active, which means that it looks for an exit itself.
 	element *list.Element
 	// activated is signalled when a sleeping request becomes active.
 	activated timing.Signal
@@ -78,7 +81,8 @@ func (all waitQueues) join(e *waitEntry, key waitKey) {
 	e.element = e.queue.sleeping.PushBack(e)
 }
 
-// leave takes e out of its queue, if it is in one. The oldest sleeping request replaces an active one.
+// leave takes e out of its queue, if it is in one. If e was actively looking for an exit, the
+// oldest sleeping request is woken to replace it.
 func (all waitQueues) leave(e *waitEntry) {
 	switch q := e.queue; {
 	case q == nil:

@@ -25,10 +25,11 @@ type waitState struct {
 	cause gatewayapi.WaitCause
 	// since is when the request first waited.
 	since time.Time
-	// dismissed says that a wait was cut short because the client is stopping. The request then
-	// gets no further try, which would skip a pause.
+	// dismissed says that a wait was cut short because the client is shutting down. The request
+	// then gets no further try, because such a try would be sent before the end of the pause.
 	dismissed bool
-	// entry is guarded by the mutex, because other requests change it.
+	// entry is the request's entry in its waitQueue. It is guarded by the Manager's mutex, because
+	// other requests change it.
 	entry waitEntry
 }
 
@@ -91,7 +92,7 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 	for s := range w.all {
 		key := gatewayapi.Waiting{Principal: s.request.Client.Principal, Host: s.request.Host, Cause: s.waiting.cause}
 		if platform := s.request.crawled.Platform(); platform.IsLimiting(now) {
-			// Users see one line for all hosts of the platform.
+			// In the list of waiting requests, users see one line for all hosts of a hosting platform.
 			key.Host = platform.Example
 		}
 
@@ -114,7 +115,7 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 // Pause blocks until the request may be sent again at the time until, but not once ctx has ended or
 // the client has left. Meanwhile, users are told that it waits for cause.
 func (s *Search) Pause(ctx context.Context, until time.Time, cause gatewayapi.WaitCause) {
-	s.turns.receipt = pacing.Receipt{} // the try of that turn has given no page
+	s.turns.receipt = pacing.Receipt{} // the try sent in the last pacing turn got no page
 	if !until.After(s.m.o.Clock.Now()) {
 		return
 	}
@@ -158,8 +159,8 @@ func (s *Search) keepsWaiting() bool {
 	return !s.waiting.dismissed
 }
 
-// delaysStop reports whether a waiting request keeps its client from stopping. A crawler ends only
-// once all its requests have a response.
+// delaysStop reports whether a request that has waited since received keeps its client from
+// shutting down. A crawler exits only once all its requests have a response.
 func (m *Manager) delaysStop(received time.Time) bool {
 	if m.o.ClientStopping == nil || received.IsZero() { // control requests have no client
 		return false

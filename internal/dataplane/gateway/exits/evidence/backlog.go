@@ -8,11 +8,11 @@ import (
 // maxBacklog bounds the tries that the backlog of one proxy remembers.
 const maxBacklog = 64
 
-// Backlog has the open tries that pacing has given to one proxy, the oldest first. Pacing grants
-// turns by the rate and not by the load, so without a backlog a frozen proxy would get one request
-// after another until it holds every connection of the client. Parallel second tries hide that
-// problem. But a crawl with credentials gets no second tries, and would stand still until the check
-// of an unanswered try has ended.
+// Backlog has the open tries that the pacing queue of a rate-limited site has given to one proxy,
+// the oldest first. The queue chooses proxies by their rate and not by their load, so without a
+// backlog a frozen proxy would get one request after another until it holds every connection of the
+// client. Second tries in parallel hide that problem. But a crawl with credentials gets no second
+// tries, and would stand still until the control request for an unanswered try has ended.
 type Backlog []pacedTry
 
 // Progress shows whether an open try has got data. Any goroutine can change the result at any time.

@@ -22,7 +22,7 @@ const (
 
 // Bans has the bans and pauses that are on their way between this gateway and the operator.
 type Bans struct {
-	// Cooldown is the length of a ban at a site whose Site states none.
+	// Cooldown is the length of a ban at a site whose Site resource states no cooldown.
 	Cooldown time.Duration
 
 	known *blocks.Table
@@ -30,7 +30,8 @@ type Bans struct {
 	pending []pendingBan
 	// lifted has the bans that have ended since the last report.
 	lifted []gatewayapi.Ban
-	// shared has the pauses that other gateways keep.
+	// shared has the pauses of exits that other gateways have imposed, as the operator last
+	// reported them.
 	shared []gatewayapi.Pause
 }
 
@@ -150,13 +151,14 @@ func (b *Bans) Undelivered(r *gatewayapi.Report) { b.lifted = append(b.lifted, r
 // Unban is a user's order to forget the evidence against a proxy and its group.
 type Unban struct {
 	Proxy *gatewayapi.Proxy
-	// Target is the host that the user has named.
+	// Target is the host for which the user has ordered the unban.
 	Target string
 	// Site is the site.Site.Key of Target, by which the other hosts of the same Site are found.
 	Site string
 }
 
-// Unban carries out the orders. It takes time in proportion to the known sites.
+// Unban carries out users' orders to forget the evidence against proxies and their groups. It takes
+// time in proportion to the known sites.
 func (b *Bans) Unban(unbans []Unban, now time.Time) {
 	if len(unbans) == 0 {
 		return

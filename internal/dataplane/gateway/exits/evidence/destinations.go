@@ -19,8 +19,8 @@ var destinationSeed = maphash.MakeSeed()
 // Destinations remembers when each group of proxies has last reached a host and port. A proxy can
 // forbid a single host or port, so the record of a whole site is too coarse for this.
 type Destinations struct {
-	// current becomes previous once it is full, so a broad crawl cannot displace a destination that
-	// is in steady use.
+	// current has the most recently reached destinations. Once it is full, it replaces the map previous
+	// and starts empty, so a crawl of many hosts cannot displace a destination that is in steady use.
 	current  map[uint64]time.Time
 	previous map[uint64]time.Time
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Unlearn drops the conclusions about the sites whose Sites have turned learning off, and lifts the
-// bans that this gateway has imposed there. The record of a platform stays for its other hosts.
-// Unlearn takes time in proportion to the known sites.
+// Unlearn drops what the gateway has concluded about each site whose Site resource has turned
+// learning off, and lifts the bans that this gateway has imposed there. The record of a hosting
+// platform stays, because it also applies to the platform's other hosts. Unlearn takes time in
+// proportion to the known sites.
 func (b *Bans) Unlearn(sites *site.Index, now time.Time) {
 	for key, known := range b.known.All() {
 		if _, isPlatform := site.ParsePlatformKey(key.Site); isPlatform ||

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// Performance has the speed and the failures of tries. Package quality says what is usual.
+// Performance records the speed and the failures of tries. Package quality decides which speeds and
+// failures are usual.
 type Performance struct {
 	table quality.Table
 	// noticed has the proxies that may have a finding to report to users.
@@ -50,8 +51,9 @@ func (p *Performance) Speeds(site blocks.Key, tier policy.Tier) *quality.Speeds 
 	return &record.Speeds
 }
 
-// SlownessForSession returns how slow a fixed exit is known to be at a site
-// (quality.Speeds.KnownSlowness). It considers requests both with and without a session or a login.
+// SlownessForSession returns how many times as long a fixed exit takes at a site as the faster
+// exits, or 0 if it is not known to be slow (quality.Speeds.KnownSlowness). It considers requests
+// both with and without a session or a login.
 func (p *Performance) SlownessForSession(site blocks.Key, tier policy.Tier, exit string) float64 {
 	record := p.table.Find(quality.Key{Namespace: site.Namespace, Site: site.Site, Tier: tier})
 	if record == nil {
@@ -86,8 +88,8 @@ type Response struct {
 	Summary *site.Summary
 	// Verified says that the response has come over TLS, so that the proxy has shown a good certificate.
 	Verified bool
-	// Renewal is what the request's earlier rejections have left open. It matters only for an exit
-	// ID of a rotating vendor.
+	// Renewal says what the try should find out after the request's earlier rejections, such as whether
+	// a new exit ID avoids the site's limit. It matters only for an exit ID of a rotating vendor.
 	Renewal Renewal
 }
 
@@ -144,8 +146,8 @@ func (p *Performance) addSpeed(sub *Subject, record *quality.Site, took quality.
 	}
 }
 
-// Failed notes that the try sub has failed at a step. It reports whether that is ordinary for such
-// proxies, and so says nothing about the site.
+// Failed notes that the try sub has failed at a step. It reports whether proxies of its group often
+// fail in that way, so that the failure says nothing about the site.
 func (p *Performance) Failed(sub *Subject, step quality.Step, now time.Time) (ordinary bool) {
 	return p.Site(sub, now).Failed(p.Group(sub, now), sub.Spec.ID, step)
 }
@@ -179,12 +181,13 @@ func (p *Performance) Forged(sub *Subject, now time.Time) {
 // may have reached the site.
 const maxResets = 2
 
-// ControlReached notes that a control request of sub has not found the site unreachable.
+// ControlReached notes that a control request, which tests the exit of sub, has ended in any way
+// other than finding the site unreachable.
 func (p *Performance) ControlReached(sub *Subject) { sub.Proxy.quality.Reached(sub.Host) }
 
-// ControlFailed notes that inARow consecutive control requests of sub have found the site
-// unreachable. sign is the kind of the last failure. ControlFailed reports whether such proxies
-// often fail in that way, so that the failures show nothing yet.
+// ControlFailed notes that inARow consecutive control requests (tests of the exit of sub) have
+// found the site unreachable. sign is the kind of the last failure. ControlFailed reports whether
+// proxies of the same group often fail in that way, so that the failures show nothing yet.
 func (p *Performance) ControlFailed(sub *Subject, sign site.Sign, inARow int, now time.Time) (mayBeChance bool) {
 	mayRepeat := sign != site.Reset || inARow <= maxResets
 	if mayRepeat && !sub.Proxy.quality.IsShutOut(sub.Host) && p.Group(sub, now).MayFailInARow(inARow) {

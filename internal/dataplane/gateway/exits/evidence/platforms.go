@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
 )
 
-// PlatformResponse is an inspected response as it matters to package platforms.
+// PlatformResponse has the parts of a response that package platforms needs to find the hosts that
+// share the rate limit of a hosting platform.
 type PlatformResponse struct {
 	Fields  platforms.Fields
 	Summary *site.Summary
@@ -17,8 +18,9 @@ type PlatformResponse struct {
 	Sent    time.Time
 }
 
-// describe converts r for package platforms. It reports false if platforms do not matter for the
-// try, as for an exit ID of a rotating vendor, which is used for only one site.
+// describe converts r for package platforms, which finds the hosts that share the rate limit of a
+// hosting platform. It reports false if platforms do not matter for the try, as for an exit ID of a
+// rotating vendor, which is used for only one site.
 func (r *PlatformResponse) describe(sub *Subject) (_ platforms.Response, concerns bool) {
 	if sub.Crawled == nil || sub.VendorID != nil || !sub.Site.Learns() {
 		return platforms.Response{}, false
@@ -32,7 +34,8 @@ func (r *PlatformResponse) describe(sub *Subject) (_ platforms.Response, concern
 	}, true
 }
 
-// PlatformKey returns the key of the platform whose pauses and rate apply to sub, or zero.
+// PlatformKey returns the key of the hosting platform whose pauses and rate limit the host of sub
+// shares with other hosts, or zero.
 func (sub *Subject) PlatformKey() blocks.Key {
 	key := sub.Crawled.Platform().KeyIn(sub.Spec.Namespace)
 	if key == "" || sub.VendorID != nil {
@@ -41,28 +44,31 @@ func (sub *Subject) PlatformKey() blocks.Key {
 	return blocks.Key{Namespace: sub.Spec.Namespace, Site: key}
 }
 
-// isLimitedWithPlatform reports whether the rejections of the host of sub are likely to end by
-// themselves.
+// isLimitedWithPlatform reports whether the host of sub belongs to a hosting platform that is
+// currently limiting requests. The host's rejections are then likely to end by themselves.
 func (sub *Subject) isLimitedWithPlatform(now time.Time) bool {
 	return sub.Crawled.Platform().IsLimiting(now)
 }
 
-// onPlatform returns a copy of sub whose evidence goes to the record of its platform.
+// onPlatform returns a copy of sub whose evidence goes to the record that all hosts of its hosting
+// platform share.
 func (sub *Subject) onPlatform() *Subject {
 	shared := *sub
 	shared.Scope = Scope{Key: sub.PlatformKey()}
 	return &shared
 }
 
-// shareOrigin changes r so that it counts as a request to the platform of sub. It turns off control
-// requests and clears the login, because both belong to a single host.
+// shareOrigin changes r so that it counts as a request to the hosting platform of the host of sub,
+// and not to the host itself. It turns off control requests and clears the login, because both
+// belong to a single host.
 func shareOrigin(sub *Subject, r *blocks.Request) {
 	r.Origin.Site = sub.PlatformKey()
 	r.Origin.NoControls = true
 	r.Login = 0
 }
 
-// OfPlatform returns the record of the platform p in a namespace, or nil. p can be nil.
+// OfPlatform returns the record that all hosts of the hosting platform p share in a namespace, or
+// nil. p can be nil.
 func (s Sites) OfPlatform(p *platforms.Platform, namespace string) *blocks.Site {
 	key := p.KeyIn(namespace)
 	if key == "" {
@@ -71,8 +77,8 @@ func (s Sites) OfPlatform(p *platforms.Platform, namespace string) *blocks.Site 
 	return s.known.Get(blocks.Key{Namespace: namespace, Site: key})
 }
 
-// PlatformServed records a normal response for the platform of its host. It is called after
-// RecordServed.
+// PlatformServed records a normal response for the hosting platform of its host, whose hosts can
+// share one rate limit. It is called after RecordServed.
 func (s *Store) PlatformServed(sub *Subject, r PlatformResponse, served *blocks.Served, now time.Time) Effects {
 	response, concerns := r.describe(sub)
 	if !concerns {
@@ -89,8 +95,9 @@ func (s *Store) PlatformServed(sub *Subject, r PlatformResponse, served *blocks.
 	return s.RecordServed(sub.onPlatform(), &shared, now)
 }
 
-// PlatformRejected returns nil unless the rejection r counts for the platform of its host. If it
-// does count, the caller must use RecordOnPlatform instead of RecordRejection.
+// PlatformRejected returns nil unless the rejection r counts against the limit that the host shares
+// with the other hosts of its hosting platform. If it does count, the caller must use
+// RecordOnPlatform instead of RecordRejection.
 func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time) *platforms.Rejection {
 	response, concerns := r.describe(sub)
 	if !concerns || !blocks.MayBeLimit(r.Summary.Sign) {
@@ -99,8 +106,9 @@ func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time
 	return s.Platforms.Rejected(&response, now)
 }
 
-// RecordOnPlatform records the rejection r for the platform as a rate limit, whatever its sign. A
-// platform gets no control requests, so nothing could show that the rejection is a ban.
+// RecordOnPlatform records the rejection r as a rate limit of the host's hosting platform, whatever
+// kind of response it was. No control requests are sent for a platform, so nothing could show that
+// the rejection is a ban.
 func (s *Store) RecordOnPlatform(
 	sub *Subject, r blocks.Rejection, shared *platforms.Rejection, now time.Time,
 ) (*blocks.RejectedTry, Effects) {
@@ -112,8 +120,8 @@ func (s *Store) RecordOnPlatform(
 	return s.RecordRejection(sub.onPlatform(), r, now)
 }
 
-// BeginPlatformTest counts sub as the test of an exit that is paused for its platform. It reports
-// false if another request has begun that test first.
+// BeginPlatformTest records that the try sub tests the exit e, which is paused for all hosts of a
+// hosting platform. It reports false if another request has begun that test first.
 func (s *Store) BeginPlatformTest(sub *Subject, e blocks.Exit, now time.Time) bool {
 	known := s.Sites.OfPlatform(sub.Crawled.Platform(), sub.Spec.Namespace)
 	standing := known.Availability(e, now)

@@ -16,7 +16,7 @@ type Proxy struct {
 // Rotates reports whether each connection through the proxy was found to have a new address.
 func (p *Proxy) Rotates() bool { return p.quality.Rotation.Found() }
 
-// Generation changes whenever the proxy is found to rotate.
+// Generation returns a number that changes whenever the proxy is found to rotate its address.
 func (p *Proxy) Generation() int { return p.quality.Rotation.Generation }
 
 // HasRoom reports whether the proxy may get another request, given the number of its open requests.

@@ -12,8 +12,8 @@ import (
 const (
 	// responseValidity is for how long a response shows that a group of proxies can reach hosts.
 	responseValidity = time.Minute
-	// maxUnreached is how many hosts in a row a group must fail to reach before its proxies are a
-	// likelier cause than dead links.
+	// maxUnreached is how many hosts in a row a group of proxies must fail to reach before the
+	// proxies are a likelier cause than links to dead hosts.
 	maxUnreached = 4
 )
 
@@ -36,7 +36,7 @@ func (h *Health) noteResponse(sub *Subject, now time.Time) {
 }
 
 // Unreached notes that the proxy of sub has failed in a way that can also mean that the host is
-// down. It reports whether the proxy's group serves other hosts.
+// down. It reports whether other hosts have recently responded through the proxy's group.
 func (h *Health) Unreached(sub *Subject, now time.Time) (servesOthers bool) {
 	g := h.byGroup[sub.GroupKey]
 	if g == nil {
@@ -56,7 +56,8 @@ func (h *Health) sweep(now time.Time) {
 	maps.DeleteFunc(h.byGroup, func(_ string, g *groupReach) bool { return now.Sub(g.responded) >= responseValidity })
 }
 
-// ExcuseUnhealthy keeps the failures of the unhealthy proxies in an update from counting against sites.
+// ExcuseUnhealthy keeps the failures of the proxies that an update from the operator marks as
+// unhealthy from counting as evidence about sites.
 func (s *Store) ExcuseUnhealthy(proxies []gatewayapi.Proxy, now time.Time) {
 	unhealthy := map[string]bool{}
 	for i := range proxies {

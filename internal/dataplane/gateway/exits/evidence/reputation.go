@@ -22,8 +22,8 @@ const (
 type Reputation struct {
 	everywhere timing.Backoff
 	byHost     map[string]*timing.Backoff
-	// strikes counts the hosts that Health.Strike has added to byHost since the last response
-	// through the proxy.
+	// strikes counts the hosts for which the proxy has failed since the last response through it
+	// (see Health.Strike).
 	strikes int
 }
 
@@ -84,8 +84,9 @@ func (h *Health) Strike(sub *Subject, now time.Time) {
 	}
 }
 
-// Responded notes that the first data of the site has arrived through sub. That does not end a
-// running backoff, because the try may have begun before the failure that caused the backoff.
+// Responded notes that the first data of the site has arrived through the try sub. That does not
+// end a running backoff of its proxy, because the try may have begun before the failure that caused
+// the backoff.
 func (h *Health) Responded(sub *Subject, now time.Time) {
 	r := &sub.Proxy.Reputation
 	r.strikes = 0

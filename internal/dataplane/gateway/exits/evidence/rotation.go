@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// ControlResult is what a control request has shown.
+// ControlResult is the result of a control request, which the gateway sends itself to test an exit.
 type ControlResult struct {
 	site.Summary
 	// Conclusive is false if the request has failed before it could show anything about the site.
@@ -38,19 +38,21 @@ type RotationCheck struct {
 	budget      *quality.RotationBudget
 	listSize    int
 	neverServed bool
-	// outcome is the outcome of the rejection.
+	// outcome classifies the site's rejection that has started the check, for example as a refusal
+	// or a rate limit.
 	outcome site.Outcome
-	// mayTest says that the budget allows a test, and that requests still wait for the verdict.
+	// mayTest says that the budget for rotation tests allows another test, and that requests still
+	// wait for the verdict on the rejection.
 	mayTest bool
 	// test is nil unless a rotation test is under way.
 	test *quality.RotationTest
-	// first is the result of the control request that has begun the test.
+	// first is the result of the control request that has begun the rotation test.
 	first ControlResult
 }
 
-// NewRotationCheck returns nil unless a rejection of sub with that sign is a reason to test whether
-// its proxy rotates. The proxy must be an entry of a list with listSize entries, and must count as
-// fixed so far.
+// NewRotationCheck returns a test of whether the proxy of sub rotates its address. It returns nil
+// unless the kind of rejection (sign) is a reason for such a test. The proxy must come from a proxy
+// list with listSize entries, and must count as having a fixed address so far.
 func (s *Store) NewRotationCheck(sub *Subject, sign site.Sign, listSize int, now time.Time) *RotationCheck {
 	occasion := quality.Occasion{Outcome: sign.Outcome, SiteHasWorked: s.Assess(sub).Reached}
 	if listSize > occasion.LongestList() || sub.Site.MaxTries() == 1 || !mayDependOnAddress(sign) {
@@ -70,10 +72,12 @@ func (c *RotationCheck) MayTest() bool { return c != nil && c.mayTest }
 // IsTesting reports whether a rotation test is under way. c can be nil.
 func (c *RotationCheck) IsTesting() bool { return c != nil && c.test != nil }
 
-// IsOnlyEntry reports whether the proxy is the only entry of its list. c can be nil.
+// IsOnlyEntry reports whether the tested proxy is the only entry of the proxy list that it comes
+// from. c can be nil.
 func (c *RotationCheck) IsOnlyEntry() bool { return c != nil && c.listSize == 1 }
 
-// Connection returns the connection for the next control request. c can be nil.
+// Connection says which kind of connection the next control request must use, such as the
+// connection that the site has rejected. c can be nil.
 func (c *RotationCheck) Connection() quality.Connection {
 	switch {
 	case c == nil:
@@ -86,8 +90,8 @@ func (c *RotationCheck) Connection() quality.Connection {
 	return quality.ServedConnection
 }
 
-// Take records the result of a control request. Once the rotation test is over, it replaces got
-// with the result that has begun the test. c can be nil.
+// Take records the result of a control request. Once the rotation test is over, it overwrites got
+// with the result of the first control request, which began the test. c can be nil.
 func (c *RotationCheck) Take(got *ControlResult, now time.Time) quality.RotationResult {
 	if c == nil {
 		return quality.Fixed
@@ -115,7 +119,8 @@ func (c *RotationCheck) Take(got *ControlResult, now time.Time) quality.Rotation
 
 func (c *RotationCheck) begin(got *ControlResult, reply quality.Reply, now time.Time) quality.RotationResult {
 	c.mayTest = c.mayTest && c.budget.HasRoom(now)
-	// A limit per address can be over by the time of the control request, but a ban cannot.
+	// A rate limit per address can be over by the time of the control request, but a ban cannot. So if
+	// the site has refused a request but does not reject the control request, the URL was the cause.
 	isForbiddenURL := c.outcome == site.Refused && reply != quality.Rejected
 	if !c.mayTest || isForbiddenURL {
 		return quality.Fixed
@@ -159,9 +164,10 @@ func (s *Store) AcceptRotation(sub *Subject, result quality.RotationResult, now 
 	return true, effects
 }
 
-// doubtRotation is called after a rejection of sub. earlier counts the earlier responses on its
-// connection. While it is only assumed that the proxy rotates, the next try takes a new connection
-// to see whether that helps. That costs the site less than control requests on each connection.
+// doubtRotation is called after the site has rejected the try sub. earlier counts the earlier
+// responses on its connection. While it is only assumed that the proxy rotates its address, the
+// next try takes a new connection to see whether that helps. That costs the site less than control
+// requests on each connection.
 func doubtRotation(sub *Subject, earlier, load int, now time.Time) (Renewal, Effects) {
 	switch rotation := &sub.Proxy.quality.Rotation; {
 	case earlier == 0:
@@ -174,9 +180,10 @@ func doubtRotation(sub *Subject, earlier, load int, now time.Time) (Renewal, Eff
 	return Renewal{}, Effects{}
 }
 
-// learnRate adds a learned rate to effects, so that the site of sub is paced. The exception is a
-// connection that is only assumed to have an address of its own. A rate per exit would then be far
-// too low, so the assumption is dropped instead, unless new connections get past the limit.
+// learnRate adds a learned rate to effects, so that requests to the site of sub are paced. It adds
+// none if the gateway only assumes that each connection through the proxy has an address of its
+// own, because a rate per exit would then be far too low. That assumption is dropped instead,
+// unless new connections get past the limit.
 func (s *Store) learnRate(sub *Subject, e *blocks.LearnRate, effects *Effects, now time.Time) {
 	rotation := &sub.Proxy.quality.Rotation
 	isProven := rotation.Found() && !rotation.Unproven()

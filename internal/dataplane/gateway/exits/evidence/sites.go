@@ -15,11 +15,13 @@ type Sites struct{ known *blocks.Table }
 // records something.
 func (s Sites) Get(key blocks.Key) *blocks.Site { return s.known.Get(key) }
 
-// Of returns the record for the scope of sub, which can be nil. See Get.
+// Of returns the record of the site of sub, or of its section if that has a limit of its own. The
+// result can be nil, and is valid until the next call that records something.
 func (s Sites) Of(sub *Subject) *blocks.Site { return s.known.Get(sub.Scope.Key) }
 
-// ForClasses returns the record for the scope of a request with those classes, which can be nil.
-// See Get.
+// ForClasses returns the record that applies to a request with those path and owner classes: that
+// of a part of the site with a limit of its own, or else that of the whole site. The result can be
+// nil, and is valid until the next call that records something.
 func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
 	whole := s.known.Get(key)
 	if whole == nil {
@@ -31,7 +33,8 @@ func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
 	return whole
 }
 
-// Open returns the record for the scope of sub, and adds it if it is new.
+// Open returns the record of the site of sub, or of its section if that has a limit of its own. It
+// adds the record if it is new.
 func (s Sites) Open(sub *Subject, now time.Time) *blocks.Site {
 	known := s.known.Open(sub.Scope.Key, sub.Host, sub.Principal, now)
 	if sub.Scope.Separate != nil {
@@ -40,7 +43,7 @@ func (s Sites) Open(sub *Subject, now time.Time) *blocks.Site {
 	return known
 }
 
-// CountBlocked counts a group once for each site that blocks it.
+// CountBlocked counts the blocked groups of proxies. A group counts once for each site that blocks it.
 func (s Sites) CountBlocked() int { return s.known.CountBlocked() }
 
 // Evictions counts the sites that were forgotten to make room.

@@ -37,7 +37,7 @@ type Options struct {
 	Waiting func(host string) int
 	// IsGone reports whether the proxy with that name and ID has been removed or replaced.
 	IsGone func(name, id string) bool
-	// Trace is nil outside a simulation.
+	// Trace receives the decisions about rejections in a simulation. Otherwise it is nil.
 	Trace blocks.Tracer
 }
 
@@ -76,12 +76,13 @@ type Effects struct {
 	Checks []*blocks.Check
 	// Rates has the learned limits, which the caller must pass to package pacing.
 	Rates []Rate
-	// RefusedIDs names the IDs of vendors that must be given up.
+	// RefusedIDs names the exit IDs of rotating proxies that the caller must take out of use.
 	RefusedIDs []string
-	// RenewID says that the try's vendor exit ID should be given up, unless a request may have to
-	// return to it.
+	// RenewID says that the try's exit ID of a rotating proxy should be replaced with a new one,
+	// unless a redirect or a login may need the same exit again.
 	RenewID bool
-	// MayBeFixed says that the proxy of the try may have ceased to count as rotating.
+	// MayBeFixed says that the proxy of the try, which was assumed to rotate its address, may now
+	// count as having a fixed address again.
 	MayBeFixed bool
 	// Wake says that waiting requests should choose an exit again.
 	Wake bool
@@ -89,7 +90,8 @@ type Effects struct {
 	ReportDue bool
 }
 
-// Rate is a limit that a site or one of its sections has shown.
+// Rate is a rate limit that the gateway has learned from the responses of a site, or of one of its
+// sections.
 type Rate struct {
 	Key   blocks.Key
 	Limit blocks.Limit

@@ -13,9 +13,11 @@ type Subject struct {
 	Principal string
 	Host      string
 	Site      site.Site
-	// Scope is where the evidence is kept. Sites.RecordClass can change it.
+	// Scope names the record in which the evidence is kept: that of the whole site, or of a part
+	// with a limit of its own. Sites.RecordClass can change it.
 	Scope Scope
-	// Crawled is nil unless the request is a part of a crawl.
+	// Crawled is the record of the principal's crawl of the host. It is nil unless the request is a
+	// part of a crawl.
 	Crawled *breadth.Host
 	// Bound says that the request has a session or a login, so that its pages are all fetched
 	// through one exit.
@@ -33,7 +35,8 @@ type Subject struct {
 	VendorID *VendorID
 }
 
-// SiteKey returns the key of the whole site, even if the try belongs to a narrower scope.
+// SiteKey returns the key of the whole site, even if the evidence of the try is kept for only a
+// part of the site (see Scope).
 func (sub *Subject) SiteKey() blocks.Key {
 	return blocks.Key{Namespace: sub.Spec.Namespace, Site: sub.Site.Key}
 }

@@ -22,7 +22,8 @@ type VendorID struct {
 	sites []blocks.Key
 }
 
-// AddSite notes that the site with that key gets evidence about the ID.
+// AddSite notes that the record of the site with that key holds evidence about this exit, so that
+// the evidence can be removed together with the exit.
 func (id *VendorID) AddSite(key blocks.Key) {
 	if len(id.sites) < maxSitesPerID && !slices.Contains(id.sites, key) {
 		id.sites = append(id.sites, key)
@@ -47,10 +48,11 @@ func (s *Store) ForgetID(id *VendorID, name string, proxy *gatewayapi.Proxy) {
 // Renewal says what the next try of a request should find out about the exit IDs of a rotating
 // proxy, after the request's earlier rejections.
 type Renewal struct {
-	// Escapes says that an ID has just met a limit, and that the next try takes a new ID to see
-	// whether that helps.
+	// Escapes says that an exit ID of a rotating proxy has just met the site's rate limit, and that
+	// the next try takes a new ID to see whether that helps.
 	Escapes bool
-	// RejectedNew says that the site has rejected the first request of an ID.
+	// RejectedNew says that the site has rejected the very first request through an exit ID of a
+	// rotating proxy.
 	RejectedNew bool
 }
 
@@ -71,12 +73,14 @@ func servedID(sub *Subject, record *quality.Site, earlier Renewal, now time.Time
 	return Effects{RenewID: isUsedUp || record.Speeds.IsClearlySlow(sub.ExitID), MayBeFixed: earlier.RejectedNew}
 }
 
-// IDRejection is a rejection through an ID of a vendor.
+// IDRejection is a site's rejection of a request that has used an exit ID of a rotating proxy.
 type IDRejection struct {
 	blocks.Rejection
-	// Escaped says that the try has taken a new ID because of Renewal.Escapes.
+	// Escaped says that the try has taken a new exit ID to see whether that avoids the site's limit
+	// (Renewal.Escapes).
 	Escaped bool
-	// KeepsExit says that the request has a session, a login or a redirect to follow.
+	// KeepsExit says that the request must stay on one exit, because it belongs to a session or a
+	// login, or follows a redirect.
 	KeepsExit bool
 	// Load counts the open tries of the proxy.
 	Load int
@@ -112,7 +116,8 @@ func (p *Performance) RejectedID(sub *Subject, r IDRejection, now time.Time) (ne
 	return next, effects
 }
 
-// isUsualForLimits reports whether servers commonly show a rate limit by sign.
+// isUsualForLimits reports whether sign is a kind of response with which servers commonly signal a
+// rate limit.
 func isUsualForLimits(sign site.Sign) bool { return sign.Outcome == site.Limited || sign.Name == "503" }
 
 // mayDependOnAddress reports whether a response with that sign can depend on the address of the exit.

@@ -9,8 +9,8 @@ import (
 // MaxWait bounds Client.Wait.
 const MaxWait = 300 * time.Second
 
-// Client is who makes a request, and what its user name asks for. It does not change once it has
-// been admitted.
+// Client identifies the sender of a request, and has the options that its proxy user name asks for.
+// It does not change once it has been admitted.
 type Client struct {
 	Principal string
 	Password  gatewayapi.Digest

@@ -39,13 +39,16 @@ func (all cooldowns) set(c gatewayapi.Cooldown, now time.Time) {
 
 // HostCooldowns has the cooldowns that apply to one host. It is valid until the next update.
 type HostCooldowns struct {
-	// first has the cooldowns of the first target that covers the host.
+	// first has the cooldowns of the first target (a name under which cooldowns are stored) that
+	// covers the host.
 	first map[owner]policy.Cooldown
-	// others has the cooldowns of any further targets that cover the host, which are rare.
+	// others has the cooldowns of any further targets (names under which cooldowns are stored) that
+	// cover the host. Such further targets are rare.
 	others []map[owner]policy.Cooldown
 }
 
-// CooldownsFor returns the cooldowns that apply to c for host. None applies to a pinned client.
+// CooldownsFor returns the cooldowns that apply to c for host. None applies to a client that is
+// pinned to one proxy.
 func (v *View) CooldownsFor(c *Client, host string) HostCooldowns {
 	if c.Pin != "" {
 		return HostCooldowns{}
@@ -98,8 +101,8 @@ func (p *Proxy) addCooldowns(sum policy.Cooldown, owners map[owner]policy.Cooldo
 	return sum
 }
 
-// CooldownFor returns the sum of the cooldowns that apply to c on e for host. None applies to a
-// pinned client.
+// CooldownFor returns the cooldowns that apply to c on e for host, combined into one. None applies
+// to a client that is pinned to one proxy.
 func (v *View) CooldownFor(c *Client, e Exit, host string, now time.Time) policy.Cooldown {
 	if c.Pin != "" {
 		return policy.Cooldown{}
@@ -108,8 +111,8 @@ func (v *View) CooldownFor(c *Client, e Exit, host string, now time.Time) policy
 	return applying.Of(e, now)
 }
 
-// CooldownOf returns the sum of the cooldowns of p for host. Unlike CooldownFor, it makes no
-// exception for a pinned client.
+// CooldownOf returns the cooldowns of p for host, combined into one. Unlike CooldownFor, it makes
+// no exception for a client that is pinned to one proxy.
 func (v *View) CooldownOf(p *Proxy, host string, now time.Time) policy.Cooldown {
 	applying := v.cooldowns.forHost(host)
 	return applying.Of(Exit{Proxy: p}, now)

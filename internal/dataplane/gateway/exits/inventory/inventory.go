@@ -32,22 +32,24 @@ type Options struct {
 	Transport *transport.Transport
 	Budgets   *accounting.Budgets
 	Sites     *site.Holder
-	// MaxStale is how long the view is used after the operator was last heard from.
+	// MaxStale is how long the gateway keeps using its last known proxies and settings after it
+	// last heard from the operator.
 	MaxStale time.Duration
 	// ReportDue is signalled when something should be reported to the operator without delay.
 	ReportDue timing.Signal
 	// Clock is used only to time the ends of leases.
 	Clock clock.WithDelayedExecution
-	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors. If it is 0,
-	// both are random, so that short runs and several replicas do not all begin with the same exits.
+	// Seed fixes the order in which idle proxies are first used, and the exit IDs that are
+	// generated for rotating proxies. If it is 0, both are random, so that short-lived crawls and
+	// several replicas do not all begin with the same exits.
 	Seed uint64
 
-	// Cut must close the connections under a lease.
+	// Cut is a callback that must close the connections which use the given lease.
 	Cut func(*Lease)
 	// MayHaveExpired is called on a goroutine of its own when a lease may have expired. It must
 	// call Leases.Expire.
 	MayHaveExpired func(*Lease)
-	// Forgotten is called for each exit of a vendor that will never be used again.
+	// Forgotten is called for each exit of a rotating proxy once that exit will never be used again.
 	Forgotten func(*VendorExit)
 }
 
@@ -61,7 +63,8 @@ type Inventory struct {
 	budgets   *accounting.Budgets
 }
 
-// New returns an Inventory that has no exit until it gets a snapshot.
+// New returns an Inventory that has no exit until the operator has sent its first full list of
+// proxies (a snapshot).
 func New(o Options) *Inventory {
 	view, vendor := newView(&o), newVendorExits(&o)
 	return &Inventory{
@@ -162,7 +165,7 @@ func (inv *Inventory) applyProxies(u *gatewayapi.Update, now time.Time) Changes 
 		}
 	}
 
-	inv.transport.DropProxies(leaving) // those proxies would otherwise wait for their idle connections when they stop
+	inv.transport.DropProxies(leaving) // a stopping proxy would otherwise wait for these idle connections
 	return changes
 }
 
@@ -175,7 +178,7 @@ func (inv *Inventory) setBudgets(set *budget.Set, now time.Time) {
 			p.closeStock(inv.transport)
 		}
 	}
-	inv.View.picker.forgetClasses() // the classes count proxies by their coverage
+	inv.View.picker.forgetClasses() // each Class counts its proxies by the Budgets that cover them
 }
 
 // CloseIdle closes the idle connections to the proxies that a Budget covers.

@@ -13,8 +13,8 @@ type LeaseCall struct {
 	client  *Client
 	// session is nil unless the call continues an existing session.
 	session *Session
-	// notices is how many spent exits the operator had announced when the call was made
-	// (VendorExits.notices).
+	// notices is how many notices of exits that must not be used again had come from the operator
+	// when the call was made (VendorExits.notices).
 	notices uint64
 }
 

@@ -23,8 +23,8 @@ const (
 	shortestTTL = 2 * time.Second
 	// expiryMargin is how long before the end of its lease a connection to a capped proxy is closed.
 	expiryMargin = 200 * time.Millisecond
-	// LongestCall is longer than any request for a lease can take. A retired lease is remembered
-	// for that long.
+	// LongestCall is longer than any request for a lease can take. A lease that the operator has
+	// withdrawn is remembered for that long.
 	LongestCall = MaxWait + 2*operatorclient.CallTimeout
 	// maxReleased bounds the releases that are kept while the operator is away.
 	maxReleased = 100_000
@@ -39,10 +39,10 @@ type Lease struct {
 	Exit Exit
 	// Session is nil unless the lease was granted to a session.
 	Session *Session
-	// Selector is the selector with which the session was started.
+	// Selector is the proxy selector, from the client's user name, with which the session was started.
 	Selector string
-	// Served says that the lease has carried something other than rejections. The code that uses
-	// the lease sets this field.
+	// Served says that the lease has carried something other than the site's rejections. The code
+	// that uses the lease sets this field.
 	Served bool
 
 	// session identifies the lease's session. Its id is empty unless this is the current lease of a
@@ -101,8 +101,8 @@ type Leases struct {
 	// pendingCalls has the sessions for which the operator is being asked. A channel is closed when the
 	// operator has responded.
 	pendingCalls map[sessionKey]chan struct{}
-	// retired has the leases that were retired, and when. The response that grants such a lease can
-	// still be on its way.
+	// retired has the IDs of the leases that the operator has withdrawn, and when. The response
+	// that grants such a lease can still be on its way.
 	retired map[string]time.Time
 	// released has the leases that the next report gives back.
 	released []string
@@ -126,7 +126,7 @@ func (all *Leases) Sessions() int { return len(all.sessions) }
 // SessionsOf counts the sessions of a principal.
 func (all *Leases) SessionsOf(principal string) int { return all.perPrincipal[principal] }
 
-// Use counts a try under l.
+// Use increases the count of the open tries that use l.
 func (all *Leases) Use(l *Lease) { l.users++ }
 
 // Unuse undoes Use.
@@ -136,7 +136,7 @@ func (all *Leases) Unuse(l *Lease, now time.Time) {
 	all.DropIfUnused(l)
 }
 
-// DropIfUnused gives l back, unless a try or a session has it.
+// DropIfUnused releases l, unless a try uses it or it is the current lease of a session.
 func (all *Leases) DropIfUnused(l *Lease) {
 	if l.users == 0 && l.session.id == "" {
 		all.forget(l)
@@ -151,7 +151,8 @@ func (all *Leases) Expire(l *Lease, now time.Time) {
 	}
 }
 
-// DisownAll gives every lease back with its last connection.
+// DisownAll detaches every lease from its session, so that each is released when its last
+// connection closes.
 func (all *Leases) DisownAll() {
 	for _, l := range all.byID {
 		all.disown(l)
@@ -186,8 +187,9 @@ func (all *Leases) cutUsers(l *Lease) {
 	}
 }
 
-// doubt marks all leases as needing confirmation, after a gap in the operator's updates. In a new
-// epoch, the operator's ledger knows none of the leases.
+// doubt marks all leases as needing to be checked with the operator before their next use, after a
+// gap in the operator's updates. newEpoch says that the operator has a new ledger, which knows none
+// of the leases.
 func (all *Leases) doubt(newEpoch bool) {
 	for _, l := range all.byID {
 		l.doubted = true
@@ -197,8 +199,8 @@ func (all *Leases) doubt(newEpoch bool) {
 	}
 }
 
-// lose records that l has ended in the operator's ledger. On an uncapped proxy, the lease's
-// connections go on, and its session is restored with the next use.
+// lose records that l has ended in the operator's ledger. If the proxy has no cap on connections,
+// the lease's connections stay open, and its session is restored with the next use.
 func (all *Leases) lose(l *Lease) {
 	l.doubted = true
 	l.granted, l.kept = time.Time{}, time.Time{}

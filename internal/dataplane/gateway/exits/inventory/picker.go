@@ -14,17 +14,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// Beyond these bounds, the picker drops all classes, and rebuilds them as they are used.
+// Beyond these bounds, the picker drops all its cached lists of matching proxies (each a Class),
+// and rebuilds them as they are used.
 const (
-	// maxClasses bounds the number of classes.
+	// maxClasses bounds the number of Class values, each of which has the proxies for one password
+	// and selector.
 	maxClasses = 1024
-	// maxSlots bounds the entries of proxies in all classes. An entry takes 48 bytes.
+	// maxSlots bounds the total number of list entries, of which a proxy has one in each Class that
+	// it matches. An entry takes 48 bytes.
 	maxSlots = 200_000
 )
 
-// picker is an index of the available proxies in the order of policy.PreferRotation, and finds the first
-// uncapped one in constant time. For each class of requests, it keeps the matching proxies in one list
-// per tier and level of load. A proxy joins a list at its end whenever a use begins or ends.
+// picker is an index of the available proxies in the order of policy.PreferRotation, and finds the
+// first uncapped one in constant time. For each combination of password and selector (a Class), it
+// keeps the matching proxies in one list per tier and level of load. A proxy joins a list at its
+// end whenever a use begins or ends.
 type picker struct {
 	proxies map[string]*Proxy
 	classes map[classKey]*Class
@@ -139,7 +143,8 @@ func (k *picker) forgetClasses() {
 	k.classes, k.slots = map[classKey]*Class{}, 0
 }
 
-// class returns the class of a request. Building a new class takes time in proportion to the fleet.
+// class returns the Class of the proxies that both login and the client's selector match. Building
+// a new Class takes time in proportion to the number of proxies.
 func (k *picker) class(login *gatewayapi.Principal, client *Client) *Class {
 	key := classKey{login, client.Selector}
 	c := k.classes[key]
@@ -187,7 +192,8 @@ func (p *Proxy) GiveWay() { p.AddLoad(0) }
 // more, it moves them to the end of the list.
 const passedInPlace = 16
 
-// Class has the proxies that one login and selector match.
+// Class has the proxies that a client may use: those that match both the filter of its password and
+// the selector in its user name.
 type Class struct {
 	login  *gatewayapi.Principal
 	filter gatewayapi.Filter
@@ -205,7 +211,7 @@ func (c *Class) matches(p *Proxy) bool {
 	return c.filter.Matches(&p.Spec.Proxy) && c.login.Matches(&p.Spec.Proxy)
 }
 
-// count adds p to kindCounts if n is 1, and removes it if n is -1.
+// count adds p to the counts of proxies by Kind if n is 1, and removes it if n is -1.
 func (c *Class) count(p *Proxy, n int) {
 	c.version++
 	k := p.kind()
@@ -238,7 +244,8 @@ type TierList struct {
 	buckets []*slot
 	// lowest is an index of buckets below which every list is empty.
 	lowest int
-	// capped has the proxies that only the operator can give out.
+	// capped has the proxies with a cap on connections, which can be used only with a lease from
+	// the operator.
 	capped *slot
 }
 
@@ -285,7 +292,8 @@ func (s *slot) insertBefore(next *slot) {
 
 func (s *slot) unlink() { s.prev.next, s.next.prev = s.next, s.prev }
 
-// HasCapped reports whether the tier has an available proxy that only the operator can give out.
+// HasCapped reports whether the tier has an available proxy with a cap on connections, which can be
+// used only with a lease from the operator.
 func (l *TierList) HasCapped() bool { return l.capped.next != l.capped }
 
 // Pick returns the first uncapped proxy for which usable is true, or nil. It takes a proxy that is
@@ -302,7 +310,8 @@ func (l *TierList) Pick(host string, now time.Time, usable func(*Proxy) bool) (a
 			switch p := s.proxy; {
 			case !usable(p):
 			case !p.Record.Reputation.IsAvoided(host, now):
-				if passed > passedInPlace { // so that the next pick does not pass over them again
+				if passed > passedInPlace {
+					// move the skipped proxies to the end, so that the next pick need not skip them
 					head.unlink()
 					head.insertBefore(s)
 				}
@@ -332,7 +341,7 @@ func (c *Class) Members(tiers policy.Tiers) iter.Seq[*Proxy] {
 	}
 }
 
-// ByTier yields the lists of those tiers, the lowest first.
+// ByTier yields the lists of the available proxies of c in the given tiers, the lowest tier first.
 func (c *Class) ByTier(tiers policy.Tiers) iter.Seq2[policy.Tier, *TierList] {
 	return func(yield func(policy.Tier, *TierList) bool) {
 		for tier := policy.Tier(0); int(tier) < len(c.lists); tier++ {
@@ -343,7 +352,7 @@ func (c *Class) ByTier(tiers policy.Tiers) iter.Seq2[policy.Tier, *TierList] {
 	}
 }
 
-// IsTop reports whether c has never had a proxy above that tier.
+// IsTop reports whether tier is the highest price tier in which c has ever had an available proxy.
 func (c *Class) IsTop(tier policy.Tier) bool { return int(tier) == len(c.lists)-1 }
 
 // Exhausted yields the proxies of c whose vendor's account is exhausted.

@@ -23,9 +23,9 @@ type Proxy struct {
 	// slots is the start of the chain of the proxy's entries in all classes.
 	slots *slot
 	load  int
-	// Tier repeats the Spec, which saves a cache miss per pick.
+	// Tier is a copy of Spec.Tier, which saves a cache miss each time a proxy is picked.
 	Tier policy.Tier
-	// Capped repeats the Spec, which saves a cache miss per pick.
+	// Capped is a copy of Spec.Capped, which saves a cache miss each time a proxy is picked.
 	Capped bool
 	// PerRequest says that the Spec has a price per request. This copy saves a cache miss per pick.
 	PerRequest bool
@@ -39,7 +39,7 @@ type Proxy struct {
 	perGB atomic.Int64
 	// Record is what the gateway's traffic has shown about the proxy.
 	Record evidence.Proxy
-	// Removed says that the view no longer has this instance.
+	// Removed says that the operator has removed this proxy, or has replaced it with a new instance.
 	Removed bool
 	// joined is when the proxy first became available, or zero.
 	joined time.Time
@@ -68,7 +68,7 @@ func newSpec(p gatewayapi.Proxy) *Spec {
 // InPool reports whether the proxy is a member of a pool.
 func (s *Spec) InPool() bool { return strings.HasPrefix(s.Group, gatewayapi.PoolGroup) }
 
-// InList reports whether the proxy is an entry of a list.
+// InList reports whether the proxy comes from a proxy list, such as a vendor's.
 func (s *Spec) InList() bool { return strings.HasPrefix(s.Group, gatewayapi.SourceGroup) }
 
 // Kind has the properties of a proxy that matter to queries about a whole Class. Such a query

@@ -16,15 +16,15 @@ const maxUnleased = 4096
 type Session struct {
 	// Site is the host that the session is for.
 	Site string
-	// Exit is the exit of its latest lease.
+	// Exit is the exit of the session's latest lease.
 	Exit Exit
 	// leaving is the first reason for leaving Exit that was seen since the session last used it. It
-	// is remembered because a replacement can take minutes, and by then a banned proxy would only
-	// appear to be gone.
+	// is remembered because replacing the proxy can take minutes, and by then a banned proxy would
+	// only appear to be gone.
 	leaving gatewayapi.MoveCause
-	// untold is the cause of the last move, until the client has been told of it.
+	// untold is why the session last moved to another exit. It is cleared once the client has been told.
 	untold gatewayapi.MoveCause
-	// served says that a site has served the session.
+	// served says that a site has given the session a normal response.
 	served bool
 	// cookiesInDoubt says that the session has moved to another exit since a request with its
 	// cookies last got a page.
@@ -39,11 +39,11 @@ type Move struct {
 	Cause gatewayapi.MoveCause
 }
 
-// Leaves records why the session must leave its exit, unless it already has a reason. cause can be
-// empty.
+// Leaves records why the session must leave its exit, unless a reason is already recorded. cause
+// can be empty.
 func (s *Session) Leaves(cause gatewayapi.MoveCause) { s.leaving = cmp.Or(s.leaving, cause) }
 
-// Stays undoes Leaves.
+// Stays clears the reason for leaving the exit that Leaves has recorded.
 func (s *Session) Stays() { s.leaving = "" }
 
 // arriveAt makes e the exit of the session. It returns the zero Move if the session had no exit
@@ -61,21 +61,23 @@ func (s *Session) arriveAt(e Exit) Move {
 	return move
 }
 
-// HasMoved notes a move from an exit that only other gateways have used. The session probably has
-// cookies from there.
+// HasMoved notes that the session has moved here from an exit that it has used only through other
+// gateways. The session probably has cookies that the site has set for that exit.
 func (s *Session) HasMoved(cause gatewayapi.MoveCause) {
 	s.untold = cause
 	s.cookiesInDoubt = true
 }
 
-// Untold returns the cause of a move that the client has not been told of, or "".
+// Untold returns why the session has moved to another exit, if the client has not been told of that
+// move. Otherwise it returns "".
 func (s *Session) Untold() gatewayapi.MoveCause { return s.untold }
 
-// Told notes that the client knows of the last move.
+// Told notes that the client has been told of the session's last move to another exit.
 func (s *Session) Told() { s.untold = "" }
 
-// Served notes a normal response through e. provesCookies says that it was a page for a request
-// with cookies.
+// Served notes that the session has got a normal response through e. provesCookies says that the
+// response was a page for a request with cookies, which shows that the site accepts those cookies
+// from e.
 func (s *Session) Served(e Exit, provesCookies bool) {
 	s.served = true
 	if provesCookies && e.ID() == s.Exit.ID() {
@@ -86,8 +88,8 @@ func (s *Session) Served(e Exit, provesCookies bool) {
 // HasCookiesInDoubt reports whether the session's cookies may belong to an address that it has left.
 func (s *Session) HasCookiesInDoubt() bool { return s.cookiesInDoubt }
 
-// unleasedSessions has the sessions whose leases the operator has retired, so that their next lease
-// is known to be a move.
+// unleasedSessions has the sessions whose leases the operator has withdrawn. They are remembered so
+// that the next lease of such a session is recognized as a change of its exit.
 type unleasedSessions struct {
 	byKey fair.LRU[sessionKey, *Session]
 }
@@ -98,7 +100,7 @@ func (all *unleasedSessions) add(key sessionKey, s *Session, ends time.Time) {
 	all.byKey.Trim(key.principal, maxUnleased)
 }
 
-// get returns nil for a session that has ended.
+// get returns the session with that key, or nil if it is unknown or has ended.
 func (all *unleasedSessions) get(key sessionKey, now time.Time) *Session {
 	if s := all.byKey.Get(key); s != nil && s.ends.After(now) {
 		return s

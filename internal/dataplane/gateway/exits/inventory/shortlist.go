@@ -10,34 +10,37 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// maxRechecked bounds the held-back proxies that one search tests again.
+// maxRechecked bounds how many of the proxies that a Shortlist has set aside one search tests again.
 const maxRechecked = 32
 
-// HoldTest reports whether a proxy is held back, and until when. That time is zero if it is not known.
+// HoldTest reports whether a cooldown, a pause or a block keeps requests from a proxy, and until
+// when. That time is zero if it is not known.
 type HoldTest func(*Proxy) (until time.Time, isHeld bool)
 
-// Shortlist has the uncapped proxies of one class and tier for one kind of request. It sets aside
-// those that are held back, so that later searches need not pass over them. A proxy returns at the
-// end of its hold. Because a hold can also be lifted, the held proxies are tested again in turn:
-// each once in timing.Recheck, as far as maxRechecked allows.
+// Shortlist speeds up the search for a proxy where many proxies are held back by cooldowns, pauses
+// or blocks. It has the uncapped proxies of one Class and tier for one kind of request, and sets
+// aside those that are held back, so that later searches need not skip them. A proxy returns at the
+// end of its hold. Because a hold can also be lifted early, the held proxies are tested again in
+// turn: each once in timing.Recheck, as far as maxRechecked allows.
 //
 // A Shortlist can therefore miss a usable proxy, and a caller that finds none must search the
 // TierList. The zero value is ready to use.
 type Shortlist struct {
-	// class is the Class from which the proxies were copied.
+	// class is the Class from which the shortlist's proxies were copied.
 	class *Class
-	// version is the version that class had when the proxies were copied.
+	// version is the value of Class.version when the shortlist copied the proxies of its class.
 	version uint64
 
-	// ready has the proxies that are not known to be held back.
+	// ready has the proxies that searches consider, because no cooldown, pause or block is known
+	// for them.
 	ready []*Proxy
 	// nextReady is the index at which the next search begins.
 	nextReady int
 
 	held heldProxies
-	// nextHeld is the index of the held proxy that is tested next.
+	// nextHeld is the index in held of the next proxy that is tested for whether it can be used again.
 	nextHeld int
-	// rechecked is when held proxies were last tested.
+	// rechecked is when the proxies in held were last tested for whether they can be used again.
 	rechecked time.Time
 }
 
@@ -81,13 +84,14 @@ func (s *Shortlist) recheck(isHeld HoldTest, now time.Time) {
 	}
 }
 
-// release moves the held proxy with that index to the ready ones.
+// release moves the proxy at index i of held back to ready, so that searches consider it again.
 func (s *Shortlist) release(i int) {
 	s.ready = append(s.ready, s.held[i].proxy)
 	heap.Remove(&s.held, i)
 }
 
-// hold moves the ready proxy with that index to the held ones. The last ready proxy takes its place.
+// hold moves the proxy at index i of ready to held, so that searches skip it. The last proxy of
+// ready takes its index.
 func (s *Shortlist) hold(i int, until time.Time) {
 	heap.Push(&s.held, heldProxy{proxy: s.ready[i], until: until})
 	last := len(s.ready) - 1
@@ -95,8 +99,9 @@ func (s *Shortlist) hold(i int, until time.Time) {
 	s.ready = s.ready[:last]
 }
 
-// search yields the ready proxies for which matters and usable are true, and sets aside those that
-// it finds held back. It begins where the last search has stopped, and can yield a proxy twice.
+// search yields the proxies in ready for which matters and usable are true, and sets aside the
+// unusable proxies for which isHeld is true. It begins where the last search has stopped, and can
+// yield a proxy twice.
 func (s *Shortlist) search(matters, usable func(*Proxy) bool, isHeld HoldTest) iter.Seq[*Proxy] {
 	return func(yield func(*Proxy) bool) {
 		for left := len(s.ready); left > 0 && len(s.ready) > 0; {
@@ -122,8 +127,9 @@ func (s *Shortlist) search(matters, usable func(*Proxy) bool, isHeld HoldTest) i
 	}
 }
 
-// Pick returns the least loaded ready proxy that is usable, or nil. It stops at the first idle one,
-// so its time depends on the open tries and not on the fleet.
+// Pick returns the least loaded proxy that is not held back and for which usable is true, or nil.
+// It stops at the first idle proxy, so its time depends on the number of open tries and not on the
+// number of proxies.
 func (s *Shortlist) Pick(usable func(*Proxy) bool, isHeld HoldTest) (best *Proxy) {
 	isBetter := func(p *Proxy) bool { return best == nil || p.load < best.load }
 	for p := range s.search(isBetter, usable, isHeld) {
@@ -135,8 +141,8 @@ func (s *Shortlist) Pick(usable func(*Proxy) bool, isHeld HoldTest) (best *Proxy
 	return best
 }
 
-// Take returns up to most ready proxies that are usable, the least loaded first. The next call
-// begins with other proxies.
+// Take returns up to most proxies that are not held back and for which usable is true, the least
+// loaded first. The next call begins with other proxies.
 func (s *Shortlist) Take(most int, usable func(*Proxy) bool, isHeld HoldTest) (taken []*Proxy) {
 	seen := map[*Proxy]bool{}
 	for p := range s.search(func(p *Proxy) bool { return !seen[p] }, usable, isHeld) {
@@ -152,7 +158,7 @@ func (s *Shortlist) Take(most int, usable func(*Proxy) bool, isHeld HoldTest) (t
 
 type heldProxy struct {
 	proxy *Proxy
-	// until is when the proxy stops being held back, or zero if that is not known.
+	// until is when requests may use the proxy again, or zero if that is not known.
 	until time.Time
 }
 
@@ -174,7 +180,7 @@ func (h *heldProxies) Push(x any) {
 	*h = append(*h, added)
 }
 
-// Pop returns nothing, because release has read the proxy already.
+// Pop removes the last entry and returns nil, because Shortlist.release has read the proxy already.
 func (h *heldProxies) Pop() any {
 	*h = (*h)[:len(*h)-1]
 	return nil

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxIdleExits bounds the idle exits of one principal.
+	// maxIdleExits bounds the unused exits of rotating proxies that are kept for reuse by one principal.
 	maxIdleExits = 4096
 	// followTime is how long an exit is kept after a request, if a redirect or a login may have to
 	// use the same exit again.
@@ -31,7 +31,8 @@ type VendorExit struct {
 	Record evidence.VendorID
 
 	principal string
-	// host is the host that the exit was made for. It is empty for the exit of a session.
+	// host is the target host for which the gateway has created the exit. It is empty for the exit
+	// of a session.
 	host    string
 	expires time.Time
 	// users counts the tries and leases that have the exit.
@@ -39,11 +40,13 @@ type VendorExit struct {
 	state vendorExitState
 	// loss says why the exit was taken out of use while it still had users.
 	loss exitLoss
-	// neededUntil is until when a redirect or a login may return to the exit.
+	// neededUntil is until when the exit is kept because a redirect, or a client that has logged in
+	// to the site, may need the same address again.
 	neededUntil time.Time
 	// reuse says which requests may reuse the exit. It is zero if no other request may.
 	reuse ReuseKey
-	// base is the proxy's Spec from which spec was made.
+	// base is the proxy's Spec from which the field spec was copied. The copy is made again when
+	// the proxy has a new Spec.
 	base *Spec
 	// spec is a copy of base with the credentials for this exit filled in.
 	spec *Spec
@@ -72,7 +75,8 @@ const (
 // IsBroken reports whether e was given up because its connections have failed.
 func (e *VendorExit) IsBroken() bool { return e.loss == broken }
 
-// WasGivenUp reports whether e was given up because of a rejection or a report.
+// WasGivenUp reports whether e was taken out of use because of a site's rejection or a report, and
+// not because its connections have failed.
 func (e *VendorExit) WasGivenUp() bool { return e.loss == givenUp }
 
 // IsUsable reports whether neither the gateway nor the operator has given e up.
@@ -81,7 +85,8 @@ func (e *VendorExit) IsUsable() bool { return e.state == usable }
 // HasExpired reports whether the vendor no longer keeps the address of e.
 func (e *VendorExit) HasExpired(now time.Time) bool { return !e.expires.After(now) }
 
-// KeepForReturn notes that a redirect or a login may soon return to e.
+// KeepForReturn keeps e for followTime, because a redirect, or a client that has logged in to the
+// site, may soon need the same address again.
 func (e *VendorExit) KeepForReturn(now time.Time) { e.neededUntil = now.Add(followTime) }
 
 // ReuseKey is equal for inspected requests that can reuse each other's exits.
@@ -90,7 +95,8 @@ type ReuseKey struct {
 	login    gatewayapi.Digest
 	selector string
 	site     string
-	// session is empty unless the proxy was found to rotate.
+	// session is the client's session. It is empty unless the gateway has found by itself that the
+	// proxy rotates.
 	session string
 }
 
@@ -111,10 +117,10 @@ type VendorExits struct {
 	idle fair.LRU[*VendorExit, bool]
 	// reusable has the same exits as idle, by their ReuseKey and with the most recently used last.
 	reusable map[ReuseKey][]*VendorExit
-	// givenUp has the exits of sessions that this gateway has given up, until the next report
-	// announces them.
+	// givenUp has the exits of sessions that this gateway has taken out of use, until the next
+	// report tells the operator.
 	givenUp []gatewayapi.SpentExit
-	// notices counts the exits that the operator has announced as spent.
+	// notices counts the operator's notices that an exit must not be used again.
 	notices uint64
 }
 
@@ -136,7 +142,7 @@ type Order struct {
 	Reuse ReuseKey
 }
 
-// Make returns a new exit of a rotating proxy. Use must follow.
+// Make returns a new exit of a rotating proxy. The caller must then call Use for it.
 func (all *VendorExits) Make(o *Order, now time.Time) *VendorExit {
 	p, rotation := o.Proxy, o.Proxy.Rotation()
 	return all.add(&VendorExit{
@@ -159,7 +165,7 @@ func (all *VendorExits) Idle(key ReuseKey) iter.Seq2[int, *VendorExit] {
 	return slices.Backward(all.reusable[key])
 }
 
-// Use counts a user of e, which can be nil.
+// Use increases the count of the tries and leases that use e, which can be nil.
 func (all *VendorExits) Use(e *VendorExit) {
 	if e != nil {
 		all.removeIdle(e)
@@ -167,7 +173,8 @@ func (all *VendorExits) Use(e *VendorExit) {
 	}
 }
 
-// useGranted returns the exit that the operator has given a session on p, and counts a user of it.
+// useGranted returns the exit of the rotating proxy p that the operator has granted to a session,
+// and increases its count of users.
 func (all *VendorExits) useGranted(
 	granted *gatewayapi.VendorExit, p *Proxy, principal string, now time.Time,
 ) *VendorExit {
@@ -235,8 +242,8 @@ func (all *VendorExits) Sweep(now time.Time) {
 	}
 }
 
-// GiveUp takes e, which can be nil, out of use because of what this gateway has seen. The operator
-// then moves the session of e, if any.
+// GiveUp takes e, which can be nil, out of use because of what this gateway has seen. If a session
+// uses e, the operator then moves that session to another exit.
 func (all *VendorExits) GiveUp(e *VendorExit) {
 	if e == nil || !e.IsUsable() {
 		return
@@ -277,7 +284,8 @@ func (all *VendorExits) GiveUpIfFixed(p *Proxy) {
 	}
 }
 
-// TakeGivenUp returns the exits of sessions that the next report announces as spent.
+// TakeGivenUp returns and clears the list of sessions' exits that this gateway has taken out of
+// use. The next report tells the operator that they must not be used again.
 func (all *VendorExits) TakeGivenUp() []gatewayapi.SpentExit {
 	givenUp := all.givenUp
 	all.givenUp = nil
@@ -298,7 +306,7 @@ func (all *VendorExits) retire(e *VendorExit, state vendorExitState) {
 	}
 }
 
-// apply takes the exits that the operator has announced as spent out of use.
+// apply takes the exits out of use that, according to the operator's notice s, must not be used again.
 func (all *VendorExits) apply(s gatewayapi.SpentExit) {
 	all.notices++
 	state := spent

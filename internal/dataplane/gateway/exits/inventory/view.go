@@ -127,7 +127,8 @@ func (v *View) Available() int { return v.picker.available }
 // Proxies yields all proxies in no particular order.
 func (v *View) Proxies() iter.Seq[*Proxy] { return maps.Values(v.picker.proxies) }
 
-// ClassOf returns the class of c, which is empty if its password is not valid any more.
+// ClassOf returns the Class with the proxies that c may use. It is empty if the password of c is
+// not valid any more.
 func (v *View) ClassOf(c *Client) *Class {
 	if login := v.LoginOf(c); login != nil {
 		return v.picker.class(login, c)
