@@ -63,8 +63,8 @@ func (g *Gateway) Admit(username, password string, ok bool) (forwardproxy.Route,
 
 	client.run = g.o.Run
 	if client.run == nil && client.runID != "" {
-		// If the stream to epx run has broken, no run is found, and the client is served without a
-		// run.
+		// If the stream to the client's epx run command has broken, Find returns nil, and the
+		// client is served as if it belonged to no such command.
 		client.run = g.runs.Find(client.Principal, client.runID)
 	}
 	if client.run != nil {

@@ -14,8 +14,8 @@ type Stats struct {
 	accounting.Totals
 	// Queued counts the requests that are queued for a site whose rate is limited.
 	Queued int
-	// TotalWait is the total time that earlier requests have spent in those pacing queues. It only
-	// grows.
+	// TotalWait is the total time that earlier requests have spent queued for sites whose rate is
+	// limited. It only grows.
 	TotalWait time.Duration
 	// MemoryUsed is the number of bytes of the memory budget that are in use.
 	MemoryUsed int

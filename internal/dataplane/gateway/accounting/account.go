@@ -12,17 +12,17 @@ import (
 type BudgetAccount struct {
 	mu      sync.Mutex
 	balance budget.Balance
-	// reported says that the gateway has asked the operator for an allowance from this Budget.
+	// reported says that the gateway has asked the operator how much it may spend of this Budget.
 	// Until then, new requests wait and open connections stay open.
 	reported bool
 }
 
-// BudgetStatus is the state of an account at one time.
+// BudgetStatus is the state of the gateway's account of one Budget at one time.
 type BudgetStatus struct {
 	Spec  *budget.Spec
 	At    time.Time
 	State budget.State
-	// Reported says that the operator has been asked for an allowance.
+	// Reported says that the gateway has asked the operator how much it may spend of this Budget.
 	Reported bool
 }
 
@@ -61,7 +61,8 @@ func (a *BudgetAccount) spending(now time.Time) budget.Spending {
 }
 
 // fund applies the operator's response to a report of the spending s: it marks the account as
-// reported, and grants its allowance if there is one. sent is when the report was sent.
+// reported, and grants the account its allowance (the amount that this gateway may spend) if there
+// is one. sent is when the report was sent.
 func (a *BudgetAccount) fund(s budget.Spending, allowances map[string]budget.Allowance, sent time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -86,8 +87,8 @@ func (c *Coverage) all() []*BudgetAccount {
 	return c.accounts
 }
 
-// Closed returns an account that keeps principal from beginning a request, or nil if there is none.
-// It prefers an account whose Budget is spent.
+// Closed returns the account of a Budget that keeps principal from beginning a request, or nil if
+// there is none. It prefers an account whose Budget is spent.
 func (c *Coverage) Closed(principal string, now time.Time) (closed *BudgetAccount) {
 	for _, a := range c.all() {
 		switch s := a.Status(now); {

@@ -23,8 +23,8 @@ type Budgets struct {
 	byID map[string]*budgetEntry
 	// coverages caches each Coverage under the joined IDs of its Budgets.
 	coverages map[string]*Coverage
-	// due says that the Budgets have just changed, so that even a prompt report, which otherwise
-	// leaves them out, must ask for allowances.
+	// due says that the Budgets have just changed, so that even a report that is sent early, which
+	// otherwise leaves the Budgets out, must ask the operator how much the gateway may spend.
 	due bool
 }
 
@@ -135,8 +135,9 @@ func (b *Budgets) Spending(onlyIfDue bool, now time.Time) (all []budget.Spending
 	return all
 }
 
-// Fund applies the allowances from the operator's response to a report. sent is when the report was
-// sent. allowances is nil if there was no response.
+// Fund applies the allowances, which are the amounts that the operator lets this gateway spend of
+// each Budget, from the operator's response to a report. sent is when the report was sent.
+// allowances is nil if there was no response.
 func (b *Budgets) Fund(reported []budget.Spending, allowances map[string]budget.Allowance, sent time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

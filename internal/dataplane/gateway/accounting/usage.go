@@ -38,23 +38,24 @@ type Totals struct {
 	Controls int64
 }
 
-// Usage has the traffic that the operator has not confirmed yet.
+// Usage has the counts of traffic whose receipt the operator has not confirmed yet.
 type Usage struct {
 	// shared reports whether there are several principals.
 	shared func() bool
 
 	mu   sync.Mutex
 	rows map[Key]*gatewayapi.Usage
-	// counts has, for each principal, the number of its rows that name their target.
+	// counts has, for each principal, the number of its usage rows that name their target site.
 	counts fair.Counts
-	// overflow has, for each principal, the number of its other rows.
+	// overflow has, for each principal, the number of its usage rows that name no target, because
+	// the principal had too many rows.
 	overflow fair.Counts
 	// sent has the rows that have been reported to the operator without a response so far. The
 	// operator may have counted them, so they are sent again unchanged and with the same sequence
 	// numbers.
 	sent []gatewayapi.Usage
-	// confirmed counts the rows that the operator has confirmed, which come before the rows in
-	// sent.
+	// confirmed counts the usage rows whose receipt the operator has confirmed. They come before
+	// the rows in the field sent.
 	confirmed uint64
 	till      money.Till
 	totals    Totals
@@ -186,7 +187,8 @@ func (u *Usage) AddTry(key Key, s site.Summary, responded bool) {
 	u.addTryLocked(u.rowLocked(key), s, responded)
 }
 
-// AddControl is like AddTry, but for a control request, which is a request of the gateway's own.
+// AddControl is like AddTry, but for a control request, which the gateway sends by itself to find
+// the cause of a rejection.
 func (u *Usage) AddControl(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -249,14 +251,15 @@ func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bo
 type Request struct {
 	// Ending is what the client got.
 	gatewayapi.Ending
-	// Took is how long the client waited for that ending.
+	// Took is how long the client waited for its response or its error.
 	Took time.Duration
 	// LastTry is how long the last try of the request took.
 	LastTry time.Duration
 	// Blamed says that the last try of the request was passed to AddFailedTry, and so has been
 	// counted against its proxy.
 	Blamed bool
-	// Forbidden says that the URL was found to be the cause of a refusal.
+	// Forbidden says that the site has refused the request because of its URL, and not because of
+	// its exit.
 	Forbidden bool
 	// Inspected says that the request was inspected, so that Took is counted even if the request
 	// failed.

@@ -28,7 +28,8 @@ import (
 )
 
 const (
-	// redirectTime is how long a redirect is remembered.
+	// redirectTime is how long a redirect is remembered, so that the request which follows it uses
+	// the same exit.
 	redirectTime = 10 * time.Second
 	// loginTime is how long the cookie of a login is remembered after its last use.
 	loginTime = time.Hour
@@ -48,7 +49,7 @@ type Stage struct {
 	findings  *findings
 }
 
-// New returns the stage.
+// New returns the stage that keeps related requests on one exit, and passes each request to next.
 func New(c clock.PassiveClock, next pipeline.Stage) *Stage {
 	found := &findings{}
 	return &Stage{

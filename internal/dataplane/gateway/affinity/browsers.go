@@ -106,7 +106,8 @@ func browserEvidence(req *message.Request) evidence {
 	return surelyBrowser
 }
 
-// plainBrowserEvidence is for plain HTTP, where browsers send no Sec-Fetch fields.
+// plainBrowserEvidence returns how sure it is that a browser has sent req over plain HTTP, where
+// browsers send no Sec-Fetch fields.
 func plainBrowserEvidence(req *message.Request) evidence {
 	agent, accept := req.Find("User-Agent"), req.Find("Accept")
 	switch {

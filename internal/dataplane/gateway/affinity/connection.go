@@ -10,17 +10,19 @@ import (
 )
 
 const (
-	// returnsToTie is how many links in a row must be refused through other exits and served
-	// through the connection's last exit before the connection keeps that exit. One is too few,
-	// because some sites refuse requests by chance.
+	// returnsToTie is how many requests for possibly signed URLs in a row must be refused through
+	// other exits and then served through the client connection's last exit before the connection
+	// keeps that exit, on the assumption that its links are signed for it. One is too few, because
+	// some sites refuse requests by chance.
 	returnsToTie = 2
-	// linksPerTest is the number of links after which a client connection that keeps its exit tests
-	// another exit. A false conclusion would otherwise keep a long crawl on a few exits.
+	// linksPerTest is the number of requests for possibly signed URLs after which a client
+	// connection that is kept on one exit tests another exit. A false conclusion that the URLs work
+	// only through that exit would otherwise keep a long crawl on a few exits.
 	linksPerTest = 32
 )
 
-// connection holds the evidence that the links which one client connection requests work only from
-// the address that received them. It is safe for concurrent use.
+// connection holds the evidence that the links which one client connection follows are signed, so that
+// each works only through the exit that fetched the page with the link. It is safe for concurrent use.
 type connection struct {
 	mu sync.Mutex
 	// owner identifies the credentials of the last request. The plain HTTP requests on one
@@ -28,11 +30,12 @@ type connection struct {
 	owner owner
 	// last is the exit that has served the last request.
 	last exits.Ref
-	// returns counts the links in a row that were refused through other exits and then served
-	// through the exit last.
+	// returns counts the requests for possibly signed URLs in a row that the site refused through
+	// other exits, and then served through the exit that this client connection had used last. That
+	// suggests links which are signed for one address.
 	returns int
-	// links counts the links that have been kept on the exit last since another exit was last
-	// tested.
+	// links counts the requests for possibly signed URLs that have been kept on this client
+	// connection's last exit since another exit was last tested.
 	links int
 }
 
@@ -56,8 +59,9 @@ func connectionOf(req *pipeline.Request) *connection {
 	return c
 }
 
-// direct keeps req on the connection's last exit if the connection is tied to that exit. Otherwise,
-// if req is for a link that may be signed, it names that exit as the one to use for a retry.
+// direct keeps req on the exit that the client connection c used last, if the site's links have
+// proved to work only through that exit. Otherwise, if req is for a link that may be signed for one
+// address, it names that exit as the one to use for a retry.
 func (c *connection) direct(req *pipeline.Request, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,7 +23,8 @@ const (
 	// maxOwnCookies bounds the cookies of this replica's logins that are kept for one principal. A
 	// sample is enough, because a Service that splits one login across replicas splits most logins.
 	maxOwnCookies = 16
-	// maxOtherCookies bounds the other cookies of recent requests that are kept for one principal.
+	// maxOtherCookies bounds, for one principal, the cookies of recent requests that are kept
+	// although they belong to no login of this replica.
 	maxOtherCookies = 1024
 	// comparisonTime is how long after its last use a cookie is compared with the cookies of other
 	// replicas. That time covers several reports of both replicas.

@@ -69,27 +69,31 @@ type Host struct {
 	crawl *crawl
 	name  string
 	urls  int
-	// tried is when the last try for the host began.
+	// tried is when the host was last requested, or a try for it last began or ended.
 	tried time.Time
 	// served is when the last page from the host arrived.
 	served time.Time
 	// lackedExits is when a request last left a queue that more exits would have shortened.
 	lackedExits time.Time
-	// givenUp says that a request with the effort Brief has failed at the host.
+	// givenUp says that a request with the effort Brief, which tries only a few exits, has failed
+	// at the host.
 	givenUp bool
-	// exhausted says that such a failed request was free to try other exits.
+	// exhausted says that a request with the effort Brief has failed at the host although it was
+	// free to try other exits.
 	exhausted bool
 	// connected names a proxy that probably has an idle connection to the host, or is empty.
 	connected string
 	// Pending counts the running tries of requests with the effort Brief. The caller updates it.
 	Pending int
-	// Rejected counts the tries of such requests that the host has rejected. The caller updates it.
+	// Rejected counts the tries that the host has rejected, among the requests with the effort
+	// Brief. The caller updates it.
 	Rejected int
 	// Membership says to which hosting platform the host belongs. The caller updates it.
 	Membership platforms.Host
 }
 
-// Request counts a URL that principal has asked of host, and returns the record of that host.
+// Request records that principal has requested one more URL from host, and returns the record of
+// that host.
 func (t *Table) Request(principal, host string, now time.Time) *Host {
 	h := t.Find(principal, host)
 	if h == nil || now.Sub(h.tried) > memory {
@@ -129,8 +133,8 @@ func (t *Table) Sweep(now time.Time) {
 	maps.DeleteFunc(t.work, func(_ string, w work) bool { return now.Sub(w.last) > otherWorkTime })
 }
 
-// Findings returns one finding for each broad crawl in which the gateway has given up on some
-// hosts.
+// Findings returns one finding for each broad crawl (a crawl of many hosts) in which the gateway
+// has given up on some hosts.
 func (t *Table) Findings(now time.Time) (all []gatewayapi.Finding) {
 	for principal, c := range t.crawls {
 		if c.givenUp > 0 && c.isBroad(now) {
@@ -146,7 +150,7 @@ func (t *Table) Findings(now time.Time) (all []gatewayapi.Finding) {
 // Effort says how hard the gateway tries to get a URL.
 type Effort uint8
 
-// The efforts.
+// These are the levels of how hard the gateway tries to get a URL.
 const (
 	// Full finds the cause of each rejection, and waits for as long as the request may.
 	Full Effort = iota
@@ -158,7 +162,7 @@ const (
 	Single
 )
 
-// Effort returns the effort that a URL of h is worth.
+// Effort returns how hard the gateway should try to get a URL of the host h.
 func (h *Host) Effort(now time.Time) Effort {
 	switch {
 	case !h.IsSmall(now), !h.served.IsZero(), h.Membership.IsGuest():
@@ -169,7 +173,7 @@ func (h *Host) Effort(now time.Time) Effort {
 	return Brief
 }
 
-// Platform returns the platform whose pauses apply to h, or nil.
+// Platform returns the hosting platform whose shared rate limit, with its pauses, applies to h, or nil.
 func (h *Host) Platform() *platforms.Platform {
 	if h == nil {
 		return nil
@@ -180,8 +184,8 @@ func (h *Host) Platform() *platforms.Platform {
 // IsNew reports whether only one URL of the host has been requested.
 func (h *Host) IsNew() bool { return h.urls == 1 }
 
-// IsSmall reports whether h is part of a broad crawl, and only a few of its URLs have been
-// requested.
+// IsSmall reports whether h is part of a broad crawl (a crawl of many hosts), and only a few of its
+// URLs have been requested.
 func (h *Host) IsSmall(now time.Time) bool {
 	return h != nil && h.urls <= fewURLs && h.crawl.isBroad(now)
 }
@@ -255,7 +259,7 @@ func (h *Host) Served(now time.Time) {
 // Reach says which exits a request could use.
 type Reach uint8
 
-// The kinds of reach.
+// These values say whether a request was bound to its own exit, or could use any exit.
 const (
 	// OwnExit is the reach of a request that has a session, or that cannot be repeated. The failure
 	// of such a request says little about the other exits.

@@ -10,9 +10,9 @@ const otherWorkTime = time.Minute
 type work struct {
 	// site is the key of the site that served the last page.
 	site string
-	// last is when that page was served.
+	// last is when the principal's latest page was served.
 	last time.Time
-	// other is when any other site last served a page.
+	// other is when a page was last served by any site other than the site that served the latest page.
 	other time.Time
 }
 

@@ -55,7 +55,7 @@ type Stage struct {
 	estimate estimate
 }
 
-// New returns the stage.
+// New returns the cache stage, which passes the requests that it cannot serve to next.
 func New(o Options, next pipeline.Stage) *Stage {
 	return &Stage{o: o, next: next, store: newStore(o.Size, o.Shared)}
 }
@@ -180,7 +180,8 @@ func (s *Stage) collect(req *pipeline.Request, resp *message.Response, f *fill) 
 	e := s.entryOf(req, resp, f)
 	if e == nil {
 		if resp.Status == http.StatusOK {
-			// An error does not mark the URL, because it may be gone with the next request.
+			// Only a 200 marks the URL as not storable, because an error may be gone with the next
+			// request.
 			s.store.markUnstorable(f.key, s.o.Clock.Now())
 		}
 		return resp

@@ -34,7 +34,7 @@ type entry struct {
 	body      *body
 	// group is the group of the proxy that fetched the response.
 	group string
-	// cost is what that fetch cost.
+	// cost is the price of fetching the response through its proxy.
 	cost money.Amount
 
 	audience   audience

@@ -22,11 +22,13 @@ const maxVary = 16
 type terms struct {
 	// vary has the names in the response's Vary field.
 	vary []string
-	// variant is the digest of the values that the request had in those fields.
+	// variant is the digest of the values that the request had in the header fields which the
+	// response's Vary field names.
 	variant digest
 	// generated is when the response had the age 0, by the gateway's clock.
 	generated time.Time
-	// expires is zero for a response that must be revalidated for each request.
+	// expires is when the response stops being fresh. It is zero for a response that must be
+	// revalidated for each request.
 	expires time.Time
 	// arrivedFresh says that the response had not expired when the site last sent or confirmed it.
 	arrivedFresh bool

@@ -35,8 +35,8 @@ type store struct {
 	mu        sync.Mutex
 	resources fair.LRU[key, resource]
 	fetches   map[key]chan struct{}
-	// generations counts the generations of resources that have begun, so that each gets a new
-	// number.
+	// generations is the last number that was given out as a resource's generation, which ties
+	// together the cached resources of one URL.
 	generations uint64
 }
 
@@ -71,8 +71,8 @@ type query struct {
 type lookup struct {
 	// hit is an entry that can be served as it is. The caller must release it.
 	hit *entry
-	// stale is an entry that can be served once the site has confirmed it. The caller must release
-	// it.
+	// stale is a cached response that can be served once the site has confirmed that it is still
+	// current. The caller must release it.
 	stale *entry
 	// awaited is closed when the fetch of another request has ended.
 	awaited <-chan struct{}
@@ -179,7 +179,7 @@ func withVariant(variants []*entry, e *entry) []*entry {
 	return kept
 }
 
-// update stores the fields and terms that a 304 has given a response.
+// update stores the header fields and the terms of reuse that a 304 has given a cached response.
 func (s *store) update(k key, updated entry) {
 	s.replace(k, updated.body, func(stored *entry) *entry {
 		updated.conditions = stored.conditions

@@ -24,10 +24,10 @@ type conditions uint8
 
 const (
 	tagAndDate conditions = iota
-	// onlyDate is for a site that does not recognize its own ETag.
+	// onlyDate revalidates with the date alone. It is for a site that does not recognize its own ETag.
 	onlyDate
-	// noConditions is for a response without a validator, and for a site whose 304 does not match
-	// an unchanged file.
+	// noConditions sends neither the ETag nor the date. It is for a response that has neither, and
+	// for a site whose 304 does not match an unchanged file.
 	noConditions
 )
 
@@ -43,20 +43,22 @@ func validatorOf(resp *message.Head) (v validator) {
 	return v
 }
 
-// firstConditions returns the conditions for a response that has not been revalidated yet.
+// firstConditions returns which parts of v, the ETag or the date, are sent to the site when a
+// response is revalidated for the first time.
 func (v validator) firstConditions() conditions {
 	switch {
 	case v == validator{}:
 		return noConditions
 	case withoutEncoding(v.tag) != v.tag:
-		// Finding out whether Apache recognizes an ETag with an encoding suffix would cost a whole
-		// body.
+		// An ETag with an encoding suffix is treated as if the site had ignored it, because finding
+		// out whether Apache recognizes it would cost a whole body.
 		return v.afterIgnored()
 	}
 	return tagAndDate
 }
 
-// afterIgnored returns the conditions for a site that sends a whole file although its ETag matches.
+// afterIgnored returns which parts of v are still sent to a site that has responded with a whole
+// file although its ETag matched.
 func (v validator) afterIgnored() conditions {
 	if v.modified == "" {
 		return tagAndDate

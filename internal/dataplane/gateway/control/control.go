@@ -165,8 +165,8 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 			return resp.Peek(maxDrained)
 		})
 		if checked.Lacks == 0 || checked.Lacks == c.Had {
-			// If the page lacks other texts than it had, the Site was edited, and the page may
-			// never have had the new text.
+			// The result counts only if the page lacks no expected text, or exactly the texts that it
+			// had before. Otherwise the Site was edited, and the page may never have had the new text.
 			summary = checked
 		}
 	}

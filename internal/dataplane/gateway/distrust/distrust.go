@@ -13,11 +13,11 @@ import (
 const (
 	// leastRejections is how many rejections of the certificate are needed for a finding.
 	leastRejections = 3
-	// memory bounds the time between two rejections that count together. A finding ends when there
-	// has been no rejection for that long.
+	// memory bounds the time between two rejections of the gateway's certificate that count
+	// together. A finding ends when there has been no such rejection for that long.
 	memory = time.Minute
-	// promptDeparture is how soon a client leaves if it rejects a certificate after the handshake.
-	// Browsers keep unused connections for longer.
+	// promptDeparture is the time within which a client disconnects if it rejects a certificate
+	// after the TLS handshake. Browsers keep unused connections for longer.
 	promptDeparture = 5 * time.Second
 )
 
@@ -29,7 +29,8 @@ type Tunnel struct {
 	Opened    time.Time
 }
 
-// Table has one record for each principal. It is safe for concurrent use, and the zero value is empty.
+// Table records, for each principal, how often its clients have rejected the gateway's certificate.
+// It is safe for concurrent use, and the zero value is empty.
 type Table struct {
 	mu          sync.Mutex
 	byPrincipal map[string]*record
@@ -38,9 +39,11 @@ type Table struct {
 type record struct {
 	// accepted is when a client has last sent a request over a new connection.
 	accepted time.Time
-	// alerts counts the certain rejections, in which a client sent a TLS alert.
+	// alerts counts the certain rejections of the gateway's certificate, in which a client sent a
+	// TLS alert.
 	alerts int
-	// departures counts the suspected rejections, in which a client left without a reason.
+	// departures counts the suspected rejections of the gateway's certificate, in which a client
+	// disconnected without giving a reason.
 	departures int
 	first      time.Time
 	last       time.Time
@@ -110,8 +113,9 @@ func (t *Table) AddFindings(report *gatewayapi.Report, now time.Time) {
 			delete(t.byPrincipal, principal)
 		}
 
-		// A client that sends an alert also leaves, so the counts overlap.
-		if isCurrent && max(r.alerts, r.departures) >= leastRejections && len(report.Findings) < gatewayapi.MaxFindings {
+		// A client that sends a TLS alert also disconnects, so the two counts overlap and are not added.
+		if isCurrent && max(r.alerts, r.departures) >= leastRejections &&
+			len(report.Findings) < gatewayapi.MaxFindings {
 			report.Findings = append(report.Findings, gatewayapi.Finding{
 				Namespace: r.example.Namespace, Host: r.example.Host,
 				Principal: principal, Conclusion: gatewayapi.RejectsCA,

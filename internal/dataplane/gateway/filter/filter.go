@@ -18,7 +18,7 @@ type Filter func(*pipeline.Request) *message.Failure
 
 // Options configure the filters.
 type Options struct {
-	// Internal reports whether clients must not ask for an address.
+	// Internal reports whether an address is local or private, and forbidden to clients.
 	Internal func(netip.Addr) bool
 	// HostsOf returns the hosts that a client may reach.
 	HostsOf func(*exits.Client) *hostlist.List

@@ -1,6 +1,7 @@
-// Package losses defines a page and a loss (outcome.go), and remembers which URLs a run has asked
-// for and not got. It keeps whole URLs, whose queries can be secret, so only epx run has a Ledger,
-// and only that user's summary shows it.
+// Package losses defines which requests count as a page and which as a loss (outcome.go), and
+// remembers which URLs the crawler of an epx run command has asked for and not got. It keeps whole
+// URLs, whose queries can be secret, so only epx run has a Ledger, and only the summary for that
+// command's user shows it.
 package losses
 
 import (
@@ -14,12 +15,12 @@ import (
 const (
 	// MaxListed bounds the number of losses whose URLs are kept.
 	MaxListed = 100_000
-	// MaxListedBytes bounds the bytes of those losses.
+	// MaxListedBytes bounds the total bytes of the losses whose URLs are kept.
 	MaxListedBytes = 16 << 20
-	// maxUnlisted bounds the number of further losses that are kept only as hashes.
+	// maxUnlisted bounds the number of losses beyond MaxListed that are kept, only as hashes.
 	maxUnlisted = 1_000_000
-	// apartDivisor divides each limit for the separate list of losses that do not count
-	// (LostApart).
+	// apartDivisor divides each of the Ledger's size limits for the separate list of failures that
+	// do not count against --max-lost (LostApart).
 	apartDivisor = 10
 	// maxUnknownPages bounds the unknown block pages that the Ledger describes. Copies of further
 	// unknown pages still count as losses.
@@ -29,7 +30,8 @@ const (
 	maxHeads = 100_000
 )
 
-// Progress counts the requests of a run whose responses can count as pages.
+// Progress counts the finished requests of an epx run command's crawler whose responses can count
+// as pages.
 type Progress struct {
 	// Waiting counts the requests that have no response yet.
 	Waiting int64
@@ -42,8 +44,8 @@ type Progress struct {
 	Failures int64
 }
 
-// Ledger records the pages and the lost URLs of one run. It is safe for concurrent use. Of its
-// methods, only Report takes long.
+// Ledger records how many pages the crawler of one epx run command has got, and which URLs it has
+// failed to get. It is safe for concurrent use. Of its methods, only Report takes long.
 type Ledger struct {
 	seed maphash.Seed
 
@@ -108,7 +110,7 @@ func NewLedger() *Ledger {
 	}
 }
 
-// identity is what a retry has in common with its first request.
+// identity has the parts of a request by which a client's retry is matched with its first request.
 type identity struct {
 	method string
 	url    string
@@ -246,16 +248,17 @@ func (l *Ledger) UnknownPages() []Copies {
 	return slices.DeleteFunc(slices.Clone(l.unknown), func(c Copies) bool { return c.Responses <= 0 })
 }
 
-// Report describes the URLs that are lost.
+// Report describes the URLs that the client has asked for and not got.
 type Report struct {
 	List
 	// Percent is Count as a percentage of the sum of Count and the pages that the client has got.
 	Percent float64 `json:"percent"`
-	// Other lists the failed requests of a browser that do not count as losses.
+	// Other lists the failed requests of a browser that do not count against --max-lost, such as
+	// requests for images.
 	Other List `json:"other"`
 }
 
-// Report returns the losses so far.
+// Report returns the URLs that the client has failed to get so far.
 func (l *Ledger) Report() Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()

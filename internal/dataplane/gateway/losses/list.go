@@ -6,18 +6,18 @@ import (
 	"slices"
 )
 
-// bounds limit the memory of a list.
+// bounds limit the memory that a list of lost URLs uses.
 type bounds struct {
-	// listed bounds the number of losses whose URLs are kept.
+	// listed bounds the number of losses (requests that got no page) whose URLs are kept.
 	listed int
-	// listedBytes bounds the bytes of those losses.
+	// listedBytes bounds the total bytes of the losses whose URLs are kept.
 	listedBytes int
-	// unlisted bounds the further losses that are kept only as hashes. Beyond that bound, each
-	// failed request counts as a loss, even if a retry succeeds.
+	// unlisted bounds the losses that are kept only as hashes, because there is no room for their
+	// URLs. Beyond that bound, each failed request counts as a loss, even if a retry succeeds.
 	unlisted int
 }
 
-// list has losses by the hash of their request.
+// list has the losses (requests that got no page), keyed by the hash of the request.
 type list struct {
 	most        bounds
 	listed      map[uint64]listing
@@ -71,7 +71,7 @@ func (l *list) remove(key uint64) {
 	delete(l.unlisted, key)
 }
 
-// List describes some lost URLs.
+// List has the number of URLs that the client has failed to get, and those of the URLs that were kept.
 type List struct {
 	Count int64 `json:"count"`
 	// Unlisted is how many of the losses in Count have no entry in URLs.

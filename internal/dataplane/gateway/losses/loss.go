@@ -6,7 +6,8 @@ type Loss struct {
 	URL    string `json:"url"`
 	Method string `json:"method"`
 	Cause  Cause  `json:"cause"`
-	// Status and Error are as in gatewayapi.Ending.
+	// Status is the HTTP status and Error the gateway's error code with which the request ended, as
+	// in gatewayapi.Ending.
 	Status int    `json:"status,omitzero"`
 	Error  string `json:"error,omitzero"`
 }

@@ -48,9 +48,10 @@ type UnknownPage struct {
 // Role says what purpose a request has for its client.
 type Role string
 
-// The roles.
+// These are the purposes that a request can have for its client.
 const (
-	// Document is what a browser navigates to, and every request of a client that is no browser.
+	// Document is the role of a request for a page that a browser navigates to, and of every
+	// request from a client that is not a browser.
 	Document Role = ""
 	// Call is a request that a page's script sends to the page's own site. Pages routinely cancel
 	// such requests.
@@ -81,7 +82,7 @@ func RoleOf(m *message.Request) Role {
 // docs/guides/unattended.md has these rules as a table.
 type Verdict uint8
 
-// The verdicts.
+// These are the ways in which a finished request can count: as a page, as a loss or as neither.
 const (
 	// Page is for the site's real response. A 404 is a real response too.
 	Page Verdict = iota
@@ -89,10 +90,11 @@ const (
 	Lost
 	// LostApart is for a failure that is listed separately, and does not count against --max-lost.
 	LostApart
-	// Unrecognized is for a copy of an UnknownPage. It counts as lost, but its URL is not listed,
-	// because earlier copies have already passed as pages.
+	// Unrecognized is for a copy of a block page that no rule recognizes (UnknownPage). It counts
+	// as lost, but its URL is not listed, because earlier copies have already passed as pages.
 	Unrecognized
-	// Settled is neither a page nor a loss, and leaves nothing to fetch again.
+	// Settled is for a request that counts neither as a page nor as a loss, and leaves nothing to
+	// fetch again.
 	Settled
 )
 
@@ -103,13 +105,14 @@ func (o *Outcome) Verdict() Verdict {
 	hasFailed := o.HasFailed()
 	switch {
 	case gatewayapi.IsRefusal(o.Error):
-		// The URL is refused, so an earlier failure for it, such as robots_unavailable, does not
-		// matter.
+		// The gateway refuses the URL, so an earlier failure for it, such as robots_unavailable,
+		// does not matter.
 		return Settled
 	case o.Overtaken:
 		return Settled
 	case o.lacksRobotsFile() && (hasFailed || o.Unknown != nil):
-		// RFC 9309 takes any 4xx to mean that there are no rules.
+		// A missing robots.txt is no loss, because RFC 9309 takes any 4xx to mean that there are no
+		// rules.
 		return Settled
 	case hasFailed && counts:
 		return Lost

@@ -16,12 +16,13 @@ type clientErrors struct {
 	// missing counts the pages with the status 404 or 410, except pages that a Site's rule has
 	// accepted.
 	missing int64
-	// rejected counts the pages with any other 4xx status, except pages that a Site's rule has
-	// accepted.
+	// rejected counts the pages with a 4xx status other than 404 and 410, except pages that a
+	// Site's rule has accepted.
 	rejected int64
 }
 
-// clientErrorsOf describes a number of pages that have the same status and rule.
+// clientErrorsOf returns the counts of 4xx pages for a number of pages that have the same status
+// and have matched the same rule of a Site.
 func clientErrorsOf(status int, rule string, pages int64) clientErrors {
 	switch {
 	case !isClientError(status):
@@ -48,7 +49,7 @@ type statuses struct {
 	total clientErrors
 	// serving has the hosts that have sent a 2xx or 304, and whose 404s are therefore believed.
 	serving map[uint64]struct{}
-	// doubtful counts the responses with 404 or 410 of each host that is not in serving.
+	// doubtful counts the responses with 404 or 410 of each host that has not sent a 2xx or 304 yet.
 	doubtful map[uint64]int64
 }
 

@@ -22,7 +22,8 @@ type Requests struct {
 
 	mu       sync.Mutex
 	reserved fair.Counts
-	// queues has the waiters of each principal, the oldest first. No queue is empty.
+	// queues has the requests of each principal that wait for memory, the oldest first. No queue is
+	// empty.
 	queues map[string]*list.List
 }
 
@@ -54,7 +55,7 @@ func (r *Requests) Reserve(ctx context.Context, principal string, cost int, clie
 	return false
 }
 
-// waiter is a queued request. The mutex of Requests guards it.
+// waiter is a request that is queued for memory. The mutex of Requests guards it.
 type waiter struct {
 	principal string
 	cost      int

@@ -185,7 +185,7 @@ func (c *Client) Pace(ctx context.Context, req *gatewayapi.PaceRequest) ([]gatew
 	return resp.Sites, nil
 }
 
-// Report sends a report.
+// Report sends the gateway's report to the operator, and returns the operator's response.
 func (c *Client) Report(ctx context.Context, r *gatewayapi.Report) (*gatewayapi.ReportResponse, error) {
 	var resp gatewayapi.ReportResponse
 	return &resp, c.post(ctx, c.control, gatewayapi.ReportPath, 0, r, &resp)

@@ -120,7 +120,7 @@ func (c *Client) watch(
 	for snapshot := true; ; snapshot = false {
 		var u gatewayapi.Update
 		if err := json.UnmarshalDecode(decoder, &u); err != nil || u.Epoch == "" || snapshot && u.Settings == nil {
-			// The decoder's error can quote a password.
+			// The decoder's error is left out, because it can quote a password.
 			return errors.Join(errors.New("the stream of updates ended or is not valid"), context.Cause(ctx))
 		}
 

@@ -50,7 +50,8 @@ func (h *History) hash(method, address, path string) uint64 {
 	return maphash.Comparable(h.seed, [...]string{method, address, path})
 }
 
-// Describe returns the traits of a request that a client has just sent.
+// Describe returns the traits of a request that a client has just sent, which show whether it
+// belongs to a user or to an exchange of several requests.
 func (h *History) Describe(principal string, req *message.Request, now time.Time) Traits {
 	t, url := traitsOf(req), h.hash(req.Method, req.Address, req.Path)
 	h.mu.Lock()
@@ -123,9 +124,10 @@ type generations struct {
 	// current has the members of the newer generation, each with the Unix time in milliseconds at
 	// which it was last added.
 	current map[uint64]int64
-	// previous has the members of the older generation in the same form.
+	// previous has the members of the older generation, each with the Unix time in milliseconds at
+	// which it was last added.
 	previous map[uint64]int64
-	// since is when the generation in current began.
+	// since is when the map current, which has the newer generation of members, was started.
 	since time.Time
 }
 

@@ -132,7 +132,8 @@ func (t *Traits) MayBeSigned() bool { return t.url.isRandom || t.url.hasCredenti
 // waiting for the site's response.
 type Overlap uint8
 
-// The values of Overlap.
+// These are the rules for when a second try of a request may be sent, from the strictest to the
+// most liberal.
 const (
 	// Never allows no second try. The request waits for the first try, however long that takes.
 	Never Overlap = iota
@@ -152,7 +153,8 @@ const (
 // that a site must tolerate a second try by then anyway.
 const LatePatience = 10 * time.Second
 
-// Allowed reports whether two tries may be at the site at once, sooner or later.
+// Allowed reports whether a second try of a request may be sent while the first try is still
+// running, either promptly or after a delay.
 func (o Overlap) Allowed() bool { return o >= Late }
 
 // AllowedAfter reports whether a second try may be sent beside a first try that has been running
@@ -166,13 +168,14 @@ func (o Overlap) AllowedAfter(running time.Duration) bool {
 func (t *Traits) Overlap(keepsExit bool) Overlap {
 	switch {
 	case t.purpose == forEvents:
-		// A duplicate can break a long poll.
+		// A second try at the same time can break a long poll.
 		return Never
 	case t.purpose == forStaticFile:
 		// A static file is the same for everybody, and its page does not load without it.
 		return Prompt
 	case t.hasCredentials, t.url.hasCredentials, t.Repeated:
-		// A duplicate is unsafe, because each request may take the next batch of a cursor.
+		// A second try at the same time is unsafe, because each request may take the next batch of
+		// a cursor.
 		return CutIfFlaky
 	case keepsExit:
 		return Cut
@@ -188,7 +191,8 @@ func (t *Traits) Overlap(keepsExit bool) Overlap {
 // control request or for a page check.
 type Refetch uint8
 
-// The values of Refetch.
+// These are the rules for whether the gateway may fetch a page again on its own, from the strictest
+// to the most liberal.
 const (
 	NoRefetch Refetch = iota
 	// AsLastChoice is for a URL with a random part, which may work only once. The exit that has
@@ -202,11 +206,12 @@ const (
 	AsSent
 )
 
-// IsRoutine reports whether the page may be fetched again as soon as there is a reason.
+// IsRoutine reports whether the gateway may fetch the page again whenever it has a reason, and not
+// only as a last choice.
 func (r Refetch) IsRoutine() bool { return r >= WithoutLogin }
 
-// Refetch returns the rule for fetching the page again. In addition to that rule, the page of a
-// session or a login may be fetched only through the exit of that session or login.
+// Refetch returns whether the gateway may fetch the request's page again on its own. In addition to that
+// rule, the page of a session or a login may be fetched only through the exit of that session or login.
 func (t *Traits) Refetch() Refetch {
 	isPersonal := t.hasCookies || t.hasCredentials
 	switch {

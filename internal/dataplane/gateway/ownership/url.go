@@ -43,8 +43,8 @@ const (
 	// randomLength is how many characters of a URL in a row are examined to decide whether they are
 	// random.
 	randomLength = 16
-	// leastChanges is how many changes between digits, small letters and capitals make those
-	// characters count as random. A random token has about seven, and words have next to none.
+	// leastChanges is how many changes between digits, small letters and capitals make randomLength
+	// characters of a URL count as random. A random token has about seven, and words have next to none.
 	leastChanges = 4
 )
 
@@ -74,8 +74,8 @@ func classOf(c byte) characterClass {
 
 // hasRandomPart reports whether url has a UUID, or 16 or more random characters.
 func hasRandomPart(url string) bool {
-	// changes has a bit for each of the last randomLength characters, which is set if the
-	// character's class counts as a change.
+	// changes has a bit for each of the last randomLength characters, which is set if the character
+	// counts as a change between digits, small letters and capitals.
 	var changes uint16
 	length, previous := 0, separator
 	for i := range len(url) {

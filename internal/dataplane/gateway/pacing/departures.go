@@ -12,11 +12,11 @@ const (
 	// maxImpatientCrawls limits the number of crawls for which departures (clients that disconnect
 	// while they wait) are remembered. Each crawl takes at most 2 KiB.
 	maxImpatientCrawls = 2000
-	// If a client disconnects after its request has had its turn, the queue is taken to be the
+	// If a client disconnects after its request has left the pacing queue, the queue is taken to be the
 	// cause only if the request has spent more than leastWaitShare of its total time in the queue.
 	leastWaitShare = 0.1
-	// cutPageFactor estimates how long a page would have taken if its client had not disconnected:
-	// the time from the turn to the disconnection is multiplied by this factor.
+	// cutPageFactor estimates how long a page would have taken if its client had not disconnected: the
+	// time from when the request could be sent until the disconnection is multiplied by this factor.
 	cutPageFactor = 2
 	// loadPeriod is roughly the period over which a queue's load is measured for the advice to the
 	// user.
@@ -48,12 +48,14 @@ type impatientCrawl struct {
 
 // load is how long the queue of a crawl is, and how fast it moves.
 type load struct {
-	// since is the start of the period in which turns are counted.
+	// since is the start of the period in which the field turns counts the requests that were let go.
 	since time.Time
-	// turns counts the turns that the crawl was granted in the period that starts at since.
+	// turns counts the crawl's queued requests that were let go in the period that starts at the
+	// field since.
 	turns float64
-	// rate is the crawl's turns per second at the time when a client last disconnected. It is not
-	// updated in between, so that it does not fall once the crawl has ended.
+	// rate is how many of the crawl's queued requests were let go per second at the time when a
+	// client last disconnected. It is not updated in between, so that it does not fall once the
+	// crawl has ended.
 	rate        float64
 	mostWaiting int
 }
@@ -77,7 +79,8 @@ func (l *load) measure(waiting int, now time.Time) {
 func (d *departures) add(r *Request, waiting int, now time.Time) {
 	age := now.Sub(r.Received)
 	if r.Received.IsZero() || age < tolerance {
-		// A client that closes the sending half of its connection seems to disconnect at once.
+		// The disconnection is ignored, because a client that closes only the sending half of its
+		// connection also seems to disconnect at once.
 		return
 	}
 
@@ -94,8 +97,8 @@ func (d *departures) add(r *Request, waiting int, now time.Time) {
 	}
 }
 
-// addAfterTurn is like add, for a request whose client has disconnected after the request had its
-// turn. The argument turn is the time of that turn.
+// addAfterTurn is like add, for a request whose client has disconnected after the request had left
+// the queue to be sent. turn is when it was allowed to be sent.
 func (d *departures) addAfterTurn(r *Request, turn time.Time, waiting int, now time.Time) {
 	if turn.Sub(r.Arrived).Seconds() > leastWaitShare*now.Sub(r.Received).Seconds() {
 		d.add(r, waiting, now)
@@ -115,13 +118,13 @@ func (d *departures) addTurn(r *Request) {
 	}
 }
 
-// candidate is the request that gets the next turn of its line.
+// candidate is the request that is sent next from its queue.
 type candidate struct {
 	*ticket
 	hasTimeLeft bool
 }
 
-// next chooses the request of ln that gets a turn which comes after delay. It chooses the first
+// next chooses the request in the queue ln that may be sent after delay. It chooses the first
 // request whose page can still arrive before its client times out. If there is no such request, it
 // chooses the newest.
 func (d *departures) next(ln *line, delay time.Duration, now time.Time) candidate {
@@ -139,9 +142,9 @@ func (d *departures) next(ln *line, delay time.Duration, now time.Time) candidat
 	return candidate{newest, false}
 }
 
-// compare orders the lines of a site by their candidates, with the rule that departures.next uses
-// within a line: requests with enough time left come first, the oldest first, and the other
-// requests follow, the newest first.
+// compare orders the queues of a site by the request that each would send next, with the rule that
+// departures.next uses within a queue: requests with enough time left before their client's timeout
+// come first, the oldest first, and the other requests follow, the newest first.
 func (c candidate) compare(other candidate) int {
 	switch {
 	case c.hasTimeLeft && other.hasTimeLeft:

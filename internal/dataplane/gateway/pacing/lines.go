@@ -20,8 +20,8 @@ const (
 	// pacedRetention is how long a site without waiting requests is remembered. It is short,
 	// because only a site with a learned rate needs to be remembered for longer.
 	pacedRetention = time.Minute
-	// learningRetention is how long a site without waiting requests is remembered if it has a
-	// learned rate.
+	// learningRetention is how long a site without waiting requests is remembered if a rate has
+	// been learned from its rate limits.
 	learningRetention = time.Hour
 	// rememberedFor is for how long the gateway offers a site's learned rate to a newly elected
 	// operator. After that time, the previous operator would have forgotten the unused rate too.
@@ -66,10 +66,10 @@ type pacedSite struct {
 	// aloneShare is the fraction of the site's rates that the gateway uses while it paces the site
 	// without the operator. It is 0 otherwise.
 	aloneShare float64
-	// exitBound says that more exits would shorten the wait.
+	// exitBound says that more exits would shorten the wait of the site's queued requests.
 	exitBound bool
-	// isBacklogged says that the last call for turns has left at least one request that could not
-	// be sent at once.
+	// isBacklogged says that the operator's last response about pacing has left at least one
+	// request that could not be sent at once.
 	isBacklogged bool
 }
 
@@ -80,12 +80,12 @@ type line struct {
 	site      *pacedSite
 	principal string
 	tickets   list.List
-	// offered lists the exits that were offered to the operator in the last call for turns for this
-	// line.
+	// offered lists the exits that were offered to the operator when it was last asked when the
+	// requests in this queue may be sent.
 	offered []Exit
 }
 
-// ticket is the place of a request in its line.
+// ticket is the place of a request in its pacing queue.
 type ticket struct {
 	*Request
 	// done is closed when the field turn has been set. From then on, the field line is nil.
@@ -211,8 +211,8 @@ func (all *pacedSites) waitingIn(crawl crawlKey) (waiting int) {
 	return waiting
 }
 
-// sort orders lines by priority: if several lines could take the same turn, the first of them
-// should get it.
+// sort orders the queues of one site by priority: if several of them could use the same turn to
+// send a request, the first should get it.
 func (all *pacedSites) sort(lines []*line, now time.Time) {
 	candidates := make([]candidate, len(lines))
 	for i, ln := range lines {
@@ -224,8 +224,8 @@ func (all *pacedSites) sort(lines []*line, now time.Time) {
 	}
 }
 
-// serve gives turns to the requests of ln. learned is the learned rate at which the turns were
-// granted, or 0.
+// serve gives turns (a time and an exit) to the requests in the queue ln. learned is the site's
+// learned rate at which the turns were granted, or 0.
 func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, learned float64, now time.Time) {
 	for len(turns) > 0 && ln.tickets.Len() > 0 {
 		delay := turns[0].After.Duration()

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// askGap is the minimum time between two calls for turns.
+	// askGap is the minimum time between two calls that ask the operator when queued requests may
+	// be sent.
 	askGap = 5 * time.Millisecond
-	// askPeriod is the minimum time between two calls about a line that has not got enough turns
-	// for its requests.
+	// askPeriod is the minimum time between two calls to the operator about a queue in which not
+	// all requests were allowed to go.
 	askPeriod = 50 * time.Millisecond
 	// retryTime limits for how long a failed call to the operator is repeated. It is half of the
 	// time that a tunnel waits by default.
@@ -49,14 +50,15 @@ type round struct {
 	request gatewayapi.PaceRequest
 	sites   []*pacedSite
 	lines   [][]*line
-	// partial says, for each site, that one of its lines can use more exits than this round has
-	// offered to the operator. The next round offers those exits.
+	// partial says, for each site, that one of its queues can use more exits than this call has
+	// offered to the operator. The next call offers those exits.
 	partial []bool
-	// alone says that the gateway grants the turns of this round itself, without the operator.
+	// alone says that the gateway decides by itself, without the operator, when the queued requests
+	// of this round may be sent.
 	alone bool
 }
 
-// Run grants turns to the queued requests until ctx ends.
+// Run lets the queued requests go at the pace that their sites allow, until ctx ends.
 func (q *Queue) Run(ctx context.Context) {
 	p := &pacer{q: q}
 	for ctx.Err() == nil {
@@ -76,8 +78,9 @@ func (q *Queue) Run(ctx context.Context) {
 	}
 }
 
-// compose returns a round with the sites for which it is time to ask for turns. next is when the
-// next round is due, or zero if no request is waiting.
+// compose returns a round, which is one call to the operator, with the sites for which it is time
+// to ask when their queued requests may be sent. next is when the next round is due, or zero if no
+// request is waiting.
 func (p *pacer) compose() (r *round, next time.Time) {
 	q := p.q
 	q.mu.Lock()
@@ -96,8 +99,9 @@ func (p *pacer) compose() (r *round, next time.Time) {
 	return r, next
 }
 
-// addSiteLocked adds the lines of s to r, and returns how many it has added. If a line has no
-// usable exit, its requests are removed from the queue with the result Unsuited.
+// addSiteLocked adds the queues (lines) of the site s to the call r to the operator, and returns
+// how many it has added. If a line has no usable exit, its requests are removed from the queue with
+// the result Unsuited.
 func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	var lines []*line
 	var counts fair.Counts
@@ -130,7 +134,7 @@ func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	stated := p.q.o.Sites.Index().Find(s.key.Namespace, s.host).RateLimit()
 	if _, isPlatform := site.ParsePlatformKey(s.key.Site); isPlatform || site.IsLoginKey(s.key.Site) {
 		// The rate that a Site states is enforced in a separate queue, so it does not apply to the
-		// queue of a platform or a login.
+		// queue of a hosting platform or of a login.
 		stated = site.RateLimit{}
 	}
 
@@ -173,8 +177,8 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 	return d
 }
 
-// ask returns the turns for r. It gets them from the operator, or else grants them itself from the
-// gateway's own share of the rates.
+// ask returns the turns (a time and an exit) for the queued requests in r. It gets them from the
+// operator, or else grants them itself from the gateway's own share of the sites' rates.
 func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 	sent := p.q.o.Clock.Now()
 	if !r.alone {
@@ -204,10 +208,10 @@ func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 	return turns
 }
 
-// askOperator asks the operator for turns. It repeats a failed call while the operator may be
-// giving a site's whole rate to other gateways, because turns from this gateway's own share would
-// come on top of that rate. A gateway that already paces by itself calls only once, so that a
-// lasting fault stalls the gateway only once.
+// askOperator asks the operator when the queued requests may be sent. It repeats a failed call
+// while the operator may be giving a site's whole rate to other gateways, because requests that
+// this gateway paced by itself would come on top of that rate. A gateway that already paces by
+// itself calls only once, so that a lasting fault stalls the gateway only once.
 func (p *pacer) askOperator(ctx context.Context, r *round) ([]gatewayapi.SiteTurns, error) {
 	clock := p.q.o.Clock
 	began := clock.Now()
@@ -248,7 +252,7 @@ func (p *pacer) handover(s *pacedSite) pace.Handover {
 	return h
 }
 
-// settle hands the granted turns to the requests that wait in the lines of r.
+// settle hands the turns (a time and an exit) that were granted in the round r to the queued requests.
 func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 	q := p.q
 	q.mu.Lock()

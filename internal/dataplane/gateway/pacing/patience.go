@@ -20,8 +20,8 @@ const (
 
 	maxTimeouts  = 16
 	maxPageTimes = 32
-	// slowPercentile is the percentile of recent page times that a request must have left before
-	// its client's timeout in order to get a turn.
+	// slowPercentile is the percentile of recent page times that a queued request must have left
+	// before its client's timeout, or else other requests are sent before it.
 	slowPercentile = 90
 	// Where the time of a page cannot be measured, as in a tunnel, a page is assumed to take half
 	// of the client's timeout, but at most longestAssumedPage.
@@ -101,7 +101,7 @@ func (p *patience) expire(now time.Time) {
 	})
 }
 
-// timeForPage returns how long before the client timeout t a request must have its turn, so that
+// timeForPage returns how long before the client timeout t a queued request must be sent, so that
 // its page arrives in time.
 func (p *patience) timeForPage(t timeout) time.Duration {
 	if len(p.pageTimes) == 0 {

@@ -26,7 +26,8 @@ const maxLimits = 64
 
 // Options configure a Queue. None of the functions may call the Queue.
 type Options struct {
-	// Ask gets turns from the operator.
+	// Ask asks the operator for turns, which say when and through which exit queued requests may be
+	// sent.
 	Ask   func(context.Context, *gatewayapi.PaceRequest) ([]gatewayapi.SiteTurns, error)
 	Sites *site.Holder
 	// Shared reports whether there are several principals.
@@ -34,8 +35,8 @@ type Options struct {
 	Clock  clock.Clock
 }
 
-// Queue holds the requests for paced sites until their turns come. It is safe for concurrent use.
-// Requests get turns only while Run is running.
+// Queue holds the requests for sites with a limited rate until they may be sent. It is safe for
+// concurrent use. Requests are let go only while Run is running.
 type Queue struct {
 	o      Options
 	poller *timing.Poller
@@ -44,7 +45,7 @@ type Queue struct {
 	// learned buffers the rate limits that were passed to Learn and have not been added to sites
 	// yet.
 	learned chan limit
-	// totalWait is the time that requests have waited for their turns.
+	// totalWait is the sum of the times that requests have waited in the pacing queues.
 	totalWait atomic.Int64
 
 	mu    sync.Mutex
@@ -82,9 +83,8 @@ type Exit struct {
 // Line identifies a queue within a site. Requests that can use the same exits have equal Lines.
 type Line struct {
 	Login gatewayapi.Digest
-	// Exit is the ID of the only exit that the line's requests may use. If it is empty, they may
-	// use the proxies that match Selector and are in Tier, except for the proxies listed in
-	// Without.
+	// Exit is the ID of the only exit that the requests in this queue may use. If it is empty, they may
+	// use the proxies that match Selector and are in Tier, except for the proxies listed in Without.
 	Exit string
 	// Vendor is the ID of the rotating proxy whose exit the line uses, or empty, as in
 	// gatewayapi.Line.
@@ -101,16 +101,17 @@ type Line struct {
 	Priority Priority
 }
 
-// Priority puts requests into separate lines when different exits are usable for them.
+// Priority puts the requests for one site into separate queues when different exits are usable for them.
 type Priority uint8
 
-// The priorities.
+// These are the priorities of the requests that are queued for a site.
 const (
 	// Regular is the priority of most requests.
 	Regular Priority = iota
 	// Retry is for a request that the site has already rejected.
 	Retry
-	// LastResort is for a request that may use an exit which is otherwise held back from the site.
+	// LastResort is the priority of a request that may use an exit which is otherwise held back
+	// from the site.
 	LastResort
 	// SecondTry is for a try that runs while another try of the same request is still open. Such a
 	// try is never used to test an exit.
@@ -120,7 +121,7 @@ const (
 	Control
 )
 
-// Request asks for a turn.
+// Request asks for a turn, which is a time and an exit at which a request for a paced site may be sent.
 type Request struct {
 	Site      blocks.Key
 	Host      string
@@ -161,8 +162,8 @@ type Turn struct {
 	Learned float64
 }
 
-// Receipt identifies a granted turn for Finish. The zero value stands for a request that has had no
-// turn.
+// Receipt identifies a request's permission to be sent (its turn), and is passed to Finish when the
+// request ends. The zero value stands for a request that has had no turn.
 type Receipt struct {
 	request *Request
 	at      time.Time
@@ -171,7 +172,7 @@ type Receipt struct {
 // Result says why a request has left the queue.
 type Result uint8
 
-// The results.
+// These are the reasons why a request leaves the queue.
 const (
 	// Unsuited means that no exit suits the request any more.
 	Unsuited Result = iota
@@ -179,13 +180,13 @@ const (
 	// MoveUp means that the turn would come after the deadline, and that more exits would help, so
 	// the request should move to a higher tier of proxies.
 	MoveUp
-	// TooLate means that the turn would come after the request's deadline.
+	// TooLate means that the request could only be sent after its deadline.
 	TooLate
 )
 
-// Applies reports whether a request for a site must wait for a turn. A rate that the Site states
-// applies to every request. A rate that was learned from the site's rate limits applies only to
-// inspected requests.
+// Applies reports whether a request for a site must queue for a turn, which is a time and an exit
+// at which it may be sent. A rate that the Site states applies to every request. A rate that was
+// learned from the site's rate limits applies only to inspected requests.
 func (q *Queue) Applies(key blocks.Key, stated site.RateLimit, inspected bool) bool {
 	if stated != (site.RateLimit{}) || !inspected {
 		return stated != site.RateLimit{}
@@ -197,8 +198,8 @@ func (q *Queue) Applies(key blocks.Key, stated site.RateLimit, inspected bool) b
 	return s != nil && s.learning
 }
 
-// LacksExits reports whether the requests for a site have to wait for their turns, and more exits
-// would shorten that wait.
+// LacksExits reports whether the requests for a site are queued because its rate is limited, and
+// more exits would shorten their wait.
 func (q *Queue) LacksExits(key blocks.Key) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -226,8 +227,8 @@ func (q *Queue) Await(ctx context.Context, r *Request, left func() bool) Turn {
 	return k.turn
 }
 
-// Finish records that the request that was granted the given turn has just ended, either with its
-// whole response or because its client has disconnected.
+// Finish records that the request which left the queue with the receipt turn has just ended, either
+// with its whole response or because its client has disconnected.
 func (q *Queue) Finish(turn Receipt, clientLeft bool) {
 	r := turn.request
 	if r == nil {

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// turnWait is how long a request of a page check may be queued at a paced site.
+	// turnWait is how long a request that checks for a block page may be queued at a paced site.
 	turnWait = time.Minute
-	// fetchTime is how long a request of a page check may take in all.
+	// fetchTime is how long a request that checks for a block page may take in all.
 	fetchTime = 90 * time.Second
 )
 
@@ -32,18 +32,18 @@ type check struct {
 	filters pipeline.Filters
 	// earlier is the sample whose page the check requests. It is an element of samples.
 	earlier *sample
-	// samples has the samples of the host's other groups.
+	// samples has the sample pages from the host's groups of responses other than the suspected group.
 	samples []*sample
-	// everywhere says that the crawl has lately got nothing but the suspected page.
+	// everywhere says that the crawl has lately got nothing but the suspected block page.
 	everywhere bool
-	// repeats is the unknown page for which this check repeats an earlier check. It is nil for a
-	// first check.
+	// repeats is the unknown block page for which this check repeats an earlier check. It is nil
+	// for a first check.
 	repeats *unknownPage
 	// sent counts the requests that the check has sent so far.
 	sent int
 }
 
-// cost returns how many requests c can need.
+// cost returns how many requests to the site the check c can need.
 func (c *check) cost() int {
 	if c.earlier.hadLogin() {
 		return 2
@@ -80,7 +80,8 @@ func (s *Stage) run(c *check) *gatewayapi.Page {
 		return nil
 	}
 	if pageOf(&c.earlier.response, c.earlier.body).text == c.page.text {
-		// The earlier page already had the same text, and only its size was different.
+		// The sample page already had the suspected text when it was first served, and only its
+		// size was different.
 		return nil
 	}
 	if c.earlier.hadLogin() && s.mayLackLogin(c) {
@@ -109,9 +110,9 @@ func (s *Stage) mayLackLogin(c *check) bool {
 	return status == 0 || other.text == c.page.text
 }
 
-// fetch requests the earlier page through the given exit. The request is pinned to that exit, so it
-// is paced and billed, is never repeated, and is no evidence against the exit. The status is 0 if
-// there was no normal response.
+// fetch requests the earlier page that the check c uses as its sample, through the given exit. The
+// request is pinned to that exit, so it is paced and billed, is never repeated, and is no evidence
+// against the exit. The status is 0 if there was no normal response.
 func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 	ctx, cancel := context.WithCancel(s.life)
 	defer cancel()

@@ -13,8 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// unknownPage is a block page that no rule recognizes. A check has found that the host serves it
-// whatever the URL.
+// unknownPage is a block page that no rule recognizes. By fetching an earlier URL again, the
+// gateway has found that the host serves this page whatever the URL.
 type unknownPage struct {
 	shape
 	text      uint64
@@ -52,12 +52,14 @@ type ruleMatches struct {
 	name      string
 	responses int
 	since     time.Time
-	// refuted says that the rule has let a page pass, and so does not match every response.
+	// refuted says that the Site's rule has let a page pass without rejecting it, and so does not
+	// match every response.
 	refuted bool
 	// texts is set if the rule requires an expected text. It has the texts that the rejected page
 	// was expected to contain.
 	texts site.TextSet
-	// found has the expected texts of the pages that have passed.
+	// found has the texts that the Site expects, and that were present in the pages which passed
+	// the rule.
 	found site.TextSet
 }
 
@@ -104,8 +106,8 @@ func (h *host) setSpec(spec *site.Spec) {
 	h.spec = spec
 }
 
-// AddFindings adds the findings about misjudged pages to the report r. Each principal is limited to
-// its share of the findings that a report can hold.
+// AddFindings adds the findings about pages that the rules have misjudged, such as unrecognized block
+// pages, to the report r. Each principal is limited to its share of the findings that a report can hold.
 func (s *Stage) AddFindings(r *gatewayapi.Report) {
 	var counts fair.Counts
 	for i := range r.Findings {

@@ -9,27 +9,29 @@ import (
 )
 
 const (
-	// requestsPerCheck is how many watched responses a host must send for each request that a check
-	// may make.
+	// requestsPerCheck is how many watched responses a host must send for each request that the
+	// gateway may make to check for a block page.
 	requestsPerCheck = 20
-	// manyURLs is how many URLs a group must have before its pages are read. Fewer pages than that
-	// are often alike by chance.
+	// manyURLs is how many URLs must have got responses of the same shape before their bodies are
+	// read and compared. Fewer pages than that are often alike by chance.
 	manyURLs = 8
-	// longestGap is the most URLs of a group that can pass unread between two readings. Reading
-	// costs CPU time, so the gaps grow, but a block that begins late must still be found.
+	// longestGap is the most URLs in a group of similar responses that can pass between two whose
+	// bodies are read. Reading costs CPU time, so the gaps grow, but a block that begins late must
+	// still be found.
 	longestGap = 1024
-	// groupsPerHost bounds the groups of responses of one host.
+	// groupsPerHost bounds the groups of similar responses that are kept for one host.
 	groupsPerHost = 32
-	// manyShapes is how many groups a host must have to show that its real pages differ from each
-	// other.
+	// manyShapes is how many groups of similar responses a host must have to show that its real
+	// pages differ from each other.
 	manyShapes = 6
-	// sameSize is the percentage by which the sizes of the responses in one group may differ.
+	// sameSize is the percentage by which the sizes of responses may differ for them to be grouped
+	// as similar.
 	sameSize = 3
 	// similarSize is the percentage by which a response may differ in size from a known block page
 	// and still be compared with it.
 	similarSize = 25
-	// firstSample is the number of the first response of a host that can be kept as a sample. Most
-	// hosts of a broad crawl never get that far.
+	// firstSample is the position, among a host's responses, of the first response that can be kept
+	// as a sample page. Most hosts in a crawl of many hosts never send that many responses.
 	firstSample = 3
 	// sampleGap spaces the samples: once a host has sent that many responses, only one response in
 	// that many is kept as a sample.
@@ -44,53 +46,62 @@ const (
 type host struct {
 	key
 	seen time.Time
-	// spec is the Site that applied when the fields rule and unknown were recorded, or nil.
+	// spec is the Site that applied when the host's rule matches and its unknown block page were
+	// recorded, or nil.
 	spec    *site.Spec
 	rule    ruleMatches
 	unknown *unknownPage
 
 	// groups has the host's groups of responses, with the group of the latest response first.
 	groups []*group
-	// run counts the responses in a row that have belonged to the first group.
+	// run counts the host's latest responses in a row that have belonged to the same group of
+	// similar responses.
 	run int
-	// responses counts the watched responses of the host.
+	// responses counts the responses of the host that were watched for block pages.
 	responses int
-	// lastCheck is the value that responses had at the last check.
+	// lastCheck is how many watched responses the host had sent at its last check for a block page.
 	lastCheck int
-	// lastSample is the value that responses had at the last sample.
+	// lastSample is how many watched responses the host had sent when its last sample page was taken.
 	lastSample int
 	checking   bool
 }
 
-// group describes the responses of one host that have the same shape.
+// group describes the responses of one host that have the same shape, such as the same status and a
+// similar size.
 type group struct {
 	shape
-	// first is the position of the group's first response among all watched responses of the host.
+	// first is the position of this group's first response among all responses of the host that
+	// were watched for block pages.
 	first int
-	// urls counts the responses of the group, apart from those that repeat lastURL.
+	// urls counts the responses in this group, apart from those for the same URL as the group's
+	// previous response (lastURL).
 	urls int
-	// nextReading is the value of urls at which the next page of the group is read.
+	// nextReading is the value of the field urls at which the body of this group's next response is
+	// read and compared.
 	nextReading int
 	lastURL     uint64
 	// text is the hash of the text of the page that was read last.
 	text uint64
-	// textURL is the hash of that page's URL.
+	// textURL is the hash of the URL of the page that was read last.
 	textURL uint64
-	// varies says that the page that was read before it had another text.
+	// varies says that the last two pages of this group that were read had different texts.
 	varies bool
-	// alike counts the group's responses since a page was last read that had a different text.
+	// alike counts this group's responses since a page of the group was last found to have a
+	// different text than the page before it.
 	alike int
-	// since is when the responses in alike began.
+	// since is when the first of the responses that the field alike counts arrived.
 	since time.Time
-	// shares says, for each epx run, how many of the responses in alike it has counted as pages.
+	// shares says, for each epx run command, how many of the responses that the field alike counts
+	// it has counted as pages.
 	shares shares
 	// sampled is when the group's sample was taken.
 	sampled time.Time
-	// checks counts how often a check has fetched the page of the group's sample.
+	// checks counts how often a check for a block page has fetched this group's sample page again.
 	checks int
 }
 
-// add counts a response, and returns its group.
+// add counts a response, and returns its group, which has the host's responses of the same shape
+// (such as status and size).
 func (h *host) add(s shape, path string) *group {
 	h.responses++
 	i := slices.IndexFunc(h.groups, func(g *group) bool { return g.isWithin(sameSize, s) })
@@ -126,8 +137,8 @@ type needs struct {
 	unknown *unknownPage
 }
 
-// needsOf returns what must be done with the body of the latest response, which belongs to g, and
-// records it as done.
+// needsOf returns whether the body of the latest response, which belongs to the group g, must be
+// kept as a sample or read. It records that as done.
 func (h *host) needsOf(g *group) (n needs) {
 	n.unknown = h.unknown
 	if h.wantsSample(g) {
@@ -180,14 +191,15 @@ func (g *group) read(p *page, path string, now time.Time) (repeated bool) {
 func (h *host) mayBeBlock(g, other *group) bool {
 	switch {
 	case g.status != http.StatusOK, other.size == large, other.varies:
-		// Only the other group looks like real pages.
+		// Only the responses in the group other look like real pages.
 		return true
 	case g.isHTML != other.isHTML: // A bot defence sends HTML in place of JSON, and not the reverse.
 		return g.isHTML
 	case len(h.groups) >= manyShapes: // Where the real pages differ, one text for many URLs stands out.
 		return true
 	case g.first > other.first+manyURLs:
-		// A block begins during a crawl, so the later group is the likelier block page.
+		// A block begins during a crawl, so the group of responses that appeared later is more
+		// likely to be the block page.
 		return true
 	case other.first > g.first+manyURLs:
 		return false
@@ -195,9 +207,9 @@ func (h *host) mayBeBlock(g, other *group) bool {
 	return g.size < other.size
 }
 
-// isBetterThan reports whether a check should fetch the sample of g rather than the sample of
-// other, which can be nil. The samples are used in turn, because a cache can serve the page of one
-// sample even to a blocked exit.
+// isBetterThan reports whether a check for a block page should fetch the sample page of the group g
+// rather than that of other, which can be nil. The samples are used in turn, because a cache can
+// serve the page of one sample even to a blocked exit.
 func (g *group) isBetterThan(other *group) bool {
 	switch {
 	case other == nil:

@@ -30,7 +30,7 @@ type page struct {
 	// target is where a redirect leads, as targetOf returns it. For a redirect, only target and
 	// text are set.
 	target string
-	// content is the body as a Site's rule reads it.
+	// content is the text of the body that a Site's rule is matched against.
 	content string
 	// visible is the part of content that a person would see.
 	visible      string
@@ -115,7 +115,8 @@ func (p *page) ruleTarget(host string) string {
 
 	text := u.EscapedPath()
 	if len(text) <= len("/en/") {
-		// The path of a home page is of no use, because every other URL begins with it.
+		// The path of a home page is of no use as the text of a rule, because every other URL
+		// begins with it.
 		if strings.HasSuffix(host, strings.TrimPrefix(u.Hostname(), "www.")) {
 			return ""
 		}

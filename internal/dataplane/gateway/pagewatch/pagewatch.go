@@ -31,11 +31,13 @@ import (
 )
 
 const (
-	// maxGroups bounds the sum of the hosts and the groups that are kept for one principal.
+	// maxGroups bounds the sum of the hosts and their groups of similar responses that are kept for
+	// one principal.
 	maxGroups = 8 << 10
 	// maxSampleBytes bounds the bytes of one principal's samples.
 	maxSampleBytes = 4 << 20
-	// retention is how long a host, a sample and a finding are kept after their last response.
+	// retention is how long a host's record, a sample page and a finding are kept after their last
+	// response.
 	retention = time.Hour
 )
 
@@ -75,7 +77,7 @@ type key struct {
 	host      string
 }
 
-// New returns a stage that must be stopped.
+// New returns the stage that watches for misjudged pages. The caller must stop it with Stop.
 func New(o Options, next pipeline.Stage) *Stage {
 	s := &Stage{o: o, next: next, flagged: map[key]bool{}}
 	s.life, s.end = context.WithCancel(context.Background())
@@ -173,8 +175,8 @@ func (s *Stage) keep(h *host, g *group, taken *sample) {
 	}
 }
 
-// compare compares p, a page of g that has just been read, with the group's previous page. It
-// returns the check that should be started, or nil.
+// compare compares p, a page that has just been read, with the previous page in its group g of
+// similar responses. It returns the check for a block page that should be started, or nil.
 func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -236,8 +238,8 @@ func (s *Stage) Sweep() {
 	s.o.Memory.Resize(s.samples.Size())
 }
 
-// closeHook is a body that calls a function once it is closed. It delays a check until the response
-// has released its exit, because the exit may allow only one connection.
+// closeHook is a body that calls a function once it is closed. It delays a check for a block page
+// until the response has released its exit, because the exit may allow only one connection.
 type closeHook struct {
 	message.Body
 	closed func()

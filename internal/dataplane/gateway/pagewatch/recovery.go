@@ -20,14 +20,14 @@ type recovery struct {
 	// check is a copy of the check that found the block page, but with the client and the exit that
 	// got the latest copy of the page. Another exit may never have been blocked.
 	check check
-	// checked is when the last check began.
+	// checked is when the last check of the block page began.
 	checked time.Time
-	// repeated says that the last check was not the first.
+	// repeated says that the check which found the block page has been repeated at least once.
 	repeated bool
 	// streak counts the copies of the block page since the host last sent another page.
 	streak int
-	// wasDown says that streak has reached manyURLs since the last check, so that another page is a
-	// sign of recovery.
+	// wasDown says that the host has sent manyURLs copies of its block page in a row since the last
+	// check, so that a different page is a sign of recovery.
 	wasDown bool
 	// pending counts the copies of the block page that each epx run has got since the running check
 	// began.
@@ -61,7 +61,7 @@ func (r *recovery) noteCopy(req *pipeline.Request) {
 }
 
 // noteOtherPage records that the host has sent a page which is not a copy of the block page u. It
-// returns the check that should be repeated now, or nil.
+// returns the check of u that should be repeated now to see whether the block has ended, or nil.
 func (s *Stage) noteOtherPage(h *host, u *unknownPage) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,8 +109,8 @@ func (s *Stage) finishRepeat(c *check, works bool) {
 	}
 
 	h.endUnknown()
-	// The copies that arrived while the check was running count as real pages, unless a later check
-	// says otherwise.
+	// The copies of the suspected block page that arrived while the check was running count as real
+	// pages, unless a later check says otherwise.
 	pending.restore(u.described)
 	for _, share := range pending {
 		c.group.shares.add(share.run, share.responses)

@@ -20,9 +20,10 @@ type sample struct {
 	// browser. Its path is the Site's controlPath if there is one, and is empty if the page must
 	// not be fetched again.
 	request message.Request
-	// use says whether a check may fetch the page again.
+	// use says whether a check for a block page may fetch this sample page again.
 	use ownership.Refetch
-	// ownExit says that a check may fetch the page only through the exit in the field exit.
+	// ownExit says that a check for a block page may fetch this sample page only through the exit
+	// in the field exit.
 	ownExit bool
 	exit    exit
 	// response has only the fields that say how body is encoded.
@@ -86,7 +87,8 @@ func (s *sample) setPath(path string) {
 // hadLogin reports whether cookies or credentials were removed from the request.
 func (s *sample) hadLogin() bool { return s.use == ownership.WithoutLogin }
 
-// mayFetchThrough reports whether a check may send the request through e.
+// mayFetchThrough reports whether a check for a block page may fetch the sample page s again
+// through the exit e.
 func (s *sample) mayFetchThrough(e exit) bool {
 	return s.use.IsRoutine() && (!s.ownExit || s.exit.id.SharesExit(e.id))
 }

@@ -14,7 +14,7 @@ const (
 	smallPage = 32 << 10
 	// large stands for the size of every body that is larger than smallPage.
 	large = 1 << 30
-	// idRoom is by how many bytes the IDs in a block page can change its size.
+	// idRoom is by how many bytes the size of a block page can vary because of the IDs that it contains.
 	idRoom = 64
 )
 
@@ -22,7 +22,8 @@ var seed = maphash.MakeSeed()
 
 func hash(text string) uint64 { return maphash.String(seed, text) }
 
-// shape is what a response looks like without its content.
+// shape has the properties of a response that are known without reading its body, such as its
+// status and size.
 type shape struct {
 	status int
 	size   int

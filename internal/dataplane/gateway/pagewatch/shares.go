@@ -11,8 +11,8 @@ import (
 // have at once, so only a run that has ended is likely to be dropped.
 const maxShares = 128
 
-// shares says how many responses of a group each epx run has counted as pages. The run with the
-// most recent response comes last.
+// shares says, for each epx run command, how many responses of one group of similar responses it
+// has counted as pages. The command with the most recent response comes last.
 type shares []share
 
 type share struct {
@@ -20,7 +20,8 @@ type share struct {
 	responses int64
 }
 
-// add adds responses, which can be negative, to the count of run. It does nothing if run is nil.
+// add adds responses, which can be negative, to the count of the epx run command run. It does
+// nothing if run is nil.
 func (s *shares) add(run *runs.Run, responses int64) {
 	if run == nil {
 		return
@@ -39,7 +40,8 @@ func (s *shares) add(run *runs.Run, responses int64) {
 	}
 }
 
-// revoke tells each run that its responses were copies of page, and forgets them.
+// revoke tells each epx run command in s that the responses which it counted as pages were copies
+// of the given block page, and forgets those responses.
 func (s *shares) revoke(page *losses.UnknownPage) {
 	for _, share := range *s {
 		share.run.Revoke(losses.Copies{UnknownPage: *page, Responses: share.responses})
@@ -47,8 +49,8 @@ func (s *shares) revoke(page *losses.UnknownPage) {
 	*s = nil
 }
 
-// restore tells each run that the responses which it counted as copies of page were real pages
-// after all.
+// restore tells each epx run command in s that the responses which it counted as copies of the
+// given block page were real pages after all.
 func (s *shares) restore(page *losses.UnknownPage) {
 	for _, share := range *s {
 		share.run.Revoke(losses.Copies{UnknownPage: *page, Responses: -share.responses})

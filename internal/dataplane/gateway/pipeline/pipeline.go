@@ -43,7 +43,8 @@ type Request struct {
 	LastExit exits.Ref
 	// Barred has the namespaces whose exits the request may not use because of a Site.
 	Barred []string
-	// BarredBy is the error response that says why.
+	// BarredBy is the error response that says why a Site forbids the request to use the exits of
+	// the namespaces in Barred.
 	BarredBy *message.Failure
 	// Undelayed says that no Crawl-delay applies.
 	Undelayed bool
@@ -62,7 +63,7 @@ type Request struct {
 	Progress
 }
 
-// Overlap says whether a second try of r may join the first at the site.
+// Overlap says whether a second try of r may be sent while the first try is still waiting for the site.
 func (r *Request) Overlap() ownership.Overlap {
 	return r.Traits.Overlap(r.From.Session != "" || r.Affinity != nil)
 }

@@ -7,31 +7,37 @@ import (
 )
 
 const (
-	// memberWeight is the weight of a rejection by a member of a platform.
+	// memberWeight is how much a rejection counts towards enoughWeight if its host is a member of a
+	// hosting platform, which means that the host has served a page with the platform's header field.
 	memberWeight = 3
-	// guestWeight is the weight of a rejection by a host that has not served a page yet.
+	// guestWeight is how much a rejection counts towards enoughWeight if it looks like a rate
+	// limit, but its host has not served a page yet.
 	guestWeight = 2
-	// enoughWeight is the total weight of rejections since the platform's last page at which an
-	// exit counts as rejected by the platform. That takes two members, or any three hosts.
+	// enoughWeight is the total weight of rejections (see memberWeight and guestWeight) since a
+	// hosting platform's last page at which an exit counts as rejected by the whole platform. That
+	// takes two hosts that have served pages, or any three hosts.
 	enoughWeight = 6
-	// manyMembers is how many members must reject an exit within the time together to show a limit
-	// that lets pages pass between its rejections, and so never blocks the exit entirely.
+	// manyMembers is how many hosts of a hosting platform, which have served pages, must reject one
+	// exit within the time together to show a shared rate limit that lets pages pass between its
+	// rejections, and so never blocks the exit entirely.
 	manyMembers = 4
-	// together is the time within which the rejections of several hosts count as related.
+	// together is the time within which the rejections of one exit by several hosts count as
+	// evidence of a shared rate limit.
 	together = time.Minute
-	// recently is how long a rejection by one other host is enough to confirm a new rejection, once
-	// the platform is known to have a limit.
+	// recently is how long a rejection by one other host is enough to show that a new rejection
+	// comes from the whole hosting platform, once that platform is known to have a rate limit.
 	recently = 10 * time.Second
-	// refutationsToLeave is how often a guest may reject an exit that the platform's other hosts
-	// serve, before it no longer counts as a guest. It then probably rejects everybody, and is not
-	// worth a pause.
+	// refutationsToLeave is how often a guest (a host that is suspected to be on a hosting platform, but
+	// has served no page) may reject an exit that the platform's other hosts serve, before it no longer
+	// counts as a guest. It then probably rejects everybody, and is not worth a pause.
 	refutationsToLeave = 3
-	// reopeningsToLeave is how often a guest may reject a request again after the platform has
-	// resumed serving an exit that the guest had rejected. Without this bound, every client would
-	// end up waiting for the URLs of a host that rejects everybody. Under a tight limit, a shop on
-	// the platform can miss three reopenings by chance.
+	// reopeningsToLeave is how often a guest (a host that is suspected to be on a hosting platform,
+	// but has served no page) may reject a request again after the platform has resumed serving an
+	// exit that the guest had rejected. Without this bound, every client would end up waiting for
+	// the URLs of a host that rejects everybody. Under a tight limit, a shop on the platform can do
+	// so three times by chance.
 	reopeningsToLeave = 6
-	// maxRejections bounds the hosts that one exit remembers.
+	// maxRejections bounds the number of hosts whose last rejection is remembered for one exit.
 	maxRejections = 16
 )
 
@@ -39,7 +45,7 @@ const (
 type exit struct {
 	// rejections has the last rejection by each host, the oldest first.
 	rejections []rejection
-	// last is the platform that served the last page recorded for this exit, or nil.
+	// last is the hosting platform that served the last page recorded for this exit, or nil.
 	last *Platform
 	seen time.Time
 }
@@ -48,24 +54,25 @@ type rejection struct {
 	host *Host
 	// name is the name of the host without "www.".
 	name string
-	// sign is the name of the rejection's sign, such as its status.
+	// sign names the kind of rejection, such as its status.
 	sign string
-	// platform is nil if no platform is suspected.
+	// platform is the hosting platform whose shared rate limit is suspected to have caused the
+	// rejection, or nil.
 	platform   *Platform
 	weight     int
 	at         time.Time
 	retryAfter time.Duration
-	// isOver says that the platform has served the exit since this rejection.
+	// isOver says that a host of the same hosting platform has served the exit since this rejection.
 	isOver bool
-	// wasShared says that this rejection has counted for the whole platform.
+	// wasShared says that this rejection has counted for all hosts of its hosting platform.
 	wasShared bool
 }
 
-// served notes a normal response through the exit from a host of the platform p, which can be nil.
-// sent is when the request was sent.
+// served notes a normal response through the exit from a host of the hosting platform p, which can
+// be nil. sent is when the request was sent.
 func (x *exit) served(p *Platform, sent time.Time) {
 	x.last = p
-	if p == nil { // Hosts that reject everybody must not add up to the suggestion of a platform.
+	if p == nil { // Hosts that reject everybody must not look like a hosting platform with a shared limit.
 		if i := slices.IndexFunc(x.rejections, func(r rejection) bool {
 			return r.platform == nil && !r.host.served
 		}); i >= 0 {
@@ -91,10 +98,11 @@ func (x *exit) served(p *Platform, sent time.Time) {
 	}
 }
 
-// refute records that a guest's rejection was its own and not the platform's, because the platform
-// has since served the exit a page. sent is when the request for that page was sent.
+// refute records that the rejection r, by a host that has served no page, was that host's own and
+// not its hosting platform's, because the platform has since served the exit a page. sent is when
+// the request for that page was sent.
 func (r *rejection) refute(sent time.Time) {
-	const clearlyEarly = 2 * time.Second // Servers round up the end of a limit that they state.
+	const clearlyEarly = 2 * time.Second // Servers round Retry-After up.
 	h := r.host
 	h.refuted++
 	if r.at.Add(r.retryAfter).Sub(sent) > clearlyEarly {
@@ -105,8 +113,8 @@ func (r *rejection) refute(sent time.Time) {
 	}
 }
 
-// attribute returns the platform whose limit may have caused the rejection r, or nil. named is the
-// platform that the header fields of r identify, or nil.
+// attribute returns the hosting platform whose shared rate limit may have caused the rejection r,
+// or nil. named is the platform that the header fields of r identify, or nil.
 func (x *exit) attribute(r *Response, named *Platform, now time.Time) *Platform {
 	switch {
 	case r.Host.served:
@@ -165,8 +173,8 @@ func (x *exit) add(r *Response, p *Platform, now time.Time) {
 	x.rejections = append(x.rejections, added)
 }
 
-// corroborate decides whether the rejection r counts for the whole platform p. It returns nil
-// unless other hosts of p have rejected the exit in the same way. It must be called after add.
+// corroborate decides whether the rejection r counts for all hosts of the hosting platform p. It returns
+// nil unless other hosts of p have rejected the exit in the same way. It must be called after add.
 func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 	if p == nil {
 		return nil
@@ -204,8 +212,8 @@ func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 	for _, other := range holding {
 		other.wasShared = true
 		if !other.isOver && !other.host.served && !other.host.rejectsEverybody() {
-			// The other host becomes a guest, because its request may still be waiting for another
-			// exit.
+			// The other host is now suspected to be on the hosting platform, because its request
+			// may still be waiting for another exit.
 			other.host.platform = p
 		}
 	}

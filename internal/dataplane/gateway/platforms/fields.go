@@ -16,8 +16,8 @@ type Fields struct{ list []message.Field }
 // FieldsOf returns the fields of a response, without copying them.
 func FieldsOf(response *message.Head) Fields { return Fields{response.Fields} }
 
-// Platform returns the name of the platform that these header fields identify according to the
-// Sites of a namespace, or "".
+// Platform returns the name of the hosting platform that these header fields identify according to
+// the Sites of a namespace, or "".
 func (all Fields) Platform(sites *site.Index, namespace string) string {
 	return sites.PlatformOf(namespace, &message.Head{Fields: all.list})
 }
@@ -37,8 +37,8 @@ var genericFields = []string{
 	"x-powered-by:asp", "x-powered-by:express", "x-powered-by:next", "x-powered-by:php",
 }
 
-// identifying returns the header fields that could identify a platform, in lower case. It leaves out a
-// field's value if that could not be used in a suggested command.
+// identifying returns the header fields that could identify a hosting platform, in lower case. It leaves
+// out a field's value if that could not be used in the command that is suggested to the user.
 func (all Fields) identifying() (fields []string) {
 	const longestCompared = 100
 	for _, f := range all.list {

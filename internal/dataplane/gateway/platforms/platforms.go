@@ -26,7 +26,7 @@ import (
 const (
 	// memory is how long a record or a conclusion is kept without new evidence.
 	memory = 10 * time.Minute
-	// maxExits bounds the exits of one crawl that are watched.
+	// maxExits bounds the exits whose rejections are recorded for one principal in one namespace.
 	maxExits = 4096
 	// runToPresume is how many new hosts in a row must be members of a platform with a limit before
 	// the next new host is presumed to be a member too. The first requests to new hosts would
@@ -34,18 +34,20 @@ const (
 	runToPresume = 8
 )
 
-// Platform is what one principal has seen of one platform through the exits of one namespace.
+// Platform is what one principal has seen of one hosting platform, whose hosts share a rate limit,
+// through the exits of one namespace.
 type Platform struct {
-	// Example is the first host of the platform that has served a page.
+	// Example is the first host whose response has identified the hosting platform.
 	Example string
 
 	name      string
 	namespace string
 	key       string
 	members   int
-	// sign is the name of the sign of the last rejection that has counted for the platform.
+	// sign names the kind, such as the status, of the last rejection that has counted for all hosts
+	// of the hosting platform.
 	sign string
-	// limited is when that rejection arrived.
+	// limited is when the last rejection arrived that counted for all hosts of the hosting platform.
 	limited time.Time
 }
 
@@ -58,12 +60,13 @@ func (p *Platform) KeyIn(namespace string) string {
 	return p.key
 }
 
-// IsLimiting reports whether the hosts of p, which can be nil, have recently rejected an exit together.
+// IsLimiting reports whether several hosts of the hosting platform p have recently rejected the
+// same exit, which shows a shared rate limit. p can be nil.
 func (p *Platform) IsLimiting(now time.Time) bool { return p != nil && now.Sub(p.limited) < memory }
 
-// Interpret returns the meaning of a sign of rejection from one host of p, which can be nil. In a
-// crawl of many of the platform's hosts, the status 430 counts as a rate limit and not as a
-// refusal, so that the gateway does not give up on the first host that meets the limit.
+// Interpret returns the meaning of a kind of rejection from one host of the hosting platform p, which
+// can be nil. In a crawl of many of the platform's hosts, the status 430 counts as a rate limit and not
+// as a refusal, so that the gateway does not give up on the first host that meets the limit.
 func (p *Platform) Interpret(sign site.Sign) site.Sign {
 	if p != nil && p.members >= manyMembers && saysLimit(sign) {
 		sign.Outcome = site.Limited
@@ -71,43 +74,47 @@ func (p *Platform) Interpret(sign site.Sign) site.Sign {
 	return sign
 }
 
-// Host is what is known about one host's membership of a platform. The zero value is for a host
-// about which nothing is known.
+// Host is what is known about whether one host belongs to a hosting platform whose hosts share a
+// rate limit. The zero value is for a host about which nothing is known.
 type Host struct {
-	// platform is the platform of the host, or nil. The host is a member of it once the host has
-	// served a page, and a guest before that.
+	// platform is the hosting platform of the host, or nil. The host is a member of it once the
+	// host has served a page, and only a guest (a suspected member) before that.
 	platform *Platform
 	// served says that the host has served a page.
 	served bool
-	// isPresumed says that the host has not responded yet, so that its platform is only presumed.
+	// isPresumed says that the host has not responded yet, so that its hosting platform is only
+	// presumed from the hosts that came before it.
 	isPresumed bool
-	// refuted counts the rejections by a guest that turned out to be its own: the platform then
-	// served the same exit, and no other host had rejected that exit.
+	// refuted counts the rejections by this host, before it served any page, that turned out not to
+	// come from its suspected hosting platform: the platform then served the same exit, and no
+	// other host had rejected that exit.
 	refuted int
-	// hasSeenReopening says that the platform is again serving an exit that this guest had rejected
-	// together with other hosts.
+	// hasSeenReopening says that this host, which has served no page yet, had rejected an exit together
+	// with other hosts of its hosting platform, and that the platform now serves that exit again.
 	hasSeenReopening bool
-	// missedReopenings counts how often the next request to the guest was rejected despite such a
-	// reopening.
+	// missedReopenings counts how often this host, which has served no page, rejected its next
+	// request although its hosting platform had resumed serving an exit that the host had rejected.
 	missedReopenings int
-	// fields has the header fields of the host's first page that could identify a platform.
+	// fields has those header fields of the host's first page that could identify its hosting platform.
 	fields []string
 }
 
-// Platform returns the platform of which h is a member or a guest, or is presumed to be a member.
-// It returns nil if there is none.
+// Platform returns the hosting platform to which h is known, suspected or presumed to belong. It
+// returns nil if there is none.
 func (h *Host) Platform() *Platform { return h.platform }
 
-// IsGuest reports whether h has served no page, and has responded like a host of its platform.
+// IsGuest reports whether h is only suspected to be on a hosting platform: it has served no page,
+// but has responded like a host of that platform.
 func (h *Host) IsGuest() bool { return h.platform != nil && !h.served && !h.isPresumed }
 
 func (h *Host) rejectsEverybody() bool { return !h.served && h.missedReopenings >= reopeningsToLeave }
 
-// Table has the records of platforms for each principal and namespace. The zero value is empty.
+// Table has the records of hosting platforms, whose hosts share a rate limit, for each principal
+// and namespace. The zero value is empty.
 type Table struct {
 	crawls map[crawlKey]*crawl
 	// runs has, for each principal, how many of its latest new hosts in a row were members of the
-	// same platform.
+	// same hosting platform.
 	runs map[string]run
 }
 
@@ -117,7 +124,7 @@ type run struct {
 }
 
 // Meet is called for a new host of principal before its first request. It presumes that the host
-// belongs to a platform with a limit if enough of the previous new hosts did.
+// belongs to a hosting platform with a shared rate limit if enough of the previous new hosts did.
 func (t *Table) Meet(principal string, h *Host, now time.Time) {
 	if last := t.runs[principal]; last.hosts >= runToPresume && last.platform.IsLimiting(now) {
 		h.platform = last.platform
@@ -125,8 +132,8 @@ func (t *Table) Meet(principal string, h *Host, now time.Time) {
 	}
 }
 
-// extendRun updates the principal's count of new hosts in a row on one platform, after a new host
-// has served its first page. p is the platform of that host, or nil.
+// extendRun updates the principal's count of new hosts in a row on one hosting platform, after a
+// new host has served its first page. p is the platform of that host, or nil.
 func (t *Table) extendRun(principal string, p *Platform) {
 	switch last := t.runs[principal]; p {
 	case nil:
@@ -150,19 +157,20 @@ type crawl struct {
 	seen      time.Time
 }
 
-// Response is the response of a host through a fixed exit.
+// Response describes the response of a host to a request through an exit with a fixed address.
 type Response struct {
 	Principal string
 	Namespace string
 	Exit      string
 	// Host is the record of the host that has responded.
 	Host *Host
-	// Name is the name of that host.
+	// Name is the name of the host that has responded.
 	Name string
-	// Named is the name of the platform that the header fields in Fields identify, or "".
+	// Named is the name of the hosting platform that the header fields in Fields identify, or "".
 	Named  string
 	Fields Fields
-	// Sign and RetryAfter are set for a rejection.
+	// Sign is the kind of rejection, and RetryAfter is the wait that it asks for. They are set only
+	// for a rejection.
 	Sign       site.Sign
 	RetryAfter time.Duration
 	Sent       time.Time
@@ -193,8 +201,8 @@ func (t *Table) open(r *Response, now time.Time) (*crawl, *exit) {
 	return c, x
 }
 
-// named returns the record of the platform that the response r identifies, and adds the record if
-// it is new. It returns nil if r identifies no platform.
+// named returns the record of the hosting platform that the header fields of r identify, and adds
+// the record if it is new. It returns nil if r identifies no platform.
 func (c *crawl) named(r *Response) *Platform {
 	if r.Named != "" && c.platforms[r.Named] == nil {
 		c.platforms[r.Named] = &Platform{
@@ -236,15 +244,17 @@ func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 	x.served(h.platform, r.Sent)
 }
 
-// Rejection is a rejection by one host that counts for its whole platform.
+// Rejection is a rejection by one host that counts for all hosts of its hosting platform, because
+// they share a rate limit.
 type Rejection struct {
-	// RetryAfter is the shortest wait that the rejecting hosts have asked for, so that one host
-	// cannot pause the others for long. It is 0 unless each of those hosts has asked for a wait.
+	// RetryAfter is the shortest wait that the rejecting hosts of the hosting platform have asked
+	// for, so that one host cannot pause the others for long. It is 0 unless each of those hosts
+	// has asked for a wait.
 	RetryAfter time.Duration
 }
 
 // Rejected records a rejection that may be a rate limit. It returns nil unless the rejection counts
-// for the whole platform of its host.
+// for all hosts of the same hosting platform.
 func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	c, x := t.open(r, now)
 	h := r.Host
@@ -275,15 +285,15 @@ func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	return shared
 }
 
-// saysLimit reports whether a sign of rejection is so rare on the open web that a rate limit is a
-// likelier cause than a host which rejects everybody.
+// saysLimit reports whether a kind of rejection, such as the status 430, is so rare on the open web
+// that a rate limit is a likelier cause than a host which rejects everybody.
 func saysLimit(sign site.Sign) bool {
 	return sign.Outcome == site.Limited || sign.Name == "430"
 }
 
-// Complete fills in the hosts of the findings about platforms, drops the findings about single
-// hosts that those cover, and adds findings that suggest unknown platforms. hostOf returns the
-// record of the host of a finding, or nil.
+// Complete fills in the hosts of the findings about hosting platforms, drops the findings about
+// single hosts that those cover, and adds findings that suggest unknown platforms. hostOf returns
+// the record of the host of a finding, or nil.
 func (t *Table) Complete(
 	findings []gatewayapi.Finding, hostOf func(*gatewayapi.Finding) *Host, now time.Time,
 ) []gatewayapi.Finding {
@@ -313,8 +323,8 @@ func (t *Table) Complete(
 	return findings
 }
 
-// isCovered reports whether the finding f about the host h is redundant. It is if the finding about
-// the host's platform, or the finding about the hosts that have never served a page, says the same.
+// isCovered reports whether the finding f about the host h is redundant. It is if the finding about the
+// host's hosting platform, or the finding about the hosts that have never served a page, says the same.
 func (h *Host) isCovered(f *gatewayapi.Finding, now time.Time) bool {
 	if !h.served && h.refuted >= refutationsToLeave {
 		return f.Conclusion != gatewayapi.NeverServed

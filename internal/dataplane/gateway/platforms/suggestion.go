@@ -10,29 +10,31 @@ import (
 )
 
 const (
-	// manyHosts is how many hosts of any kind must reject one exit with a sign of a limit, within
-	// the time together, for a Site to be suggested. manyMembers hosts are enough if they have
-	// served pages, whatever their sign.
+	// manyHosts is how many hosts of any kind must reject one exit with what looks like a rate
+	// limit, within the time together, for the gateway to suggest a Site that declares them one
+	// hosting platform. manyMembers hosts are enough if they have served pages, whatever their
+	// rejections look like.
 	manyHosts = 8
 	// fewestWitnesses is how many hosts must send a header field before it is suggested as the mark
 	// of a platform. They must also be three quarters of the hosts that are compared.
 	fewestWitnesses = 3
-	// maxWitnesses bounds the latest hosts whose header fields are compared.
+	// maxWitnesses is how many of the latest hosts that served a page are kept, so that their
+	// header fields can be compared in search of a common hosting platform.
 	maxWitnesses = 8
 	// maxFields bounds the header fields that are kept for each host.
 	maxFields = 8
 )
 
-// suggester looks for the header field that identifies an unknown platform. It only suggests the
-// field, and only the user can declare a platform. If hosts were grouped by their rejections alone,
-// each URL of an unrelated host that never works would cost a minute.
+// suggester looks for the header field that identifies an unknown hosting platform, whose hosts share a
+// rate limit. It only suggests the field, and only the user can declare a platform. If hosts were
+// grouped by their rejections alone, each URL of an unrelated host that never works would cost a minute.
 type suggester struct {
 	// latest has the last hosts that have served their first page.
 	latest []*Host
 	found  gatewayapi.Finding
-	// first is when the finding in found was first seen to be true.
+	// first is when the shared rate limit that the field found describes was first observed.
 	first time.Time
-	// last is when that finding was last seen to be true.
+	// last is when the shared rate limit that the field found describes was last observed.
 	last time.Time
 }
 
@@ -41,8 +43,8 @@ func (s *suggester) served(h *Host) {
 	s.latest = slices.Delete(s.latest, 0, max(len(s.latest)-maxWitnesses, 0))
 }
 
-// rejected records that a host of no known platform has rejected the exit x with the response r,
-// and updates the suggestion.
+// rejected records that a host of no known hosting platform has rejected the exit x with the
+// response r, and updates the header field that is suggested as the mark of a platform.
 func (s *suggester) rejected(r *Response, x *exit, now time.Time) {
 	var witnesses []*Host
 	hosts := 0
@@ -59,8 +61,8 @@ func (s *suggester) rejected(r *Response, x *exit, now time.Time) {
 	switch {
 	case len(witnesses) >= manyMembers:
 	case hosts >= manyHosts && saysLimit(r.Sign):
-		// The hosts that used up the limit are no longer being crawled, so the latest hosts that
-		// served a page are compared.
+		// The hosts that used up the rate limit are no longer being crawled, so the header fields
+		// of the latest hosts that served a page are compared instead.
 		witnesses = s.latest
 	default:
 		return

@@ -9,8 +9,8 @@ const (
 	// limitedToDisprove is how many of a vendor's last 32 new IDs must meet the rate limit with
 	// their first request, to show that the limit is on all addresses together.
 	limitedToDisprove = 2
-	// probeEvery says that one in this many IDs that use up the learned quota is allowed to go
-	// beyond it, in case the site allows more.
+	// probeEvery says that one in this many IDs (addresses) of a rotating vendor is kept after it
+	// has got as many pages as the site seems to allow each address, in case the site allows more.
 	probeEvery = 8
 )
 
@@ -24,21 +24,26 @@ const (
 // pace).
 type AddressLimit struct {
 	escapes int
-	// newIDs has a bit for each recent new ID, which is set if its first request was limited.
+	// newIDs has a bit for each recent new ID (address) of a rotating vendor, which is set if the
+	// ID's first request was rate-limited.
 	newIDs uint32
-	// quota is about how many pages an ID gets before it meets the limit.
+	// quota is about how many pages one ID (one address) of a rotating vendor gets before the site
+	// rate-limits it.
 	quota int
-	// usedUp counts the IDs that have got that many pages.
+	// usedUp counts the IDs (addresses) of the rotating vendor that have got as many pages as the
+	// field quota allows.
 	usedUp int
 }
 
-// Holds reports whether the limit has been shown to be per address.
+// Holds reports whether the site's rate limit has been shown to apply to each address separately.
 func (l *AddressLimit) Holds() bool { return l.escapes >= escapesToProve }
 
-// IsPossible reports whether nothing suggests a limit on all addresses together.
+// IsPossible reports whether the site's rate limit may be per address, because nothing suggests a
+// limit on all addresses together.
 func (l *AddressLimit) IsPossible() bool { return bits.OnesCount32(l.newIDs) < limitedToDisprove }
 
-// Limited notes that an ID has met the rate limit after it got the given number of pages.
+// Limited notes that one ID (one address) of a rotating vendor has met the site's rate limit after
+// it got the given number of pages.
 func (l *AddressLimit) Limited(pages int) {
 	if pages > 0 {
 		l.quota = max(pages, l.quota*3/4)
@@ -50,15 +55,16 @@ func (l *AddressLimit) Limited(pages int) {
 	}
 }
 
-// Escaped notes that a new ID has served a request right after an old ID was limited.
+// Escaped notes that a request was served through a new ID (address) of a rotating vendor right
+// after an old ID was rate-limited.
 func (l *AddressLimit) Escaped() {
 	if l.IsPossible() {
 		l.escapes++
 	}
 }
 
-// Served notes that an ID has now got the given number of pages. It reports whether the ID should
-// be dropped before it meets the limit.
+// Served notes that one ID (one address) of a rotating vendor has now got the given number of
+// pages. It reports whether the ID should be dropped before it meets the site's rate limit.
 func (l *AddressLimit) Served(pages int) (usedUp bool) {
 	if pages == 1 {
 		l.newIDs <<= 1

@@ -95,7 +95,7 @@ type Transfer struct {
 	Elapsed time.Duration
 	// Quiet is the time since the last byte arrived.
 	Quiet time.Duration
-	// LongestGap is the longest wait for data that has ended.
+	// LongestGap is the longest pause in the body so far, not counting a pause that is still going on.
 	LongestGap time.Duration
 }
 

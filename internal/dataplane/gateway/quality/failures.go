@@ -6,7 +6,7 @@ import "math"
 // connection skips the first step.
 type Step uint8
 
-// The steps.
+// These are the phases of a try, in their order.
 const (
 	// Connecting lasts until the request can be sent.
 	Connecting Step = iota
@@ -20,7 +20,8 @@ const (
 const (
 	// unlikely is the probability below which a series of failures is not put down to chance.
 	unlikely = 2e-3
-	// veryUnlikely replaces unlikely for flaky proxies, because they have so many failures.
+	// veryUnlikely is the probability below which a series of failures of flaky proxies is not put
+	// down to chance. It is lower than unlikely, because such proxies have so many failures.
 	veryUnlikely = 2e-5
 	// leastUsual is the lowest failure rate that is assumed to be usual, so that a single failure
 	// always counts as ordinary.
@@ -66,9 +67,9 @@ func (s *share) addTry() {
 // history has a bit for each recent try, which is set if it has failed. The lowest bit is the latest.
 type history uint16
 
-// standsOut reports whether some run of the latest tries has more failures than chance explains.
-// usual is the expected failure rate, and significance is the probability below which chance is
-// ruled out.
+// standsOut reports whether, for some n, the latest n tries have more failures than chance
+// explains. usual is the expected failure rate, and significance is the probability below which
+// chance is ruled out.
 func (h history) standsOut(usual, significance float64) bool {
 	failed := 0
 	for tries := 1; tries <= historyLength; tries++ {
@@ -117,6 +118,7 @@ func (s *Site) Failed(g *Group, proxy string, step Step) (ordinary bool) {
 	if g.IsFlaky() {
 		significance = veryUnlikely
 	}
+
 	if own[step].standsOut(usual, significance) {
 		// This failure is not recorded for the site, because one dead proxy must not make the
 		// failures of the others stand out.
@@ -134,7 +136,8 @@ func (s *Site) MostProxiesFail() bool { return 2*len(s.byProxy) > len(s.Speeds.b
 // was not the cause.
 func (g *Group) AddFailure(step Step) { g.usual[step].addFailure() }
 
-// IsFlaky reports whether connections through g have recently failed although their site worked.
+// IsFlaky reports whether connections through the proxies of g have recently failed although their
+// site worked.
 func (g *Group) IsFlaky() bool { return g.usual[Connecting].failed >= 1 }
 
 func (g *Group) usualShare(step Step) float64 {

@@ -42,8 +42,8 @@ func (p *Proxy) Responded() { p.tries.addTry() }
 // ShutOut notes that connections through p to host have failed more often in a row than chance explains.
 func (p *Proxy) ShutOut(host string) { p.shutOutAt = strings.Clone(host) }
 
-// IsShutOut reports whether ShutOut was called for host and still applies, in which case one
-// further failure is evidence enough.
+// IsShutOut reports whether connections through p to host have failed more often than chance explains
+// (see ShutOut), and host has not responded since. One further failure is then evidence enough.
 func (p *Proxy) IsShutOut(host string) bool { return host == p.shutOutAt }
 
 // Reached notes that host has responded through p, which undoes ShutOut for that host.

@@ -7,40 +7,44 @@ import (
 )
 
 const (
-	// shortList is the length of the longest proxy list whose entries are tested for rotation,
-	// because a vendor that rotates needs only one line.
+	// shortList is the length of the longest proxy list whose entries are tested for whether they
+	// rotate their address, because a vendor that rotates needs only one entry.
 	shortList = 5
-	// tinyList is the length of the longest list that is tested after a rate limit. It is lower,
-	// because a limit asks for fewer requests, and takes no entry away for good.
+	// tinyList is the length of the longest proxy list whose entries are tested for rotation after
+	// a rate limit. It is lower than shortList, which applies after a refusal, because a rate limit
+	// asks for fewer requests, and takes no proxy away for good.
 	tinyList = 2
 
-	// testsPerList is how many tests may find no rotating entry before a list is not tested for a
-	// while.
+	// testsPerList is how many rotation tests may find no rotating proxy in a proxy list before
+	// that list is not tested for a while.
 	testsPerList = 2
-	// longerSearch is how many extra connections a test may open in search of a first page, if the
-	// list has only one entry.
+	// longerSearch is how many extra connections a rotation test may open in search of a page, if
+	// the proxy list has only one entry and the site has served nothing yet.
 	longerSearch = 5
 )
 
-// Connection says which of the connections through an entry of a proxy list a control request uses.
+// Connection says which connection through a proxy a control request uses. A rotation test compares
+// old and new connections, to find out whether each has its own address.
 type Connection uint8
 
-// The connections.
+// These are the connections through a proxy that a control request can use.
 const (
-	// AnyConnection is for a proxy that is taken to have one address.
+	// AnyConnection lets a control request use any connection. It is for a proxy that is taken to
+	// have one address.
 	AnyConnection Connection = iota
 	// RejectedConnection is a connection on which the site has sent a rejection.
 	RejectedConnection
-	// ServedConnection is the last connection without a rejection, if there is one.
+	// ServedConnection is the last connection on which the site has sent no rejection, if there is one.
 	ServedConnection
 	NewConnection
 )
 
-// RotationResult is what a RotationTest has found.
+// RotationResult says whether a RotationTest has found that a proxy gives each connection a new address.
 type RotationResult uint8
 
-// The results of a test. An entry with the result MayRotate is treated as rotating for as long as
-// that helps, but users are not told that it rotates.
+// These are the results of a test of whether a proxy gives each connection a new address. A proxy
+// with the result MayRotate is treated as rotating for as long as that helps, but users are not
+// told that it rotates.
 const (
 	Testing RotationResult = iota
 	Fixed
@@ -48,11 +52,11 @@ const (
 	Rotates
 )
 
-// Reply is what a request of a RotationTest has got.
+// Reply says whether a request of a RotationTest was served, rejected or lost.
 type Reply uint8
 
-// The replies. Lost means that the connection has failed, or was closed before the request was
-// sent.
+// These are the outcomes of a request in a rotation test. Lost means that the connection has
+// failed, or was closed before the request was sent.
 const (
 	Lost Reply = iota
 	Served
@@ -74,14 +78,15 @@ const (
 )
 
 var testSteps = [...][]Connection{
-	// The search takes several connections, because a site can refuse many of a vendor's addresses
-	// from the start.
+	// The search for a connection that the site serves tries several, because a site can refuse
+	// many of a vendor's addresses from the start.
 	searching: {NewConnection, ServedConnection, NewConnection},
 	// A rate limit on one fixed address can let every second request pass, but it does not reject
 	// two requests in a row and then serve two at the same pace.
 	comparing: {RejectedConnection, RejectedConnection, ServedConnection, ServedConnection, RejectedConnection},
-	// Sampling is the fallback, because connections cannot be compared if the site closes a
-	// rejected connection, or if its limit per address is very short or very low.
+	// Sampling, which tries only new connections, is the fallback. Old and new connections cannot
+	// be compared if the site closes a rejected connection, or if its limit per address is very
+	// short or very low.
 	sampling: {NewConnection, NewConnection},
 }
 
@@ -89,11 +94,11 @@ var testSteps = [...][]Connection{
 // tests whether new connections through the entry are served while an old connection is still
 // rejected.
 type RotationTest struct {
-	// ListSize is the number of entries in the proxy list. The result MayRotate is only useful for
-	// a list that has hardly any other entry.
+	// ListSize is the number of entries in the proxy list. The uncertain result MayRotate is only
+	// useful for a list that has hardly any other entry.
 	ListSize int
-	// NeverServed says that the site has served nothing yet, so that a fixed proxy has little to
-	// lose by a longer search.
+	// NeverServed says that the site has served no page yet, so that a proxy with a fixed address
+	// has little to lose if the test opens more connections in search of a page.
 	NeverServed bool
 
 	phase    testPhase
@@ -101,7 +106,7 @@ type RotationTest struct {
 	searched int
 }
 
-// Next returns the connection for the next request.
+// Next returns the connection that the test's next request must use.
 func (t *RotationTest) Next() Connection { return testSteps[t.phase][t.step] }
 
 // Take advances the test with the reply to the request on the connection that Next returned.
@@ -135,8 +140,8 @@ func (t *RotationTest) enter(phase testPhase) RotationResult {
 	return Testing
 }
 
-// advance goes to the next step of the phase. It returns atEnd after the last step, and otherwise
-// Testing.
+// advance moves the rotation test to the next request of its current phase. It returns atEnd after
+// the phase's last request, and otherwise Testing.
 func (t *RotationTest) advance(atEnd RotationResult) RotationResult {
 	t.step++
 	if t.step == len(testSteps[t.phase]) {
@@ -145,15 +150,16 @@ func (t *RotationTest) advance(atEnd RotationResult) RotationResult {
 	return Testing
 }
 
-// Occasion is a kind of rejection that causes rotation tests. Each occasion has its own budget of
-// tests, so that random errors, or hosts that refuse everybody, do not use up the tests that are
-// needed after a ban.
+// Occasion is a kind of rejection that causes tests of whether a proxy rotates its address. Each
+// occasion has its own budget of tests, so that random errors, or hosts that refuse everybody, do
+// not use up the tests that are needed after a ban.
 type Occasion struct {
 	Outcome       site.Outcome
 	SiteHasWorked bool
 }
 
-// LongestList returns how many entries a list may have to be tested on this occasion.
+// LongestList returns the most entries that a proxy list may have for its entries to be tested for
+// rotation after this kind of rejection.
 func (o Occasion) LongestList() int {
 	if o.Outcome == site.Refused {
 		return shortList
@@ -161,7 +167,8 @@ func (o Occasion) LongestList() int {
 	return tinyList
 }
 
-// RotationBudget returns the budget for rotation tests that the group g has on the occasion o.
+// RotationBudget returns the budget for rotation tests that the group of proxies g has after the
+// kind of rejection o.
 func (g *Group) RotationBudget(o Occasion) *RotationBudget { return open(&g.rotationBudgets, o) }
 
 // RotationBudget bounds the extra requests that rotation tests cost a list of fixed proxies.
@@ -170,12 +177,12 @@ type RotationBudget struct {
 	refilled time.Time
 }
 
-// HasRoom reports whether the list may have another test.
+// HasRoom reports whether another entry of the proxy list may be tested for rotation.
 func (b *RotationBudget) HasRoom(now time.Time) bool {
 	return b.spent < testsPerList || now.After(b.refilled)
 }
 
-// Spend counts a test that begins.
+// Spend counts a rotation test that begins against the budget.
 func (b *RotationBudget) Spend(now time.Time) {
 	if now.After(b.refilled) {
 		b.spent = 0
@@ -184,6 +191,6 @@ func (b *RotationBudget) Spend(now time.Time) {
 	b.spent++
 }
 
-// Refill restores the budget after a test has found a rotating entry, because the other entries
-// probably rotate too.
+// Refill restores the budget for rotation tests after a test has found a rotating proxy, because
+// the other proxies of its list probably rotate too.
 func (b *RotationBudget) Refill() { b.spent = 0 }

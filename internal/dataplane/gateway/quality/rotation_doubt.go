@@ -7,17 +7,21 @@ import (
 
 const (
 	// provenStreak is how many new connections must be rejected, without a page between them,
-	// before an entry with the result Rotates counts as fixed again.
+	// before a proxy with the test result Rotates counts as having a fixed address again.
 	provenStreak = 48
-	// unprovenStreak is the same number for an entry with the result MayRotate.
+	// unprovenStreak is how many new connections must be rejected, without a page between them,
+	// before a proxy with the test result MayRotate counts as having a fixed address again.
 	unprovenStreak = 3
-	// mostCredit bounds the credit of an entry with the result MayRotate, which earns one credit
-	// with each new connection that is served.
+	// mostCredit bounds the credit of a proxy with the test result MayRotate. The proxy earns one
+	// credit with each new connection that is served, and counts as having a fixed address again
+	// once its credit is negative.
 	mostCredit = 24
-	// falseRejectionCost is the credit that such an entry loses for each new connection that is
-	// rejected although the URL works.
+	// falseRejectionCost is the credit that a proxy with the test result MayRotate loses for each
+	// new connection that is rejected although the URL works. With a negative credit, the proxy
+	// counts as having a fixed address again.
 	falseRejectionCost = 8
-	// slowStartTime bounds how long the load of a proxy is limited once it counts as fixed again.
+	// slowStartTime bounds how long the concurrent requests through a proxy are limited after it
+	// has turned out not to rotate.
 	slowStartTime = 15 * time.Second
 )
 
@@ -26,21 +30,22 @@ const (
 // result is dropped as soon as new connections are limited too.
 type Rotation struct {
 	result RotationResult
-	// site is the site at which the test found the result. Only rejections by that site count
-	// against the result.
+	// site is the site at which the test found that the proxy rotates. Only rejections by that site
+	// count against the result.
 	site   string
 	streak int
 	credit int
-	// pages counts the pages since the result last changed. Each rejection reduces the count by a
-	// fraction.
+	// pages counts the pages served through the proxy since the result of its rotation test last
+	// changed. Each rejection reduces the count by a fraction.
 	pages int
-	// disproved is when a test result was last dropped as wrong.
+	// disproved is when a test's result that the proxy rotates was last dropped as wrong.
 	disproved time.Time
-	// Generation counts the results that have been accepted.
+	// Generation counts how often a test's result that the proxy rotates has been accepted.
 	Generation int
 }
 
-// Accept takes the result of a test at that site, and reports whether the proxy is treated as
+// Accept records the result of a rotation test, which was made at the given site to find out
+// whether the proxy gives each connection a new address. It reports whether the proxy is treated as
 // rotating from now on.
 func (r *Rotation) Accept(result RotationResult, site string, now time.Time) bool {
 	if result < MayRotate || result == MayRotate && now.Sub(r.disproved) < memory {
@@ -75,14 +80,17 @@ func (r *Rotation) Served(responses int) {
 	}
 }
 
-// AddPage notes a page through any connection.
+// AddPage notes that a page was served through any connection of the proxy, which raises the number
+// of requests that may run through it at once.
 func (r *Rotation) AddPage() { r.pages++ }
 
 // RejectedOld notes that a site has rejected a connection that it had served before. If the proxy
-// is really fixed, it has met its rate limit again.
+// really has a fixed address, it has met its rate limit again, so fewer requests may run through it
+// at once. open is the number of requests that are running through it.
 func (r *Rotation) RejectedOld(open int) { r.pages = min(r.pages, open) * 3 / 4 }
 
-// RejectedNew notes that a site has rejected the first request of a connection.
+// RejectedNew notes that a site has rejected the first request of a new connection through the
+// proxy, which is evidence that the proxy does not rotate.
 func (r *Rotation) RejectedNew(site string, now time.Time) {
 	if site != r.site {
 		return
@@ -105,5 +113,6 @@ func (r *Rotation) URLWorks(site string, now time.Time) {
 	}
 }
 
-// Disprove makes the proxy count as fixed again.
+// Disprove drops the test's result that the proxy rotates, so that it counts as having a fixed
+// address again.
 func (r *Rotation) Disprove(now time.Time) { *r = Rotation{disproved: now, Generation: r.Generation} }

@@ -12,7 +12,8 @@ const (
 	// no more second tries. If the first try keeps winning, the pages are slow and not the exits,
 	// and second tries only load the site.
 	lossesToStop = 4
-	// pagesPerLoss is the number of pages after which one lost second try is forgotten.
+	// pagesPerLoss is the number of pages after which the gateway forgets one second try that was
+	// sent in vain, because the first try finished sooner.
 	pagesPerLoss = 100
 	// leastOverdue is the shortest time after which a request gets a second try although its
 	// principal's budget does not allow one. Few working pages take that long, and a client with a
@@ -25,11 +26,12 @@ const (
 
 // Budget bounds the second tries of one principal. The zero value is full.
 type Budget struct {
-	// spent is how much of the budget is used, as the number of pages that would fill it again.
+	// spent is how much of the budget for second tries is used, as the number of pages that would
+	// fill it again.
 	spent int
 }
 
-// Earn adds to the budget. It is called for each page.
+// Earn adds to the budget for second tries. It is called for each page that is served.
 func (b *Budget) Earn() { b.spent = max(b.spent-1, 0) }
 
 // Refund gives back the cost of a second try that could not be sent because it got no exit.
@@ -45,10 +47,11 @@ func (b *Budget) take() bool {
 
 // secondTries records how useful second tries have been at one site.
 type secondTries struct {
-	// losses measures the second tries that have lost since the last win, as the number of pages
-	// after which they will all be forgotten.
+	// losses measures the second tries that were sent in vain since one last finished before its
+	// first try, as the number of pages after which they will all be forgotten.
 	losses int
-	// lastOverdue is when a second try was last allowed although the site responded to nobody.
+	// lastOverdue is when an overdue request was last allowed a second try while the site was
+	// responding to no request at all.
 	lastOverdue time.Time
 }
 
@@ -77,7 +80,8 @@ func (s *Site) AllowSecondTry(b *Budget, sent, now time.Time) bool {
 		// stuck.
 		return true
 	case now.Sub(s.seconds.lastOverdue) >= overdueInterval && now.Sub(sent) >= overdueInterval:
-		// Either the site is in trouble, or every client is stuck. One try shows which.
+		// Either the site is in trouble, or the try of every client is stuck. One second try shows
+		// which.
 		s.seconds.lastOverdue = now
 		return true
 	}

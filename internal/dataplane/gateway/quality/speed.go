@@ -12,13 +12,14 @@ const (
 	// of an exit must take for it to count as slow. The factor is above the usual spread among
 	// equal exits.
 	slowFactor = 1.75
-	// slowMargin is how much longer the pages of a slow exit must take at least. It keeps jitter
-	// from counting on a fast network.
+	// slowMargin is how much longer than the pages of the fastest exits the pages of an exit must
+	// take at least for it to count as slow. It keeps jitter from counting on a fast network.
 	slowMargin = 100 * time.Millisecond
-	// errorsToPassOver is by how many standard errors an exit must be slower before it is passed
-	// over, because a page can be slow whatever its exit.
+	// errorsToPassOver is by how many standard errors an exit must be slower than the fastest quarter of
+	// exits before requests avoid it. The margin is needed because a page can be slow whatever its exit.
 	errorsToPassOver = 2.5
-	// errorsToTell is by how many standard errors an exit must be slower before users are told.
+	// errorsToTell is by how many standard errors an exit must be slower than the fastest quarter
+	// of exits before it is reported to users as slow.
 	errorsToTell = 4.5
 	// pagesAveraged is about how many recent pages count for the average time of an exit.
 	pagesAveraged = 8
@@ -30,10 +31,11 @@ const (
 	// usualPage is a typical page size. The time to receive a larger body is scaled down to this
 	// size.
 	usualPage = 100 << 10
-	// firstRetest is the time after which a slow exit first gets a request again, so that it can
-	// recover.
+	// firstRetest is the time after which a slow exit, which requests otherwise avoid, first gets a
+	// request again, so that it can show that it has recovered.
 	firstRetest = 15 * time.Second
-	// slowestRetest bounds the times between later such requests, which grow longer and longer.
+	// slowestRetest is the longest time between two requests that test whether a slow exit has
+	// recovered. The time grows for as long as the exit stays slow.
 	slowestRetest = 2 * time.Minute
 	// comparedExits bounds the exits that are sampled to find the time of the fastest quarter.
 	comparedExits = 64
@@ -46,9 +48,11 @@ var logSlowFactor = math.Log(slowFactor)
 // that one late page weighs little.
 type Speeds struct {
 	byExit map[string]*exitSpeed
-	// reference is the page time of the fastest quarter of exits.
+	// reference is the logarithm of the page time, in seconds, that the fastest quarter of exits
+	// reach. Other exits are compared with it.
 	reference float64
-	// stale is the number of further pages after which reference is computed again.
+	// stale is the number of further pages after which the field reference, the page time of the
+	// fastest exits, is computed again.
 	stale int
 	// variance is the variance of the times of pages that go through the same exit.
 	variance average

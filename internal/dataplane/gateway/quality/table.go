@@ -31,7 +31,8 @@ type Key struct {
 	Vendor string
 }
 
-// Site is what is known about the tries for one Key.
+// Site holds the speeds and failures of the tries to one site through the exits of one tier, as
+// identified by a Key.
 type Site struct {
 	// Speeds compares the exits by the requests that may use any exit, because all exits then get
 	// similar pages.
@@ -46,7 +47,7 @@ type Site struct {
 	recent results
 	// byProxy has the latest results of each proxy that has failed lately, by the proxy's ID.
 	byProxy map[string]*results
-	// waits has the seconds from recent requests to the heads of their responses.
+	// waits has, for recent requests, the seconds until the head of the response arrived.
 	waits window
 	// totals has the seconds that recent tries have taken as a whole.
 	totals window
@@ -97,7 +98,7 @@ func (t *Table) Site(key Key, principal string, now time.Time) *Site {
 	return s
 }
 
-// Group returns the record of a group, and adds it if it is new.
+// Group returns the record of a group of proxies (a pool, list or vendor), and adds it if it is new.
 func (t *Table) Group(name string, now time.Time) *Group {
 	g := open(&t.groups, name)
 	g.seen = now
