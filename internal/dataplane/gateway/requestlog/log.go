@@ -50,7 +50,7 @@ type entry struct {
 	arrived time.Time
 	ended   time.Time
 	waited  time.Duration
-	// method is a copy of the request's method. This text and the next three are copies, because
+	// method is a copy of the request's method. This field and the next three are copies, because
 	// the originals would keep the whole head of the request in memory.
 	method  []byte
 	host    []byte

@@ -43,14 +43,14 @@ type Held struct {
 	store  *Store
 	source Source
 	body   message.Body
-	// over is closed when the hold ends.
+	// over is closed when the body is no longer held back from the client.
 	over chan struct{}
 
 	mu      sync.Mutex
 	changed sync.Cond
 	queue   []*block
 	meter   Meter
-	// released says that the hold is over.
+	// released says that the body is no longer held back from the client.
 	released bool
 	// closed says that the body was closed, so that its rest is not wanted.
 	closed bool

@@ -10,13 +10,15 @@ import (
 // Treatment says for how long a response body is held back from the client.
 type Treatment uint8
 
-// The treatments.
+// These values say whether and for how long a response body is held back from the client.
 const (
-	// Pass holds no more than the beginning that the rules of a Site can read.
+	// Pass passes the body on to the client, and holds back no more than the beginning that the
+	// rules of a Site can read.
 	Pass Treatment = iota
 	// HoldBriefly holds a body for the time BriefHold.
 	HoldBriefly
-	// HoldWhole holds a body for the HoldTime of its principal.
+	// HoldWhole holds a body back until it is complete, but at most for the time that
+	// Timeouts.HoldTime returns for its principal.
 	HoldWhole
 	// HoldJoined is like HoldWhole, but package resume holds the body. If the body breaks off, that
 	// package first asks the site for the rest.
@@ -34,7 +36,7 @@ func TreatmentOf(req *message.Request, resp *message.Head) Treatment {
 	_, resumable := PartOf(req, resp)
 	switch {
 	case resp.Length > MaxSize, mediaType == "text/event-stream":
-		// Such a body would never be complete in memory.
+		// A body that is too large, or an endless event stream, would never be complete in memory.
 		return Pass
 	case mediaType == "text/html", mediaType == "application/xhtml+xml":
 		// A page often changes with each request, even if it has a validator.

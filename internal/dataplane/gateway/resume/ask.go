@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// resume asks for the rest of the body, and returns the segment that follows the current segment,
-// or nil. Its requests avoid the exit of the try broken, which can be nil.
+// resume asks the site for the rest of the body, and returns the response that continues the current one
+// as a new segment, or nil. Its requests avoid the exit of the try broken, which can be nil.
 func (d *download) resume(broken *exits.Try) *segment {
 	for d.mayAsk() {
 		next := d.ask(d.ctx, broken)
@@ -83,8 +83,8 @@ func (d *download) send(ctx context.Context, req *pipeline.Request) *message.Res
 	return resp
 }
 
-// locate finds out whether the response of the segment s continues the body, and records the result
-// in s.
+// locate finds out whether the response in s continues the body that is being downloaded, and
+// records the result in s.
 func (d *download) locate(s *segment) {
 	head := &s.response.Head
 	if d.page != nil {

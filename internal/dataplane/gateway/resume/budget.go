@@ -2,8 +2,8 @@ package resume
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 
-// budget bounds the requests for one body. Every request counts, except a request that has
-// continued the body by at least leastProgress bytes.
+// budget bounds the requests that are sent to complete one response body. Every request counts,
+// except a request that has continued the body by at least leastProgress bytes.
 type budget struct {
 	limit int
 	spent int
@@ -30,7 +30,8 @@ func newBudget(req *pipeline.Request) *budget {
 // the download may continue, even after the last try of the retry loop.
 func (b *budget) allows() bool { return b.spent < b.limit || !b.wasted }
 
-// maxTries returns the pipeline.Request.MaxTries of the next request.
+// maxTries returns how many tries the next request for the body may have, for
+// pipeline.Request.MaxTries. It is 0 unless the Site sets maxTries explicitly.
 func (b *budget) maxTries() int {
 	if !b.stated {
 		return 0

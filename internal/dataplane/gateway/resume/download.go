@@ -33,7 +33,7 @@ type download struct {
 	req *pipeline.Request
 	// original is the client's request. Only Close changes it.
 	original *pipeline.Request
-	// status and whole describe the first response.
+	// status and whole are the status of the first response, and the part of the file that it announces.
 	status int
 	whole  responsebody.Part
 	budget *budget
@@ -46,7 +46,8 @@ type download struct {
 	history history
 	// slowSwitches counts the tries that were started because the body was arriving too slowly.
 	slowSwitches int
-	// hopeless says that there is no point in asking for the rest, as when the file has changed.
+	// hopeless says that there is no point in asking the site for the rest of the body, as when the
+	// file has changed.
 	hopeless bool
 
 	// held says that the body is still held back, so that the client can still be given another
@@ -57,8 +58,8 @@ type download struct {
 	replacement *segment
 }
 
-// newDownload takes over the body of resp. The response must state its length, unless it is a page
-// that is continued by fetching it again.
+// newDownload wraps the body of resp so that further requests can continue it if it breaks off. The
+// response must state its length, unless it is a page that is continued by fetching it again.
 func (s *Stage) newDownload(ctx context.Context, req *pipeline.Request, resp *message.Response, b *budget) *download {
 	whole, resumable := responsebody.PartOf(req.Request, &resp.Head)
 	if !resumable {
@@ -154,8 +155,8 @@ func (d *download) Stream(sink message.Sink) error {
 	}
 }
 
-// streamCurrent streams the current segment to the joiner. next is a segment that has replaced the
-// current segment meanwhile, or nil.
+// streamCurrent streams the response that currently supplies the body to the joiner. next is a
+// response that has replaced it meanwhile, or nil.
 func (d *download) streamCurrent() (next *segment, err error) {
 	stopCutting := context.AfterFunc(d.ctx, d.current.try.Cut)
 	defer stopCutting()
@@ -165,8 +166,8 @@ func (d *download) streamCurrent() (next *segment, err error) {
 	return watching.stop(), err
 }
 
-// countFruitless charges the budget for a current segment that has delivered too little for its
-// cost. err is the error with which that segment ended.
+// countFruitless charges the download's budget of requests for the current response, which has
+// delivered too few new bytes for its cost. err is the error with which that response ended.
 func (d *download) countFruitless(err error) {
 	if d.current.request == nil {
 		d.budget.waste(0)
@@ -190,8 +191,8 @@ func (d *download) finish() error {
 	return j.Flush()
 }
 
-// end closes the segment s, and adds its tries to the history. problem is the error code for its
-// body, or empty.
+// end closes the response in s, and adds its tries to the download's history. problem is the error
+// code with which its body has failed, or empty.
 func (d *download) end(s *segment, problem string) {
 	s.close()
 	d.history.add(s, problem)

@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 )
 
-// overlap is how many bytes before a break are fetched again and compared, because a proxy or a
-// cache can send other bytes than the head of its response says.
+// overlap is how many bytes before the point where a body broke off are fetched again and compared,
+// because a proxy or a cache can send other bytes than the head of its response says.
 const overlap = 1024
 
 var errMismatch = errors.New("the rest of the body does not fit its beginning")
@@ -49,9 +49,10 @@ type joiner struct {
 	delivered int64
 	// tail has the last bytes before the position delivered.
 	tail []byte
-	// position is the position in the file that the current segment has reached.
+	// position is the position in the file that the current segment, the response being read, has
+	// reached.
 	position int64
-	// expected has the bytes that the current segment must repeat.
+	// expected has bytes that were already delivered, and that the response now being read must repeat.
 	expected seam
 	// mismatch says that the current segment differs from the bytes that were already delivered.
 	mismatch bool
@@ -66,8 +67,8 @@ type joiner struct {
 	sinkErr error
 }
 
-// seam returns the last bytes that have been delivered and their position, where a new segment
-// would have to begin now.
+// seam returns the last bytes that have been passed to the client, and their position in the file.
+// A response that continues the body now would have to begin with them.
 func (j *joiner) seam() seam {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -110,7 +111,8 @@ func (j *joiner) transfer() quality.Transfer {
 	return j.meter.Transfer(j.clock.Now())
 }
 
-// Begin implements message.Sink. The client gets the content in the pieces in which it arrives.
+// Begin implements message.Sink. It does nothing, so the client gets the content in the pieces in
+// which it arrives.
 func (*joiner) Begin(int64) {}
 
 // Append implements message.Sink.

@@ -17,7 +17,7 @@ import (
 // page whose response must begin with the bytes that the client has. The client then gets exactly
 // the body of that response.
 type page struct {
-	// length is as in message.Head.
+	// length is the length of the body, as in message.Head.
 	length int64
 	// version is a hash of the response's encoding, validators and cookies. The cookies must match
 	// because the client keeps the head of the first response, and a form in the rest of another
@@ -32,6 +32,7 @@ func pageOf(resp *message.Head) page {
 			if !f.Is(name) {
 				continue
 			}
+
 			if name == "Set-Cookie" {
 				// The attributes are left out, because a site that renews a cookie sends a later
 				// expiry each time.

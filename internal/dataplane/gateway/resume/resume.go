@@ -81,7 +81,8 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	}
 }
 
-// startOver returns the response that takes the place of d, which was given up and closed.
+// startOver returns the response that the client gets in place of the download d, which could not
+// be continued and has been closed.
 func (s *Stage) startOver(ctx context.Context, d *download) (*message.Response, *message.Failure) {
 	req := d.original
 	if other := d.replacement; other != nil {
@@ -110,8 +111,8 @@ func mayComplete(req *pipeline.Request, resp *message.Response) bool {
 
 func mayRepeat(req *pipeline.Request) bool {
 	if exits.FeeOf(req.LastTry).Applies() {
-		// No further request is sent at a price per request, because only the retry loop counts
-		// paid tries.
+		// No further request is sent through a proxy that charges per request, because only the
+		// retry loop counts paid tries.
 		return false
 	}
 	governing := req.LastTry.Site()

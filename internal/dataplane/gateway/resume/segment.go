@@ -26,8 +26,8 @@ type segment struct {
 	seam seam
 }
 
-// isAnswered reports whether the site has dealt with the request of s, so that the same request
-// would hardly get a better response.
+// isAnswered reports whether the site has given a final response to the request of s, so that
+// sending the same request again would hardly get a better response.
 func (s *segment) isAnswered() bool {
 	return s.response != nil && s.request.Classification.Result == site.OK &&
 		s.response.Status < http.StatusInternalServerError

@@ -39,7 +39,7 @@ const (
 	keepWaiting pageAction = iota
 	// refetchBeside fetches the page again, and leaves the silent response open.
 	refetchBeside
-	// cutPage ends the body with an error.
+	// cutPage gives up on the silent page, and ends the client's body with an error.
 	cutPage
 )
 

@@ -23,9 +23,9 @@ const (
 	longestSilence = responsebody.ShortestTimeout - 3*time.Second
 )
 
-// watcher asks for the rest of a body while the current segment is silent or very slow, and aborts
-// that segment once the rest is on its way. Until the watcher is stopped, only the watcher changes
-// the budget and the history of the download.
+// watcher asks for the rest of a body while the response that is being read (the current segment)
+// is silent or very slow, and aborts that response once the rest is on its way. Until the watcher
+// is stopped, only the watcher changes the budget and the history of the download.
 type watcher struct {
 	d       *download
 	timer   clock.Timer
@@ -127,8 +127,8 @@ func (w *watcher) offer(next *segment) {
 	w.d.current.try.Cut()
 }
 
-// stop stops the watcher after the current segment has ended. It returns the segment that has
-// replaced the current segment, or nil.
+// stop stops the watcher after the response that it watches has ended. It returns the segment (a
+// further response) that has replaced that response, or nil.
 func (w *watcher) stop() *segment {
 	next := w.takeNext()
 	w.cancel()

@@ -21,8 +21,8 @@ func (r *run) countResponse(t *tries.RoundTrip) gatewayapi.Ending {
 	}
 
 	if r.state.Binding != Pinned {
-		// A pinned request is left out, because it would distort the figures of the crawl that it
-		// is meant to diagnose.
+		// A request that is pinned to one proxy is left out, because it would distort the figures
+		// of the crawl that it is meant to diagnose.
 		r.o.Usage.AddTry(t.Exit.UsageKey(), reported, reported.Outcome != site.Unreachable)
 	}
 	return ending(&reported, t.Status)

@@ -74,8 +74,8 @@ type probeWait struct {
 	// until is when the wait for health probes ends. It is zero before the first failure that needs
 	// a probe.
 	until time.Time
-	// applies says that the latest try has failed in a way that needs a health probe, and did so
-	// before the time until.
+	// applies says that the latest try has failed in a way that only a health probe of its proxy
+	// can explain, and did so before the time in the field until.
 	applies bool
 }
 

@@ -33,15 +33,15 @@ const (
 	// maxFree limits the tries of a request that do not count against maxTries, because their exit
 	// or their login was the cause of the rejection.
 	maxFree = 32
-	// quickFree is how many of the tries that do not count against maxTries follow each other
-	// without a pause. That gets a request past a proxy list that is mostly banned, without sending
-	// one URL through every exit of a large list.
+	// quickFree is how many of a request's tries that do not count against maxTries follow each
+	// other without a pause. That gets a request past a proxy list that is mostly banned, without
+	// sending one URL through every exit of a large list.
 	quickFree = 8
-	// quickEnds replaces quickFree, the number of retries without a pause, if the site has stated
-	// when its limit ends.
+	// quickEnds replaces quickFree, the number of retries without a pause, if the site has sent
+	// Retry-After.
 	quickEnds = 4
-	// quickAsGuest replaces quickFree, the number of retries without a pause, for a host that has
-	// served no page yet and only seems to belong to a hosting platform.
+	// quickAsGuest replaces quickFree, the number of retries without a pause, for a host that has served
+	// no page yet and only seems to belong to a hosting platform whose hosts share one rate limit.
 	quickAsGuest = 2
 )
 
@@ -64,7 +64,8 @@ func Decide(s State, e Event) (State, Action) {
 
 	s.history.follow(&e, &a, was)
 	if was.tunnelTest && !s.testsTunnel() {
-		// The tunnel test has ended. It may have moved to higher tiers, but its session has not.
+		// The tunnel test, which checks whether another exit reaches the site, has ended. The test
+		// may have moved to higher tiers of proxies, but its session has not.
 		s.history.tiers.returnToLowest()
 	}
 	return s, a

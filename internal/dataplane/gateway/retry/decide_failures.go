@@ -38,8 +38,9 @@ type failedTry struct {
 	spent bool
 	// late says that too little time is left for another try.
 	late bool
-	// unreachable says that an inspected request without a session could not reach its site, and
-	// that the reason is not known.
+	// unreachable says that the site may have turned the try's connection away: the connection
+	// could not be opened, or was reset. It is set only for an inspected request that has no
+	// session and is not BestEffort.
 	unreachable bool
 }
 
@@ -200,8 +201,8 @@ func (s *State) remedy(t *failedTry) remedy {
 		// An exit of the other address family may have a route.
 		return sameExit
 	case t.cause == failure.SiteReset && s.inSession() && !t.spent:
-		// A new connection through the same exit shows whether the proxy has died, and then moves
-		// the session.
+		// The try is repeated on a new connection through the same exit. That connection shows
+		// whether the proxy has died, and if so moves the session.
 		t.blame = exits.BlameNobody
 		return sameExit
 	case s.inspected() && t.mayCountAtSite() && !t.blame.Certain():
@@ -242,6 +243,7 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 		if t.Cut {
 			f.cuts++
 		}
+
 		if t.Cut && t.sent {
 			// The client has already waited for this try, so it gets this error if no other try
 			// follows.

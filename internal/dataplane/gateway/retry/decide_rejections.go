@@ -114,8 +114,9 @@ func (s *State) afterExitsFault(e *Event) Action {
 		// A site may keep sending the same short Retry-After for ever, so the pauses grow.
 		pause = forFalseEnd.after(b.free - quickEnds)
 	case e.Guest && b.free >= quickAsGuest:
-		// This host may reject every client, so the request pauses, and requests for the platform's
-		// other hosts test the platform instead.
+		// The host only seems to belong to a hosting platform with a shared rate limit, and may
+		// reject every client. The request therefore pauses, and requests for the platform's other
+		// hosts test that limit instead.
 		pause = forGuest.after(b.free - quickAsGuest)
 	case b.free > quickFree:
 		// The rate limit is probably not per address. The request pauses, so that it does not use
@@ -123,8 +124,8 @@ func (s *State) afterExitsFault(e *Event) Action {
 		pause = forLimit.after((b.free - quickFree) / 3)
 	case e.Verdict == blocks.ProbablyOccasional && b.byChance > 0 &&
 		b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries:
-		// The next try may be the request's last, so the pause is long enough to outlast a quota
-		// per second.
+		// The next try may be the request's last, so the pause is long enough to outlast a limit on
+		// requests per second.
 		pause = e.restOf(lastPause)
 	case e.Strikes > 0 && e.Verdict != blocks.Paused:
 		// Changing the exit without a pause has not helped.

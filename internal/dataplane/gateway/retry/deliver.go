@@ -103,7 +103,8 @@ func (r *run) describe(resp *message.Response, t *exits.Try) {
 	}
 	add(fieldProxy, t.Proxy().Name)
 	if t.Proxy().Rotating != nil {
-		// The operator accepts reports that name an exit only for rotating proxies.
+		// The exit is named only for a rotating proxy, because the operator accepts a client's
+		// report about a single exit only for such proxies.
 		add(fieldExit, t.ExitName())
 	}
 

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// briefTries is how many exits of a tier a request of a broad crawl tries if the host may
-	// refuse only some addresses.
+	// briefTries is how many exits of a tier a request tries in a broad crawl (a few URLs from each
+	// of many hosts), if the host may refuse only some addresses.
 	briefTries = 4
-	// briefRetries is how many exits of a tier a request of a broad crawl tries if a retry could
-	// only help by chance.
+	// briefRetries is how many exits of a tier a request tries in a broad crawl (a few URLs from
+	// each of many hosts), if a retry could only help by chance.
 	briefRetries = 2
-	// briefConnections is how many exits of a tier a request of a broad crawl tries if its
-	// connections fail.
+	// briefConnections is how many exits of a tier a request tries in a broad crawl (a few URLs
+	// from each of many hosts), if its connections fail.
 	briefConnections = 3
 	// maxExplored limits how many exits one request tries at a site that has served no exit so far.
 	// If the site accepts a fifth of a proxy list, this many tries find a working exit for 99
@@ -30,7 +30,7 @@ const (
 // broad crawl (a few URLs from each of many hosts), which has no time for failing hosts.
 type briefEffort struct {
 	// tries counts the request's tries in the tier that the field tier names. It is 0 unless the
-	// request has been limited to a brief effort.
+	// request has been limited to a few quick tries, as in a broad crawl.
 	tries int
 	tier  policy.Tier
 	// waitedForRoom says that the request has used its one extra try for a proxy that may have
@@ -60,15 +60,15 @@ func (s *State) isBrief(e *Event) bool {
 	return blame == exits.BlameUnclear || blame == exits.BlameSuspected || blame == exits.BlameCertificate
 }
 
-// briefLimit returns how many tries a request gets in the tier of e if it is limited to a brief
-// effort, as in a broad crawl.
+// briefLimit returns how many tries a request gets in the tier of e if it is only worth a few quick
+// tries, as in a broad crawl.
 func briefLimit(e *Event) int {
 	switch {
 	case e.Effort == breadth.Single:
 		return 1
 	case e.Sign == site.Timeout, e.Fault.Cause == transport.TimedOut, e.Fault.Cause == transport.HandshakeTimedOut:
-		// After a timeout there is no retry: parallel second tries have already had their chance,
-		// and the client has waited long enough.
+		// A timeout is not retried in this tier: parallel second tries have already had their
+		// chance, and the client has waited long enough.
 		return 1
 	case e.Kind == Failed && e.Fault.Cause != transport.Untrusted:
 		return briefConnections
@@ -81,8 +81,8 @@ func briefLimit(e *Event) int {
 	return briefRetries
 }
 
-// tryBriefly counts e as one try of a brief effort. It returns the action for the next try, and
-// whether the request goes on to another exit at once.
+// tryBriefly counts e as one of the few quick tries that a request gets in a broad crawl. It
+// returns the action for the next try, and whether the request goes on to another exit at once.
 func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 	if s.brief.tier != e.Tier {
 		s.brief = briefEffort{tier: e.Tier, awaitedFirstPage: s.brief.awaitedFirstPage}
@@ -116,8 +116,8 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 	return Action{Step: Retry, next: higherTier}, e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign)
 }
 
-// afterBriefRejection handles a rejection of a request that gets only a few quick tries. When those
-// are used up, the client gets the host's own response.
+// afterBriefRejection handles the rejection of a request that gets only a few quick tries, as in a
+// broad crawl. When those are used up, the client gets the host's own response.
 func (s *State) afterBriefRejection(e *Event) Action {
 	a, goesOn := s.tryBriefly(e)
 	movesSession := e.SessionHasBetterExit && blocks.MayBeBan(e.Sign)
@@ -224,8 +224,9 @@ func (s *State) exploreAfter(t *failedTry) Action {
 	return a
 }
 
-// explore tries the next exit at once. It never spends the last two of the request's maxTries,
-// which remain available with their pauses, in case the site fails only for a moment.
+// explore retries the request at once through an exit that the site has not rejected yet. It never
+// spends the last two of the request's maxTries, which remain available with their pauses, in case
+// the site fails only for a moment.
 func (s *State) explore(e *Event) Action {
 	b := &s.blocked
 	b.explored++

@@ -44,7 +44,8 @@ type Event struct {
 	MayReturn bool
 	// PerRequest says that the try's proxy has a price per request.
 	PerRequest bool
-	// Paid says that the try has got as far as reserving its proxy's price per request.
+	// Paid says that the try's proxy charges per request, and that the try has got as far as
+	// reserving that price.
 	Paid bool
 	// MadeRoom says that unused connections were closed because the proxy may have refused the try
 	// for lack of room, as in transport.Attempt.
@@ -72,7 +73,8 @@ type Event struct {
 	// Explanation holds the verdict on a rejected try, and is set for the kind Judged. The verdict
 	// is blocks.Undecided if none was reached in time.
 	exits.Explanation
-	// Took is set for Judged. It is how long the try and its verdict have taken.
+	// Took is how long the try and the verdict on its rejection have taken. It is set for the kind
+	// Judged.
 	Took time.Duration
 }
 
@@ -88,7 +90,7 @@ func (e *Event) restOf(pause time.Duration) time.Duration { return max(pause-e.T
 // Kind is the kind of an Event.
 type Kind uint8
 
-// The kinds.
+// These are the kinds of Event, which say how a try or a wait has ended.
 const (
 	// NoExit means that the request has got no exit, so that there was no try.
 	NoExit Kind = iota
@@ -102,11 +104,14 @@ const (
 	Normal
 	// Rejected is a try whose response is a rate limit, a refusal or a server error.
 	Rejected
-	// Judged follows once it is clear what a rejection means, or why the site was unreachable.
+	// Judged is the event that follows a rejected or failed try once it is clear what the rejection
+	// means, or why the site was unreachable.
 	Judged
-	// HostServes ends the step AwaitFirstPage if the host has served a page.
+	// HostServes ends the wait for other requests to the same host (the step AwaitFirstPage),
+	// because the host has served a page.
 	HostServes
-	// HostStillFails ends the step AwaitFirstPage if the host has served no page.
+	// HostStillFails ends the wait for other requests to the same host (the step AwaitFirstPage),
+	// although the host has served no page.
 	HostStillFails
 )
 
@@ -120,10 +125,10 @@ type Action struct {
 	// Suspect, unless it is nil, asks package exits what the try means for its exit. It is part of
 	// the try's exits.Conclusion.
 	Suspect *exits.Suspect
-	// Blame says who has caused a failed try. It is part of the try's exits.Conclusion.
+	// Blame says who has caused the try to fail. It is part of the try's exits.Conclusion.
 	Blame exits.Blame
-	// PassExit says that the request leaves the exit after a rejection that is not judged. It is
-	// part of the try's exits.Conclusion.
+	// PassExit says that further tries of the request avoid this try's exit, after a rejection that
+	// gets no verdict. It is part of the try's exits.Conclusion.
 	PassExit bool
 	// Cause is the error that explains a failed try.
 	Cause *message.Failure
@@ -136,7 +141,7 @@ type Action struct {
 // Step is what the retry loop does next.
 type Step uint8
 
-// The steps.
+// These are the steps that the retry loop can take next.
 const (
 	// Fail gives the client the error in Action.Response.
 	Fail Step = iota
@@ -164,12 +169,12 @@ type nextExits uint8
 const (
 	// anyExit leaves the set of usable exits unchanged.
 	anyExit nextExits = iota
-	// sameExits allows the proxies that have failed the request again.
+	// sameExits lets further tries use the proxies through which the request has already failed.
 	sameExits
-	// passedExits allows the proxies through which the request was refused again.
+	// passedExits lets further tries use the proxies through which the request has already been refused.
 	passedExits
-	// allExits allows the proxies that have failed the request and the proxies that have refused it
-	// again, and also the lower tiers.
+	// allExits lets further tries use the proxies through which the request has already failed or
+	// been refused, and also the lower tiers.
 	allExits
 	// higherTier restricts further tries to the tiers above the tier of the current try.
 	higherTier

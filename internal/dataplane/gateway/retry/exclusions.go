@@ -32,7 +32,7 @@ func (x *exclusions) addFailure(e *Event, blame exits.Blame, was tryKind) {
 	}
 }
 
-// readmit lets the proxies that have failed the request have it again.
+// readmit lets further tries use the proxies through which the request has already failed.
 func (x *exclusions) readmit() {
 	x.Failed = slices.DeleteFunc(slices.Clone(x.Failed), func(f exits.Failure) bool { return !f.Final })
 }
@@ -50,8 +50,9 @@ func (x *exclusions) pass(e *Event, was tryKind) {
 	}
 }
 
-// addVerdict updates the exclusions after the verdict on a rejected try. Further tries avoid the
-// exit even if it was not the cause of the rejection, because that exit has not helped.
+// addVerdict updates the exclusions after the verdict on a rejected try. If passesExit says so,
+// further tries avoid the exit although it was not shown to be the cause of the rejection, because
+// that exit has not helped.
 func (x *exclusions) addVerdict(e *Event, was tryKind) {
 	switch e.Basis {
 	case rules.ConcurrentPage, rules.IdleExit:
@@ -76,8 +77,8 @@ func (x *exclusions) addVerdict(e *Event, was tryKind) {
 	}
 }
 
-// passesExit reports whether the request goes on through another exit after a verdict, even if its
-// present exit stays usable.
+// passesExit reports whether a rejected request goes on through another exit after the verdict e,
+// even if its present exit stays usable for other requests.
 func passesExit(e *Event, was tryKind) bool {
 	switch v := e.Verdict; {
 	case v == blocks.Undecided, v == blocks.ExitRefused:

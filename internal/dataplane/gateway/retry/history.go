@@ -34,7 +34,7 @@ type history struct {
 // with returns list with value appended. It never writes to the backing array of list.
 func with[T any](list []T, value T) []T { return append(slices.Clip(list), value) }
 
-// fill adds the history to need.
+// fill adds to need what the request's earlier tries mean for the choice of its next exit.
 func (h *history) fill(need *exits.Need) {
 	need.Tiers.Floor = h.tiers.floor
 	need.Tiers.Dearer = h.tiers.dearer
@@ -50,7 +50,8 @@ func (h *history) fill(need *exits.Need) {
 	need.RejectedNew = h.renewal.rejectedNew
 }
 
-// tryKind describes the try that an event is about.
+// tryKind says whether the try that an event is about was inspected, belonged to a session, or was
+// only a test of whether another exit reaches the site.
 type tryKind struct{ inspected, inSession, tunnelTest bool }
 
 // learn records the facts of the event e, before the rules decide what follows e.
@@ -118,6 +119,7 @@ func (h *history) addSuspicion(e *Event, r *exits.Suspect) {
 	if r.Sign.Outcome == site.Failed {
 		h.tiers.afterServerError()
 	}
+
 	if r.Sign.Outcome == site.Unreachable {
 		// The site may also have caused the earlier failed tries, so they are not held against
 		// their proxies.
@@ -173,8 +175,8 @@ func (h *history) continues(t *exits.Try, tier policy.Tier, isOpen bool) {
 // trying an IPv4 exit once.
 func (h *history) mayBeMisrouted() bool { return h.misrouted == nil }
 
-// sessionMove tracks the move of a session whose exit cannot reach the site. Its fields become
-// Leaving and Successor in exits.Need.
+// sessionMove tracks the move of a session to another exit, when its own exit cannot reach the
+// site. Its fields become Leaving and Successor in exits.Need.
 type sessionMove struct{ leaving, successor *exits.Try }
 
 // idRenewal tracks whether a request asks for a new ID of a rotating proxy, and the last try that

@@ -31,13 +31,14 @@ type Options struct {
 	Bodies   *requestbody.Store
 	// DialTimeout limits one try to open a tunnel, as in Request.
 	DialTimeout time.Duration
-	// Patience is the shortest time without a response that causes a check of the exit, as in
-	// tries.Plan.
+	// Patience is the shortest time without a response after which a control request checks the
+	// try's exit, as in tries.Plan.
 	Patience time.Duration
 	Clock    clock.Clock
 }
 
-// Stage is the last stage of the pipeline.
+// Stage is the last stage of the pipeline. It sends each request through an exit, and retries it
+// until the client can have a response.
 type Stage struct{ o Options }
 
 // New returns the stage.
@@ -89,8 +90,9 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	}
 }
 
-// decide has its own stack frame, because its copies of the state would make a dial need a stack of
-// 32 KiB instead of 16. Growing it costs a new tunnel 6% of its CPU time.
+// decide applies Decide to the request's state. It is a function of its own, because the copies of
+// the state would otherwise stay on the stack during a dial, which would then need 32 KiB instead
+// of 16. Growing the stack costs a new tunnel 6% of its CPU time.
 //
 //go:noinline
 func (r *run) decide(event *Event) (next Action) {
@@ -108,7 +110,7 @@ func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
 		r.record(r.last, failedEnding(r.last, cause))
 	case Rejected:
 		r.withhold()
-	case Opened: // the try was a tunnel test
+	case Opened: // the try only tested whether an exit reaches the site
 		r.last.Close()
 	default:
 		return

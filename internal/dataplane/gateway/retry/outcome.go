@@ -95,7 +95,8 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	}
 
 	r.takeInspected()
-	if found.Unconfirmed && !blocks.IsRobots(r.state.Path) { // many sites have no robots.txt
+	if found.Unconfirmed && !blocks.IsRobots(r.state.Path) {
+		// a 404 for robots.txt is no failure, because many sites have none
 		r.req.Record.Ending.Result = gatewayapi.Failed
 	}
 	if isNormal || summary.Outcome == site.Unwelcome {
@@ -135,7 +136,8 @@ func (r *run) mayBlameChance(step quality.Step, progress transport.Progress) boo
 	return r.state.mayBlameChance(step, progress, r.maxTries(r.current))
 }
 
-// failedWithErrorPage treats the response to the last try as a connection that the proxy has refused.
+// failedWithErrorPage takes the response to the last try for the proxy's own error page, and
+// returns the Event for a tunnel that the proxy has refused.
 func (r *run) failedWithErrorPage(ctx context.Context, found exits.Findings) Event {
 	r.last.Fault = &transport.Fault{
 		Cause:    transport.TunnelRefused,

@@ -22,8 +22,8 @@ var (
 	// forLimit has the pauses for a request that is rejected through one exit after another, in
 	// tries that do not count against maxTries.
 	forLimit = schedule{250 * time.Millisecond, 8 * time.Second}
-	// forGuest has the pauses between tries at a host that has served no page, and that waits
-	// together with the hosting platform to which it seems to belong.
+	// forGuest has the pauses between tries at a host that has served no page yet, and seems to
+	// belong to a hosting platform whose hosts share one rate limit.
 	forGuest = schedule{time.Second, 4 * time.Second}
 	// forFalseEnd has the pauses for a site that keeps claiming that its limit ends shortly, as
 	// with the same short Retry-After.

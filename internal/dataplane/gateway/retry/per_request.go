@@ -39,7 +39,7 @@ func perRequestUseOf(req *pipeline.Request) exits.PerRequestUse {
 	case req.Reason == send.Robots:
 		return exits.PayIfOnlyChoice
 	case req.From.Session == "" && req.IsPartOfPage():
-		// A session is left out of this case, because it can use only its own exit.
+		// The case above excludes requests of a session, because a session can use only its own exit.
 		return exits.PayIfOnlyChoice
 	}
 	return exits.WorthPaying

@@ -58,7 +58,7 @@ func (t *failedTry) stoppedAtProxy() bool {
 	f := &t.Fault
 	isRefusal := f.Status >= http.StatusMultipleChoices && f.Status < http.StatusInternalServerError
 	refusesTunnel := f.Cause == transport.TunnelRefused && isRefusal && !t.sent
-	// Probes can fail a proxy while a try is still waiting for it.
+	// The gateway aborts a try that is still dialing its proxy if health probes find that proxy broken.
 	wasCutWhileDialing := t.Cut && t.Aborted == nil && f.Progress == transport.Dialing
 
 	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel || wasCutWhileDialing)

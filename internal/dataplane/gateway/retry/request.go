@@ -21,7 +21,8 @@ type Request struct {
 	DialTimeout time.Duration
 }
 
-// Mode says what the gateway does with a request.
+// Mode says whether a request is a tunnel or an HTTP request, and whether the gateway inspects its
+// response.
 type Mode uint8
 
 // The modes. In the modes Tunnel and Plain, the gateway relays the response without inspecting it.
@@ -35,7 +36,7 @@ const (
 // Binding says how free a request is to change its exit.
 type Binding uint8
 
-// The bindings.
+// These values say how free a request is to change its exit.
 const (
 	// Unbound is a request that may use any exit.
 	Unbound Binding = iota
@@ -49,10 +50,10 @@ const (
 	Pinned
 )
 
-// Repeat says when a request may be sent again.
+// Repeat says in which cases a request may be sent again.
 type Repeat uint8
 
-// The values of Repeat.
+// These values say in which cases a request may be sent again.
 const (
 	// Never is for a request that can have an effect, or whose body is no longer available.
 	Never Repeat = iota

@@ -26,7 +26,8 @@ type run struct {
 	last *tries.RoundTrip
 	// current is the exit that the latest try uses.
 	current *exits.Try
-	// conclusion is what the try in current is ended with, once the client has read its response.
+	// conclusion is passed to the method End of the try in current, once the client has read the
+	// response.
 	conclusion exits.Conclusion
 	// reason is why the next try is sent.
 	reason send.Reason
@@ -60,7 +61,8 @@ func newRun(o *Options, req *pipeline.Request) *run {
 	return r
 }
 
-// currentNeed returns the Need of the state. The result is valid until the next call.
+// currentNeed returns the requirements for the exit of the request's next try. The result is valid
+// until the next call.
 func (r *run) currentNeed() *exits.Need {
 	r.need = r.state.Need()
 	return &r.need
@@ -82,8 +84,8 @@ func pageOf(req *pipeline.Request) exits.Page {
 	if page.Decoration {
 		page.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))
 	} else if !page.BestEffort {
-		// A rejected image must not hold up the pages with the same login, so only other requests
-		// get the login.
+		// Login stays unset for images and third-party resources, because a rejected image must not
+		// hold up the pages with the same login.
 		page.Login = req.Traits.Login
 	}
 

@@ -51,7 +51,8 @@ func (t *sessionTier) isInHigherTier(e *Event) bool {
 	return *t == sessionMovedUp && (e.Tier > 0 || e.Kind == NoExit)
 }
 
-// moveDown sends one more try, which binds the session to a lower tier again.
+// moveDown returns the action for one more try, which binds the session to a lower tier of proxies
+// again.
 func (t *sessionTier) moveDown() Action {
 	*t = sessionReturned
 	return Action{Step: Retry, next: lowerTier}

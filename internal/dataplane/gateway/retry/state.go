@@ -43,8 +43,9 @@ const (
 	// trying is the normal phase. If no try succeeds, the client gets the response that was held
 	// back, or else an error.
 	trying phase = iota
-	// owingResponse means that the last response did not fit in memory, broke off or did not come
-	// in time. If the tries are given up, one final try follows as a last resort.
+	// owingResponse means that the gateway has no response that it could give the client, because
+	// the last one did not fit in memory, broke off or did not come in time. If the tries are given
+	// up, one final try follows as a last resort.
 	owingResponse
 	// lastTry means that the client gets whatever the next try brings.
 	lastTry
@@ -157,10 +158,12 @@ func NewState(r Request) State {
 
 func (s *State) testsTunnel() bool { return s.failures.tunnelTestFor != nil }
 
-// inspected reports whether the next try is inspected. A tunnel test is not.
+// inspected reports whether the gateway classifies the response to the next try. It does not for a
+// tunnel test, which only checks whether another exit reaches the site.
 func (s *State) inspected() bool { return s.Mode >= InspectedPlain && !s.testsTunnel() }
 
-// inSession reports whether the next try belongs to a session. A tunnel test does not.
+// inSession reports whether the next try belongs to a session. A tunnel test, which only checks
+// whether another exit reaches the site, does not.
 func (s *State) inSession() bool {
 	hasSession := s.Binding == Session || s.Binding == StrictSession
 	return hasSession && !s.testsTunnel()

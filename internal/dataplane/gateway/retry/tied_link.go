@@ -16,14 +16,15 @@ type tiedLink uint8
 
 const (
 	linkUntested tiedLink = iota
-	// linkReturning means that the request is retried through the exit that last served the
-	// client's connection.
+	// linkReturning means that a URL that may be signed for another address is retried through the
+	// exit that last served the client's connection.
 	linkReturning
 	linkTested
 )
 
-// steer sends the first retry of a refused link to the exit that has last served the client's
-// connection. It only redirects a retry that a has already decided on, and adds no try.
+// steer handles a refused URL that the site may have signed for another address. It sends the first
+// retry through the exit that has last served the client's connection. It only redirects a retry
+// that the action a already has, and adds no try.
 func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
 	switch {
 	case e.Kind == Rejected && *l == linkReturning:

@@ -8,12 +8,13 @@ import (
 type tiers struct {
 	// floor is the lowest tier that the request may use, as in exits.Tiers.
 	floor policy.Tier
-	// dearer is the set of more expensive tiers that the request must not use, as in exits.Tiers.
+	// dearer is the set of more expensive tiers of proxies that the request must not use, as in
+	// exits.Tiers.
 	dearer policy.Tiers
 	// movedUpFrom is the tier that the request has most recently left for a higher tier.
 	movedUpFrom policy.Tier
-	// forFailures says that the request has left the tier movedUpFrom because it got no response
-	// there.
+	// forFailures says that the request has left the tier of proxies in movedUpFrom because it got
+	// no response there.
 	forFailures bool
 }
 

@@ -46,7 +46,8 @@ type reader struct {
 	selector  string
 }
 
-// shared returns the key without its reader, under which the known rules are kept for all readers.
+// shared returns k without its reader (the principal and its selector of proxies). Rules that have
+// been fetched are cached under that key for all readers.
 func (k key) shared() key {
 	k.reader = reader{}
 	return k
@@ -91,8 +92,8 @@ func NewCache(sites *site.Holder) *Cache {
 	}
 }
 
-// get returns the file whose rules are known to all readers, or else the result of the last fetch
-// by the reader in k, or else nil. The file may have expired.
+// get returns the cached robots.txt for k. That is the file whose rules all clients share, or else
+// the result of the last fetch by k.reader, or else nil. The file may have expired.
 func (c *Cache) get(k key) *file {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -25,7 +25,8 @@ const (
 	// maxRedirects is how many redirects are followed for robots.txt, as RFC 9309 asks. After more
 	// redirects, the file counts as missing.
 	maxRedirects = 5
-	// fetchTime is how much longer than its client may wait a fetch of robots.txt may take.
+	// fetchTime is how long a fetch of robots.txt may go on after the time for which its client may
+	// wait has run out.
 	fetchTime = 30 * time.Second
 	// readTime is how long reading the body of robots.txt may take.
 	readTime = 10 * time.Second

@@ -30,16 +30,18 @@ const (
 	// known means that the rules of the file are known and apply. A missing file counts as known,
 	// with no rules.
 	known state = iota
-	// unreachable means that the host has never responded. Requests fail at once.
+	// unreachable means that the host has never responded to a fetch of its robots.txt. Requests
+	// for the host fail at once.
 	unreachable
-	// failing means that the host has responded, but with an error. Requests wait for further fetches.
+	// failing means that the host has responded to the fetch of its robots.txt, but with an error.
+	// Requests wait for further fetches.
 	failing
 	// refused means that the file is forbidden to everyone or that the exits are banned, and that
 	// no control request could tell which. Only a client's request for a page can tell, so clients'
 	// requests are sent one at a time as trials.
 	refused
-	// pageServed means that the file was refused, but a client's request that was sent as a trial
-	// has then got a page. The next request fetches the file through the same exit.
+	// pageServed means that the site refused robots.txt, but a client's request that was sent as a
+	// trial has then got a page. The next request fetches robots.txt through the same exit.
 	pageServed
 )
 

@@ -49,8 +49,9 @@ type Stage struct {
 	next pipeline.Stage
 
 	mu sync.Mutex
-	// busy has a channel for each file for which a fetch or a trial is under way. The channel is
-	// closed when the fetch or trial ends.
+	// busy has a channel for each robots.txt that is being fetched, or for which a client's request
+	// is being sent as a trial after the site has refused the file. The channel is closed when the
+	// fetch or trial ends.
 	busy map[key]chan struct{}
 }
 
@@ -97,7 +98,8 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	}
 }
 
-// barring is the result of barNamespaces.
+// barring describes how the robots.txt files of a request's namespaces have restricted the exits
+// that it may use. It is the result of barNamespaces.
 type barring struct {
 	// response is the error for the client. It is nil if the request still has exits that it may
 	// use.
@@ -220,7 +222,7 @@ func (s *Stage) refresh(ctx context.Context, req *pipeline.Request, k key) (*fil
 		return nil, failed
 	}
 
-	// The cache is read again, because another reader may have got the rules meanwhile.
+	// The cache is read again, because a client with other exits may have fetched the rules meanwhile.
 	f := after(s.o.Cache.get(k), fetched, s.o.Clock.Now())
 	s.o.Cache.put(k, f)
 	return f, nil

@@ -12,7 +12,8 @@ import (
 const (
 	// maxFile is how much of a file is read. RFC 9309 asks for at least 500 KiB.
 	maxFile = 512 << 10
-	// maxDelay keeps the arithmetic of rates in range.
+	// maxDelay is the longest Crawl-delay that is obeyed. The bound keeps the arithmetic of rates
+	// in range.
 	maxDelay = 365 * 24 * time.Hour
 	// maxScanned bounds the bytes that the wildcards of a file may search for one URL. A URL that
 	// needs more is disallowed.
@@ -44,11 +45,11 @@ type audience struct {
 // parser reads a robots.txt file line by line.
 type parser struct {
 	agent string
-	// group is the audience of the current Allow and Disallow lines. Lines of other kinds do not
-	// end a group.
+	// group says for which crawlers the current Allow and Disallow lines are meant. Lines of other
+	// kinds do not end a group.
 	group audience
-	// delayed is the audience of a Crawl-delay line, which is only the User-agent lines just before
-	// it.
+	// delayed says for which crawlers a Crawl-delay line is meant. Those are only the crawlers in
+	// the User-agent lines just before it.
 	delayed audience
 	// sawRule says that an Allow or Disallow line has come since the last User-agent line.
 	sawRule bool

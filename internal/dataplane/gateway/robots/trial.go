@@ -10,8 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// confirmTrial is called after begin, and reports whether the file is still in the state refused.
-// If an earlier trial has changed the state, it calls end.
+// confirmTrial reports whether the robots.txt for k is still in the state refused, so that a
+// client's request must be sent as a trial. It is called after begin. If an earlier trial has
+// changed the state, it calls end.
 func (s *Stage) confirmTrial(k key) bool {
 	if f := s.o.Cache.get(k); f != nil && f.state == refused {
 		return true
@@ -35,7 +36,8 @@ func (s *Stage) trial(ctx context.Context, req *pipeline.Request, files []key) (
 	if i := indexOf(files, req.LastTry.Proxy().Namespace); i >= 0 {
 		served := &file{state: pageServed}
 		if req.From.Session == "" {
-			// The exit of a session is not reused, because a vendor's exit belongs to its session.
+			// The exit of a session is not reused to fetch robots.txt, because a vendor's exit
+			// belongs to its session.
 			served.working = req.LastTry.Ref().Affinity(s.o.Clock.Now().Add(fetchTime))
 		}
 		s.o.Cache.put(files[i], served)

@@ -12,7 +12,8 @@ const (
 	// maxUnsent is the size of the largest request body that is read only for its hash, if no try
 	// has sent it.
 	maxUnsent = 64 << 10
-	// unsentWait is how long such a body may take to arrive.
+	// unsentWait is how long the gateway waits for a request body that no try has sent, and that is
+	// read only for its hash.
 	unsentWait = time.Second
 )
 

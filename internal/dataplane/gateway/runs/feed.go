@@ -17,21 +17,21 @@ import (
 const (
 	// maxBacklog bounds the bytes of the messages that epx run has not read yet.
 	maxBacklog = 4 << 20
-	// promptBacklog is the number of queued bytes from which messages are sent at once, without
-	// waiting for the next State.
+	// promptBacklog is the number of queued bytes from which messages are sent to epx run at once,
+	// without waiting for the next periodic State.
 	promptBacklog = 64 << 10
 	// messageSize estimates the bytes of a message, without the strings whose length a client
 	// controls.
 	messageSize = 320
-	// endWait bounds each of the two waits before the last message of a stream: for the run's
-	// clients to go, and then for the next report to the operator.
+	// endWait bounds each of the two waits before the last message to epx run: for the clients of
+	// its command to disconnect, and then for the next report to the operator.
 	endWait = 3 * time.Second
 )
 
 const tooSlow = "epx has not read the gateway's reports in time"
 
-// feed is the Listener of a run in a shared gateway. It queues the messages for epx run. No request
-// ever waits for it: if the queue is full, the feed ends with an error instead.
+// feed is the Listener of an epx run in a shared gateway. It queues the messages for epx run. No
+// request ever waits for it: if the queue is full, the feed ends with an error instead.
 type feed struct {
 	clock clock.Clock
 	wake  timing.Signal
@@ -42,7 +42,7 @@ type feed struct {
 	queued int
 	// writing is the size in bytes of the messages that are being written.
 	writing int
-	// broken says why the feed has ended early, or is empty.
+	// broken says why the stream of messages to epx run has ended early. It is empty otherwise.
 	broken string
 	// stopped is when epx run said that its command is stopping, or zero.
 	stopped time.Time
@@ -103,7 +103,7 @@ func (f *feed) take() (_ []Message, broken string) {
 }
 
 // dismisses reports whether a request that arrived at the given time must stop waiting, because the
-// run's command is stopping.
+// command that epx run has started is stopping.
 func (f *feed) dismisses(arrived time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,7 +114,7 @@ func (f *feed) dismisses(arrived time.Time) bool {
 type stream struct {
 	ctx context.Context //nolint:containedctx // It is that of the request, which lasts until the body is closed.
 	run *Run
-	// drained is when the last client of the run went away after its command had ended, or zero.
+	// drained is when the last client of an epx run disconnected after its command had ended, or zero.
 	drained time.Time
 	closed  func()
 }
@@ -147,8 +147,8 @@ func (s *stream) Stream(sink message.Sink) error {
 	return s.ctx.Err()
 }
 
-// isComplete reports whether the command has ended, its clients have gone, and the operator has the
-// findings of their last requests.
+// isComplete reports whether the command of epx run has ended, its clients have disconnected, and
+// the operator has received the findings of their last requests.
 func (s *stream) isComplete() bool {
 	f := s.run.shared
 	var ended, reported time.Time

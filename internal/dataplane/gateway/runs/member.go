@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
-// stoppingWait is how long a request may wait while its command stops.
+// stoppingWait is how long a request may stay queued while the command that epx run has started is
+// stopping.
 const stoppingWait = time.Second
 
 // member wraps the client of a run's request in a shared gateway, in order to count the run's
@@ -27,8 +28,8 @@ type member struct {
 
 var _ send.Observer = (*member)(nil)
 
-// Join replaces the client of m with a wrapper that reports to the run, if the gateway is shared.
-// It must be called before the stages get m. r can be nil.
+// Join replaces the client of m with a wrapper that reports the request's traffic to its epx run, if the
+// gateway is shared. It must be called before the stages of the pipeline get m. r can be nil.
 func (r *Request) Join(m *message.Request, arrived time.Time) {
 	if r == nil || r.run.shared == nil {
 		return

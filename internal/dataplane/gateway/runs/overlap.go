@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
-// maxOvertakers bounds how many bodies of successful requests for the same URL an open request
-// remembers.
+// maxOvertakers bounds how many request bodies an open request remembers of the requests for the
+// same URL that have succeeded meanwhile.
 const maxOvertakers = 64
 
 // overlaps has the open requests of a run by their method and URL. A client that has timed out can
@@ -20,10 +20,11 @@ type resource struct {
 	url    string
 }
 
-// overlap is the record of one open request.
+// overlap is the record of one request that has not ended. It notes which identical requests
+// succeed meanwhile.
 type overlap struct {
-	// overtakers has the bodies of the latest requests for the same resource that have succeeded
-	// while this request was open.
+	// overtakers has the request bodies of the latest requests for the same resource that have
+	// succeeded while this request was open.
 	overtakers []losses.Body
 }
 

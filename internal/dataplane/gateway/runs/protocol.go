@@ -16,21 +16,23 @@ import (
 // principal, so the same ID of another principal is another run. A gateway that is too old rejects
 // both words with invalid_parameter.
 
-// These prefixes, followed by the ID of a run, are words in a proxy user name.
+// These prefixes, followed by the ID of an epx run, are words in a proxy user name. FollowWord
+// marks the requests of epx run itself, and MemberWord marks those of its command.
 const (
 	FollowWord = "follow/"
 	MemberWord = "run/"
 )
 
-// These are the paths of the protocol's requests. The host in the URL does not matter.
+// These are the paths that epx run requests from a shared gateway. The host in the URL does not matter.
 const (
-	// StreamPath begins the run. Its response has one Message per line, and the run ends when that
-	// response ends.
+	// StreamPath is the path that epx run requests to register with the gateway. The response has
+	// one Message per line, and the gateway tracks the run until that response ends.
 	StreamPath = "/stream"
-	// StopPath says that the command has been told to stop. For the next StoppingTime, the
-	// command's requests leave the gateway's queues instead of waiting.
+	// StopPath is the path that epx run requests when its command has been told to stop. For the
+	// next StoppingTime, the command's requests leave the gateway's queues instead of waiting.
 	StopPath = "/stop"
-	// EndPath says that the command has ended, and asks for the last Message.
+	// EndPath is the path that epx run requests when its command has ended. It asks for the last
+	// Message.
 	EndPath = "/end"
 )
 
@@ -38,8 +40,8 @@ const (
 // because an interpreter or a shell survives Ctrl-C and keeps running.
 const StoppingTime = 2 * time.Minute
 
-// CodeSeveralGateways is the error code with which a gateway refuses a run because it is one of
-// several gateways.
+// CodeSeveralGateways is the error code with which a gateway refuses to track an epx run, because
+// the gateway is one of several replicas.
 const CodeSeveralGateways = "several_gateways"
 
 // Message is one line of the stream from the gateway to epx run. A message with a State is sent at
@@ -54,30 +56,33 @@ type Message struct {
 	Broken string `json:"broken,omitzero"`
 }
 
-// State is what a run is doing, and what it has used.
+// State is a snapshot of the progress and the usage of one epx run.
 type State struct {
-	// Waiting and Receiving are as in losses.Progress.
+	// Waiting counts the requests that have no response yet. Receiving counts the open tunnels and
+	// the pages that are on their way to the client. Both are as in losses.Progress.
 	Waiting   int64 `json:"waiting,omitzero"`
 	Receiving int64 `json:"receiving,omitzero"`
 	// WaitingFor has some of the hosts for which requests are waiting.
 	WaitingFor []string `json:"waitingFor,omitempty"`
 	// LeftQueue counts the requests whose clients timed out while the requests were queued.
 	LeftQueue int64 `json:"leftQueue,omitzero"`
-	// LeftAfter is the age that the last of those requests had when its client left.
+	// LeftAfter is how old the last request that LeftQueue counts was when its client timed out.
 	LeftAfter gatewayapi.Millis `json:"leftAfter,omitzero"`
 	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name
 	// usually belongs to the local network.
 	BareHost string `json:"bareHost,omitzero"`
-	// Events counts the connection events of the clients that have named the run, by the kind of
-	// event.
+	// Events counts, by kind, the connection events of the clients whose proxy user name has the ID
+	// of this epx run.
 	Events [forwardproxy.NumEvents]int64 `json:"events"`
 	// Usage has the requests, their results, bytes and cost, and the use of the cache.
 	Usage gatewayapi.Usage `json:"usage"`
-	// Findings names the findings that are about the run's principal, and not about a site.
+	// Findings names the conclusions that the gateway has reported about the principal of this epx
+	// run, as opposed to those about a site.
 	Findings []FindingKey `json:"findings,omitempty"`
 }
 
-// FindingKey names a finding.
+// FindingKey identifies a finding, which is a conclusion that the gateway reports to the operator
+// about the trouble at one host.
 type FindingKey struct {
 	Host       string                `json:"host"`
 	Conclusion gatewayapi.Conclusion `json:"conclusion"`

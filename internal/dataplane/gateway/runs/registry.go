@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// maxPerPrincipal bounds the runs of one principal. Together with maxBacklog, it also bounds their
-// memory.
+// maxPerPrincipal bounds the epx runs that one principal can have at a time. Together with
+// maxBacklog, it also bounds their memory.
 const maxPerPrincipal = 64
 
 var (
@@ -42,19 +42,19 @@ var (
 	}
 )
 
-// Registry has the runs whose streams are open. It is safe for concurrent use, and none of its
-// methods blocks.
+// Registry has the epx runs that are streaming their progress from a shared gateway. It is safe for
+// concurrent use, and none of its methods blocks.
 type Registry struct {
 	clock clock.Clock
 
 	mu sync.Mutex
-	// runs has the runs of each principal by their IDs.
+	// runs has the epx runs of each principal by their IDs.
 	runs map[string]map[string]*Run
 	// isOneOfSeveral says that the operator has other gateways besides this gateway.
 	isOneOfSeveral bool
 }
 
-// NewRegistry returns a Registry without runs.
+// NewRegistry returns an empty Registry.
 func NewRegistry(c clock.Clock) *Registry {
 	return &Registry{clock: c, runs: map[string]map[string]*Run{}}
 }
@@ -122,6 +122,7 @@ func (r *Registry) open(ctx context.Context, principal, id string) (*message.Res
 func (r *Registry) close(principal, id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	f := r.runs[principal][id].shared
 	// The feed is ended so that it queues nothing more, because open tunnels still refer to the
 	// run.

@@ -9,18 +9,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
-// phase is how a request counts in the State of its run.
+// phase says under which counter of State, if any, a request of an epx run currently counts.
 type phase uint8
 
 const (
-	// uncounted is for a request that does not count in the State, such as a browser's subresource,
-	// which says nothing about the progress of a crawl.
+	// uncounted is for a request that is left out of the State of its epx run, such as a browser's
+	// subresource, which says nothing about the progress of a crawl.
 	uncounted phase = iota
 	waiting
 	receiving
 )
 
-// Request tracks one request of a run from Begin to End. It is not safe for concurrent use.
+// Request tracks one request of an epx run from Run.Begin to End. It is not safe for concurrent use.
 type Request struct {
 	run     *Run
 	outcome losses.Outcome
@@ -96,8 +96,8 @@ func (r *Request) verdictOn(e gatewayapi.Ending) losses.Verdict {
 	return r.outcome.Verdict()
 }
 
-// RunOfPage returns the run of r if a response with that ending counts as a page, and otherwise
-// nil. r can be nil.
+// RunOfPage returns the Run to which r belongs if a response that has ended as e describes counts
+// as a page, and otherwise nil. r can be nil.
 func (r *Request) RunOfPage(e gatewayapi.Ending) *Run {
 	if r == nil || r.verdictOn(e) != losses.Page {
 		return nil
@@ -105,7 +105,7 @@ func (r *Request) RunOfPage(e gatewayapi.Ending) *Run {
 	return r.run
 }
 
-// MarkUnknown says that the response is a copy of an unknown block page. r can be nil.
+// MarkUnknown notes that the response is a copy of a block page that no rule recognizes. r can be nil.
 func (r *Request) MarkUnknown(page *losses.UnknownPage) {
 	if r != nil {
 		r.outcome.Unknown = page

@@ -18,8 +18,8 @@ import (
 // maxNamed bounds the lengths of State.WaitingFor and State.Findings.
 const maxNamed = 100
 
-// Listener is told the outcome of each request of a run. It is safe for concurrent use, and does
-// not block. A losses.Ledger is a Listener.
+// Listener is told the outcome of each request of an epx run. It is safe for concurrent use, and
+// does not block. A losses.Ledger is a Listener.
 type Listener interface {
 	Add(losses.Outcome)
 	Revoke(losses.Copies)
@@ -29,7 +29,7 @@ type Listener interface {
 // blocks.
 type Run struct {
 	listener Listener
-	// seed is for the hashes of bodies.
+	// seed is the seed for the hashes of request bodies.
 	seed maphash.Seed
 	// shared streams the run's messages to epx run. It is nil unless the gateway has other clients
 	// too.
@@ -45,7 +45,7 @@ type Run struct {
 	till    money.Till
 }
 
-// New returns a run without requests.
+// New returns a Run that reports the outcomes of its requests to l.
 func New(l Listener) *Run {
 	return &Run{listener: l, seed: maphash.MakeSeed(), waitingFor: map[string]int64{}, open: overlaps{}}
 }
@@ -89,7 +89,8 @@ func (r *Run) hasClients() bool {
 // Observe counts an event on the connection of one of the run's clients.
 func (r *Run) Observe(e forwardproxy.Event) { r.update(func() { r.state.Events[e]++ }) }
 
-// Revoke says that some responses for which Request.RunOfPage has returned r were an unknown block page.
+// Revoke notes that some responses that were counted as pages (see Request.RunOfPage) have turned
+// out to be a block page that no rule recognizes.
 func (r *Run) Revoke(c losses.Copies) { r.listener.Revoke(c) }
 
 // addRequest counts a request in u in the same way as accounting.Usage does, so that the summary of

@@ -12,14 +12,16 @@ import (
 // Dimension is a way in which a site can tell requests apart, other than by their address.
 type Dimension uint8
 
-// The dimensions. In each dimension, a request belongs to a wide class, and perhaps also to a
-// narrow class within the wide class.
+// These are the ways in which a site can tell requests apart. In each dimension, a request belongs
+// to a wide class (a host or a principal), and perhaps also to a narrow class within it (a first
+// path segment or a key).
 const (
 	NoDimension Dimension = iota
-	// ByPath has a wide class for each host, and a narrow class for each first path segment.
+	// ByPath tells requests apart by their URL. It has a wide class for each host, and a narrow
+	// class for each first path segment.
 	ByPath
-	// ByOwner has a wide class for each principal, and a narrow class for each of the principal's
-	// keys or tokens.
+	// ByOwner tells requests apart by who sends them. It has a wide class for each principal, and a
+	// narrow class for each of the principal's API keys or tokens.
 	ByOwner
 	dimensions
 )
@@ -30,12 +32,13 @@ type Class struct {
 	dimension Dimension
 	// wide is the hash of the host or of the principal.
 	wide uint64
-	// narrow is the hash of the first path segment or of the key. It is 0 for a wide class.
+	// narrow is the hash of the first path segment, or of the principal's API key or token. It is 0
+	// for a wide class, which covers a whole host or principal.
 	narrow uint64
 }
 
-// Classes has the narrowest class of one request in each dimension. Owner is zero for a request of
-// the gateway's own.
+// Classes has the narrowest path class and the narrowest owner class of one request. Owner is zero
+// for a request of the gateway's own.
 type Classes struct {
 	Path  Class
 	Owner Class
@@ -43,7 +46,8 @@ type Classes struct {
 
 var seed = maphash.MakeSeed()
 
-// ClassOf returns the narrowest class of a request by its path.
+// ClassOf returns the narrowest class of a request by its URL, which is given by the host and the
+// first path segment.
 func ClassOf(host, path string) Class {
 	return Class{
 		dimension: ByPath,
@@ -52,8 +56,8 @@ func ClassOf(host, path string) Class {
 	}
 }
 
-// OwnerOf returns the narrowest class of a request by its owner. key is a hash of its credentials,
-// or 0 if it has none.
+// OwnerOf returns the narrowest class of a request by who sends it: the principal and its
+// credentials for the site. key is a hash of those credentials, or 0 if the request has none.
 func OwnerOf(principal string, key uint64) Class {
 	return Class{dimension: ByOwner, wide: maphash.String(seed, principal), narrow: key}
 }
@@ -66,7 +70,7 @@ func firstSegment(path string) string {
 	return path
 }
 
-// in returns the request's narrowest class in the dimension of c.
+// in returns the request's class in the same dimension as c: its path class or its owner class.
 func (r *Classes) in(c Class) Class {
 	if c.dimension == ByOwner {
 		return r.Owner
@@ -79,12 +83,12 @@ func (c Class) widened() Class { return Class{dimension: c.dimension, wide: c.wi
 func (c Class) isWide() bool { return c.narrow == 0 }
 
 // contains reports whether a request belongs to the class c. The argument is the narrowest class of
-// that request.
+// that request, such as its host together with its first path segment.
 func (c Class) contains(request Class) bool { return c == request || c == request.widened() }
 
-// isBeside reports whether a request with the given narrowest class lies outside c, and so can show
-// that a limit covers only c. If c is narrow, the request must be of another narrow class within
-// the same wide class.
+// isBeside reports whether a request with the given narrowest class lies outside the class c, and
+// so can show that a rate limit covers only c. If c is narrow (a path segment or a key), the
+// request must be of another narrow class within the same host or principal.
 func (c Class) isBeside(request Class) bool {
 	switch {
 	case request.dimension != c.dimension:
@@ -95,8 +99,8 @@ func (c Class) isBeside(request Class) bool {
 	return request.wide == c.wide && request != c && !request.isWide()
 }
 
-// scope returns the Scope that describes the class c once it is separated from its site. r is a
-// response to a request of that class.
+// scope returns the Scope that describes the class c once it has a rate limit separate from its
+// site's. r is a response to a request of that class.
 func (c Class) scope(r *Response) Scope {
 	s := Scope{
 		Dimension: c.dimension,

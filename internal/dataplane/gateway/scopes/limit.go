@@ -10,31 +10,36 @@ import (
 )
 
 const (
-	// scoreToSeparate is the score of evidence at which a class is separated from its site. The
-	// class joins its site again when the score is back at 0.
+	// scoreToSeparate is the score of evidence at which a class of requests counts as having a rate
+	// limit separate from its site's. The class joins its site again when the score is back at 0.
 	scoreToSeparate = 4
-	// highestScore bounds the score of a class.
+	// highestScore bounds the score of the evidence that a class of requests has a rate limit of
+	// its own.
 	highestScore = 16
-	// rejectedMoreOften is how many times as often as the other classes a class must be rejected in
-	// order to be separated, in addition to its score.
+	// rejectedMoreOften is how many times as often as the other classes a class of requests must be
+	// rejected to count as having its own rate limit. Its score must also reach scoreToSeparate.
 	rejectedMoreOften = 4
-	// pagesOutweighChance is how many pages the other classes must get through an exit before a
-	// rejection of one of them no longer says anything about the suspected limit.
+	// pagesOutweighChance is how many pages other classes of requests must get through an exit that
+	// has rejected the suspected class. After that many, a rejection of one of those other classes
+	// no longer counts against the suspicion that the rate limit covers only one class.
 	pagesOutweighChance = 3
-	// clearlyEarly is how long before the stated end of a limit a page must be served to show that
-	// the limit does not cover that page. The margin is needed because servers round their stated
-	// ends up.
+	// clearlyEarly is how long before the end of a site's Retry-After a page must be served to show
+	// that the rate limit does not cover that page. The margin is needed because servers round
+	// Retry-After up.
 	clearlyEarly = 2 * time.Second
-	// closureLifetime is how long an exit's rejection counts as evidence if the site has stated no
-	// end for it.
+	// closureLifetime is how long a rejection through an exit counts as evidence of a rate limit if
+	// the site has sent no Retry-After.
 	closureLifetime = 30 * time.Second
-	// maxClosures bounds the exits whose rejections are remembered for one class.
+	// maxClosures bounds the exits whose rejections are remembered for one class of requests, such
+	// as one path.
 	maxClosures = 64
-	// briefClosure is the duration below which one owner waits for the limit of another owner to
-	// end, rather than sending a request to test whom the limit covers.
+	// briefClosure is the length of a rate limit below which one owner (a principal or its key)
+	// waits for the limit of another owner to end, rather than sending a request to test whom the
+	// limit covers.
 	briefClosure = 2 * time.Second
-	// brokenAfter is how long a class must fail without any page before it counts as broken. It is
-	// longer than the usual limits per minute last.
+	// brokenAfter is how long a class of requests must be rejected without any page before it
+	// counts as forbidden or out of order, rather than rate limited. It is longer than the usual
+	// limits per minute last.
 	brokenAfter = 75 * time.Second
 )
 
@@ -59,32 +64,36 @@ const (
 type limit struct {
 	Scope
 	sign site.Sign
-	// rejected is when the class was last rejected with the sign.
+	// rejected is when a request of the class was last rejected in the way that the field sign
+	// describes.
 	rejected time.Time
-	// servedBeside is when another class last got a page.
+	// servedBeside is when a request outside the suspected class last got a page.
 	servedBeside time.Time
-	// lastPath is the path class of the request that was last rejected.
+	// lastPath is the host and first path segment of the request that was last rejected, as a Class.
 	lastPath Class
-	// failingSince is when the class was first rejected after its last page, or zero.
+	// failingSince is when a request of the class was first rejected after the class last got a
+	// page, or zero.
 	failingSince time.Time
 	// hadLogin says that the first rejected request had cookies or authorization. A page for a
 	// request without them is then no evidence, because such a request would also get past a limit
 	// on the login.
 	hadLogin bool
 	score    int
-	// own counts the recent responses of the class.
+	// own counts the recent responses to requests of the class that is suspected of having its own
+	// rate limit.
 	own tally
-	// beside counts the recent responses of the other classes.
+	// beside counts the recent responses to requests outside the class that is suspected of having
+	// its own rate limit.
 	beside tally
-	// lead is how many more pages the other classes have got than this class, since a rejected URL
-	// of this class last worked on a retry.
+	// lead is how many more pages the other classes of requests have got than the suspected class,
+	// since a rejected URL of that class last worked on a retry.
 	lead     int
 	phase    phase
 	closures map[string]*closure
 }
 
-// tally counts recent pages, and recent rejections that have one particular sign. Older responses
-// weigh less.
+// tally counts recent pages, and recent rejections of one particular kind (a site.Sign). Older
+// responses weigh less.
 type tally struct {
 	pages    float64
 	rejected float64
@@ -102,19 +111,20 @@ func (t *tally) add(r *Response, l *limit) {
 
 func (t *tally) share() float64 { return t.rejected / max(t.pages+t.rejected, 1) }
 
-// closure records that the site has rejected the last request of a class through one exit.
+// closure records that the site has rejected the last request of a class, such as one path, through
+// one exit.
 type closure struct {
-	// began is when the first rejection of the series arrived.
+	// began is when the first of the consecutive rejections through the exit arrived.
 	began time.Time
 	// since is when the last rejection arrived.
 	since time.Time
-	// end is the end of the limit that the last rejection has stated, or zero.
+	// end is when the Retry-After of the last rejection expires, or zero if it had none.
 	end time.Time
 
-	// pagesBeside counts the pages that other classes have got through the exit since the last
-	// rejection.
+	// pagesBeside counts the pages that requests outside the rejected class have got through the
+	// exit since the last rejection.
 	pagesBeside int
-	// lifetime is how long the closure counts as evidence after the last rejection.
+	// lifetime is how long after the last rejection this record counts as evidence of a rate limit.
 	lifetime time.Duration
 }
 
@@ -126,9 +136,9 @@ func (c *closure) isWorthATest(now time.Time) bool {
 	return policy.Later(c.end, now).Sub(c.began) >= briefClosure
 }
 
-// isPage reports whether the response r shows that the limit does not cover its request. For a
-// limit by owner, any normal response does, because an owner that gets only static files must not
-// wait for another owner either.
+// isPage reports whether the response r shows that the rate limit does not cover its request. For a
+// limit on an owner (a principal or its key), any normal response does, because an owner that gets
+// only static files must not wait for another owner either.
 func (l *limit) isPage(r *Response) bool {
 	if l.Dimension == ByOwner {
 		return r.Sign.Outcome == site.Normal
@@ -149,7 +159,8 @@ func (l *limit) isOld(now time.Time) bool {
 	}
 }
 
-// closureFor returns the closure that applied to the exit of the request r when r was sent, or nil.
+// closureFor returns the record of an earlier rejection that still applied to the exit of the
+// request r when r was sent, or nil.
 func (l *limit) closureFor(r *Request) *closure {
 	c := l.closures[r.Exit]
 	switch {
@@ -161,7 +172,8 @@ func (l *limit) closureFor(r *Request) *closure {
 
 func (l *limit) add(points int) { l.score = min(max(l.score+points, 0), highestScore) }
 
-// takeOwn updates the evidence with a response to a request of the limit's own class.
+// takeOwn updates the evidence of the rate limit with a response to a request of the class that is
+// suspected of having it.
 func (l *limit) takeOwn(r *Response, now time.Time) {
 	l.own.add(r, l)
 	switch {
@@ -172,7 +184,8 @@ func (l *limit) takeOwn(r *Response, now time.Time) {
 		l.lastPath = r.Path
 		l.failingSince = cmp.Or(l.failingSince, now)
 		if earlier := l.closureFor(&r.Request); earlier != nil {
-			// Pages that other classes got between two rejections of this class add to the score.
+			// Pages that other classes got between two rejections of this class are evidence that
+			// the rate limit covers only this class.
 			l.add(min(earlier.pagesBeside, 2))
 		}
 		l.close(r, now)
@@ -188,7 +201,8 @@ func (l *limit) served(r *Response) {
 	if r.WasRejected {
 		l.Proven = true
 		if l.lead > 0 && l.beside.rejected == 0 {
-			// A limit on the whole site would more likely have rejected a request of another class.
+			// This counts as evidence, because a rate limit on the whole site would more likely
+			// have rejected a request of another class.
 			l.add(1)
 		}
 		l.lead = 0
@@ -203,8 +217,8 @@ func (l *limit) served(r *Response) {
 
 	delete(l.closures, r.Exit)
 	if l.Dimension == ByOwner && r.Path != l.lastPath && c.end.Sub(r.Sent) >= clearlyEarly {
-		// The owner was served another path before the stated end, so the limit is on a path that
-		// only this owner requests.
+		// The owner was served another path before its Retry-After had passed, so the rate limit is
+		// not on the owner, but on a path that only this owner requests.
 		l.score = 0
 	}
 
@@ -236,7 +250,8 @@ func (l *limit) close(r *Response, now time.Time) {
 	l.closures[r.Exit] = c
 }
 
-// takeBeside updates the evidence with a response to a request of another class.
+// takeBeside updates the evidence of the rate limit with a response to a request outside the class
+// that is suspected of having it.
 func (l *limit) takeBeside(r *Response, now time.Time) {
 	l.beside.add(r, l)
 	if l.isPage(r) {
@@ -249,8 +264,8 @@ func (l *limit) takeBeside(r *Response, now time.Time) {
 	switch c := l.closureFor(&r.Request); {
 	case c == nil:
 	case l.isPage(r) && r.Sent.Before(c.since):
-		// The page was requested before the last rejection arrived, because a page takes longer
-		// than a rejection.
+		// The page was requested before the last rejection arrived, which is common because a page takes
+		// longer than a rejection. It is still evidence that the limit covers only the suspected class.
 		l.add(1)
 	case l.isPage(r):
 		c.pagesBeside++
@@ -262,7 +277,8 @@ func (l *limit) takeBeside(r *Response, now time.Time) {
 	}
 }
 
-// nextPhase returns the phase that the evidence calls for.
+// nextPhase returns whether, by the evidence so far, the class is only suspected of having its own
+// rate limit, is separate from its site, or is broken.
 func (l *limit) nextPhase(now time.Time) phase {
 	hasFailedForLong := !l.Proven && !l.failingSince.IsZero() && now.Sub(l.failingSince) > brokenAfter
 	switch {

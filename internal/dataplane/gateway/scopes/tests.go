@@ -8,21 +8,24 @@ import (
 )
 
 const (
-	// testInterval is the least time between two unsuccessful tests of a limit by path. It is also
-	// the longest time between two unsuccessful tests of a limit by owner.
+	// testInterval spaces the requests that test a rate limit through a paused exit and are not
+	// served. It is the least time between two such tests of a limit on a path, and the longest
+	// time between two such tests of a limit on an owner (a principal or its key).
 	testInterval = time.Minute
-	// firstOwnerInterval is the wait after the first unsuccessful test of a limit by owner. The
-	// wait then doubles with each such test. It starts short because several owners can have used
-	// up their quotas, and must not keep the other owners from their tests. It grows because a
-	// hundred owners must not each test a limit that is on the address.
+	// firstOwnerInterval is the wait after the first rejected request that has tested whether a
+	// rate limit covers only one owner (a principal or its key). The wait then doubles with each
+	// such test. It starts short because several owners can have used up their quotas, and must not
+	// keep the other owners from their tests. It grows because a hundred owners must not each test
+	// a limit that is on the address.
 	firstOwnerInterval = time.Second
 )
 
-// tests schedules the test requests of one dimension. A test request ignores the pause of an exit,
-// to show which classes the limit covers.
+// tests schedules the test requests of one dimension (paths or owners). A test request uses an exit
+// that is paused after a rate limit, to show whether the limit also covers other paths or owners.
 type tests struct {
 	next time.Time
-	// unserved counts the test requests since a test request was last served.
+	// unserved counts the requests that have tested a rate limit through a paused exit since the
+	// site last served such a request.
 	unserved int
 }
 
@@ -35,8 +38,9 @@ func (t *Tracker) NextTest(r *Request, by Dimension) (at time.Time, may bool) {
 	return t.tests[by].next, true
 }
 
-// BeginTest reports whether the time that NextTest returns has come, and if so counts r as a test.
-// The next test has to wait, unless TestServed is called.
+// BeginTest reports whether r may now use its paused exit to test which requests a rate limit
+// covers (see NextTest), and if so counts r as such a test. The next test has to wait, unless
+// TestServed is called.
 func (t *Tracker) BeginTest(r *Request, by Dimension) bool {
 	tested := t.testedBy(r, by)
 	if tested == nil || r.Sent.Before(t.tests[by].next) {
@@ -53,11 +57,12 @@ func (t *Tracker) BeginTest(r *Request, by Dimension) bool {
 	return true
 }
 
-// TestServed notes that a test request was served, which allows the next test at once.
+// TestServed notes that the site has served a request that ignored the pause of its exit to test a
+// rate limit. The next such test is then allowed at once.
 func (t *Tracker) TestServed(by Dimension) { t.tests[by] = tests{} }
 
-// testedBy returns the closure, which is the recorded rejection of an exit, that the request r
-// would test. It returns nil if there is none.
+// testedBy returns the recorded rejection (a closure) through the exit of r, if sending r would
+// show whether that rate limit also covers other paths or owners. It returns nil if there is none.
 func (t *Tracker) testedBy(r *Request, by Dimension) *closure {
 	switch {
 	case t == nil, t.limits[by] == 0:
@@ -72,11 +77,13 @@ func (t *Tracker) closureOfOtherPath(r *Request) (tested *closure) {
 	for i := range t.classes {
 		switch rec := &t.classes[i]; {
 		case rec.class == r.Path && rec.static:
-			// This path serves static files, so the response would show nothing about the limit.
+			// This path serves static files, which most rate limits do not count, so the response
+			// would show nothing about the limit.
 			return nil
 		case rec.limit == nil:
 		case rec.class == r.Path && rec.limit.closureFor(r) != nil:
-			// The request's own class has met the limit.
+			// The request's own path has been rejected through this exit, so the request would test
+			// nothing.
 			return nil
 		case rec.class.isBeside(r.Path) && rec.limit.phase == suspected:
 			tested = cmp.Or(tested, rec.limit.closureFor(r))
@@ -98,8 +105,8 @@ func (t *Tracker) closureOfOtherOwner(r *Request) *closure {
 	return nil
 }
 
-// hasMet reports whether the owner of r has been rejected with the same sign as the owner in the
-// record other, and has had no page since.
+// hasMet reports whether the owner of r (its principal or key) has been rejected in the same way as
+// the owner in the record other, and has had no page since.
 func (t *Tracker) hasMet(r *Request, other *record) bool {
 	class := r.Owner
 	if other.class.isWide() {

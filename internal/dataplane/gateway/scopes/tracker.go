@@ -21,44 +21,52 @@ import (
 const (
 	// maxClasses bounds the path classes of one site whose pages are counted.
 	maxClasses = 24
-	// maxLimits bounds the classes of each dimension for which evidence of a limit is kept.
+	// maxLimits bounds how many classes of requests in each dimension (paths or owners) are tracked
+	// for a rate limit of their own.
 	maxLimits = 8
-	// pagesToCount is how many pages a first path segment must have served to count as a section of
-	// the site. On many sites, each page has a first segment of its own.
+	// pagesToCount is how many pages the site must have served under a first path segment before
+	// that segment can count as a section with its own rate limit. On many sites, each page has a
+	// first segment of its own.
 	pagesToCount = 2
-	// doubtLifetime is how long after its last rejection a suspected limit is forgotten.
+	// doubtLifetime is how long after the last rejection the tracker forgets its suspicion that a
+	// class of requests has a rate limit of its own.
 	doubtLifetime = 2 * time.Minute
-	// sectionLifetime replaces doubtLifetime for a limit whose class is separate.
+	// sectionLifetime is how long after the last rejection a rate limit is forgotten, if its class
+	// of requests has been separated from its site or the site has sent Retry-After. It replaces
+	// doubtLifetime.
 	sectionLifetime = time.Hour
-	// ownerLifetime is how long an owner stays separate after the last page of another owner. A
-	// separate owner's scope bans no exit, and bans must be possible again once the owner is alone
-	// at the site. For owners, this time also replaces doubtLifetime, because a pause can last that
-	// long.
+	// ownerLifetime is how long an owner (a principal, or one of its keys) keeps a rate limit separate
+	// from its site's after another owner last got a page. The time is limited because rejections of a
+	// separate owner ban no exit, and bans must be possible again once the owner is alone at the site.
+	// For owners, this time also replaces doubtLifetime, because a pause can last that long.
 	ownerLifetime = 6 * time.Minute
 )
 
-// Scope is a class of requests that has been separated from its site, because it has a limit of its
-// own.
+// Scope is a class of a site's requests, such as one path or one principal, that has a rate limit
+// of its own. It is therefore paused and paced separately from the rest of the site.
 type Scope struct {
 	Dimension Dimension
-	// Key identifies the scope, in place of site.Site.Key.
+	// Key identifies the scope wherever site.Site.Key would identify a whole site.
 	Key string
-	// Section is as in gatewayapi.Finding. It is empty for the scope of an owner.
+	// Section names the part of the site that the scope covers, such as "/search", as in
+	// gatewayapi.Finding. It is empty for the scope of a principal or a key.
 	Section string
-	// IsCredentials says that the owner is one key of a principal.
+	// IsCredentials says that the scope covers one API key or token of a principal, and not the
+	// whole principal.
 	IsCredentials bool
 	// Host is the host of the first rejected request.
 	Host string
 	// Principal is the principal of the first rejected request.
 	Principal string
-	// Sign is the name of the sign of the first rejection.
+	// Sign names the way in which the site rejected the first request, as in site.Sign.Name.
 	Sign string
-	// Proven says that the rejections are surely a limit: the site has said so, or the class has
-	// been served again since.
+	// Proven says that the rejections are surely a rate limit: the site has said so, or has since
+	// served the rejected class of requests again.
 	Proven bool
 }
 
-// Request is a client's try or a control request.
+// Request describes one request to a site: a try of a client's request, or a control request of the
+// gateway.
 type Request struct {
 	Classes
 	// Exit is the ID of the exit.
@@ -70,15 +78,15 @@ type Request struct {
 // Response is what a Request has got.
 type Response struct {
 	Request
-	// Site is a site.Site.Key.
+	// Site is the key of the request's site, as in site.Site.Key.
 	Site string
 	Host string
 	// URL is the path with its query.
 	URL       string
 	Principal string
-	// Sign is the sign of a rejection. It is zero for a normal response.
+	// Sign says in which way the site has rejected the request. It is zero for a normal response.
 	Sign site.Sign
-	// RetryAfter is as in site.Summary.
+	// RetryAfter is how long the site has asked the client to wait, as in site.Summary.
 	RetryAfter time.Duration
 	// Static is set for a static file, and also for a redirect or a missing page.
 	Static bool
@@ -90,24 +98,28 @@ type Response struct {
 // because most limits do not count them either.
 func (r *Response) isPage() bool { return r.Sign.Outcome == site.Normal && !r.Static }
 
-// Separation says that a scope has just been separated.
+// Separation reports that a class of requests has just been found to have a rate limit separate
+// from its site's.
 type Separation struct {
 	Scope
-	// From is the key of the scope to which the class has belonged so far, or empty for the site itself.
+	// From is the key of the wider scope to which the separated requests have belonged so far. It
+	// is empty if they have belonged to the site itself.
 	From string
 	Sign site.Sign
-	// Share is the fraction that the class had of the pages of the scope or site from which it is
-	// separated.
+	// Share is the fraction of the pages of its former scope or site that the newly separated
+	// requests had.
 	Share float64
 }
 
-// Tracker has the most frequent paths of one site, and the owners that it has rejected. The zero
-// value is empty, and a nil *Tracker has no scopes.
+// Tracker finds out which paths or owners (principals and their keys) have a rate limit of their
+// own at one site. It keeps records of the site's most frequent paths, and of the owners that the
+// site has rejected. The zero value is empty, and a nil *Tracker has no scopes.
 type Tracker struct {
 	classes []record
-	// pages counts the pages of all classes.
+	// pages counts the pages that the site has served, over all classes of requests.
 	pages int
-	// limits counts, for each dimension, the classes for which evidence of a limit is kept.
+	// limits counts, for each dimension (paths or owners), the classes of requests that are tracked
+	// for a rate limit of their own.
 	limits [dimensions]int
 	tests  [dimensions]tests
 }
@@ -115,8 +127,9 @@ type Tracker struct {
 type record struct {
 	class Class
 	pages int
-	// rank decides which class is evicted for a new class: the class with the lowest rank. The new
-	// class inherits that rank, so that a class which has become frequent can stay.
+	// rank decides which class of requests is evicted from the tracker for a new class: the class
+	// with the lowest rank. The new class inherits that rank, so that a class which has become
+	// frequent can stay.
 	rank int
 	// static says that the last response for the class was not a page, but a static file or the
 	// like.
@@ -133,9 +146,9 @@ func (t *Tracker) find(c Class) *record {
 	return nil
 }
 
-// ScopeOf returns the scope to which a request of those classes belongs, or nil if it belongs to
-// the site itself. The scope of an owner takes precedence over the scope of a path, so that the
-// owner's limit holds back no other owner within a section.
+// ScopeOf returns the scope to which a request with the classes r belongs, or nil if it belongs to
+// the site itself. The scope of an owner (a principal or its key) takes precedence over the scope
+// of a path, so that the owner's rate limit holds back no other owner on that path.
 func (t *Tracker) ScopeOf(r Classes) *Scope {
 	if t == nil {
 		return nil
@@ -143,8 +156,8 @@ func (t *Tracker) ScopeOf(r Classes) *Scope {
 	return cmp.Or(t.scopeIn(r.Owner), t.scopeIn(r.Path))
 }
 
-// scopeIn is like ScopeOf, but looks at only one dimension. c is the request's narrowest class in
-// that dimension.
+// scopeIn is like ScopeOf, but looks at only one dimension: paths or owners. c is the request's
+// narrowest class in that dimension.
 func (t *Tracker) scopeIn(c Class) *Scope {
 	if t.limits[c.dimension] == 0 {
 		return nil
@@ -158,7 +171,7 @@ func (t *Tracker) scopeIn(c Class) *Scope {
 	return nil
 }
 
-// SeparateKeys yields the key of each separate scope.
+// SeparateKeys yields the key of each scope that currently has a rate limit separate from its site's.
 func (t *Tracker) SeparateKeys() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, r := range t.classes {
@@ -169,11 +182,13 @@ func (t *Tracker) SeparateKeys() iter.Seq[string] {
 	}
 }
 
-// Knows reports whether c is among the classes that have been served.
+// Knows reports whether the tracker has a record of the class c, as it does for a path that the
+// site has served.
 func (t *Tracker) Knows(c Class) bool { return t != nil && t.find(c) != nil }
 
-// MayBeSection reports whether the class c could be a section with a limit of its own: it has been
-// served, it is not broken, and its host has other classes too.
+// MayBeSection reports whether the path class c could be a section of its site with a rate limit of
+// its own: it has been served, it is not known to be forbidden or out of order, and its host has
+// other path classes too.
 func (t *Tracker) MayBeSection(c Class) bool {
 	if !t.Knows(c) || t.find(c).pages < pagesToCount {
 		return false
@@ -184,8 +199,8 @@ func (t *Tracker) MayBeSection(c Class) bool {
 	return slices.ContainsFunc(t.classes, func(r record) bool { return r.pages > 0 && c.isBeside(r.class) })
 }
 
-// Observe records a response, and returns the scopes that are separated from their site as a
-// result.
+// Observe records a response. It returns the classes of requests that, as a result, are now known
+// to have a rate limit separate from their site's.
 func (t *Tracker) Observe(r *Response, now time.Time) (separated []Separation) {
 	for _, c := range [...]Class{r.Path.widened(), r.Path} {
 		if r.Sign.Outcome == site.Normal {
@@ -215,12 +230,12 @@ func (t *Tracker) Observe(r *Response, now time.Time) (separated []Separation) {
 	return separated
 }
 
-// take passes the response r to the limit of rec as evidence. own is the scope to which r belongs,
-// or nil.
+// take adds the response r to the evidence that the class of rec has a rate limit of its own. own
+// is the scope to which r belongs, or nil.
 func (rec *record) take(r *Response, own *Scope, now time.Time) {
 	class := r.in(rec.class)
-	// A rejection within another scope is explained by that scope's limit, so it is no evidence
-	// here.
+	// A rejection of a request that belongs to another scope is explained by that scope's own rate
+	// limit, so it is no evidence about the class of rec.
 	isExplained := own != nil && own != &rec.limit.Scope && r.Sign.Outcome != site.Normal
 	switch {
 	case rec.class.contains(class):
@@ -230,8 +245,8 @@ func (rec *record) take(r *Response, own *Scope, now time.Time) {
 	}
 }
 
-// advance moves rec to the phase that its evidence calls for. If that newly separates the class, it
-// appends the Separation to separated.
+// advance moves the class of rec to the phase that its evidence calls for. If the class has thereby
+// got a rate limit separate from its site's, it appends a Separation to separated.
 func (t *Tracker) advance(rec *record, separated []Separation, now time.Time) []Separation {
 	l := rec.limit
 	next := l.nextPhase(now)
@@ -242,8 +257,8 @@ func (t *Tracker) advance(rec *record, separated []Separation, now time.Time) []
 	return separated
 }
 
-// separation describes the separation of the class of rec. It must be called before the phase of
-// rec is changed.
+// separation returns the report that the class of rec now has a rate limit separate from its
+// site's. It must be called before the phase of rec is changed.
 func (t *Tracker) separation(rec *record) Separation {
 	l := rec.limit
 	s, from := Separation{Scope: l.Scope, Sign: l.sign, Share: 1}, t.scopeIn(rec.class)
@@ -262,7 +277,7 @@ func (t *Tracker) separation(rec *record) Separation {
 	return s
 }
 
-// count notes a normal response for c.
+// count notes that the site has sent a normal response to a request of the class c.
 func (t *Tracker) count(c Class, r *Response) {
 	rec := t.find(c)
 	if rec == nil {
@@ -295,13 +310,13 @@ func (t *Tracker) makeRoom() (rarest *record) {
 	return rarest
 }
 
-// suspect begins to collect evidence that the class c has a limit of its own. It starts again if
-// the evidence for an earlier, different sign has come to nothing.
+// suspect begins to collect evidence that the class c has a rate limit of its own. It starts again
+// if the evidence about an earlier, different kind of rejection has come to nothing.
 func (t *Tracker) suspect(c Class, r *Response, now time.Time) {
 	rec, hasRoom := t.find(c), t.limits[c.dimension] < maxLimits
 	if rec == nil && c.dimension == ByOwner && hasRoom {
-		// An owner needs no earlier page, because its quota can be used up before its first
-		// request.
+		// Unlike a path, an owner (a principal or its key) is tracked even if it has never got a
+		// page, because its quota can be used up before its first request.
 		t.classes = append(t.classes, record{class: c})
 		rec = &t.classes[len(t.classes)-1]
 	}
@@ -325,8 +340,8 @@ func (t *Tracker) suspect(c Class, r *Response, now time.Time) {
 	}
 }
 
-// expire drops the limits that are old, and the records of the owners that are left without a
-// limit.
+// expire forgets the rate limits whose evidence is old, and the records of the owners (principals
+// and keys) that are left without a limit.
 func (t *Tracker) expire(now time.Time) {
 	if t.limits == [dimensions]int{} {
 		return
@@ -347,7 +362,7 @@ func (t *Tracker) expire(now time.Time) {
 // Bytes estimates the memory of t.
 func (t *Tracker) Bytes() int {
 	// The estimate for an owner's limit is lower, because each site that rejects a request has such
-	// a limit, and it seldom has many closures.
+	// a limit, and it seldom records rejections through many exits.
 	const recordBytes, limitBytes, ownerBytes = 64, 128 * maxClosures, 1024
 	return recordBytes*cap(t.classes) + limitBytes*t.limits[ByPath] + ownerBytes*t.limits[ByOwner]
 }

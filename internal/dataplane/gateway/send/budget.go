@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// checksAtOnce is how many page checks a principal may cause at a host in a burst.
+	// checksAtOnce is how many page checks (requests of the gateway's own for a page) a principal
+	// may cause at a host in a burst.
 	checksAtOnce = 5
-	// checksOfAll is the burst that several replicas divide among them instead. Each replica may
-	// still send one check.
+	// checksOfAll is the burst of page checks for a principal and a host that the gateway's replicas
+	// divide among them. A replica's share is at most checksAtOnce, and at least one check.
 	checksOfAll = 10
-	// requestsPerCheck is how many requests earn a principal another page check at a host.
+	// requestsPerCheck is how many requests to a host earn a principal another page check there,
+	// which is a request of the gateway's own for a page.
 	requestsPerCheck = 20
-	// maxAccounts bounds the hosts for which one principal's use of the budget for page checks is
-	// remembered.
+	// maxAccounts bounds the hosts for which the gateway remembers how many page checks (requests
+	// of its own for a known page) one principal has caused.
 	maxAccounts = 4096
 )
 
@@ -32,19 +34,21 @@ func accountOf(t *exits.Try) account {
 	return account{principal: key.Principal, host: key.Target}
 }
 
-// checkBudget bounds the page checks of all rules together. It is safe for concurrent use, and the
-// zero value is full.
+// checkBudget bounds the page checks, which are requests that the gateway sends on its own as a
+// precaution. One budget covers all rules that ask for such checks. It is safe for concurrent use,
+// and the zero value is full.
 type checkBudget struct {
 	// replicas counts the gateways, or is 0 if that is not known yet.
 	replicas atomic.Int64
 
 	mu sync.Mutex
-	// debts has, for each principal and host, the number of requests that would fill the budget
-	// again. A full budget has no entry, so that a broad crawl needs no memory.
+	// debts has, for each principal and host, the number of client requests that would refill the
+	// budget for page checks. A full budget has no entry, so that a broad crawl needs no memory.
 	debts fair.LRU[account, int]
 }
 
-// spend reports whether a check may be sent, and counts it if so.
+// spend reports whether the principal in a may cause another page check at the host in a, and
+// counts the check if so.
 func (b *checkBudget) spend(a account) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,7 +69,8 @@ func (b *checkBudget) mostDebt() int {
 	return min(max(share, requestsPerCheck), checksAtOnce*requestsPerCheck)
 }
 
-// earn adds to the budget of the account a. It is called for each request of a client.
+// earn adds to the budget for page checks of the principal and host in a. It is called for each
+// request of a client.
 func (b *checkBudget) earn(a account) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

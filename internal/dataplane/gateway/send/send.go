@@ -22,7 +22,8 @@ import (
 // Reason says why a request is sent.
 type Reason uint8
 
-// The reasons. Control and the reasons after it are for the gateway's own requests.
+// These are the reasons for which a request is sent to a site. Control and the reasons after it are
+// for the gateway's own requests.
 const (
 	// First is for the first try of a client's request that is sent.
 	First Reason = iota
@@ -32,10 +33,11 @@ const (
 	SecondTry
 	// Resume asks for the rest of a body, or for a whole page of which the client has the beginning.
 	Resume
-	// Control is for a control request, which is sent after a rejection or a silence.
+	// Control is for a control request, which the gateway sends on its own to test an exit after a
+	// try was rejected or got no response.
 	Control
-	// PageCheck is for a page check. It needs no rejection or silence, so it can also go to a
-	// healthy site.
+	// PageCheck is for a page that the gateway fetches on its own to check it. Unlike a control request,
+	// it need not follow a rejection or a missing response, so it can also go to a healthy site.
 	PageCheck
 	Robots
 	reasons
@@ -70,11 +72,12 @@ func (r Reason) MayPayPerRequest() bool { return r == First || r == Retry || r =
 type Order struct {
 	Reason  Reason
 	Request *message.Request
-	// Exit is the try whose exit carries the request.
+	// Exit is the try through whose exit the request is sent.
 	Exit *exits.Try
-	// Attempt has the limits of the request. Send sets its route.
+	// Attempt has the timeouts and other settings of the request. Send sets its Route.
 	Attempt *transport.Attempt
-	// Page is the path of a control request or a page check, without the parameter that bypasses caches.
+	// Page is the path that a control request or a page check asks for, without the query parameter
+	// that bypasses caches.
 	Page string
 	// Overlap says whether a request with the reason SecondTry may be sent while the first try is
 	// running.
@@ -97,9 +100,9 @@ func New(t transport.Sender, history *ownership.History) *Sender {
 // SetReplicas sets the number of gateways, which the operator states in its response to a report.
 func (s *Sender) SetReplicas(n int) { s.checks.replicas.Store(int64(n)) }
 
-// Send is like transport.Transport.RoundTrip. At a paced site, it also blocks until the request's
-// turn, unless the exit already has a turn that no request has used. If Send does not send the
-// request, it returns a fault with the cause transport.Withheld.
+// Send is like transport.Transport.RoundTrip. At a site whose request rate is limited, it also blocks
+// until the rate allows the request, unless the exit has already waited for a request that was not sent
+// yet. If Send does not send the request, it returns a fault with the cause transport.Withheld.
 func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transport.Fault) {
 	if !s.admit(ctx, &o) {
 		return nil, &transport.Fault{Cause: transport.Withheld}
@@ -133,6 +136,7 @@ func (s *Sender) roundTrip(ctx context.Context, o *Order) (*message.Response, *t
 		// responses.
 		o.Request.Inform = req.Inform
 	}
+
 	if fault != nil {
 		return nil, fault
 	}
@@ -143,13 +147,14 @@ func (s *Sender) roundTrip(ctx context.Context, o *Order) (*message.Response, *t
 	return resp, nil
 }
 
-// admit waits for the turn of the request o, and reports whether the request may then be sent.
+// admit waits until the site's pace allows the request o, and reports whether the request may then
+// be sent.
 func (s *Sender) admit(ctx context.Context, o *Order) bool {
 	if !s.allows(o) || o.Reason == PageCheck && !s.checks.spend(accountOf(o.Exit)) {
 		return false
 	}
-	// The rules are checked again after the wait, because a client can request the page again
-	// meanwhile, which makes it unsafe to fetch.
+	// The rules are checked again after the wait. Meanwhile, a client's further request for the
+	// page can show that the gateway must not fetch that page on its own.
 	return o.Exit.TakeTurn(ctx) && s.allows(o)
 }
 
@@ -167,7 +172,8 @@ func (s *Sender) allows(o *Order) bool {
 	return o.Reason == Robots || s.mayFetch(o)
 }
 
-// mayFetch reports whether the gateway may fetch the page of o for a request of its own.
+// mayFetch reports whether the gateway may request o.Page on its own initiative, as for a control
+// request.
 func (s *Sender) mayFetch(o *Order) bool {
 	switch stated := o.Exit.Site().ControlPath(); {
 	case o.Page == "/robots.txt":

@@ -9,14 +9,17 @@ import (
 )
 
 const (
-	// severalEntries is how many entries of a proxy list must refuse connections before the vendor
-	// account that they share is taken for the cause.
+	// severalEntries is the number of different entries of a proxy list that point to their shared
+	// vendor account as the cause of refused connections. If that many entries refuse connections, the
+	// account is only suspected of being full. If that many are witnesses, which accept a connection
+	// only after unused connections were closed, the account gets a ceiling on connections.
 	severalEntries = 3
 	// maxRefusers bounds account.refusers. Each accepted connection removes one refuser, so this
 	// also bounds for how many accepted connections an account is suspected of being full.
 	maxRefusers = 8
 	// witnessLife is after how many accepted connections without a new witness the witnesses are
-	// forgotten. A witness is a list entry whose refusal suggests that the account is full. A full
+	// forgotten. A witness is an entry of a proxy list that has accepted a connection only after
+	// unused connections were closed, which suggests that the vendor account is full. A full
 	// account soon has another witness, whereas a list that refuses 12% of its connections by
 	// chance has one in about 600 connections.
 	witnessLife = 32
@@ -28,7 +31,8 @@ const (
 	ceilingLife = 10 * time.Minute
 )
 
-// headroom is how many of an account's connections are left to the operator's probes.
+// headroom returns how many of a vendor account's connections the gateway leaves free for the
+// operator's health probes.
 func headroom(connections int) int { return max(connections/8, closedPerRefusal) }
 
 // ceiling is a temporary limit on the gateway's connections to a vendor account. The zero value has
@@ -65,25 +69,27 @@ type account struct {
 	opening atomic.Int64
 
 	mu sync.Mutex
-	// refusers are the entries that have lately refused a connection. Each accepted connection
-	// removes the oldest.
+	// refusers are the entries of the proxy list that have lately refused a connection. Each
+	// accepted connection removes the oldest.
 	refusers  []string
 	witnesses []string
-	// sinceWitness counts the connections that were accepted after the last witness.
+	// sinceWitness counts the connections that were accepted since the last addition to witnesses.
 	sinceWitness int
-	// unconfirmed, unless it is nil, is an entry that has refused a plain request. It is added to
-	// witnesses when any entry accepts a connection.
+	// unconfirmed, unless it is nil, is an entry of the proxy list that seems to have refused a
+	// plain HTTP request. It is added to witnesses, as evidence that the vendor account is full,
+	// when any entry accepts a connection.
 	unconfirmed *witness
 	// spent counts the connections that were closed because the account may be full, and that no
 	// new connection has replaced.
 	spent int
-	// freed is when spent last grew.
+	// freed is when connections were last closed because the account may be full.
 	freed   time.Time
 	ceiling ceiling
 }
 
-// witness is a list entry whose refusal of a connection suggests that the account is full.
-// connections is how many connections the gateway had to the list at the time.
+// witness is an entry of a proxy list whose refusal of a connection counts as evidence that the
+// list's vendor account is full. connections is how many connections the gateway had to the list at
+// the time of the refusal.
 type witness struct {
 	proxyID     string
 	connections int
@@ -102,8 +108,8 @@ func (c *account) excess(now time.Time) (n int, limited bool) {
 	return int(c.sockets.Load()) + 1 - c.ceiling.height(now), true
 }
 
-// refused notes a refusal that can be tested by connecting again, and reports whether the account
-// may be full.
+// refused notes that the list entry proxyID has refused a connection that can be tried again. It
+// reports whether the vendor account may be at its connection limit.
 func (c *account) refused(proxyID string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,8 +119,9 @@ func (c *account) refused(proxyID string, now time.Time) bool {
 	return together || closingHasHelped || nearKnownLimit
 }
 
-// refusedPlain notes the refusal of a plain request, and reports whether the account may be full.
-// The site itself may have refused the request, and such weak evidence never lowers a ceiling.
+// refusedPlain notes that the list entry proxyID seems to have refused a plain HTTP request, and
+// reports whether the vendor account may be full. The site itself may have refused the request, and
+// such weak evidence never lowers the account's ceiling on connections.
 func (c *account) refusedPlain(proxyID string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,8 +176,8 @@ func (c *account) spend(now time.Time, closeUnused func(n int) (closed int)) boo
 	return now.Sub(c.freed) < noticeTime
 }
 
-// accepted notes that an entry has accepted a connection. w is nil unless the entry had refused the
-// connection before, in a way that suggests a full account.
+// accepted notes that an entry of the proxy list has accepted a connection. w is nil unless the
+// entry had refused the connection before, in a way that suggests that the vendor account is full.
 func (c *account) accepted(w *witness, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,7 +209,7 @@ func (c *account) addWitnessLocked(w *witness, now time.Time) {
 	}
 }
 
-// accounts has the account of each list that is in use.
+// accounts tracks the vendor account of each proxy list that is in use.
 type accounts struct {
 	mu     sync.Mutex
 	byList map[string]*account

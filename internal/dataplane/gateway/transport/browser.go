@@ -32,7 +32,7 @@ type browserLimit struct {
 	users int
 }
 
-// slot lets a request have an HTTP/1.1 connection.
+// slot is one of the few HTTP/1.1 connections that a browser's requests may have to one site at a time.
 type slot struct {
 	limits *browserLimits
 	key    browserKey
@@ -110,7 +110,8 @@ func (a *Attempt) releaseSlot() {
 	}
 }
 
-// limitedBody is the body of a response whose attempt has a slot.
+// limitedBody is the body of a response that holds one of a browser's limited HTTP/1.1 connection
+// slots until it is closed.
 type limitedBody struct {
 	message.Body
 	attempt *Attempt

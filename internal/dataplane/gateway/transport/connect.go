@@ -110,15 +110,15 @@ func within(conn *wire.Conn, deadline time.Time, exchange func() error) error {
 // errSpareDead says that a spare connection has failed in a way that a new connection might not.
 var errSpareDead = errors.New("the spare connection is dead")
 
-// tunnelOverSpare asks for the tunnel on conn, a spare connection from a.Stock. It waits as long as
-// connecting to the proxy may take.
+// tunnelOverSpare asks the proxy for a tunnel to address on conn, a connection that was opened in
+// advance and taken from a.Stock. It waits as long as connecting to the proxy may take.
 func (t *Transport) tunnelOverSpare(a *Attempt, conn *wire.Conn, address string) error {
 	if err := a.attach(conn); err != nil {
 		return err
 	}
 
 	err := errSpareDead
-	if !conn.PeerClosed() { // Quiet would take the session tickets of TLS 1.3 for a response
+	if !conn.PeerClosed() { // not Quiet, which would take TLS 1.3 session tickets for a response
 		err = within(conn, wire.Deadline(t.o.ConnectTimeout), func() error {
 			return upstream.TunnelAfterLogin(conn, a.Proxy, address, "")
 		})

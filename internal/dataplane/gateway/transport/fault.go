@@ -27,7 +27,8 @@ type Fault struct {
 	SOCKS bool
 	// Unmirrored says that the site got the gateway's own TLS handshake instead of the client's.
 	Unmirrored bool
-	// Busy says that the cause is Rejected, and that the proxy's load is the reason.
+	// Busy says that Cause is Rejected, and that the proxy has rejected the connection because of
+	// its load.
 	Busy bool
 	// Status is the proxy's status if the cause is TunnelRefused.
 	Status int
@@ -37,10 +38,10 @@ type Fault struct {
 	vague bool
 }
 
-// Cause is what has gone wrong.
+// Cause is the reason why a request has got no response.
 type Cause uint8
 
-// The causes.
+// These are the reasons why a request can get no response.
 const (
 	// Closed is for a connection that could not be opened, or has ended.
 	Closed Cause = iota
@@ -59,7 +60,8 @@ const (
 	Unroutable
 	// Untrusted is for a site whose TLS certificate was not accepted.
 	Untrusted
-	// HandshakeFailed is for a TLS handshake with the site that has failed for another reason.
+	// HandshakeFailed is for a TLS handshake with the site that has failed for a reason other than
+	// a timeout or an untrusted certificate.
 	HandshakeFailed
 	// HandshakeTimedOut is for a TLS handshake with the site that has timed out.
 	HandshakeTimedOut
@@ -70,7 +72,8 @@ const (
 	// Unprocessed is for a site that has refused the stream of a request whose body is no longer
 	// available to be sent again.
 	Unprocessed
-	// NeedsHTTP1 is like Unprocessed, for a site that demands HTTP/1.1.
+	// NeedsHTTP1 is for a site that has refused an HTTP/2 stream and demands HTTP/1.1, when the
+	// request's body is no longer available to be sent again.
 	NeedsHTTP1
 	// Withheld is for a request that the gateway has decided not to send. No Transport returns it.
 	Withheld
@@ -78,10 +81,10 @@ const (
 	ViaFailed
 )
 
-// Progress says how far a request has got. Each value includes those before it.
+// Progress says how far a request has got on its way to the site. Each value includes those before it.
 type Progress uint8
 
-// The steps of a request.
+// These values say how far a request has got on its way to the site.
 const (
 	// Dialing means that the proxy has not accepted a connection.
 	Dialing Progress = iota

@@ -32,7 +32,7 @@ type idleKey struct {
 	// opened.
 	exit  string
 	owner Owner
-	// list identifies the proxy's list, as Route.List does.
+	// list identifies the proxy list to which the proxy belongs, as Route.List does.
 	list string
 	pool Pool
 	// The remaining fields are empty for a connection to an HTTP proxy that carries the plain
@@ -170,7 +170,7 @@ func (c *idleConnections) put(key *idleKey, conn idler, usedOnce bool) {
 	}
 }
 
-// trimLocked restores the bounds after list has grown.
+// trimLocked closes idle connections until their limits are met again, after list has grown.
 func (c *idleConnections) trimLocked(list *idleList) {
 	if list.usedOnce > maxUsedOncePerProxy {
 		c.removeLocked(list, slices.IndexFunc(list.conns, func(idle idleConn) bool { return idle.usedOnce })).Cut()

@@ -52,8 +52,9 @@ func (l *listRoom) closeUnused(a *Attempt, n int) int {
 	return closed + l.idle.closeInList(a.List, n-closed)
 }
 
-// refused notes a refusal after which the attempt can connect again. An entry that cannot even be
-// reached is dead, and says nothing about its account.
+// refused notes that an entry of a proxy list has refused a connection, after which the attempt can
+// connect again. An entry that cannot even be reached is dead, and says nothing about whether the
+// list's vendor account is full.
 func (l *listRoom) refused(a *Attempt, f *Fault) {
 	if a.account == nil || f.Progress == Dialing {
 		return
@@ -81,8 +82,8 @@ func (l *listRoom) couldFree(a *Attempt) bool {
 	return a.account.mayGetRoom(socketClock.Now(), l.idle.hasInList(a.List) || l.spares.hasInAccount(a.account))
 }
 
-// free closes a few unused connections if the account may be full, and reports whether connections
-// of the account have just been closed.
+// free closes a few unused connections if the vendor account of the attempt's proxy list may be at
+// its connection limit. It reports whether connections of the account have just been closed.
 func (l *listRoom) free(a *Attempt) bool {
 	return a.refusals.suspectsAccount && a.account.spend(socketClock.Now(), func(n int) int {
 		return l.closeUnused(a, n)

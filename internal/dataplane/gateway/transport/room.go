@@ -21,9 +21,11 @@ const (
 	// chanceRefusals is how many refusals in a row are tolerated before unused connections are
 	// closed, because a flaky proxy refuses some connections at random.
 	chanceRefusals = 2
-	// noticeTime is how long a proxy may go on counting a connection that the gateway has closed.
+	// noticeTime is how long a connection that the gateway has closed may still count against the
+	// proxy's connection limit.
 	noticeTime = time.Second
-	// fullTime is how long a proxy counts as full after it has shown that it is.
+	// fullTime is how long a proxy counts as being at its connection limit after it has shown that
+	// it is.
 	fullTime = time.Minute
 )
 
@@ -33,10 +35,10 @@ var refusalPauses = [...]time.Duration{
 }
 
 // Persistence says whether a connection is repeated after the proxy has said that it cannot reach
-// the site, as some full proxies do.
+// the site. Some proxies say that when they are at their connection limit.
 type Persistence uint8
 
-// The values of Persistence.
+// These values say how the transport repeats a connection that the proxy has refused.
 const (
 	// RepeatAll repeats the connection in case the refusal was random, and then again after closing
 	// unused connections.
@@ -54,7 +56,8 @@ type refusals struct {
 	freedProxy bool
 	// suspectsAccount says that the vendor account of the proxy's list may be full.
 	suspectsAccount bool
-	// connections is the most connections that the list had at any of the refusals.
+	// connections is the most connections that the gateway had to the proxy's list at any of the
+	// refusals.
 	connections int
 }
 
@@ -82,13 +85,14 @@ type room struct {
 	pruned  time.Time
 }
 
-// occupancy is what is known about how full a proxy is.
+// occupancy is what is known about whether a proxy is at its connection limit.
 type occupancy struct {
-	// full is when the proxy was last found full.
+	// full is when the proxy was last found to be at its connection limit.
 	full time.Time
 	// freed is when unused connections to the proxy were last closed.
 	freed time.Time
-	// wanted is when a refused connection last began to wait for the room that was freed.
+	// wanted is when a refused connection last began to wait for the proxy to notice that unused
+	// connections were closed.
 	wanted time.Time
 }
 
@@ -127,8 +131,8 @@ func (r *room) isFull(proxyID string) bool {
 	return socketClock.Since(r.occupancy(proxyID).full) < fullTime
 }
 
-// couldFree reports whether the attempt's proxy has unused connections, or some have just been
-// closed.
+// couldFree reports whether the gateway has unused connections to the attempt's proxy, or has just
+// closed some.
 func (r *room) couldFree(a *Attempt) bool {
 	return r.idle.has(a.ProxyID) || r.spares.mayOccupy(a.Stock) ||
 		socketClock.Since(r.occupancy(a.ProxyID).freed) < noticeTime
@@ -163,7 +167,8 @@ type opening struct {
 // after patience.
 func (r *room) begin(a *Attempt, patience time.Duration) opening {
 	proxyID, stock := a.ProxyID, a.Stock
-	// Other requests would otherwise fill the room that was made for a waiting connection.
+	// Other requests would otherwise take the proxy's connection slots that were freed for a
+	// refused connection.
 	if o := r.occupancy(proxyID); socketClock.Since(o.full) < fullTime || socketClock.Since(o.wanted) < noticeTime {
 		a.Spare = false
 		r.free(proxyID, stock, 1)
@@ -255,13 +260,15 @@ func (r *room) refusedPlain(a *Attempt) {
 
 // mayBeFull reports whether a proxy with too many connections can have caused f.
 func mayBeFull(req *message.Request, f *Fault) bool {
-	// A plain request is the first thing that an HTTP proxy can refuse.
+	// Without a tunnel, an HTTP proxy can refuse only after the request has been sent to it, so a
+	// plain request that was sent may still have got no further than the proxy.
 	askedOnlyProxy := f.Progress < Sent || f.Progress == Sent && req.Inside == message.NoTunnel && !f.SOCKS
 	return askedOnlyProxy && !f.Reused && (f.Cause == Closed || f.Cause == Rejected || f.vague)
 }
 
-// accepted learns from a new connection that the proxy has accepted. A single refusal does not
-// prolong the time that the proxy counts as full, because a flaky proxy would then never recover.
+// accepted updates what is known about the proxy's connection limit after the proxy has accepted a
+// new connection. A single refusal does not prolong the time that the proxy counts as full, because
+// a flaky proxy would then never recover.
 func (r *room) accepted(a *Attempt) {
 	r.lists.accepted(a)
 	if a.refusals.freedProxy && a.refusals.beyondChance() {
@@ -269,15 +276,17 @@ func (r *room) accepted(a *Attempt) {
 	}
 }
 
-// notePlainResponse learns from the response to a plain request through an HTTP proxy. The gateway
-// cannot tell whether the proxy or the site has sent an error status.
+// notePlainResponse learns whether an HTTP proxy is at its connection limit from the status of the
+// response to a plain request. The gateway cannot tell whether the proxy or the site has sent an
+// error status.
 func (r *room) notePlainResponse(a *Attempt, status int) {
 	switch {
 	case a.Reused:
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		r.refusedPlain(a)
 	case status == http.StatusForbidden:
-		// Sites send 403 too often for one such response to mark the proxy as full.
+		// Sites send 403 too often for one such response to show that the proxy is at its
+		// connection limit.
 		r.lists.refusedPlain(a)
 	default:
 		r.accepted(a)

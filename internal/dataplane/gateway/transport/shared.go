@@ -53,7 +53,7 @@ type connection struct {
 	call      *http2.Call
 }
 
-// sharedConnections are the HTTP/2 connections that have requests.
+// sharedConnections tracks the HTTP/2 connections to sites that are currently carrying requests.
 type sharedConnections struct {
 	idle *idleConnections
 
@@ -64,7 +64,8 @@ type sharedConnections struct {
 	opening map[sharedKey]*pendingConn
 }
 
-// pendingConn is a connection that is being opened. multiplexed is set before done is closed.
+// pendingConn is a connection to a site that is being opened, and for which other requests can
+// wait. multiplexed says that the site has chosen HTTP/2, and is set before done is closed.
 type pendingConn struct {
 	done        chan struct{}
 	multiplexed bool
@@ -165,7 +166,7 @@ func (all *sharedConnections) release(c *sharedConn, keep bool) {
 	}
 }
 
-// move transfers c, which still has a request, to another pool, where the gateway's own requests
+// move transfers c, which still carries a request, to the pool to, where the gateway's own requests
 // can use it.
 func (all *sharedConnections) move(c *sharedConn, to Pool) {
 	all.mu.Lock()

@@ -23,9 +23,11 @@ const (
 	// spareLife is how long an unused spare connection is kept. It is shorter than the time that a
 	// proxy waits for the first request: 10 seconds for egress-proxy, and 5 minutes for Squid.
 	spareLife = 8 * time.Second
-	// busyStreak is after how many tunnels in a row a proxy counts as busy.
+	// busyStreak is after how many tunnels in quick succession a proxy counts as busy, so that
+	// spare connections to it are opened in advance.
 	busyStreak = 3
-	// busyGap is how far apart two tunnels may be at most to count as in a row.
+	// busyGap is the longest time between two tunnels through a proxy for both to count towards
+	// busyStreak.
 	busyGap = spareLife / 2
 	// nearby is the connect time below which a spare connection is not worth its CPU time.
 	nearby = 5 * time.Millisecond
@@ -49,9 +51,10 @@ type spare struct {
 // therefore grows whenever a tunnel finds it empty, and shrinks as spares expire.
 type Stock struct {
 	proxy *proxyspec.Proxy
-	// spares has the oldest first.
+	// spares has the spare connections, the oldest first.
 	spares []*spare
-	// streak counts the tunnels in a row, up to busyStreak.
+	// streak counts the tunnels through the proxy that have each begun within busyGap of the
+	// previous tunnel. It stops at busyStreak.
 	streak int
 	// last is when the last tunnel began.
 	last time.Time
@@ -144,7 +147,7 @@ func (s *spares) connect(ctx context.Context, ordered *spare) {
 	k := ordered.stock
 	conn, err := s.dial(ctx, k.proxy, k, ordered.account)
 	if err == nil {
-		stop := context.AfterFunc(ctx, conn.Cut) // the spare's expiry bounds the login
+		stop := context.AfterFunc(ctx, conn.Cut) // ctx ends when the spare expires, which bounds the SOCKS5 login
 		err = upstream.Login(conn, k.proxy)
 		stop()
 	}
@@ -199,7 +202,7 @@ func (s *spares) dial(ctx context.Context, proxy *proxyspec.Proxy, k *Stock, c *
 	return conn, nil
 }
 
-// worked notes that a spare from k was alive.
+// worked notes that a spare connection from the stock k was still alive when it was used.
 func (s *spares) worked(k *Stock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -214,8 +217,8 @@ func (s *spares) died(k *Stock) {
 	s.emptyLocked(k)
 }
 
-// release closes the spares of k, and returns the last time at which closing its spares freed a
-// connection of the proxy.
+// release closes the spare connections of the stock k. It returns when spares that may have counted
+// against the proxy's connection limit were last closed.
 func (s *spares) release(k *Stock) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,7 +226,8 @@ func (s *spares) release(k *Stock) time.Time {
 	return k.freed
 }
 
-// mayOccupy reports whether the proxy may be counting a spare of k, which can be nil.
+// mayOccupy reports whether a spare connection of k may be counting against the proxy's connection
+// limit. k can be nil.
 func (s *spares) mayOccupy(k *Stock) bool {
 	if k == nil {
 		return false
@@ -288,7 +292,7 @@ func (s *spares) emptyLocked(k *Stock) {
 	}
 }
 
-// discardLocked closes the spare unused, now or once it has connected.
+// discardLocked closes the given spare connection, now or once it has connected.
 func (s *spares) discardLocked(unused *spare) {
 	s.removeLocked(unused)
 	if unused.conn != nil {

@@ -119,9 +119,10 @@ func (t *Transport) Close() {
 
 // Route is the way from the gateway to a site.
 type Route struct {
-	// ProxyID identifies the proxy. It differs between two instances of a proxy.
+	// ProxyID identifies the proxy. It changes when the proxy is replaced by a new instance.
 	ProxyID string
-	// Exit is empty unless the proxy rotates. Proxy then has the credentials for that exit.
+	// Exit names one exit of a rotating proxy, and Proxy then has the credentials for that exit. It
+	// is empty for other proxies.
 	Exit  string
 	Proxy *proxyspec.Proxy
 	// List is equal for the entries of one list, whose vendor may count their connections together.
@@ -166,7 +167,8 @@ type SharedStream interface {
 	Overdue()
 }
 
-// User is the try that a request is sent for. Its methods do not block.
+// User is the transport's view of the try for which a request is sent. It receives the request's
+// Stream, and is told of its progress. Its methods do not block.
 type User interface {
 	// Attach gives the try its stream, in place of any earlier stream. It reports false if the try
 	// has been cut.
@@ -174,7 +176,7 @@ type User interface {
 	// Detach takes the stream back after a complete response. If another request may use its
 	// connection, Detach calls keep and reports true.
 	Detach(keep func()) bool
-	// WasCut reports whether the try has cut its stream.
+	// WasCut reports whether the try has aborted its request with Stream.Cut.
 	WasCut() bool
 	// Received is called when a part of the response arrives.
 	Received()
@@ -187,7 +189,7 @@ type User interface {
 // connection has an exit address of its own.
 type Pool uint8
 
-// These are the pools of connections.
+// These are the separate pools in which reusable connections are kept.
 const (
 	// CommonPool is for the requests of clients.
 	CommonPool Pool = iota
@@ -195,7 +197,7 @@ const (
 	RejectedPool
 )
 
-// Attempt is one use of a Route.
+// Attempt has the route, the limits and the state for sending one request through one proxy.
 type Attempt struct {
 	Route
 	// ConnectTimeout bounds all steps before the request is sent.
@@ -204,15 +206,15 @@ type Attempt struct {
 	ResponseTimeout time.Duration
 	// Reuse allows the use of an idle connection.
 	Reuse bool
-	// Spare allows the use of a spare connection. There must be time to connect again in case the
-	// spare is dead.
+	// Spare allows the use of a connection to the proxy that was opened in advance. There must be
+	// time to connect again in case that connection is dead.
 	Spare bool
 	// Filter allows fetching a missing intermediate certificate, after which the connect timeout
 	// starts again. If Filter is nil, only intermediates that are known already are used.
 	Filter Filter
 
 	// Connected, unless it is nil, is called right before the request is sent, and when a tunnel is
-	// open. It may cut the stream.
+	// open. It may abort the request with Stream.Cut.
 	Connected func()
 	// TakeFrom is the pool whose connections the attempt may reuse.
 	TakeFrom Pool
@@ -235,9 +237,11 @@ type Attempt struct {
 	// opened is when the attempt last began to open a connection.
 	opened   time.Time
 	progress Progress
-	// slot is nil unless the attempt counts against the connections of a browser.
+	// slot is the attempt's share of a browser's limit on HTTP/1.1 connections to a site. It is nil
+	// if that limit does not apply.
 	slot *slot
-	// account is nil until the attempt opens a connection to an entry of a list.
+	// account tracks the connections of the vendor account behind the proxy's list. It is nil until
+	// the attempt opens a connection to an entry of a list.
 	account  *account
 	refusals refusals
 }

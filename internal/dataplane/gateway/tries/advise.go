@@ -34,7 +34,8 @@ type progress struct {
 	age time.Duration
 	// inStep is the time since the try's current step began.
 	inStep time.Duration
-	// checked says that the exit has been checked because of this try.
+	// checked says that a control request has been sent through the try's exit, because the try has
+	// had no response for too long.
 	checked bool
 	// held says that the response's body is held back from the client. body is set only in that
 	// case.
@@ -56,15 +57,18 @@ type situation struct {
 	mayConnect bool
 	// mayDuplicate says that another try may send the request although a try has sent it already.
 	mayDuplicate bool
-	// patience is the shortest silence that causes a check of the exit, as in Plan.
+	// patience is the shortest time without a response after which a control request checks the
+	// try's exit, as in Plan.
 	patience time.Duration
-	// mayGiveUp allows cutting a try that stays silent, as in Plan.
+	// mayGiveUp allows aborting a try that still has no response after all parallel tries have
+	// ended, as in Plan.
 	mayGiveUp bool
 	// overlap says when two tries may be at the site at once, as in Plan.
 	overlap ownership.Overlap
 }
 
-// advice is what a race does next.
+// advice is the next action for the concurrent tries of one request, as the function advise has
+// decided it.
 type advice struct {
 	action action
 	// try is the position in situation.running of the body to release, or of the try whose exit is
@@ -83,7 +87,7 @@ const (
 	duplicate
 	// release passes a held body on to the client although it is not complete.
 	release
-	// giveUp cuts the only try, so that the request is sent again.
+	// giveUp aborts the only running try, so that the request is sent again.
 	giveUp
 	// checkExit sends a control request through the exit of a silent try. Without it, a request
 	// that gets no second try would wait until its client leaves whenever a firewall drops the
@@ -91,7 +95,8 @@ const (
 	checkExit
 )
 
-// advise says what a race does next. It changes nothing.
+// advise decides what to do next with the concurrent tries of a request, which s describes. It
+// changes nothing.
 func advise(s situation) advice {
 	if i, due := s.bodyToRelease(); due {
 		if s.mayCutBody() && s.isStalled(s.running[0]) {
@@ -131,9 +136,9 @@ func (s *situation) isWorthACheck(p progress) bool {
 func (s *situation) isTooEarly() bool { return !s.overlap.AllowedAfter(s.running[0].age) }
 
 // isHopeless reports whether the try p has been silent for so long that it is given up. That is so
-// if p has outlasted all second tries by far: the site has responded to those tries, so the page is
-// hardly just slow. For a request that gets no second try, it reports whether the silence is too
-// long all the same.
+// if p has by far outlasted all later tries of the same request: the site has responded to those
+// tries, so the page is hardly just slow. For a request that gets no such parallel try, it reports
+// whether the silence is too long all the same.
 func (s *situation) isHopeless(p progress) bool {
 	isLast := len(s.running) == 1 && !s.mayDuplicate
 	if !s.mayGiveUp || !isLast || p.step != quality.Waiting || p.inStep < thirdTryFactor*s.Silence {
@@ -145,7 +150,8 @@ func (s *situation) isHopeless(p progress) bool {
 	return p.inStep >= hopelessAfter
 }
 
-// mayCutBody reports whether a body that has fallen silent is given up rather than released.
+// mayCutBody reports whether a held body that has stopped arriving is aborted, so that the request
+// is sent again, rather than passed on to the client.
 func (s *situation) mayCutBody() bool {
 	if !s.mayGiveUp || len(s.running) > 1 {
 		return false
@@ -157,8 +163,9 @@ func (s *situation) mayCutBody() bool {
 	return !mayBePoll && !s.clientsLeaveEarly()
 }
 
-// stallToCut returns how long a body that gets no second try must have been silent to be cut.
-// Through reliable proxies, the page is more likely to pause by itself.
+// stallToCut returns how long a body must have stopped arriving before its try is aborted, if no
+// parallel try may replace it. The time is longer for reliable proxies, because the page is then
+// more likely to pause by itself.
 func (s *situation) stallToCut() time.Duration {
 	if s.Flaky {
 		return ownership.LatePatience
@@ -202,7 +209,7 @@ func (s *situation) bodyToRelease() (position int, due bool) {
 			// No other try will replace the stalled body.
 			return i, true
 		case s.isTooEarly() && s.clientsLeaveEarly():
-			// The client would leave before a second try may begin.
+			// The body is released, because the client would time out before a parallel try may begin.
 			return i, true
 		}
 	}
@@ -219,8 +226,8 @@ func (s *situation) pausesByItself(p progress) bool {
 	}) > 1
 }
 
-// isWorthALongerHold reports whether a slightly longer hold could save the client from an
-// incomplete body.
+// isWorthALongerHold reports whether holding the body of p back a little longer could save the
+// client from an incomplete body.
 func (s *situation) isWorthALongerHold(p progress) bool {
 	hasRival := len(s.running) > 1
 	mayHaveStopped := p.body.Quiet > timing.Recheck

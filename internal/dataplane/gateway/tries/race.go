@@ -46,7 +46,8 @@ type race struct {
 	result  Result
 	// duplicates counts the tries that have sent the request after another try had sent it.
 	duplicates int
-	// rejections counts the duplicate tries that the site has rejected.
+	// rejections counts the tries that the site has rejected while another try of the same request
+	// was running.
 	rejections int
 	// notBefore is the earliest time for another try.
 	notBefore time.Time
@@ -85,7 +86,7 @@ func (r *race) holds(t *RoundTrip, body *responsebody.Held) {
 	t.held = body
 }
 
-// enterLocked moves t to its next step, and returns how long the last step has taken.
+// enterLocked moves the try t to the given step, and returns how long the previous step has taken.
 func (r *race) enterLocked(t *RoundTrip, step quality.Step) time.Duration {
 	t.entered[step] = r.o.Clock.Now()
 	took := t.entered[step].Sub(t.entered[t.Step])
@@ -149,7 +150,8 @@ func (r *race) addLoss(l Loss) {
 	r.result.Losses = append(r.result.Losses, l)
 }
 
-// settle takes t out of the race, and reports whether it is the result.
+// settle removes the try t from the running tries, and reports whether its response or fault is the
+// result of the race.
 func (r *race) settle(t *RoundTrip) (isResult bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +177,8 @@ func (r *race) settle(t *RoundTrip) (isResult bool) {
 	return isResult
 }
 
-// endsRaceLocked reports whether the request goes on with the response or the fault of t.
+// endsRaceLocked reports whether the response or the fault of t becomes the result of the request's
+// concurrent tries.
 func (r *race) endsRaceLocked(t *RoundTrip) bool {
 	if t.Exit == nil || t.Stopped == Overtaken || t.Stopped == Needless || r.result.Trip != nil {
 		return false
@@ -194,7 +197,8 @@ func (r *race) endsRaceLocked(t *RoundTrip) bool {
 			// the first try may have used up a single-use link.
 			return false
 		case isOlder && other.held != nil && other.headStatus != t.Status:
-			// The statuses differ, so the first try has used up a single-use link.
+			// The statuses differ, so the first try has used up a single-use link, and its response
+			// is the one that counts.
 			return false
 		}
 	}

@@ -52,7 +52,8 @@ type RoundTrip struct {
 	entered [quality.Receiving + 1]time.Time
 	// duplicate says that another try had sent the request when this try began.
 	duplicate bool
-	// checked says that the silence of the try has caused a check of its exit.
+	// checked says that a control request has been sent through the try's exit, because the try has
+	// had no response for too long.
 	checked bool
 	// held is nil unless the body is held back from the client.
 	held *responsebody.Held
@@ -60,15 +61,15 @@ type RoundTrip struct {
 	headStatus int
 }
 
-// Stop is why a race has ended a try.
+// Stop is the reason for which one of the concurrent tries of a request was ended early.
 type Stop uint8
 
-// The reasons.
+// These are the reasons for which one of the concurrent tries of a request is ended early.
 const (
 	NotStopped Stop = iota
-	// Overtaken means that a later try was quicker.
+	// Overtaken means that the try was stopped because a later try of the same request was quicker.
 	Overtaken
-	// Needless means that an earlier try was quicker.
+	// Needless means that the try was stopped because an earlier try of the same request was quicker.
 	Needless
 	ClientLeft
 	// Cancelled means that the try was given up, or that the context of the request has ended.
@@ -125,8 +126,8 @@ func (t *RoundTrip) summarize(now time.Time) {
 	t.Summary.Unmirrored = t.Attempt.Unmirrored()
 }
 
-// page returns as much of the body as can be held. A page that will not be fetched again is held
-// too, because it must still be checked and marked.
+// page returns as much of the body as can be held in memory. A page that will not be fetched again is
+// held too, because it must still be checked against what its Site expects, and marked with the result.
 func (t *RoundTrip) page(began time.Time) message.Prefix {
 	if !t.race.plan.Repeatable {
 		_ = t.hold(began) // the client gets the body as far as it has come, and then the error
@@ -160,7 +161,7 @@ func (t *RoundTrip) hold(began time.Time) error {
 	case responsebody.Pass:
 		return nil
 	case responsebody.HoldJoined:
-		if !exits.FeeOf(t.Exit).Applies() { // otherwise package resume leaves the body alone
+		if !exits.FeeOf(t.Exit).Applies() { // package resume holds the body, unless the proxy charges per request
 			return nil
 		}
 	case responsebody.HoldBriefly:

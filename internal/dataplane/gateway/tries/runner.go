@@ -20,7 +20,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// Runner carries out tries. All its exported fields are required.
+// Runner sends the tries of a request, and starts parallel tries while an earlier one is slow. All
+// its exported fields are required.
 type Runner struct {
 	Sender   *send.Sender
 	Controls *control.Sender
@@ -42,12 +43,13 @@ type Plan struct {
 	Exit *exits.Try
 	// Exits provides the exits of second tries.
 	Exits ExitSource
-	// Attempt has the limits of each try, without its route.
+	// Attempt has the timeouts and other settings that all tries share. Its Route is not set.
 	Attempt transport.Attempt
 
-	// Inspected says that the response is classified.
+	// Inspected says that the gateway classifies the response, for example as a page or a block.
 	Inspected bool
-	// Patience is the shortest silence that causes a check of the exit. It is 0 if no silence does.
+	// Patience is the shortest time without a response after which a control request checks the
+	// try's exit. It is 0 if the exit is never checked for that reason.
 	Patience time.Duration
 	// Repeatable says that the request is sent again if a short body breaks off.
 	Repeatable bool
@@ -60,7 +62,8 @@ type Plan struct {
 	Duplicates int
 	// Overlap says when a second try may send the request while another try is at the site.
 	Overlap ownership.Overlap
-	// MayGiveUp allows cutting a try that stays silent although all second tries have ended.
+	// MayGiveUp allows aborting a try that still has no response after all the parallel tries of
+	// its request have ended.
 	MayGiveUp bool
 	// WasCut says that an earlier try of the request has been cut. Another silent try is then cut
 	// only if the proxy is flaky, because the page is otherwise the likelier cause.
@@ -83,7 +86,7 @@ type Loss struct {
 	Dead *exits.Try
 }
 
-// Result is the end of a race.
+// Result is the outcome of the concurrent tries of one request, as Runner.Run returns it.
 type Result struct {
 	// Trip is the try whose response or fault counts. The caller must close it, and give its exit
 	// back.
@@ -138,7 +141,7 @@ func (o *Runner) newRace(ctx context.Context, plan *Plan) *race {
 
 	r.ctx = ctx
 	r.unwatch = context.AfterFunc(ctx, r.cancelFirst)
-	if ctx.Err() != nil { // AfterFunc would be too late to keep the request from being sent
+	if ctx.Err() != nil { // AfterFunc runs too late to keep the request from being sent
 		r.cancelFirst()
 	}
 	r.plan = *plan

@@ -13,18 +13,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// maxSecondTries bounds the second tries of one race, whether or not they get as far as the site.
+// maxSecondTries bounds the tries that one race starts while an earlier try of the same request is
+// still running, whether or not they get as far as the site.
 const maxSecondTries = 8
 
-// supervisor watches a race that has lasted longer than quality.LeastSilence, and carries out what
-// advise says.
+// supervisor watches a race (the concurrent tries of one request) that has lasted longer than
+// quality.LeastSilence, and carries out what the function advise decides.
 type supervisor struct {
 	*race
 	// started counts the second tries that have got an exit. The mutex of the race guards it.
 	started int
 }
 
-// run returns once the race has its result.
+// run supervises the concurrent tries of the request, and returns once one of them has become the
+// result.
 func (s *supervisor) run(ctx context.Context) {
 	defer s.supervised.Done()
 	for ctx.Err() == nil && s.review(ctx) {
@@ -159,7 +161,7 @@ func (s *supervisor) runSecond(ctx context.Context, t *RoundTrip, beside []*exit
 		t.Attempt.Reuse = !slices.ContainsFunc(beside, exit.SharesExit)
 		t.run(ctx)
 	} else if exit != nil {
-		exit.End(exits.Conclusion{}) // nothing was sent, so no check follows
+		exit.End(exits.Conclusion{}) // nothing was sent, so no control request follows
 	}
 }
 
