@@ -23,8 +23,8 @@ const (
 	// operator no longer publishes. If the Budget returned and the gateway counted from zero, the
 	// operator would still subtract the old total.
 	AbsentMemory = 2 * gatewayMemory
-	// maxLeft is how many tallies of previous days, and how many of previous months, an account
-	// keeps.
+	// maxLeft is for how many previous days, and for how many previous months, an account keeps the
+	// spending.
 	maxLeft = 8
 )
 
@@ -38,8 +38,8 @@ type account struct {
 	// LeftDays holds the tallies of the days that were current most recently. A clock that was
 	// wrong can return to one of these days.
 	LeftDays []tally `json:"leftDays,omitempty"`
-	// LeftMonths holds the tallies of the months that were current most recently, for a clock that
-	// returns to one of them.
+	// LeftMonths holds the spending of the months that were current most recently, in case a wrong
+	// clock returns to one of them.
 	LeftMonths []tally `json:"leftMonths,omitempty"`
 }
 
@@ -53,16 +53,18 @@ type tally struct {
 type share struct {
 	Seen  time.Time `json:"seen"`
 	Total Spend     `json:"total,omitzero"`
-	// Pending is the Pending amount of the gateway's last report. The tallies include it, and keep
-	// it if the gateway never reports again.
+	// Pending is the price of the requests that might still be billed, as of the gateway's last
+	// report. The spending of the day and the month includes it, and keeps it if the gateway never
+	// reports again.
 	Pending money.Amount `json:"pending,omitzero"`
-	// Measure is the unit of Reserve.
+	// Measure says whether Reserve is in bytes or in money.
 	Measure Measure `json:"measure"`
 	// Reserve is the most that the gateway may spend without another response from the operator.
 	Reserve int64 `json:"reserve,omitzero"`
-	// Place is the Place of the gateway's last report.
+	// Place identifies where the gateway runs, as its last report stated in Spending.Place.
 	Place string `json:"place,omitzero"`
-	// unanswered is the Unanswered flag of the gateway's last report.
+	// unanswered says that the gateway, in its last report, was getting no responses from the
+	// operator and was therefore spending its reserve.
 	unanswered bool
 }
 
@@ -104,8 +106,9 @@ func (a *account) charge(s Spend, now time.Time) {
 	}
 }
 
-// refundPending subtracts the Pending amount of a gateway's previous report from the tallies. It
-// skips a period that began after that report, because the amount was never added to it.
+// refundPending subtracts the price of possibly billed requests in a gateway's previous report
+// (Pending) from the spending of the day and the month. It skips a period that began after that
+// report, because the amount was never added to it.
 func (a *account) refundPending(previous share, now time.Time) {
 	for _, p := range []Period{Day, Month} {
 		t := a.current(p, now)
@@ -164,9 +167,10 @@ func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) 
 	return allowance
 }
 
-// allow computes a gateway's allowance from what remains of the Budget. The remainder is divided
-// into one more part than there are gateways. The extra part stays unreserved, so that the
-// successor of a killed gateway can work before the killed gateway's reserve has lapsed.
+// allow computes what a gateway may spend of the rest of the Budget. For the reserves, which
+// gateways may spend while the operator does not respond, the rest is divided into one more part
+// than there are gateways. The extra part stays unreserved, so that the successor of a killed
+// gateway can work before the killed gateway's reserve has lapsed.
 func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
 	remaining := a.remaining(spec, now)
 	left, unreserved := remaining, remaining
@@ -193,7 +197,7 @@ func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
 	}
 }
 
-// release gives back the reserve of a gateway that is exiting or dead.
+// release frees the part of the Budget that is reserved for a gateway that is exiting or dead.
 func (a *account) release(gateway string) {
 	if sh, known := a.Gateways[gateway]; known {
 		a.Gateways[gateway] = share{Seen: sh.Seen, Total: sh.Total}

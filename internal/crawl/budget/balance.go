@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// These are the times for which Allowance.Left and Allowance.Reserve are valid. Both count from the
-// moment at which the gateway sent its report.
+// leftValidity and reserveValidity are how long a gateway may spend Allowance.Left and
+// Allowance.Reserve. Both count from the moment at which the gateway sent its report.
 const (
 	leftValidity    = time.Second
 	reserveValidity = 5 * time.Minute
@@ -18,31 +18,32 @@ type Spending struct {
 	Budget string `json:"budget"`
 	// Total is what the gateway has spent since it learned of the Budget.
 	Total Spend `json:"total,omitzero"`
-	// Confirmed is the Total of the last report that got an Allowance. An operator that does not
-	// know the gateway treats Confirmed as already counted.
+	// Confirmed is the Total in the gateway's last report that got an Allowance in response. An
+	// operator that has no record of the gateway treats that amount as already counted.
 	Confirmed Spend `json:"confirmed,omitzero"`
 	// Pending is the price of the requests whose responses will show whether they are billed. It is
 	// not a part of Total, and it can fall.
 	Pending money.Amount `json:"pending,omitzero"`
-	// Reserve is the unspent reserve from an earlier Allowance. The gateway keeps it if the
-	// response to this report is lost.
+	// Reserve is the unspent part of an earlier Allowance.Reserve, the amount that the gateway may spend
+	// while the operator does not respond. The gateway keeps it if the response to this report is lost.
 	Reserve int64 `json:"reserve,omitzero"`
 	// Unanswered says that the gateway's recent reports have got no response, so that it is
-	// spending its reserve. A gateway without a reserve, such as a new one, spends nothing until it
-	// gets a response, so nothing needs to be withheld for it.
+	// spending the part of the Budget that is reserved for it. A gateway without a reserve, such as
+	// a new one, spends nothing until it gets a response, so nothing needs to be withheld for it.
 	Unanswered bool `json:"unanswered,omitzero"`
 	// Place identifies where the gateway runs. It is equal only for gateways that cannot serve at
 	// the same time, such as a killed gateway and its successor. It can be empty.
 	Place string `json:"place,omitzero"`
 }
 
-// Allowance says what a gateway may spend beyond the Total and the Pending that it has reported.
+// Allowance says what a gateway may spend of a Budget, beyond the Spending.Total and
+// Spending.Pending that it has reported.
 type Allowance struct {
 	Measure Measure `json:"measure"`
 	Left    int64   `json:"left,omitzero"`
 	Reserve int64   `json:"reserve,omitzero"`
-	// Withheld says that Left has been reduced by the reserve of another gateway, which has stopped
-	// reporting.
+	// Withheld says that Left has been reduced by an amount that is reserved for another gateway,
+	// which has stopped reporting.
 	Withheld bool `json:"withheld,omitzero"`
 }
 
@@ -69,9 +70,11 @@ type Balance struct {
 	confirmed Spend
 	// pending is the price of the requests that may still be billed, as in Spending.Pending.
 	pending money.Amount
-	// confirmedPending is the value of pending that was reported together with confirmed.
+	// confirmedPending is the price of the requests that might still be billed, as stated in the
+	// last report that got an Allowance from the operator.
 	confirmedPending money.Amount
-	// allowance is what may be spent beyond confirmed and confirmedPending.
+	// allowance is what the operator has allowed this gateway to spend, beyond the amounts in
+	// confirmed and confirmedPending that it had reported.
 	allowance Allowance
 	// asked is when the gateway sent the report that got the current allowance. It is zero until
 	// the first allowance arrives.
@@ -81,10 +84,12 @@ type Balance struct {
 // Charge adds traffic and its cost to the gateway's total.
 func (b *Balance) Charge(s Spend) { b.total = b.total.plus(s) }
 
-// Hold counts a price as spent, until Release is called with the same price.
+// Hold counts the price of a request that may still be billed as spent, until Release is called
+// with the same price.
 func (b *Balance) Hold(price money.Amount) { b.pending += price }
 
-// Release undoes one Hold. If the request was billed, the caller also calls Charge.
+// Release undoes one call of Hold, so that price no longer counts as spent. If the request was
+// billed, the caller also calls Charge.
 func (b *Balance) Release(price money.Amount) { b.pending -= price }
 
 // used returns how much of the allowance has been spent. It is never negative, so a price that was

@@ -114,8 +114,8 @@ type Set struct {
 	All []*Spec `json:"all"`
 }
 
-// Bars returns the rules that exclude every proxy on which a Budget must count the traffic of
-// principal. s can be nil.
+// Bars returns the rules that keep principal's requests away from every proxy on which a Budget
+// would have to count their traffic. s can be nil.
 func (s *Set) Bars(principal string) (bars policy.Bars) {
 	if s == nil {
 		return nil

@@ -12,8 +12,8 @@ import (
 const (
 	// keyPrefix and the ID of a Budget make the key of its account.
 	keyPrefix = "budget/"
-	// retention is how long the store keeps an account. It is longer than the longest period, a
-	// month.
+	// retention is how long the store keeps the record of a Budget's spending. It is longer than a
+	// Budget's longest period, a month.
 	retention = 32 * 24 * time.Hour
 )
 
@@ -27,7 +27,8 @@ func (b *Book) Restore(entries []store.Entry) {
 		var stored account
 		if id, own := strings.CutPrefix(e.Key, keyPrefix); own &&
 			json.Unmarshal(e.Value, &stored) == nil && stored.plausible() {
-			// The stored account replaces the few health probes that were charged before it was loaded.
+			// The stored spending replaces the cost of the few health probes that were counted
+			// before it was loaded.
 			*b.accountLocked(id) = stored
 		}
 	}

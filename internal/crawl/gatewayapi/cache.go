@@ -10,8 +10,8 @@ type CacheUse struct {
 	Hits       int64        `json:"hits"`
 	SavedBytes int64        `json:"savedBytes"`
 	SavedCost  money.Amount `json:"savedCost"`
-	// AvoidableBytes and AvoidableCost count only inspected requests through proxies with a price
-	// for traffic.
+	// AvoidableBytes and AvoidableCost are what the cache would have saved clients that do not use
+	// it. They count only inspected requests through proxies with a price for traffic.
 	AvoidableBytes int64        `json:"avoidableBytes"`
 	AvoidableCost  money.Amount `json:"avoidableCost"`
 }

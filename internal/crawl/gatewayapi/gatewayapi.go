@@ -30,9 +30,9 @@ const (
 // Heartbeat is the longest time between two updates in a gateway's watch.
 const Heartbeat = time.Second
 
-// CappedValidity is the longest time for which a gateway may use a lease on a capped proxy without
-// having it extended. After that, the ledger knows that even a gateway that it cannot reach has
-// closed its connections.
+// CappedValidity is the longest time for which a gateway may use a lease on a proxy with a limit on
+// concurrent use, without having the lease extended. After that, the operator knows that even a
+// gateway that it cannot reach has closed its connections.
 const CappedValidity = 15 * time.Second
 
 // Millis is a duration in milliseconds. No message contains a point in time, so the clocks need not
@@ -45,7 +45,7 @@ func (m Millis) Duration() time.Duration { return time.Duration(m) * time.Millis
 // MillisOf converts d to milliseconds, rounding down.
 func MillisOf(d time.Duration) Millis { return Millis(d.Milliseconds()) }
 
-// Update is one message of a watch.
+// Update is one message of the stream in which the operator sends its state to a gateway.
 type Update struct {
 	Epoch   string `json:"epoch"`
 	Version uint64 `json:"version"`
@@ -66,8 +66,8 @@ type Update struct {
 	// Recent holds queries for the gateway's recent requests. The gateway sends one RecentResponse
 	// for each query, but an older gateway sends none.
 	Recent []RecentQuery `json:"recent,omitempty"`
-	// Reconnect marks the last update of a watch that ends without a failure, and tells the gateway
-	// to reconnect. An older gateway reconnects too, but logs an error.
+	// Reconnect marks the last Update of a watch stream that ends without a failure, and tells the
+	// gateway to reconnect. An older gateway reconnects too, but logs an error.
 	Reconnect bool `json:"reconnect,omitzero"`
 }
 
@@ -159,7 +159,7 @@ type Proxy struct {
 	Tier       policy.Tier       `json:"tier,omitzero"`
 	PerGB      money.Amount      `json:"perGB,omitzero"`
 	PerRequest money.Amount      `json:"perRequest,omitzero"`
-	// Available says that the proxy takes new users.
+	// Available says that the proxy may be given to new sessions and connections.
 	Available bool `json:"available,omitzero"`
 	// Serving says that sessions may stay on the proxy.
 	Serving bool `json:"serving,omitzero"`
@@ -175,8 +175,8 @@ type Proxy struct {
 	SiteCA string `json:"siteCA,omitzero"`
 }
 
-// Cooldown applies to the proxies that have Owner as their ID or among their Exits. An empty Target
-// means every target.
+// Cooldown keeps proxies from being used for Target. It applies to the proxies that have Owner as
+// their Proxy.ID or in their Proxy.Exits. An empty Target means every target.
 type Cooldown struct {
 	Owner  string `json:"owner"`
 	Target string `json:"target,omitzero"`
@@ -202,11 +202,12 @@ type LeaseRequest struct {
 	Wait   Millis `json:"wait,omitzero"`
 	// Avoid names the proxies that have failed this connection.
 	Avoid []string `json:"avoid,omitempty"`
-	// WaitForOther makes Wait apply although Avoid is set. Without it, and with an older operator,
-	// such a request is refused at once.
+	// WaitForOther lets the request wait up to Wait for another proxy even if Avoid lists proxies
+	// that have failed. Without it, and with an older operator, such a request is refused at once
+	// if no other proxy is free.
 	WaitForOther bool `json:"waitForOther,omitzero"`
-	// Bars exclude the proxies of spent Budgets, and the tiers that the request has moved up from.
-	// The operator adds the bars of the host's Sites.
+	// Bars are rules that exclude proxies: those of spent Budgets, and those in the cheaper tiers
+	// that the request has already given up on. The operator adds the rules of the host's Sites.
 	Bars policy.Bars `json:"bars,omitempty"`
 	// PerRequest allows proxies with a price per request.
 	PerRequest bool `json:"perRequest,omitzero"`
@@ -219,8 +220,8 @@ type LeaseRequest struct {
 	// PreviousExit is the session's exit on the proxy that Previous names. It is nil if that exit
 	// must not be used again.
 	PreviousExit *VendorExit `json:"previousExit,omitzero"`
-	// MoveTo names the proxy that the session should get if it has to move, or that a pinned
-	// connection needs.
+	// MoveTo names the proxy that the session should get if it has to move, or the only proxy that
+	// a connection may use because its client has asked for that one.
 	MoveTo string `json:"moveTo,omitzero"`
 	// Replaces is the lease under which the gateway has tested the proxy in MoveTo, if the test
 	// needed a lease. The gateway gives that lease back.
@@ -251,7 +252,8 @@ type LeaseResponse struct {
 	Proxy string `json:"proxy,omitzero"`
 	// Name is the name of the leased proxy.
 	Name string `json:"name,omitzero"`
-	// Exit is set for a session on a rotating proxy.
+	// Exit is the vendor's exit that the session must use. It is set only for a session on a
+	// rotating proxy.
 	Exit *VendorExit `json:"exit,omitzero"`
 	// Valid is how long the lease is valid, counted from the arrival of the request.
 	Valid Millis `json:"valid,omitzero"`
@@ -273,7 +275,8 @@ type Report struct {
 	// connections in Open.
 	Epoch   string `json:"epoch"`
 	Version uint64 `json:"version"`
-	// Uncounted says that this report leaves out the connection counts Open and Unleased.
+	// Uncounted says that this report leaves out the connection counts Open and Unleased, and the
+	// lists that describe the gateway's current state, such as Blocked and Findings.
 	Uncounted bool `json:"uncounted,omitzero"`
 	// Open counts connections by proxy ID.
 	Open map[string]int `json:"open,omitempty"`
@@ -298,34 +301,35 @@ type Report struct {
 	// Spent names the sessions' exits that a site has refused, or that the vendor cannot serve.
 	Spent []SpentExit `json:"spent,omitempty"`
 	// Blocked lists the groups of proxies that a site blocks, and replaces the gateway's previous
-	// list. It is left out of a report that is Uncounted.
+	// list. It is left out if Uncounted is set.
 	Blocked []BlockedGroup `json:"blocked,omitempty"`
-	// MovedUp replaces the list that the gateway has reported before. It is left out of a report
-	// that is Uncounted.
+	// MovedUp counts the connections that use a more expensive tier of proxies although a cheaper
+	// tier with more exits might serve them. It replaces the gateway's previous list. It is left
+	// out if Uncounted is set.
 	MovedUp  []MovedUp         `json:"movedUp,omitempty"`
 	Spending []budget.Spending `json:"spending,omitempty"`
 	// Findings, Waiting and Pauses replace the lists that the gateway has reported before. They are
-	// left out of a report that is Uncounted.
+	// left out if Uncounted is set.
 	Findings []Finding `json:"findings,omitempty"`
 	Waiting  []Waiting `json:"waiting,omitempty"`
 	Pauses   []Pause   `json:"pauses,omitempty"`
-	// OwnPauses are like Pauses, but other gateways need not observe them. The operator only shows
-	// them.
+	// OwnPauses lists exits that the gateway has paused for a site, as Pauses does, but other
+	// gateways need not pause them too. The operator only shows them to users.
 	OwnPauses []Pause `json:"ownPauses,omitempty"`
-	// ProxyFindings replaces the list that the gateway has reported before. It is left out of a
-	// report that is Uncounted.
+	// ProxyFindings lists what the gateway has found out about its proxies, and replaces its
+	// previous list. It is left out if Uncounted is set.
 	ProxyFindings []ProxyFinding `json:"proxyFindings,omitempty"`
 	// Lifted names exits that this gateway has banned, and that work again. The operator ends the
 	// cooldown of such an exit, unless a client has reported the exit too.
 	Lifted []Ban `json:"lifted,omitempty"`
-	// ExitEvents are about the sites that have recently rejected requests. They are left out of a
-	// report that is Uncounted, and if there is no other gateway.
+	// ExitEvents say how the sites that have recently rejected requests have treated this gateway's
+	// exits. They are left out if Uncounted is set, and if there is no other gateway.
 	ExitEvents []ExitEvent `json:"exitEvents,omitempty"`
-	// Rejecting lists the sites that have just rejected a request. It is left out of a report that
-	// is Uncounted, and if there is no other gateway.
+	// Rejecting lists the sites that have just rejected a request. It is left out if Uncounted is
+	// set, and if there is no other gateway.
 	Rejecting []RejectingSite `json:"rejecting,omitempty"`
 	// LoginCookies are hashes of recent cookies of the logins that this gateway keeps on one exit.
-	// They are left out of a report that is Uncounted.
+	// They are left out if Uncounted is set.
 	LoginCookies []CookieDigest `json:"loginCookies,omitempty"`
 }
 
@@ -361,7 +365,7 @@ type Usage struct {
 	OfProxy *Tries  `json:"ofProxy,omitzero"`
 	Results Results `json:"results,omitzero"`
 	// Group is the namespace of the proxy, a slash and its Proxy.Group. Older gateways leave it
-	// out, as they do the following fields.
+	// out, as they do all later fields of Usage.
 	Group string `json:"group,omitzero"`
 	// Cost is the cost of the bytes, and of the requests that have a price.
 	Cost money.Amount `json:"cost,omitzero"`
@@ -369,34 +373,37 @@ type Usage struct {
 	Latency Millis `json:"latency,omitzero"`
 	// FetchTime adds up how long the last try of each inspected request in Results took.
 	FetchTime Millis `json:"fetchTime,omitzero"`
-	// InspectedFailures is the part of Failures that were inspected requests.
+	// InspectedFailures counts the failed requests that the gateway inspected. They are also
+	// counted in Failures.
 	InspectedFailures int64 `json:"inspectedFailures,omitzero"`
 	// FailureLatency adds up how long the requests in InspectedFailures took until their client got
 	// a response.
 	FailureLatency Millis `json:"failureLatency,omitzero"`
 	// RateLimitedTries is the part of Results.BlockedTries that was rate limited.
 	RateLimitedTries int64 `json:"rateLimitedTries,omitzero"`
-	// Rule names the rule that matched the latest banned try.
+	// Rule names the rule that most recently classified a response as a ban.
 	Rule string `json:"rule,omitzero"`
-	// Rejections counts the inspected tries and the gateway's own control requests that did not end
-	// normally, by the name of their sign. That name is a status such as "503", the name of a
-	// challenge or rule, or one of "no connection", "reset" and "timeout".
+	// Rejections counts the inspected tries and the gateway's own test requests that did not end
+	// normally, by how they ended. A key is a status such as "503", the name of a challenge or
+	// rule, or one of "no connection", "reset" and "timeout".
 	Rejections map[string]int64 `json:"rejections,omitempty"`
-	// Controls counts the control requests, which the gateway sends on its own.
+	// Controls counts the control requests, which the gateway sends on its own to test whether a
+	// site accepts an exit.
 	Controls int64 `json:"controls,omitzero"`
 	// Forbidden is the part of Results.Banned for which the URL was to blame.
 	Forbidden int64 `json:"forbidden,omitzero"`
 	// ServerErrors is the part of Failures in which the client got a 5xx response from the site.
 	ServerErrors int64 `json:"serverErrors,omitzero"`
-	// UnmirroredRefusals counts the refused tries for which the site has seen the gateway's own TLS
-	// handshake.
+	// UnmirroredRefusals counts the tries that the site refused after it saw the gateway's own TLS
+	// handshake, and not a copy of the client's.
 	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
 	// SessionMoves counts the sessions that have moved away from Proxy during a request for Target.
 	SessionMoves map[MoveCause]int64 `json:"sessionMoves,omitempty"`
 	// Refused counts the requests that a Site or a token does not allow. They are not among the
 	// Connections.
 	Refused int64 `json:"refused,omitzero"`
-	// Relayed says that a plain request was not inspected.
+	// Relayed says that a plain HTTP request, one outside a tunnel, was forwarded without
+	// inspection of its response.
 	Relayed bool `json:"relayed,omitzero"`
 	// Tunneled says that an uninspected tunnel was opened or has carried data.
 	Tunneled bool `json:"tunneled,omitzero"`
@@ -405,15 +412,15 @@ type Usage struct {
 	Cache CacheUse `json:"cache,omitzero"`
 }
 
-// Tries counts the last try of each request and every try that a proxy is to blame for. Failures
-// counts only the tries that the proxy is to blame for.
+// Tries counts the tries through one proxy. Connections counts the last try of each request and every
+// try that the proxy is to blame for. Failures counts only the tries that the proxy is to blame for.
 type Tries struct {
 	Connections int64 `json:"connections,omitzero"`
 	Failures    int64 `json:"failures,omitzero"`
 }
 
-// CheckHost is the host that epx requests through a gateway to see whether the gateway is ready.
-// Such a request is left out of the usage and the recent requests.
+// CheckHost is the host that the epx command requests through a gateway to see whether the gateway
+// is ready. Such a request is left out of the usage counts and of the list of recent requests.
 const CheckHost = "check.invalid"
 
 // Other replaces the proxy or the target in a Usage row when there is no room to count them
@@ -428,10 +435,11 @@ type ReportResponse struct {
 	Gateways int `json:"gateways,omitzero"`
 	// Allowances respond to Report.Spending, by the ID of the Budget.
 	Allowances map[string]budget.Allowance `json:"allowances,omitempty"`
-	// Pauses are the pauses of exits that other gateways keep. Every response lists them.
+	// Pauses lists the exits that other gateways have paused for a site. Every response has the
+	// complete list.
 	Pauses []Pause `json:"pauses,omitempty"`
 	// Rejecting, ExitEvents and LoginCookies pass on some of the entries that other gateways have
-	// reported.
+	// sent in the Report fields of the same names.
 	Rejecting    []RejectingSite `json:"rejecting,omitempty"`
 	ExitEvents   []ExitEvent     `json:"exitEvents,omitempty"`
 	LoginCookies []CookieDigest  `json:"loginCookies,omitempty"`

@@ -18,11 +18,11 @@ type SignResponse struct {
 	Chain [][]byte `json:"chain"`
 }
 
-// SiteFieldParameter is a query parameter of a watch. A gateway repeats it for each field in
+// SiteFieldParameter is a query parameter of WatchPath. A gateway repeats it for each Site field in
 // site.NewerFields that it applies.
 const SiteFieldParameter = "siteField"
 
-// Sites replaces all Sites that a gateway knows.
+// Sites is the complete list of Site resources in an Update. It replaces the list that the gateway has.
 type Sites struct {
 	All []*site.Spec `json:"all"`
 }
@@ -34,21 +34,22 @@ const (
 	SourceGroup = "source/"
 )
 
-// Ban says that a site has refused an exit. It has the effect of a client's banned report.
+// Ban says that a site has refused an exit. It has the same effect as a client that reports the
+// exit as banned.
 type Ban struct {
 	// Name and ID identify the proxy.
 	Name      string `json:"name"`
 	ID        string `json:"id"`
 	Principal string `json:"principal"`
 	Host      string `json:"host"`
-	// Trial says that no exit can reach the site, so the ban is a trial: only a new address can
-	// tell a firewall from an outage. The operator ignores such a ban within TrialInterval of the
-	// last trial ban in the same pool.
+	// Trial says that no exit can reach the site, so the ban only serves to get a new address,
+	// because only that can tell a firewall from an outage. The operator ignores such a ban within
+	// TrialInterval of the last one in the same pool.
 	Trial bool `json:"trial,omitzero"`
-	// TrialAfter is set instead of Trial if the site refuses every exit of the pool. It is how long
-	// the gateway has waited for this trial of a new address. The operator ignores the ban if the
-	// pool has had a trial for that site in that time, so that several gateways together buy no
-	// more than one new address.
+	// TrialAfter is set instead of Trial if the site refuses every exit of the pool, and the ban
+	// only serves to try a new address. It is how long the gateway has waited before this trial.
+	// The operator ignores the ban if the pool has had a trial for that site in that time, so that
+	// several gateways together buy no more than one new address.
 	TrialAfter Millis `json:"trialAfter,omitzero"`
 }
 
@@ -60,7 +61,8 @@ type BlockedGroup struct {
 	Host string `json:"host"`
 	// Principal made the request that showed the group to be blocked.
 	Principal string `json:"principal"`
-	// NextTrial is how long it is until a request tries the group again.
+	// NextTrial is how long it is until a request tests whether the site still blocks this group of
+	// proxies.
 	NextTrial Millis `json:"nextTrial,omitzero"`
 }
 

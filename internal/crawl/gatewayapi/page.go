@@ -2,8 +2,8 @@ package gatewayapi
 
 import "regexp"
 
-// Page describes the response that a finding with the conclusion UnknownPage is about. Its texts
-// come from a site, so only the finding's principal and observers may see them.
+// Page describes a suspected block page that no rule recognizes, for a finding with the conclusion
+// UnknownPage. Its texts come from a site, so only the finding's principal and observers may see them.
 type Page struct {
 	Title    string `json:"title,omitzero"`
 	Redirect bool   `json:"redirect,omitzero"`

@@ -20,19 +20,20 @@ const MaxUnusable = 10_000
 // RecentQuery asks a gateway for its most recently ended requests. Empty fields select all
 // requests.
 type RecentQuery struct {
-	// ID is repeated in the response.
+	// ID identifies the query. The gateway repeats it in its RecentResponse.
 	ID        string `json:"id"`
 	Principal string `json:"principal,omitzero"`
 	// Site is a canonical host, and selects its subdomains too.
 	Site    string        `json:"site,omitzero"`
 	Result  RequestResult `json:"result,omitzero"`
 	Session string        `json:"session,omitzero"`
-	// After selects only the requests that ended after an earlier response of this gateway. It is
-	// that response's Last.
+	// After selects only the requests with a higher sequence number. To get only new requests, pass
+	// the RecentResponse.Last of this gateway's previous response.
 	After uint64 `json:"after,omitzero"`
 	Limit int    `json:"limit"`
-	// Hosts, unless it is empty, asks for RecentResponse.Unusable in place of requests. The most
-	// important host comes first.
+	// Hosts, unless it is empty, asks which proxies are unusable for these hosts
+	// (RecentResponse.Unusable) instead of asking for recent requests. The most important host
+	// comes first.
 	Hosts []string `json:"hosts,omitempty"`
 }
 
@@ -51,9 +52,9 @@ type RecentResponse struct {
 // RequestResult says how a request or one of its tries has ended.
 type RequestResult string
 
-// These are the results of a request. The first three are for an inspected response. Relayed is for
-// a tunnel or a response that was not inspected. Failed is for a request that got no response from
-// the site, or a server error from an inspected site.
+// These are the results of a request. OK, Banned and RateLimited are for an inspected response.
+// Relayed is for a tunnel or a response that was not inspected. Failed is for a request that got no
+// response from the site, or a server error from an inspected site.
 const (
 	OK          RequestResult = "ok"
 	Banned      RequestResult = "banned"
@@ -75,7 +76,8 @@ type RecentRequest struct {
 	// Moved says why the session has moved to another exit during the request. It is empty if the
 	// session has not moved.
 	Moved MoveCause `json:"moved,omitzero"`
-	// Method is CONNECT for a tunnel that was relayed, which has no Path.
+	// Method is the request's HTTP method. It is CONNECT for a tunnel that was relayed without
+	// inspection, and Path is then empty.
 	Method string `json:"method"`
 	Host   string `json:"host"`
 	Path   string `json:"path,omitzero"`
@@ -118,7 +120,7 @@ type RecentTry struct {
 	Proxy string `json:"proxy"`
 	// Group is the proxy's group, as in Proxy.Group.
 	Group string `json:"group"`
-	// Exit is set only for a rotating proxy.
+	// Exit is the name of the exit that the try went through. It is set only for a rotating proxy.
 	Exit string      `json:"exit,omitzero"`
 	Tier policy.Tier `json:"tier,omitzero"`
 	Ending
@@ -126,7 +128,8 @@ type RecentTry struct {
 	// "paused" if the exit was the cause, "forbidden" if the URL was, "occasional" if it was the
 	// URL or chance, or "unknown". It is empty if the request did not wait for the verdict.
 	Verdict string `json:"verdict,omitzero"`
-	// Kind is empty for an ordinary try.
+	// Kind says why the try was started, if it is a parallel or a resumed try. It is empty for an
+	// ordinary try.
 	Kind TryKind `json:"kind,omitzero"`
 }
 
@@ -140,8 +143,8 @@ const (
 	ResumedTry TryKind = "resumed"
 )
 
-// These are the error codes of endings that have no status, because the gateway sends no response
-// for them.
+// These are the error codes of requests and tries that end without an HTTP status, because the
+// gateway sends no response for them.
 const (
 	// CodeClientLeft is for a request whose client has left before it had the whole response.
 	CodeClientLeft = "client_left"

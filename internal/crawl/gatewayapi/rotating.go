@@ -11,8 +11,8 @@ type VendorExit struct {
 
 // SpentExit says that an exit of a rotating proxy must not be used again.
 type SpentExit struct {
-	// Name is the name of the exit. If it is empty, all exits of Proxy are meant that Principal
-	// uses for Target without a session. An empty Target means every target.
+	// Name is the name of the exit that must not be used again. An empty Name stands for all exits of
+	// Proxy that Principal uses for Target without a session. An empty Target means every target.
 	Name      string `json:"name,omitzero"`
 	Proxy     string `json:"proxy,omitzero"`
 	Principal string `json:"principal"`

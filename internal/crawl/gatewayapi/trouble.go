@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// These constants bound the lengths of Report.Findings, Report.Waiting, Report.Pauses and
-// Report.OwnPauses, and of Usage.Rejections.
+// MaxFindings, MaxWaiting and MaxPauses are the most entries in Report.Findings, in Report.Waiting,
+// and in Report.Pauses and Report.OwnPauses. MaxRejections is the most entries in Usage.Rejections.
 const (
 	MaxFindings   = 1000
 	MaxWaiting    = 1000
@@ -24,10 +24,10 @@ type Finding struct {
 	// Principal has made the last request to the site.
 	Principal  string     `json:"principal"`
 	Conclusion Conclusion `json:"conclusion"`
-	// Unsure says that the evidence also fits another cause.
+	// Unsure says that the evidence also fits a cause other than the finding's Conclusion.
 	Unsure bool `json:"unsure,omitzero"`
-	// Sign names the kind of rejection by which the site shows this behaviour, as in
-	// Usage.Rejections.
+	// Sign names the kind of rejection on which the finding is based, such as "503" or "timeout".
+	// The names are the keys of Usage.Rejections.
 	Sign string `json:"sign"`
 	// For is how long the conclusion has held.
 	For Millis `json:"for"`
@@ -39,39 +39,44 @@ type Finding struct {
 	// Login says that the limit applies to a client's cookies or authorization, so more exits do
 	// not help.
 	Login bool `json:"login,omitzero"`
-	// ForbiddenPath is set if the evidence is only a run of refused URLs, which may simply be
-	// forbidden. It is the site.PlainPrefix of those URLs.
+	// ForbiddenPath is set if the only evidence is that the site has refused several URLs in a row,
+	// which may simply be forbidden. It holds the leading directories of those URLs, as
+	// site.PlainPrefix returns them.
 	ForbiddenPath string `json:"forbiddenPath,omitzero"`
 	// Section is set if the finding is about a part of the site. "/" is the whole of Host, when a
 	// Site covers several hosts, and "/search" is a first path segment. A segment that could be a
 	// secret is replaced by a hash, as in "/#1a2b3c4d".
 	Section string `json:"section,omitzero"`
-	// Platform is set if the finding is about all hosts of a platform, of which Host is an example.
-	// It is the platform's name, as site.Index.PlatformOf returns it.
+	// Platform is set if the finding is about all hosts of a hosting platform, such as Shopify,
+	// that share one rate limit. Host is then an example. It is the platform's name, as
+	// site.Index.PlatformOf returns it.
 	Platform string `json:"platform,omitzero"`
-	// Hosts counts the hosts that the finding covers. For NeverServed, it counts them for as long
-	// as the crawl lasts. It is also set for a finding with a Platform, and for SharedLimit.
+	// Hosts counts the hosts that the finding covers. It is set for a finding with a Platform, and for
+	// the conclusions SharedLimit and NeverServed. For NeverServed, the count covers the whole crawl.
 	Hosts int `json:"hosts,omitzero"`
-	// Timeout is the clients' timeout that was observed for the conclusion ClientsLeave.
+	// Timeout is the observed time after which queued clients disconnect. It is set for the
+	// conclusion ClientsLeave.
 	Timeout Millis `json:"timeout,omitzero"`
-	// EnoughTimeout is a client timeout that would avoid ClientsLeave.
+	// EnoughTimeout is a client timeout with which the clients would no longer disconnect while
+	// they are queued (the conclusion ClientsLeave).
 	EnoughTimeout Millis `json:"enoughTimeout,omitzero"`
-	// EnoughConnections is a number of client connections that would avoid ClientsLeave, as an
-	// alternative to EnoughTimeout.
+	// EnoughConnections is a number of client connections with which the clients would no longer
+	// time out while they are queued (the conclusion ClientsLeave). It is an alternative to raising
+	// their timeout to EnoughTimeout.
 	EnoughConnections int `json:"enoughConnections,omitzero"`
 	// Responses counts the responses that led to the conclusion UnknownPage or RuleMatchesAll.
 	Responses int  `json:"responses,omitzero"`
 	Page      Page `json:"page,omitzero"`
-	// Header is set for SharedLimit. It is the name of a header field, or the name, a colon and the
-	// value. See IsHeaderText.
+	// Header is set for the conclusion SharedLimit, and describes the header field that the hosts
+	// have in common. It is the field's name, or the name, a colon and the value. See IsHeaderText.
 	Header string `json:"header,omitzero"`
 }
 
 // Conclusion is the behaviour of a site that a gateway has inferred.
 type Conclusion string
 
-// These are the conclusions. The first three describe the site's present state, and the others
-// describe behaviour that was seen in the last minutes.
+// These are the conclusions that a gateway can draw about a site. Down, Failing and Testing describe the
+// site's present state, and the others describe behaviour that was seen in the last minutes.
 const (
 	// Down means that every exit that was tried since the last normal response has failed or cannot
 	// connect.
@@ -81,14 +86,15 @@ const (
 	// Testing means that the site refuses some exits, and that it is not clear yet whether the
 	// refusals will last.
 	Testing Conclusion = "testing"
-	// Recovered means that the site was down, or refused every exit, and works again. For is how
-	// long ago it came back.
+	// Recovered means that the site was down, or refused every exit, and works again. Finding.For
+	// is then how long ago it came back.
 	Recovered Conclusion = "recovered"
 	// Limits means that the site rejects requests that come too fast, or too many at once.
 	Limits Conclusion = "limits"
-	// Bans means that the site shuts addresses out for a long time, with a response.
+	// Bans means that the site blocks addresses for a long time, and sends them a response that
+	// rejects their requests.
 	Bans Conclusion = "bans"
-	// Firewalls means that the site shuts addresses out for a long time, without a response.
+	// Firewalls means that the site blocks addresses for a long time, and sends them no response.
 	Firewalls Conclusion = "firewalls"
 	// Forbids means that the site refuses some URLs through exits that work.
 	Forbids Conclusion = "forbids"
@@ -100,8 +106,9 @@ const (
 	// RejectsClient means that the site challenges the crawler itself or rejects the gateway's
 	// HTTP/1.1, so that no other exit helps.
 	RejectsClient Conclusion = "rejects_client"
-	// NeverServed means that hosts of a broad crawl were given up, because they have served it no
-	// page. A principal has one such finding, whose Host is the latest example. It has no Sign.
+	// NeverServed means that the gateway has given up on some hosts of a crawl over many hosts,
+	// because they have served that crawl no page. A principal has one such finding, whose Host is
+	// the latest example. It has no Sign.
 	NeverServed Conclusion = "never_served"
 	// ClientsLeave means that the principal's clients disconnect while they are queued for Host.
 	// Such a finding has no Sign.
@@ -116,19 +123,20 @@ const (
 	// SplitLogin means that the requests of one of the principal's logins at Host have reached
 	// several gateways, of which only one keeps the login on its exit. It has no Sign.
 	SplitLogin Conclusion = "split_login"
-	// SharedLimit means that many hosts of no known platform have rejected an exit together, and
-	// that their pages have the header field that Finding.Header names. A principal has one such
-	// finding in a namespace, whose Host is an example.
+	// SharedLimit means that many hosts that belong to no known hosting platform have rejected an
+	// exit together, and that their pages have the header field that Finding.Header names. A
+	// principal has one such finding in a namespace, whose Host is an example.
 	SharedLimit Conclusion = "shared_limit"
 	// UnknownPage means that many URLs get the same page or redirect, which no rule recognizes, and
 	// that this includes a URL that had a different page before.
 	UnknownPage Conclusion = "unknown_page"
-	// RuleMatchesAll means that the Site's rule that Finding.Sign names has rejected responses, and
-	// that no page has passed since the Site was changed.
+	// RuleMatchesAll means that a rule of the Site has classified responses as blocked, and that no
+	// page has passed the rules since the Site was changed. Finding.Sign names the rule.
 	RuleMatchesAll Conclusion = "rule_matches_all"
 )
 
-// IsWarning reports whether c says that the rules probably misjudge the pages of one host.
+// IsWarning reports whether c says that the rules that detect block pages probably misjudge the
+// pages of one host.
 func (c Conclusion) IsWarning() bool { return c == UnknownPage || c == RuleMatchesAll }
 
 // AdvisesSession reports whether c is about cookies that a session would keep on one exit.
@@ -141,7 +149,8 @@ func (c Conclusion) IsAboutPrincipal() bool {
 		c == ClientsLeave || c == RejectsCA || c == SharedLimit
 }
 
-// CookieDigest is a keyed hash of a cookie, by which gateways notice a SplitLogin.
+// CookieDigest is a keyed hash of a cookie. By exchanging such hashes, gateways notice that the
+// requests of one login reach several gateways (the conclusion SplitLogin).
 type CookieDigest uint64
 
 // MaxLoginCookies bounds Report.LoginCookies and ReportResponse.LoginCookies.
@@ -163,8 +172,8 @@ type WaitCause string
 
 // These are the things that a request can wait for.
 const (
-	// ForPause means that the request waits for the end of a pause, or of one of the gateway's own
-	// control requests.
+	// ForPause means that the request waits for the pause of an exit to end, or for the result of a
+	// test request that the gateway has sent on its own.
 	ForPause WaitCause = "pause"
 	// ForExit means that the request waits for an exit, because all exits are in cooldown, in a
 	// blocked group, at capacity or unavailable.
@@ -176,12 +185,13 @@ const (
 )
 
 // Pause says that a gateway sends nothing through an exit to a site, apart from its test requests.
-// Some sites extend a block with each request, so the other gateways must pause too. The first
-// gateway to report a pause keeps it for as long as its reports list it, not counting reports that
-// are Uncounted.
+// Some sites extend a block with each request, so the other gateways must pause too. The pause
+// belongs to the first gateway that reports it, for as long as that gateway's reports list it.
+// Reports with Uncounted set are ignored for this.
 type Pause struct {
 	Namespace string `json:"namespace"`
-	// Site is a site.Site.Key, or a key that replaces it, such as a site.SectionKey.
+	// Site identifies the site. It is a site.Site.Key, or the key for a set of requests that is
+	// paused separately, such as a site.SectionKey.
 	Site string `json:"site"`
 	// Exit is the ID of a proxy.
 	Exit string `json:"exit"`
@@ -189,11 +199,11 @@ type Pause struct {
 	// apply to other principals, because that gateway cannot test whether the pause covers them.
 	// Older gateways leave it out.
 	Principal string `json:"principal,omitzero"`
-	// RejectedFor is how long the site has rejected the exit, so that the gateway that tests the
-	// exit next need not start over. Older gateways and operators leave it out.
+	// RejectedFor is how long the site has been rejecting the exit, so that the gateway that tests
+	// the exit next need not count that time from zero. Older gateways and operators leave it out.
 	RejectedFor Millis `json:"rejectedFor,omitzero"`
-	// Refused says that the exit is no longer worth waiting for. Older gateways and operators leave
-	// it out.
+	// Refused says that the site has refused the exit for so long that requests should no longer
+	// wait for it. Older gateways and operators leave it out.
 	Refused bool `json:"refused,omitzero"`
 	// Sign describes the last rejection. Older gateways leave it out.
 	Sign site.Sign `json:"sign,omitzero"`
@@ -212,7 +222,7 @@ type ExitEvent struct {
 	Age       Millis        `json:"age"`
 	// Group is the group of the exit's proxy.
 	Group string `json:"group,omitempty"`
-	// Principal has made the last request to the site.
+	// Principal is the principal that made the last request to the site.
 	Principal string `json:"principal,omitempty"`
 }
 
@@ -224,13 +234,13 @@ const (
 	// ExitServed means that a request was sent through the exit, and has got a normal response. The
 	// event's time is when the request was sent.
 	ExitServed ExitEventKind = "served"
-	// ExitBanned means that an exit that had worked was banned, other than as a trial of a new
-	// address.
+	// ExitBanned means that an exit that had worked was banned. A ban that only serves to try a new
+	// address is ExitTried instead.
 	ExitBanned ExitEventKind = "banned"
 	// ExitRejected means that a rejection has arrived through the exit.
 	ExitRejected ExitEventKind = "rejected"
-	// ExitTried means that the exit was banned as a trial of a new address, which the operator may
-	// decline.
+	// ExitTried means that the exit was banned only to get a new address and try the site with it.
+	// The operator may decline such a ban.
 	ExitTried ExitEventKind = "tried"
 )
 
@@ -241,11 +251,11 @@ type RejectingSite struct {
 	Namespace string `json:"namespace"`
 	Site      string `json:"site"`
 	Principal string `json:"principal,omitempty"`
-	// Facts are what the gateway has just learned about the site.
+	// Facts say what kinds of rejection mean at the site, as the gateway has just learned.
 	Facts []SiteFact `json:"facts,omitempty"`
 }
 
-// SiteFact says what one kind of rejection means at a site. A gateway ignores a meaning that it
+// SiteFact says what one kind of rejection means at a site. A gateway ignores a Meaning that it
 // does not know.
 type SiteFact struct {
 	Sign    site.Sign `json:"sign"`
@@ -262,5 +272,6 @@ const (
 // MaxExitEvents bounds Report.ExitEvents and ReportResponse.ExitEvents.
 const MaxExitEvents = 500
 
-// TrialInterval is the least time between two bans of one pool that have Ban.Trial.
+// TrialInterval is the least time between two bans in one pool that only serve to try a new
+// address, as Ban.Trial marks them.
 const TrialInterval = 10 * time.Minute

@@ -19,8 +19,8 @@ func canonical(host string) (_ string, valid bool) {
 		return addr.Unmap().String(), true
 	}
 	if strings.ContainsFunc(host, func(c rune) bool { return c > unicode.MaxASCII }) {
-		// Reject these characters before lowering the case, because the lower case of some
-		// non-ASCII characters is an ASCII letter.
+		// Reject non-ASCII characters before lowering the case, because the lower case of some of
+		// them is an ASCII letter.
 		return "", false
 	}
 

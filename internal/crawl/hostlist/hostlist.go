@@ -66,7 +66,8 @@ func parseEntries(field string, entries []string) (hosts []string, _ error) {
 // any position.
 var lookup = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.CheckHyphens(false))
 
-// ParseEntry returns the canonical spelling of one entry. An error does not quote the entry.
+// ParseEntry returns the canonical spelling of one host in an allow list or a deny list. An error
+// does not quote the entry.
 func ParseEntry(entry string) (string, error) {
 	if strings.HasPrefix(entry, "*") || strings.HasPrefix(entry, ".") {
 		return "", errors.New("must not begin with * or a dot; a name such as example.com covers its subdomains")

@@ -10,7 +10,8 @@ type Kind uint8
 const (
 	EndToEnd Kind = iota
 	Host
-	// Framing is the one Content-Length or Transfer-Encoding field that determines the length.
+	// Framing is the kind of the one Content-Length or Transfer-Encoding field that determines the
+	// length of the body.
 	Framing
 	HopByHop
 	Connection

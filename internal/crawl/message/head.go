@@ -18,7 +18,7 @@ type Head struct {
 	Method string
 	// Target is the target in the request line. It is set only in requests.
 	Target string
-	// Status is set only in responses.
+	// Status is the HTTP status code. It is set only in responses.
 	Status int
 	// Reason is the reason phrase of the status line. It is set only in responses.
 	Reason string

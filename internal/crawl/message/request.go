@@ -59,8 +59,8 @@ type Destination struct {
 	Address string
 	// Inside says which kind of tunnel the request has come through.
 	Inside Enclosure
-	// ServerName is set for a TLSTunnel. It is the name in the client's TLS handshake, or else
-	// Host.
+	// ServerName is set if the request has come through a TLSTunnel. It is the server name in the
+	// client's TLS handshake, or Host if the handshake had none.
 	ServerName string
 	// Mirror describes the client's own TLS handshake. It is nil unless that handshake may be
 	// reproduced toward the site.

@@ -8,50 +8,54 @@ import (
 )
 
 const (
-	// sampleRejections is the least number of rejections in a complete sample.
+	// sampleRejections is the least number of rejections that a measurement period needs to be complete.
 	sampleRejections = 8
-	// sampleTime is the least duration of a sample. Together with sampleRejections, it gives the
-	// rate time to change.
+	// sampleTime is the least duration of a measurement period. Together with sampleRejections, it
+	// gives the learned rate time to change from one period to the next.
 	sampleTime = 2 * time.Second
-	// rejectionsBesideUnpaced is how many rejections a sample needs to be compared with the time
-	// before pacing began. It is small, because each rejection takes long to occur at a low rate.
+	// rejectionsBesideUnpaced is how many rejections must have occurred at a learned rate before
+	// that period is compared with the time before pacing began. It is small, because each
+	// rejection takes long to occur at a low rate.
 	rejectionsBesideUnpaced = 4
 	// leastUnpacedShare is the lowest share of rejected requests at which the time before pacing is
-	// used for a comparison. A lower share has not caused the pacing, and may have been measured
-	// during a burst that a real rate limit allows.
+	// compared with the time under pacing. Fewer rejections cannot have caused the pacing, and may
+	// have been measured during a burst that a real rate limit allows.
 	leastUnpacedShare = 0.1
 	// mostUnpacedShare is the highest share of rejected requests at which the time before pacing is
-	// used for a comparison. With a higher share, the few successful pages can be the end of a
-	// burst that a real rate limit allows.
+	// compared with the time under pacing. With a higher share, the few successful pages can be the
+	// end of a burst that a real rate limit allows.
 	mostUnpacedShare = 0.5
-	// clearlyLess is the fraction of the best sample's rate and pages per second below which a
-	// sample counts as slower.
+	// clearlyLess is the threshold for a measurement period to count as slower than the period with
+	// the best throughput. Both its learned rate and its pages per second must be below this
+	// fraction of the best period's.
 	clearlyLess = 0.75
-	// similar is the fraction of the best sample's rejections per page from which a slower sample
-	// shows that slowing down was useless. Under a real rate limit, a lower rate has far fewer
-	// rejections per page.
+	// similar is a threshold for recognizing random rejections. If a slower period still has at least
+	// this fraction of the rejections per page of the period with the best throughput, slowing down was
+	// useless. Under a real rate limit, a lower rate has far fewer rejections per page.
 	similar = 0.4
-	// farLess replaces the threshold clearlyLess if the rejections have come in clusters, as they
-	// do both under a rate limit and in short outages.
+	// farLess is a stricter threshold than clearlyLess for a measurement period to count as slower
+	// than the best one. It applies if the rejections have come in clusters, as they do both under
+	// a rate limit and in short outages.
 	farLess = 0.6
-	// unusualRun is the length of a run of successful pages that random rejections produce only
-	// about once in fifty times. Its unit is the mean distance between two rejections.
+	// unusualRun is a number of successful pages in a row that random rejections allow only about
+	// once in fifty times. Its unit is the mean number of requests from one rejection to the next.
 	unusualRun = 4
 	// pagesThatConfirm is how many successful pages in a row show that the learned rate avoids the
 	// rejections.
 	pagesThatConfirm = 40
-	// chanceMemory is how long a measured share of random rejections applies, and how long samples
-	// are kept if no further limit is met.
+	// chanceMemory is how long a measured share of random rejections applies, and how long a
+	// Comparison keeps its measurements if the site's rate limit is not hit again.
 	chanceMemory = 5 * time.Minute
-	// certainty is the natural logarithm of the odds above which the rejections count as more than
-	// random.
+	// certainty is the natural logarithm of the odds that must be exceeded to conclude that a site
+	// rejects more requests than its known random rejections explain.
 	certainty = 7
-	// moreOften is the alternative that those odds test: that there are moreOften times as many
-	// rejections per page as chance would cause.
+	// moreOften is the hypothesis that exceedsChance tests against random rejections: that there
+	// are this many times as many rejections per page as chance would cause.
 	moreOften = 2.5
 )
 
-// Counts are the pages that a site has served so far, and its rejections of one kind.
+// Counts holds how many pages a site has served so far, and how many requests it has rejected in
+// one particular way.
 type Counts struct {
 	Pages      int
 	Rejections int
@@ -75,13 +79,15 @@ const (
 // Incident is a group of rejections that look like a rate limit. It is recorded once the site works
 // again.
 type Incident struct {
-	// Counts has the pages before the incident began, and all rejections so far.
+	// Counts has the pages that the site had served before this group of rejections began, and all
+	// its rejections so far.
 	Counts
-	// Rate is the learned rate at which the first rejected request was sent, or 0.
+	// Rate is the learned rate, in requests per second, that was in effect when the incident's
+	// first rejected request was sent. It is 0 if there was no learned rate.
 	Rate float64
 	// Began is when the first rejected request was sent.
 	Began time.Time
-	// Closed is how long it took until the site worked again.
+	// Closed is how long the site rejected requests before it worked again.
 	Closed time.Duration
 }
 
@@ -89,43 +95,46 @@ type Incident struct {
 // different rates achieve. A gateway keeps one Comparison for each kind of rejection, because only
 // the gateway sees the responses. The zero value has seen no limit.
 type Comparison struct {
-	// counts holds the totals of pages and rejections at the last incident.
+	// counts holds the totals of pages and rejections at the last incident (group of rejections).
 	counts Counts
-	// began is when the last incident began.
+	// began is when the last incident (a group of rejections) began.
 	began time.Time
-	// ends is when the comparison expires and starts afresh. Each incident at a learned rate
-	// postpones it.
+	// ends is when the Comparison discards its measurements and starts afresh. Each incident (a
+	// group of rejections) at a learned rate postpones it.
 	ends time.Time
-	// wasPaced says that an incident has occurred at a learned rate.
+	// wasPaced says that the site has rejected requests while they were paced at a learned rate.
 	wasPaced bool
-	// unpaced sums up the intervals between the incidents that came before the first incident at a
-	// learned rate.
+	// unpaced sums up the pages, rejections and time before pacing began. It covers the intervals
+	// between the incidents (groups of rejections) before the first incident at a learned rate.
 	unpaced sample
-	// current is the sample that is being taken.
+	// current sums up the pages, rejections and time of the measurement period that is under way.
 	current sample
-	// best is the sample with the most pages per second.
+	// best is the measurement period with the most pages per second so far.
 	best sample
 	// chance is the measured share of requests that the site rejects at random, whatever the rate.
 	// It applies until chanceEnds.
 	chance     float64
 	chanceEnds time.Time
-	// excess is the logarithm of the odds that the share of rejections is now higher than the
-	// random share in chance.
+	// excess is the logarithm of the odds that the site now rejects more requests than its measured
+	// share of random rejections.
 	excess    float64
 	confirmed bool
 }
 
-// sample sums up the pages, rejections and time of some intervals between incidents.
+// sample sums up the pages, rejections and time of a measurement period, which consists of some
+// intervals from one incident (group of rejections) to the next.
 type sample struct {
 	pages      float64
 	rejections float64
 	seconds    float64
-	// longestRun is the largest number of pages between two incidents of the sample.
+	// longestRun is the largest number of pages that the site served between two groups of
+	// rejections in this sample.
 	longestRun float64
-	// gaps sums up, over the incidents that occurred at a learned rate, the time between two
-	// requests at that rate.
+	// gaps is the sum of 1/rate, in seconds, over the incidents (groups of rejections) that
+	// occurred at a learned rate. It is used to compute the mean learned rate.
 	gaps float64
-	// paced counts the incidents that occurred at a learned rate.
+	// paced counts the incidents (groups of rejections) that occurred while requests were paced at
+	// a learned rate.
 	paced float64
 }
 
@@ -143,7 +152,8 @@ func (s sample) pageRate() float64 { return s.pages / s.seconds }
 func (s sample) leastPageRate() float64 { return (s.pages - math.Sqrt(s.pages)) / s.seconds }
 func (s sample) mostPageRate() float64  { return (s.pages + math.Sqrt(s.pages)) / s.seconds }
 
-// rate returns the mean learned rate, which is infinite without pacing.
+// rate returns the mean of the learned rates that were in effect during the sample. It is infinite
+// if the requests were not paced.
 func (s sample) rate() float64 {
 	if s.paced == 0 {
 		return math.Inf(1)
@@ -196,7 +206,7 @@ func (c *Comparison) Judge(i Incident, now time.Time) Verdict {
 	switch {
 	case c.wasPaced:
 		c.current = c.current.plus(latest)
-	// The interval in which pacing began belongs to neither the paced nor the unpaced sample.
+	// The interval in which pacing began is counted neither as time under pacing nor as time before it.
 	case i.Rate > 0:
 		c.wasPaced = true
 	default:
@@ -213,13 +223,14 @@ func (c *Comparison) Judge(i Incident, now time.Time) Verdict {
 	return ShownToBeChance
 }
 
-// compare reports whether the current sample shows that slowing down was useless in comparison with
-// a faster sample, and returns the sum of the two samples. If the current sample is complete, it
-// begins the next one. closed is how long the last incident lasted.
+// compare reports whether slowing down was useless, judging by the current sample of pages and
+// rejections and a sample from a faster period. It also returns the sum of the two samples. If the
+// current sample is complete, it begins the next one. closed is how long the site rejected requests
+// the last time.
 func (c *Comparison) compare(closed time.Duration) (both sample, isInVain bool) {
 	s := c.current
-	// A sample must cover whole windows of a rate limit. A sample that consists only of the time in
-	// which the site rejected requests says nothing about the rate.
+	// A sample of pages and rejections must cover whole windows of a rate limit. A sample that
+	// consists only of the time in which the site rejected requests says nothing about the rate.
 	shortest := max(sampleTime, 2*closed).Seconds()
 	if s.paced == 0 || s.seconds < shortest {
 		return sample{}, false
@@ -244,10 +255,10 @@ func (c *Comparison) compare(closed time.Duration) (both sample, isInVain bool) 
 	return s.plus(c.best), s.isInVainBeside(c.best)
 }
 
-// advance records the incident i, and returns a sample of the interval from the beginning of the
-// previous incident to the beginning of i. The site's allowance is used up at both ends of that
-// interval, so its pages include no allowance that was saved up during an earlier pause. The
-// incidents of several exits can end in any order.
+// advance records the incident (group of rejections) i, and returns the pages, rejections and time
+// from the beginning of the previous incident to the beginning of i. The site's rate limit is
+// exhausted at both ends of that interval, so its pages include no credit that was saved up during
+// an earlier pause. The incidents of several exits can end in any order.
 func (c *Comparison) advance(i Incident) sample {
 	next := Counts{Pages: max(i.Pages, c.counts.Pages), Rejections: i.Rejections}
 	began := policy.Later(i.Began, c.began)
@@ -281,7 +292,7 @@ func (c *Comparison) exceedsChance(latest sample) bool {
 // expectsChance reports whether the site is known to reject some requests at any rate.
 func (c *Comparison) expectsChance(now time.Time) bool { return now.Before(c.chanceEnds) }
 
-// Confirms reports whether a rate limit is confirmed, because it was met again after a lower rate
-// had worked. The rejections of an overloaded site also stop, but they do not return when the rate
-// rises.
+// Confirms reports whether the rejections are confirmed to be a rate limit, because they returned
+// after a lower rate had worked. The rejections of an overloaded site also stop, but they do not
+// return when the rate rises.
 func (c *Comparison) Confirms() bool { return c.confirmed }

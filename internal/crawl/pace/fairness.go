@@ -9,38 +9,41 @@ import (
 )
 
 const (
-	// memory is how long a principal stays in a site's Status after its last request for turns.
+	// memory is how long a principal stays in a site's Status after a gateway last asked to
+	// schedule its requests.
 	memory = time.Minute
-	// halfLife is the half-life of the decaying count of turns from which a gateway's share of a
-	// site's rate is computed.
+	// halfLife is the half-life of the decaying count of allowed requests, from which a gateway's
+	// share of a site's rate is computed.
 	halfLife = 2 * time.Second
-	// leastLeft is the smallest unassigned share of a site's rate that is given to a gateway. It
-	// keeps a rounding error from becoming a share.
+	// leastLeft is the smallest unassigned fraction of a site's rate that is still given to a
+	// gateway. It keeps a rounding error from being given out.
 	leastLeft = 0.001
 )
 
 // claims records which principals and gateways want to send requests to one site, and how many
-// turns each has had. A site has few claims, so they are kept in a slice.
+// requests each has been allowed. A site has few claims, so they are kept in a slice.
 type claims struct{ all []*claim }
 
-// claim is the demand of one principal at one gateway for a site's turns.
+// claim records the demand of one principal at one gateway for requests to a site, and how many it
+// has been allowed.
 type claim struct {
 	gateway   string
 	principal *principal
 	asked     time.Time
 	queue     Queue
-	// served counts the claim's turns. Among the claims of one principal, the lowest count goes
-	// first.
+	// served counts the requests that this principal was allowed to send through this gateway.
+	// Among the gateways of one principal, the lowest count goes first.
 	served float64
-	// recent is an exponentially decaying count of the claim's turns, as of the time asked.
+	// recent is an exponentially decaying count of the requests that this principal was allowed at
+	// this gateway. It was last decayed at the time in the field asked.
 	recent float64
-	// promised is the share of the site's rate that the gateway was last given. It is set only in
-	// the gateway's latest claim.
+	// promised is the fraction of the site's rate that the gateway was last told it may use without
+	// the operator. Of the gateway's claims, only the most recently updated one has it.
 	promised float64
 }
 
-// principal is the state that all claims of one principal share. served counts its turns, and the
-// principal with the lowest count goes first.
+// principal holds what one principal's claims at all gateways have in common. served counts the
+// requests that it was allowed to send, and the principal with the lowest count goes first.
 type principal struct {
 	name   string
 	served float64
@@ -59,9 +62,9 @@ func (c *claim) recentAt(now time.Time) float64 {
 	return c.recent * math.Exp2(-float64(now.Sub(c.asked))/float64(halfLife))
 }
 
-// reset clears the queue lengths of gateway before its new request for turns is read, because that
-// request lists everything that waits there. It also clears the queues of claims that have not
-// asked recently.
+// reset clears the recorded queue lengths of gateway before its new SiteDemand is read, because
+// that lists every request that waits there. It also clears the queue lengths that no gateway has
+// reported recently.
 func (cs *claims) reset(gateway string, now time.Time) {
 	for _, c := range cs.all {
 		if c.gateway == gateway || !c.present(now) {
@@ -70,8 +73,9 @@ func (cs *claims) reset(gateway string, now time.Time) {
 	}
 }
 
-// add adds a line of waiting requests to its claim, and returns the claim. A new claim starts at
-// zero turns, and limitLag then brings it close to the other claims.
+// add adds a queue of waiting requests to the claim of its principal at gateway, and returns the
+// claim. A new claim starts with a count of zero allowed requests, and limitLag then brings that
+// count close to the others.
 func (cs *claims) add(gateway string, line *gatewayapi.Line, now time.Time) *claim {
 	i := slices.IndexFunc(cs.all, func(c *claim) bool {
 		return c.gateway == gateway && c.principal.name == line.Principal
@@ -102,8 +106,8 @@ func (cs *claims) newClaim(gateway, name string) *claim {
 	return c
 }
 
-// isDue reports whether c is next in line, because no other recently active claim has had fewer
-// turns.
+// isDue reports whether the principal and gateway of c come next, because no other recently active
+// claim has been allowed fewer requests.
 func (cs *claims) isDue(c *claim, now time.Time) bool {
 	return !slices.ContainsFunc(cs.all, func(other *claim) bool {
 		if other.principal == c.principal {
@@ -113,8 +117,8 @@ func (cs *claims) isDue(c *claim, now time.Time) bool {
 	})
 }
 
-// limitLag keeps every claim within lag turns of the others, so that a claim with little demand
-// cannot save up turns.
+// limitLag raises each claim's count of allowed requests to within lag of the others, so that a
+// principal or gateway with little demand cannot save up credit.
 func (cs *claims) limitLag(lag float64) {
 	for _, c := range cs.all {
 		for _, other := range cs.all {
@@ -126,9 +130,10 @@ func (cs *claims) limitLag(lag float64) {
 	}
 }
 
-// promise returns the share of the site's rate for gateway. That is its part of the recent turns,
-// but no more than the other gateways' shares leave. Each gateway learns its share just after its
-// own turns, so without that cap the shares of a slow site would add up to more than 1.
+// promise returns the fraction of the site's rate that gateway may use without the operator. That
+// is its part of the recently allowed requests, but no more than the other gateways' fractions
+// leave. Each gateway learns its fraction just after its own requests were allowed, so without that
+// cap the fractions of a slow site would add up to more than 1.
 func (cs *claims) promise(gateway string, now time.Time) float64 {
 	var own, all float64
 	var latest *claim
@@ -136,7 +141,8 @@ func (cs *claims) promise(gateway string, now time.Time) float64 {
 	for _, c := range cs.all {
 		turns := 0.0
 		if c.present(now) {
-			// Counting one extra turn for each claim makes the shares of a slow site even.
+			// Count one extra request for each principal at each gateway, so that the rate of a
+			// slow site is shared evenly.
 			turns = c.recentAt(now) + 1
 		}
 
@@ -169,8 +175,8 @@ func (cs *claims) sharers(now time.Time) (n int) {
 	return n
 }
 
-// gatewaysSince counts the gateways that have asked for a turn since the time then. At a low rate,
-// only a few of the gateways are asking at any one moment.
+// gatewaysSince counts the gateways that have asked to schedule a request to the site since the
+// time then. At a low rate, only a few of the gateways are asking at any one moment.
 func (cs *claims) gatewaysSince(then time.Time) int {
 	gateways := map[string]struct{}{}
 	for _, c := range cs.all {

@@ -8,18 +8,19 @@ import (
 )
 
 const (
-	// holdPerClosure is how long a rate is held after a costly closure, as a multiple of the time
-	// for which the site rejected requests.
+	// holdPerClosure is how long a learned rate is kept in place after a long period of rejections,
+	// as a multiple of the length of that period.
 	holdPerClosure = 20
-	// longestHold is the longest time for which a rate is held. Guarantee R68 allows an hour, which
-	// leaves five minutes for the test request that ends a pause.
+	// longestHold is the longest time for which a learned rate is kept in place after a costly
+	// rate-limit hit. Guarantee R68 allows an hour, which leaves five minutes for the test request
+	// that ends an exit's pause.
 	longestHold = 55 * time.Minute
-	// attemptTime is the time at the end of a hold during which a higher rate is tried. Before
-	// that, the held rate is not probed.
+	// attemptTime is the last part of a hold, during which a higher rate is probed for. Before
+	// that, the hold keeps the learned rate in place.
 	attemptTime = 10 * time.Minute
-	// doublingAfterBan is how long an attempt to raise the rate takes to double it at a site that
-	// bans exits. That attempt begins at once, because the pages before a ban can suggest far too
-	// low a rate.
+	// doublingAfterBan is how long probing for a higher rate takes to double the learned rate at a
+	// site that bans exits. Probing begins at once there, because the pages before a ban can
+	// suggest far too low a rate.
 	doublingAfterBan = 40 * time.Minute
 )
 
@@ -28,21 +29,21 @@ const (
 type cost uint8
 
 const (
-	// cheap is for a limit that has cost only a few rejections.
+	// cheap means that hitting the site's rate limit has cost only a few rejected requests.
 	cheap cost = iota
-	// longClosure is for a limit at which the site again rejected an exit for a long time, although
-	// the exit kept to a learned rate.
+	// longClosure means that the site has again rejected an exit for a long time, although the exit
+	// kept to a learned rate.
 	longClosure
-	// usedQuota is for a stated quota that was used up again. Each time, clients wait for the reset
-	// and the site counts rejections.
+	// usedQuota means that a quota which the site has stated was used up again. Each time that
+	// happens, clients wait for the reset and the site counts rejections.
 	usedQuota
-	// lostExit is for a limit that has led to a ban.
+	// lostExit means that the site has banned an exit for hitting its rate limit.
 	lostExit
 )
 
-// costOf classifies the damage of the limit l. Unless it has led to a ban, a limit is costly only
-// if it follows another limit and was met at a learned rate. A first closure may be just a
-// deployment of the site, and a first used-up quota may have covered only the rest of a period.
+// costOf classifies the damage of the rate-limit hit l. Unless it has led to a ban, a hit is costly only
+// if it follows an earlier hit and occurred at a learned rate. A first period of rejections may be just
+// a deployment of the site, and a first used-up quota may have covered only the rest of a period.
 func costOf(l gatewayapi.Limit) cost {
 	pages := runBefore(l).pages
 	switch {
@@ -60,19 +61,22 @@ func costOf(l gatewayapi.Limit) cost {
 	return cheap
 }
 
-// hold keeps a learned rate from being probed or forgotten, for a time that grows with the cost of
-// finding that rate. The zero value holds nothing.
+// hold keeps a learned rate from being forgotten, and delays or slows the probing for a higher rate. It
+// lasts longer the more damage was done by hitting the site's rate limit. The zero value holds nothing.
 type hold struct {
 	cost cost
-	// length is how long the hold lasts, counted from the last limit.
+	// length is how long the hold lasts, counted from the last hit of the site's rate limit.
 	length time.Duration
-	// rate is a rate that the site accepted before the long closure that started the hold.
+	// rate is a request rate that the site accepted before it began the long period of rejections
+	// that started this hold.
 	rate float64
-	// before is the run of pages that ended with the long closure that started the hold.
+	// before holds the pages that an exit had fetched, and the time that they took, before the long
+	// period of rejections that started this hold.
 	before pageRun
 }
 
-// holdAfter returns a hold with the cost of the limit l and the length that this cost calls for.
+// holdAfter returns the hold that keeps the learned rate in place after the rate-limit hit l. Its
+// length depends on how much damage l has done.
 func holdAfter(l gatewayapi.Limit) hold {
 	switch cost := costOf(l); cost {
 	case cheap:
@@ -86,8 +90,8 @@ func holdAfter(l gatewayapi.Limit) hold {
 
 func (h hold) applies() bool { return h.cost != cheap }
 
-// attempt returns the factor by which a held rate is raised once requests have been queued for the
-// time waited. It replaces estimate.attempt during the hold.
+// attempt returns the factor by which probing raises the learned rate during the hold h, once
+// requests have been queued for the time waited. It replaces estimate.attempt during the hold.
 func (h hold) attempt(waited time.Duration) float64 {
 	if h.cost == lostExit {
 		return attemptFactor(waited, doublingAfterBan.Seconds())
@@ -95,9 +99,10 @@ func (h hold) attempt(waited time.Duration) float64 {
 	return attemptFactor(waited-max(h.length-attemptTime, 0), slowestAttempt.Seconds())
 }
 
-// afterCheapLimit returns the hold that remains after a cheap limit. It halves the hold, because
-// the costly limit may have been just a deployment of the site. A hold after a ban is kept whole,
-// because a site that bans also warns with cheap limits.
+// afterCheapLimit returns what remains of the hold h after a rate-limit hit that has cost only a
+// few rejections. It halves the hold, because the costly rejections that started it may have been
+// just a deployment of the site. A hold after a ban is kept whole, because a site that bans also
+// warns with a few rejections.
 func (h hold) afterCheapLimit() hold {
 	switch {
 	case h.cost == lostExit:
@@ -109,15 +114,17 @@ func (h hold) afterCheapLimit() hold {
 	return h
 }
 
-// isFixed reports whether the hold stops the slow increase of a steady rate.
+// isFixed reports whether the hold also stops the slow, linear increase that a learned rate has in
+// the steady phase.
 func (h hold) isFixed() bool { return h.cost == longClosure || h.cost == usedQuota }
 
-// beginHold lowers the rate after a costly limit, and starts to hold it. It needs no earlier
-// estimate, because that may have expired while the site was rejecting requests.
+// beginHold lowers the learned rate after a costly rate-limit hit, such as one that has led to a
+// ban, and starts a hold that keeps it low. It needs no earlier estimate, because that may have
+// expired while the site was rejecting requests.
 func (e *estimate) beginHold(l gatewayapi.Limit, gateways int, now time.Time) {
 	next := holdAfter(l)
-	// The incident lasts for another window, in which the site still counts the requests that were
-	// sent too quickly.
+	// Treat the rejections of the next rate-limit window as part of the same incident, because the
+	// site still counts the requests that were sent too quickly.
 	e.incidentEnds = now.Add(maxWindow)
 
 	switch next.cost {
@@ -129,9 +136,9 @@ func (e *estimate) beginHold(l gatewayapi.Limit, gateways int, now time.Time) {
 		e.ceiling = belowRateOf(l)
 		e.restart(e.rateForQuota(l))
 	default:
-		// A rate that was rising quickly has overshot by far, so the search for a new rate begins
-		// below what the site has accepted. The search's first window leaves room for the requests
-		// that rush to an exit when the site accepts it again.
+		// A learned rate that was rising quickly has overshot by far, so the search for a new rate
+		// begins below what the site has accepted. The search's first rate-limit window leaves room
+		// for the requests that rush to an exit when the site accepts it again.
 		e.ceiling = e.hold.ceilingAfter(l, gateways)
 		next.before = runBefore(l)
 		next.rate = min(e.ceiling, backOffSearching*float64(gateways)*next.before.rate())
@@ -143,13 +150,13 @@ func (e *estimate) beginHold(l gatewayapi.Limit, gateways int, now time.Time) {
 	e.waited = 0
 }
 
-// belowRateOf returns a rate that is low enough to avoid the limit l, provided that the learned
-// rate was rising slowly when it met l.
+// belowRateOf returns a rate that is low enough to avoid the rate limit that l reports, provided
+// that the learned rate was rising slowly when it hit that limit.
 func belowRateOf(l gatewayapi.Limit) float64 { return backOffSearching * min(l.Rate, maxRate) }
 
-// firstRejection returns the latest time at which the site can have begun the rejections of the
-// limit l. It also considers the pause, because a limit on all exits counts as met only when its
-// closure ends.
+// firstRejection returns the latest time at which the site can have begun the rejections that l
+// reports. It also considers l.Pause, because for a limit on all exits, l.Age counts only from the
+// end of the rejections.
 func firstRejection(l gatewayapi.Limit, now time.Time) time.Time {
 	return now.Add(-max(l.Age, l.Pause).Duration())
 }

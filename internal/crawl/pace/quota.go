@@ -12,12 +12,13 @@ const (
 	// shortestQuota is the shortest period that is treated as a quota, because sites round their
 	// stated reset times to seconds.
 	shortestQuota = 5 * time.Second
-	// smallestQuota is the smallest number of pages per exit that is treated as a quota. A sliding
-	// window or a token bucket of any size can be used up again after fewer pages.
+	// smallestQuota is the fewest pages that each exit must have fetched before a site's rate limit
+	// is treated as a quota. A sliding window or a token bucket of any size can be used up again
+	// after fewer pages.
 	smallestQuota = 3
-	// briefClosure is a fraction of the time between two limits. If the site rejects requests for
-	// less than this fraction, the rate was only a little too high, or had been right for a long
-	// time.
+	// briefClosure is a fraction of the time between two hits of a site's rate limit. If the site
+	// rejects requests for less than this fraction of that time, the learned rate was only a little
+	// too high, or had been right for a long time.
 	briefClosure = 0.1
 	// quotaTolerance is the largest factor by which two measurements of a quota may differ and
 	// still agree.
@@ -30,7 +31,8 @@ func (e *estimate) rateForQuota(l gatewayapi.Limit) (phase, float64) {
 	base := quotaShare * e.quota.latest
 	isBrief := l.Pause.Duration().Seconds() < briefClosure*l.Cycle.Duration().Seconds()
 	switch {
-	// A held rate rises slowly, so it was close to the quota when it met the limit.
+	// A learned rate rises only slowly during a hold, so it was close to the quota when the site
+	// began to reject requests.
 	case e.hold.applies() && isBrief:
 		return steady, max(base, e.ceiling)
 	case e.quota.isInDoubt() && e.ceiling > base:
@@ -39,12 +41,13 @@ func (e *estimate) rateForQuota(l gatewayapi.Limit) (phase, float64) {
 	return steady, base
 }
 
-// quotaRates has the rates at which a stated quota was used up, from one reset to the next.
+// quotaRates holds the last two measurements of the request rate that a site's stated quota allows.
+// Each covers the time from one reset of the quota to the next.
 type quotaRates struct {
 	// latest is the most recently measured rate, which was reported at reportedAt.
 	latest     float64
 	reportedAt time.Time
-	// earlier is the rate that was measured in the incident before the latest one, or 0.
+	// earlier is the rate that was measured when the quota was used up the time before last, or 0.
 	earlier float64
 }
 

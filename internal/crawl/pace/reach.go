@@ -3,18 +3,19 @@ package pace
 // scaling finds out whether more exits raise the rate of all exits together. Only the operator sees
 // that total rate, and the result decides whether a pool grows.
 type scaling struct {
-	// exits is the number of exits in the baseline, which covers the incidents before that number
-	// grew by half.
+	// exits is the number of exits at the start of the baseline, with which later total rates are
+	// compared. The baseline lasts until the number of exits has grown by half.
 	exits int
-	// total is the rate of all exits together in the baseline.
+	// total is the highest rate of all exits together from before the number of exits grew by half.
+	// Later total rates are compared with it.
 	total float64
 	// notPerAddress says that additional exits have not raised the total rate, so the site's limit
 	// is not per address.
 	notPerAddress bool
 }
 
-// compare records the number of exits and their total rate after an incident, and compares them
-// with the baseline.
+// compare takes the number of exits and their total rate after a rate-limit hit, and compares them
+// with earlier values to find out whether more exits have raised the total rate.
 func (s *scaling) compare(exits int, total float64) {
 	switch {
 	case s.exits == 0:
@@ -36,7 +37,7 @@ const maxLimitedExits = 256
 // there is evidence of a limit, and the gateways judge that evidence.
 type reach struct {
 	all bool
-	// limited has the exits and rotating vendors that have met the limit.
+	// limited holds the IDs of the exits and rotating proxies that have hit the site's rate limit.
 	limited map[string]bool
 }
 

@@ -2,16 +2,17 @@ package pace
 
 import "time"
 
-// unusedFactor is the factor by which a learned rate must exceed both its base rate and the crawl's
-// peak rate to count as unused.
+// unusedFactor is the factor by which a learned rate must exceed both its value after the last
+// decrease and the crawl's peak rate to count as unused. An unused rate is not shown to users.
 const unusedFactor = 2
 
-// use measures the peak number of turns per second that a crawl takes, through all exits together.
+// use measures the peak number of requests per second that a crawl sends at a learned rate, through
+// all exits together.
 type use struct {
-	// turns counts the turns in the second that began at since.
+	// turns counts the requests that were allowed in the second that began at since.
 	turns int
 	since time.Time
-	// peak is the highest number of turns in one second.
+	// peak is the highest number of requests that were allowed in one second.
 	peak int
 }
 

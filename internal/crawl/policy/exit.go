@@ -19,41 +19,44 @@ func (c Cooldown) Add(other Cooldown, now time.Time) Cooldown {
 	return Cooldown{Until: Later(c.Until, other.Until), Banned: c.Banned || other.Banned}
 }
 
-// Active reports whether c, as a result of Add, includes any cooldown.
+// Active reports whether c stands for any cooldown. It does not read the clock, so c must be a
+// result of Add, which leaves out the cooldowns that have ended.
 func (c Cooldown) Active() bool { return !c.Until.IsZero() }
 
-// Hindrance is the reason why a proxy cannot take a new user now.
+// Hindrance is the reason why a proxy cannot take a new session or connection now.
 type Hindrance uint8
 
 const (
-	// Free means that the proxy can take a new user.
+	// Free means that the proxy can take a new session or connection.
 	Free Hindrance = iota
 	// Unavailable means that the proxy is out of service, for example because it is unhealthy or
 	// draining.
 	Unavailable
-	// Full means that the proxy has reached its cap.
+	// Full means that the proxy has reached its limit on concurrent use.
 	Full
-	// Cooling means that the proxy is in cooldown, whether or not it is also full.
+	// Cooling means that the proxy is in cooldown, whether or not it has also reached its limit on
+	// concurrent use.
 	Cooling
 	// Hindrances is the number of Hindrance values.
 	Hindrances = iota
 )
 
-// Status says whether a proxy can take a new user.
+// Status says whether a proxy can take a new session or connection.
 type Status struct {
 	Hindrance Hindrance
-	// FreeAt is when the hindrance is expected to end, or zero if that is unknown.
+	// FreeAt is when the proxy is expected to take new sessions and connections again, or zero if
+	// that is unknown.
 	FreeAt time.Time
 }
 
 // Exit is the state of one proxy, as it matters to one request.
 type Exit struct {
-	// Available says that the proxy takes new users.
+	// Available says that the proxy may be given to new sessions and connections.
 	Available bool
-	// Serving says that the proxy's present users may stay. A cordoned proxy is serving but not
-	// available.
+	// Serving says that the sessions and connections that already use the proxy may stay on it. A
+	// cordoned proxy is serving but not available.
 	Serving bool
-	// Full says that the proxy has reached its cap.
+	// Full says that the proxy has reached its limit on concurrent use.
 	Full bool
 	// FreeAt is when the proxy is expected to be available and not full, or zero if that is unknown.
 	FreeAt time.Time
@@ -63,7 +66,7 @@ type Exit struct {
 	Failed bool
 }
 
-// Status says whether the proxy can take a new user for the target.
+// Status says whether the proxy can take a new session or connection for the request's target.
 func (e Exit) Status() Status {
 	switch {
 	case !e.Available:

@@ -4,7 +4,7 @@ import "slices"
 
 // Filter selects proxies. The zero value selects all.
 type Filter struct {
-	// Namespaces is empty for all namespaces.
+	// Namespaces lists the namespaces whose proxies are selected. Empty means all namespaces.
 	Namespaces []string
 	// Selector holds attributes that a proxy must all have, with these values.
 	Selector map[string]string
@@ -37,7 +37,8 @@ func (f Filter) Matches(namespace string, attributes map[string]string, choices 
 // Other characters are not allowed, because vendors use them to separate parameters.
 const AnyValue = "*"
 
-// Choices are the selectors that a rotating proxy satisfies by passing their values on to its vendor.
+// Choices maps attribute keys, such as the country, to the values that a client may select on a
+// rotating proxy. The proxy passes the selected value on to its vendor.
 type Choices map[string][]string
 
 // Admits reports whether a client may select value for the attribute key.

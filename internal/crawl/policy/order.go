@@ -33,8 +33,8 @@ type Rank struct {
 	Namespace string
 }
 
-// Level returns the part of a proxy's rank within a tier that is the same for every preference: a
-// lower level always wins. An index can therefore keep one list per tier and level.
+// Level returns the value by which the proxies of one tier are ordered first, whichever Prefer
+// applies: a lower level always wins. An index can therefore keep one list per tier and level.
 func (r *Rank) Level() int { return r.Load }
 
 // Compare returns a negative number if a is picked before b, and a positive one if b is picked

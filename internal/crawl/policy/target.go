@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// EveryTarget is the name of a cooldown that applies to all sites.
+// EveryTarget takes the place of the host name in a cooldown that applies to all sites.
 const EveryTarget = ""
 
 // Target is what a request wants to reach. Both fields are canonical host names or addresses, or
@@ -35,7 +35,8 @@ func (t Target) Names() iter.Seq[string] {
 	}
 }
 
-// CoveredBy reports whether a cooldown with that name applies to t.
+// CoveredBy reports whether a cooldown for the host or domain name applies to t. The name
+// EveryTarget applies to all targets.
 func (t Target) CoveredBy(name string) bool {
 	for covering := range t.Names() {
 		if covering == name {

@@ -27,9 +27,9 @@ func (ts Tiers) Has(t Tier) bool { return ts&(1<<t) != 0 }
 // Bar keeps a request from some proxies, because of what they cost. A limit on the tier and a
 // Budget are both expressed as a Bar.
 type Bar struct {
-	// Namespace is empty for all namespaces.
+	// Namespace is the namespace of the proxies that the bar excludes. Empty means all namespaces.
 	Namespace string `json:"namespace,omitzero"`
-	// Selector holds attributes that a proxy must all have for the bar to apply.
+	// Selector holds the attributes that a proxy must all have to be excluded.
 	Selector map[string]string `json:"selector,omitempty"`
 	Tiers    Tiers             `json:"tiers"`
 }
@@ -41,7 +41,8 @@ func (b *Bar) Applies(namespace string, attributes map[string]string, tier Tier)
 		Filter{Selector: b.Selector}.Matches(namespace, attributes, nil, "")
 }
 
-// Bars holds every Bar that applies to one request. It does not change once it is shared.
+// Bars holds all the rules that exclude proxies from one request because of their cost. It does not
+// change once it is shared.
 type Bars []Bar
 
 // Allow reports whether no bar applies to a proxy with that namespace, those attributes and that tier.

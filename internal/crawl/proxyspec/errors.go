@@ -47,8 +47,8 @@ type ErrorRule struct {
 // VendorError says that an ErrorRule has matched the proxy's response.
 type VendorError struct {
 	Meaning Meaning
-	// Reason has the status, and quotes the parts of the response that the rule has matched. It is
-	// printable ASCII without the credentials.
+	// Reason has the response's status, and quotes the parts of the response that the ErrorRule has
+	// matched. It is printable ASCII, and never contains the proxy's credentials.
 	Reason string
 	// RetryAfter is how long the vendor has asked to wait, or 0.
 	RetryAfter time.Duration
@@ -65,8 +65,8 @@ func (p *Proxy) Explain(response *message.Head, body func() []byte) error {
 		response.Status == http.StatusProxyAuthRequired || response.Status == http.StatusPaymentRequired)
 }
 
-// ExplainOwn is like Explain, for a response that is known to come from the proxy and not from the
-// site.
+// ExplainOwn matches the vendor's error rules against a response as Explain does, but for a
+// response that is known to come from the proxy and not from the site.
 func (p *Proxy) ExplainOwn(response *message.Head, body func() []byte) error {
 	return p.explain(response, body, true)
 }
@@ -126,8 +126,8 @@ func (r *ErrorRule) meaningOf(response *message.Head) Meaning {
 	return r.Meaning
 }
 
-// describe returns the Reason for a response that rule matches. The body can be a whole page, so
-// describe quotes only the text that the rule looks for in it.
+// describe returns the VendorError.Reason for a response that rule matches. The body can be a whole
+// page, so describe quotes only the text that the rule looks for in it.
 func (p *Proxy) describe(response *message.Head, rule *ErrorRule) string {
 	parts := []string{"status " + strconv.Itoa(response.Status)}
 	if rule.ReasonContains != "" {

@@ -64,8 +64,8 @@ func (p *Proxy) secretForms() (forms []string) {
 // each of the three possible offsets. It leaves out the characters that also depend on the
 // neighbouring bytes.
 func base64Inside(secret string) (forms []string) {
-	// minSecret is the length of the shortest secret that gets such forms. The forms of a shorter
-	// secret could occur in ordinary words.
+	// minSecret is the length of the shortest secret for which Base64 forms are returned. The forms
+	// of a shorter secret could occur in ordinary words.
 	const minSecret = 5
 	if len(secret) < minSecret {
 		return nil

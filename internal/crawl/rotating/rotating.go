@@ -2,9 +2,9 @@
 // credentials or by the port. It does no I/O and imports no Kubernetes package, because the
 // operator and the gateways both use it.
 //
-// An exit ID that a site has refused gets no cooldown. Its holder drops it, and a Sequence does not
-// return it again until it has returned all other IDs. Memory use therefore depends only on the IDs
-// that are in use.
+// An exit ID that a site has refused gets no cooldown. The operator or gateway that uses the ID
+// drops it, and a Sequence does not return it again until it has returned all other IDs. Memory use
+// therefore depends only on the IDs that are in use.
 package rotating
 
 import (
@@ -118,11 +118,12 @@ func Words(length, base int) IDs {
 type Exit struct {
 	// Name is a random name that stands for the exit in responses and reports.
 	Name string `json:"name"`
-	// Number is the position of the exit's ID in IDs.
+	// Number is the position of this exit's ID within the range IDs.
 	Number uint64 `json:"number,omitzero"`
-	// IDs is the range of IDs that the Spec had when the exit was made.
+	// IDs is the range of the vendor's exit IDs that was configured when this exit was made.
 	IDs IDs `json:"ids,omitzero"`
-	// Choices are the values that the client has selected.
+	// Choices are the attribute values, such as a country, that the client has selected and that
+	// are passed on to the vendor.
 	Choices map[string]string `json:"choices,omitempty"`
 }
 

@@ -8,7 +8,7 @@ import "math/rand/v2"
 type Sequence struct {
 	started bool
 	next    uint64
-	// held counts the holders of each number.
+	// held counts, for the number of each exit ID, the calls of Hold that Release has not undone yet.
 	held map[uint64]int
 }
 
@@ -21,8 +21,8 @@ func (q *Sequence) Seed(seed uint64) {
 	}
 }
 
-// Next returns the next number in the range ids that is not held. If all numbers are held, it
-// returns one anyway.
+// Next returns the next number in the range ids that Hold has not reserved. If all numbers are
+// reserved, it returns one anyway.
 func (q *Sequence) Next(ids IDs) uint64 {
 	if ids.Count == 0 {
 		return 0
@@ -49,7 +49,7 @@ func (q *Sequence) Hold(n uint64) {
 	q.held[n]++
 }
 
-// Release undoes one Hold.
+// Release undoes one call of Hold, which keeps Next from returning n.
 func (q *Sequence) Release(n uint64) {
 	q.held[n]--
 	if q.held[n] == 0 {

@@ -24,8 +24,9 @@ type values struct {
 	choices  policy.Choices
 }
 
-// of returns the value of a placeholder, or "". A choice that the client has not selected defaults
-// to its first allowed value, unless the placeholder is in an optional part of the template.
+// of returns the value of a template's placeholder, or "". If the client has not selected a value
+// for an attribute, the first allowed value is used, unless the placeholder is in an optional part
+// of the template.
 func (v *values) of(name string, optional bool) string {
 	switch name {
 	case "username":
@@ -62,7 +63,8 @@ func (t Template) fill(v *values) string {
 	return out.String()
 }
 
-// fillPart fills a part without brackets, and reports whether each of its placeholders has a value.
+// fillPart replaces the placeholders in a part of a Template that has no brackets, and reports
+// whether each of them has a value.
 func fillPart(part string, v *values, optional bool) (text string, complete bool) {
 	var out strings.Builder
 	complete = true

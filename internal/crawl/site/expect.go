@@ -31,8 +31,8 @@ var textsSeed = maphash.MakeSeed()
 // that only a large page costs much memory.
 var expectLimits = [...]int{BodyLimit, 512 << 10, 4 << 20}
 
-// largeSearches is a semaphore that bounds how many bodies are decoded beyond BodyLimit at once.
-// Its holders wait for nothing but the CPU.
+// largeSearches is a semaphore that bounds how many bodies are decoded beyond BodyLimit at once. A
+// goroutine that has acquired it waits for nothing but the CPU.
 var largeSearches = make(chan struct{}, 4)
 
 // CheckExpected searches the page for the texts that the Site expects, and returns summary updated

@@ -12,15 +12,16 @@ type Index struct {
 	specs []*Spec
 	// winners maps each host that a Site names, including AnyHost, to the Site that governs it.
 	winners map[scopedHost]Site
-	// passthrough lists the namespaces that have a Site with Passthrough.
+	// passthrough lists the namespaces that have a Site with Passthrough, whose TLS is never inspected.
 	passthrough []string
-	// mirroring lists the namespaces that have a Site with Mirror.
+	// mirroring lists the namespaces that have a Site with Mirror, which reproduces the client's
+	// TLS handshake toward the site.
 	mirroring []string
-	// barring lists the namespaces that have a Site with BarredTiers.
+	// barring lists the namespaces that have a Site that excludes some proxy tiers (BarredTiers).
 	barring []string
-	// refusing lists the namespaces that have a Site with Refuse.
+	// refusing lists the namespaces that have a Site that refuses some kinds of request (Refuse).
 	refusing []string
-	// obeying lists the namespaces that have a Site with Robots.
+	// obeying lists the namespaces that have a Site that asks for robots.txt to be obeyed.
 	obeying []string
 	// platforms holds the Sites that have HostsWithHeader, which identify a hosting platform by a
 	// response header.
@@ -126,7 +127,7 @@ func (x *Index) PassthroughNamespaces(host string) []string {
 }
 
 // MirrorNamespaces returns, in order, the namespaces in which the Site that governs host has
-// Mirror.
+// Mirror, which reproduces the client's TLS handshake toward the site.
 func (x *Index) MirrorNamespaces(host string) []string {
 	if x == nil {
 		return nil
@@ -222,7 +223,7 @@ func (s Site) SharedHosts() []string {
 }
 
 // Streams reports whether the Site has turned off buffering response bodies, resuming broken
-// bodies, and starting a second try of a request.
+// bodies, and starting a second try in parallel with a slow one.
 func (s Site) Streams() bool { return s.Spec != nil && s.Spec.Streaming }
 
 // Learns reports whether the gateway may learn rates for the site, and pause or ban exits on its own.

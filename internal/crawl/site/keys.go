@@ -7,8 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// These prefixes begin the keys that replace Site.Key for a scope with its own pauses or its own
-// rate, such as a section of a host. No Site and no host has such a key.
+// These prefixes begin the keys that replace Site.Key for a set of requests that is paused or paced
+// separately, such as the requests to one section of a host. No Site and no host has such a key.
 const (
 	sectionKeyPrefix  = "section "
 	ownerKeyPrefix    = "owner "
@@ -57,12 +57,14 @@ func LoginKey(key, principal string, login uint64) string {
 // IsLoginKey reports whether key is a LoginKey.
 func IsLoginKey(key string) bool { return strings.HasPrefix(key, loginKeyPrefix) }
 
-// PlatformKey returns the key for the requests of one principal to all hosts of a hosting platform.
+// PlatformKey returns the key under which the requests of one principal are paused and paced for
+// all hosts of a hosting platform, such as Shopify, that share one rate limit.
 func PlatformKey(platform, principal string) string {
 	return platformKeyPrefix + platform + " " + principal
 }
 
-// ParsePlatformKey returns the platform of a PlatformKey. ok is false for any other key.
+// ParsePlatformKey returns the name of the hosting platform in a key that PlatformKey has made. ok
+// is false for any other key.
 func ParsePlatformKey(key string) (platform string, ok bool) {
 	rest, ok := strings.CutPrefix(key, platformKeyPrefix)
 	if !ok {

@@ -24,8 +24,9 @@ type knownPage struct {
 	// redirect is a prefix of the redirect's target, which starts either at the target's host or at
 	// its path.
 	redirect string
-	// marks must all be in the page. A page is parsed only if it contains the text of the first
-	// mark, so that text should be rare. It must have at least shortestKeyword bytes.
+	// marks are texts in specific parts of the HTML, which must all be in the page. A page is
+	// parsed only if it contains the text of the first mark, so that text should be rare. It must
+	// have at least shortestKeyword bytes.
 	marks []mark
 	// maxSize is the largest decoded size of a matching page. 0 means no limit.
 	maxSize int

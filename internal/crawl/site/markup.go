@@ -26,11 +26,11 @@ type mark struct {
 type place uint8
 
 const (
-	// In these places, a value must equal the text of a mark.
+	// For this part of a page and the next two, a mark matches only if a value equals its text.
 	pageTitle place = iota
 	elementName
 	elementID
-	// In these places, a value must contain the text of a mark.
+	// For this part of a page and the following ones, a mark matches if a value contains its text.
 	resourceURL
 	formAction
 	refreshTarget

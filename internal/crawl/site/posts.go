@@ -18,8 +18,8 @@ func (s Site) RepeatsPost(target string) bool {
 	return listed && !mayLeavePrefix(target)
 }
 
-// mayLeavePrefix reports whether a server could resolve target to a path outside its prefix, as it
-// does with /search/../order.
+// mayLeavePrefix reports whether a server could resolve the request target to a path that no longer
+// begins as target does, as with /search/../order.
 func mayLeavePrefix(target string) bool {
 	path, _, _ := strings.Cut(target, "?")
 	decoded, err := url.PathUnescape(path)

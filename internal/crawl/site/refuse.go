@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// Resource is a kind of request that a Site can refuse.
+// Resource is a kind of request, such as for an image, that a Site can tell the gateway to refuse.
 type Resource string
 
 // These are the kinds of request that a Site can refuse. Everything covers all requests, and also
@@ -57,7 +57,8 @@ func ResourceOf(req *message.Request) Resource {
 	return byExtension[strings.ToLower(path.Ext(file))]
 }
 
-// Refuses reports whether s refuses requests of that kind, which can be "".
+// Refuses reports whether the Site s tells the gateway to refuse requests for that kind of
+// resource. kind is "" for a request of no known kind.
 func (s *Spec) Refuses(kind Resource) bool {
 	return slices.Contains(s.Refuse, Everything) || slices.Contains(s.Refuse, kind)
 }

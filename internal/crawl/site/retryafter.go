@@ -47,8 +47,8 @@ func quotaUsedUp(response *message.Head) bool {
 	return false
 }
 
-// quota is what a response says about one of the site's limits. A value that the response lacks is
-// empty.
+// quota is what a response's header says about one of the site's request quotas. A value that the
+// response lacks is empty.
 type quota struct {
 	remaining string
 	reset     string
@@ -67,7 +67,8 @@ var quotaFields = [...]struct{ remaining, reset, resetAfter string }{
 	{"RateLimit-Remaining", "RateLimit-Reset", "RateLimit-Reset-After"},
 }
 
-// quotas yields the quotas of the response. Some of them may be empty.
+// quotas yields the request quotas that the response's header fields describe. Some of them may be
+// empty.
 func quotas(response *message.Head) iter.Seq[quota] {
 	return func(yield func(quota) bool) {
 		for _, names := range quotaFields {
@@ -156,7 +157,7 @@ func parseRetryAfter(value string, sent time.Time) (time.Duration, bool) {
 // anything that Retry-After can be, a duration such as 6m0s, or a Unix time in seconds or in a
 // smaller unit. The size of a number shows its unit.
 func parseReset(value string, sent time.Time) (time.Duration, bool) {
-	const earliestUnixTime = 1e9 // in 2001
+	const earliestUnixTime = 1e9 // in 2001, in seconds
 	if number, ok := parseDecimal(value); ok && number >= earliestUnixTime {
 		for _, perSecond := range [...]float64{1e9, 1e6, 1e3} {
 			if number >= earliestUnixTime*perSecond {

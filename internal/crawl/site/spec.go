@@ -19,7 +19,7 @@ const MaxRules = 32
 const BodyLimit = 64 << 10
 
 // AnyHost in Spec.Hosts stands for every host that no other Site of the namespace names. Each such
-// host is counted separately.
+// host keeps its own state, and does not share it with the others.
 const AnyHost = "*"
 
 // Spec is a Site in the form that gateways receive. It does not change once it is shared.
@@ -51,7 +51,7 @@ type Spec struct {
 	// is not obeyed.
 	Robots string `json:"robots,omitzero"`
 	// Streaming says that the gateway neither buffers a response body until it is complete nor
-	// resumes a broken one, and that it starts no second try of a request.
+	// resumes a broken one, and that it starts no second try in parallel with a slow one.
 	Streaming bool `json:"streaming,omitzero"`
 	// NoLearning says that a rejection leads only to a retry, and to a pause if the response states
 	// how long to wait.

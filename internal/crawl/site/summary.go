@@ -7,15 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// largePage is the length above which a page is too expensive for the gateway's own control
-// requests, where traffic is paid for.
+// largePage is the body size above which a page is too expensive for the test requests that the
+// gateway sends on its own, if the proxy's traffic is paid for.
 const largePage = 16 << 10
 
 // Summary is everything that one try of a request shows about the exit that it went through.
 type Summary struct {
 	Classification
 	Sign
-	// Grade is set if the outcome is Normal.
+	// Grade says how much the response shows about whether the exit and the URL work. It is set
+	// only if the outcome is Normal.
 	Grade Grade
 	// Static says that the response is from a cache or is an asset such as an image. It is set only
 	// if the outcome is Normal.
@@ -49,8 +50,8 @@ type Sign struct {
 	HasRetryAfter bool `json:"namesEnd,omitzero"`
 	// Quota says that the response has stated both a time to wait and that a quota is used up.
 	Quota bool `json:"quota,omitzero"`
-	// NeedsGET says that only a GET request reliably shows this sign. The response to a HEAD
-	// request may not show it.
+	// NeedsGET says that only a GET request reliably shows this kind of rejection. The response to
+	// a HEAD request may not show it.
 	NeedsGET bool `json:"needsGET,omitzero"`
 	// Lacks identifies the texts that the page's Site expects, if the page lacks one of them.
 	// Otherwise it is 0.
@@ -91,8 +92,8 @@ var (
 // OnlyHTTP2 is the sign of a site that rejects the gateway's HTTP/1.1.
 var OnlyHTTP2 = Sign{Outcome: Unwelcome, Name: "only HTTP/2"}
 
-// Grade says how much evidence of success a response gives if it is not a block. Each grade shows
-// more than the grades before it.
+// Grade says how much a response that is not a block shows about whether the exit and the URL work.
+// Each grade shows more than the grades before it.
 type Grade uint8
 
 // These are the grades, from the weakest evidence to the strongest.

@@ -32,7 +32,7 @@ func isTooBroad(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return false
 	}
-	// The second lookup finds a name whose subdomains are all public suffixes.
+	// Also look up a subdomain, to find a host whose subdomains are all public suffixes.
 	suffix, _ := publicsuffix.PublicSuffix(host)
 	below, _ := publicsuffix.PublicSuffix("any." + host)
 	return host == site.AnyHost || suffix == host || len(below) > len(host)
