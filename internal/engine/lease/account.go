@@ -14,25 +14,27 @@ type account struct {
 	// namespace is the proxy's namespace. It is empty if this ledger has never seen the proxy in
 	// the fleet.
 	namespace string
-	// held holds the live leases on the key, ordered by expiry.
+	// held holds the live leases on this proxy instance, ordered by expiry.
 	held queue[*record]
-	// withdrawn says that grants and renewals on the key are refused, until the key is readmitted
-	// or leaves the fleet.
+	// withdrawn says that grants and renewals on this proxy instance are refused, until
+	// Ledger.Readmit is called or the instance leaves the fleet.
 	withdrawn bool
-	// withdrawnAt is the feed version of the change that tells gateways of the withdrawal.
+	// withdrawnAt is the version number of the change that tells gateways that the proxy is
+	// withdrawn from use.
 	withdrawnAt uint64
-	// lastLeased is the sequence number of the last grant on this key, among all grants of the
-	// ledger. It is 0 if the key was never leased.
+	// lastLeased is the sequence number of the last grant on this proxy instance, among all grants
+	// of the ledger. It is 0 if the instance was never leased.
 	lastLeased uint64
-	// cooldowns holds the cooldowns that were reported on this key. While the fleet holds the key,
-	// cooldowns.seats has one element: the ledger's record of the proxy.
+	// cooldowns holds the cooldowns that were reported on this proxy instance. While the instance
+	// is in the fleet, cooldowns.seats has one element: the ledger's record of the proxy.
 	cooldowns cooldownSet
 	// exits are the last known exits of the proxy.
 	exits [2]fleet.ExitKey
 	bans  banList
-	// ids generates the exit IDs of a rotating proxy, and reserves the IDs that its live leases use.
+	// ids generates the IDs with which a client selects an exit of a rotating proxy, and reserves
+	// the IDs that the proxy's live leases use.
 	ids rotating.Sequence
-	// strayUntil is when the account is dropped if the fleet still does not hold its key.
+	// strayUntil is when the account is dropped if its proxy instance is still not in the fleet.
 	strayUntil time.Time
 	inStrays   int
 }
@@ -70,7 +72,8 @@ func (a *account) capped() bool {
 	return s != nil && s.proxy.Cap > 0
 }
 
-// idle reports whether dropping the account would lose nothing.
+// idle reports whether the account can be dropped, because it has no live lease and no cooldown,
+// and is not withdrawn.
 func (a *account) idle() bool {
 	return a.held.Len() == 0 && !a.withdrawn && len(a.cooldowns.byTarget) == 0
 }

@@ -32,7 +32,7 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	result := a.start(req)
 	if noMatch, refused := errors.AsType[*NoMatchError](result.err); refused {
 		l.o.OnShortage(req.filter())
-		if !noMatch.Temporary() { // The hint scans the fleet, so it is built outside the ledger's lock.
+		if !noMatch.Temporary() { // CountryHint scans the fleet, so it is called outside the ledger's lock.
 			noMatch.CountryHint = l.o.Fleet.CountryHint(req.filter())
 		}
 	}
@@ -146,8 +146,9 @@ func (a *acquisition) giveBack(id string, now time.Time) {
 	}
 }
 
-// acknowledge delays returning a granted lease until the store has saved it. If the request was refused
-// while capped proxies are withheld, it replaces the refusal with the reason why they are withheld.
+// acknowledge delays returning a granted lease until the store has saved it. If the request was
+// refused because proxies with a cap cannot be leased now, such as while the store is down, it
+// replaces the refusal with that reason.
 func (a *acquisition) acknowledge(ctx context.Context, result outcome) outcome {
 	l := a.ledger
 	if result.err != nil {

@@ -9,12 +9,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// maxWaitsChecked limits how many groups of waiting requests are compared with every banned member
-// of a pool while the ledger's lock is held.
+// maxWaitsChecked limits how many groups of waiting requests Ledger.Observe checks against the bans
+// of each banned member of a pool, because the ledger's lock is held meanwhile.
 const maxWaitsChecked = 64
 
-// HostWait counts the requests for one canonical host that wait inside a gateway, for an exit or
-// for the end of a pause.
+// HostWait counts the requests for one canonical host that wait inside a gateway, either for an
+// exit or because the gateway has paused all requests to the host.
 type HostWait struct {
 	Host  string
 	Count int

@@ -19,7 +19,8 @@ type ban struct {
 // banList holds the recent reports of a ban on one proxy, with the oldest first.
 type banList []ban
 
-// add drops the bans up to windowStart, and then records b unless a ban of the same lease remains.
+// add drops the bans that were reported at or before windowStart. It then records b, unless a ban
+// that was reported on the same lease remains.
 func (bs *banList) add(b ban, windowStart time.Time) {
 	*bs = slices.DeleteFunc(*bs, func(old ban) bool { return !old.at.After(windowStart) })
 	if b.lease != "" && slices.ContainsFunc(*bs, func(old ban) bool { return old.lease == b.lease }) {

@@ -16,13 +16,15 @@ type Block struct {
 	Group fleet.Group
 	// Host is one canonical host name of the site.
 	Host string
-	// Principal is the principal whose request revealed the block.
+	// Principal is the principal whose request revealed that the site refuses the group.
 	Principal string
-	// NextTrial is the time left until a request tests again whether the site accepts the group.
+	// NextTrial is the time left until a request tests again whether the site accepts the blocked
+	// group of proxies.
 	NextTrial time.Duration
 }
 
-// blockKey identifies a Block by the group of proxies and by the site's site.Site.Key.
+// blockKey identifies a Block by the group of proxies and by the key (site.Site.Key) of the site
+// that refuses them.
 type blockKey struct {
 	group fleet.Group
 	site  string
@@ -42,7 +44,7 @@ type reportedBlocks struct {
 // site. They are not saved in the store, because every report that is not Uncounted repeats them.
 type blockTable map[string]reportedBlocks
 
-// record replaces the blocks of the gateway that has sent r.
+// record replaces the list of blocked proxy groups of the gateway that has sent the report r.
 func (t blockTable) record(r *GatewayReport, sites *site.Index, now time.Time) {
 	if r.Uncounted && !r.Leaving {
 		return
@@ -59,14 +61,16 @@ func (t blockTable) record(r *GatewayReport, sites *site.Index, now time.Time) {
 	t[r.Gateway] = reportedBlocks{at: now, byKey: byKey}
 }
 
-// expire forgets the blocks of gateways that have not reported for GatewaySilence.
+// expire forgets the blocked proxy groups that a gateway has reported, if that gateway has not
+// reported for GatewaySilence.
 func (t blockTable) expire(now time.Time) {
 	if len(t) > 0 {
 		maps.DeleteFunc(t, func(_ string, r reportedBlocks) bool { return now.Sub(r.at) > GatewaySilence })
 	}
 }
 
-// forget drops the blocks of group for the site of host, or for every site if host is empty.
+// forget forgets that the site of host refuses the proxies of group, or that any site does if host
+// is empty.
 func (t blockTable) forget(sites *site.Index, group fleet.Group, host string) {
 	for _, r := range t {
 		if host == "" {
@@ -95,13 +99,15 @@ func (t blockTable) covers(sites *site.Index, group fleet.Group, target policy.T
 		target.Site != "" && t.has(keyOfBlock(sites, group, target.Site))
 }
 
-// blockedFor returns a function that reports whether a proxy's group is blocked for target.
+// blockedFor returns a function that reports whether the site of target refuses the whole group
+// that a proxy belongs to.
 func (t blockTable) blockedFor(sites *site.Index, target policy.Target) func(*fleet.Proxy) bool {
 	return func(p *fleet.Proxy) bool { return t.covers(sites, p.Group(), target) }
 }
 
-// of returns the blocks that principal's requests have run into, or all blocks if principal is
-// empty. If several gateways report the same block, the report with the earliest NextTrial is used.
+// of returns the cases in which a site refuses a whole group of proxies. It returns those that
+// principal's requests have run into, or all if principal is empty. If several gateways report the
+// same case, the report with the earliest NextTrial is used.
 func (t blockTable) of(principal string, now time.Time) map[blockKey]Block {
 	merged := map[blockKey]Block{}
 	for _, r := range t {
@@ -118,9 +124,9 @@ func (t blockTable) of(principal string, now time.Time) map[blockKey]Block {
 	return merged
 }
 
-// Blocks returns the blocks that principal's requests have run into, or all blocks if principal is
-// empty, sorted by host and group. It leaves out the groups in which keep selects no proxy. keep
-// must be quick and must not call the ledger.
+// Blocks returns the cases in which a site refuses a whole group of proxies, sorted by host and group.
+// It returns those that principal's requests have run into, or all if principal is empty. It leaves out
+// the groups in which keep selects no proxy. keep must be quick and must not call the ledger.
 func (l *Ledger) Blocks(principal string, keep func(*fleet.Proxy) bool) (blocks []Block) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -34,15 +34,17 @@ func (c *cooldown) ended() bool { return c.owner.byTarget.get(c.target) != c }
 
 // cooldownSet holds the cooldowns of one owner, which is either a proxy's account or an exit.
 type cooldownSet struct {
-	// id identifies the owning account or exit to gateways. It is set when the first cooldown starts.
+	// id identifies the owner of these cooldowns, a proxy instance or an exit, to gateways. It is
+	// set when the first cooldown starts.
 	id       string
 	byTarget targetSet
 	// seats are the proxies to which the cooldowns currently apply: at most one proxy for an
 	// account, and any number for an exit.
 	seats []*seat
-	// exit is the exit that owns the set, or nil if an account owns it.
+	// exit is the exit that owns this set of cooldowns, or nil if a proxy's account owns the set.
 	exit *exit
-	// account is the account that owns the set, or nil if an exit owns it.
+	// account is the record of the proxy that owns this set of cooldowns, or nil if an exit owns
+	// the set.
 	account *account
 }
 
@@ -105,7 +107,7 @@ const (
 	// displace makes room by removing a cooldown of the principal that has the most cooldowns. It
 	// is used because a cooldown for every target would hurt the other principals.
 	displace
-	// exceed adds the new cooldown although that exceeds the limit.
+	// exceed adds the new cooldown although that exceeds the limit on the number of cooldowns.
 	exceed
 )
 
@@ -119,8 +121,8 @@ type cooldownRequest struct {
 	liftable  bool
 }
 
-// start starts or extends a cooldown of set, and returns it. displaced is the cooldown that it has
-// removed to make room, or nil.
+// start starts or extends a cooldown in set, and returns it. displaced is another cooldown that
+// start has removed to stay within the limits on cooldowns, or nil.
 func (t *cooldownTable) start(set *cooldownSet, req cooldownRequest, now time.Time) (c, displaced *cooldown) {
 	switch {
 	case req.overflow == exceed, req.target == policy.EveryTarget, set.byTarget.get(req.target) != nil:
@@ -155,9 +157,9 @@ func (t *cooldownTable) start(set *cooldownSet, req cooldownRequest, now time.Ti
 	return c, displaced
 }
 
-// extend applies a further report to the cooldown c. Of c's principal and the reporting principal,
-// c then counts for the one that has fewer cooldowns, so that the other principal cannot cause c to
-// be displaced.
+// extend applies a further report to the cooldown c. Each cooldown counts against one principal's
+// share of the limits. c is assigned to whichever has fewer cooldowns, its current principal or the
+// reporting one, so that the principal with more cannot cause c to be evicted.
 func (t *cooldownTable) extend(c *cooldown, req cooldownRequest) {
 	t.remove(c)
 	if req.until.After(c.until) {
@@ -211,9 +213,9 @@ func (t *cooldownTable) takeExpired(now time.Time) *cooldown {
 	return c
 }
 
-// setsFor returns the sets that have a cooldown which applies to target, apart from cooldowns for
-// every target. If there are more than limit such sets, the result can be incomplete. The result
-// must not be changed.
+// setsFor returns the cooldown sets (one per proxy or exit) that have a cooldown which applies to
+// target, apart from cooldowns for every target. If there are more than limit such sets, the result
+// can be incomplete. The result must not be changed.
 func (t *cooldownTable) setsFor(target policy.Target, limit int) (sets map[*cooldownSet]struct{}) {
 	if len(t.byTarget) == 0 {
 		return nil

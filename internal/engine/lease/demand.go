@@ -21,13 +21,14 @@ import (
 type Pool struct {
 	Key  types.NamespacedName
 	Tier policy.Tier
-	// Placements has the attributes that a new member would get, by the name of its placement.
+	// Placements has the attributes that a new member would get in each place where the pool can
+	// create one, by the name of that placement.
 	Placements map[string]map[string]string
 	// Empty says that no member of the pool is Ready.
 	Empty bool
 	// Full says that the pool has reached its maximum size.
 	Full bool
-	// Encrypted says that new members have the scheme https.
+	// Encrypted says that the pool's new members are reached with the proxy scheme https.
 	Encrypted bool
 }
 
@@ -35,14 +36,14 @@ type Pool struct {
 // already have.
 type Demand struct {
 	// Waiting counts the requests that wait now, plus the leases and connections that use a proxy
-	// of a higher tier instead of this pool. Each of them counts for only one pool.
+	// of a higher, more expensive tier instead of this pool. Each of them counts for only one pool.
 	Waiting int
-	// LastRefused is the last time at which the pool was empty and a request that it could have
-	// served was refused or went to a higher tier.
+	// LastRefused is the last time at which the pool had no Ready member, and a request that it
+	// could have served was refused or went to a more expensive tier.
 	LastRefused time.Time
-	// Placements names the placements whose members could serve the request that has waited
-	// longest. If no request waits, they are the placements for the requests that went to a higher
-	// tier, or else for the last refused request.
+	// Placements names the pool's placements (the places where it can create members) that could
+	// serve the request that has waited longest. If no request waits, they are the placements for
+	// the requests that went to a more expensive tier, or else for the last refused request.
 	Placements []string
 }
 
@@ -50,9 +51,11 @@ type Demand struct {
 type pool struct {
 	Pool
 	lastRefused time.Time
-	// refusedFor names the placements that could have served the last refused request.
+	// refusedFor names the pool's placements whose members could have served the last request that
+	// found the pool empty.
 	refusedFor []string
-	// woken says that OnDemand has been called since the last Observe.
+	// woken says that Options.OnDemand has been called for this pool since the last Ledger.Observe
+	// of it.
 	woken bool
 }
 
@@ -80,7 +83,8 @@ func (p *pool) serves(c *picker.Class) bool {
 	return false
 }
 
-// serving returns the placements whose members would match c.
+// serving returns the names of the pool's placements (the places where it can create members) whose
+// members would match the class of requests c.
 func (p *pool) serving(c *picker.Class) (names []string) {
 	for name, attributes := range p.Placements {
 		if p.matches(c, attributes) {
@@ -97,13 +101,13 @@ func (p *pool) group() fleet.Group {
 func canGrow(p *pool) bool { return !p.Full }
 
 // demandTable holds the pools that grow on demand. It attributes each request that is unserved, or
-// that went to a higher tier, to one of these pools.
+// that went to a more expensive tier, to one of these pools.
 type demandTable struct {
-	// onDemand is Options.OnDemand.
+	// onDemand is Options.OnDemand, which asks a pool to grow.
 	onDemand func(types.NamespacedName)
-	// blocked reports whether the site of a target has blocked a group.
+	// blocked reports whether the site of a target refuses every exit of a group of proxies.
 	blocked func(fleet.Group, policy.Target) bool
-	// pools are sorted by tier, and then by name.
+	// pools are sorted by cost tier, with the cheapest first, and then by name.
 	pools []*pool
 }
 
@@ -156,32 +160,32 @@ func (t *demandTable) poolForWaiting(n *need) *pool {
 	return t.choose(serves, func(p *pool) bool { return canGrow(p) && !t.blocked(p.group(), n.target) })
 }
 
-// poolForMove returns the pool of a lower tier for which m, traffic on a higher tier, counts as
-// demand, or nil. It skips a pool that the site has blocked, because more members would not help.
+// poolForMove returns the pool of a cheaper tier for which m, traffic on a more expensive tier, counts
+// as demand, or nil. It skips a pool that the site has blocked, because more members would not help.
 func (t *demandTable) poolForMove(m *move) *pool {
 	return t.choose(func(p *pool) bool {
 		return p.Tier < m.tier && p.serves(&m.class) && !t.blocked(p.group(), m.target)
 	}, canGrow)
 }
 
-// noteWaiting wakes the pool that could serve the waiting request n.
+// noteWaiting asks the pool that could serve the waiting request n to grow.
 func (t *demandTable) noteWaiting(n need) {
 	if p := t.poolForWaiting(&n); p != nil {
 		t.wake(p)
 	}
 }
 
-// noteRefused tells an empty pool that could serve the class c that a request of that class has
-// been refused.
+// noteRefused records the refusal of a request of the class c as demand for the first empty pool
+// that could have served it.
 func (t *demandTable) noteRefused(c picker.Class, now time.Time) {
 	if i := slices.IndexFunc(t.pools, func(p *pool) bool { return p.Empty && p.serves(&c) }); i >= 0 {
 		t.missed(t.pools[i], &c, now)
 	}
 }
 
-// noteMove reports whether m, traffic that went to a higher tier, counts as demand for a pool. If
-// that pool is empty, noteMove also records the demand and wakes the pool, because m may be over
-// before the next Observe.
+// noteMove reports whether m, traffic that went to a more expensive tier, counts as demand for a
+// pool. If that pool is empty, noteMove also records the demand and asks the pool to grow, because
+// the traffic may be over before the next Ledger.Observe.
 func (t *demandTable) noteMove(m *move, now time.Time) bool {
 	p := t.poolForMove(m)
 	if p != nil && p.Empty {
@@ -190,7 +194,8 @@ func (t *demandTable) noteMove(m *move, now time.Time) bool {
 	return p != nil
 }
 
-// missed records that p could not serve a request of class c because it is empty.
+// missed records that the pool p could not serve a request of class c because the pool is empty,
+// and asks the pool to grow.
 func (t *demandTable) missed(p *pool, c *picker.Class, now time.Time) {
 	p.lastRefused = now
 	p.refusedFor = p.serving(c)
@@ -205,7 +210,8 @@ func (t *demandTable) wake(p *pool) {
 }
 
 // observe returns the demand on the pool under key, and the groups of requests that make up this
-// demand, with the waiting requests first. After the call, further demand wakes the pool again.
+// demand, with the waiting requests first. It also resets the pool's woken flag, so that further
+// demand calls Options.OnDemand again.
 func (t *demandTable) observe(
 	key types.NamespacedName, waiting *lines, moves iter.Seq[*move],
 ) (demand Demand, own []need) {
@@ -247,8 +253,8 @@ func (t *demandTable) waitingFor(p *pool, waiting *lines) (needs []need) {
 	return needs
 }
 
-// movedFrom returns the groups of requests that went to a higher tier and count as demand for p,
-// with the largest group first.
+// movedFrom returns the groups of requests that went to a more expensive tier and count as demand
+// for the pool p, with the largest group first.
 func (t *demandTable) movedFrom(p *pool, moves iter.Seq[*move]) (needs []need) {
 	for m := range moves {
 		if p.serves(&m.class) && t.poolForMove(m) == p {

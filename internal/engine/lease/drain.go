@@ -13,8 +13,8 @@ func (l *Ledger) Withdraw(key fleet.LeaseKey) (live int) {
 	now := l.begin()
 	a := l.roster.withdraw(key, now)
 
-	// A lease that only gateways hold is not counted, because it may belong to an idle session. The
-	// gateways' connections are counted instead.
+	// A lease that only gateways hold does not count as a use of the proxy, because it may belong
+	// to an idle session. The gateways' connections are counted instead.
 	for r := range a.held.all() {
 		if r.direct {
 			live++

@@ -145,9 +145,10 @@ func (f *Feed) Take() Changes {
 // feedSet numbers the changes that gateways must learn, and passes them to the open feeds.
 type feedSet struct {
 	all []*Feed
-	// version counts the changes. It starts at a random multiple of 2^40, so that a version which a
-	// gateway got from the previous leader is not mistaken for one of this leader's. The epoch
-	// cannot tell the two apart.
+	// version counts the changes that gateways must learn. It starts at a random multiple of 2^40,
+	// so that a version which a gateway got from the previous leader is not mistaken for one of
+	// this leader's. The ledger's epoch cannot tell the two apart, because it can stay the same
+	// across leaders.
 	version uint64
 	// urgent is the version of the last change of a cooldown or session, which is the version that
 	// AwaitGateways waits for.
@@ -175,8 +176,8 @@ func (fs *feedSet) cooldownChanged(c *cooldown) {
 	}
 }
 
-// leaseRetired tells every gateway that a lease is retired, not only the gateways that hold the
-// lease, because each gateway must acknowledge the new version.
+// leaseRetired tells every gateway that a lease may no longer be used, not only the gateways that
+// hold the lease, because each gateway must acknowledge the version number of this change.
 func (fs *feedSet) leaseRetired(r Retired) {
 	fs.version++
 	fs.urgent = fs.version

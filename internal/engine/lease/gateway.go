@@ -23,7 +23,7 @@ type gateway struct {
 }
 
 // counts holds a gateway's reported connections. The gateway counted them after it had applied the
-// changes up to the version countedAt.
+// ledger's changes up to the version countedAt.
 type counts struct {
 	countedAt uint64
 	open      map[string]int
@@ -42,7 +42,8 @@ type gatewayTable struct {
 	reported chan struct{}
 	// grace is Options.GatewayGrace, the time that gateways get to reconnect to a new leader.
 	grace time.Duration
-	// leadingSince is when the grace period began. It is zero until the ledger may grant leases.
+	// leadingSince is when the grace period began in which gateways can reconnect to this new
+	// leader. It is zero until the ledger may grant leases.
 	leadingSince time.Time
 }
 
@@ -67,8 +68,8 @@ func (t *gatewayTable) connect(id string, now time.Time) {
 	}
 }
 
-// record stores the version and the connection counts of the report r. moved is r.MovedUp in
-// converted form.
+// record stores the connection counts of the gateway's report r, and the version of the ledger's
+// changes that the gateway has applied. moved is r.MovedUp in converted form.
 func (t *gatewayTable) record(r *GatewayReport, moved []move, now time.Time) {
 	g := t.byID[r.Gateway]
 	if g == nil {
@@ -89,16 +90,17 @@ func (t *gatewayTable) record(r *GatewayReport, moved []move, now time.Time) {
 	t.reported = make(chan struct{})
 }
 
-// behind reports whether the gateway id has not applied version yet, and has reported recently
-// enough to be worth waiting for.
+// behind reports whether the gateway id has not yet applied the ledger's changes up to version, and
+// has reported recently enough to be worth waiting for.
 func (t *gatewayTable) behind(id string, version uint64, now time.Time) bool {
 	g := t.byID[id]
 	return g != nil && g.version < version && now.Sub(g.seen) < gatewayLag
 }
 
-// users counts the gateways' connections through key, which was withdrawn in the feed version
-// withdrawnAt. A gateway that may not know of the withdrawal yet counts as one connection. During
-// the grace period, one more is added for all gateways that may still reconnect.
+// users counts the gateways' connections through the proxy instance key, which was withdrawn from
+// use in the change with the version withdrawnAt. A gateway that may not know of the withdrawal yet
+// counts as one connection. While gateways may still be reconnecting to a new leader, one more is
+// added for all of them.
 func (t *gatewayTable) users(key fleet.LeaseKey, withdrawnAt uint64, now time.Time) (n int) {
 	if t.grace > 0 && (t.leadingSince.IsZero() || now.Sub(t.leadingSince) < t.grace) {
 		n++

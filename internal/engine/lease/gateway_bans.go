@@ -23,7 +23,9 @@ type GatewayBan struct {
 	// Trial says that the ban only serves to get a new address, in order to test whether the site's
 	// firewall blocks the old address or the site is down.
 	Trial bool
-	// TrialAfter is as in gatewayapi.Ban.
+	// TrialAfter is set instead of Trial if the site refuses every exit of the pool. It is how long
+	// the gateway has waited before this trial of a new address. The ledger ignores the ban if the
+	// pool has had a trial for the site in about that time.
 	TrialAfter time.Duration
 }
 
@@ -31,19 +33,21 @@ type GatewayBan struct {
 // address. Gateways never wait longer than this between two trials.
 const longestTrialInterval = time.Hour
 
-// trialKey identifies the trial bans of a group of proxies. site is the key of a site that refuses
-// the group. It is empty for the trials that are limited per group, whatever the site.
+// trialKey identifies the trial bans of a group of proxies, which are bans that only serve to get a
+// new address with which to test a site. site is the key of a site that refuses the whole group. It
+// is empty for the trials that are limited per group, whatever the site.
 type trialKey struct {
 	group fleet.Group
 	site  string
 }
 
-// trialTable holds the time of the last trial ban (see GatewayBan.Trial) for each group and site.
-// It is not saved in the store, so a new leader allows one extra trial.
+// trialTable holds the time of the last trial ban for each proxy group and site. A trial ban only
+// serves to get a new address with which to test the site. The table is not saved in the store, so
+// a new leader allows one extra trial.
 type trialTable map[trialKey]time.Time
 
-// admit reports whether a trial ban is allowed under key, and records it if so. It is not allowed
-// if there has been another within interval.
+// admit reports whether a trial ban, which only serves to get a new address, is allowed under key,
+// and records it if so. It is not allowed if there has been another within interval.
 func (t trialTable) admit(key trialKey, interval time.Duration, now time.Time) bool {
 	if last, tried := t[key]; tried && now.Sub(last) < interval {
 		return false
@@ -53,15 +57,16 @@ func (t trialTable) admit(key trialKey, interval time.Duration, now time.Time) b
 	return true
 }
 
-// admitsBan reports whether the ban b may be applied. An ordinary ban always may. A trial ban may
-// only if the previous trial is long enough ago, and it is then recorded.
+// admitsBan reports whether the ban b may be applied. An ordinary ban always may. A trial ban,
+// which only serves to get a new address with which to test the site, may be applied only if the
+// previous trial is long enough ago. admitsBan then records the trial.
 func (ro *roster) admitsBan(b GatewayBan, group fleet.Group, now time.Time) bool {
 	switch {
 	case b.Trial:
 		return ro.trials.admit(trialKey{group: group}, gatewayapi.TrialInterval, now)
 	case b.TrialAfter > 0:
-		// The interval is shortened by a tenth, because the report of the gateway's own last trial
-		// may have been delayed.
+		// Accept a trial ban a tenth of the interval early, because the report of the same
+		// gateway's previous trial may have reached the ledger late.
 		interval := min(b.TrialAfter, longestTrialInterval) * 9 / 10
 		return ro.trials.admit(trialKey{group, ro.o.Sites().Find(b.Proxy.Namespace, b.Host).Key}, interval, now)
 	}

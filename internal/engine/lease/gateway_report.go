@@ -18,7 +18,8 @@ type GatewayReport struct {
 	// Version is the version of the last Changes that the gateway had applied before it counted the
 	// connections in Open.
 	Version uint64
-	// Uncounted says that Open and Unleased are left out. The earlier counts then still apply.
+	// Uncounted says that the report leaves out the connection counts Open and Unleased. The counts
+	// of the gateway's earlier report then still apply.
 	Uncounted bool
 	// Open counts the gateway's open connections by the proxy's fleet.LeaseKey.ID.
 	Open map[string]int
@@ -35,8 +36,8 @@ type GatewayReport struct {
 	// Bans are the bans that the gateway has found. They are applied like clients' reports, but
 	// ReportGateway does not wait until they are stored.
 	Bans []GatewayBan
-	// Shared says that the installation has other principals. It affects Bans as Report.Shared
-	// affects a report.
+	// Shared says that the installation has other principals. At the limit on cooldowns, a ban in
+	// Bans then ends another cooldown early, instead of widening its own cooldown to every target.
 	Shared bool
 	// Lifted are earlier bans whose exits work again. They are applied before Bans, so that an exit
 	// which is in both lists stays banned.
@@ -46,8 +47,8 @@ type GatewayReport struct {
 	// Blocked lists the groups of proxies that a site refuses. It replaces the gateway's previous
 	// list, unless the report is Uncounted.
 	Blocked []Block
-	// MovedUp counts the connections that use a higher tier. It replaces the gateway's previous
-	// counts, unless the report is Uncounted.
+	// MovedUp counts the connections that use a more expensive tier although a cheaper one might
+	// serve them. It replaces the gateway's previous counts, unless the report is Uncounted.
 	MovedUp []MovedUp
 	// Waiting counts the requests that wait inside the gateway. It replaces the gateway's previous
 	// counts, unless the report is Uncounted.
@@ -141,7 +142,7 @@ func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now
 			}
 		}
 
-		if r.retired { // the gateway may not know that yet, and may ask for the session's whole time
+		if r.retired { // the gateway may not know yet that the lease is retired, and ask for too long
 			ttl = min(ttl, gatewayapi.CappedValidity)
 		}
 		t.setTTL(r, ttl, now)

@@ -28,8 +28,9 @@ type granter struct {
 	journal  *journal
 }
 
-// claim is a request for a lease, together with the targets that follow from the request and from
-// its session. Its Bars include the restrictions on cost that the Sites of these targets impose.
+// claim is a request for a lease, together with the target hosts that follow from the request and
+// from its session. Its Bars, which exclude proxies because of what they cost, include those that
+// the Site objects of these hosts impose.
 type claim struct {
 	Request
 	// target is the target for which a newly picked proxy must be usable. The proxy that a session
@@ -73,8 +74,8 @@ func (g *granter) claimOf(req Request, now time.Time) claim {
 	return c
 }
 
-// withSiteBars returns bars plus the restrictions on cost that the Sites of target impose. It does
-// not modify bars.
+// withSiteBars returns bars, which exclude proxies because of what they cost, plus those that the
+// Site objects of target impose. It does not modify bars.
 func withSiteBars(bars policy.Bars, sites *site.Index, target policy.Target) policy.Bars {
 	bars = append(slices.Clip(bars), sites.Bars(target.Host)...)
 	return append(bars, sites.Bars(target.Site)...)
@@ -114,8 +115,8 @@ func (g *granter) grantBest(c *claim, now time.Time) outcome {
 		best, refusal := g.pick(c, now)
 		if best == nil {
 			err = g.noMatch(c, refusal, now)
-			// A refusal must describe a single instant, so pick again if the fleet has changed
-			// since the roster last applied its changes.
+			// The counts in a refusal must all be true at a single instant, so pick again if the
+			// fleet has changed since the roster (the ledger's copy of the fleet) was last updated.
 			if !g.roster.follow(now) {
 				break
 			}
@@ -168,7 +169,8 @@ func (g *granter) pickAmong(q picker.Query, c *claim, now time.Time) (*seat, pic
 }
 
 // pickExcept picks among the proxies that match q and are not in avoid. For a gateway's request, it
-// prefers a proxy without a cap within a tier, as the gateway itself does.
+// prefers a proxy without a cap on its leases to a capped proxy of the same cost tier, as the
+// gateway itself does.
 func (g *granter) pickExcept(
 	q picker.Query, c *claim, avoid []types.NamespacedName, now time.Time,
 ) (*seat, picker.Refusal) {
@@ -227,8 +229,8 @@ func (g *granter) barred(c *claim, refusal picker.Refusal, now time.Time) bool {
 	return best != nil || refusal.Considered == 0 && (without.Considered > 0 || g.demand.expects(q.Class))
 }
 
-// grantOn grants a lease on exactly the instance that s stands for. decided is false if that
-// instance has changed or is not free.
+// grantOn grants a lease on exactly the proxy instance that s records. decided is false, and the
+// request is neither granted nor refused, if that instance has changed or is not free.
 func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided bool) {
 	if fresh := g.o.Fleet.Get(s.proxy.Key); fresh != s.proxy {
 		g.roster.applyChange(s.proxy.Key, fresh, now)
@@ -257,8 +259,8 @@ func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided 
 	return outcome{lease: r.lease(s.proxy)}, true
 }
 
-// countMove counts the new lease r as demand for a pool of a lower tier for as long as r lives, if
-// such a pool could have served it. m describes the request and the tier that r is on.
+// countMove counts the new lease r as demand for a pool of a cheaper tier for as long as r lives,
+// if such a pool could have served it. m describes the request and the tier that r is on.
 func (g *granter) countMove(r *record, m *move, now time.Time) {
 	if g.demand.noteMove(m, now) {
 		m.className = g.roster.picker.ClassName(m.class)

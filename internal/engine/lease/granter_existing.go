@@ -30,8 +30,8 @@ func (g *granter) existing(c *claim, now time.Time) (_ outcome, decided bool) {
 		return outcome{lease: r.lease(p)}, true
 	}
 
-	// If the lease's proxy was replaced during this call, the idempotency key is free again, as it
-	// would be if the proxy had been replaced just before the call.
+	// If the proxy of the idempotency key's lease was replaced during this call, the request gets a
+	// new lease, as it would if the proxy had been replaced just before the call.
 	if p = g.o.Fleet.Get(first.proxy); p == nil || p.LeaseKey() != first.account.key {
 		g.roster.follow(now)
 		return outcome{}, false
@@ -57,8 +57,8 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 		return outcome{err: ErrSessionLost}, true
 	case !stays:
 		if live && !r.exitWorks(p, now) && p.Cap > 0 && r.account.held.Len() >= int(p.Cap) {
-			// The rotating proxy can give the session another exit, but it is at its cap, so the
-			// current lease must free its slot first.
+			// The session's exit no longer works. Its rotating proxy can give it another exit, but
+			// the proxy is at its cap, so the session's current lease must free its slot first.
 			g.leases.retire(r, finishConnections, now)
 		}
 		return outcome{}, false
@@ -120,8 +120,9 @@ func (g *granter) lostExit(name types.NamespacedName, e *VendorExit, now time.Ti
 	return s != nil && s.proxy.Rotating != nil && (e == nil || !e.Expires.After(now) || !s.proxy.Rotating.Has(e.Exit))
 }
 
-// moveSession puts a session on the proxy that a gateway has tested for it. The session takes over
-// the slot that the test's lease occupied, even if other requests wait for that slot.
+// moveSession puts a session on the proxy Session.MoveTo, which a gateway has tested for it under a
+// separate lease. The session takes over the slot of that lease, even if other requests wait for
+// the slot.
 func (g *granter) moveSession(c *claim, now time.Time) (_ outcome, decided bool) {
 	if c.Session.MoveTo.Name == "" {
 		return outcome{}, false
@@ -130,8 +131,8 @@ func (g *granter) moveSession(c *claim, now time.Time) (_ outcome, decided bool)
 	return g.grantNamed(c.Session.MoveTo, c, now)
 }
 
-// grantNamed grants a lease on the named proxy. decided is false if that proxy cannot serve the
-// request c.
+// grantNamed grants a lease on the named proxy. decided is false, and the request c is neither
+// granted nor refused, if that proxy cannot serve it.
 func (g *granter) grantNamed(name types.NamespacedName, c *claim, now time.Time) (_ outcome, decided bool) {
 	s := g.roster.seats[name]
 	if s == nil || !c.matches(s.proxy) || slices.Contains(c.Avoid, name) {

@@ -15,7 +15,8 @@ type holdings[T any] struct {
 	empty queue[T]
 }
 
-// newHoldings returns empty holdings. at and place mean the same as for newQueue.
+// newHoldings returns an empty set of per-principal queues. at returns the deadline of an item, and
+// place the field in which a queue keeps the item's position.
 func newHoldings[T any](at func(T) time.Time, place func(T) *int) holdings[T] {
 	return holdings[T]{byPrincipal: map[string]*queue[T]{}, empty: newQueue(at, place)}
 }

@@ -43,7 +43,7 @@ type journal struct {
 	dirty    changed
 	// version counts the changes to the ledger.
 	version uint64
-	// durable is the last version that the store has saved.
+	// durable is the highest value of the journal's change counter (version) that the store has saved.
 	durable uint64
 	// progress is closed and replaced when durable or state changes.
 	progress chan struct{}
@@ -51,7 +51,8 @@ type journal struct {
 	wake  chan struct{}
 	stats StoreStats
 
-	// ready holds the result of the serving method, for readers that do not hold the lock.
+	// ready holds the result of journal.serving, which says whether the ledger can serve requests,
+	// for readers that do not hold the lock.
 	ready    atomic.Bool
 	wasReady chan struct{}
 	// markReady closes wasReady. It can be called more than once.

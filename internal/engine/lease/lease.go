@@ -64,7 +64,8 @@ type Query struct {
 	// Target is the canonical name of the host that the lease is for, or empty if it is for no
 	// particular host. Cooldowns for the host's parent domains apply too.
 	Target string
-	// Prefer is PreferLatency when empty.
+	// Prefer says how to choose between proxies that hold equally many leases. Empty means
+	// PreferLatency.
 	Prefer Prefer
 	// Schemes are the proxy schemes that the client can use.
 	Schemes Schemes
@@ -96,7 +97,8 @@ type Request struct {
 	// request gets the lease that the first request got, for as long as that lease lives. Key can
 	// be empty.
 	Key string
-	// Body stands for the content of the request. A request that repeats Key must have the same Body.
+	// Body is a digest of the content of the request. A request that repeats the idempotency key
+	// (Key) must have the same Body.
 	Body [32]byte
 	// Session, if it has an ID, asks for the lease of that session. The idempotency key is then ignored.
 	Session Session
@@ -105,17 +107,19 @@ type Request struct {
 	Gateway string
 	// Avoid lists the proxies that must not be leased for this request.
 	Avoid []types.NamespacedName
-	// PassOver lists the proxies that a new lease gets only if no other proxy of their tier is free.
+	// PassOver lists the proxies that a new lease gets only if no other proxy of their cost tier is
+	// free.
 	PassOver []types.NamespacedName
-	// Bars exclude proxies because of what they cost, even the proxy that the session is on. The
-	// ledger adds the bars of the target's Sites.
+	// Bars exclude proxies because of what they cost, even the proxy that the request's session is
+	// on. The ledger adds the exclusions that the Site objects of the target impose.
 	Bars policy.Bars
 	// PerRequest allows proxies that have a price per request. Only a gateway can count the
 	// requests through such a proxy.
 	PerRequest bool
 }
 
-// class extends Query.class with the request's own restrictions on which proxies match.
+// class returns which proxies match the request: those of Query.class, narrowed by the request's
+// own restrictions.
 func (r *Request) class() picker.Class {
 	class := r.Query.class()
 	class.ForSession = r.Session.ID != ""
@@ -144,8 +148,8 @@ type Session struct {
 	PreviousExit *VendorExit
 	// MoveTo is the proxy that the session should get if it has to move.
 	MoveTo types.NamespacedName
-	// Replaces is the ID of a lease that the gateway gives back in exchange for the session's lease
-	// on MoveTo.
+	// Replaces is the ID of a lease that the gateway releases, so that the session can take over
+	// its slot on the proxy MoveTo.
 	Replaces string
 }
 
@@ -159,7 +163,7 @@ type Lease struct {
 	Proxy *fleet.Proxy
 	// Exit is nil unless the lease has an exit of a rotating proxy.
 	Exit *VendorExit
-	// Live counts the leases held on Key, this one included.
+	// Live counts the leases held on the same proxy instance (Key), this one included.
 	Live int
 	// Target is the target of the request that got the lease.
 	Target string

@@ -15,7 +15,7 @@ import (
 type Ledger struct {
 	o     Options
 	epoch atomic.Pointer[string]
-	// writer is nil without a store.
+	// writer saves the ledger's changes to the store. It is nil if the ledger has no store.
 	writer *writer
 
 	mu sync.Mutex

@@ -17,43 +17,44 @@ import (
 // proxy matches, and not with the number of lines.
 type lines struct {
 	groups map[string]*group // keyed by the name of the class, without a target
-	// byPair indexes each group by one attribute of its selector. The groups without a selector are
-	// under the zero pair.
+	// byPair indexes each group of waiting requests by one attribute (key and value) of its
+	// selector. The groups without a selector are under the zero pair.
 	byPair map[pair]map[*group]struct{}
 }
 
-// pair is an attribute with its value.
+// pair is the key and the value of one proxy attribute.
 type pair struct{ key, value string }
 
-// group holds the queues of the waiting requests of one picker.Class, with one queue for each target.
+// group holds the queues of the waiting requests that accept the same proxies (one picker.Class),
+// with one queue for each target.
 type group struct {
 	name  string
 	class picker.Class
 	under pair
 	lines map[policy.Target]*line
-	// order sorts the group's lines by the arrival of their first request.
+	// order sorts the group's queues (lines) of waiting requests by the arrival of their first request.
 	order *btree.BTreeG[*line]
 }
 
 type line struct {
 	group  *group
 	target policy.Target
-	queue  list.List // of *waiter
+	queue  list.List // the elements are *waiter
 	// first is the arrival number of the request at the head of the queue.
 	first uint64
 }
 
-// degree is the degree of the B-trees that order the lines. Few of these trees have more than a
-// handful of lines.
+// degree is the degree of the B-trees that order the queues (lines) of waiting requests. Few of
+// these trees have more than a handful of queues.
 const degree = 8
 
 func newLines() lines {
 	return lines{groups: map[string]*group{}, byPair: map[pair]map[*group]struct{}{}}
 }
 
-// push puts the waiting request w at the end of its line. name is the name of the request's class,
-// without a target. proxies returns how many proxies have an attribute; it is needed because a
-// group is best indexed by its rarest attribute.
+// push puts the waiting request w at the end of its queue (line). name identifies the class of
+// proxies that w accepts, without a target. proxies returns how many proxies have an attribute. It
+// is needed because the queues of a class are best indexed by the rarest attribute of its selector.
 func (ls *lines) push(w *waiter, name string, proxies func(map[string]string) int) {
 	g := ls.groups[name]
 	if g == nil {

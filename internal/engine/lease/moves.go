@@ -9,37 +9,38 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
 )
 
-// maxMoves limits the entries of a moveTable, which counts leases on a higher tier by kind, because
-// each Observe examines all entries. A further kind of lease displaces a kind that has a single
-// lease, and that lease then no longer counts as demand for a lower tier.
+// maxMoves limits the entries of a moveTable, because each Ledger.Observe examines all of them. An
+// entry counts the leases of one class of proxies and one target that went to a more expensive
+// tier. At the limit, a new entry displaces one that has a single lease, and that lease then no
+// longer counts as demand for a cheaper tier.
 const maxMoves = 1024
 
-// MovedUp counts a gateway's connections without a lease that use a proxy of a higher tier,
-// although a lower tier might serve them.
+// MovedUp counts a gateway's connections without a lease that use a proxy of a higher, more
+// expensive tier, although a lower tier might serve them.
 type MovedUp struct {
 	Query
 	// Tier is the tier of the proxies that the connections use.
 	Tier  policy.Tier
 	Count int
-	// Bars exclude the proxies that spent Budgets cover, so that the connections are no demand for
-	// those proxies.
+	// Bars exclude the proxies whose Budget is used up, so that these connections do not count as
+	// demand for more such proxies.
 	Bars policy.Bars
 }
 
-// need is a number of requests that want the same proxies for the same target.
+// need counts the requests that accept the same class of proxies and are for the same target.
 type need struct {
 	class  picker.Class
 	target policy.Target
 	count  int
 }
 
-// move is a number of like requests that are being served by proxies of the given tier. They count
-// as demand for the pools of lower tiers.
+// move counts similar requests that are being served by proxies of the given cost tier. They count
+// as demand for the pools of cheaper tiers.
 type move struct {
 	need
 	tier policy.Tier
-	// className is the picker's name for the requests' class. It is empty for a move that a gateway
-	// has reported.
+	// className is the Picker.ClassName of the class of proxies that the requests accept. It is
+	// empty if a gateway has reported the requests.
 	className string
 }
 
@@ -51,12 +52,12 @@ type moveKey struct {
 
 func (m *move) key() moveKey { return moveKey{m.className, m.target, m.tier} }
 
-// moveTable counts the live leases that are on a higher tier than a pool that could have served
-// them. It is not saved in the store, so leases from before a restart do not count.
+// moveTable counts the live leases that are on a more expensive tier than a pool that could have
+// served them. It is not saved in the store, so leases from before a restart do not count.
 type moveTable map[moveKey]*move
 
-// add counts one more lease of the same kind as m. It returns the value to pass to remove when that
-// lease ends, which is nil if the table is full.
+// add counts one more lease with the same class of proxies, target and tier as m. It returns the
+// value to pass to remove when that lease ends, which is nil if the table is full.
 func (t moveTable) add(m *move) *move {
 	counted := t[m.key()]
 	if counted == nil {
@@ -71,8 +72,8 @@ func (t moveTable) add(m *move) *move {
 	return counted
 }
 
-// dropSingle drops an entry that counts only a single lease, and reports whether there was such an
-// entry.
+// dropSingle makes room in the table by dropping an entry that counts only a single lease. It
+// reports whether there was such an entry.
 func (t moveTable) dropSingle() bool {
 	for key, m := range t {
 		if m.count == 1 {
@@ -83,7 +84,8 @@ func (t moveTable) dropSingle() bool {
 	return false
 }
 
-// remove counts one lease less in the entry m, which add has returned. m can be nil.
+// remove takes one ended lease off the count in the entry m, which add has returned for that lease.
+// m can be nil.
 func (t moveTable) remove(m *move) {
 	if m == nil {
 		return
@@ -94,7 +96,8 @@ func (t moveTable) remove(m *move) {
 	}
 }
 
-// movesOf converts the connections that a gateway has reported as using a higher tier.
+// movesOf converts a gateway's reported connections on a more expensive tier into the form in which
+// they count as demand for pools.
 func movesOf(reported []MovedUp, sites *site.Index) []move {
 	moves := make([]move, len(reported))
 	for i, r := range reported {

@@ -30,9 +30,9 @@ const (
 
 // Options configure a Ledger. A limit that is left at zero gets its default.
 type Options struct {
-	// Fleet is required.
+	// Fleet holds the proxies that the ledger leases. It is required.
 	Fleet *fleet.Store
-	// Clock is required.
+	// Clock is the ledger's source of time. It is required.
 	Clock clock.WithTicker
 	// Seed makes the exit IDs of rotating proxies reproducible, for a simulation. If it is 0, the
 	// IDs are random.
@@ -54,9 +54,9 @@ type Options struct {
 	// Ledger.Report says what happens beyond the limit.
 	MaxCooldowns int
 	// MaxWaiting limits the number of requests that wait at the same time. At the limit, a new
-	// request displaces the newest waiting request of the principal that has the most, unless that
-	// is its own principal. The displaced request, or otherwise the new request, is refused as if
-	// it had not asked to wait.
+	// request displaces the newest waiting request of the principal that has the most, if that
+	// principal has at least two more than the new request's principal. The displaced request, or
+	// otherwise the new request, is refused as if it had not asked to wait.
 	MaxWaiting int
 	// StartupHold is how long proxies with a cap are not leased once this ledger may first grant,
 	// because leases that the previous ledger granted may still be held on them. 0 means no hold.
@@ -69,7 +69,8 @@ type Options struct {
 	MayGrant func() bool
 	// InTerm says whether it is certain that no other ledger grants leases. Nil means always. While
 	// it is false, the store is not loaded, and proxies with a cap are not leased if SharedStore or
-	// StartupHold is set. It is called under the same conditions as MayGrant.
+	// StartupHold is set. Like MayGrant, it may be called with the ledger's lock held, and must
+	// neither block nor call the ledger.
 	InTerm func() bool
 	// SharedStore says that another replica can load Store while this one is still running.
 	SharedStore bool

@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// maxNeedsChecked limits how many groups of like requests are compared with every member of a pool
-// while the ledger's lock is held.
+// maxNeedsChecked limits for how many groups of similar requests Ledger.Observe checks whether each
+// member of a pool could serve them, because the ledger's lock is held meanwhile.
 const maxNeedsChecked = 16
 
 // Use describes the load and the bans of one member of a pool.
@@ -24,7 +24,7 @@ type Use struct {
 	// reported on another proxy. It is zero if there is no such ban.
 	ExitBannedSince time.Time
 	// Unusable says that a cooldown or the member's attributes keep it from serving requests that
-	// wait or that went to a higher tier.
+	// wait or that went to a more expensive tier.
 	Unusable bool
 	// Awaited says that requests wait, in the ledger or in a gateway, for a target that has banned
 	// the member. It is false if Bans is 0.

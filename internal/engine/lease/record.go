@@ -39,11 +39,13 @@ type record struct {
 	credentials *provider.Credentials
 	// key is the request's idempotency key, if the request had one.
 	key keyName
-	// body is the Request.Body that a request which repeats the key must have.
+	// body is the digest of the request that got the lease (Request.Body). A request that repeats
+	// the idempotency key must have the same digest.
 	body [32]byte
 	// session is the session whose current lease this is, or nil.
 	session *session
-	// moved is set if the lease counts as demand for a pool of a lower tier.
+	// moved is set if the lease is on an expensive tier and counts as demand for a pool of a
+	// cheaper tier. It is the lease's entry in the moveTable.
 	moved *move
 	// gateways lists the gateways that may have connections under the lease.
 	gateways []string
@@ -56,11 +58,12 @@ type record struct {
 	retired bool
 	// sent says that the lease has been included in a write, so the store may have it.
 	sent bool
-	// version is the journal version of the lease's last change.
+	// version is the value of the journal's change counter at the lease's last change. The store
+	// has that change once it has saved this version.
 	version uint64
 	// inLive is the record's position in the queue of all live leases.
 	inLive int
-	// inAccount is the record's position in the queue of its account's leases.
+	// inAccount is the lease's position in the queue of the live leases on its proxy (account.held).
 	inAccount int
 }
 

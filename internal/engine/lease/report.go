@@ -97,7 +97,7 @@ func (t *leaseTable) subjectOf(id, principal string, now time.Time) (subject, er
 	return subject{}, ErrUnknownLease
 }
 
-// report applies r to the subject that find returns. It calls find with l.mu held.
+// report applies r to the proxy and the lease that find returns. It calls find with l.mu held.
 func (l *Ledger) report(ctx context.Context, r Report, find func(now time.Time) (subject, error)) error {
 	if !r.Result.Valid() {
 		return ErrResult

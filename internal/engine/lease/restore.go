@@ -19,8 +19,8 @@ import (
 type restorer struct {
 	ledger *Ledger
 	cipher exitCipher
-	// departed holds accounts for the ended leases of proxies that have left the fleet. A late
-	// report on such a lease affects only the proxy's exits.
+	// departed holds placeholder accounts for the restored ended leases whose proxies have left the
+	// fleet. A late report on such a lease affects only the proxy's exits.
 	departed map[fleet.LeaseKey]*account
 	// inferred marks the sessions that are known only from a lease that has expired. A session's
 	// own stored entry is more recent, and so replaces an inferred session.
@@ -76,9 +76,9 @@ func decode[T any](steps []func(time.Time), e store.Entry, apply func(*T, time.T
 	return append(steps, func(now time.Time) { apply(v, now) }), nil
 }
 
-// accountOf returns the account of a stored proxy. This replica's fleet may lag behind the previous
-// leader's, so the account of an unknown proxy is kept for the cooldown window in case the proxy
-// appears.
+// accountOf returns the account (the leases, cooldowns and bans) of a proxy that a stored entry
+// names. This replica's fleet may lag behind the previous leader's, so the account of an unknown
+// proxy is kept for the cooldown window in case the proxy appears.
 func (r *restorer) accountOf(p storedProxy, now time.Time) *account {
 	return r.ledger.roster.accountOrStray(p.key(), now)
 }
@@ -100,8 +100,9 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 	}
 
 	live, key := v.Ended == "" && rec.expires.After(now), v.Proxy.key()
-	// Only a live lease is checked against the ended leases. That search is slow when there are
-	// many, and remembering an ended lease twice does no harm.
+	// A stored lease that looks live is skipped if this ledger has already ended it. A stored lease
+	// that has ended is not looked up: the search is slow when there are many ended leases, and
+	// remembering one twice does no harm.
 	if live {
 		if ended, _ := l.leases.ended.find(id, v.Principal, now); ended != nil {
 			return
@@ -169,8 +170,8 @@ func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
 	if v.Session != "" {
 		name := sessionName(v.Principal, v.Session)
 		other := l.sessions.byName[name]
-		// If a session has two live leases, the newer becomes its lease. The older lease only keeps
-		// its slot until it expires.
+		// If the store has two live leases of one session, the newer becomes the session's lease.
+		// The older lease only keeps its slot on the proxy until it expires.
 		if other == nil || other.lease == nil || other.lease.start.Before(rec.start) {
 			l.sessions.bind(rec, name, v.Selector)
 		}

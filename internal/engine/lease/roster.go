@@ -21,7 +21,7 @@ type roster struct {
 	feeds     *feedSet
 	waiters   *waiters
 	journal   *journal
-	// onDrop must end the leases of an account that is about to be forgotten.
+	// onDrop is called before a proxy's account is forgotten, and must end the leases on that proxy.
 	onDrop func(a *account, now time.Time)
 
 	// seats holds the record of each proxy by the proxy's name.
@@ -31,7 +31,8 @@ type roster struct {
 	picker   *picker.Picker[*seat]
 	exits    exitTable
 	accounts map[fleet.LeaseKey]*account
-	// strays are the accounts whose key the fleet does not hold.
+	// strays are the accounts of the proxy instances that are not in the fleet, ordered by when
+	// they are dropped.
 	strays queue[*account]
 	hold   hold
 	blocks blockTable
@@ -70,8 +71,8 @@ func (ro *roster) follow(now time.Time) bool {
 	return true
 }
 
-// applyChange updates the roster to have the proxy p under name, or no proxy if p is nil. If a
-// lease key thereby leaves the fleet, its account is dropped.
+// applyChange updates the roster to have the proxy p under name, or no proxy if p is nil. If an instance
+// or endpoint thereby leaves the fleet, its leases and cooldowns (its account) are dropped.
 func (ro *roster) applyChange(name types.NamespacedName, p *fleet.Proxy, now time.Time) {
 	s := ro.seats[name]
 	if s != nil && s.proxy == p {

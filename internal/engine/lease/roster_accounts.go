@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// account returns the account of key, and creates it if necessary.
+// account returns the record of the leases, cooldowns and bans of the proxy instance key, and
+// creates it if necessary.
 func (ro *roster) account(key fleet.LeaseKey) *account {
 	a := ro.accounts[key]
 	if a == nil {
@@ -19,8 +20,8 @@ func (ro *roster) account(key fleet.LeaseKey) *account {
 	return a
 }
 
-// accountOrStray is like account, but for a key that the fleet may not hold. The account of such a
-// key is kept for the cooldown window.
+// accountOrStray returns the account of key, and creates it if necessary, even if key's proxy
+// instance is not in the fleet. The account of such an instance is kept for the cooldown window.
 func (ro *roster) accountOrStray(key fleet.LeaseKey, now time.Time) *account {
 	a := ro.account(key)
 	if a.seat() != nil {
@@ -45,7 +46,8 @@ func (ro *roster) expireStrays(now time.Time) {
 	}
 }
 
-// drop ends the leases and cooldowns of the account a, and forgets the account.
+// drop ends the leases and cooldowns of one proxy instance, which the account a holds, and forgets
+// the account.
 func (ro *roster) drop(a *account, now time.Time) {
 	ro.onDrop(a, now)
 	ro.clearCooldowns(&a.cooldowns, anyTarget, now)
@@ -79,7 +81,7 @@ func (ro *roster) withdraw(key fleet.LeaseKey, now time.Time) *account {
 	return a
 }
 
-// readmit undoes withdraw.
+// readmit allows leases on key again after withdraw has stopped them.
 func (ro *roster) readmit(key fleet.LeaseKey, now time.Time) {
 	a := ro.accounts[key]
 	if a == nil {

@@ -46,8 +46,8 @@ func (ro *roster) applyReport(r Report, about subject, now time.Time) *Cooldown 
 	return &Cooldown{Proxy: s.proxy.Key, Principal: r.Principal, Result: r.Result, Target: target, Until: until}
 }
 
-// coolAccount starts a cooldown for the exits of the account a, and for the account itself unless
-// it has been dropped.
+// coolAccount starts a cooldown for the exits of the proxy whose account is a. It also starts one
+// for the proxy itself, unless the ledger has already dropped the account.
 func (ro *roster) coolAccount(a *account, req cooldownRequest, now time.Time) {
 	for _, key := range a.exits {
 		if key != (fleet.ExitKey{}) {

@@ -14,8 +14,8 @@ import (
 // by one. If there are more, the picker may build a separate ranking for that target.
 const maxSkipped = 64
 
-// maxSkippedSets is how many sets of cooldowns maxSkipped reports can fill. Each report puts one
-// account and up to two exits into cooldown.
+// maxSkippedSets is the maxSkipped limit on proxies, converted to sets of cooldowns. A report on
+// one proxy starts cooldowns in up to three sets: the proxy's own, and those of two exits.
 const maxSkippedSets = 3 * maxSkipped
 
 // newPicker returns an empty picker for the roster's proxies.

@@ -18,8 +18,8 @@ type seat struct {
 	gone  bool
 	proxy *fleet.Proxy
 	key   fleet.LeaseKey
-	// offered says that the fleet does not withhold the proxy. It is computed once for each
-	// snapshot of the proxy.
+	// offered says that the fleet makes the proxy available for leases, which it does not if the proxy
+	// is unhealthy or draining, for example. It is computed once for each snapshot of the proxy.
 	offered bool
 	// account holds the proxy's leases, cooldowns and bans. It is nil while the ledger keeps none
 	// of these for the proxy.

@@ -21,7 +21,8 @@ type session struct {
 	lastID string
 	// proxy is the proxy of the lease lastID. It can be unknown after a restart.
 	proxy types.NamespacedName
-	// before is the session's lease before the lease lastID. It can be unknown after a restart.
+	// before is the session's previous lease, the one before its current or last lease (lastID). It
+	// can be unknown after a restart.
 	before stay
 	// exit identifies the exit of the lease lastID. After a restart, it is empty for a session that
 	// has no live lease.
@@ -32,12 +33,14 @@ type session struct {
 	// lostUntil is set if the session's proxy has gone. It is the time at which the session's lease
 	// would have expired.
 	lostUntil time.Time
-	// left is the proxy that the session had when it was ended on request.
+	// left is the proxy that the session had when it was ended explicitly, as by EndSession.
 	left   types.NamespacedName
 	forget time.Time
-	// place is the session's position in the queue of all dormant sessions.
+	// place is the session's position in the queue of all dormant sessions, which are those whose
+	// lease has ended.
 	place int
-	// amongOwn is the session's position in the queue of its principal's dormant sessions.
+	// amongOwn is the session's position in the queue of its principal's dormant sessions, which
+	// are those whose lease has ended.
 	amongOwn int
 }
 
@@ -94,8 +97,8 @@ func (t *sessionTable) hasLease(name keyName) bool {
 	return s != nil && s.lease != nil
 }
 
-// leftProxy reports whether the named session was ended on request, and returns the proxy that the
-// session had then.
+// leftProxy reports whether the named session was ended explicitly, as by EndSession, and returns
+// the proxy that the session had then.
 func (t *sessionTable) leftProxy(name keyName) (_ types.NamespacedName, ended bool) {
 	if s := t.byName[name]; s != nil {
 		return s.left, s.left.Name != ""
@@ -142,7 +145,8 @@ func (t *sessionTable) bind(r *record, name keyName, selector [16]byte) (previou
 	return previous
 }
 
-// unbind detaches the ending lease r from its session, if it has one. The session becomes dormant.
+// unbind detaches the ending lease r from its session, if it has one. The session becomes dormant:
+// it has no lease, but is remembered for a while.
 func (t *sessionTable) unbind(r *record, how ending, at time.Time) {
 	s := r.session
 	if s == nil {

@@ -15,7 +15,7 @@ type Stats struct {
 	Ended     Ended
 	// Reports counts the reports by result. Reports about an unknown lease are not counted.
 	Reports map[Result]uint64
-	// Store is nil without a store.
+	// Store holds the statistics of the lease store. It is nil if the ledger has no store.
 	Store *StoreStats
 }
 
@@ -28,8 +28,8 @@ type Standings struct {
 	AtCapacity int
 	// Cooling counts the proxies that are in cooldown for every target.
 	Cooling int
-	// Unoffered counts the proxies that are withheld from all requests, withdrawn, or under the
-	// startup hold.
+	// Unoffered counts the proxies that no request can get: those that the fleet withholds, those
+	// that Ledger.Withdraw has withdrawn, and capped proxies during Options.StartupHold.
 	Unoffered int
 }
 

@@ -138,7 +138,8 @@ type storedBan struct {
 	At     int64  `json:"at"`
 }
 
-// storedHold is a startup hold that is still running.
+// storedHold is the stored form of a startup hold that is still running: the time after a start
+// during which capped proxies are not leased.
 type storedHold struct {
 	Until int64 `json:"until"`
 }

@@ -29,8 +29,8 @@ func (l *Ledger) keepTime(ctx context.Context) {
 	timer := l.o.Clock.NewTimer(sweepInterval)
 	defer timer.Stop()
 
-	// This loop needs its own watcher of the fleet. The notifications of the roster's watcher must
-	// be left for the operations, which read them at the moment they begin.
+	// This loop needs its own watcher of the fleet. The roster has a watcher too, but its notifications
+	// must be left for the ledger's operations, each of which reads them when it begins.
 	watcher := l.o.Fleet.Watch()
 	defer l.o.Fleet.Stop(watcher)
 
@@ -83,5 +83,6 @@ func (l *Ledger) sweep() time.Duration {
 	return next.Sub(now)
 }
 
-// NeedLeaderElection lets the manager run the sweep on every replica.
+// NeedLeaderElection is false, so that the manager runs Start, which expires leases and cooldowns,
+// on every replica.
 func (l *Ledger) NeedLeaderElection() bool { return false }

@@ -13,14 +13,15 @@ import (
 // tombstoneTable remembers ended leases, so that reports on them can still arrive late. The
 // ledger's mutex guards it.
 type tombstoneTable struct {
-	// most limits count. Beyond it, the oldest generation of the principal with the most ended
-	// leases is dropped early.
+	// most limits how many ended leases are remembered. At the limit, the principal with the most
+	// ended leases loses its oldest batch (generation) of them early.
 	most int
 	// count is the number of ended leases that are remembered.
 	count int
 	// base is the time from which the durations in the table are counted.
 	base time.Time
-	// nextExpiry is the earliest time, counted from base, at which a generation can be dropped.
+	// nextExpiry is the earliest time, counted from base, at which a batch (generation) of ended
+	// leases can be dropped.
 	nextExpiry  time.Duration
 	byPrincipal map[string]*tombstones
 }
@@ -38,32 +39,33 @@ type tombstones struct {
 	// generations holds the batches of ended leases, with the oldest first.
 	generations []generation
 	count       int
-	// endRecords maps each endRecord in the newest generation to its index in that generation's
-	// endRecords.
+	// endRecords maps each endRecord in the newest batch (generation) of ended leases to its index
+	// in that batch's endRecords, so that leases with equal records share one.
 	endRecords map[endRecord]uint16
 }
 
-// generationSize is the maximum number of ended leases in one generation. It fills a map of 4,096
-// slots as far as possible without making it grow. A million ended leases are then 300 generations,
-// and looking for an unknown ID in all of them takes some microseconds.
+// generationSize is the maximum number of ended leases in one generation, a batch that is forgotten as a
+// whole. It fills a map of 4,096 slots as far as possible without making it grow. A million ended leases
+// are then 300 generations, and looking for an unknown ID in all of them takes some microseconds.
 const generationSize = 3300
 
-// firstGenerationSize is the size of a principal's first generation of ended leases. It is small,
-// so that a principal with few leases uses little memory.
+// firstGenerationSize is the size of a principal's first batch (generation) of remembered ended
+// leases. It is small, so that a principal with few leases uses little memory.
 const firstGenerationSize = 64
 
 type generation struct {
 	byID       map[digest]tombstone
 	endRecords []endRecord
-	// forgets has the time at which each ended lease of the generation is forgotten, counted from
-	// tombstoneTable.base.
+	// forgets has, for each ended lease in this generation (a batch of ended leases), the time at
+	// which the lease is forgotten, counted from tombstoneTable.base.
 	forgets []time.Duration
-	// forget is the latest time in forgets.
+	// forget is the time at which the last ended lease of this batch is forgotten, which is the
+	// latest time in forgets.
 	forget time.Duration
 }
 
-// digest is a fixed-size hash of a lease's ID. The ID that is looked up may be any string that a
-// client has made up.
+// digest is a fixed-size hash of a lease's ID. Its size is fixed because the ID that is looked up
+// may be any string that a client has made up.
 type digest [16]byte
 
 func digestOf(id string) digest {
@@ -71,8 +73,8 @@ func digestOf(id string) digest {
 	return digest(sum[:])
 }
 
-// tombstone is the compact record of one ended lease. Its fields are indices into its generation's
-// endRecords and forgets.
+// tombstone is the compact record of one ended lease. Its fields are indices into the slices
+// endRecords and forgets of the batch (generation) that holds it.
 type tombstone struct{ endRecord, forget uint16 }
 
 // endRecord holds what several ended leases of one proxy have in common: the account, the target
@@ -100,8 +102,8 @@ func (t *tombstoneTable) add(r *record, how ending, until time.Time) {
 		t.byPrincipal[r.principal] = own
 	}
 
-	// Generations are dropped whole, so a single generation must never be a large part of all ended
-	// leases.
+	// Ended leases are forgotten one whole batch (generation) at a time, so a single batch must
+	// never be a large part of all ended leases.
 	size := min(generationSize, max(1, t.most/16), max(firstGenerationSize, 8*own.count))
 	forget := until.Sub(t.base)
 	own.add(r, how, forget, size)
@@ -109,8 +111,8 @@ func (t *tombstoneTable) add(r *record, how ending, until time.Time) {
 	t.nextExpiry = min(t.nextExpiry, forget)
 }
 
-// add puts the ended lease r into the newest generation. If that is full, it starts a new
-// generation of the given size.
+// add puts the ended lease r into the newest batch (generation) of ended leases. If that batch is
+// full, it starts a new one of the given size.
 func (t *tombstones) add(r *record, how ending, forget time.Duration, size int) {
 	if n := len(t.generations); n == 0 || len(t.generations[n-1].forgets) == cap(t.generations[n-1].forgets) {
 		t.generations = append(t.generations, generation{
@@ -135,8 +137,8 @@ func (t *tombstones) add(r *record, how ending, forget time.Duration, size int) 
 	t.count++
 }
 
-// find returns the account, the target and the ending of principal's ended lease id. The account is
-// nil if the lease is not remembered.
+// find looks up principal's ended lease id. It returns the account of the lease's proxy, the
+// lease's target and how the lease ended. The account is nil if the lease is not remembered.
 func (t *tombstoneTable) find(id, principal string, now time.Time) (*account, endDetails) {
 	own := t.byPrincipal[principal]
 	if own == nil {
@@ -153,7 +155,8 @@ func (t *tombstoneTable) find(id, principal string, now time.Time) (*account, en
 	return nil, endDetails{}
 }
 
-// expire drops the generations in which every ended lease has been remembered for long enough.
+// expire drops the batches (generations) of ended leases in which every lease has been remembered
+// for long enough.
 func (t *tombstoneTable) expire(now time.Time) {
 	elapsed := now.Sub(t.base)
 	if elapsed < t.nextExpiry {

@@ -16,11 +16,11 @@ type Unban struct {
 	Target string
 }
 
-// ClearCooldowns ends the cooldowns of the proxy key and of its exits, for target and the other
-// hosts of target's Site. If target is empty, it ends all of their cooldowns. Naming a target does
-// not end a cooldown that applies to every target. Other proxies keep the cooldowns that were
-// reported on them. Gateways are told even if there is no cooldown, because they may have stopped
-// using the exit or found its group blocked.
+// ClearCooldowns ends the cooldowns of the proxy key and of its exits, for target and the other hosts of
+// target's Site. If target is empty, it ends all of their cooldowns. Naming a target does not end a
+// cooldown that applies to every target. Other proxies keep the cooldowns that were reported on them.
+// Gateways are told even if there is no cooldown, because they may have stopped using the exit or found
+// that the site blocks the proxy's whole group.
 //
 // Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) ClearCooldowns(ctx context.Context, key fleet.LeaseKey, target string) error {

@@ -14,7 +14,8 @@ import (
 // not modified once it is shared.
 type VendorExit struct {
 	rotating.Exit
-	// Expires is when the vendor may assign another address to the exit's ID.
+	// Expires is when the vendor of the rotating proxy may assign another address to the ID that
+	// selects this exit.
 	Expires time.Time
 }
 
@@ -26,7 +27,8 @@ type SpentExit struct {
 	Proxy     types.NamespacedName
 	Principal string
 	Target    string
-	// Banned asks to close open connections at once, and not only between two requests.
+	// Banned says that a site has banned the exit. Gateways then close its open connections at
+	// once, and not only between two requests.
 	Banned bool
 }
 
@@ -95,8 +97,9 @@ func (t *leaseTable) reportExit(r Report, about subject) {
 	}
 }
 
-// spend marks the named exit as unusable, so that the session which has it moves with its next
-// request. The lease itself stays live, so that a strict session fails instead of starting again.
+// spend marks the rotating proxy's exit that e names as unusable, so that the session which has it
+// moves with its next request. The session's lease stays live, so that a strict session, which must
+// not move, fails instead of starting again.
 func (t *leaseTable) spend(e SpentExit) {
 	if r := t.byExit[e.Name]; r != nil && r.principal == e.Principal {
 		r.spent = true

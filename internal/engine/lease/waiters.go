@@ -28,12 +28,13 @@ type waiters struct {
 	// free lists the proxies that have become free and have not been offered to the waiting
 	// requests yet.
 	free []*seat
-	// serveBatchSize is how many freed proxies takeFree returns at most. It is the package's
-	// constant, except in tests.
+	// serveBatchSize is how many freed proxies takeFree returns at most. It equals the constant of
+	// the same name, except in tests.
 	serveBatchSize int
 	// closed says that no further request may wait.
 	closed bool
-	// missed says that proxies may have become free while this ledger was not allowed to grant leases.
+	// missed says that proxies may have become free while this ledger was not allowed to grant
+	// leases, so the waiting requests have not been offered them.
 	missed bool
 	// wake tells Start that there are waiting requests to attend to.
 	wake chan struct{}
@@ -73,9 +74,9 @@ func (w *waiter) served() (_ outcome, served bool) {
 	}
 }
 
-// join puts a request at the end of its line. If the limit on waiting requests is reached, the
-// request displaces the newest request of the principal that has the most, provided that its own
-// principal would then still have fewer than that principal has now. Otherwise join returns nil.
+// join puts a request at the end of its queue. At the limit on waiting requests, the request
+// displaces the newest request of the principal that has the most, provided that this principal has
+// at least two more waiting requests than the new request's principal. Otherwise join returns nil.
 func (ws *waiters) join(c *claim, className string, proxies func(map[string]string) int) *waiter {
 	if ws.count >= ws.most && !ws.displace(c.Principal) {
 		return nil

@@ -89,7 +89,8 @@ func (w *writer) run(ctx context.Context) (err error) {
 	defer tick.Stop()
 
 	for stop := false; ; {
-		// The last write saves the releases, so that the next leader can reuse their slots at once.
+		// This also writes once more after ctx has ended. That write saves the last releases of
+		// leases, so that the next leader can reuse their slots at once.
 		if err := w.write(context.WithoutCancel(ctx)); err != nil || stop {
 			return err
 		}
@@ -117,7 +118,7 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 		}
 
 		pause = leadingPoll
-		if !w.leading() || !w.o.InTerm() { // a load would lock a successor out of the store
+		if !w.leading() || !w.o.InTerm() { // loading the store would lock out a newer leader
 			continue
 		}
 
@@ -184,13 +185,14 @@ func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
 	defer w.ledger.mu.Unlock()
 
 	j := w.ledger.journal
-	// A ledger that has served without the store has already shown clients its own epoch. It keeps
-	// that epoch and rewrites the store.
+	// A ledger that has served without the store has already shown clients its own epoch (see
+	// Ledger.Epoch). It keeps that epoch instead of the stored one, and writes its whole state to
+	// the store.
 	late := j.state == storeDown
 	w.rewrite, j.loaded = late || found.Epoch == "", true
 	if !w.rewrite {
 		w.ledger.epoch.Store(&found.Epoch)
-		w.ledger.roster.hold.begun = true // every lease is known, so no proxy has to be held back
+		w.ledger.roster.hold.begun = true // every lease is known, so skip the startup hold of capped proxies
 	}
 
 	switch {

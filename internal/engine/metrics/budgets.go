@@ -14,7 +14,7 @@ import (
 const maxBudgets = 500
 
 // RegisterBudgets registers with r a gauge of the share of each Budget that is spent. Only the
-// leader exports series, because only the leader's book is up to date.
+// leader exports series, because only the leader's record of spending (book) is up to date.
 func RegisterBudgets(r prometheus.Registerer, book *budget.Book, c clock.PassiveClock, leading func() bool) error {
 	s := &set{r: r}
 	s.add(budgets{

@@ -57,7 +57,8 @@ func (c *Collection) Orphans(provider string, found int) {
 }
 
 // BreakerHeld sets the gauge of a provider's orphaned instances whose deletion the circuit breaker
-// holds for approval. If held is 0, the series is removed.
+// holds for approval. digest identifies that set of instances for the approval. If held is 0, the
+// series is removed.
 func (c *Collection) BreakerHeld(provider string, held int, digest string) {
 	c.held.DeletePartialMatch(prometheus.Labels{"provider": provider})
 	if held > 0 {

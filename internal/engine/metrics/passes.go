@@ -25,8 +25,9 @@ func newPasses(s *set) *Passes {
 			"Instances that disappeared without the operator deleting them.", "provider"),
 	}
 
-	// The counters start at 0, so that rate() sees the first error. The labels are repeated here because
-	// epx does not link the reconciler, and a test compares them with the reconciler's labels.
+	// The counters start at 0, so that rate() sees the first error. The label values are repeated
+	// here because the epx command does not link the reconciler's package. A test compares them
+	// with the reconciler's values.
 	for _, result := range []string{"ok", "dropped", "error"} {
 		p.passes.WithLabelValues("external", result)
 	}
@@ -36,10 +37,10 @@ func newPasses(s *set) *Passes {
 // Pass counts one reconcile of a Proxy.
 func (p *Passes) Pass(seen, result string) { p.passes.WithLabelValues(seen, result).Inc() }
 
-// Failure counts one failure at a provider.
+// Failure counts one failure of a provider during the reconcile of a Proxy.
 func (p *Passes) Failure(provider, reason string) { p.failures.WithLabelValues(provider, reason).Inc() }
 
-// Replacement counts one instance that is replaced.
+// Replacement counts one replacement of a Proxy's instance, by provider and cause.
 func (p *Passes) Replacement(provider, cause string) {
 	p.replacements.WithLabelValues(provider, cause).Inc()
 }

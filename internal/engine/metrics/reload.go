@@ -49,7 +49,8 @@ func NewReloads(r prometheus.Registerer, start time.Time) (*Reloads, error) {
 	return m, nil
 }
 
-// Reloaded counts one reload.
+// Reloaded counts one reload of the providers file. refused is the number of providers whose new
+// configuration was rejected.
 func (m *Reloads) Reloaded(result string, refused int, at time.Time) {
 	m.total.WithLabelValues(result).Inc()
 	m.refused.Set(float64(refused))

@@ -20,14 +20,17 @@ const (
 	// activitySteps is how many steps an Activity keeps. The newest step is incomplete, so an
 	// Activity covers 24 to 32 seconds.
 	activitySteps = 4
-	// maxSiteCells limits the cells by site in one step. Beyond it, new hosts count as
-	// gatewayapi.Other. A busy site keeps its name, because it is among the first sites of every
-	// step. A cell takes about 500 bytes.
+	// maxSiteCells limits how many combinations of principal, host and proxy group an Activity
+	// counts separately in one interval (step). Beyond it, new hosts count as gatewayapi.Other. A
+	// busy site keeps its name, because it is among the first sites of every step. Each combination
+	// (cell) takes about 500 bytes.
 	maxSiteCells = 20_000
-	// maxExitCells limits the cells by exit in one step. Beyond it, new hosts count as gatewayapi.Other.
+	// maxExitCells limits how many combinations of principal, host and proxy an Activity counts
+	// separately in one interval (step). Beyond it, new hosts count as gatewayapi.Other.
 	maxExitCells = 10_000
-	// spareCells is how many more cells a full table may have for traffic whose host counts as
-	// gatewayapi.Other. Beyond that, the proxy and the group count as gatewayapi.Other too.
+	// spareCells is how many more cells of traffic counters a full table may add for traffic whose
+	// host it replaces by gatewayapi.Other. Beyond that, it replaces the proxy and the proxy group
+	// by gatewayapi.Other too.
 	spareCells = 4_000
 )
 
@@ -59,7 +62,8 @@ type step struct {
 	// sites holds the traffic by host. Its keys have no proxy, so that a crawl through many exits
 	// does not use up the room for its sites.
 	sites cells
-	// exits holds the same traffic by host and proxy.
+	// exits holds the interval's traffic by host and proxy. It is the same traffic that sites holds
+	// by host alone.
 	exits cells
 }
 
@@ -88,7 +92,7 @@ func (u *proxiesUsed) add(more proxiesUsed) {
 // Recent holds the counters that an Activity adds up for recent traffic.
 type Recent struct {
 	Figures
-	// RateLimitedTries counts the blocked tries that were rate limited rather than banned.
+	// RateLimitedTries counts the tries that a site blocked with a rate limit rather than with a ban.
 	RateLimitedTries int64
 	// Rule is the name of a rule that has classified one of the responses as a ban.
 	Rule string
@@ -123,15 +127,17 @@ func (r *Recent) add(more *Recent) {
 	r.SessionMoves = r.SessionMoves.plus(more.SessionMoves)
 }
 
-// cells is a table of the traffic counters in one step of an Activity, with one cell for each key.
-// The zero value is an empty table.
+// cells is a table of the traffic counters for one interval (step) of an Activity. It has one cell
+// for each combination of principal, host, proxy group and proxy. The zero value is an empty table.
 type cells struct {
 	all   []cell
 	index map[cellKey]int
-	// named counts each principal's cells that have a host name.
+	// named counts each principal's cells of traffic counters that have a real host name, and not
+	// gatewayapi.Other.
 	named fair.Counts
-	// spare counts each principal's cells whose host was replaced by gatewayapi.Other. They are
-	// counted separately, so that one principal's spare cells do not cost another its host names.
+	// spare counts each principal's cells of traffic counters whose host was replaced by
+	// gatewayapi.Other because the table was full. They are counted apart from the cells with a
+	// host name, so that one principal's spare cells do not use up the room for another's hosts.
 	spare fair.Counts
 }
 
@@ -146,8 +152,9 @@ type Traffic struct {
 	// Through is the proxy that carried the traffic. It is nil if that proxy is not in the fleet.
 	Through *fleet.Proxy
 	Recent
-	// OfProxy, if set, holds the connections and failures that count for the proxy. When traffic is
-	// grouped by exit, they replace the connections and failures in Recent.
+	// OfProxy, if set, holds the connections and failures that are attributed to the proxy. When
+	// traffic is grouped by exit, they replace the connections and failures in Recent, which are
+	// those of the client's requests.
 	OfProxy *gatewayapi.Tries
 }
 
@@ -227,8 +234,9 @@ func (t *cells) add(c *cell, most int) {
 	sum.used.add(c.used)
 }
 
-// advanceLocked drops the steps and bans that are too old, and returns the step that contains now.
-// If the clock has been set back, it starts a new step and drops the steps that lie ahead.
+// advanceLocked drops the intervals (steps) of traffic and the bans that are too old, and returns
+// the step that contains now. If the clock has been set back, it starts a new step and drops the
+// steps that lie ahead.
 func (a *Activity) advanceLocked(now time.Time) *step {
 	start := now.Truncate(activityStep)
 	if n := len(a.steps); n > 0 {

@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// banMemory is how long a site stays listed after a ban. The site's requests may wait that long
-	// for a new exit, and a request is counted only when it ends.
+	// banMemory is how long an Activity's summary lists a site after a ban, even without traffic. The
+	// site's requests may wait that long for a new exit, and a request is counted only when it ends.
 	banMemory = 5 * time.Minute
-	// maxBannedSites limits how many sites are remembered because of a recent ban.
+	// maxBannedSites limits how many sites an Activity keeps listing because they have recently
+	// banned an exit.
 	maxBannedSites = 1_000
 )
 

@@ -12,7 +12,7 @@ import (
 const maxMovingPrincipals = 10_000
 
 // SessionMoves counts, by cause, how often sessions have moved to another proxy. The map is never
-// modified once it is built, so copies of a cell can share it.
+// modified once it is built, so copies of the traffic counters can share it.
 type SessionMoves map[gatewayapi.MoveCause]int64
 
 // SessionMovesOf converts the counts of session moves that a gateway has reported. An unknown cause
@@ -45,7 +45,8 @@ func (m SessionMoves) plus(more SessionMoves) SessionMoves {
 	return sum
 }
 
-// moveTotals holds the session moves of each principal. The key "" holds the total of all principals.
+// moveTotals counts, for each principal, how often its sessions have moved to another proxy. The
+// key "" holds the total of all principals.
 type moveTotals map[string]SessionMoves
 
 func (t moveTotals) add(principal string, moves SessionMoves) {

@@ -15,33 +15,36 @@ import (
 const (
 	// pageMemory is how long an Activity remembers when a site last served a page.
 	pageMemory = 24 * time.Hour
-	// maxSiteRecords limits the page records of sites. Beyond it, the least recently used record is
-	// forgotten. A record takes about 400 bytes.
+	// maxSiteRecords limits how many sites have a record of the pages that they have served. Beyond
+	// it, the least recently used record is forgotten. A record takes about 400 bytes.
 	maxSiteRecords = 10_000
-	// maxExitRecords limits the page records of single exits. Beyond it, the least recently used
-	// record is forgotten. A record takes about 400 bytes.
+	// maxExitRecords limits the records that count the pages which a site has served through one
+	// exit. Beyond it, the least recently used record is forgotten. A record takes about 400 bytes.
 	maxExitRecords = 20_000
-	// maxBansKept is the maximum number of recent bans from which a site's pages per ban are computed.
+	// maxBansKept is the maximum number of a site's recent bans that are included in
+	// SitePages.PerBan, the median number of pages that an exit gets before it is banned.
 	maxBansKept = 15
-	// banSampleAge is how long a ban counts towards a site's pages per ban.
+	// banSampleAge is how long a ban is included in SitePages.PerBan, the median number of pages
+	// that an exit gets from a site before it is banned.
 	banSampleAge = time.Hour
-	// latePages is how long after an exit's ban its reported pages still count as served before the
-	// ban, because gateways report with a delay.
+	// latePages allows for the delay with which gateways report. Pages that are reported for an
+	// exit within latePages after its ban still count as served before the ban.
 	latePages = 3 * time.Second
 )
 
 // SitePages is what an Activity remembers about a site's pages for longer than its window of recent
-// traffic. A page is an inspected request with the result ok.
+// traffic. A page is a request whose response a gateway has inspected and classified as ok.
 type SitePages struct {
-	// Last is when the last page was reported. It is zero if no page is remembered.
+	// Last is when a gateway last reported a successfully fetched page of the site. It is zero if
+	// no such page is remembered.
 	Last time.Time
 	// PerBan is the median number of pages that a recently banned exit had delivered before its
 	// ban. It is 0 if there are no such exits.
 	PerBan int64
 }
 
-// pageKey identifies the page counts of one principal at one host, or of all principals if
-// principal is empty. proxy is set only in the key of a single exit's record.
+// pageKey identifies the counts of successfully fetched pages for one principal at one host, or for
+// all principals if principal is empty. proxy is set only in the key of a single exit's counts.
 type pageKey struct{ principal, host, proxy string }
 
 type siteRecord struct {
@@ -50,14 +53,15 @@ type siteRecord struct {
 	banned []*exitRecord
 }
 
-// exitRecord counts the pages of one exit from its first page until its ban.
+// exitRecord counts the pages that a site has served through one exit, from the first page until
+// the site bans the exit.
 type exitRecord struct {
 	pages    int64
 	bannedAt time.Time
 }
 
-// pageTable holds the page counts: a *siteRecord for each site, and an *exitRecord for each exit
-// that is used for a site.
+// pageTable holds the counts of successfully fetched pages: a *siteRecord for each site, and an
+// *exitRecord for each exit that is used for a site.
 type pageTable struct {
 	sites *lru.Cache
 	exits *lru.Cache
@@ -80,8 +84,8 @@ func newPageTable() pageTable {
 	}
 }
 
-// keepOnly drops the exit records of the proxies that are not in the fleet. Past bans are not lost,
-// because a siteRecord keeps its own references to the records of its banned exits.
+// keepOnly drops the page counts of the exits whose proxies are not in the fleet. Past bans are not
+// lost, because each siteRecord keeps its own references to the counts of its banned exits.
 func (t pageTable) keepOnly(proxies *fleet.Store) {
 	for proxy, keys := range t.keysOf {
 		namespace, name, _ := strings.Cut(proxy, "/")
@@ -101,11 +105,13 @@ func recordIn[T any](records *lru.Cache, key pageKey) *T {
 	return record
 }
 
-// add counts the pages and the bans of c, which is the cell of an exit, for principal.
+// add counts, for principal, the successfully fetched pages and the bans in c, which holds the
+// traffic to one host through one exit.
 func (t pageTable) add(principal string, c *cell, now time.Time) {
 	key := pageKey{principal: principal, host: c.host}
-	// The lookup comes first because it marks the record as recently used. The cache therefore
-	// keeps a site that is still crawled but no longer serves pages.
+	// Look the site up even if the traffic has no pages, because the lookup marks the site's record
+	// as recently used. The LRU cache therefore keeps a site that is still crawled but no longer
+	// serves pages.
 	site := recordIn[siteRecord](t.sites, key)
 	if c.Results.OK <= 0 && c.Bans <= 0 {
 		return
@@ -133,8 +139,8 @@ func (t pageTable) add(principal string, c *cell, now time.Time) {
 	}
 }
 
-// currentExit returns the record that counts the pages of an exit now. An exit that is used again
-// after its ban gets a new record.
+// currentExit returns the record that now counts the pages which a site serves through an exit. An
+// exit that is used again after its ban gets a new record.
 func (t pageTable) currentExit(key pageKey, now time.Time) *exitRecord {
 	exit := recordIn[exitRecord](t.exits, key)
 	if exit == nil || !exit.bannedAt.IsZero() && now.Sub(exit.bannedAt) > latePages {

@@ -11,16 +11,17 @@ import (
 // name of a challenge or a rule.
 const maxSignBytes = 64
 
-// Rejection counts the tries that did not get a normal response and showed the same sign of that,
-// such as an HTTP status or the name of a challenge or a rule.
+// Rejection counts the tries that a site rejected in the same way. Sign says how, for example with
+// an HTTP status or the name of a challenge or a rule.
 type Rejection struct {
 	Sign  string
 	Tries int64
 }
 
-// Rejections counts rejected tries by their sign (such as an HTTP status), with the most frequent
-// sign first. Beyond gatewayapi.MaxRejections signs, the rarest count as gatewayapi.Other. The
-// slice is never modified once it is built, so copies of a cell can share it.
+// Rejections counts the tries that a site rejected, by the sign of the rejection (such as an HTTP
+// status), with the most frequent sign first. Beyond gatewayapi.MaxRejections signs, the rarest
+// count as gatewayapi.Other. The slice is never modified once it is built, so copies of the traffic
+// counters can share it.
 type Rejections []Rejection
 
 // RejectionsOf converts the counts of rejected tries that a gateway has reported.
@@ -67,8 +68,8 @@ func (r Rejections) plus(more Rejections) Rejections {
 	return kept
 }
 
-// count adds the tries of more to the entry with the same Sign, or appends a new entry. It modifies
-// r in place.
+// count adds the number of tries in more to the entry of r that has the same Sign (such as an HTTP
+// status), or appends more as a new entry. It modifies r in place.
 func (r Rejections) count(more Rejection) Rejections {
 	i := slices.IndexFunc(r, func(known Rejection) bool { return known.Sign == more.Sign })
 	if i < 0 {

@@ -127,8 +127,8 @@ func (a *Activity) Summary(q ActivityQuery) Summary {
 	return s
 }
 
-// selected returns the traffic cells of all principals, the hosts that q must list because of a
-// recent ban, and the length of time that the cells cover.
+// selected returns the traffic counters (cells) of all principals, the hosts that q must list
+// because of a recent ban, and the length of time that the counters cover.
 func (a *Activity) selected(q *ActivityQuery) (tables [][]cell, banned []string, window time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

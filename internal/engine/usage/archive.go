@@ -34,7 +34,7 @@ const (
 	Probes = "(probes)"
 )
 
-// The groupings of an Archive, besides ByPrincipal.
+// The values by which an Archive can group usage in a report, besides ByPrincipal.
 const (
 	BySite  By = "site"
 	ByGroup By = "group"
@@ -143,7 +143,7 @@ func (a *Archive) closeLocked(h *hour) {
 	}
 }
 
-// putLocked replaces a block, or deletes it if block is nil.
+// putLocked replaces the encoded usage of the hour or day p with block, or deletes it if block is nil.
 func (a *Archive) putLocked(p period, block []byte) {
 	if block == nil && a.blocks[p] == nil {
 		return

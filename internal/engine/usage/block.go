@@ -28,8 +28,8 @@ import (
 // Figures.cacheColumns of each series in turn. An older operator stops after the streams that it knows.
 const blockVersion = 1
 
-// maxBlock limits the size in bytes of a block after decompression. A block with the maximum number
-// of series takes less than a quarter of this size.
+// maxBlock limits the size in bytes of a block (the encoded usage of one hour or day) after
+// decompression. A block with the maximum number of series takes less than a quarter of this size.
 const maxBlock = 16 << 20
 
 var errBlock = errors.New("the value is damaged or has another version")
@@ -216,8 +216,8 @@ func (u *unpacker) text() []byte {
 	return text
 }
 
-// combine adds up the series in lines and blocks, and returns the sum as a new block. Each of the
-// blocks must be valid or nil.
+// combine adds up the usage series in lines and in the encoded blocks, and returns the sum as a new
+// encoded block. Each of the blocks must be valid or nil.
 func combine(lines []line, blocks ...[]byte) []byte {
 	var sum sheet
 	var u unpacker

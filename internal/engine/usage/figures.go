@@ -11,7 +11,8 @@ import (
 // stops at the largest int64.
 type Figures struct {
 	Totals
-	// LatencyMillis adds up how long the inspected requests took until their client got a response.
+	// LatencyMillis adds up how long the inspected requests, whose responses a gateway could read,
+	// took until their client got a response.
 	LatencyMillis int64
 	// TrafficCost is the cost that comes from prices per GB and per request.
 	TrafficCost money.Amount
@@ -67,8 +68,9 @@ func (t *Totals) size() int64 {
 	return plus(plus(t.BytesUp, t.BytesDown), requests)
 }
 
-// size is Totals.size plus a weight for the cost, so that an expensive series is not merged into
-// gatewayapi.Other. A byte that costs 1 per GB counts like a hundred free bytes.
+// size measures how important a usage series is, in bytes. It is Totals.size plus a weight for the
+// cost, so that an expensive series is not merged into gatewayapi.Other. A byte at a price of 1 per
+// GB counts like a hundred free bytes.
 func (f *Figures) size() int64 {
 	const costFactor = 100
 	return plus(f.Totals.size(), min(int64(f.Cost()), math.MaxInt64/costFactor)*costFactor)

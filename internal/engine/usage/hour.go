@@ -63,7 +63,7 @@ func (h *hour) add(principal, site, group string, f *Figures) {
 	switch {
 	case known:
 	case h.rent[group] == 0 && !h.sites.shares.HasRoom(principal, maxShares/2, true):
-		return // the group may still get a price this hour, but the remaining room is for priced groups
+		return // the remaining room is for groups with an hourly price, although this one may still get one
 	case h.sites.shares.HasRoom(principal, maxShares, true):
 		h.sites.shares.Add(principal, 1)
 	default:
@@ -72,17 +72,17 @@ func (h *hour) add(principal, site, group string, f *Figures) {
 	r.via.add(group, f.Connections)
 }
 
-// settled returns a copy of the hour's series, in which each proxy group's hourly cost is divided
-// among the requests that went through the group. The lines are in no order, and one series can
-// have several lines.
+// settled returns a copy of the hour's usage series, in which each proxy group's hourly cost is
+// divided among the requests that went through the group. The result is in no order, and one series
+// can be split over several of its elements.
 func (h *hour) settled() map[By][]line {
 	requests := h.requestsByGroup()
 	tills := map[string]money.Till{}
 	sites := make([]line, 0, h.sites.weight+len(h.sites.pages))
 	groups := h.groups.lines()
 
-	// The order of iteration decides which series gets the billionths that are left over from
-	// dividing a cost, so it must not change from one call to the next.
+	// The order of iteration decides which series gets the remainder (billionths of the currency
+	// unit) from dividing a cost, so it must not change from one call to the next.
 	for _, principal := range slices.Sorted(maps.Keys(h.sites.pages)) {
 		rows := h.sites.pages[principal].rows
 		paid := map[string]money.Amount{}

@@ -20,7 +20,7 @@ type Meter struct {
 	Fleet   *fleet.Store
 }
 
-// Start runs until ctx ends.
+// Start passes the fleet's proxies to the Archive every meterInterval, until ctx ends.
 func (m *Meter) Start(ctx context.Context) error {
 	tick := time.NewTicker(meterInterval)
 	defer tick.Stop()
@@ -44,10 +44,10 @@ type rates map[string]money.Amount
 // meter tracks how far an Archive has charged the hourly prices of proxies.
 type meter struct {
 	rates rates
-	// until is the time up to which the rates have been charged.
+	// until is the time up to which the proxies' hourly prices have been charged.
 	until time.Time
-	// outageFrom is when the previous leader stopped charging the hourly prices. The time without a
-	// leader is charged once both outageFrom and outageTo are known.
+	// outageFrom is when the previous leader stopped charging the proxies' hourly prices. The time
+	// without a leader is charged once both outageFrom and its end, outageTo, are known.
 	outageFrom time.Time
 	// outageTo is when this leader began to charge the hourly prices.
 	outageTo    time.Time

@@ -9,10 +9,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Pacing sums up the current state of one or more paced sites.
+// Pacing sums up the request rates and the queues of one or more rate-limited sites.
 type Pacing struct {
 	RateLimit site.RateLimit
-	// Learned is the lowest learned rate in requests per second and exit, or 0 if there is none.
+	// Learned is the lowest rate limit that has been learned for these sites, in requests per
+	// second for each exit. It is 0 if there is none.
 	Learned float64
 	// Waiting counts the requests that are queued because of the rate limit.
 	Waiting int
@@ -20,8 +21,8 @@ type Pacing struct {
 	Wait time.Duration
 }
 
-// Add includes the status of one paced site in p. It counts the site's queue for principal, or all
-// of its queues if principal is "".
+// Add includes the status of one rate-limited site in p. It counts the site's queued requests of
+// principal, or those of all principals if principal is "".
 func (p *Pacing) Add(s pace.Status, principal string) {
 	p.RateLimit = s.RateLimit
 	if s.Learned > 0 && (p.Learned == 0 || s.Learned < p.Learned) {
@@ -36,10 +37,11 @@ func (p *Pacing) Add(s pace.Status, principal string) {
 	}
 }
 
-// PacingBySite sums up the pacing statuses by the Site that governs them. The hosts of a namespace
-// that have no Site share the name "". The separate queues for a host's Crawl-delay, sections and
-// owners count for the host's Site, and the queues of a platform count for the Site that names the
-// platform. The learned rates of all these separate queues are left out.
+// PacingBySite sums up the statuses of rate-limited hosts by the Site object that governs them. The
+// hosts of a namespace that have no Site share the name "". A host can have separate request queues
+// for its Crawl-delay, its sections and its owners, which count for the host's Site. The queues of
+// a hosting platform, whose hosts share one limit, count for the Site that names the platform. The
+// rates that were learned for sections, owners and platforms are left out.
 func PacingBySite(statuses []pace.Status, index *site.Index) map[types.NamespacedName]Pacing {
 	sums := map[types.NamespacedName]Pacing{}
 	for _, s := range statuses {
@@ -70,8 +72,8 @@ func PacingBySite(statuses []pace.Status, index *site.Index) map[types.Namespace
 	return sums
 }
 
-// platformSite returns the Site that names the platform in the namespace. For a built-in platform,
-// the result has no Spec.
+// platformSite returns the Site object in the namespace that defines the named hosting platform,
+// whose hosts share one rate limit. For a built-in platform, the result has no Spec.
 func platformSite(index *site.Index, namespace, platform string) site.Site {
 	for _, spec := range index.Specs() {
 		if spec.HostsWithHeader != nil && spec.Namespace == namespace && spec.Name == platform {

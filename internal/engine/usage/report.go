@@ -68,7 +68,8 @@ func (a *Archive) Report(q Query) (Report, error) {
 	return r, nil
 }
 
-// selection holds the packed blocks and the series of the current hour that a query has to add up.
+// selection holds the usage that a query has to add up: the compressed blocks of hours and days,
+// and the series of the current hour.
 type selection struct {
 	since        time.Time
 	until        time.Time
@@ -85,8 +86,8 @@ func (s *selection) addBlocks(to *sheet, periods []period, q *Query) {
 	}
 }
 
-// selectLines takes the series of the hour or day that begins at start, keeps those that q selects,
-// and gives them the keys by which q groups. It changes lines in place.
+// selectLines takes the usage series (lines) of the hour or day that begins at start, keeps those
+// that q selects, and gives them the keys by which q groups. It changes lines in place.
 func (q *Query) selectLines(lines []line, start time.Time) []line {
 	if q.Principal != "" {
 		lines = slices.DeleteFunc(lines, func(l line) bool { return l.principal != q.Principal })
@@ -118,7 +119,7 @@ func (a *Archive) selected(q Query) (selection, error) {
 
 	now := later(a.clock.Now(), a.current.start)
 	a.updateLocked(now)
-	by := ByGroup // either grouping has every principal's total, and groups are usually fewer than sites
+	by := ByGroup // the series by group and by site have the same totals, and groups are usually fewer
 	if q.By == BySite || q.Site != "" {
 		by = BySite
 	}

@@ -11,17 +11,20 @@ import (
 )
 
 const (
-	// fullWeight is the total weight of series (see bytesPerWeight) above which a sheet is trimmed.
+	// fullWeight is the size above which a sheet of usage series merges its smallest series into
+	// gatewayapi.Other. It is a total weight, in which a series with a short key counts 1 (see
+	// bytesPerWeight).
 	fullWeight = 16_000
-	// trimmedWeight is the total weight of series to which a full sheet is trimmed. It is well
-	// below fullWeight, so that trimming is rare.
+	// trimmedWeight is the size to which a full sheet of usage series is trimmed, as a total weight in
+	// which a series with a short key counts 1. It is well below fullWeight, so that trimming is rare.
 	trimmedWeight = 12_000
-	// bytesPerWeight makes long keys count for more against a sheet's limit, so that long names cannot
-	// multiply the memory. A series weighs 1, and 1 more for every bytesPerWeight bytes of its key.
+	// bytesPerWeight makes long keys count for more against the size limit of a sheet of usage
+	// series, so that long names cannot multiply the memory. A series weighs 1, and 1 more for
+	// every bytesPerWeight bytes of its key.
 	bytesPerWeight = 48
 )
 
-// line is one series: the figures of a principal for a site or a group.
+// line is one usage series: the counters and costs of one principal for one site or one proxy group.
 type line struct {
 	principal string
 	key       string
@@ -33,26 +36,30 @@ type line struct {
 type sheet struct {
 	pages  map[string]*page
 	weight int
-	// shares counts the entries in the via fields of all rows, by principal. It leaves out the
-	// entries that were added to gatewayapi.Other when rows were merged into it.
+	// shares counts, by principal, the pairs of a site and a proxy group that have a request count
+	// (row.via). It leaves out the pairs that gatewayapi.Other gained when rows were merged into it.
 	shares fair.Counts
 }
 
-// page holds the series of one principal within a sheet.
+// page holds the usage series of one principal within a sheet, the bounded table of all principals'
+// series.
 type page struct {
 	rows map[string]*row
-	// weight is the sum of weightOf over the keys of the rows, not counting gatewayapi.Other.
+	// weight is how much the principal's rows count against the sheet's size limit: the sum of
+	// weightOf over their keys, not counting gatewayapi.Other.
 	weight int
-	// floor is the highest rank of any row that has been merged into gatewayapi.Other. A new row's rank
-	// starts from floor, as in the Space-Saving algorithm, because its key may have been merged before.
-	// Otherwise a site that grows slowly would never displace the many sites that were visited once.
+	// floor is the highest rank (a measure of a row's traffic) of any row that has been merged into
+	// gatewayapi.Other. A new row's rank starts from floor, as in the Space-Saving algorithm,
+	// because its key may have been merged before. Otherwise a site that grows slowly would never
+	// displace the many sites that were visited once.
 	floor int64
 }
 
 type row struct {
 	Figures
 	headStart int64
-	// via counts the row's requests by proxy group. It is used only for the sites of the current hour.
+	// via counts the row's requests by the proxy group that they went through. It is used only in
+	// the rows that hold a site's usage in the current hour.
 	via shares
 }
 
@@ -65,8 +72,8 @@ func weightOf(key string) int {
 	return 1 + len(key)/bytesPerWeight
 }
 
-// add adds f to a series and returns the row of that series. The row is valid until add is next
-// called with a key other than gatewayapi.Other.
+// add adds f to the usage series of principal and key, and returns the row that holds that series.
+// The row is valid until add is next called with a key other than gatewayapi.Other.
 func (s *sheet) add(principal, key string, f *Figures) *row {
 	p := s.page(principal)
 	r := p.rows[key]
@@ -103,8 +110,8 @@ func (s *sheet) page(principal string) *page {
 	return p
 }
 
-// trim shrinks the sheet by giving each principal an equal part of trimmedWeight. What one
-// principal does not need goes to the others.
+// trim shrinks the sheet of usage series to trimmedWeight, of which each principal gets an equal
+// part. What one principal does not need goes to the others.
 func (s *sheet) trim() {
 	principals := slices.SortedFunc(maps.Keys(s.pages), func(a, b string) int {
 		return cmp.Compare(s.pages[a].weight, s.pages[b].weight)
@@ -119,8 +126,9 @@ func (s *sheet) trim() {
 	}
 }
 
-// trim merges the lowest-ranked rows into gatewayapi.Other until the page weighs at most weight. It
-// returns how many via entries the merged rows had.
+// trim merges the principal's rows with the least traffic into gatewayapi.Other, until the total
+// weight of the rows (see weightOf) is at most weight. It returns how many request counts by proxy
+// group (row.via) the merged rows had.
 func (p *page) trim(weight int) (freed int) {
 	if p.weight <= weight {
 		return 0

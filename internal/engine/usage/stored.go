@@ -15,11 +15,12 @@ const (
 	// block's grouping, its length in hours and its start as a Unix time, as in
 	// usage/site/24/1893456000.
 	keyPrefix = "usage/"
-	// chargedKey stores the time up to which hourly prices have been charged. Its value is the byte
-	// blockVersion and then meter.until, as a varint of Unix nanoseconds.
+	// chargedKey is the store key for the time up to which the proxies' hourly prices have been
+	// charged. Its value is the byte blockVersion and then that time (meter.until), as a varint of
+	// Unix nanoseconds.
 	chargedKey = keyPrefix + "charged"
-	// storeTTL is how long the store keeps an entry after the end of the period that the entry
-	// covers. The extra day covers the rest of the oldest day that is kept.
+	// storeTTL is how long the store keeps an entry after the end of the hour or day that the entry
+	// covers. It is a day longer than keepDays, because the oldest day is kept as a whole.
 	storeTTL = keepDays + day
 )
 
@@ -28,9 +29,10 @@ type saving struct {
 	// restored collects the entries that are read from the store, until all of them have arrived.
 	restored map[string][]byte
 	loaded   bool
-	// dirty names the blocks that have been replaced or deleted since the last write.
+	// dirty names the blocks of usage (hours or days) that have been replaced or deleted since the
+	// last write to the store.
 	dirty map[period]struct{}
-	// counted says that the current hour has changed since the last write.
+	// counted says that the usage of the current hour has changed since the last write to the store.
 	counted bool
 }
 
@@ -152,7 +154,8 @@ func (a *Archive) Changes(all bool, now time.Time) []store.Entry {
 // changes holds the usage that has to be written to the store. It is compressed without holding the
 // Archive's lock.
 type changes struct {
-	// blocks holds the blocks to write. A nil value means that the block is to be deleted.
+	// blocks holds the encoded usage of each hour or day that has to be written. A nil value means
+	// that the stored entry is to be deleted.
 	blocks map[period][]byte
 	// current holds the series of the hour that begins at start. It is nil if that hour has not changed.
 	current map[By][]line
@@ -188,9 +191,9 @@ func (a *Archive) takeChanges(all bool, now time.Time) changes {
 	return c
 }
 
-// markAllLocked marks every block as needing a write. It also marks the hourly blocks that have
-// been merged into days, so that they are deleted. A store that has gone back to an earlier state
-// can still have those hours, and they would count twice after the next load.
+// markAllLocked marks every block of usage (one hour or one day) as needing a write. It also marks the
+// hourly blocks that have been merged into days, so that they are deleted. A store that has gone back to
+// an earlier state can still have those hours, and they would count twice after the next load.
 func (a *Archive) markAllLocked() {
 	a.saving.counted = true
 	for p := range a.blocks {

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// A full table merges one in every foldedShare of a principal's series into gatewayapi.Other at
-	// once, so that the series rarely have to be sorted during a broad crawl.
+	// When a table of traffic series is full, it merges 1/foldedShare of a principal's series into
+	// gatewayapi.Other at once, so that the series rarely have to be sorted during a broad crawl.
 	foldedShare = 8
-	// When a full table makes room, one in every keptShare of a principal's series is kept for
-	// having the most traffic over the whole retention period, however idle it is now.
+	// When a full table of traffic series makes room, it spares the 1/keptShare of a principal's
+	// series that have the most traffic over the whole retention period, however idle they are now.
 	keptShare = 4
 )
 
@@ -131,7 +131,7 @@ func leastBusy(series map[string][]bucket, now time.Time) []string {
 	return keys
 }
 
-// merge adds b to the last bucket if both start at the same time, and otherwise appends b.
+// merge adds b to the last bucket if that bucket starts no earlier than b, and otherwise appends b.
 func merge(buckets []bucket, b bucket) []bucket {
 	if n := len(buckets); n > 0 && buckets[n-1].start >= b.start {
 		buckets[n-1].add(b.Totals)

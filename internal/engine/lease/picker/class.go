@@ -18,7 +18,7 @@ type Class struct {
 	Prefer policy.Prefer
 	// Schemes are the proxy schemes that the client can use.
 	Schemes Schemes
-	// Uncapped excludes proxies that have a cap.
+	// Uncapped excludes the proxies that have a cap on their concurrent leases.
 	Uncapped bool
 	// ForSession excludes the proxies that change their exit by themselves, and so cannot keep a
 	// session.
@@ -54,7 +54,8 @@ func (c *Class) Clone() Class {
 	}
 }
 
-// ClassName returns a map key that identifies c. The order of the namespaces does not affect it.
+// ClassName returns a map key that identifies the class of queries c. The order of c's namespaces
+// does not affect it.
 func (p *Picker[T]) ClassName(c Class) string {
 	p.writeName(&c, noTarget)
 	return string(p.name)

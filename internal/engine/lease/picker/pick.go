@@ -13,7 +13,8 @@ import (
 // Query describes which proxy a call of Pick should find.
 type Query struct {
 	Class
-	// Target is passed to Item.Status.
+	// Target is the site that the proxy is wanted for. The picker passes it to Item.Status to learn
+	// whether a proxy is free for that site.
 	Target policy.Target
 	// Skip, if set, selects proxies that must not be picked. They are skipped one by one, and a
 	// Refusal counts them as free.
@@ -28,8 +29,8 @@ type Cooldowns[T Item] struct {
 	// Entries lists each entry in cooldown once, unless Many is set. Pick skips these entries one
 	// by one, so the list should be short.
 	Entries []*Entry[T]
-	// Many says that too many entries are in cooldown to list them. If they fill the top of the
-	// class's ranking, Pick builds a separate ranking for the target.
+	// Many says that too many entries are in cooldown to list them in Entries. If they fill the top
+	// of the ranking that all targets share, Pick builds a separate ranking for the target.
 	Many bool
 	// Estimate is roughly how many entries are in cooldown. It affects only the cost of the pick.
 	Estimate int
@@ -37,11 +38,11 @@ type Cooldowns[T Item] struct {
 
 // Refusal says why Pick found no proxy.
 type Refusal struct {
-	// Considered counts the entries that match the class.
+	// Considered counts the proxies that match the query, whether they are free or not.
 	Considered int
 	// Unavailable counts the matching entries that no request can get.
 	Unavailable int
-	// Full counts the matching entries that are at their cap.
+	// Full counts the matching proxies that have as many leases as their cap allows.
 	Full int
 	// Cooling counts the matching entries that are in cooldown for the target.
 	Cooling int
@@ -58,9 +59,9 @@ func (p *Picker[T]) Pick(
 	rankedFor := noTarget
 	if cooling.Many {
 		rankedFor = q.Target
-		// Search the top of the class's shared ranking first. With many sites, the proxies that any
-		// one site has banned are spread over that ranking, so a separate ranking for each site
-		// would be a waste.
+		// Before building a ranking for this target, search the top of the ranking that all targets
+		// of the query's class share. With many sites, the proxies that any one site has banned are
+		// spread over that ranking, so a separate ranking for each site would be a waste.
 		if len(avoid) == 0 && !p.holds(&q.Class, rankedFor) && p.affords(&q.Class, noTarget) {
 			if e := p.search(p.rankingOf(&q.Class, noTarget, now), q, glanceAt, now); e != nil {
 				return e.item, Refusal{}, true
@@ -87,7 +88,7 @@ func (p *Picker[T]) Pick(
 	}
 
 	count := r.count
-	for _, e := range cooling.Entries { // the ranking has counted these without regard to the target
+	for _, e := range cooling.Entries { // the ranking's counts ignore the target's cooldowns, so correct them
 		if !r.Matches(e.proxy) {
 			continue
 		}
@@ -109,18 +110,20 @@ func (r *Refusal) noteFreeAt(at time.Time) {
 }
 
 const (
-	// glanceAt is the base number of entries that a search of the top of a ranking examines.
+	// glanceAt is how many entries a quick search of the top of a ranking examines, before
+	// Picker.glance adds its allowances for cooldowns and for large classes.
 	glanceAt = 64
-	// glanceShare makes Picker.glance examine one more entry for every glanceShare entries that
-	// building the class's ranking would examine.
+	// glanceShare scales how far Picker.glance searches the whole fleet's ranking for a query that
+	// has no ranking of its own. It examines one more entry for every glanceShare entries that
+	// building such a ranking would examine.
 	glanceShare = 64
-	// maxGlance limits the extra entries that Picker.glance examines for cooldowns, which are one
-	// for each cooldown for the target.
+	// Picker.glance, which searches the top of the whole fleet's ranking, examines one extra entry for
+	// each proxy in cooldown for the target. maxGlance limits the number of these extra entries.
 	maxGlance = 4096
 )
 
-// glance picks for a class that has no cached ranking, by searching only the top of the whole
-// fleet's ranking. If it returns nil, there may still be a free entry further down.
+// glance picks a proxy for a query whose class has no cached ranking, by searching only the top of
+// the whole fleet's ranking. If it returns nil, there may still be a free entry further down.
 func (p *Picker[T]) glance(q *Query, cooling int, now time.Time) *Entry[T] {
 	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped, PerRequest: q.PerRequest},
 		noTarget, now)

@@ -23,8 +23,9 @@ import (
 
 // Item is the caller's record of one proxy.
 type Item interface {
-	// Status returns the proxy's status for target. It must not call the Picker. The caller must
-	// still call Update when the time in FreeAt has come.
+	// Status returns the proxy's status for target. It must not call the Picker. The Picker does
+	// not notice by itself that the status's FreeAt time has come, so the caller must call
+	// Picker.Update then.
 	Status(target policy.Target, now time.Time) policy.Status
 }
 
@@ -49,12 +50,13 @@ type Limits struct {
 	Members int
 	// Rankings limits the number of cached rankings.
 	Rankings int
-	// FreeEffort is how many entries may be examined to build a ranking when its class of queries
-	// is first used. Larger rankings are paid for from a budget, so that a class that is used only
-	// once does not get a ranking.
+	// FreeEffort is how many entries may be examined to build a ranking at once, the first time that a
+	// class of queries is used. A ranking that needs more is built only when earlier picks have saved up
+	// enough effort (see EffortPerPick), so that a class that is used only once does not get one.
 	FreeEffort int
-	// EffortPerPick is how much each pick adds to the budget for building large rankings, if the
-	// pick needs such a ranking and finds none cached.
+	// EffortPerPick is how much a pick adds to the budget of entries that may be examined to build
+	// large rankings, which are those beyond FreeEffort. Only a pick that needs a large ranking and
+	// finds none cached adds to the budget.
 	EffortPerPick int
 }
 
@@ -63,7 +65,7 @@ func DefaultLimits() Limits {
 	return Limits{LogLength: 1 << 16, Members: 400_000, Rankings: 1024, FreeEffort: 2048, EffortPerPick: 256}
 }
 
-// Picker orders the entries that have been added to it.
+// Picker orders the proxies that have been added to it, and finds the best free proxy for a query.
 type Picker[T Item] struct {
 	fleet  *fleet.Store
 	lookup func(types.NamespacedName) *Entry[T]
@@ -76,7 +78,8 @@ type Picker[T Item] struct {
 	// gaps counts the nil elements of ordered.
 	gaps int
 	next int32
-	// log is a ring buffer of the numbers of changed entries.
+	// log is a ring buffer of the sequence numbers of the entries that have changed. Cached
+	// rankings read it to bring themselves up to date.
 	log []int32
 	// changes counts the writes to log.
 	changes uint64
@@ -84,7 +87,8 @@ type Picker[T Item] struct {
 	byClass map[string]*cached[T]
 	clock   uint64 // counts uses, to find the least recently used ranking
 	members int
-	// budget is how many entries may be examined to build rankings that exceed Limits.FreeEffort.
+	// budget is how many entries the Picker may still examine to build large rankings, which are
+	// those that need more than Limits.FreeEffort entries examined.
 	budget int
 
 	// These buffers are reused so that a pick does not allocate.
@@ -153,8 +157,8 @@ func (p *Picker[T]) logChange(e *Entry[T]) {
 	p.changes++
 }
 
-// Reset drops all cached rankings and renumbers the entries, which stay in the Picker. Add calls it
-// when it runs out of numbers.
+// Reset drops all cached rankings and gives the entries new sequence numbers. The entries stay in
+// the Picker. Add calls Reset when it runs out of sequence numbers.
 func (p *Picker[T]) Reset() {
 	p.closeGaps()
 	clear(p.entries)

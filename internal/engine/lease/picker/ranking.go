@@ -20,8 +20,8 @@ type ranking[T Item] struct {
 	// target is set if the ranking is for one target only. That is done if so many proxies are in
 	// cooldown for the target that skipping them in every pick would be too slow.
 	target policy.Target
-	// numbers, members and statuses are parallel and sorted by number. A removed entry leaves a nil
-	// in members.
+	// numbers, members and statuses are parallel slices, sorted by the entries' sequence numbers. A
+	// removed entry leaves a nil in members.
 	numbers  []int32
 	members  []*Entry[T]
 	statuses []compactStatus
@@ -32,14 +32,15 @@ type ranking[T Item] struct {
 	count [policy.Hindrances]int
 	left  int // counts the nil elements of members
 	// broken says that the ranking must be rebuilt, because a matching entry was missed when it was
-	// built. That happens if the fleet store was ahead of the entries. The missed entry cannot be
-	// appended after entries with higher numbers.
+	// built. That happens if the fleet store had a change that the Picker had not been told of yet.
+	// Members are sorted by sequence number, so the missed entry cannot be appended after entries
+	// with higher numbers.
 	broken bool
 	// read is how many changes from the Picker's log have been applied to this ranking.
 	read uint64
 }
 
-// compactStatus is a compact form of a member's Status.
+// compactStatus is a compact form of the policy.Status of a proxy in a ranking.
 type compactStatus struct {
 	hindrance policy.Hindrance
 	freeAt    int64 // Unix time in nanoseconds, or never
@@ -117,7 +118,8 @@ func (r *ranking[T]) beats(a, b int32) bool {
 	return a < b
 }
 
-// changed applies a change to the entry with that number. e is nil if the entry was removed.
+// changed updates the ranking after a change to the entry with the given number. e is that entry,
+// or nil if it was removed.
 func (r *ranking[T]) changed(number int32, e *Entry[T], now time.Time) {
 	i, member := slices.BinarySearch(r.numbers, number)
 	switch {
@@ -127,7 +129,7 @@ func (r *ranking[T]) changed(number int32, e *Entry[T], now time.Time) {
 		r.broken = true // the entry was missed when the ranking was built
 		return
 	case !member:
-		r.append(e, now) // a new entry has the highest number
+		r.append(e, now) // a new entry has the highest number, so the members stay sorted
 		return
 	case r.members[i] == nil:
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// membersPerEntry is how many members of rankings are always allowed for each entry of the Picker.
-// It raises Limits.Members for large fleets.
+// membersPerEntry raises Limits.Members for large fleets: the cached rankings together may always
+// have this many members for each proxy in the Picker.
 const membersPerEntry = 8
 
 // cached is a ranking in Picker.byClass.
@@ -26,8 +26,8 @@ func (p *Picker[T]) holds(c *Class, target policy.Target) bool {
 	return k != nil && !p.stale(k.ranking)
 }
 
-// affords reports whether the ranking for c and target is cached or may be built now. If building
-// it takes more than Limits.FreeEffort, affords deducts the effort from p.budget.
+// affords reports whether the ranking for c and target is cached or may be built now. If building it
+// means examining more than Limits.FreeEffort entries, affords deducts their number from p.budget.
 func (p *Picker[T]) affords(c *Class, target policy.Target) bool {
 	if p.holds(c, target) {
 		return true
@@ -38,7 +38,7 @@ func (p *Picker[T]) affords(c *Class, target policy.Target) bool {
 		return true
 	}
 	if target == noTarget && len(c.Selector) == 0 && len(c.Namespaces) == 0 && len(c.Bars) == 0 {
-		return true // glance needs this ranking anyway
+		return true // glance needs the whole fleet's ranking anyway
 	}
 
 	p.budget = min(p.budget+p.limits.EffortPerPick, len(p.entries))
@@ -82,14 +82,15 @@ func (p *Picker[T]) rankingOf(c *Class, target policy.Target, now time.Time) *ra
 	return k.ranking
 }
 
-// effort returns how many entries must be examined to build a ranking for c.
+// effort returns how many entries must be examined to build a ranking of the proxies that match c.
 func (p *Picker[T]) effort(c *Class) int {
 	most := len(p.entries)
 	if len(c.Selector) == 0 {
 		return most
 	}
 
-	// Scanning all entries in order is cheaper than looking up and sorting a large share of them.
+	// Use the selector's index only if it leaves few entries. Scanning all entries in order is
+	// cheaper than looking up and sorting a large share of them.
 	if few := p.fleet.Fewest(c.Selector); few <= most/16 {
 		return few
 	}
@@ -111,8 +112,8 @@ func (p *Picker[T]) candidates(c *Class) []*Entry[T] {
 	return out
 }
 
-// stale reports whether r should be rebuilt, because it is too far behind the log or most of its
-// members were removed.
+// stale reports whether the ranking r should be rebuilt, because it has too many changes from the
+// Picker's log still to apply, or because most of its members were removed.
 func (p *Picker[T]) stale(r *ranking[T]) bool {
 	behind := p.changes - r.read
 	return behind > uint64(len(p.log)) || behind > uint64(len(r.members)/8+256) || r.left > len(r.members)/2+64
