@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Wiring connects a gateway to the installation on its host. Each field is the value of the flag
-// with the same name, and can be empty.
+// Wiring holds the flags that connect a gateway to the rest of the installation on its host. Each
+// field is the value of the flag with the same name, and can be empty.
 type Wiring struct {
 	API               string
 	Listen            string
@@ -45,10 +45,10 @@ func (w Wiring) Args() []string {
 	return args
 }
 
-// Tuning is what a user adds to the Wiring of an embedded gateway: limits, timeouts and the access
+// Tuning holds the flags that a user adds to an embedded gateway: limits, timeouts and the access
 // log. The zero value adds nothing.
 type Tuning struct {
-	// Args are appended to the arguments that the Wiring produces.
+	// Args are appended to the gateway's command-line arguments that Wiring.Args returns.
 	Args []string
 	// AccessLog says that Args turn the access log on.
 	AccessLog bool

@@ -10,12 +10,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// bodyTime is the extra time that a drain allows for the body of the last response that it has
-// waited for.
+// bodyTime is the extra time that a gateway that is shutting down allows for the body of the last
+// response that it has waited for.
 const bodyTime = 5 * time.Second
 
-// drain lets open connections finish, until awaitDrainEnd returns or a second signal arrives.
-// Leases are extended meanwhile.
+// drain lets open connections finish, until awaitDrainEnd returns or a second signal arrives. The
+// gateway keeps extending its leases meanwhile.
 func (p *process) drain(stop <-chan os.Signal) {
 	p.stopping.Store(true)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -39,16 +39,18 @@ type Embedded struct {
 type Hooks struct {
 	// OnEvent is called for each event of a client, as in forwardproxy.Config.
 	OnEvent func(forwardproxy.Event)
-	// ClientStopping reports whether the client has been told to stop, as in gateway.Options.
+	// ClientStopping reports whether the gateway's only client has been told to stop.
 	ClientStopping func() bool
-	// Run is the run to which every request belongs, as in gateway.Options.
+	// Run, unless it is nil, tracks the invocation of the command epx run to which every request
+	// belongs.
 	Run *runs.Run
 	// Applied is called with each update from the operator once it is in effect, as in
 	// gateway.Options.
 	Applied func(*gatewayapi.Update)
 }
 
-// Run serves until ctx ends, and returns after the gateway has sent its last report.
+// Run runs the gateway until ctx ends, and returns after the gateway has sent its last report to
+// the operator.
 func (e Embedded) Run(ctx context.Context) error {
 	o, err := parse(e.Args, io.Discard)
 	if err != nil {

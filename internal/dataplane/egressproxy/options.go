@@ -127,7 +127,8 @@ func (o *options) validate() error {
 	return o.rejectOpenProxy()
 }
 
-// flagOf returns the flag for the forwardproxy.Config field whose name begins err.
+// flagOf returns the command-line flag for a forwardproxy.Config field, whose name is at the start
+// of the text of err.
 func flagOf(err error) string {
 	field, _, _ := strings.Cut(err.Error(), ":")
 	switch field {

@@ -33,8 +33,8 @@ func (r *record) begin(cfg *Config, method string) {
 	*r = record{open: true, method: method[:min(len(method), maxLoggedMethod)], start: cfg.Clock.Now()}
 }
 
-// answer records the outcome before the client can see it. f is nil unless the proxy itself
-// responds with a failure.
+// answer records the status of the response before the client can see it. f is nil unless the proxy
+// itself responds with a failure.
 func (r *record) answer(cfg *Config, status int, f *message.Failure) {
 	r.status, r.failure = status, f
 	cfg.Observe(f)

@@ -20,8 +20,8 @@ const (
 	// maxRefusals bounds the rejected connections that are being responded to. Further rejected
 	// connections are closed without a response.
 	maxRefusals = 64
-	// maxIdleSearch is how many connections are checked at most in the search for an idle
-	// connection. If none of that many is idle, few connections are idle at all.
+	// maxIdleSearch is how many connections are checked at most in the search for an idle connection to
+	// close. If none of those checked is idle, the server has few idle connections anyway.
 	maxIdleSearch = 256
 	// anonymousGrace is how long a connection has to authenticate before a newer one can displace it.
 	anonymousGrace = time.Second
@@ -52,7 +52,8 @@ func (s *Server) admit(socket net.Conn) {
 		if s.cfg.MaxAnonymous > 0 {
 			c.anonymous, c.displaceable = s.anonymous.PushBack(c), wire.Deadline(anonymousGrace)
 		}
-		c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(s.killed)) // Shutdown aborts each connection
+		// not canceled with s.killed, because Shutdown aborts each connection
+		c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(s.killed))
 		s.running.Add(1)
 		go c.run(c.serve)
 	}
@@ -97,7 +98,8 @@ func (s *Server) displaceIdle() bool {
 	return false
 }
 
-// identified takes c off the list of anonymous connections. Only the goroutine that serves c calls it.
+// identified takes c off the list of unauthenticated connections. Only the goroutine that serves c
+// calls it.
 func (s *Server) identified(c *conn) {
 	if c.anonymous == nil {
 		return

@@ -17,7 +17,8 @@ type Backend interface {
 
 // Route carries one tunnel or plain request.
 type Route interface {
-	// Inspect is called first for a tunnel. It returns nil to have the tunnel relayed.
+	// Inspect is the first method that is called for a tunnel. It returns an Inspection to have the
+	// requests inside handled one by one, or nil to have the tunnel's bytes relayed.
 	Inspect(ctx context.Context, req *message.Request) (Inspection, *message.Failure)
 	// RoundTrip is called at most once. The response to a CONNECT has a Tunnel.
 	message.RoundTripper
@@ -37,24 +38,27 @@ type Route interface {
 // Inspection serves a tunnel whose requests are handled one by one, as plain requests are. The
 // tunnel's route stays open meanwhile.
 type Inspection interface {
-	// Exempt reports whether a tunnel with that TLS server name must be relayed after all.
+	// Exempt reports whether a tunnel with that TLS server name is exempt from inspection, so that
+	// its bytes must be relayed instead.
 	Exempt(serverName string) bool
-	// CheckRelay is asked before a tunnel is relayed instead of inspected. It returns the reason to
-	// forbid that, or nil. The tunnel's server name is set.
+	// CheckRelay is called before a tunnel is relayed instead of inspected. It returns the reason
+	// to forbid relaying, or nil. The tunnel's server name is already set in the request.
 	CheckRelay(tunnel *message.Request) *message.Failure
 	// CanRelay reports whether an uninspected tunnel to host is worth trying. It is false while
 	// only inspected requests could reach host.
 	CanRelay(host string) bool
 	// Certificate returns the certificate that the client is shown for a host name or an address.
 	Certificate(name string) (*tls.Certificate, error)
-	// CertificateRejected is called if the client has certainly rejected the certificate, before
-	// the event LeftAfterCertificate. It must not block.
+	// CertificateRejected is called if the client has certainly rejected the certificate that the
+	// proxy showed it. The call precedes the event LeftAfterCertificate. It must not block.
 	CertificateRejected()
-	// Request returns the route of the next request, or of the tunnel if it is relayed after all.
+	// Request returns the route for the next request inside the tunnel, or for the tunnel itself if
+	// it turns out to be relayed without inspection.
 	Request() Route
 	// Mirrors reports whether the site of that name must see a copy of the client's own handshake.
 	Mirrors(serverName string) bool
-	// Mirror records the client's ClientHello after Mirrors has returned true. hello can be nil.
+	// Mirror records the client's ClientHello, so that a copy of it can be sent to the site. It is
+	// called after Mirrors has returned true. hello can be nil.
 	Mirror(hello []byte) *message.Mirror
 	// Stream returns the route of an HTTP/2 request. Unlike with Request, a tunnel can have several
 	// such routes at once. It must not block.

@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// answerTime is how long a client whose connection was aborted may take to receive the reason.
+// answerTime is how long a client whose connection was aborted may take to receive the error
+// response that says why.
 const answerTime = time.Second
 
 // conn is one client connection.
@@ -26,25 +27,27 @@ type conn struct {
 	*wire.Conn
 	socket *wire.Conn
 	server *Server
-	// anonymous is the connection's entry in server.anonymous until the client has authenticated.
+	// anonymous is the connection's entry in the server's list of unauthenticated connections,
+	// until the client has authenticated.
 	anonymous    *list.Element
 	displaceable time.Time
-	// waiting is true between two requests.
+	// waiting is true while the connection is between two requests.
 	waiting atomic.Bool
 	// awaitsInTLS says that the proxy terminates the client's TLS, and that the current request has
 	// no body.
 	awaitsInTLS atomic.Bool
 	idle        idleWatch
-	// memo is the value that all requests of the connection share as message.Request.Memo.
+	// memo is passed to all requests of the connection as message.Request.Memo, in which a
+	// RoundTripper may keep its own state.
 	memo atomic.Value
 
 	// ctx is canceled when the connection is aborted.
 	ctx    context.Context //nolint:containedctx // it lasts as long as the connection
 	cancel context.CancelFunc
 
-	// route belongs to the current tunnel or request.
+	// route is the Route that carries the current tunnel or request.
 	route Route
-	// body belongs to the response of the current tunnel or request.
+	// body is the body of the response to the current request or CONNECT.
 	body message.Body
 	// tunnelMeter is the meter of the current response, and counts the bytes of a tunnel.
 	tunnelMeter message.TunnelMeter
@@ -78,7 +81,8 @@ const (
 	serveInspected
 )
 
-// run carries out one phase of the connection, and starts the next.
+// run carries out one phase of the connection, such as serving requests, and then starts the phase
+// that it returns.
 func (c *conn) run(phase func() next) {
 	then := closeNow
 	defer func() {
@@ -132,7 +136,7 @@ func (c *conn) serve() next {
 	return then
 }
 
-// awaitRequest waits for the first byte of another request. The idle watch bounds the wait.
+// awaitRequest waits for the first byte of another request. The idle timeout bounds the wait.
 func (c *conn) awaitRequest() bool {
 	c.waiting.Store(true)
 	hasArrived := !c.server.closing.Load() && (len(c.Buffered()) > 0 || c.Fill() == nil)
@@ -165,8 +169,8 @@ func (c *conn) request(timed bool) next {
 		return x.refuseHead(err)
 	}
 	if f := c.authenticate(parseProxyAuthorization(&x.request.Head)); f != nil {
-		// Otherwise idle connections without credentials would take the slots of authenticated
-		// clients.
+		// Close the connection. Otherwise idle connections without credentials would take the
+		// connection slots of authenticated clients.
 		x.request.Close = true
 		return x.refuse(f)
 	}
@@ -202,7 +206,7 @@ func (c *conn) authenticate(username, password string, ok bool) *message.Failure
 	return nil
 }
 
-// clearDeadline removes the socket's deadline, so that only the idle watch bounds the connection.
+// clearDeadline removes the socket's deadline, so that only the idle timeout bounds the connection.
 func (c *conn) clearDeadline() {
 	if !c.idle.started() {
 		c.idle.start(c.server.cfg.Clock, c.server.cfg.IdleTimeout, c)
@@ -225,8 +229,8 @@ func (c *conn) setDeadline(d time.Duration) bool {
 	return c.aborted == nil
 }
 
-// roundTrip passes req to the route, which bounds the time until it sends the request. The response
-// is closed later, by conn.finish.
+// roundTrip passes req to the route. The idle timeout is suspended until the route sends the
+// request, because the route bounds that wait itself. The response is closed later, by conn.finish.
 func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Failure) {
 	req.Client = c
 	req.Memo = &c.memo

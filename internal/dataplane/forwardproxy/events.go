@@ -10,35 +10,39 @@ import (
 // event does not identify the client, but the Route that observes it knows the client.
 type Event uint8
 
-// The events. A gateway sends their numbers to epx run, so a new event comes last.
+// These constants are the values of Event. A gateway sends their numbers to the command epx run, so
+// a new event must be added at the end.
 const (
-	// SentNoCredentials is normal for a client that sends its credentials only after a 407.
+	// SentNoCredentials says that a client has sent no credentials. That is normal for a client
+	// that sends them only after a 407.
 	SentNoCredentials Event = iota
-	// SentWrongCredentials is for a wrong password or a malformed user name.
+	// SentWrongCredentials says that a client has sent a wrong password or a malformed user name.
 	SentWrongCredentials
 	Authenticated
-	// OpenedOpaqueTunnel is for a tunnel to a port other than 80 that its route does not inspect.
+	// OpenedOpaqueTunnel says that a client has opened a tunnel to a port other than 80, and that
+	// the proxy does not inspect the requests inside.
 	OpenedOpaqueTunnel
 	// LeftAfterCertificate says that a client has ended an inspected TLS connection before its
 	// first request. Some clients verify the certificate only after the handshake, but browsers
 	// also open connections that they never use.
 	LeftAfterCertificate
 	AcceptedCertificate
-	// BeganRequest is for a request or an uninspected tunnel. GotPage or GotError follows once the
-	// head of its response is known.
+	// BeganRequest says that a request or an uninspected tunnel has begun. GotPage or GotError
+	// follows once the head of its response is known.
 	BeganRequest
 	GotPage
 	GotError
-	// MetConnectionLimit is for a connection or a request that was turned away before it got a route.
+	// MetConnectionLimit says that a connection or a request was rejected at a limit on connections
+	// or streams, before it got a Route.
 	MetConnectionLimit
-	// FoundUnavailable is for a connection or a request that has found the proxy not ready, or has
+	// FoundUnavailable says that a connection or a request has found the proxy not ready, or has
 	// not reached the proxy.
 	FoundUnavailable
 	// NumEvents is the number of events.
 	NumEvents
 )
 
-// observe reports an event of the client that has been given route.
+// observe reports a client's event both to Config.OnEvent and to the client's route.
 func (c *Config) observe(route Route, e Event) {
 	c.OnEvent(e)
 	route.Observe(e)

@@ -49,7 +49,8 @@ func newExchange(c *conn) *exchange {
 
 func (x *exchange) recycle() {
 	if x.outgoing.Client == nil && cap(x.out) <= 2*wire.BufferSize {
-		// The condition excludes a request that has switched protocols, which is still in use.
+		// Return the exchange to the pool. The condition above excludes an exchange whose request
+		// has switched protocols, because that exchange is still in use.
 		x.conn = nil
 		x.buffered = message.Buffer{}
 		x.writer = http1.Writer{}
@@ -59,7 +60,7 @@ func (x *exchange) recycle() {
 
 // readHead reads the head of the request, within the header timeout if timed is set.
 func (x *exchange) readHead(timed bool) error {
-	if timed && x.idle.started() { // conn.serve has set the deadline of the first request
+	if timed && x.idle.started() { // only for later requests: conn.serve sets the deadline of the first
 		_ = x.SetReadDeadline(wire.Deadline(x.server.cfg.HeaderTimeout))
 	}
 	if err := x.request.ReadRequest(x.Conn, x.server.cfg.MaxHeaderBytes); err != nil {

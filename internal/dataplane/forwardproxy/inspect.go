@@ -39,12 +39,14 @@ var (
 	}
 )
 
-// inspected is the state of a tunnel whose requests the proxy handles one by one.
+// inspected is the state of an inspected tunnel, inside which the proxy reads and forwards each
+// request instead of relaying bytes.
 type inspected struct {
 	Inspection
 	// to is the destination that the client connected to. No field of a request changes it.
 	to message.Destination
-	// tunnel is the route that admitted the client. It stays open until the connection ends.
+	// tunnel is the Route that the backend returned when it admitted the client's tunnel. It stays
+	// open until the connection ends.
 	tunnel Route
 	// handshake is how long the client's TLS handshake has taken, which is at least one round trip.
 	handshake time.Duration
@@ -54,8 +56,8 @@ func tunnelTo(d message.Destination) *message.Request {
 	return &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: d}
 }
 
-// open prepares a tunnel to d, and returns the fields for the client. It connects to d at once,
-// unless the route wants to inspect the tunnel.
+// open prepares a tunnel to d, and returns the header fields for the response to the client's
+// CONNECT. It connects to d at once, unless the route wants to inspect the tunnel.
 func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Failure) {
 	req := tunnelTo(d)
 	inspection, f := c.route.Inspect(c.ctx, req)
@@ -149,8 +151,8 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 			return closeNow, false
 		case c.hop.Quiet():
 		case closedInSilence(c.hop):
-			// A web server does not wait long for a first byte, and the client's requests will get
-			// connections of their own.
+			// The server has closed without sending anything, as a web server does that gets no first
+			// byte soon. Keep waiting for the client, whose requests will get connections of their own.
 			c.finish()
 			return closeNow, c.setDeadline(handshakeTimeouts*c.server.cfg.HeaderTimeout) && c.Fill() == nil
 		default:
@@ -171,7 +173,8 @@ func closedInSilence(server *wire.Conn) bool {
 	return server.PeerClosed() && len(server.Buffered()) == 0 && server.Fill() != nil
 }
 
-// sniff waits until it is clear whether the client sends a plain request.
+// sniff waits until it is clear whether the client's first bytes in the tunnel are an unencrypted
+// HTTP/1 request.
 func (c *conn) sniff() (http1.Start, error) {
 	c.setDeadline(c.server.cfg.HeaderTimeout / 2)
 	for {
@@ -242,7 +245,7 @@ func rejectsCertificate(err error) bool {
 	return ok && slices.Contains([]string{
 		"remote error: tls: unknown certificate authority",
 		"remote error: tls: bad certificate",
-		"local error: tls: bad record MAC", // OpenSSL does not encrypt this alert in TLS 1.3.
+		"local error: tls: bad record MAC", // a client's alert, which OpenSSL does not encrypt in TLS 1.3
 	}, alert.Error())
 }
 

@@ -34,7 +34,8 @@ type Server struct {
 	conns     map[*conn]struct{}
 	// anonymous holds the connections that have not authenticated yet, oldest first.
 	anonymous list.List
-	// anonymousLeft signals that a connection has been removed from anonymous.
+	// anonymousLeft signals that a connection has been removed from the list of unauthenticated
+	// connections.
 	anonymousLeft chan struct{}
 	refusals      int
 }
@@ -88,7 +89,7 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// pause waits for d, for a value from early, or until the server is killed.
+// pause waits for d, for a value from early, or until Shutdown stops waiting for connections to finish.
 func (s *Server) pause(d time.Duration, early <-chan struct{}) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -45,7 +45,7 @@ func (c *conn) checkHello() error {
 	name, err := wire.ServerName(c.Conn)
 	switch {
 	case err == nil && name == "":
-		// Without a server name, only the tunnel's destination says which site is meant.
+		// There is no server name to check, so only the tunnel's destination says which site is meant.
 		return nil
 	case err != nil && (c.Left() || c.Aborted() != nil):
 		return err

@@ -84,8 +84,8 @@ func (c *conn) serveStream(x *http2.Exchange) {
 
 	route, f := s.admit(c.inspected)
 	if f != nil {
-		// A rejected stream counts against no limit, so it is reset if the client does not take the
-		// response soon.
+		// A rejected stream counts against no concurrency limit, so it is reset if the client does
+		// not read the response soon.
 		defer time.AfterFunc(answerTime, x.Reset).Stop()
 		s.refuse(f)
 		s.rec.log(s.cfg, nil)
@@ -207,8 +207,8 @@ func (s *stream) Suspend() { s.idle.suspend() }
 // Touch implements message.Client.
 func (s *stream) Touch() { s.idle.touch() }
 
-// onIdle cancels the request. It resets the stream only a moment later, so that the client can
-// receive the reason.
+// onIdle cancels a request that has been idle for too long. It resets the stream only a moment
+// later, so that the client can receive the error response.
 func (s *stream) onIdle() {
 	s.timedOut.Store(true)
 	s.exchange.Cancel()

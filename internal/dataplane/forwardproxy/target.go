@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-const maxNameBytes = 254 // 253 and a trailing dot
+const maxNameBytes = 254 // the 253 bytes of a DNS name and a trailing dot
 
 // The texts of these errors are sent to the client. None of them repeats the client's input.
 var (
@@ -29,7 +29,7 @@ type target struct {
 	message.Destination
 	// authority is the value for the Host field.
 	authority string
-	// path is the request target that the destination itself gets.
+	// path is the request target as it is sent to the destination: the path with its query, or "*".
 	path string
 }
 
@@ -54,7 +54,7 @@ func parseTarget(method, uri string) (t target, err error) {
 		return t, errFragment
 	case !ok:
 		return t, errHostPort
-	case t.path == "" && method == http.MethodOptions: // RFC 9112, section 3.2.4
+	case t.path == "" && method == http.MethodOptions: // an empty path means "*" here (RFC 9112, section 3.2.4)
 		t.path = "*"
 	case t.path == "" || t.path[0] == '?':
 		t.path = "/" + t.path
@@ -72,7 +72,7 @@ func ParseHost(host string) (string, bool) {
 	return d.Host, ok
 }
 
-// sameAs reports whether the value of a Host field names the same host and port.
+// sameAs reports whether host, the value of a Host field, names the same host and port as t.
 func (t *target) sameAs(host string) bool {
 	d, ok := destination(host, "80")
 	return ok && strings.EqualFold(d.Address, t.Address)
@@ -108,7 +108,8 @@ func destination(authority, defaultPort string) (message.Destination, bool) {
 		return message.Destination{}, false
 	}
 
-	// Host is a part of the new string, so that a tunnel does not keep the whole request head in memory.
+	// The result's Host is a substring of address and not of the request, so that a tunnel does not
+	// keep the whole request head in memory.
 	address := net.JoinHostPort(host, strconv.FormatUint(n, 10))
 	return message.Destination{Host: strings.TrimPrefix(address, "[")[:len(host)], Address: address}, true
 }

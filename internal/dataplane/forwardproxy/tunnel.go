@@ -26,7 +26,7 @@ func (x *exchange) connect() next {
 		return x.refuse(badRequest(errConnectContent))
 	}
 
-	wire.GrowStack() // the gateway's stages need that much
+	wire.GrowStack() // the gateway's handling of the request needs a large stack
 	fields, then, f := x.open(d)
 	if f != nil {
 		return x.refuse(f)
@@ -66,7 +66,8 @@ func (c *conn) pump(dst, src *wire.Conn, m wire.Meter) {
 func (c *conn) endDirection(dst, src *wire.Conn, err error) {
 	switch {
 	case c.directions.Load() == 1:
-		// This is the last direction, so the close below tells dst that the data has ended.
+		// The other direction of the tunnel has ended already, so no half-close is needed. Closing
+		// the connection below tells dst that the data has ended.
 	case err == nil && dst.CloseWrite():
 		if dst == c.Conn {
 			c.idle.shorten(c.server.cfg.HalfClosedTimeout)

@@ -18,7 +18,7 @@ const (
 	maxInterim = 16
 )
 
-// Errors of RoundTrip.
+// These are the errors that RoundTrip returns for a response that it does not pass on.
 var (
 	// ErrProxyRejected is for a response with status 407 or 402 from a hop that is a proxy.
 	ErrProxyRejected = errors.New("the upstream proxy rejected the credentials or asked for payment")
@@ -26,7 +26,8 @@ var (
 	errNotRelayable = errors.New("the response cannot be relayed")
 )
 
-// Hop is the next connection on the way to a site.
+// Hop describes the connection over which a request is sent, which leads to the site itself or to a
+// proxy.
 type Hop struct {
 	Conn *wire.Conn
 	// Proxy says that the peer is an HTTP proxy, which gets requests in absolute form.
@@ -144,7 +145,7 @@ const (
 	brokenByClient
 )
 
-// endUpload stops the upload, if there is one.
+// endUpload stops the sending of the request's body, if there is one.
 func (c *call) endUpload() uploadResult {
 	if c.uploaded == nil {
 		return uploadComplete
@@ -176,7 +177,8 @@ func (c *call) receive() *message.RoundTripError {
 		req.Client.Touch()
 		count(c.hop.Meter, h.Size)
 		if err := c.rejection(); err != nil {
-			if errors.Is(err, ErrProxyRejected) && h.Status == http.StatusPaymentRequired { // sites send 402 too
+			if errors.Is(err, ErrProxyRejected) && h.Status == http.StatusPaymentRequired {
+				// a 402 may come from the site, not the proxy
 				progress = message.Answered
 			}
 			return &message.RoundTripError{Err: err, Progress: progress}
@@ -197,7 +199,7 @@ func (c *call) receive() *message.RoundTripError {
 	return &message.RoundTripError{Err: errNotRelayable, Progress: progress}
 }
 
-// rejection returns an error if the response seems to come from the hop itself and not from the
+// rejection returns an error if the response seems to come from the upstream proxy and not from the
 // site, or if it must not reach the client.
 func (c *call) rejection() error {
 	status := c.head.Status
@@ -220,7 +222,8 @@ func (c *call) rejection() error {
 }
 
 func (c *call) accept(informed bool) {
-	// The gateway adds some fields. The room for them stays with the pooled call.
+	// Leave room for the header fields that the gateway adds. The capacity is reused, because the
+	// call is pooled.
 	const ownFields = 4
 	c.head.Fields = slices.Grow(c.head.Fields, ownFields)
 	c.Reader = Reader{Conn: c.hop.Conn, Length: c.head.Length, Meter: c.hop.Meter}

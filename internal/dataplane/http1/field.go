@@ -25,7 +25,7 @@ var kinds = [...]struct {
 	{"Proxy-Authenticate", message.HopByHop}, {"Proxy-Authentication-Info", message.HopByHop},
 }
 
-// tolerance says what happens to a line that is not a valid field.
+// tolerance says how the parser treats a header line that is not a valid field.
 type tolerance uint8
 
 const (

@@ -177,7 +177,7 @@ func (h *Head) frameByChunks(coding *message.Field) {
 	h.Close = true
 }
 
-// isLength reports whether value begins with a length.
+// isLength reports whether the first item of a comma-separated Content-Length value is a valid length.
 func isLength(value string) bool {
 	first, _, _ := strings.Cut(value, ",")
 	_, err := strconv.ParseUint(trim(first), 10, 62)

@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// Errors of parsing. Their texts never repeat the input.
+// These are the errors of parsing an HTTP/1 message. Their texts never repeat the input.
 var (
 	ErrMalformed = errors.New("the message is not valid HTTP/1.1")
 	ErrFraming   = errors.New("the length of the message is invalid or ambiguous")
@@ -117,7 +117,7 @@ func headEnd(data []byte, from int) int {
 func readHead(c *wire.Conn, limit int, plausible func([]byte) bool) (string, error) {
 	const (
 		maxBlank = 8   // line breaks may precede a message (RFC 9112, section 2.2)
-		checked  = 512 // bounds the work for a peer that sends one byte at a time
+		checked  = 512 // only this many bytes are checked for plausibility, which bounds the work
 	)
 	for scanned := 0; ; {
 		data := c.Buffered()

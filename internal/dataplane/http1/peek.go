@@ -39,7 +39,7 @@ func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) message.Pre
 			scan.Err = io.ErrUnexpectedEOF
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			scan.Err = err
-			c.Cut() // the next read would take a reset for the end of the body
+			c.Cut() // the next read would mistake a TCP reset for the end of the body
 		}
 		break
 	}
@@ -58,7 +58,8 @@ type bodyScan struct {
 	length int64
 	// left counts the missing bytes of the current chunk.
 	left int64
-	// expect says which kind of line follows the missing bytes.
+	// expect says which kind of line comes after the rest of the current chunk: a chunk size, the
+	// end of a chunk or a trailer field.
 	expect linePurpose
 	broken bool
 }
@@ -123,7 +124,8 @@ func (s *bodyScan) takeLine(line []byte) {
 // Start says whether the first bytes of a stream are those of an HTTP/1 request.
 type Start uint8
 
-// The results of Sniff.
+// These constants are the results of Sniff, which tells from the first bytes of a stream whether
+// they are an HTTP/1 request.
 const (
 	// TooShort means that more bytes are needed.
 	TooShort Start = iota

@@ -47,7 +47,7 @@ func (r *Reader) Peek(limit int, wait time.Duration) message.Prefix {
 // or the connection.
 func (r *Reader) Stream(sink message.Sink) error {
 	r.sink = sink
-	r.prefix.Content = nil // a slow body would keep its beginning in memory until its end
+	r.prefix.Content = nil // otherwise the peeked bytes stay in memory until a slow body ends
 	var trailer []message.Field
 	var err error
 	switch r.Length {

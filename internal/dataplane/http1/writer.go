@@ -11,7 +11,8 @@ import (
 // *wire.WriteError.
 type Writer struct {
 	Conn *wire.Conn
-	// Out is written before the body, in the same call if possible. Its capacity is reused.
+	// Out holds bytes, such as the message's head, that are written before the body, in the same
+	// write if possible. Its capacity is reused.
 	Out []byte
 	// Meter, unless it is nil, counts the content.
 	Meter wire.Meter
@@ -72,8 +73,8 @@ func (w *Writer) Flush() error {
 	return nil
 }
 
-// copyFrom writes the next n bytes of r without buffering them. They must not be the last of their
-// chunk.
+// copyFrom copies the next n bytes of r to the connection without buffering them. They must not
+// include the last byte of the current chunk.
 func (w *Writer) copyFrom(r *Reader, n int64) error {
 	if err := w.Flush(); err != nil {
 		return err

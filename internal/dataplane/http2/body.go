@@ -100,7 +100,7 @@ func (in *inbox) pop() *chunk {
 	return c
 }
 
-// abandon drops the content, and all that is stored later.
+// abandon drops the buffered content, and makes the inbox drop all content that arrives later.
 func (in *inbox) abandon() {
 	in.abandoned = true
 	for c := in.pop(); c != nil; c = in.pop() {
@@ -108,7 +108,7 @@ func (in *inbox) abandon() {
 	}
 }
 
-// discardLocked drops the body, and all that still arrives of it.
+// discardLocked drops the buffered part of the stream's body, and any part that arrives later.
 func (s *Stream) discardLocked() {
 	s.in.abandon()
 	s.releaseLocked(0)
@@ -117,7 +117,7 @@ func (s *Stream) discardLocked() {
 
 // arrival is the next part of a body. It is zero if nothing has arrived.
 type arrival struct {
-	// chunk can be nil. Otherwise the receiver must recycle it.
+	// chunk is the content that has arrived, or nil. The caller that receives a chunk must recycle it.
 	chunk *chunk
 	// complete says that the body ends after chunk.
 	complete bool
@@ -161,14 +161,16 @@ func (s *Stream) receive(patience time.Duration) arrival {
 	return a
 }
 
-// body has the methods Peek and Stream of message.Body.
+// body reads the message body that arrives on a stream. It has the methods Peek and Stream of
+// message.Body.
 type body struct {
 	stream *Stream
 	// meter, unless it is nil, counts the content.
 	meter wire.Meter
 	// prefix is the result of Peek. Its content is stored in peeked.
 	prefix message.Prefix
-	// peeked is nil unless Peek has been called and Stream has not.
+	// peeked holds the content that Peek has buffered. It is nil before Peek is called, and again
+	// once Stream has been called.
 	peeked *[]byte
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// Hop says how a request waits for its response.
+// Hop holds the timeout and the callbacks for one request to a site.
 type Hop struct {
 	// Timeout bounds the time until the head of the response has arrived, unless it is 0.
 	Timeout time.Duration
@@ -131,7 +131,7 @@ func (x *Call) begin(ctx context.Context) error {
 	}
 
 	c.open(s, c.next)
-	c.consumed.Broadcast() // the reader must not wait for another stream's consumer any more
+	c.consumed.Broadcast() // wake a reader that is stalled by an unread stream: this one needs data
 	c.next += 2
 	s.headOnly = req.Method == http.MethodHead
 	c.out.encodeRequest(req)
@@ -146,7 +146,8 @@ func (x *Call) begin(ctx context.Context) error {
 
 	c.out.writeBlock(headers)
 	if c.streamWindow < defaultFrameSize {
-		// A client with such a small initial window widens the window of each stream separately.
+		// The client whose settings were copied has such a small initial window that it widens the
+		// window of each stream separately. Do the same toward the site.
 		s.releaseLocked(0)
 	}
 	s.wrote(headers.EndStream)

@@ -12,18 +12,20 @@ import (
 
 // ClientOptions configure a Client. All are required.
 type ClientOptions struct {
-	// Mirror describes how the mirrored HTTP/2 client has opened its own connection.
+	// Mirror describes how a client has opened its own HTTP/2 connection to the gateway. The
+	// connection to the site is opened in the same way.
 	Mirror *message.Mirror
-	// Memory counts the content that has arrived faster than it is read.
+	// Memory is the budget that is charged for response content that has arrived faster than it is read.
 	Memory  fair.Account
 	Workers *Workers
-	// Unclaimed is called when data has arrived for a request that has ended, when frames have
-	// passed while there is no request, and after the connection was closed. It must not block.
+	// Unclaimed is called when the socket may have traffic that no request will count: when data
+	// has arrived for a request that has ended, when frames have passed while there is no request,
+	// and after the connection was closed. It must not block.
 	Unclaimed func()
 }
 
-// Client is a connection to a site. A response that is not read stalls the other responses, so all
-// requests that the connection carries at one time should come from one client.
+// Client is an HTTP/2 connection to a site. A response that is not read stalls the other responses, so
+// all requests that the connection carries at one time should come from the same client of the gateway.
 type Client struct {
 	Conn
 	unclaimed func()
@@ -33,7 +35,8 @@ type Client struct {
 	reserved int
 	// used says that Reserve has accepted at least one request.
 	used bool
-	// refused is the error for reserved requests that can no longer be sent.
+	// refused is the error for a request that Reserve has accepted, but that the connection can no
+	// longer send.
 	refused error
 }
 
@@ -42,7 +45,8 @@ type Client struct {
 func NewClient(socket *wire.Conn, o ClientOptions) *Client {
 	c := &Client{unclaimed: o.Unclaimed, next: o.Mirror.FirstStream, refused: ErrRefused}
 	c.init(socket, c, maxResponseHeaderBytes, o.Memory, o.Workers)
-	// The opening is written together with the first request, as real clients do not wait either.
+	// The client's recorded opening frames are only queued here. They are written together with the
+	// first request, because real clients do not wait in between either.
 	c.replay(o.Mirror.Opening)
 	go c.run()
 	return c
@@ -121,7 +125,8 @@ func (c *Client) observe(f framing.Frame) error {
 
 func (c *Client) takeReset(*Stream) error { return c.spend(1) }
 
-// noteTraffic reports the frames that no request will count, such as a PING or a late acknowledgement.
+// noteTraffic calls ClientOptions.Unclaimed while no stream is open, so that frames that belong to
+// no request, such as a PING or a late acknowledgement, are still counted as traffic.
 func (c *Client) noteTraffic() {
 	if len(c.streams) == 0 {
 		c.unclaimed()
@@ -164,8 +169,8 @@ func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
 	}
 	c.overhead.credit(contentCredit)
 	s.head = head
-	// The length is not checked. The client speaks HTTP/2 too, and decides what a wrong length
-	// means.
+	// The body is not checked against content-length. The gateway's client speaks HTTP/2 too, and
+	// decides itself what a wrong length means.
 	s.in = inbox{headArrived: true, missing: -1}
 	if b.last {
 		s.end(nil)

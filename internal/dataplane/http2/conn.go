@@ -66,8 +66,8 @@ type role interface {
 	noteTraffic()
 }
 
-// Conn is a connection to a client or a site. It is safe for concurrent use. The mutex of a Server
-// is taken before that of a Client.
+// Conn is an HTTP/2 connection to a client or a site. It is safe for concurrent use. A goroutine
+// that holds the mutexes of both a Server and a Client must take the Server's first.
 type Conn struct {
 	socket  *wire.Conn
 	role    role
@@ -82,8 +82,8 @@ type Conn struct {
 	err error
 	// draining says that the connection ends when its last stream has ended.
 	draining bool
-	// awaitsWrites says that draining also waits for the last frames to be written, however long
-	// that takes.
+	// awaitsWrites says that a draining connection does not end until its last frames have been
+	// written, however long that takes.
 	awaitsWrites bool
 	streams      map[uint32]*Stream
 	out          output
@@ -109,9 +109,11 @@ type Conn struct {
 	discardableBlocks int
 	// received counts the frames that have been read.
 	received uint64
-	// consumed wakes the reader while it waits for the consumer of a stream.
+	// consumed wakes the goroutine that reads frames, while it waits for a stream's buffered
+	// content to be read.
 	consumed sync.Cond
-	// memory counts what the streams hold beyond freeBacklog, and what is kept of uploads.
+	// memory is the budget that is charged for the unread bytes of each stream beyond freeBacklog,
+	// and for the request bodies that are kept to be sent again.
 	memory fair.Account
 }
 

@@ -25,17 +25,18 @@ type headerBlock struct {
 	hasPriority bool
 	priority    framing.PriorityParam
 	fields      []hpack.HeaderField
-	// size is the decoded size of the fields.
+	// size is the decoded size of the block's header fields.
 	size int
-	// encoded counts the encoded bytes that were read.
+	// encoded counts the HPACK-encoded bytes of the header block that have been read.
 	encoded int
-	// fragments counts the frames that were read.
+	// fragments counts the frames of the header block that have been read.
 	fragments int
-	// tooLarge says that size exceeds the limit, in which case fields is incomplete.
+	// tooLarge says that the decoded header fields exceed the size limit, in which case the list of
+	// fields is incomplete.
 	tooLarge bool
 }
 
-// fieldDecoder assembles one block at a time.
+// fieldDecoder decodes HPACK header blocks from their frames, one block at a time.
 type fieldDecoder struct {
 	hpack *hpack.Decoder
 	limit int
@@ -84,7 +85,7 @@ func (d *fieldDecoder) decode(fragment []byte, complete bool) error {
 	return nil
 }
 
-// release lets go of the fields, so that an idle connection does not keep them.
+// release drops the decoded header fields, so that an idle connection does not keep them in memory.
 func (d *fieldDecoder) release() {
 	const usual = 64
 	clear(d.block.fields)

@@ -11,8 +11,8 @@ const (
 	defaultTableSize = 4096
 	// maxWindow is the protocol's limit for a flow-control window.
 	maxWindow = 1<<31 - 1
-	// maxSize bounds the size of a frame and of the HPACK table, whatever a mirrored client has
-	// allowed.
+	// maxSize bounds the size of a frame and of the HPACK table, even if the client whose settings
+	// are copied to a site has allowed more.
 	maxSize = 1 << 20
 	// maxStreams bounds the open streams of a connection. It is above the limits of common servers,
 	// because Java clients fail the requests that exceed the limit.
@@ -22,7 +22,8 @@ const (
 	// maxFirstStream bounds the stream ID of the first request to a site, so that a client cannot
 	// make the connection run out of IDs.
 	maxFirstStream = 1023
-	// maxPushes is how many resources a site may push with one response before they count as overhead.
+	// maxPushes is how many resources a site may push with one response. Further pushes are charged
+	// to the overhead budget, which limits frames without content.
 	maxPushes = 100
 	// maxResponseHeaderBytes bounds the head of a response, at the same size as for HTTP/1.1.
 	maxResponseHeaderBytes = 256 << 10
@@ -42,7 +43,7 @@ const (
 	// freeBacklog is how many bytes a stream may always hold that its consumer has not read.
 	freeBacklog = 128 << 10
 	// maxBacklog bounds the unread bytes of a stream. A stream holds more than freeBacklog only if
-	// its connection's memory account has room for the excess.
+	// its connection's memory budget has room for the excess.
 	maxBacklog = 16 << 20
 	// minConnectionWindow is the size to which the receive window of a connection to a site grows.
 	// That window does not limit memory use.
@@ -69,21 +70,25 @@ type overhead struct {
 }
 
 const (
-	// maxOverhead is the size of the overhead budget. A small frame costs one unit.
+	// maxOverhead is the size of the overhead budget, which limits the frames without content that
+	// a peer may send. A small frame costs one unit.
 	maxOverhead = 4000
-	// overheadPerSecond is the rate at which time refills the overhead budget.
+	// overheadPerSecond is how many units per second are added to the overhead budget, which limits
+	// frames without content.
 	overheadPerSecond = 100
-	// resetCost is what a reset costs of the overhead budget. It is more than other frames cost,
-	// because the stream has already started a request.
+	// resetCost is how many units a client's early reset of a stream costs of the overhead budget,
+	// which limits frames without content. It is more than other frames cost, because the stream
+	// has already started a request.
 	resetCost = 10
-	// contentCredit is what a frame with content refunds to the overhead budget, to allow for the
-	// frames without content that follow it.
+	// contentCredit is how many units a frame with content adds to the overhead budget, which
+	// limits frames without content. It allows for the frames of that kind that follow content.
 	contentCredit = 4
 	// usefulWait is the age of a stream from which a reset only means that the client has given up
 	// waiting, and so costs nothing.
 	usefulWait = 100 * time.Millisecond
-	// bytesPerUnit is how many bytes of a large frame cost as much of the overhead budget as one
-	// small frame. It is also how many bytes of content earn the peer one free WINDOW_UPDATE.
+	// bytesPerUnit is how many bytes of a large frame cost one unit of the overhead budget, which
+	// limits frames without content. A small frame costs one unit too. It is also how many bytes of
+	// content earn the peer one free WINDOW_UPDATE.
 	bytesPerUnit = 256
 )
 

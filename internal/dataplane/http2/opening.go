@@ -17,7 +17,8 @@ const maxOpening = 1024
 // clients apart.
 type recorder struct {
 	opening bytes.Buffer
-	// groups are the streams that the client has declared only as parents of others.
+	// groups are the IDs of the streams that the client has declared only as parents of other
+	// streams in its priority tree.
 	groups []uint32
 }
 
@@ -74,7 +75,7 @@ func (c *Conn) replay(opening []byte) {
 	}
 }
 
-// adopt applies a setting that we send.
+// adopt applies an HTTP/2 setting that we send to the peer to our own side of the connection.
 func (c *Conn) adopt(s framing.Setting) {
 	switch s.ID {
 	case framing.SettingHeaderTableSize:

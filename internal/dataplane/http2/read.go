@@ -35,7 +35,8 @@ func (c *Conn) read() error {
 	}
 }
 
-// take acts on the result of ReadFrame, and returns an error once the connection has ended.
+// take handles the frame or the error that Framer.ReadFrame has returned. It returns an error once
+// the connection has ended.
 func (c *Conn) take(f framing.Frame, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,7 +189,7 @@ func (c *Conn) takeFragment(fragment []byte, complete bool) error {
 	s := c.streams[block.id]
 	switch {
 	case block.promised:
-		// Cancel the push. Even a client that allows pushes would then request the resource itself.
+		// Cancel the push. A client that allows pushes then simply requests the resource itself.
 		c.writeReset(block.id, framing.ErrCodeCancel, c.streamWindow)
 		return nil
 	case s == nil || !s.in.headArrived:

@@ -17,22 +17,24 @@ import (
 
 // ServerOptions configure a Server. All are required.
 type ServerOptions struct {
-	// Mirror receives the client's opening frames before the first request is handled.
+	// Mirror is filled in with the frames that the client has sent before its first request, before
+	// that request is handled.
 	Mirror         *message.Mirror
 	MaxHeaderBytes int
 	// RoundTrip is the round-trip time to the client.
 	RoundTrip time.Duration
-	// Memory counts the larger windows of uploads, and what is kept of their content.
+	// Memory is the budget that is charged for the enlarged receive windows of uploads, and for the
+	// request bodies that are kept to be sent again.
 	Memory  fair.Account
 	Workers *Workers
 	// Handle serves one request, in a goroutine of its own.
 	Handle func(*Exchange)
-	// Busy is called with true when the first of several requests begins, and with false when the
-	// last request has ended. It must not block.
+	// Busy is called with true when a request begins while no other is being served, and with false
+	// when the last request has ended. It must not block.
 	Busy func(bool)
 }
 
-// Server is a connection from a client.
+// Server is the server's side of one HTTP/2 connection from a client.
 type Server struct {
 	Conn
 	o        ServerOptions
@@ -40,7 +42,8 @@ type Server struct {
 	// handlers counts the requests that are being served, including those that the client has
 	// reset.
 	handlers int
-	// resetEarly counts the requests being served whose Stream.resetEarly is set.
+	// resetEarly counts the requests that are still being served although the client has reset them
+	// without waiting for a response.
 	resetEarly int
 	running    sync.WaitGroup
 }
@@ -68,7 +71,7 @@ func NewServer(socket *wire.Conn, o ServerOptions) *Server {
 func (s *Server) Serve() {
 	defer s.running.Wait()
 	defer s.awaitWriter()
-	// This ends the connection after a panic. Otherwise it has ended already.
+	// End the connection in case of a panic. On a normal return it has ended already.
 	defer func() { _ = s.take(nil, net.ErrClosed) }()
 
 	if preface, err := s.socket.Peek(len(framing.ClientPreface)); err != nil ||
@@ -117,9 +120,10 @@ func (s *Server) takeStray(f *framing.DataFrame) error {
 	return s.spend(1 + int(f.Length)/bytesPerUnit)
 }
 
-// takeReset charges a client's reset to the overhead budget, unless an ordinary client would have a
-// reason for the reset: it has received the head of the response, has waited for the response, or
-// is leaving a page.
+// takeReset charges a client's reset of a stream to the overhead budget, which limits frames
+// without content. The full resetCost applies only if an ordinary client would have no reason for
+// the reset. It has a reason if it has received the head of the response, has waited for the
+// response, or is leaving a page.
 func (s *Server) takeReset(stream *Stream) error {
 	switch {
 	case stream.headSent:
@@ -133,7 +137,8 @@ func (s *Server) takeReset(stream *Stream) error {
 		return s.spend(resetCost)
 	}
 
-	// Refund the priority and window frames that the client has sent for the stream.
+	// This reset is free. Also refund to the overhead budget what the client's PRIORITY and
+	// WINDOW_UPDATE frames for the stream have cost.
 	s.overhead.credit(resetCost)
 	return nil
 }
@@ -211,7 +216,7 @@ func (s *Server) lingerLocked(stream *Stream) {
 	stream.linger = time.AfterFunc(lingerTime, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		stream.window.left = maxBacklog // that much may still be on its way
+		stream.window.left = maxBacklog // up to maxBacklog bytes may still be on their way
 		stream.resetLocked(framing.ErrCodeNo, errReset)
 	})
 }
@@ -240,8 +245,8 @@ func (s *Server) finish(stream *Stream) {
 
 // Exchange is one request of a client, with the methods to respond to it.
 type Exchange struct {
-	// Head has the path in Target, and the authority in its first field, Host. It is incomplete if
-	// TooLarge is set.
+	// Head is the request's head. It has the path in Target, and the authority in its first field,
+	// Host. It is incomplete if TooLarge is set.
 	Head     message.Head
 	Style    message.Style
 	TooLarge bool
@@ -283,7 +288,8 @@ func (x *Exchange) Reset() { x.reset(framing.ErrCodeInternal) }
 // so that the client may send the request again. It does not block.
 func (x *Exchange) Refuse() { x.reset(framing.ErrCodeRefusedStream) }
 
-// RequireHTTP1 is Refuse for a request that must be sent over HTTP/1.1.
+// RequireHTTP1 resets the stream with HTTP_1_1_REQUIRED, so that the client may send the request
+// again over HTTP/1.1.
 func (x *Exchange) RequireHTTP1() { x.reset(framing.ErrCodeHTTP11Required) }
 
 func (x *Exchange) reset(code framing.ErrCode) {

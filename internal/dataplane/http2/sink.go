@@ -15,9 +15,9 @@ import (
 // *wire.WriteError.
 type sink struct {
 	stream *Stream
-	// response is sent before the body, unless it is nil.
+	// response, unless it is nil, is the response head that is sent before the body.
 	response *message.Head
-	// responds says that the peer is a client.
+	// responds says that the sink writes a response to a client, and not a request to a site.
 	responds bool
 	// meter, unless it is nil, counts the content.
 	meter wire.Meter
@@ -152,7 +152,8 @@ func (s *Stream) writeResponse(h *message.Head, last bool) error {
 
 	fields, out := h.Fields, &s.conn.out
 	if h.Interim() || h.Status == http.StatusNoContent || h.Status == http.StatusNotModified {
-		// Clients reject a content-length in these responses, but some HTTP/1.1 servers send it.
+		// Clients reject a content-length in a 1xx, 204 or 304 response, but some HTTP/1.1 servers
+		// send it.
 		fields = slices.DeleteFunc(slices.Clone(fields), func(f message.Field) bool {
 			return f.Kind == message.Framing
 		})

@@ -36,7 +36,7 @@ type Stream struct {
 	// linger is the timer that resets the stream. It is nil unless the response is complete and the
 	// stream waits only for the rest of the request.
 	linger *time.Timer
-	// charged is how many bytes the stream has taken from the account Conn.memory.
+	// charged is how many bytes the stream has reserved in its connection's memory budget, Conn.memory.
 	charged int
 	// opened is when a client has opened the stream.
 	opened time.Time
@@ -48,7 +48,7 @@ type Stream struct {
 	sentBytes int64
 	// watcher, unless it is nil, is told when sendWindow allows more content.
 	watcher message.WindowWatcher
-	// blocked says that the stream is in output.blocked.
+	// blocked says that the stream is in the list output.blocked, because it waits for room to send.
 	blocked bool
 	// headSent says that we have begun to send our half of the stream.
 	headSent bool
@@ -88,7 +88,7 @@ func (s *Stream) endSending() {
 	}
 }
 
-// isAnswered reports whether the peer has sent a head.
+// isAnswered reports whether the peer has sent a head on the stream, whether interim (1xx) or final.
 func (s *Stream) isAnswered() bool { return s.in.headArrived || s.interims > 0 }
 
 func (s *Stream) isOpen() bool { return s.conn.streams[s.id] == s }

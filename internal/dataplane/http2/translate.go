@@ -17,7 +17,7 @@ func ForHTTP1(req *message.Request) *message.Request {
 	var cookies []string
 	position := 0
 	for _, f := range req.Fields {
-		if !strings.HasPrefix(f.Name, "sec-ch-") { // browsers write these in lower case
+		if !strings.HasPrefix(f.Name, "sec-ch-") { // browsers write sec-ch- names in lower case
 			f.Name = textproto.CanonicalMIMEHeaderKey(f.Name)
 		}
 		if f.Name == "Cookie" {

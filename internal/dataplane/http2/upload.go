@@ -7,8 +7,8 @@ import (
 // upload is the body of a client's request. It implements message.Rewinder.
 type upload struct {
 	body
-	// kept has the content that was streamed to a site, because the site may still refuse the
-	// request. It is marked as abandoned if it lacks any of that content.
+	// kept holds a copy of the body bytes that were streamed to a site, so that they can be sent again
+	// if the site refuses the request. It is marked as abandoned if it lacks any of those bytes.
 	kept inbox
 }
 
@@ -72,7 +72,7 @@ func (u *upload) forget() {
 	u.kept.abandon()
 }
 
-// keeper is a sink that also keeps the content.
+// keeper is a sink that also keeps a copy of the request's body, so that the request can be sent again.
 type keeper struct {
 	message.Sink
 	upload *upload

@@ -8,7 +8,7 @@ import (
 
 // receiveWindow is what the peer may still send on a connection or a stream.
 type receiveWindow struct {
-	// size is the value to which the window is raised again.
+	// size is the full size of the window, to which a WINDOW_UPDATE restores it.
 	size int64
 	// left is the remaining window, as the peer knows it.
 	left int64
@@ -16,7 +16,7 @@ type receiveWindow struct {
 	held int64
 }
 
-// take reports whether the window allows n more bytes.
+// take subtracts n received bytes from the window, and reports whether the window allowed that many.
 func (w *receiveWindow) take(n int64) bool {
 	w.left -= n
 	w.held += n

@@ -31,13 +31,13 @@ func recycle(b *[]byte) {
 	}
 }
 
-// output has the frames that wait for the socket.
+// output holds the frames that are waiting to be written to the socket.
 type output struct {
 	// pending has the unwritten frames, and is nil if there are none. The Framer in frames appends
 	// to it.
 	pending *[]byte
 	frames  *framing.Framer
-	// encoder appends to block.
+	// encoder encodes header fields with HPACK, and appends the result to the buffer output.block.
 	encoder *hpack.Encoder
 	block   bytes.Buffer
 	// writing says that the writing goroutine is running.
@@ -89,7 +89,7 @@ func (o *output) encode(name, value string) {
 	_ = o.encoder.WriteField(hpack.HeaderField{Name: name, Value: value}) // a bytes.Buffer does not fail
 }
 
-// isCarried reports whether HTTP/2 carries f in both directions.
+// isCarried reports whether the header field f is forwarded over HTTP/2 in both requests and responses.
 func isCarried(f *message.Field) bool {
 	return f.Kind == message.EndToEnd || f.Kind == message.Framing && f.Is("Content-Length")
 }
@@ -149,7 +149,8 @@ func lowerCase(name string) string {
 	return strings.ToLower(name)
 }
 
-// writeBlock writes the fields that have been encoded since the last call.
+// writeBlock writes the header fields that have been encoded since the last call, as a HEADERS
+// frame and any CONTINUATION frames.
 func (o *output) writeBlock(headers framing.HeadersFrameParam) {
 	const fragment = defaultFrameSize - 5 // a priority takes five bytes
 	headers.BlockFragment = o.block.Next(fragment)

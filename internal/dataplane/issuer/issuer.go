@@ -17,7 +17,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// The errors of Await and Certificate. Their text may be shown to a client.
+// These are the errors that Await and Certificate return when no certificate can be issued. Their
+// text may be shown to a client.
 var (
 	ErrNoAuthority = errors.New("inspect needs a CA, and the operator has none: " +
 		"set its --inspect-ca-cert-file and --inspect-ca-key-file, or inspection.enabled in the Helm chart")
@@ -27,9 +28,10 @@ var (
 )
 
 const (
-	// firstRetry is the delay after the first failed signing call. It doubles with each failure.
+	// firstRetry is the delay after the first failed request to the operator to sign an
+	// intermediate. It doubles with each failure.
 	firstRetry = time.Second
-	// longestRetry bounds the delay after a failed signing call.
+	// longestRetry bounds the delay after a failed request to the operator to sign an intermediate.
 	longestRetry = 30 * time.Second
 	// recheck is the longest time between two checks of the intermediate. Timers stop while a
 	// machine is suspended, but certificates go on expiring.
@@ -62,17 +64,18 @@ type Issuer struct {
 	state state
 }
 
-// state is replaced as a whole, so a copy can be read without the lock.
+// state is an Issuer's current CA and intermediate. It is replaced as a whole, so a copy can be
+// read without the lock.
 type state struct {
 	authority string
 	current   *intermediate
-	// failed says that the last signing call for this authority has failed.
+	// failed says that the last request to the operator to sign an intermediate with this CA has failed.
 	failed bool
-	// replaced is closed when there is a newer state.
+	// replaced is closed when the Issuer replaces this state with a newer one.
 	replaced chan struct{}
 }
 
-// New returns an Issuer without an authority. It issues nothing until Run is called.
+// New returns an Issuer that does not know the operator's CA yet. It issues nothing until Run is called.
 func New(o Options) *Issuer {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
@@ -117,7 +120,7 @@ func (i *Issuer) load() state {
 	return i.state
 }
 
-// check returns why no leaf can be issued, or nil.
+// check returns the reason why no leaf certificate can be issued at the time now, or nil.
 func (s state) check(now time.Time) error {
 	switch {
 	case s.authority == "":
@@ -138,7 +141,7 @@ func (i *Issuer) Await(ctx context.Context) error {
 			return err
 		}
 
-		if s.current != nil { // the clock has jumped, which timers do not notice
+		if s.current != nil { // it has expired in a jump of the clock, which timers do not notice
 			select {
 			case i.wake <- struct{}{}:
 			default:
@@ -164,7 +167,7 @@ func (i *Issuer) Certificate(name string) (*tls.Certificate, error) {
 	return s.current.leaf(name)
 }
 
-// Run gets and renews the intermediate until ctx ends.
+// Run gets the intermediate CA certificate from the operator, and renews it until ctx ends.
 func (i *Issuer) Run(ctx context.Context) {
 	retry := firstRetry
 	for ctx.Err() == nil {
@@ -205,7 +208,8 @@ func (s state) due(now time.Time) bool {
 		(s.check(now) != nil || s.current.authority != s.authority || !now.Before(s.current.renewAt))
 }
 
-// renew makes one signing call for the authority of s, and reports whether it has succeeded.
+// renew asks the operator once to sign a new intermediate with the CA s.authority, and reports
+// whether that has succeeded.
 func (i *Issuer) renew(ctx context.Context, s state) bool {
 	fresh, err := i.request(ctx, s.authority)
 	if ctx.Err() != nil {

@@ -70,15 +70,18 @@ func renewGREASE(algorithms []utls.SignatureScheme) {
 	}
 }
 
-// correctECH repairs what utls makes of a client's ECH extension.
+// correctECH repairs the Encrypted Client Hello (ECH) extension that utls has built from a
+// client's, so that its key looks real. It rejects an extension whose payload is too short.
 func correctECH(e *utls.GREASEEncryptedClientHelloExtension, helloSize int) error {
 	if int(e.CandidatePayloadLens[0]) > helloSize {
-		// the payload was shorter than its tag, and the difference has wrapped around
+		// The payload was shorter than its authentication tag, so the length that utls got by
+		// subtracting the tag has wrapped around.
 		return errMalformed
 	}
 
 	if len(e.EncapsulatedKey) == 32 {
-		// The key is random bytes, but a real X25519 public key never has its highest bit set.
+		// utls has filled the key with random bytes, but a real X25519 public key never has its
+		// highest bit set.
 		e.EncapsulatedKey[31] &= 0x7f
 	}
 	return nil

@@ -50,8 +50,8 @@ type flight struct {
 	sequence uint64
 }
 
-// add takes the site's next record, and may overwrite it. utls stops reading once a message is too
-// large, which bounds pending.
+// add parses the next TLS record from the site, and may overwrite it. The buffer f.pending stays
+// bounded, because utls stops reading once a handshake message is too large.
 func (f *flight) add(record []byte) error {
 	content := record[recordHeader:]
 	switch {
@@ -117,7 +117,8 @@ func (f *flight) Write(line []byte) (int, error) {
 		return len(line), nil
 	}
 	if f.afterHello || len(f.pending) > 0 {
-		// utls would accept such an unencrypted message as if it were encrypted (CVE-2025-61730).
+		// The site has sent unencrypted handshake data after its ServerHello. utls would accept
+		// that data as if it were encrypted (CVE-2025-61730).
 		return 0, errUnencrypted
 	}
 
@@ -196,7 +197,7 @@ func checkCompressed(s cryptobyte.String) error {
 		return nil
 	}
 
-	// Each frame names its own window, so only decoding finds them all.
+	// Each zstd frame declares its own window size, so the data must be decoded to check them all.
 	decoder, err := zstd.NewReader(bytes.NewReader(data),
 		zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {

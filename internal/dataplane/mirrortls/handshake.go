@@ -32,7 +32,8 @@ var errPanic = errors.New("utls has panicked")
 
 // Config describes one handshake.
 type Config struct {
-	// Hello is the client's ClientHello, as a handshake message without records. It is not changed.
+	// Hello is the client's ClientHello, as a handshake message without TLS record headers.
+	// Handshake does not modify it.
 	Hello []byte
 	// ServerName replaces the server name in Hello, if Hello has a server name.
 	ServerName string
@@ -100,7 +101,8 @@ func (c *conn) handshake(config Config, verify func(utls.ConnectionState) error)
 		return "", err
 	}
 
-	settings.MinVersion = max(settings.MinVersion, utls.VersionTLS12) // the hello has overwritten it
+	// applying the copied ClientHello has overwritten MinVersion
+	settings.MinVersion = max(settings.MinVersion, utls.VersionTLS12)
 	c.records.flight.chosen = func(group utls.CurveID) { c.HandshakeState.State13.KeyShareKeys = keys.forGroup(group) }
 	if err = c.Handshake(); err != nil {
 		return "", err
@@ -116,14 +118,15 @@ func (c *conn) handshake(config Config, verify func(utls.ConnectionState) error)
 	if state.Version == utls.VersionTLS12 {
 		settings.MaxVersion = utls.VersionTLS12
 		prepareRenegotiation(c.UConn, config.CipherSuites)
-	} else { // These fields hold keys and messages that nothing reads again.
+	} else { // After TLS 1.3, nothing reads the handshake's keys and messages again.
 		c.HandshakeState = utls.PubClientHandshakeState{}
 		c.Extensions = nil
 	}
 	return state.NegotiatedProtocol, nil
 }
 
-// accepts checks what the site has chosen.
+// accepts returns an error unless the TLS version, cipher suite and ALPN protocol that the site has
+// chosen are allowed.
 func (c *Config) accepts(s *utls.ConnectionState) error {
 	switch {
 	case s.Version < utls.VersionTLS12:

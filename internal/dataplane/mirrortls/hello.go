@@ -41,7 +41,7 @@ const (
 
 var errMalformed = errors.New("the hello is malformed")
 
-// hello is a parsed ClientHello. It points into the message.
+// hello is a parsed ClientHello. Its slices point into the bytes that it was parsed from.
 type hello struct {
 	version     uint16
 	sessionID   cryptobyte.String
@@ -127,7 +127,8 @@ func ID(message []byte) string {
 	return string(digest[:])
 }
 
-// stableParts encodes what does not differ between the connections of one client.
+// stableParts encodes the parts of the ClientHello that do not differ between the connections of
+// one client.
 func (h *hello) stableParts() []byte {
 	extensions := slices.DeleteFunc(slices.Clone(h.extensions), func(e extension) bool {
 		return isGREASE(e.id) || resumes(e.id) || e.id == padding || e.id == serverName

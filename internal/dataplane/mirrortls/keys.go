@@ -74,7 +74,7 @@ func reusesX25519(shares []extension) bool {
 	return hybrid >= 0 && plain >= 0 && bytes.HasSuffix(shares[hybrid].data, shares[plain].data)
 }
 
-// public returns the content of the share for group.
+// public returns the public key data of the TLS key share for group.
 func (k *keys) public(group utls.CurveID) (data []byte, err error) {
 	classical := k.classical[group].PublicKey().Bytes()
 	if group != utls.X25519MLKEM768 && group != utls.X25519Kyber768Draft00 {

@@ -25,14 +25,14 @@ var errNoProgress = errors.New("the site has sent too many TLS records without d
 // block is also reported as an error. Only the reading goroutine uses its fields.
 type records struct {
 	net.Conn
-	// flight is nil after the handshake.
+	// flight checks the site's handshake messages. It is nil after the handshake.
 	flight *flight
 	// current has what was read of the current record's header, and during the handshake also of
 	// its content.
 	current []byte
 	// unread is how many bytes of the current record's content have not been read.
 	unread int
-	// idle counts the records since the last data.
+	// idle counts the TLS records since the last one with application data.
 	idle int
 	// broken says that the last read of the connection has failed.
 	broken bool
@@ -74,7 +74,8 @@ func (r *records) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// complete is called before utls gets the last byte of a record.
+// complete processes a TLS record that has been read in full, before utls gets its last byte.
+// During the handshake it checks the record, and afterwards it only counts it.
 func (r *records) complete() error {
 	record := r.current
 	r.current = r.current[:0]
@@ -85,7 +86,8 @@ func (r *records) complete() error {
 	return nil
 }
 
-// established ends the checks of the handshake, and frees their memory.
+// established is called after the TLS handshake. It stops the checking of handshake messages, and
+// frees the memory that this needed.
 func (r *records) established() {
 	r.flight = nil
 	r.current = make([]byte, 0, recordHeader)

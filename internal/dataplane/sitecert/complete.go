@@ -10,15 +10,16 @@ import (
 )
 
 const (
-	// MaxDownload bounds the file behind one link, in bytes.
+	// MaxDownload is the most bytes that are downloaded from one issuer URL of a certificate.
 	MaxDownload = 64 << 10
-	// maxFetches bounds the requests for one chain, including redirects.
+	// maxFetches bounds the HTTP requests, including redirects, that download the missing
+	// intermediates of one certificate chain.
 	maxFetches = 5
 )
 
 // Source downloads the issuer certificates to which a certificate links.
 type Source struct {
-	// Principal identifies the client that waits for the result.
+	// Principal identifies the client that waits for the download.
 	Principal string
 	// Proxy identifies the proxy through which Fetch sends its requests.
 	Proxy string
@@ -34,8 +35,9 @@ type Download struct {
 	Location string
 }
 
-// Complete follows the links to the issuers of an Incomplete chain (RFC 5280, section 4.2.2.1), and
-// reports whether Verify now accepts it. It blocks until then or until ctx ends.
+// Complete downloads missing intermediates from the issuer URLs in a chain's certificates (RFC
+// 5280, section 4.2.2.1). It is for an error whose method Incomplete returns true, and reports
+// whether Verify now accepts the chain. It blocks until the search has finished or ctx ends.
 func (v *Verifier) Complete(ctx context.Context, failed *Error, from Source) bool {
 	c := &failed.chain
 	key := searchKey{leaf: sha256.Sum256(c.leaf().Raw), issuer: c.issuerKey(), principal: from.Principal}
@@ -70,7 +72,8 @@ func copies(certificates []*x509.Certificate) (copied []*x509.Certificate) {
 	return copied
 }
 
-// search returns a valid path for c, or nil.
+// search downloads the missing intermediates of c through from. It returns a valid certificate path
+// for c, or nil.
 func (v *Verifier) search(ctx context.Context, c *chain, from Source) []*x509.Certificate {
 	var fetched []*x509.Certificate
 	var queue links
@@ -100,7 +103,7 @@ func (v *Verifier) search(ctx context.Context, c *chain, from Source) []*x509.Ce
 	return nil
 }
 
-// links are distinct URLs that may be fetched.
+// links is a list of distinct URLs from which issuer certificates may be downloaded.
 type links []*url.URL
 
 var (

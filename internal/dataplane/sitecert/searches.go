@@ -11,11 +11,13 @@ import (
 	"k8s.io/utils/lru"
 )
 
-// failureTime is how long a failed search is not repeated through the same proxy.
+// failureTime is how long a failed search for missing intermediate certificates is not repeated
+// through the same proxy.
 const failureTime = 10 * time.Second
 
-// searchKey identifies a search for missing intermediates. It includes the leaf and the principal,
-// so that neither a site with a slow link nor a principal's slow proxy holds up other searches.
+// searchKey identifies a search for missing intermediate certificates. It includes the leaf
+// certificate and the principal (the client's identity), so that neither a site whose issuer URL is
+// slow nor one principal's slow proxy holds up other searches.
 type searchKey struct {
 	leaf      [sha256.Size]byte
 	issuer    issuerKey
@@ -27,12 +29,13 @@ type failureKey struct {
 	proxy string
 }
 
-// searches lets one search for a chain run at a time, and remembers the searches that have failed.
-// It is safe for concurrent use.
+// searches coordinates the searches for missing intermediate certificates. It lets one search for a
+// chain run at a time, and remembers the searches that have failed. It is safe for concurrent use.
 type searches struct {
 	clock    clock.PassiveClock
 	failures *lru.Cache
-	// running has a channel for each search, which is closed at its end.
+	// running maps the key of each search in progress to a channel, which is closed when that
+	// search ends.
 	running sync.Map
 }
 
@@ -61,8 +64,8 @@ func (s *searches) begin(ctx context.Context, key searchKey) (end func(), err er
 	return nil, ctx.Err()
 }
 
-// noteFailure records that a search through proxy has failed, unless the search has ended because
-// its client left.
+// noteFailure records that a search for missing intermediates through proxy has failed, unless the
+// search has ended because its client left.
 func (s *searches) noteFailure(ctx context.Context, key searchKey, proxy string) {
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		s.failures.Add(failureKey{key, proxy}, s.clock.Now())

@@ -16,14 +16,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )
 
-// maxRemembered bounds the issuers whose intermediates are kept, and also the failed searches.
+// maxRemembered is the size of two caches: the downloaded intermediate certificates, by issuer, and
+// the searches for intermediates that have failed.
 const maxRemembered = 1024
 
 // Trust says which certificates are accepted beyond those under the gateway's own roots. A
 // connection may be reused only under an equal Trust.
 type Trust struct {
 	SkipVerify bool
-	// CA has further roots in PEM.
+	// CA holds further trusted root certificates, in PEM.
 	CA string
 }
 
@@ -54,11 +55,13 @@ type Error struct {
 func (e *Error) Error() string { return "the site's certificate is not valid: " + e.cause.Error() }
 func (e *Error) Unwrap() error { return e.cause }
 
-// Incomplete reports whether a missing intermediate may be the cause, so that Complete is worth calling.
+// Incomplete reports whether a missing intermediate certificate may have caused the error, so that
+// Verifier.Complete is worth calling.
 func (e *Error) Incomplete() bool {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](e.cause)
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](e.cause)
-	// The site may send an expired intermediate while the link leads to its successor.
+	// The site may send an expired intermediate, while the issuer URL in its certificate leads to
+	// the renewed one.
 	outdated := isInvalid && invalid.Reason == x509.Expired && !invalid.Cert.Equal(e.chain.leaf())
 	return unknown || outdated
 }
@@ -73,7 +76,7 @@ type chain struct {
 
 func (c *chain) leaf() *x509.Certificate { return c.sent[0] }
 
-// issuerKey is equal for the sites that need the same intermediates.
+// issuerKey is a cache key that is equal for all sites that need the same intermediate certificates.
 type issuerKey [sha256.Size]byte
 
 func (c *chain) issuerKey() issuerKey {
@@ -107,7 +110,8 @@ func (v *Verifier) validWithRemembered(c *chain) bool {
 	return err == nil
 }
 
-// path returns a valid path from the leaf to a root, which may use further intermediates.
+// path returns a valid certificate path from the leaf of c to a root. The path may use the
+// intermediates in further, besides those that the site has sent.
 func (v *Verifier) path(c *chain, further []*x509.Certificate) ([]*x509.Certificate, error) {
 	roots, err := v.roots.Pool([]byte(c.trust.CA))
 	if err != nil {

@@ -17,7 +17,7 @@ var ErrNoCertificate = errors.New("caBundle contains no PEM certificate")
 // Roots caches the certificate pools that are made from CA bundles, because parsing a bundle costs
 // more than a handshake.
 type Roots struct {
-	// Base replaces the system's roots, unless it is nil.
+	// Base, unless it is nil, is trusted instead of the system's root certificates.
 	Base *x509.CertPool
 
 	mu    sync.Mutex
@@ -55,7 +55,7 @@ func (c *Roots) copyOfBase() *x509.CertPool {
 		return c.Base.Clone()
 	}
 	pool, err := x509.SystemCertPool()
-	if err != nil { // an image without system roots still has the bundle
+	if err != nil { // without system roots, the CA bundle alone is trusted
 		return x509.NewCertPool()
 	}
 	return pool

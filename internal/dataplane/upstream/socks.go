@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// Errors of Tunnel for SOCKS5 proxies.
+// These are the errors that Tunnel returns only for SOCKS5 proxies.
 var (
 	ErrNotSOCKS = errors.New("the response is not valid SOCKS5")
 	ErrTooLong  = errors.New("SOCKS5 allows at most 255 bytes for a user name, password or host name")

@@ -13,13 +13,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// Bounds of a proxy's response to CONNECT.
+// These constants bound a proxy's response to CONNECT: the size of its head, and the number of 1xx
+// responses before it.
 const (
 	MaxHeaderBytes = 64 << 10
 	MaxInterim     = 5
 )
 
-// Errors of Tunnel.
+// These are errors that Tunnel returns when a proxy does not open the tunnel.
 var (
 	ErrAuth    = errors.New("the proxy rejected the credentials")
 	ErrInterim = errors.New("too many 1xx responses")
@@ -44,8 +45,8 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("the proxy responded with status %d", e.Status)
 }
 
-// Vague reports whether the refusal leaves open if the proxy has tried to reach the site at all.
-// Proxies with too many connections send 403, 503 and other statuses.
+// Vague reports whether the refusal leaves it unclear whether the proxy has tried to reach the site
+// at all. Proxies with too many connections send 403, 503 and other statuses.
 func (e *RefusedError) Vague() bool {
 	return e.Status != http.StatusBadGateway && e.Status != http.StatusGatewayTimeout ||
 		*e == socksReplies[replyGeneralFailure]

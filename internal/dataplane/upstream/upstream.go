@@ -40,7 +40,8 @@ type Dialer struct {
 	Resolver *net.Resolver
 	// Now is the time at which certificates must be valid. Nil means the real time.
 	Now func() time.Time
-	// Via, unless it is nil, carries the connections to all proxies except those on loopback.
+	// Via, unless it is nil, is an intermediate proxy that carries the connections to all proxies
+	// except those on loopback.
 	Via *Via
 
 	roots Roots

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// lookupTime bounds the local lookup of a name, because a host that needs a Via often has a
-	// resolver that never responds.
+	// lookupTime bounds the local DNS lookup of a name, because a host that can reach proxies only
+	// through another proxy (a Via) often has a resolver that never responds.
 	lookupTime = time.Second
 	// silentTime is how long a name is not looked up again after its lookup has timed out.
 	silentTime = time.Minute
@@ -27,7 +27,8 @@ const (
 type Via struct {
 	Proxy proxyspec.Proxy
 
-	// failure is nil unless the Via itself has failed the latest connection.
+	// failure is the error of the latest connection through this proxy, if the proxy itself was at
+	// fault. Otherwise it is nil.
 	failure atomic.Pointer[ViaError]
 	// silentNames has as its keys the names whose lookup has recently timed out.
 	silentNames sync.Map
@@ -68,7 +69,8 @@ func (v *Via) Addresses(ctx context.Context, resolver *net.Resolver, host string
 	return addresses
 }
 
-// connectVia connects to p through the Via, or directly if p has only loopback addresses.
+// connectVia connects to p through the intermediate proxy d.Via, or directly if p has only loopback
+// addresses.
 func (d *Dialer) connectVia(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (net.Conn, error) {
 	addresses := d.Via.Addresses(ctx, d.Resolver, p.Host)
 	isRemote := func(a netip.Addr) bool { return !a.IsLoopback() }
@@ -76,8 +78,8 @@ func (d *Dialer) connectVia(ctx context.Context, p *proxyspec.Proxy, deadline ti
 		return d.connectDirectly(ctx, p, deadline)
 	}
 
-	// The Via is given the proxy's name, because the Via's own rules may list names. It can then
-	// choose any address of that name, so the policy must allow them all.
+	// The intermediate proxy (the Via) is given the name of p, because its own rules may list
+	// names. It can then choose any address of that name, so the policy must allow them all.
 	if p.External && d.Policy != nil {
 		for _, a := range addresses {
 			if err := d.Policy(a); err != nil {
@@ -95,7 +97,8 @@ func (d *Dialer) connectVia(ctx context.Context, p *proxyspec.Proxy, deadline ti
 	return conn, err
 }
 
-// tunnelVia asks the Via for a tunnel to p. Errors: *ViaError, *BehindViaError.
+// tunnelVia asks the intermediate proxy d.Via for a tunnel to p. Its errors are *ViaError and
+// *BehindViaError.
 func (d *Dialer) tunnelVia(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (net.Conn, error) {
 	via := &d.Via.Proxy
 	socket, err := d.connectDirectly(ctx, via, deadline)
@@ -119,7 +122,7 @@ func (d *Dialer) tunnelVia(ctx context.Context, p *proxyspec.Proxy, deadline tim
 	}
 
 	_ = conn.SetDeadline(time.Time{})
-	conn.TakeTraffic() // The vendor of p has not seen these bytes, so it does not bill them.
+	conn.TakeTraffic() // The vendor of p never saw the handshake with the Via, and does not bill it.
 	return conn, nil
 }
 

@@ -12,20 +12,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/errno"
 )
 
-// EnvViaCredentials holds user:pass for a Via.
+// EnvViaCredentials names the environment variable that holds user:pass for the Via, the proxy
+// through which all other proxies are reached.
 const EnvViaCredentials = "EGRESS_VIA_CREDENTIALS"
 
-// The errors of this file wrap nothing, so that no caller takes a response of the Via for a
-// response of the proxy behind it. Their texts are the same for the same cause.
+// The errors of this file wrap nothing, so that no caller mistakes a response of the intermediate
+// proxy (the Via) for a response of the proxy behind it. The same cause always gives the same text.
 
-// ViaError says that a Via opens no tunnel at all, which says nothing about the proxy behind it.
+// ViaError says that the intermediate proxy (the Via) opens no tunnel at all, which says nothing
+// about the proxy behind it.
 type ViaError struct{ text string }
 
 func (e *ViaError) Error() string { return e.text }
 
-// BehindViaError says that a Via works, but cannot or will not connect to one proxy.
+// BehindViaError says that the intermediate proxy (the Via) works, but cannot or will not connect
+// to one of the proxies behind it.
 type BehindViaError struct {
-	// TimedOut says that the Via was still trying at the deadline.
+	// TimedOut says that the intermediate proxy (the Via) was still trying to connect at the deadline.
 	TimedOut bool
 	text     string
 }
@@ -59,14 +62,15 @@ func describeViaFailure(via *proxyspec.Proxy, err error) string {
 	return "has closed the connection, or does not speak " + via.Scheme
 }
 
-// tunnelFailed decides whether err, the result of asking via for a tunnel to p, is about via or p.
+// tunnelFailed converts err, the result of asking the intermediate proxy via for a tunnel to p. It
+// returns a *ViaError if via is at fault, and a *BehindViaError if the failure concerns only p.
 func tunnelFailed(via, p *proxyspec.Proxy, err error) error {
 	refused, isRefused := errors.AsType[*RefusedError](err)
 	behind := &BehindViaError{TimedOut: wire.IsTimeout(err)}
 
 	var cause string
 	switch {
-	case isRefused && refused.Status == http.StatusUnauthorized: // Tinyproxy sends it in place of 407.
+	case isRefused && refused.Status == http.StatusUnauthorized: // Tinyproxy sends 401 in place of 407.
 		return viaFailed(via, ErrAuth)
 	case isRefused && refused.Busy:
 		return viaFailed(via, err)

@@ -31,18 +31,20 @@ type Conn struct {
 	net.Conn
 	// raw is nil unless the connection is plain TCP, on a system with rawIO.
 	raw syscall.RawConn
-	// transport is nil unless Accept or Secure made the connection.
+	// transport carries the encrypted records of a TLS connection. It is nil unless Accept or
+	// Secure made the connection.
 	transport *transport
 	// buf[start:] is unread. buf is nil when there is no unread data.
 	buf   []byte
 	start int
-	// sent counts the bytes written since the last TakeTraffic, unless the connection has a
-	// transport.
+	// sent counts the bytes written since the last TakeTraffic. For a TLS connection, the
+	// underlying connection counts them instead.
 	sent atomic.Int64
-	// received counts the bytes read since the last TakeTraffic, unless the connection has a
-	// transport.
+	// received counts the bytes read since the last TakeTraffic. For a TLS connection, the
+	// underlying connection counts them instead.
 	received atomic.Int64
-	// counter, unless it is nil, is decremented by the next Cut.
+	// counter, unless it is nil, is the counter given to DecrementOnCut. The next call of Cut
+	// decrements it.
 	counter atomic.Pointer[atomic.Int64]
 
 	// The following fields are the callbacks for raw.Read and raw.Write, and their results. They
@@ -121,7 +123,7 @@ func (c *Conn) Peek(n int) ([]byte, error) {
 	return c.Buffered()[:n], nil
 }
 
-// space returns room for more data.
+// space returns the free part of the read buffer. It allocates, compacts or grows the buffer as needed.
 func (c *Conn) space() []byte {
 	switch {
 	case c.buf == nil:

@@ -16,7 +16,7 @@ type Pool[K comparable] struct {
 	mu     sync.Mutex
 	idle   map[K][]idleConn // the most recently used is last
 	count  int
-	timer  *time.Timer // nil while no sweep is due
+	timer  *time.Timer // closes expired connections; nil while it is not scheduled
 	closed bool
 }
 

@@ -22,11 +22,11 @@ var errRenegotiation = errors.New("the server asked for a TLS renegotiation whil
 // the server's Finished. Only the reading goroutine uses the type.
 type renegotiation struct {
 	active bool
-	// forbidden is set while the reader must not block.
+	// forbidden makes a renegotiation fail. It is set while the reader must not block.
 	forbidden bool
 	// count is the number of renegotiations since the last data.
 	count int
-	// unread is what is left of the current record.
+	// unread is how many bytes of the current TLS record have not been read.
 	unread int
 	// previous is the type of the record before the current record.
 	previous byte
@@ -34,7 +34,8 @@ type renegotiation struct {
 	current byte
 }
 
-// begin is called for each handshake record that the client sends.
+// begin starts a renegotiation unless one is running, or returns an error if none is allowed. It is
+// called for each handshake record that the TLS client sends.
 func (r *renegotiation) begin() error {
 	if r.active {
 		return nil

@@ -4,7 +4,8 @@ package wire
 // the number of frames, so a call near the bottom of the stack is far cheaper than growth on demand.
 func GrowStack() { reserveFrame(false) }
 
-// reserveFrame is only called with false, so that its frame is reserved but not cleared.
+// reserveFrame has a large stack frame, which makes the goroutine's stack grow. It is only called
+// with false, so that the frame is reserved but not cleared.
 //
 //go:noinline
 func reserveFrame(touch bool) {

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All descriptors here are non-blocking, so the calls bypass the scheduler. Otherwise the scheduler
-// hands the processor to another thread during a write that takes more than 20 µs, and that
-// hand-over costs more than the write. A single ordinary system call per request also keeps the
-// runtime's monitor thread awake, which then takes a twelfth of the CPU time.
+// All descriptors in this file are non-blocking, so the system calls are raw and bypass Go's scheduler.
+// Otherwise the scheduler hands the processor to another thread during a write that takes more than 20
+// µs, and that hand-over costs more than the write. A single ordinary system call per request also keeps
+// the runtime's monitor thread awake, which then takes a twelfth of the CPU time.
 
 func transfer(call, fd uintptr, p []byte, flags uintptr) (int, syscall.Errno) {
 	for {
@@ -39,7 +39,8 @@ func peek(fd uintptr) syscall.Errno {
 	return errno
 }
 
-// unread returns the beginning of what has arrived, without consuming it.
+// unread copies the first bytes that are waiting on the socket fd into p and returns them, without
+// consuming them.
 func unread(fd uintptr, p []byte) []byte {
 	n, _ := transfer(unix.SYS_RECVFROM, fd, p, unix.MSG_PEEK)
 	return p[:n]

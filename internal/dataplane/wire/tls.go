@@ -69,16 +69,18 @@ type transport struct {
 	below       *Conn
 	established bool
 	protocol    string
-	// peeking says that reads do not consume the data, which stays buffered in below.
+	// peeking says that reads do not consume the data, which stays buffered in the underlying
+	// connection.
 	peeking bool
-	// declined says that the handshake was declined, so that writes are dropped.
+	// declined says that the server has chosen not to perform the TLS handshake, so that writes are
+	// dropped.
 	declined bool
 	// peeked is how many buffered bytes of below have been read while peeking.
 	peeked        int
 	renegotiation renegotiation
-	// drained says that TLS has nothing to decrypt until more arrives.
+	// drained says that the TLS layer has nothing left to decrypt until more records arrive.
 	drained bool
-	// ended says that the connection below has ended, so that nothing more arrives.
+	// ended says that the underlying connection has ended, so that no more TLS records arrive.
 	ended bool
 
 	// mu guards batch, because a read can make TLS write too. batch is nil outside a write to the
@@ -167,8 +169,8 @@ func (t *transport) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// writeHandshakeLocked sends p at once, because the write that has begun a batch may be waiting for
-// the renegotiation.
+// writeHandshakeLocked sends the renegotiation's handshake record p at once, instead of adding it to the
+// current batch of records. The write that has begun that batch may be waiting for the renegotiation.
 func (t *transport) writeHandshakeLocked(p []byte) (int, error) {
 	err := t.renegotiation.begin()
 	if err == nil && len(t.batch) > 0 {
@@ -199,19 +201,21 @@ func (t *transport) setBatch(batch []byte) (err error) {
 // maxRecord is the most content that one TLS record has.
 const maxRecord = 16 << 10
 
-// writeRecords is Write for a connection with a transport.
+// writeRecords implements Write for a TLS connection. It batches the records of a large write, to
+// save system calls.
 func (c *Conn) writeRecords(p []byte) (int, error) {
 	if len(p) <= maxRecord {
 		return c.Conn.Write(p)
 	}
 	batch, _ := batches.Get().(*[2 * BufferSize]byte)
 	defer batches.Put(batch)
-	_ = c.transport.setBatch(batch[:0]) // nothing is pending
+	_ = c.transport.setBatch(batch[:0]) // cannot fail: there is no earlier batch to flush
 	n, err := c.Conn.Write(p)
 	return n, errors.Join(err, c.transport.setBatch(nil))
 }
 
-// fillFromRecords is Fill for a connection with a transport.
+// fillFromRecords implements Fill for a TLS connection. It blocks until it has added at least one
+// decrypted byte to the buffer.
 func (c *Conn) fillFromRecords() error {
 	for {
 		n, err := c.decrypt()
