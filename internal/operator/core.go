@@ -42,8 +42,8 @@ type Metrics interface {
 	gc.Recorder
 }
 
-// Environment is what the core depends on. The operator passes a cluster and real backends; test
-// suites pass simulations.
+// Environment is what the Core, which manages the fleet, depends on. The operator passes a cluster
+// and real backends; test suites pass simulations.
 type Environment struct {
 	// Client may read from a cache.
 	Client client.Client
@@ -72,18 +72,20 @@ type Environment struct {
 	// SecretsAreStale reports whether the cached Secrets may be out of date, as in
 	// proxy.Reconciler.
 	SecretsAreStale func() bool
-	// Overlap says when to leave a Proxy to another installation of the operator.
+	// Overlap detects that another installation of the operator also writes a Proxy's status, and
+	// says when to leave that Proxy to it.
 	Overlap *overlap.Guard
 	// WatchesBudgets says that the caller supplies the Budgets through Core.Budgets. Otherwise the
 	// core runs without any Budget.
 	WatchesBudgets bool
-	// Prober replaces the health probes through proxies.
+	// Prober, if set, replaces the component that sends health probes through the proxies.
 	Prober health.Prober
-	// Fetch replaces the request to --judge-url.
+	// Fetch, if set, replaces the direct request to the control URL (--judge-url), which is made
+	// when many proxies fail their probes.
 	Fetch func(ctx context.Context, url string) error
 	// Random replaces the source of jitter. It returns a number in [0, 1) and is called concurrently.
 	Random func() float64
-	// ProbeRand replaces the source that spreads probes over their interval.
+	// ProbeRand, if set, replaces the random source that spreads health probes over their interval.
 	ProbeRand *rand.Rand
 }
 
@@ -142,7 +144,8 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 			CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife,
 			MaxCooldown: o.maxCooldown, StartupHold: o.startupHold,
 			GatewayGrace: o.gatewayGrace(), OnDemand: c.Pools.Wake,
-			// Each waiting request holds a connection, and the other requests need some too.
+			// Each request that waits for a proxy lease holds a connection, so leave half of the
+			// connections for other requests.
 			MaxWaiting: max(1, o.maxConnections/2),
 		},
 		Health: health.Options{
@@ -233,8 +236,8 @@ func (c *Core) AddTo(
 		return nil, err
 	}
 
-	// The health engine starts from the health verdicts that are stored in the Proxies that it
-	// finds at its start, so the fleet must be read first.
+	// The health engine takes its initial state from the health results stored in the Proxies that
+	// it finds when it starts, so it must start after all Proxies have been read.
 	return synced, add(mgr, early{cloudInit}, early{auth}, &afterSecrets{cloudInit, feed},
 		c.Ledger, c.Keeper, fenced(c.leadership, c.Collector),
 		&after{synced, c.Health}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Requeuer},

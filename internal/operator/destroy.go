@@ -144,7 +144,7 @@ func (d destroyer) deleteListed(ctx context.Context, p provider.Provider) (ids [
 
 	for _, inst := range listing.Instances {
 		if !provider.NamedFor(inst.ID, inst.Marks.UID) {
-			continue // The user has copied an instance with its labels.
+			continue // Skip a copy that a user has made with the same labels.
 		}
 
 		ids = append(ids, inst.ID)

@@ -20,7 +20,7 @@ account, and a providers file. DISCOVERY_TOKEN sets the token of the HTTP API. E
 variable, such as EPX_LOG_LEVEL for --log-level; the flag takes precedence.
 `
 
-// flagGroup is a section of --help and of the reference.
+// flagGroup is a set of flags that form one section of --help and of the reference documentation.
 type flagGroup struct {
 	title string
 	*flag.FlagSet

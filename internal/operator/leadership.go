@@ -27,7 +27,7 @@ type Leadership interface {
 	EachTerm(ctx context.Context, run func(context.Context) error) error
 }
 
-// soleReplica is the Leadership of an operator without --leader-elect, whose term never ends.
+// soleReplica is the Leadership of an operator without --leader-elect, which always leads.
 type soleReplica struct{}
 
 func (soleReplica) Serves() bool           { return true }
@@ -43,8 +43,8 @@ func (soleReplica) EachTerm(ctx context.Context, run func(context.Context) error
 	return run(ctx)
 }
 
-// fenced returns a runnable for the leader that runs r only while the leader may act. r is started
-// again after each interruption.
+// fenced returns a runnable that runs r only while this replica may act as the leader. r is stopped
+// when the replica loses that right, and started again when it regains it.
 func fenced(l Leadership, r manager.Runnable) manager.Runnable {
 	return manager.RunnableFunc(func(ctx context.Context) error { return l.EachTerm(ctx, r.Start) })
 }
@@ -62,7 +62,7 @@ func newElector(mgr manager.Manager, o *Options, caches election.Caches, afterOu
 	agent := rest.DefaultKubernetesUserAgent() + "/leader-election"
 	client, err := coordinationv1.NewForConfigAndClient(mgr.GetConfig(), &http.Client{
 		Transport: transport.NewUserAgentRoundTripper(agent, mgr.GetHTTPClient().Transport),
-		// The timeout also makes the API server give up the request.
+		// This timeout is also sent to the API server, which then gives up the request too.
 		Timeout: election.RequestTimeout(o.leaseDuration),
 	})
 	if err != nil {
@@ -103,9 +103,9 @@ func isForLeader(r manager.Runnable) bool {
 	return !ok || choice.NeedLeaderElection()
 }
 
-// Start runs the manager until ctx ends or this replica is deposed. The election begins once the
-// Proxies and their Secrets have been read, because a leader without them could do nothing. The Lease
-// is released only after every runnable has stopped.
+// Start runs the manager until ctx ends or this replica loses the leadership for good. The election
+// begins once the Proxies and their Secrets have been read, because a leader without them could do
+// nothing. The Lease is released only after every runnable has stopped.
 func (m electedManager) Start(ctx context.Context) error {
 	managing, stopManaging := context.WithCancel(ctx)
 	defer stopManaging()

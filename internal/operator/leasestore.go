@@ -28,8 +28,8 @@ type leaseStoreOptions struct {
 // --lease-store=memory.
 type stores struct {
 	leases store.Store
-	// usage stores the usage and also the spending accounts of Budgets. It is separate from leases,
-	// so that loading it does not delay the first lease of a new leader.
+	// usage stores the usage counts and also what each Budget has spent. It is separate from the store
+	// for proxy leases, so that loading it does not delay the first lease that a new leader grants.
 	usage store.Store
 	// shared says that several replicas can reach the stores. It is false for files, because one
 	// process locks them.

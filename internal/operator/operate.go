@@ -59,15 +59,16 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 
 	cfg, err := ctrl.GetConfig()
 	if err != nil {
-		// client-go's message for this case recommends a variable that the operator does not read.
+		// client-go's error for a missing kubeconfig recommends an environment variable that the
+		// operator does not read, so replace it.
 		if clientcmd.IsEmptyConfig(err) {
 			err = errors.New("no kubeconfig was found")
 		}
 		return fmt.Errorf("finding the cluster: %w; set KUBECONFIG or run the operator in a Pod, or use `epx up` to run without a cluster", err)
 	}
 
-	// API requests get spans below those of reconciles and similar operations. Watches and the
-	// election have no spans.
+	// Trace each request to the API server as a child of the reconcile or other operation that
+	// makes it. Watches and the election have no spans.
 	cfg.Wrap(tracing.Transport)
 	cfg.Wrap(freshness.Transport)
 	a := &app{
@@ -103,7 +104,8 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 	return errors.Join(a.run(ctx, started), a.providers.Close())
 }
 
-// join sets the identity of the installation, and prepares the election.
+// join sets the identity with which this installation labels its instances, and prepares the leader
+// election if that is enabled.
 func (a *app) join(first firstContact) (err error) {
 	if a.owner, err = owner(first.system, a.o); err != nil {
 		return err
@@ -128,8 +130,8 @@ func newManager(cfg *rest.Config, o *Options, informers *caches) (ctrl.Manager, 
 
 	opts := ctrl.Options{
 		Scheme: scheme,
-		// The operator serves metrics and probes with its own servers, whose limits keep
-		// unauthenticated clients from exhausting its resources.
+		// The operator serves metrics and probes with its own servers, so that unauthenticated
+		// clients cannot use up the connection limits and lock other clients out.
 		Metrics:                 metricsserver.Options{BindAddress: "0"},
 		HealthProbeBindAddress:  "0",
 		PprofBindAddress:        o.pprofAddress,
@@ -176,8 +178,8 @@ type app struct {
 }
 
 func (a *app) assemble(ctx context.Context, file providersFile) error {
-	// The core can be built only after the metrics and the providers. Their callbacks refer to
-	// a.core, but are not called before the core runs.
+	// The Core, which manages the fleet, can be built only after the metrics and the providers.
+	// Their callbacks refer to a.core, but are not called before the Core runs.
 	m, err := metrics.New(ctrlmetrics.Registry, a.store, func() lease.Stats { return a.core.Ledger.Stats() })
 	if err != nil {
 		return err
@@ -223,8 +225,9 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	return add(a.mgr, runnables...)
 }
 
-// addCore builds the core with the cluster's clients and registers it with the manager. The
-// returned channel is closed once the fleet has been read.
+// addCore builds the Core, the components that manage the fleet, with the cluster's clients, and
+// registers it with the manager. The returned channel is closed once the Proxies and their Secrets
+// have been read.
 func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan struct{}, err error) {
 	cloudInit, err := a.secrets(v1alpha1.LabelCloudInit)
 	if err != nil {

@@ -26,12 +26,15 @@ const (
 	portHeaderBytes = 16 << 10
 	portHeaderTime  = 5 * time.Second
 	portReadTime    = 10 * time.Second
-	// portWriteTime allows for a TokenReview and a SubjectAccessReview of up to 10 s each, and for
-	// sending a large fleet's metrics over a slow link.
+	// portWriteTime is the write timeout of the metrics and probe servers. It allows up to 10 s for
+	// the TokenReview and the SubjectAccessReview, and time to send a large fleet's metrics over a
+	// slow link.
 	portWriteTime = 45 * time.Second
-	// portIdleTime is longer than the interval between two scrapes.
+	// portIdleTime is how long the metrics and probe servers keep an idle connection open. It is
+	// longer than the interval between two scrapes.
 	portIdleTime = 2 * time.Minute
-	// portStopTime is longer than a client may take to send its header.
+	// portStopTime bounds the graceful shutdown of the metrics and probe servers. It is longer than
+	// a client may take to send its header.
 	portStopTime = 10 * time.Second
 )
 

@@ -49,8 +49,9 @@ func (a *app) buildProviders(
 		Owner:  a.owner,
 		Window: provider.Window{Clock: a.clock, CallTimeout: a.o.callTimeout, Skew: a.o.skewAllowance},
 		Timers: a.clock,
-		// Remove a removed provider's metrics a second time, because a reconcile that was still
-		// running may have counted its result since the reload.
+		// The reload has already deleted the metrics of a removed provider. Delete them again after
+		// the provider's last call, because a reconcile that was still running may have counted its
+		// result since.
 		Gone: m.ProviderGone,
 		Decorate: func(name string, p provider.Provider) provider.Provider {
 			return Decorate(name, p, a.clock, m, opened, shut, refused)
@@ -82,8 +83,8 @@ func (a *app) reloader(file providersFile, m *metrics.Metrics) (*providerReloade
 		Registry: a.providers, InUse: use.IDs,
 		Clock: a.clock, Log: a.mgr.GetLogger().WithName("providers"), Metrics: recorder,
 		OnReload: func(c reload.Changes) {
-			// Nudge the observer before any Proxy is requeued, because the observer reports the
-			// instances of the rebuilt providers.
+			// Tell the observer, which lists each provider's instances, about the new configuration
+			// before any Proxy is requeued, because it reports the instances of the rebuilt providers.
 			a.core.Observer.Nudge()
 			for _, name := range slices.Concat(c.Added, c.Changed, c.Removed) {
 				a.core.Requeuer.Requeue(name)

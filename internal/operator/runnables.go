@@ -79,7 +79,7 @@ type headStart struct {
 	over   chan struct{}
 }
 
-// Start ends the head start once the store is loaded, or after maxHeadStart.
+// Start lets the new leader's reconciles begin once the lease store is loaded, or after maxHeadStart.
 func (h *headStart) Start(ctx context.Context) error {
 	defer close(h.over)
 	select {

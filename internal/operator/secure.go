@@ -47,8 +47,8 @@ func (a *app) serveMetrics(ctx context.Context, handler http.Handler) error {
 		Clock: a.clock, Log: a.mgr.GetLogger().WithName("metrics"),
 	})
 
-	// Only requests for /metrics reach the authorization check. Every account may get some other
-	// paths, and enough such requests would evict a real scraper from the check's cache.
+	// Only requests for /metrics reach the authorization check. Kubernetes allows every account to get
+	// some other paths, and enough such requests would evict a real scraper from the check's cache.
 	return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress,
 		a.files.metricsTLS, metricsOnly(gate.Wrap(handler)))
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers"
 )
 
-// setUpProvider implements providersetup.Command, and returns the exit code.
+// setUpProvider runs the subcommand providersetup.Command: it reads a request for one setup step
+// from stdin, and writes the response to stdout. It returns the exit code.
 func setUpProvider(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) int {
 	var req providersetup.Request
 	if json.NewDecoder(io.LimitReader(stdin, 4*registry.MaxFileSize)).Decode(&req) != nil {
@@ -29,7 +30,7 @@ func setUpProvider(ctx context.Context, stdin io.Reader, stdout, stderr io.Write
 	resp, err := setupStep(ctx, req)
 	if problem, ok := errors.AsType[*registry.Problem](err); ok {
 		if problem.Entry == fmt.Sprintf("provider %q", req.Name) {
-			problem.Line = 0 // The number would refer to lines that are not in the file yet.
+			problem.Line = 0 // The new provider's lines are not in the saved file yet.
 		}
 		resp = providersetup.Response{Error: message.Clean(problem.Error()), Invalid: true}
 	} else if err != nil {
@@ -67,8 +68,8 @@ func setupStep(ctx context.Context, req providersetup.Request) (resp providerset
 	return resp, nil
 }
 
-// checkEntry builds one provider under an identity that owns no instance, and runs its health
-// check, which only reads.
+// checkEntry builds one provider under an installation identity that owns no instance. Unless
+// onlyBuild is set, it then runs the provider's health check, which only reads.
 func checkEntry(
 	ctx context.Context, o *Options, e registry.Entry, onlyBuild bool,
 ) (resp providersetup.Response, err error) {

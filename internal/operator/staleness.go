@@ -25,7 +25,8 @@ func (c *caches) ProxiesAreStale() bool { return c.IsStale(kindProxy) }
 // must not change any instance.
 func (c *caches) fleetIsStale() bool { return c.IsStale(kindProxy, v1alpha1.KindProxyPool) }
 
-// secretsAreStale reports whether the leader must not apply Secrets to existing instances.
+// secretsAreStale reports whether the cached Secrets may be out of date, in which case the leader
+// must not apply them to existing instances.
 func (c *caches) secretsAreStale() bool { return c.IsStale(kindSecret) }
 
 // effect describes which work the operator suspends while it cannot read the objects of a kind.

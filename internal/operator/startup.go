@@ -24,8 +24,8 @@ import (
 // +kubebuilder:rbac:groups="",resources=namespaces,resourceNames=kube-system,verbs=get
 
 const (
-	// firstTimeout bounds the first request to the API server, so that the kubelet's probes get a
-	// response soon.
+	// firstTimeout bounds the first request to the API server. The kubelet's probes are not served
+	// until that request has ended, so it is short.
 	firstTimeout = 5 * time.Second
 	// laterTimeout bounds the later requests at startup. It is longer, so that the operator can
 	// start with a slow API server.
@@ -33,7 +33,7 @@ const (
 	// startRetry is the pause between two attempts to reach the API server. Exiting instead would
 	// incur the kubelet's restart backoff, which takes minutes.
 	startRetry = time.Second
-	// waitReminder is how often the log repeats why the operator waits.
+	// waitReminder is how often the log repeats why the operator is still waiting for the API server.
 	waitReminder = time.Minute
 )
 
@@ -134,7 +134,8 @@ func (a *app) run(ctx context.Context, started <-chan struct{}) error {
 	case <-ctx.Done():
 	}
 
-	// A manager that waits for a cache never returns, and has nothing to stop yet.
+	// Do not wait for a manager that is still waiting for a cache. It would never return, and has
+	// nothing to stop yet.
 	if !isClosed(started) {
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 type record struct {
 	exists bool
 	holder string
-	// renewed is the time of the last renewal in microseconds. It comes from the holder's clock, so
-	// other replicas must not compare it with their own time.
+	// renewed is the time of the Lease's last renewal in microseconds. It comes from the leader's
+	// clock, so other replicas must not compare it with their own time.
 	renewed int64
 	term    time.Duration
 }
@@ -38,7 +38,8 @@ type move int
 
 const (
 	wait move = iota
-	// testWrites writes to the Lease without taking it.
+	// testWrites means that the standby writes to the Lease without taking it, to find out whether
+	// the API server accepts writes.
 	testWrites
 	take
 )
@@ -56,7 +57,8 @@ type candidate struct {
 	// termEnd is when the term of the Lease's holder is certainly over.
 	termEnd time.Time
 	grace   grace
-	// graceLeft is what remains of a running grace period.
+	// graceLeft is what remains of the extra time that the leader gets to renew the Lease after an
+	// outage.
 	graceLeft time.Duration
 	// lastRequest is when the last request to the API server ended.
 	lastRequest time.Time
@@ -64,18 +66,19 @@ type candidate struct {
 	lastFailed bool
 }
 
-// grace is the state of the holder's grace period.
+// grace is the state of the grace period: the extra time that a standby gives the current leader to
+// renew the Lease after an outage of the API server.
 type grace int
 
 const (
-	// noGrace means that none of the standby's requests has failed since it last saw the holder
-	// renew the Lease.
+	// noGrace means that none of the standby's requests has failed since it last saw the leader
+	// renew the Lease, so the leader gets no extra time to renew.
 	noGrace grace = iota
-	// graceOwed means that a request of the standby has failed, and no write has worked since, so
-	// the holder's grace period has yet to start.
+	// graceOwed means that a request of the standby has failed, and no write has worked since. The
+	// extra time that the leader gets to renew the Lease after an outage has yet to start.
 	graceOwed
-	// graceRunning means that a write has worked after a failed request, which has started the
-	// holder's grace period.
+	// graceRunning means that a write of the standby has worked after a failed request. That has
+	// started the extra time that the leader gets to renew the Lease after an outage.
 	graceRunning
 )
 
@@ -88,19 +91,20 @@ func (c *candidate) failed(now time.Time) {
 	}
 }
 
-// writesWork records that a test write has succeeded, which starts the holder's grace period.
+// writesWork records that the standby's test write to the Lease has succeeded. That starts the
+// grace period, in which the current leader may renew the Lease after an outage.
 func (c *candidate) writesWork(now time.Time) {
 	c.lastRequest = now
 	c.grace = graceRunning
 	c.graceLeft = c.seen.term
 }
 
-// read records the Lease that was just read, and returns the next move of the replica whose
-// identity is self.
+// read records the Lease that was just read, and returns what the standby with the identity self
+// does next: wait, test whether writes work, or take the Lease.
 func (c *candidate) read(r record, self string, now time.Time, t timing) move {
 	c.observe(r, now, t)
 	switch {
-	// Any replica may take a missing Lease once the last term is over.
+	// Any replica may take a missing Lease once the previous leader's term is over.
 	case !r.exists:
 	case r.holder == "":
 		return take // The holder has stopped and released the Lease.
@@ -121,7 +125,7 @@ func (c *candidate) read(r record, self string, now time.Time, t timing) move {
 func (c *candidate) observe(r record, now time.Time, t timing) {
 	switch {
 	case !r.exists && c.seen.exists:
-		// The holder may have renewed the Lease just before it was deleted.
+		// The leader may have renewed the Lease just before the Lease was deleted.
 		c.termEnd = now.Add(c.seen.term)
 	case !r.exists && c.lastFailed && c.termEnd.IsZero():
 		// The API server may have been restored from a backup while another replica was leading.
@@ -129,7 +133,8 @@ func (c *candidate) observe(r record, now time.Time, t timing) {
 	case r == c.seen:
 		c.graceLeft -= now.Sub(c.lastRequest)
 	case c.lastFailed:
-		// The renewal may be from before the outage, so it does not show that writes work.
+		// The renewal that was just read may be from before the API server's outage, so it does not
+		// show that the leader can write the Lease again.
 		c.termEnd = now.Add(r.term)
 		c.grace = graceOwed
 	default:

@@ -2,7 +2,7 @@ package election
 
 import "time"
 
-// State is the role of a replica. The package comment draws the transitions.
+// State is the role of a replica in the leader election. The package comment draws the transitions.
 type State string
 
 const (
@@ -10,8 +10,9 @@ const (
 	Standby State = "Standby"
 	// Leading is the state of the replica that holds the Lease. No other replica leads.
 	Leading State = "Leading"
-	// Unconfirmed is the state of a leader whose term has ended, until a renewal succeeds or fails.
-	// A process that wakes from a freeze is in this state, and has probably been replaced.
+	// Unconfirmed is the state of a leader whose term (the time for which its last renewal of the
+	// Lease is valid) has ended, until a renewal succeeds or fails. A process that wakes from a
+	// freeze is in this state, and has probably been replaced.
 	Unconfirmed State = "Unconfirmed"
 	// CutOff is the state of a leader that cannot renew the Lease, and knows of no other holder.
 	CutOff State = "CutOff"
@@ -34,7 +35,8 @@ type claim struct {
 	// awakeUntil is the time by which a running process makes the election's next request. If it
 	// has passed, the process has been frozen.
 	awakeUntil time.Time
-	// deposed says why this replica can never lead again. It can be nil.
+	// deposed says why this replica can never lead again. It is nil while the replica leads or
+	// still could.
 	deposed error
 }
 
@@ -52,8 +54,8 @@ func (c claim) state(now time.Time) State {
 	return Unconfirmed
 }
 
-// requesting returns the claim at the start of a request. A failure from before a freeze is
-// forgotten, because it says nothing about the present.
+// requesting returns the claim updated for the start of a request to the API server. If the process
+// has been frozen, an earlier failure is forgotten, because it says nothing about the present.
 func (c claim) requesting(now time.Time, t timing) claim {
 	if !before(now, c.awakeUntil) {
 		c.failure = nil
@@ -62,21 +64,23 @@ func (c claim) requesting(now time.Time, t timing) claim {
 	return c
 }
 
-// failed returns the claim after a request has failed. It does not extend awakeUntil, so a request
-// that has timed out only because the process froze does not put the leader in the state CutOff.
+// failed returns the claim with the error of a failed Lease request. It does not extend awakeUntil,
+// the deadline that detects a frozen process. A request that has timed out only because the process
+// froze therefore does not make the leader count as cut off from the API server.
 func (c claim) failed(err error) claim {
 	c.failure = err
 	return c
 }
 
-// succeeded returns the claim of a standby whose requests work.
+// succeeded returns the claim with its failure cleared. It is for a standby whose requests to the
+// API server work.
 func (c claim) succeeded() claim {
 	c.failure = nil
 	return c
 }
 
-// renewed returns the claim after a successful write that began at start. The term counts from
-// there, because the API server may have stored the write at once and responded late.
+// renewed returns the claim after a successful write of the Lease that began at start. The leader's term
+// counts from start, because the API server may have stored the write at once and responded late.
 func (c claim) renewed(start time.Time, t timing) claim {
 	c.termEnd = start.Add(t.term)
 	c.failure = nil

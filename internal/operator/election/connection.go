@@ -33,7 +33,8 @@ func closeOnTimeout(ctx context.Context, timeout time.Duration) (_ context.Conte
 	}
 }
 
-// closeAtOnce skips the closing alert of TLS, whose write can block on a dead connection.
+// closeAtOnce closes conn without sending the closing alert of TLS, whose write can block on a dead
+// connection.
 func closeAtOnce(conn net.Conn) {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()

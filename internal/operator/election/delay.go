@@ -14,8 +14,8 @@ type takeoverDelay struct {
 	since time.Time
 }
 
-// apply turns the candidate's move take into wait while the Proxies are stale, for at most
-// maxTakeoverDelay.
+// apply returns the standby's next action. It replaces taking the Lease with waiting while the
+// cached Proxies are stale, for at most maxTakeoverDelay.
 func (d *takeoverDelay) apply(next move, stale bool, now time.Time) move {
 	if next != take || !stale {
 		d.since = time.Time{}

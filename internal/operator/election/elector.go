@@ -12,7 +12,7 @@ import (
 
 // Caches are the replica's copies of the API server's objects.
 type Caches interface {
-	// ProxiesAreStale reports whether the Proxies may be out of date. It must not block.
+	// ProxiesAreStale reports whether the cached Proxies may be out of date. It must not block.
 	ProxiesAreStale() bool
 	// Relist makes the caches stale until they have read all objects again. It must not block.
 	Relist()
@@ -40,8 +40,8 @@ type Elector struct {
 	o       Options
 	timing  timing
 	elected chan struct{}
-	// claim is replaced atomically instead of being locked, because every request of a crawler
-	// reads it.
+	// claim is what this replica knows about its own hold on the Lease. It is replaced atomically
+	// instead of being locked, because every request of a crawler reads it.
 	claim  atomic.Pointer[claim]
 	report reporter
 
@@ -81,17 +81,19 @@ func (e *Elector) Elected() <-chan struct{} { return e.elected }
 // State returns the role of this replica. It does not block.
 func (e *Elector) State() State { return e.claim.Load().state(time.Now()) }
 
-// InTerm reports whether the state is Leading.
+// InTerm reports whether this replica is the leader and its last renewal of the Lease is still
+// valid (the state Leading).
 func (e *Elector) InTerm() bool { return e.State() == Leading }
 
-// Serves reports whether this replica serves crawlers, which it does while it leads or is cut off.
+// Serves reports whether this replica serves crawlers. It does so while it leads, and while it is a
+// leader that cannot renew the Lease and knows of no other holder (the state CutOff).
 func (e *Elector) Serves() bool {
 	state := e.State()
 	return state == Leading || state == CutOff
 }
 
-// CutOffSince returns the end of the last term while the state is CutOff, and otherwise the zero
-// time.
+// CutOffSince returns when the leader's last renewal of the Lease ran out, if the leader is cut off
+// from the API server (the state CutOff). Otherwise it returns the zero time.
 func (e *Elector) CutOffSince() time.Time {
 	if c := e.claim.Load(); c.state(time.Now()) == CutOff {
 		return c.termEnd
@@ -99,8 +101,9 @@ func (e *Elector) CutOffSince() time.Time {
 	return time.Time{}
 }
 
-// Run blocks until this replica is deposed, which is an error, or until ctx ends. It then releases
-// the Lease, so everything that serves or acts must have stopped before ctx ends.
+// Run takes part in the election. It blocks until this replica has lost the leadership for good,
+// which is an error, or until ctx ends. When ctx ends it releases the Lease, so everything that
+// serves or acts must have stopped before ctx ends.
 func (e *Elector) Run(ctx context.Context) error {
 	defer e.revoke()
 	for {
@@ -148,8 +151,8 @@ func (e *Elector) campaign(ctx context.Context) {
 	}
 }
 
-// renew performs one election step of an elected replica: it renews the Lease, or deposes the
-// replica if the Lease is lost.
+// renew performs one election step of an elected replica: it renews the Lease, or gives up the
+// leadership for good if the Lease is lost.
 func (e *Elector) renew(ctx context.Context) {
 	if c := e.claim.Load(); c.state(time.Now()) == Leading && c.failure == nil {
 		// The Lease is usually as this replica left it, so try to renew it without reading it
@@ -184,7 +187,8 @@ func (e *Elector) hold(ctx context.Context) error {
 
 	e.change(func(c claim) claim { return c.renewed(start, e.timing) })
 	if started := e.extend(ctx, start.Add(e.timing.term)); started != nil {
-		// Report the end of the terms when it happens, because a request can hang past it.
+		// Log the end of the leader's term when it happens, because a request to the API server can
+		// hang past that time.
 		context.AfterFunc(started.ctx, func() { e.report.observe(e.claim.Load) })
 	}
 	return nil

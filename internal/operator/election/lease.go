@@ -18,7 +18,7 @@ import (
 // +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,resourceNames=egress-proxies-operator,verbs=get;update,namespace=egress-proxies-system
 
 // annotationWriteTest is the annotation that a standby writes to the Lease, to find out whether the
-// API server would accept the holder's renewals.
+// API server would accept the current leader's renewals.
 const annotationWriteTest = "crawl.example.com/write-test"
 
 // Leases is the part of client-go's client for the Leases of one namespace that an election uses.
@@ -116,8 +116,8 @@ func wasSetBack(before, after *coordinationv1.Lease) bool {
 		return before != nil
 	}
 
-	// Check both the resource version and the renewal time. A replica may have written to the
-	// restored Lease already, so only one of the two may have gone backwards.
+	// To detect a restore from a backup, check both the resource version and the renewal time. A replica
+	// may have written to the restored Lease already, so only one of the two may have gone backwards.
 	order, err := resourceversion.CompareResourceVersion(after.ResourceVersion, before.ResourceVersion)
 	if err == nil && order < 0 {
 		return true

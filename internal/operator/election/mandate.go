@@ -6,33 +6,34 @@ import (
 	"time"
 )
 
-// mandate is a leader's right to change instances and objects. It lasts for as long as each term is
-// renewed before it ends.
+// mandate is a leader's right to change instances and objects. It lasts for as long as the leader
+// renews the Lease before the previous renewal runs out.
 type mandate struct {
 	mu sync.Mutex
-	// terms is the current sequence of terms without a gap, or nil before the first term.
+	// terms is the current period of uninterrupted leadership, or nil before this replica first leads.
 	terms *terms
-	// started is closed and replaced whenever a new sequence of terms begins.
+	// started is closed and replaced whenever a new period of uninterrupted leadership begins.
 	started chan struct{}
 }
 
-// terms is a sequence of a leader's terms, each of which was renewed before it ended.
+// terms is a period of uninterrupted leadership. A term is the time for which one renewal of the
+// Lease is valid, and each term of the period was renewed before it ended.
 type terms struct {
-	// ctx is cancelled by timer when the last term ends, at the time end.
+	// ctx is cancelled by timer when the period of leadership runs out, at the time in the field end.
 	ctx    context.Context //nolint:containedctx // it is the lifetime of the terms, and belongs to no call
 	cancel context.CancelFunc
 	timer  *time.Timer
 	end    time.Time
 }
 
-// running reports whether the last term has not ended yet. It does not rely on the timer, which
-// fires late in a process that wakes from a freeze.
+// running reports whether this period of leadership still lasts. It does not rely on the timer,
+// which fires late in a process that wakes from a freeze.
 func (t *terms) running() bool {
 	return t != nil && t.ctx.Err() == nil && before(time.Now(), t.end)
 }
 
-// extend moves the end of the current sequence of terms to end, and returns nil. If that sequence
-// is already over, extend begins a new sequence and returns it.
+// extend moves the end of the current period of uninterrupted leadership to end, and returns nil.
+// If that period is already over, extend begins a new period and returns it.
 func (m *mandate) extend(ctx context.Context, end time.Time) (started *terms) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -64,8 +65,8 @@ func (m *mandate) revoke() {
 	}
 }
 
-// current returns a context that ends with the mandate, or nil if there is no mandate. next is
-// closed when the next mandate begins.
+// current returns a context that ends when this replica loses the right to act as the leader, or
+// nil if it does not have that right now. next is closed when the replica next gains the right.
 func (m *mandate) current() (ctx context.Context, next <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -81,7 +82,8 @@ func (m *mandate) MayAct() bool {
 	return ctx != nil
 }
 
-// WithinTerm returns a child of ctx that ends as soon as MayAct is false.
+// WithinTerm returns a child of ctx that ends as soon as this replica may no longer act as the
+// leader (see MayAct).
 func (m *mandate) WithinTerm(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	term, _ := m.current()
@@ -97,8 +99,9 @@ func (m *mandate) WithinTerm(ctx context.Context) (context.Context, context.Canc
 	}
 }
 
-// EachTerm calls run whenever MayAct becomes true, with a context from WithinTerm. run must block
-// until that context ends. EachTerm returns when ctx ends, or with the first error of run.
+// EachTerm calls run whenever this replica gains the right to act as the leader (see MayAct), with
+// a context that ends when it loses that right. run must block until that context ends. EachTerm
+// returns when ctx ends, or with the first error of run.
 func (m *mandate) EachTerm(ctx context.Context, run func(context.Context) error) error {
 	for {
 		term, next := m.current()

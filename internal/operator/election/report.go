@@ -17,12 +17,13 @@ type reporter struct {
 	led bool
 	// failing says that a failure to use the Lease has been logged, and the recovery has not.
 	failing bool
-	// cutOff says that the state CutOff has been logged, and its end has not.
+	// cutOff says that the leader has logged being cut off from the API server, and has not yet
+	// logged the recovery.
 	cutOff bool
 }
 
-// observe logs the state of the claim if it has changed. It reads the claim under the lock, so that
-// the log lines come in the order of the changes.
+// observe logs this replica's state in the election if it has changed. It calls current under the
+// lock, so that the log lines come in the order of the changes.
 func (r *reporter) observe(current func() *claim) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

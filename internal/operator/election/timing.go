@@ -6,15 +6,17 @@ import "time"
 type timing struct {
 	// term is how long one renewal lets the leader act. A Lease holds only whole seconds.
 	term time.Duration
-	// retry is the pause between two renewals, and between two reads of a standby. A standby can
-	// see the last renewal one pause late, and the end of the term another pause late.
+	// retry is the pause between two renewals of the Lease, and between two reads of it by a standby. A
+	// standby can see the last renewal one pause late, and notice its expiry another pause late.
 	retry time.Duration
-	// timeout bounds one request. It is below half a term, so one hung request does not end a term.
+	// timeout bounds one request for the Lease. It is below half of the time for which a renewal is
+	// valid, so one hung request does not end the leadership.
 	timeout time.Duration
 }
 
 // timingWithin returns durations with which a standby leads at most takeover (5 s or more) after
-// the leader's last renewal. For 15 s, they are 12 s, 0.5 s and 5 s.
+// the leader's last renewal. For 15 s, a renewal is valid for 12 s, the pause between requests is
+// 0.5 s, and the request timeout is 5 s.
 func timingWithin(takeover time.Duration) timing {
 	return timing{
 		term:    (takeover * 4 / 5).Truncate(time.Second),
@@ -23,7 +25,8 @@ func timingWithin(takeover time.Duration) timing {
 	}
 }
 
-// RequestTimeout returns how long a request of an election with that Options.Takeover may take.
+// RequestTimeout returns how long one request for the Lease may take. takeover is the value of
+// Options.Takeover.
 func RequestTimeout(takeover time.Duration) time.Duration { return timingWithin(takeover).timeout }
 
 // longestStep returns the longest time that can pass between two election requests of a process

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// reportPoll is how often Report looks for changes.
+	// reportPoll is how often Report checks which caches have become stale or have recovered.
 	reportPoll = time.Second
 	// reminder is how often the log repeats a problem, with its latest cause.
 	reminder = time.Minute

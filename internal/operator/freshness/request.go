@@ -92,7 +92,8 @@ func isRefusal(err error) bool {
 // because the client could not read the next event.
 func isBrokenStream(err error) bool { return apierrors.HasStatusCause(err, "ClientWatchDecoding") }
 
-// repeatedByCaller is the key that marks the context of an informer's request.
+// repeatedByCaller is the context key that marks an informer's request. This package retries such a
+// request itself, so client-go must not.
 type repeatedByCaller struct{}
 
 // Transport wraps the transport to the API server, so that a Tracker learns at once why a list is
@@ -111,5 +112,5 @@ func (t withoutRetries) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// WrappedRoundTripper lets client-go reach the connections.
+// WrappedRoundTripper returns the wrapped transport, so that client-go can reach its connections.
 func (t withoutRetries) WrappedRoundTripper() http.RoundTripper { return t.next }

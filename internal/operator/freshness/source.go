@@ -26,7 +26,7 @@ type source struct {
 	lag lag
 	// interrupt ends the informer's current request or watch.
 	interrupt context.CancelCauseFunc
-	// mustList says that the API server was restored, and that no list has arrived since.
+	// mustList says that the API server was restored from a backup, and that no list has arrived since.
 	mustList bool
 	// unstored describes the latest list response until the informer has stored its objects. It is
 	// nil afterwards.
@@ -47,7 +47,7 @@ var errExpired = errors.New("the watch has expired, as after a restart of the AP
 // errRelist is the error that makes an informer list again, without logging a failure.
 func errRelist() error { return apierrors.NewResourceExpired("the objects must be listed again") }
 
-// currentLag returns the state of the cache.
+// currentLag returns whether the informer's cache is behind the API server, since when, and why.
 func (s *source) currentLag(now time.Time) lag {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,9 +55,9 @@ func (s *source) currentLag(now time.Time) lag {
 	return s.lag
 }
 
-// advance updates the cache's lag, unless the informer has yet to store the latest list. It
-// compares resource versions only for equality, because a restore sets them back. The caller must
-// hold s.mu.
+// advance marks the cache as current if its watch has caught up, unless the informer has yet to
+// store the latest list. It compares resource versions only for equality, because restoring the API
+// server from a backup sets them back. The caller must hold s.mu.
 func (s *source) advance(now time.Time) {
 	if list := s.unstored; list != nil {
 		stored := s.informer.GetStore().LastStoreSyncResourceVersion()
@@ -109,18 +109,20 @@ func (s *source) interruptLag(cause error) {
 	s.lag.interrupted(now, cause)
 }
 
-// begin starts a request. mustList says that only a new, consistent list may be requested.
+// begin returns the context for the informer's next request. mustList says that the API server was
+// restored from a backup, so only a new, consistent list may be requested.
 func (s *source) begin(
 	informerCtx context.Context,
 ) (ctx context.Context, cancel context.CancelCauseFunc, mustList bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.interrupt(nil) // The previous request has ended, and this releases its context.
+	s.interrupt(nil) // Release the context of the previous request, which has ended.
 	ctx, s.interrupt = context.WithCancelCause(informerCtx)
 	return ctx, s.interrupt, s.mustList
 }
 
-// listed notes that the request with the context ctx has delivered all objects at that version.
+// listed records that the list request with the context ctx has delivered all objects, at the given
+// resource version.
 func (s *source) listed(ctx context.Context, version string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +148,7 @@ func (s *source) list(informerCtx context.Context, opts metav1.ListOptions) (run
 func (s *source) listOnce(informerCtx context.Context, opts metav1.ListOptions) (runtime.Object, error) {
 	ctx, cancel, mustList := s.begin(informerCtx)
 	if mustList {
-		if opts.Continue != "" { // The earlier pages are from before the restore.
+		if opts.Continue != "" { // The earlier pages predate the API server's restore.
 			return nil, errRelist()
 		}
 		opts = metav1.ListOptions{} // This asks for a consistent read in one page.
@@ -212,7 +214,8 @@ func (s *source) watchOnce(informerCtx context.Context, opts metav1.ListOptions)
 	}, nil
 }
 
-// observe notes an event of the watch with the context ctx, and reports whether the informer gets it.
+// observe records an event of the watch with the context ctx, and reports whether to pass the event
+// on to the informer.
 func (s *source) observe(ctx context.Context, e watch.Event) (keep bool) {
 	if ctx.Err() != nil {
 		return false // The informer would log the interruption as an error.
@@ -225,7 +228,9 @@ func (s *source) observe(ctx context.Context, e watch.Event) (keep bool) {
 		} else {
 			s.broken(ctx, err)
 		}
-		// After an error, the informer backs off and lists again. A broken stream only needs to resume.
+
+		// Pass an error event on, so that the informer backs off and lists again. Drop it if the
+		// client only failed to read the stream, because the watch then only needs to resume.
 		return !isBrokenStream(err)
 	}
 
@@ -237,8 +242,9 @@ func (s *source) observe(ctx context.Context, e watch.Event) (keep bool) {
 	return true
 }
 
-// failed notes the error of the request with the context ctx, and returns the error that the
-// informer gets. A relist or a shutdown is no failure.
+// failed records the error of the request with the context ctx, and returns the error to give to
+// the informer. A request that was cancelled for a forced new list or for a shutdown does not count
+// as failed.
 func (s *source) failed(ctx context.Context, err error) error {
 	if ctx.Err() != nil && !errors.Is(err, errNoResponse) {
 		return errRelist()

@@ -18,11 +18,11 @@ const reportAfter = 10 * time.Second
 
 // Problem says that the objects of a kind cannot be read.
 type Problem struct {
-	// Kind is the name of the kind, such as Secret.
+	// Kind is the Kubernetes kind of the objects that cannot be read, such as Secret.
 	Kind string
 	// Since is when the objects were last known to be current, or when reading them began.
 	Since time.Time
-	// Cause is never nil.
+	// Cause says why the objects cannot be read. It is never nil.
 	Cause error
 }
 
@@ -103,7 +103,8 @@ func (t *Tracker) IsStale(kinds ...string) bool {
 	})
 }
 
-// Problems returns the kinds that are denied or have been stale for ten seconds, sorted by name.
+// Problems returns the kinds of objects that the operator may not read, or whose cache has been
+// stale for ten seconds, sorted by name.
 func (t *Tracker) Problems() []Problem {
 	byKind := t.lastinglyStale()
 
@@ -118,8 +119,8 @@ func (t *Tracker) Problems() []Problem {
 	return problems
 }
 
-// lastinglyStale returns a Problem for each kind that has been stale for at least reportAfter. If a
-// kind has several informers, it returns the oldest Problem.
+// lastinglyStale returns a Problem for each kind of object whose cache has been stale for at least
+// reportAfter. If a kind has several informers, it returns the oldest Problem.
 func (t *Tracker) lastinglyStale() map[string]Problem {
 	now := time.Now()
 	byKind := map[string]Problem{}

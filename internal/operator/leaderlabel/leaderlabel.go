@@ -23,16 +23,16 @@ import (
 const Label = "crawl.example.com/leader"
 
 const (
-	// interval is how often the leader checks the labels. A user may have changed them, or the Pod
-	// of a paused former leader may have come back with its label.
+	// interval is how often the leader checks that only its own Pod has the leader label. A user may
+	// have changed the labels, or the Pod of a paused former leader may have come back with its label.
 	interval = 5 * time.Second
-	// retry is the wait after a failure to set the labels.
+	// retry is the wait after a failure to update the leader label on the Pods.
 	retry = 2 * time.Second
-	// callTimeout bounds one check of the labels.
+	// callTimeout bounds one round of correcting the leader label on the Pods, and each patch.
 	callTimeout = 10 * time.Second
 	// soon is the wait between checks while this process is not certain to be the leader. It is
-	// short, because the manager starts the leader's runnables a moment before Leading returns
-	// true, and the Service has no endpoint until the label is set.
+	// short, because the manager starts the leader's runnables a moment before Labeler.Leading
+	// returns true, and the Service has no endpoint until the leader label is set.
 	soon = 100 * time.Millisecond
 )
 
@@ -62,7 +62,7 @@ type Labeler struct {
 // NeedLeaderElection is true, so that only the leader sets labels.
 func (l *Labeler) NeedLeaderElection() bool { return true }
 
-// Start maintains the label until ctx ends, then removes it from this process's Pod and returns
+// Start keeps the leader label on this process's Pod until ctx ends, then removes it and returns
 // nil. Failures are logged and retried.
 func (l *Labeler) Start(ctx context.Context) error {
 	log := ctrl.LoggerFrom(ctx).WithName("leader-label")

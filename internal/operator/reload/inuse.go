@@ -15,7 +15,7 @@ import (
 // takes.
 const pageSize = 500
 
-// fieldProvider is one of the Proxy's selectable fields.
+// fieldProvider is the field selector key with which the Proxies of one provider are listed.
 const fieldProvider = "spec.provider"
 
 // InUse asks the API server which instance IDs the Proxies of a provider have in their status.

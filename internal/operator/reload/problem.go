@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxProblem bounds what Problem returns, in bytes.
+	// maxProblem is the largest length, in bytes, of the message that Reloader.Problem returns.
 	maxProblem = 512
 	elided     = "…"
 )
@@ -48,7 +48,8 @@ func (r *Reloader) set(problem string, refused map[string]string) (news []string
 	return news, differs
 }
 
-// problemOf returns the message for a providers file that cannot be used.
+// problemOf returns the message for a providers file that cannot be used. result is Unreadable or
+// Invalid.
 func problemOf(result string, err error) string {
 	if result == Unreadable {
 		return bounded("Unreadable: the providers file cannot be read: " + message.Clean(err.Error()))

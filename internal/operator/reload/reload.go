@@ -110,8 +110,8 @@ type content struct {
 	err  error
 }
 
-// Start watches the file and applies its changes until ctx ends. It blocks, and returns an error if
-// the file's directory cannot be watched.
+// Start watches the providers file and applies its changes. It blocks until ctx ends, and then
+// returns nil.
 func (r *Reloader) Start(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(logr.NewContext(ctx, r.o.Log))
 	defer cancel()
@@ -141,7 +141,7 @@ func (r *Reloader) Start(ctx context.Context) error {
 
 // follow applies each new content of the file, and retries the changes that were refused.
 func (r *Reloader) follow(ctx context.Context, news <-chan content) {
-	// pending holds the file's entries while some of them wait for a retry.
+	// pending holds all provider configurations from the file while some of them wait for a retry.
 	var pending []registry.Entry
 	var again <-chan time.Time
 	for {
@@ -161,8 +161,8 @@ func (r *Reloader) follow(ctx context.Context, news <-chan content) {
 	}
 }
 
-// take parses and applies one content of the file. It returns the entries to retry, if there are
-// any.
+// take parses and applies one content of the providers file. It returns the provider configurations
+// to retry, if there are any.
 func (r *Reloader) take(ctx context.Context, c content) []registry.Entry {
 	if c.err != nil {
 		r.failed(Unreadable, c.err)
@@ -177,8 +177,8 @@ func (r *Reloader) take(ctx context.Context, c content) []registry.Entry {
 	return r.apply(ctx, entries, false)
 }
 
-// apply activates as many of the providers' entries as possible. It returns all entries if some of
-// them must be retried, and otherwise nil.
+// apply activates as many of the provider configurations in entries as possible. It returns all
+// entries if some of them must be retried, and otherwise nil. again says that this call is a retry.
 func (r *Reloader) apply(ctx context.Context, entries []registry.Entry, again bool) []registry.Entry {
 	result := r.o.Registry.Reload(ctx, entries, r.o.InUse)
 	switch {
@@ -200,7 +200,7 @@ func (r *Reloader) apply(ctx context.Context, entries []registry.Entry, again bo
 	return nil
 }
 
-// failed notes that the file's content cannot be used.
+// failed records and logs that the providers file cannot be read or used.
 func (r *Reloader) failed(result string, err error) {
 	text := problemOf(result, err)
 	r.set(text, nil)

@@ -44,7 +44,7 @@ func WriteExclusive(path string, data []byte) error {
 
 // CheckWritable returns an error if the directory of path cannot take a new file. It changes nothing.
 func CheckWritable(path string) error {
-	// A full disk can still hold an empty file.
+	// Write one byte, because a full disk can still hold an empty file.
 	draft, err := NewDraft(path, []byte("\n"), ownerOnly)
 	if err != nil {
 		return err

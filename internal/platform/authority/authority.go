@@ -48,7 +48,8 @@ func validity(now time.Time) (notBefore, notAfter time.Time) {
 // ErrPublicKey is the error that Sign returns for a public key of an unsupported type or format.
 var ErrPublicKey = errors.New("must be an ECDSA P-256 key in PKIX DER form")
 
-// Authority is a CA with its key, and the other CAs that are published with it. It is immutable.
+// Authority is a CA with its key, and the other CA certificates that clients receive in the same
+// bundle. It is immutable.
 type Authority struct {
 	signer    *x509.Certificate
 	key       crypto.Signer
@@ -173,8 +174,8 @@ func (a *Authority) Sign(publicKeyDER []byte, now time.Time) (chain [][]byte, er
 		return nil, ErrPublicKey
 	}
 
-	// Allow for earlyUse, because a CA from a tool that does not backdate certificates must work at
-	// once, even if that tool's clock is ahead.
+	// Accept a CA whose validity begins up to earlyUse from now, because a CA from a tool that does
+	// not backdate certificates must work at once, even if that tool's clock is ahead.
 	if now.Add(earlyUse).Before(a.signer.NotBefore) || !now.Before(a.signer.NotAfter) {
 		return nil, fmt.Errorf("the CA is valid only from %s to %s",
 			a.signer.NotBefore.Format(time.RFC3339), a.signer.NotAfter.Format(time.RFC3339))

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// MaxCertificates bounds the certificates that are published together.
+// MaxCertificates is the largest number of CA certificates in one published bundle.
 const MaxCertificates = 16
 
 // ParseCertificates returns the certificates in PEM text, which must all be CAs. It skips other

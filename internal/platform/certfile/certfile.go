@@ -31,7 +31,7 @@ const (
 	interval = 10 * time.Second
 )
 
-// Certificate is the parsed content of two files.
+// Certificate is the parsed content of a certificate file and its key file.
 type Certificate interface {
 	NotAfter() time.Time
 }

@@ -23,7 +23,8 @@ type Conn struct {
 
 	// listener.mu guards the next four fields.
 
-	// in is the Listener's list (unproven or idle) that holds the connection, or nil.
+	// in is the list that holds the connection: the Listener's list of unauthenticated connections,
+	// its list of idle connections, or nil.
 	in     *list.List
 	at     *list.Element
 	active bool
@@ -36,7 +37,8 @@ type Conn struct {
 	told atomic.Bool
 	// header counts the header lines of the current request until the connection has authenticated.
 	header headerLines
-	// more is the callback that During has registered. Read calls it whenever data arrives.
+	// more is the callback that the method During has registered to learn that the client sends
+	// more data during a request. Read calls it whenever data arrives.
 	more atomic.Pointer[func()]
 	// ahead is true if the last read was the one-byte background read of net/http, which means that
 	// the client has begun to send its next request early.

@@ -39,7 +39,7 @@ type Listener struct {
 	o            Options
 	most         int
 	mostUnproven int
-	// wake tells a blocked Accept that a slot may have become available.
+	// wake tells a blocked Accept that there may be room for a new connection.
 	wake   chan struct{}
 	closed chan struct{}
 	once   sync.Once
@@ -59,7 +59,8 @@ type Options struct {
 	// Most is the maximum number of open connections, at least 1. Half of them, up to MaxUnproven,
 	// may be unauthenticated.
 	Most int
-	// ProvingTime, if not 0, replaces the grace period of an unauthenticated connection.
+	// ProvingTime, if not 0, replaces the default time for which a new connection may stay
+	// unauthenticated before it can be evicted.
 	ProvingTime time.Duration
 	// TLS, if not nil, enables TLS 1.2 or later on every connection. Only HTTP/1.1 is offered.
 	TLS *tls.Config
@@ -105,8 +106,9 @@ func (c *Listener) Close() error {
 	return c.Listener.Close()
 }
 
-// place gives p a slot if one is free. Otherwise it returns the connection to evict, or how long to
-// wait until a connection may be evicted. A wait of 0 means that this time is unknown.
+// place admits the connection p if the limits allow one more. Otherwise it returns the connection
+// to evict, or how long to wait until a connection may be evicted. A wait of 0 means that this time
+// is unknown.
 func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

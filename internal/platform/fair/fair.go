@@ -6,7 +6,8 @@ package fair
 // the amount that is still free.
 const weight = 3
 
-// Share describes a limit and how much of it one principal holds.
+// Share describes a limit on a number of entries, and how much of it one principal (an
+// authenticated client) holds.
 type Share struct {
 	// Limit is the most entries that all principals together may hold.
 	Limit int
@@ -18,24 +19,24 @@ type Share struct {
 	Shared bool
 }
 
-// HasRoom reports whether the principal may take one more entry. The only principal may use the
-// whole limit. If there are several, each must hold less than three times what is free: the first
-// to ask gets up to three quarters of the limit, the second gets three quarters of the rest, and so
-// on. As entries are released and requested again, all principals that want more approach equal
-// shares.
+// HasRoom reports whether the principal (an authenticated client) may take one more entry. If there
+// is only one principal, it may use the whole limit. If there are several, each must hold less than
+// three times what is free: the first to ask gets up to three quarters of the limit, the second
+// gets three quarters of the rest, and so on. As entries are released and requested again, all
+// principals that want more approach equal shares.
 func (s Share) HasRoom() bool {
 	free := s.Limit - s.Used
 	return free > 0 && (!s.Shared || s.Held < weight*free)
 }
 
-// Counts counts the entries that each principal holds. The zero value is empty. It is not safe for
-// concurrent use.
+// Counts counts the entries that each principal (authenticated client) holds of a shared limit. The
+// zero value is empty. It is not safe for concurrent use.
 type Counts struct {
 	total int
 	held  map[string]int
 }
 
-// Add changes the count of principal by n.
+// Add changes the number of entries that principal holds by n.
 func (c *Counts) Add(principal string, n int) {
 	if c.held == nil {
 		c.held = map[string]int{}
@@ -47,18 +48,20 @@ func (c *Counts) Add(principal string, n int) {
 	}
 }
 
-// Held returns the count of principal.
+// Held returns how many entries principal holds.
 func (c *Counts) Held(principal string) int { return c.held[principal] }
 
-// Total returns the count of all principals.
+// Total returns how many entries all principals hold together.
 func (c *Counts) Total() int { return c.total }
 
-// HasRoom reports whether principal may take one more entry, by the rule of Share.HasRoom.
+// HasRoom reports whether principal may take one more entry without exceeding limit or its fair
+// share of it. shared says that there are other principals. Share.HasRoom has the rule.
 func (c *Counts) HasRoom(principal string, limit int, shared bool) bool {
 	return Share{Limit: limit, Used: c.total, Held: c.held[principal], Shared: shared}.HasRoom()
 }
 
-// Take adds one to the count of principal if HasRoom allows it, and reports whether it did.
+// Take counts one more entry for principal if that exceeds neither limit nor the principal's fair
+// share of it, and reports whether it did.
 func (c *Counts) Take(principal string, limit int, shared bool) bool {
 	hasRoom := c.HasRoom(principal, limit, shared)
 	if hasRoom {

@@ -5,9 +5,9 @@ import (
 	"iter"
 )
 
-// LRU is a map whose entries have a size and belong to the principal that has added them. It keeps
-// each principal's entries in the order of their last use, but evicts nothing unless the caller
-// asks. The zero value is empty. It is not safe for concurrent use.
+// LRU is a map whose entries have a size and belong to the principal (authenticated client) that
+// has added them. It keeps each principal's entries in the order of their last use, but evicts
+// nothing unless the caller asks. The zero value is empty. It is not safe for concurrent use.
 type LRU[K comparable, V any] struct {
 	entries  map[K]*entry[K, V]
 	holdings map[string]*holding
@@ -47,8 +47,8 @@ func (c *LRU[K, V]) Get(key K) (value V) {
 	return value
 }
 
-// Put adds or replaces an entry, and makes it the most recently used. An existing entry keeps its
-// principal.
+// Put adds or replaces an entry, and makes it the most recently used. A replaced entry still
+// belongs to the principal that first added it.
 func (c *LRU[K, V]) Put(principal string, key K, value V, size int) {
 	e := c.find(key)
 	if e == nil {
@@ -143,8 +143,8 @@ func (c *LRU[K, V]) OldestFirst(principal string) iter.Seq2[V, int] {
 	}
 }
 
-// Largest returns the principal whose entries have the largest total size. It breaks ties as the
-// function Largest does.
+// Largest returns the principal whose entries have the largest total size. asking is the principal
+// that needs room, and is returned if it ties for the largest size.
 func (c *LRU[K, V]) Largest(asking string) string {
 	return Largest(c.holdings, func(h *holding) int { return h.size }, asking)
 }
@@ -157,7 +157,8 @@ func (c *LRU[K, V]) Trim(principal string, limit int) {
 }
 
 // TrimLargest repeatedly deletes the least recently used entry of the principal that holds the
-// most, until the total size is at most limit. The principal asking loses ties, as in Largest.
+// most, until the total size is at most limit. asking is the principal that needs room. If it ties
+// for holding the most, its own entry is deleted.
 func (c *LRU[K, V]) TrimLargest(asking string, limit int) {
 	for c.size > limit {
 		c.Delete(c.Oldest(c.Largest(asking)))

@@ -2,7 +2,8 @@ package fair
 
 import "sync"
 
-// Quota divides an amount, such as bytes of memory, among principals. It is safe for concurrent use.
+// Quota divides an amount, such as bytes of memory, among principals (authenticated clients). It is
+// safe for concurrent use.
 type Quota struct {
 	Limit int
 	// Shared reports whether there are several principals.
@@ -15,7 +16,8 @@ type Quota struct {
 	taken Counts
 }
 
-// Account is a principal's access to a Quota. Its methods do not block.
+// Account is the handle through which one principal (an authenticated client) takes from a Quota
+// and returns to it. Its methods do not block.
 type Account struct {
 	quota     *Quota
 	principal string

@@ -51,7 +51,7 @@ type Watcher struct {
 	Limit int64
 	// Read is called instead of reading Path, unless it is nil.
 	Read func() ([]byte, error)
-	// IsDirectory says that Path is a directory, whose entries the function Read covers.
+	// IsDirectory says that Path is a directory. The function in the field Read then reads its entries.
 	IsDirectory bool
 	Clock       clock.WithTicker
 	// Interval is how often the file is read even without a file system event. 0 means

@@ -22,14 +22,16 @@ func readingOf(data []byte, err error) reading {
 type debouncer struct {
 	settle time.Duration
 	told   reading
-	// last is the latest reading of the file that differs from the reported one.
+	// last is the latest result of reading the file that differs from the result that was last
+	// reported to the caller.
 	last reading
-	// since is when the reading in last was first seen.
+	// since is when the file's content or read error in the field last was first seen.
 	since time.Time
 }
 
-// observe records the reading s at the time now. tell says whether to report the reading. wait is
-// the delay until the file should be read again, or 0 if the next event or poll is soon enough.
+// observe records s, the result of reading the file at the time now. tell says whether to report
+// that result as a change. wait is the delay until the file should be read again, or 0 if the next
+// event or poll is soon enough.
 func (l *debouncer) observe(s reading, now time.Time) (wait time.Duration, tell bool) {
 	if s == l.told {
 		l.since = time.Time{}

@@ -17,8 +17,8 @@ import (
 
 // These constants are the interface between epx and the operator, which are released together.
 const (
-	// Variable is the environment variable with the path of the file. Without it, the operator
-	// records nothing.
+	// Variable is the environment variable with the path of the file that records the
+	// installations. Without it, the operator records nothing.
 	Variable = "EPX_UP_INSTALLATIONS"
 	// DestroyCommand is the first argument that makes the operator delete the instances of every
 	// recorded installation and exit. The second argument is the time limit. No operator of these
@@ -70,7 +70,8 @@ func Record(path string, i Installation) error {
 	return write(path, append(all, i))
 }
 
-// Move replaces the path of each providers file with what move returns for it.
+// Move rewrites the installations file at path. It replaces the path of each installation's
+// providers file with what move returns for it.
 func Move(path string, move func(providers string) string) error {
 	all, err := Read(path)
 	if err != nil || len(all) == 0 {

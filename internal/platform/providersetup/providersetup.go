@@ -7,7 +7,7 @@ package providersetup
 // Response and exit. It must be the only argument. Both messages are JSON.
 const Command = "setup-provider"
 
-// Step is what a Request asks for.
+// Step is the part of a provider's setup that a Request asks for.
 type Step string
 
 // These are the steps that a Request can ask for.
@@ -37,7 +37,7 @@ type Request struct {
 	File []byte
 	Name string
 	// Credentials, or else the AWS profile in Profile, replace the credentials that the provider's
-	// configuration names. Only Discover uses them.
+	// configuration names. Only the step Discover uses them.
 	Credentials Credentials
 	Profile     string
 	// Subnets are the IDs of the AWS subnets to use instead of the default ones.
@@ -46,7 +46,7 @@ type Request struct {
 	DryRun bool
 }
 
-// Response is the result of a step.
+// Response is the result of one step of setting up a provider.
 type Response struct {
 	// Keys holds the settings to write into the provider's block of the providers file. The values
 	// are strings, or lists or maps of strings.
@@ -54,10 +54,11 @@ type Response struct {
 	// Credentials holds the credentials of the AWS profile Request.Profile, unless they are of a
 	// kind that expires.
 	Credentials Credentials
-	// Notes are sentences for the user.
+	// Notes are messages about the setup step, to be shown to the user.
 	Notes []string
 	// Error says why the step failed, without secrets.
 	Error string
-	// Invalid says that the cause of the failure is in the file or the request.
+	// Invalid says that the setup step failed because of a mistake in the providers file or in the
+	// request.
 	Invalid bool
 }

@@ -18,15 +18,16 @@ const Lead = 200 * time.Millisecond
 // raise the next heap goal.
 const pauseFactor = 3
 
-// Line is a queue of calls. A call begins when the previous call has ended and a pause has passed,
-// but at the latest one Lead after the previous call began. A Line is safe for concurrent use.
+// Line is a queue that spreads out calls. A call begins when the previous call has ended and a
+// pause has passed. It waits at most the duration Lead from when the previous call began. A Line is
+// safe for concurrent use.
 type Line struct{ turn chan struct{} }
 
 // New returns an empty Line.
 func New() *Line { return &Line{turn: make(chan struct{}, 1)} }
 
-// Wait blocks until it is the caller's turn, which takes at most one Lead for each earlier caller,
-// or until ctx ends. The caller calls done when its call has ended.
+// Wait blocks until the caller may begin its call, or until ctx ends. Each earlier caller delays it
+// by at most the duration Lead. The caller calls done when its call has ended.
 func (l *Line) Wait(ctx context.Context) (done func()) {
 	select {
 	case l.turn <- struct{}{}:

@@ -24,16 +24,18 @@ type Entry struct {
 // Batch is a set of changes that a store writes completely or not at all.
 type Batch struct {
 	Entries []Entry
-	// Epoch, if it is set, is stored with the entries, and says that Entries holds the writer's
-	// complete state.
+	// Epoch, if it is set, is a marker that says that Entries holds the writer's complete state. It
+	// is stored with the entries.
 	Epoch string
 }
 
 // Loaded describes what Load has found.
 type Loaded struct {
-	// Epoch is empty if the store is new or has lost its content.
+	// Epoch is the marker that was stored with the writer's complete state. It is empty if the
+	// store is new or has lost its content.
 	Epoch string
-	// SetAside is where damaged content has been moved, or empty.
+	// SetAside is the path to which a damaged store file has been moved. It is empty if nothing was
+	// moved.
 	SetAside string
 	// EvictionPolicy is the server's setting that lets it drop entries when it is full. It is empty
 	// if the server drops none, or does not say.
@@ -63,11 +65,12 @@ var (
 	// ErrInUse says that another process has the store open, and that this kind of store cannot be
 	// taken over.
 	ErrInUse = errors.New("another process is using the lease store, and only one replica can use a file")
-	// ErrClusterMode says that the server splits its keys over slots, so that it cannot write a
-	// batch atomically.
+	// ErrClusterMode says that the Valkey or Redis server runs in cluster mode. It then splits its
+	// keys over hash slots, and cannot write a batch atomically.
 	ErrClusterMode = errors.New("the server of --lease-store runs in cluster mode, which is not supported; use a standalone server or Sentinel")
-	// ErrLost says that the store lacks its epoch or an acknowledged batch. The store then accepts
-	// only a batch with an epoch.
+	// ErrLost says that the store has lost a batch that it had acknowledged, or lacks the epoch,
+	// which marks its content as complete. The store then accepts only a batch with an epoch, which
+	// holds the writer's complete state.
 	ErrLost = errors.New("the lease store has lost data")
 )
 

@@ -60,7 +60,8 @@ func syntaxProblem(err error) *Error {
 	}
 
 	switch {
-	// Replace this message, because it is the only one that quotes the file.
+	// Replace the parser's message about an unknown anchor, because it is the only one that quotes
+	// the file.
 	case strings.HasPrefix(text, "unknown anchor"):
 		text = "a value that starts with '*' must be quoted"
 	case strings.Contains(text, "UTF-8"), strings.Contains(text, "control characters"):

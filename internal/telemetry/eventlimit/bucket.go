@@ -19,8 +19,8 @@ type buckets[K comparable] struct {
 	sweepAt int
 }
 
-// leastSweep is the number of buckets below which full buckets are not worth searching for and
-// deleting.
+// leastSweep is the number of stored token buckets below which it is not worth searching for
+// refilled buckets to delete.
 const leastSweep = 256
 
 func newBuckets[K comparable](rate Rate) *buckets[K] {
@@ -45,7 +45,8 @@ func (b *buckets[K]) take(key K, now time.Duration) {
 			delete(b.fullAt, k)
 		}
 	}
-	// Sweep again only when the map has doubled, so that sweeps add little to the cost of each take.
+	// Search for full buckets to delete again only when the map has doubled, so that the searches
+	// add little to the cost of taking a token.
 	b.sweepAt = max(leastSweep, 2*len(b.fullAt))
 }
 

@@ -31,9 +31,9 @@ type Limits struct {
 	Reserve int
 }
 
-// Defaults returns the operator's limits. If a thousand Proxies fail at once, they publish a
-// hundred Events and then five a second. The highest sustained rate that an API server sees is ten
-// Events a second, or twice as many requests.
+// Defaults returns the operator's rate limits for Events. If a thousand Proxies fail at once, they
+// publish a hundred Events and then five a second. The highest sustained rate that an API server
+// sees is ten Events a second, or twice as many requests.
 func Defaults() Limits {
 	return Limits{
 		Object:  Rate{Burst: 10, Every: time.Minute},
@@ -73,7 +73,7 @@ type class struct {
 	reason string
 }
 
-// subject identifies the Events of one class that concern one object.
+// subject identifies the Events that concern one object and have the same event type and reason.
 type subject struct {
 	class
 	namespace string
@@ -111,8 +111,9 @@ func (r *Recorder) Eventf(regarding, related runtime.Object, eventtype, reason, 
 	r.o.Metrics.Suppressed(eventtype)
 }
 
-// admits reports whether an Event may be published. If all three of its buckets have a token for
-// it, admits takes one from each.
+// admits reports whether an Event may be published. That needs a token from each of three buckets:
+// those for its object, for its reason, and for all Events. If all three have a token, admits takes
+// one from each.
 func (r *Recorder) admits(s subject) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

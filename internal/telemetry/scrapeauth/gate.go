@@ -20,28 +20,32 @@ import (
 )
 
 const (
-	// UnknownPerSecond limits the rate of reviews for tokens that have not been admitted recently.
+	// UnknownPerSecond limits how often the API server is asked to review bearer tokens that it has
+	// not allowed recently.
 	UnknownPerSecond = 5
-	// unknownBurst is how many reviews of tokens that have not been admitted recently may happen at
-	// once.
+	// unknownBurst is the burst size of the rate limit on asking the API server to review bearer
+	// tokens that it has not allowed recently.
 	unknownBurst = 10
-	// allowedFor is how long a positive review is cached, and so how long a scraper keeps access
-	// after it has lost its permission. kube-apiserver's own delegation uses 5 minutes.
+	// allowedFor is how long the API server's decision to allow a token is cached, and so how long
+	// a metrics scraper keeps access after it has lost its permission. Kubernetes' own delegated
+	// authorization uses 5 minutes.
 	allowedFor = time.Minute
-	// refusedFor is how long a negative review is cached.
+	// refusedFor is how long the API server's decision to reject a token is cached.
 	refusedFor = 10 * time.Second
-	// knownFor is how long a token that was admitted stays exempt from the rate limit on reviews.
-	// For the same time, the token is admitted while the API server cannot review it, because the
-	// metrics are needed most during such an outage.
+	// knownFor is how long a bearer token that the API server has allowed stays exempt from the
+	// rate limit on token reviews. For the same time, the token is accepted while the API server
+	// cannot review it, because the metrics are needed most during such an outage.
 	knownFor = time.Hour
-	// answers is the largest number of cached review results, which bounds their memory.
+	// answers is the largest number of the API server's authorization results that are cached,
+	// which bounds their memory.
 	answers = 1024
 	// known is the largest number of recently admitted tokens that are remembered. Only clients
 	// that were admitted take up this memory.
 	known         = 256
 	reviewTimeout = 10 * time.Second
-	// knownTimeout bounds the review of a recently admitted token, which is admitted again if the
-	// review fails. It is well below the 10 s for which Prometheus waits.
+	// knownTimeout bounds the API server's review of a bearer token that was allowed recently. If
+	// the review times out or returns an error, the token is still accepted. The timeout is well
+	// below the 10 s for which Prometheus waits.
 	knownTimeout = 3 * time.Second
 	// maxToken is the size of the largest token that is sent to the API server. Service account
 	// tokens have about 1 KiB.
@@ -60,9 +64,10 @@ type Options struct {
 // concurrent use.
 type Gate struct {
 	o Options
-	// answered caches the HTTP status that resulted from each review.
+	// answered caches the result of each review of a token by the API server, as an HTTP status.
 	answered *cache.LRUExpireCache
-	// letIn holds the questions that the API server has allowed within knownFor.
+	// letIn holds the combinations of token, verb and path that the API server has allowed within
+	// knownFor.
 	letIn   *cache.LRUExpireCache
 	unknown *rate.Limiter
 	flights singleflight.Group
@@ -77,7 +82,8 @@ func New(o Options) *Gate {
 	}
 }
 
-// errBusy says that the rate limit on reviews of unknown tokens has been reached.
+// errBusy says that a bearer token was not sent to the API server for review, because the rate
+// limit for unknown tokens has been reached.
 var errBusy = errors.New("too many unknown tokens")
 
 // Wrap returns a handler that passes only authorized requests to next. It responds with 401 if

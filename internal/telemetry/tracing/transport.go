@@ -28,7 +28,8 @@ import (
 func Transport(next http.RoundTripper) http.RoundTripper {
 	return &transport{next: next, traced: otelhttp.NewTransport(restoringTransport{next},
 		otelhttp.WithPropagators(propagation.NewCompositeTextMapPropagator()),
-		// Record no metrics here. The callers count their requests, because they know their purpose.
+		// Record no metrics here. The callers count their own requests, because only they know what
+		// each request is for.
 		otelhttp.WithMeterProvider(metricnoop.NewMeterProvider()),
 	)}
 }

@@ -1,5 +1,5 @@
-// Package file keeps the lease ledger's state in a bbolt file. The file's lock admits one process
-// at a time, so this store needs no term number to fence off an earlier writer.
+// Package file keeps the state of the ledger of proxy leases in a bbolt file. The file's lock admits one
+// process at a time, so this store needs no writer number to reject the writes of an earlier process.
 package file
 
 import (
@@ -35,7 +35,7 @@ const (
 	headerSize = 4 + 8
 	// portion is how many entries Load passes to its callback at once.
 	portion = 4096
-	// lockWait is how long Load waits for a process that still has the file open.
+	// lockWait is how long Load waits for another process to release the store's file.
 	lockWait = 3 * time.Second
 )
 
@@ -47,8 +47,8 @@ type Store struct {
 	db   *bolt.DB
 	// opened identifies the open file, and has the size that it had after the last write.
 	opened fs.FileInfo
-	// complete says that the file has an epoch, which means that it has received all of the
-	// writer's state.
+	// complete says that the file has received all of the writer's state. A stored epoch is the
+	// marker for that.
 	complete bool
 	// sweepFrom is the key at which the next write resumes deleting expired entries.
 	sweepFrom []byte

@@ -22,11 +22,13 @@ import (
 // scanCount is about how many keys Load reads at once.
 const scanCount = 4096
 
-// takeOver is the script that makes the caller the only writer. It returns the format, the new term
-// and the epoch. A term is at least the caller's current time, so that it still exceeds the terms
-// of earlier leaders after the store has been flushed. The HDEL changes nothing. It is there
-// because a server that is out of memory lets a script go on after its first write, and a new
-// leader must be able to load a full store.
+// takeOver is the script that makes the caller the only writer of the store. It returns the format
+// version, the new term (a number that rises with each new writer) and the epoch (the marker of
+// complete content). A term is at least the caller's current time, so that it still exceeds the
+// terms of earlier leaders after the store has been flushed.
+//
+// The HDEL changes nothing. It is there because a server that is out of memory lets a script go on
+// after its first write, and a new leader must be able to load a full store.
 const takeOver = `
 local format, term, epoch = unpack(redis.call('HMGET', KEYS[1], 'format', 'term', 'epoch'))
 if format and format ~= ARGV[1] then return {format, '', ''} end
@@ -35,10 +37,10 @@ term = string.format('%.0f', math.max((tonumber(term) or 0) + 1, tonumber(ARGV[2
 redis.call('HSET', KEYS[1], 'format', ARGV[1], 'term', term, 'batch', 0)
 return {ARGV[1], term, epoch or ''}`
 
-// write is the script that stores a batch. Its arguments are the format, term, batch number, last
-// acknowledged batch number and epoch, and then a TTL and a value for each key after the first. It
-// begins with a write that a server rejects if it is out of memory. Once that write has passed, the
-// server lets the script finish.
+// write is the script that stores a batch. Its arguments are the format version, the term (the writer's
+// number), the batch number, the last acknowledged batch number and the epoch (the marker of a complete
+// state), and then a TTL and a value for each key after the first. It begins with a write that a server
+// rejects if it is out of memory. Once that write has passed, the server lets the script finish.
 const write = `
 local term, batch, epoch = unpack(redis.call('HMGET', KEYS[1], 'term', 'batch', 'epoch'))
 term, batch = tonumber(term) or 0, tonumber(batch) or 0
@@ -63,9 +65,10 @@ type Store struct {
 	prefix   string
 
 	term string
-	// sent is the number of the last batch that was sent.
+	// sent is the sequence number of the last batch of writes that was sent to the server.
 	sent int64
-	// acknowledged is the number of the last batch that the server has confirmed.
+	// acknowledged is the sequence number of the last batch of writes that the server has reported
+	// as stored.
 	acknowledged int64
 }
 
@@ -114,8 +117,8 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 		return store.Loaded{}, scanErr
 	}
 
-	// If the term has changed, a flush or failover happened during the scan, so the scan is
-	// incomplete.
+	// If the stored term, the number that identifies the current writer, has changed, a flush or
+	// failover happened during the scan, so the scan is incomplete.
 	if term, err := s.client.HGet(ctx, s.meta, "term").Result(); err != nil || term != s.term {
 		return store.Loaded{}, errors.Join(errors.New("the store changed while it was loaded"), err)
 	}
@@ -138,8 +141,9 @@ func (s *Store) evictionPolicy(ctx context.Context) string {
 	return ""
 }
 
-// checkMode reads two keys of different hash slots, which only a server in cluster mode rejects.
-// Asking with INFO or CLUSTER would need another ACL permission.
+// checkMode returns store.ErrClusterMode if the server runs in cluster mode. It reads two keys of
+// different hash slots, which only such a server rejects. Asking with INFO or CLUSTER would need
+// another ACL permission.
 func (s *Store) checkMode(ctx context.Context) error {
 	err := s.client.MGet(ctx, s.meta+"{a}", s.meta+"{b}").Err()
 	for _, prefix := range []string{"CROSSSLOT", "CLUSTERDOWN", "MOVED", "SELECT is not allowed in cluster mode"} {
@@ -166,7 +170,8 @@ func (s *Store) scan(ctx context.Context, each func([]store.Entry)) error {
 
 func (s *Store) read(ctx context.Context, keys []string, each func([]store.Entry)) error {
 	if len(keys) == 0 {
-		// Report progress even without entries, because the database may hold many other keys.
+		// Call each even without entries, so that the caller sees progress while the scan passes
+		// over the database's unrelated keys.
 		each(nil)
 		return nil
 	}

@@ -50,7 +50,8 @@ func (b Batch) queue(e sdktrace.SpanExporter, c *Counts, full func()) sdktrace.S
 	return q
 }
 
-// number returns the variable's value if it is from 1 to most.
+// number returns the value of the environment variable name if it is a number from 1 to most.
+// Otherwise it returns byDefault, with a warning if the variable is set.
 func (r *reader) number(name string, byDefault, most int) int {
 	v := r.get(name)
 	if v == "" {

@@ -26,7 +26,7 @@ func (c *Counts) Refused() uint64 { return c.refused.Load() }
 // they could be sent.
 func (c *Counts) Dropped() uint64 { return c.dropped.Load() }
 
-// counted is an exporter whose spans are counted.
+// counted is a span exporter that counts how many spans were sent and how many could not be sent.
 type counted struct {
 	sdktrace.SpanExporter
 	c *Counts

@@ -17,7 +17,7 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// quiet is how long further failures of the same kind are not logged after one has been logged.
+// quiet is how long a kind of failure to export spans is not logged again after it has been logged.
 const quiet = time.Minute
 
 // failures logs, at a limited rate, that spans do not reach the collector.

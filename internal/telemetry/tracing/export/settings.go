@@ -52,7 +52,7 @@ func (r *reader) get(name string) string {
 	return strings.TrimSpace(v)
 }
 
-// first returns the first of the variables that is set, and its name.
+// first returns the name and value of the first of the given environment variables that is set.
 func (r *reader) first(names ...string) (name, value string) {
 	for _, name := range names {
 		if v := r.get(name); v != "" {
@@ -79,8 +79,8 @@ const (
 	varArgument  = "OTEL_TRACES_SAMPLER_ARG"
 )
 
-// Read reads the variables. Spans are sent when OTEL_TRACES_EXPORTER says so, or when an endpoint
-// is given.
+// Read reads the tracing settings from OpenTelemetry's environment variables. Spans are sent when
+// OTEL_TRACES_EXPORTER says so, or when an endpoint is given.
 func Read(env Env) Settings {
 	r := &reader{env: env}
 	switch v := r.get(varDisabled); strings.ToLower(v) {

@@ -50,8 +50,8 @@ func Start(ctx context.Context, s Settings, o Options) (stop func(), err error) 
 		return func() {}, nil
 	}
 
-	// Discard the SDK's log, because its messages quote the values of variables. Read has already
-	// checked all of them.
+	// Discard the SDK's log, because its messages quote the values of environment variables. The
+	// function Read has already checked all of those variables.
 	otel.SetLogger(logr.Discard())
 	opts := []sdktrace.TracerProviderOption{
 		sdktrace.WithSampler(s.Sampler.build()), sdktrace.WithResource(describe(ctx, o)),
