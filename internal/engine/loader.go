@@ -34,7 +34,8 @@ type Loader struct {
 	origins map[types.NamespacedName]string
 }
 
-// NewLoader returns a Loader for e, and starts e with no Proxies, Sites or Budgets. siteCA can be nil.
+// NewLoader returns a Loader for e, and gives e empty sets of Proxies, Sites and Budgets. siteCA
+// can be nil.
 func NewLoader(e *Engine, siteCA []byte) *Loader {
 	l := &Loader{engine: e, siteCA: siteCA, converter: fleet.NewConverter(), origins: map[types.NamespacedName]string{}}
 	l.SetSites(nil)

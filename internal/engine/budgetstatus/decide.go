@@ -39,7 +39,7 @@ type Warning struct{ Reason, Note string }
 // write now.
 func Decide(b *v1alpha1.Budget, f Facts) *Plan {
 	if f.Account == nil && f.Storage != keeper.Unavailable {
-		return nil // the accounts are about to be loaded
+		return nil // the Budget's stored spending is about to be loaded
 	}
 
 	p := &Plan{Status: *b.Status.DeepCopy()}

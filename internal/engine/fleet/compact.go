@@ -87,8 +87,8 @@ func share[T any](parts *lru.Cache, part *T) {
 	parts.Add(key, *part)
 }
 
-// intern replaces each string with a shared copy. No unique.Handle is kept, so each garbage
-// collection can lead to one more copy.
+// intern replaces each string with a shared copy, to save memory. No unique.Handle is kept, so a garbage
+// collection can drop the shared copy from the table, and a later call then makes a new one.
 func intern(all ...*string) {
 	for _, s := range all {
 		*s = unique.Make(*s).Value()

@@ -126,7 +126,7 @@ func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	v.Reason, v.Message = c.Reason, c.Message
 	if c.Reason == v1alpha1.ReasonSharedCauseSuspected {
 		v.Held = true
-		if p.Status.LatencyMillis != nil { // the proxy was Healthy when the hold began
+		if p.Status.LatencyMillis != nil { // the proxy was Healthy when the shared outage began
 			v.Health = Healthy
 		}
 	}

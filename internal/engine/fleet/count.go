@@ -2,16 +2,18 @@ package fleet
 
 import "slices"
 
-// Scope is the Proxies of one provider in one namespace. Replacement budgets apply to a scope.
+// Scope identifies the Proxies of one provider in one namespace. The limits on how many instances
+// are replaced at a time apply to each scope.
 type Scope struct{ Provider, Namespace string }
 
 // Count summarizes the Proxies of one Scope. The slices are sorted and must not be changed.
 type Count struct {
 	// Recorded is how many Proxies have an instance in their status.
 	Recorded int
-	// Replacing names the Proxies that hold a slot of the rollout budget.
+	// Replacing names the Proxies that count against the limit on concurrent replacements in a rollout.
 	Replacing []string
-	// Recovering names the Proxies that hold a slot of the budget for replacing dead instances.
+	// Recovering names the Proxies that count against the limit on concurrent replacements of dead
+	// instances.
 	Recovering []string
 }
 

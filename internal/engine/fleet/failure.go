@@ -21,8 +21,8 @@ func (p *Proxy) Failure() Failure {
 	return Failure{}
 }
 
-// SetFailure records the failure f of the last probe of subject, where a zero f means success. It
-// changes nothing if the Proxy has another subject by now.
+// SetFailure records why the last probe of the Proxy under key has failed, where a zero f means success.
+// It changes nothing if subject no longer matches the Proxy's instance, endpoint and credentials.
 func (s *Store) SetFailure(key types.NamespacedName, subject Subject, f Failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

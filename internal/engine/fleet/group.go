@@ -5,7 +5,8 @@ import "strings"
 // GroupKind says what the proxies of a Group have in common.
 type GroupKind string
 
-// The kinds of group.
+// These are the kinds of Group: the members of a pool, the entries of an imported list, and a
+// single proxy.
 const (
 	GroupPool   GroupKind = "pool"
 	GroupSource GroupKind = "source"

@@ -11,8 +11,9 @@ import (
 // which changes rarely because each change causes a status write.
 func (p *Proxy) Latency() time.Duration { return cmp.Or(p.recentLatency, p.Verdict.Latency) }
 
-// SetLatency records a latency of subject until the next verdict. It changes nothing if the Proxy
-// has another subject by now.
+// SetLatency records the latest measured latency of the Proxy under key, which applies until the
+// next verdict. It changes nothing if subject no longer matches the Proxy's instance, endpoint and
+// credentials.
 func (s *Store) SetLatency(key types.NamespacedName, subject Subject, latency time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

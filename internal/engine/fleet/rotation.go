@@ -18,7 +18,7 @@ func (p *Proxy) rotate(old *Proxy) {
 
 // Promote activates the Next credentials of the Proxy under key, which must have the given
 // revision. v is the verdict for the proxy with those credentials. Promote returns false and
-// changes nothing if v is about another subject.
+// changes nothing if v is about another instance, endpoint or revision.
 func (s *Store) Promote(key types.NamespacedName, revision string, v Verdict) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -68,8 +68,8 @@ const (
 	Unhealthy
 )
 
-// Symptom classifies the failed probe of a Managed proxy, as far as the kind of failure points to a
-// cause.
+// Symptom says how the probe of a Managed proxy has failed, such as by a refused connection or a
+// wrong certificate. It distinguishes only the kinds of failure that point to a cause.
 type Symptom uint8
 
 // These are the values of Symptom.
@@ -175,9 +175,11 @@ type Proxy struct {
 	Cordoned bool
 	Deleting bool
 	Draining bool
-	// Replacing says that the proxy holds a slot of the rollout budget.
+	// Replacing says that the proxy's instance is being replaced in a rollout, and so counts
+	// against the limit on concurrent replacements.
 	Replacing bool
-	// Recovering says that the proxy holds a slot of the budget for replacing dead instances.
+	// Recovering says that the proxy's dead instance is being replaced, and so counts against the
+	// limit on concurrent replacements of dead instances.
 	Recovering bool
 	// Provisioned mirrors the Provisioned condition: the instance exists, and is the instance that
 	// the status records.
@@ -227,7 +229,8 @@ type Proxy struct {
 	Gone bool
 }
 
-// Subject returns the subject that a health verdict must have in order to apply to p.
+// Subject returns the instance, endpoint and credential revision that a health verdict must be
+// about in order to apply to p.
 func (p *Proxy) Subject() Subject {
 	s := Subject{UID: p.UID, Attempt: p.Attempt, Endpoint: p.Endpoint}
 	if p.Credentials != nil {

@@ -45,8 +45,9 @@ func NewStore() *Store {
 	}
 }
 
-// Apply stores next in place of the snapshot with the same key. The verdict of the old snapshot is
-// kept only if it is about the same subject. The caller must not use next afterwards.
+// Apply stores next in place of the snapshot with the same key. The health verdict of the old
+// snapshot is kept only if it is about the same instance, endpoint and credentials. The caller must
+// not use next afterwards.
 func (s *Store) Apply(next *Proxy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +88,7 @@ func (s *Store) Remove(key types.NamespacedName, uid string) {
 }
 
 // SetVerdict records v for key. It returns false and changes nothing if v is not about the Proxy's
-// current subject.
+// current instance, endpoint and credentials.
 func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

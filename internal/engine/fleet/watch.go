@@ -52,7 +52,8 @@ func (w *Watcher) Take() []types.NamespacedName {
 	}
 
 	if clear(w.changed); len(out) > 256 {
-		// a map never shrinks, and iterating costs as much as at its largest
+		// Replace a large map, because it never shrinks, and iterating over it stays as slow as
+		// when it was full.
 		w.changed = map[types.NamespacedName]struct{}{}
 	}
 	return out

@@ -12,17 +12,20 @@ import (
 )
 
 const (
-	// roundInterval is the time between two rounds of probes for waiting requests.
+	// roundInterval is the time between two rounds of early probes, which look for a working proxy
+	// while requests are waiting for one.
 	roundInterval = time.Second
-	// probesPerRound bounds the probes in one round for waiting requests, across the whole fleet.
+	// probesPerRound bounds the early probes that one round starts, across the whole fleet, for
+	// requests that are waiting for a proxy.
 	probesPerRound = 5
-	// filtersPerRound bounds the request filters that one round of probes considers, because each
-	// filter needs a scan of the fleet while the lock is held.
+	// filtersPerRound bounds how many filters of waiting requests one round of early probes
+	// considers, because each filter needs a scan of the fleet while the engine's lock is held.
 	filtersPerRound = 8
 	// restartTime is how long a proxy that has become Unhealthy is assumed to be restarting.
 	restartTime = time.Minute
-	// costlyInterval is the minimum time between the probes for waiting requests once restartTime
-	// has passed, if those probes cost money or may lock an account.
+	// costlyInterval is the minimum time between two early probes of a proxy for the sake of
+	// waiting requests, if those probes cost money or may lock an account. It does not apply
+	// during the restartTime after a Healthy proxy has become Unhealthy.
 	costlyInterval = 15 * time.Second
 )
 
@@ -63,8 +66,8 @@ func (e *Engine) Awaited(f policy.Filter) (done func()) {
 	}
 }
 
-// probeAwaited schedules a round of early probes for the waiting requests, if a round is due. It
-// returns the time of the next round, or never.
+// probeAwaited schedules a round of early probes of the failing proxies that could serve requests which
+// are waiting for a proxy, if such a round is due. It returns the time of the next round, or never.
 func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
 	a := &e.awaited
 	if len(a.byText) == 0 {
@@ -77,7 +80,7 @@ func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
 	a.nextRound = now + roundInterval
 	var round []*state
 	filters := 0
-	for _, f := range a.byText { // The order of a map is random, so that no filter always comes last.
+	for _, f := range a.byText { // Map order is random, so no filter is always left out of the round.
 		round = e.addAwaited(round, f.Filter, now)
 		filters++
 		if filters == filtersPerRound {
@@ -91,8 +94,9 @@ func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
 	return a.nextRound
 }
 
-// addAwaited returns the proxies that most urgently need a probe, chosen from round and from the
-// proxies that f selects. It returns round unchanged if f selects an available proxy.
+// addAwaited returns the proxies that most urgently need an early probe for the sake of waiting
+// requests. It chooses from round, the proxies chosen so far, and from the proxies that the request
+// filter f selects. It returns round unchanged if f selects an available proxy.
 func (e *Engine) addAwaited(round []*state, f policy.Filter, now time.Duration) []*state {
 	chosen := slices.Clone(round)
 	for _, st := range e.states {

@@ -12,12 +12,12 @@ import (
 // minFailing is how many proxies must fail together before a shared cause is suspected.
 const minFailing = 5
 
-// confirmations is how often in a row the control URL must fail, so that one lost packet does not
-// count as an outage.
+// confirmations is how many fetches of the control URL (--judge-url) must fail in a row to confirm
+// an outage, so that one lost packet does not count as one.
 const confirmations = 2
 
-// messageHeld is the message of a verdict that is held because of a shared cause. It contains no
-// details, because it must not change while that cause lasts.
+// messageHeld is the message of a verdict that keeps its earlier health during a shared outage. It
+// contains no details, because it must not change while the outage lasts.
 const messageHeld = "most proxies that probe this URL are failing and so is the control URL (--judge-url); " +
 	"the proxy keeps its previous health state until that ends"
 
@@ -45,17 +45,20 @@ func causeOf(p *fleet.Proxy) causeKey { return causeKey{p.Probe.URL, interval(p)
 // A proxy that was already failing while the control URL worked has a fault of its own, and is not
 // counted.
 type cause struct {
-	// members are the proxies that have a probe result.
+	// members are the proxies with this probe URL and interval that have a probe result.
 	members map[*state]struct{}
-	// failing counts the members that began to fail after the control URL last worked.
+	// failing counts the proxies that began to fail their probes after the control URL last worked.
 	failing int
-	// dead counts the members that began to fail before the control URL last worked.
+	// dead counts the proxies that began to fail their probes before the control URL last worked,
+	// and so have a fault of their own.
 	dead int
 	// since is when a shared cause was first suspected, or never.
 	since time.Duration
-	// held says that no member may become Unhealthy.
+	// held says that none of the tracked proxies may become Unhealthy, because a shared outage may
+	// explain their failures.
 	held bool
-	// confirmed says that the control URL is failing too, which confirms the shared cause.
+	// confirmed says that the control URL is failing too, which confirms that the proxies fail
+	// their probes for a shared reason.
 	confirmed bool
 	outage    urlEvidence
 }
@@ -89,7 +92,7 @@ func (e *Engine) count(st *state, ok bool) {
 	}
 }
 
-// recovered stops counting st as failing or dead.
+// recovered removes st from the counts of failing proxies, c.failing and c.dead.
 func (c *cause) recovered(st *state) {
 	switch {
 	case st.badSince == never:
@@ -101,8 +104,9 @@ func (c *cause) recovered(st *state) {
 	st.badSince, st.dead = never, false
 }
 
-// uncount removes st from its cause, for example because the Proxy is gone or its URL or interval
-// has changed.
+// uncount removes st from the group of proxies with the same probe URL and interval, whose failures
+// are compared to detect a shared outage. It is called, for example, when the Proxy is gone or its
+// URL or interval has changed.
 func (e *Engine) uncount(st *state) {
 	c := st.cause
 	if c == nil {
@@ -120,8 +124,8 @@ func (e *Engine) uncount(st *state) {
 	}
 }
 
-// markDead moves members from the count failing to the count dead if they were already failing at
-// the given time, when the control URL worked. A shared cause does not explain their failures.
+// markDead moves proxies from the count c.failing to c.dead if they were already failing at the
+// given time, when the control URL worked. A shared outage does not explain their failures.
 func (c *cause) markDead(at time.Duration) {
 	if c.failing == 0 {
 		return
@@ -138,7 +142,7 @@ func (c *cause) markDead(at time.Duration) {
 
 func (c *cause) suspicious() bool {
 	alive := len(c.members) - c.dead
-	if c.since != never { // a lower threshold, so that the suspicion does not flap
+	if c.since != never { // already suspected: a lower threshold keeps that from flapping
 		return c.failing >= minFailing && 5*c.failing > 2*alive
 	}
 	return c.failing >= minFailing && 2*c.failing > alive
@@ -185,7 +189,8 @@ func (e *Engine) weigh(c *cause, now time.Duration) (told []types.NamespacedName
 	return told
 }
 
-// weighAll calls weigh for every cause.
+// weighAll decides again, for each group of proxies with the same probe URL and interval, whether
+// they fail for a shared reason. It returns the Proxies whose verdicts have changed.
 func (e *Engine) weighAll(now time.Duration) (told []types.NamespacedName) {
 	for _, c := range e.causes {
 		told = append(told, e.weigh(c, now)...)
@@ -193,7 +198,8 @@ func (e *Engine) weighAll(now time.Duration) (told []types.NamespacedName) {
 	return told
 }
 
-// each calls f for every member of c, and returns the members for which f returns true.
+// each calls f for every proxy that the shared cause c tracks, and returns the keys of the proxies
+// for which f returns true.
 func (e *Engine) each(c *cause, f func(*state) bool) (told []types.NamespacedName) {
 	for st := range c.members {
 		if f(st) {
@@ -213,8 +219,8 @@ func (e *Engine) hold(st *state) bool {
 	return st.judge.hold(by, e.opts.Clock.Now(), fell) && e.publish(st)
 }
 
-// resume ends the hold that has kept the verdict of st unchanged during a shared outage. The proxy
-// needs failureThreshold new failures to become Unhealthy.
+// resume lets the verdict of st change again, after it was kept unchanged during a shared outage.
+// The proxy needs failureThreshold new failures to become Unhealthy.
 func (e *Engine) resume(st *state) bool {
 	if st.judge.seeded {
 		st.seededAt = e.now()
@@ -223,7 +229,8 @@ func (e *Engine) resume(st *state) bool {
 	return st.judge.resume(e.opts.Clock.Now()) && e.publish(st)
 }
 
-// probeOverdue probes st at once if only a suspected shared cause has kept it from becoming Unhealthy.
+// probeOverdue probes st at once if it has failed often enough to be Unhealthy, and was spared only
+// because many proxies were suspected to fail for a shared reason. It always returns false.
 func (e *Engine) probeOverdue(st *state) bool {
 	if st.running == nil && st.judge.verdict.Health != fleet.Unhealthy &&
 		st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
@@ -233,7 +240,7 @@ func (e *Engine) probeOverdue(st *state) bool {
 	return false
 }
 
-// showCauses publishes the number of confirmed causes as a metric.
+// showCauses publishes the number of probe URLs with a confirmed shared outage as a metric.
 func (e *Engine) showCauses() {
 	m, ok := e.opts.Metrics.(SharedCauseRecorder)
 	if !ok {
@@ -249,9 +256,10 @@ func (e *Engine) showCauses() {
 	m.SetSharedCauses(urls)
 }
 
-// Replaceable reports whether the Proxy under key may be replaced for being Unhealthy. That needs an
-// Unhealthy verdict for exactly this subject, and failureThreshold consecutive failures without a
-// suspected shared cause. unsure is true if the proxy is Unhealthy, but the cause may lie elsewhere.
+// Replaceable reports whether the Proxy under key may be replaced for being Unhealthy. That needs
+// an Unhealthy verdict for exactly the instance, endpoint and credentials in subject, and
+// failureThreshold consecutive failures while no shared outage was suspected. unsure is true if the
+// proxy is Unhealthy, but the cause may lie elsewhere.
 func (e *Engine) Replaceable(key types.NamespacedName, subject fleet.Subject) (replaceable, unsure bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -25,14 +25,14 @@ const (
 type controlCheck struct {
 	url   string
 	fetch func(ctx context.Context, url string) error
-	// worked says that a fetch has succeeded since the start, or that a Proxy's status shows an
-	// earlier success.
+	// worked says that a fetch of the control URL has succeeded since the engine started, or that a
+	// Proxy's status shows an earlier success.
 	worked bool
-	// lastWorked is when the last successful fetch began, or never.
+	// lastWorked is when the last successful fetch of the control URL began, or never.
 	lastWorked time.Duration
-	// lastFailed is when the last failed fetch began, or never.
+	// lastFailed is when the last failed fetch of the control URL began, or never.
 	lastFailed time.Duration
-	// inRow counts the consecutive failed fetches.
+	// inRow counts the consecutive failed fetches of the control URL.
 	inRow int
 	// asked is signalled to end the pause between two fetches early.
 	asked chan struct{}
@@ -50,12 +50,12 @@ func (c *controlCheck) ask() {
 	}
 }
 
-// worksSince reports whether the latest fetch worked and began at or after since.
+// worksSince reports whether the latest fetch of the control URL succeeded and began at or after since.
 func (c *controlCheck) worksSince(since time.Duration) bool {
 	return c.lastWorked >= since && c.lastWorked > c.lastFailed
 }
 
-// failedSince reports whether the latest fetch failed and began at or after since.
+// failedSince reports whether the latest fetch of the control URL failed and began at or after since.
 func (c *controlCheck) failedSince(since time.Duration) bool {
 	return c.lastFailed >= since && c.lastFailed > c.lastWorked
 }
@@ -136,7 +136,7 @@ func fetchDirectly(ctx context.Context, url string) error {
 
 	req.Header.Set("User-Agent", userAgent)
 	client := &http.Client{
-		// a nil Proxy ignores HTTP_PROXY
+		// The Transport has no Proxy function, so it ignores HTTP_PROXY.
 		Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

@@ -44,7 +44,7 @@ func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool
 			e.schedule(st, max(e.now(), st.began+e.delayAfterInconclusive(st, r)))
 		} else if e.rotate(st, j, r, rotated) {
 			if told, latencyOnly = e.record(st, r); rotated {
-				told = append(told, j.proxy.Key) // the status says which credentials the verdict is about
+				told = append(told, j.proxy.Key) // the status must now name the new credentials
 			}
 			if r.OK && st.targetChanged {
 				st.targetChanged = false

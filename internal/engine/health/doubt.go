@@ -21,7 +21,8 @@ const (
 type doubt struct {
 	// open says that no probe has shown yet whether the proxy or the site is at fault.
 	open bool
-	// answeredAt is when a probe last settled a doubt, or 0.
+	// answeredAt is when a probe last showed whether the proxy or a site is at fault for a
+	// gateway's failed connections, or 0.
 	answeredAt time.Duration
 }
 
@@ -41,15 +42,16 @@ func (e *Engine) Doubt(key types.NamespacedName) {
 	}
 
 	st.doubt.open = true
-	if at := max(e.now(), st.earliestExtraProbe(doubtInterval), st.nextDoubtProbe()); st.running == nil && at < st.next {
+	if at := max(e.now(), st.earliestExtraProbe(doubtInterval), st.nextDoubtProbe()); st.running == nil &&
+		at < st.next {
 		e.schedule(st, at)
 		e.wakeFor(at)
 	}
 }
 
-// nextDoubtProbe returns the earliest time for the next probe that Engine.Doubt asks for.
-// Successful traffic since the last such probe shows that the doubt has a new cause, which is worth
-// a probe unless probes cost money.
+// nextDoubtProbe returns the earliest time for the next extra probe that tells whether the proxy or
+// a site is at fault (see Engine.Doubt). Successful traffic since the last such probe shows that
+// the failures have a new cause, which is worth a probe unless probes cost money.
 func (st *state) nextDoubtProbe() time.Duration {
 	switch answered := st.doubt.answeredAt; {
 	case answered == 0:

@@ -30,7 +30,8 @@ type Engine struct {
 	due     [poolCount]*queue
 	lapses  *queue
 	workers *workerPools
-	// causes has an entry for each probe URL and interval that has a result.
+	// causes tracks shared outages. It has an entry for each combination of probe URL and interval
+	// that has a probe result.
 	causes  map[causeKey]*cause
 	control *controlCheck
 	// suspensions are the Proxies that are not probed because their credentials are missing.
@@ -186,7 +187,8 @@ func (e *Engine) rulesIn(st *state) rules {
 // publish stores the verdict of st, and reports whether the reconciler must be notified. The caller
 // holds e.mu, so that the store never has an older verdict than the engine.
 func (e *Engine) publish(st *state) bool {
-	// The store rejects the verdict if the subject has just changed. The watch will deliver that change.
+	// The store rejects the verdict if the proxy's instance, endpoint or credentials have just
+	// changed. The store's watch will deliver that change to the engine.
 	return e.opts.Store.SetVerdict(st.proxy.Key, st.judge.verdict)
 }
 

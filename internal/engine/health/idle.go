@@ -21,8 +21,8 @@ const (
 	rechecksPerChange = 2
 )
 
-// Used records that p has been leased or has carried a request, which restores the regular probe
-// interval of its list. It does not block.
+// Used records that p has been leased or has carried a request. If p belongs to an imported list that
+// was probed rarely while unused, the list gets its regular probe interval back. Used does not block.
 func (e *Engine) Used(p *fleet.Proxy) {
 	if p.Source == "" && p.Tier == 0 {
 		return
@@ -36,8 +36,9 @@ func (e *Engine) Used(p *fleet.Proxy) {
 		return
 	}
 
-	// The request may have used a higher tier only because a cheaper entry is considered failing,
-	// although it has recovered since its last probe. Such lists count as used too.
+	// The request may have used a more expensive tier only because a cheaper proxy is considered
+	// failing, although that proxy has recovered since its last probe. The cheaper lists with
+	// failing proxies therefore count as used too.
 	for group, l := range e.lists {
 		if group.Namespace == p.Key.Namespace && l.tier < p.Tier && len(l.failing) > 0 {
 			e.useList(l)
@@ -45,15 +46,16 @@ func (e *Engine) Used(p *fleet.Proxy) {
 	}
 }
 
-// Wanted records that a request with the filter f has found no free proxy. That restores the regular
-// probe interval of the lists whose failing entries could serve the request. It does not block.
+// Wanted records that a request with the filter f has found no free proxy. Unused imported lists
+// are probed rarely, so Wanted restores the regular probe interval of each list whose failing
+// proxies could serve the request. It does not block.
 func (e *Engine) Wanted(f policy.Filter) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
 	for group, l := range e.lists {
 		visible := len(f.Namespaces) == 0 || slices.Contains(f.Namespaces, group.Namespace)
-		justUsed := e.now()-l.usedAt < time.Second // This skips mayMatch during a flood of rejected requests.
+		justUsed := e.now()-l.usedAt < time.Second // This skips mayMatch when many requests find no proxy.
 		if !visible || justUsed {
 			continue
 		}
@@ -63,8 +65,8 @@ func (e *Engine) Wanted(f policy.Filter) {
 	}
 }
 
-// useList marks the list l as used, and restores the regular probe interval of its entries. l can
-// be nil.
+// useList marks the imported list l as used, and restores the regular probe interval of its
+// proxies. l can be nil.
 func (e *Engine) useList(l *listState) {
 	if l == nil {
 		return
@@ -74,8 +76,8 @@ func (e *Engine) useList(l *listState) {
 	e.restoreSome(l.postponedFailing, len(l.postponedFailing))
 }
 
-// restoreSome gives up to n of the postponed entries their regular interval. Their probes are
-// spread out as in listedDelay.
+// restoreSome gives the regular probe interval back to up to n of the proxies whose probes were
+// postponed because their list is unused. Their probes are spread out as in listedDelay.
 func (e *Engine) restoreSome(postponed entrySet, n int) {
 	spread := time.Duration(n) * spreadPerProxy
 	for st := range postponed {
@@ -97,8 +99,8 @@ func (e *Engine) restoreInterval(st *state, spread time.Duration) {
 	}
 }
 
-// recheckOthers restores the regular probe interval of a few other entries of st's list, if r is
-// the first result that contradicts the verdict of st.
+// recheckOthers restores the regular probe interval of a few other proxies in the imported list of
+// st, if r is the first probe result that contradicts the verdict of st.
 func (e *Engine) recheckOthers(st *state, r Result) {
 	j := &st.judge
 	newlyFailed := !r.OK && j.verdict.Health == fleet.Healthy && j.fails == 0
@@ -108,17 +110,18 @@ func (e *Engine) recheckOthers(st *state, r Result) {
 	}
 }
 
-// mayPostpone reports whether the next probe of st can wait for idleInterval.
+// mayPostpone reports whether the next probe of st can wait for idleInterval, which is the long
+// probe interval of an unused imported list.
 func (st *state) mayPostpone(now time.Duration) bool {
 	j := &st.judge
 	switch {
 	case st.list == nil || now-st.list.usedAt < idleAfter:
 		return false
-	case st.proxy.Next != nil || j.verdict.Held: // Only probes end a change of credentials or a shared cause.
+	case st.proxy.Next != nil || j.verdict.Held: // New credentials and held verdicts need probes to be resolved.
 		return false
 	case j.verdict.Health == fleet.Healthy:
 		return j.oks > 0
-	case st.fellAt != never && now-st.fellAt < idleAfter: // Most outages are short.
+	case st.fellAt != never && now-st.fellAt < idleAfter: // Most outages are short, so keep probing after a recent one.
 		return false
 	}
 	return j.verdict.Health == fleet.Unhealthy && j.fails > 0
@@ -128,7 +131,7 @@ func (st *state) mayPostpone(now time.Duration) bool {
 func (e *Engine) scheduleNext(st *state) {
 	if isProbedRarely(st.proxy) && st.hasPassedBilledProbe() {
 		e.schedule(st, st.began+perRequestInterval)
-		e.uncount(st) // An old success must not outvote the proxies that see an outage.
+		e.uncount(st) // Its old success must not hide an outage that other proxies see.
 		return
 	}
 
@@ -139,15 +142,15 @@ func (e *Engine) scheduleNext(st *state) {
 		return
 	}
 
-	// Each entry keeps its own offset within idleInterval, so a list of 100 still gets about three
-	// probes a minute.
+	// Each proxy of an unused list keeps its own offset within idleInterval, so a list of 100
+	// proxies still gets about three probes a minute.
 	if st.idleOffset == 0 {
 		st.idleOffset = e.fraction(idleInterval)
 	}
 	e.schedule(st, at+idleInterval-(at+st.idleOffset)%idleInterval)
 	st.list.postponed(!st.judge.failing())[st] = struct{}{}
 
-	// The proxy no longer counts towards a shared cause, so that its old success cannot outvote the
-	// proxies that see an outage of the probe URL.
+	// The proxy is left out of the detection of shared outages, so that its old success cannot
+	// outvote the proxies that see an outage of the probe URL.
 	e.uncount(st)
 }

@@ -17,7 +17,8 @@ const never time.Duration = -1
 
 // state is what the engine keeps for one probeable Proxy. e.mu guards it.
 type state struct {
-	// proxy is the latest snapshot. A Proxy whose subject changes gets a new state.
+	// proxy is the latest snapshot of the Proxy. A Proxy whose instance, endpoint or credentials
+	// change gets a new state.
 	proxy   *fleet.Proxy
 	judge   judge
 	exit    exitTracker
@@ -30,23 +31,25 @@ type state struct {
 	next time.Duration
 	// began is when the last probe began, or never.
 	began time.Duration
-	// seededAt is when a verdict was restored from the status.
+	// seededAt is when the proxy's health verdict was restored from its status.
 	seededAt time.Duration
 	// lapseAt is when a restored verdict expires, unless a probe confirms it.
 	lapseAt time.Duration
 	// cause is the group of proxies with the same probe URL and interval in which the latest result
 	// was counted. It is nil until the current URL has a result.
 	cause *cause
-	// badSince is when the current run of failures began, or never.
+	// badSince is when the proxy's current series of failed probes began, or never.
 	badSince time.Duration
 	// dead says that the control URL has worked since badSince, so that the proxy's failures are
 	// its own.
 	dead bool
 	// fellAt is when the verdict last changed from Healthy to Unhealthy, or never.
 	fellAt time.Duration
-	// rechecked says that the recovery of another proxy has brought a probe forward since fellAt.
+	// rechecked says that this proxy has been probed early because another proxy recovered, since
+	// it last became Unhealthy (fellAt).
 	rechecked bool
-	// alone counts the consecutive failures that only the proxy itself can have caused.
+	// alone counts the consecutive failed probes that only the proxy itself can have caused,
+	// because no shared outage was suspected.
 	alone int
 	// rotatedAt is when the credentials that the proxy is being rotated to were first seen.
 	rotatedAt time.Duration
@@ -56,15 +59,17 @@ type state struct {
 	paused bool
 	// targetChanged says that no probe has succeeded since the health check was changed.
 	targetChanged bool
-	// list is the imported list of the proxy. It is nil unless the proxy's probes can be postponed.
+	// list is the imported list that the proxy belongs to. It is nil unless the proxy may be probed
+	// less often while that list is unused.
 	list *listState
-	// idleOffset is the position of the proxy's postponed probes within idleInterval. It is 0 until
-	// it is needed.
+	// idleOffset is the proxy's random offset within idleInterval, at which it is probed while its
+	// imported list is unused. It is 0 until it is needed.
 	idleOffset time.Duration
 }
 
-// takeIn updates the states of keys from the store. Verdicts are restored from the status only if
-// atStart is set, because later the status may describe a subject that has since been replaced.
+// takeIn updates the engine's state of each Proxy in keys from the store. Verdicts are restored
+// from the status only if atStart is set, because later the status may describe an instance,
+// endpoint or credentials that have since been replaced.
 func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 	var told []types.NamespacedName
 	e.mu.Lock()
@@ -98,11 +103,11 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 		st = nil
 	}
 
-	// If the store's health differs from the engine's, the subject has changed and changed back, so
-	// the state is reset.
+	// If the health in the store differs from the engine's, the proxy's instance, endpoint or
+	// credentials have changed and changed back, so its state is reset.
 	if st != nil && st.judge.verdict.Subject == p.Subject() && st.judge.verdict.Health == p.Verdict.Health {
-		// Report a change of the subject. A reconcile that read a changed Secret before the engine
-		// did has found no verdict, so it must run again.
+		// Notify the reconciler if the proxy's instance, endpoint or credentials change. A reconcile
+		// that read a changed Secret before the engine did has found no verdict, so it must run again.
 		before := st.subject()
 		e.refresh(st, p)
 		return st.subject() != before
@@ -185,7 +190,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	if !sameNext(old, p) && p.Next != nil {
 		st.rotatedAt = e.now()
 		if st.running == nil {
-			e.schedule(st, e.now()+e.fraction(rotationProbe)) // the whole fleet may share one Secret
+			e.schedule(st, e.now()+e.fraction(rotationProbe)) // at random, because the whole fleet may share one Secret
 		}
 	}
 
@@ -243,7 +248,8 @@ func (e *Engine) drop(key types.NamespacedName, st *state) {
 	e.opts.Metrics.Forget(key.Namespace, key.Name)
 }
 
-// retire invalidates the queue entries and the running probe of st.
+// retire invalidates the scheduled probes and the running probe of st, so that their queue entries
+// and results are ignored.
 func (e *Engine) retire(st *state) {
 	e.uncount(st)
 	e.lists.leave(st)

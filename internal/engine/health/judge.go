@@ -16,14 +16,14 @@ const (
 )
 
 const (
-	// minLatencyChange is the smallest change of latency worth a report.
+	// minLatencyChange is the smallest change of latency for which a new verdict is published.
 	minLatencyChange = 20 * time.Millisecond
 	// latencyRun is the margin by which the probes that are slower (or faster) than the reported
 	// latency must outnumber the probes that agree with it, before a new latency is reported. One
 	// probe is not enough, because a briefly busy machine slows thousands of probes at once.
 	latencyRun = 3
-	// latencyReports is the factor by which the minimum time between reports (minReport) grows if
-	// only the latency has changed.
+	// latencyReports is the factor by which the minimum time between two published verdicts
+	// (minReport) grows if only the latency has changed.
 	latencyReports = 10
 )
 
@@ -32,12 +32,13 @@ const (
 type rules struct {
 	successThreshold int
 	failureThreshold int
-	// minReport is the minimum time between two reports that do not change the health.
+	// minReport is the minimum time between two published verdicts that do not change the health.
 	minReport time.Duration
-	// held keeps the proxy from becoming Unhealthy.
+	// held keeps the proxy from becoming Unhealthy while a shared outage is suspected.
 	held bool
-	// confirmed says that a shared cause of failed probes is confirmed. A verdict that would have
-	// become Unhealthy is then marked as held.
+	// confirmed says that most proxies fail their probes and that the control URL fails too, which
+	// confirms a shared outage. A verdict that would have become Unhealthy then keeps its health
+	// and is marked as held.
 	confirmed bool
 	// outweighed says that the probe has failed, but real traffic shows that the proxy works.
 	outweighed bool
@@ -53,8 +54,8 @@ type rules struct {
 //	 │   └────────────────────────────► Unhealthy
 //	 └── a seeded verdict that no result confirmed in time
 type judge struct {
-	// verdict is the last reported verdict. Its Health is always current, because each change is
-	// reported at once.
+	// verdict is the last published verdict. Its Health is always current, because each change of
+	// health is published at once.
 	verdict fleet.Verdict
 	// oks counts the consecutive successful probes. It is 0 after a failure.
 	oks int
@@ -67,8 +68,8 @@ type judge struct {
 	moved int
 	// took is the latency of the last probe.
 	took time.Duration
-	// before is the previous verdict if the current one is held or Unhealthy. It is a pointer
-	// because most proxies have none.
+	// before is the previous verdict if the current one is Unhealthy, or is held unchanged during a
+	// shared outage. It is a pointer because most proxies have none.
 	before *fleet.Verdict
 	// seeded says that the verdict was restored from an earlier state, and that no probe result has
 	// confirmed it yet.
@@ -148,7 +149,7 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 			j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
 		return false
 	case r.OK:
-		r.Latency = min(r.Latency, tookBefore) // reporting a stalled probe would need another correction later
+		r.Latency = min(r.Latency, tookBefore) // one stalled probe must not set the published latency
 	}
 
 	j.seeded, j.verdict.Held = false, false
@@ -161,7 +162,8 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	return true
 }
 
-// weigh updates j.moved according to whether the latency of r differs from the latency in the verdict.
+// weigh updates j.moved, the evidence that the proxy's latency has changed, according to whether
+// the latency of r differs from the latency in the verdict.
 func (j *judge) weigh(r Result) {
 	switch side := j.side(r.Latency); {
 	case !r.OK:
@@ -185,8 +187,8 @@ func (j *judge) side(latency time.Duration) int {
 	return cmp.Compare(change, 0)
 }
 
-// hasMoved reports whether enough probes have differed from the verdict's latency to report a new
-// latency.
+// hasMoved reports whether enough probes have differed from the latency in the verdict to justify
+// publishing a new latency.
 func (j *judge) hasMoved() bool {
 	run := latencyRun
 	if j.latencyStable {
@@ -195,9 +197,9 @@ func (j *judge) hasMoved() bool {
 	return max(j.moved, -j.moved) >= run
 }
 
-// refreshes reports whether r calls for a new report although the health is unchanged. That is the
-// case if a healthy proxy's latency has changed lastingly, or if an unhealthy proxy fails with
-// another reason or symptom.
+// refreshes reports whether the probe result r calls for publishing a new verdict although the
+// health is unchanged. That is the case if a healthy proxy's latency has changed lastingly, or if
+// an unhealthy proxy fails with another reason or symptom.
 func (j *judge) refreshes(r Result, tookBefore time.Duration, at time.Time, by rules) bool {
 	since := at.Sub(j.verdict.At)
 	if since >= 0 && since < by.minReport {

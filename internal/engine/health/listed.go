@@ -48,8 +48,8 @@ func (e *Engine) listedDelay(st *state, d time.Duration) time.Duration {
 	spread := min(time.Duration(len(e.states))*spreadPerProxy, d)
 	switch {
 	case j.oks == 1:
-		// One random shift after the first success is enough, because the later probes of the
-		// entries stay apart.
+		// One random shift after a proxy's first successful probe is enough, because the later
+		// probes of the list's proxies then stay apart.
 		return d - spread/2 + e.fraction(spread)
 	case j.verdict.Health == fleet.HealthUnknown && j.fails > 0 && j.fails < e.rulesFor(st.proxy).failureThreshold:
 		// A failed first probe is repeated soon. Unlike a new VM, a listed proxy needs no time to

@@ -7,8 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// maxCompared bounds the entries of one list that are compared with the filter of a rejected
-// request while the engine's lock is held.
+// maxCompared bounds how many proxies of one imported list are compared with the filter of a
+// request that has found no free proxy, because the comparison holds the engine's lock.
 const maxCompared = 256
 
 // listState is the state that the entries of an imported list share. An entry whose spec sets a
@@ -18,13 +18,15 @@ type listState struct {
 	// tier is the tier of the entry that was added or changed last. An import gives all entries the
 	// same tier.
 	tier policy.Tier
-	// usedAt is when the list was first seen or last used.
+	// usedAt is when the imported list was first seen or last used.
 	usedAt time.Duration
-	// failing has the entries whose last probe has failed.
+	// failing has the proxies of the imported list whose last probe has failed.
 	failing entrySet
-	// postponedWorking has the entries whose next probe is postponed and whose last probe has succeeded.
+	// postponedWorking has the list's proxies whose last probe has succeeded, and whose next probe
+	// is postponed because the list is unused.
 	postponedWorking entrySet
-	// postponedFailing has the entries whose next probe is postponed and whose last probe has failed.
+	// postponedFailing has the list's proxies whose last probe has failed, and whose next probe is
+	// postponed because the list is unused.
 	postponedFailing entrySet
 }
 
@@ -81,8 +83,8 @@ func (all lists) leave(st *state) {
 	}
 }
 
-// postponed returns the postponed entries whose last probe has succeeded if ok is true, or has
-// failed if ok is false.
+// postponed returns the proxies whose next probe is postponed because their list is unused. If ok is
+// true they are those whose last probe has succeeded, and otherwise those whose last probe has failed.
 func (l *listState) postponed(ok bool) entrySet {
 	if ok {
 		return l.postponedWorking
@@ -104,7 +106,8 @@ func (l *listState) forgetResult(st *state) {
 	delete(l.failing, st)
 }
 
-// mayMatch reports whether f selects an entry. It assumes so if there are too many entries to compare.
+// mayMatch reports whether the request filter f selects a proxy in s. It returns true without
+// comparing if s has too many proxies.
 func (s entrySet) mayMatch(f policy.Filter) bool {
 	if len(s) > maxCompared {
 		return true

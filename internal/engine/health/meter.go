@@ -72,7 +72,7 @@ func (j *judge) pause(message string) (report bool) {
 		return false
 	}
 
-	if v.Reason == v1alpha1.ReasonProbesPaused { // another Budget may have become the cause
+	if v.Reason == v1alpha1.ReasonProbesPaused { // already paused, but perhaps by another Budget now
 		earlier, _, _ := strings.Cut(v.Message, lastFailure)
 		v.Message = message + v.Message[len(earlier):]
 		return message != earlier

@@ -38,7 +38,7 @@ type TargetRefusalRecorder interface {
 }
 
 // SharedCauseRecorder is an optional interface of a Recorder. It receives the number of probe URLs
-// with held verdicts.
+// whose proxies keep their health because of a confirmed shared outage.
 type SharedCauseRecorder interface {
 	SetSharedCauses(urls int)
 }
@@ -56,8 +56,8 @@ type Options struct {
 	// Tick is the longest time that the scheduling loop sleeps. It wakes earlier when a probe is
 	// due, but its timer is never shorter than a twentieth of Tick.
 	Tick time.Duration
-	// MinReportInterval is the minimum time between two reports about a proxy whose health does not
-	// change.
+	// MinReportInterval is the minimum time between two published verdicts about a proxy whose
+	// health does not change.
 	MinReportInterval time.Duration
 	Metrics           Recorder
 	Meter             Meter
@@ -65,8 +65,9 @@ type Options struct {
 	// OnTransition is called after the store has a new verdict, and when the verdict in the status
 	// no longer applies. It is called without a lock, and must not block.
 	OnTransition func(key types.NamespacedName)
-	// OnLatency is called in the same way, instead of OnTransition, if the new verdict only
-	// corrects the latency of a healthy proxy. The default is OnTransition.
+	// OnLatency is called instead of OnTransition if the new verdict only corrects the latency of a
+	// healthy proxy. Like OnTransition, it is called without a lock and must not block. The default
+	// is OnTransition.
 	OnLatency func(key types.NamespacedName)
 	// JudgeURL is the control URL. It is fetched without a proxy, to tell whether most proxies fail
 	// for a shared reason. An empty value turns that off. See CheckJudgeURL.

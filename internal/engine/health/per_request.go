@@ -21,7 +21,8 @@ func billsRequests(p *fleet.Proxy) bool { return p.Price.PerRequest > 0 }
 func isProbedRarely(p *fleet.Proxy) bool { return billsRequests(p) && p.DefaultInterval }
 
 // hasPassedBilledProbe reports whether the proxy has a price per request, is Healthy and has passed
-// its last probe, with no held verdict or new credentials that need another probe.
+// its last probe. It returns false if another probe is needed, because the verdict is held during a
+// shared outage or new credentials await a test.
 func (st *state) hasPassedBilledProbe() bool {
 	j := &st.judge
 	return billsRequests(st.proxy) && j.verdict.Health == fleet.Healthy &&

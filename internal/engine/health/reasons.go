@@ -35,7 +35,8 @@ type failure struct {
 	targetRefused bool
 	atProxy       bool
 	inconclusive  bool
-	// atVia says that the proxy in front of all proxies has failed.
+	// atVia says that ProberOptions.Via, the proxy through which all other proxies are reached, has
+	// failed.
 	atVia bool
 	// everyExit says that the vendor would respond in the same way for any other exit.
 	everyExit bool
@@ -47,7 +48,8 @@ type failure struct {
 	dialErr error
 }
 
-// stage is the step of a probe that failed. It determines the reason, except for timeouts.
+// stage is the step of a probe that failed. It determines the reason in the Healthy condition,
+// except for timeouts.
 type stage string
 
 const (
@@ -152,8 +154,9 @@ func responseFailure(s stage, err error) *failure {
 	return f
 }
 
-// firstResponseFailure is responseFailure for the proxy's first response. A SOCKS or TLS server closes
-// the connection or sends something else than HTTP, and vendors list those ports next to the HTTP one.
+// firstResponseFailure is like responseFailure, for the proxy's first response. It adds a hint that
+// the port may be a SOCKS or TLS port, because vendors list those ports next to the HTTP one. Such
+// a server closes the connection or sends something other than HTTP.
 func firstResponseFailure(s stage, err error) *failure {
 	f := responseFailure(s, err)
 	if f.reason == v1alpha1.ReasonBadResponse && !errors.Is(err, errReadLimit) &&
@@ -209,7 +212,7 @@ func proxyTLSFailure(err error) *failure {
 	f := &failure{reason: v1alpha1.ReasonTLSFailed}
 	var invalid *tls.CertificateVerificationError
 	switch {
-	case isTimeout(err): // Some plain proxies wait for the end of a request line.
+	case isTimeout(err): // A proxy without TLS may be waiting for an HTTP request line.
 		f.reason = v1alpha1.ReasonTimeout
 		f.message = "timed out in the TLS handshake with the proxy; use the scheme https only for a port that speaks TLS itself"
 	case errors.Is(err, upstream.ErrOtherCertificate):
@@ -256,7 +259,7 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 		}
 	case via.Scheme != proxyspec.SOCKS5:
 		return firstResponseFailure(stageConnect, err)
-	case isTimeout(err): // an HTTP proxy waits for the rest of a request line
+	case isTimeout(err): // an HTTP proxy takes the SOCKS5 greeting for an unfinished line
 		return &failure{
 			reason:  v1alpha1.ReasonTimeout,
 			message: "timed out while waiting for a SOCKS5 response; check that the port is a SOCKS5 port",

@@ -15,7 +15,8 @@ const (
 	// because the user has either changed the proxy or made a mistake. A Managed proxy keeps the
 	// old credentials until the operator has updated or replaced it.
 	rotationTime = 2 * time.Minute
-	// rotationProbe is the longest time between two probes during rotationTime.
+	// rotationProbe is the longest time between two probes of a proxy during rotationTime, while
+	// its new credentials have not worked yet.
 	rotationProbe = 10 * time.Second
 )
 
@@ -58,7 +59,7 @@ func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 		return false
 	case next == nil:
 	case rotated:
-		// This probe has confirmed the verdict for the new credentials.
+		// The probe has succeeded with the new credentials, so the current verdict now applies to them.
 		v := st.judge.verdict
 		v.Subject.CredentialRevision = next.Revision
 		if !e.opts.Store.Promote(st.proxy.Key, next.Revision, v) {
@@ -75,13 +76,15 @@ func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 	case r.Reason == v1alpha1.ReasonProxyAuthFailed, r.OK && st.proxy.Mode == v1alpha1.ModeExternal:
 		subject := st.proxy.Subject()
 		subject.CredentialRevision = next.Revision
-		// The store's watch will deliver this change to the engine as a new subject.
+		// The store's watch will deliver the new credentials to the engine, which treats them as a
+		// new fleet.Subject without a verdict.
 		e.opts.Store.Promote(st.proxy.Key, next.Revision, fleet.Verdict{Subject: subject})
 	}
 	return true
 }
 
-// subject returns the subject of the current spec, which has the new credentials during a rotation.
+// subject returns the instance, endpoint and credential revision of the current spec. While the
+// credentials are being rotated, the revision is that of the new ones.
 func (st *state) subject() fleet.Subject {
 	s := st.judge.verdict.Subject
 	if next := st.proxy.Next; next != nil {

@@ -103,7 +103,8 @@ func (e *Engine) ProbeSoon(key types.NamespacedName) {
 
 	st.traffic.failed = true
 	if st.running != nil && st.proxy.Rotating != nil && !billsRequests(st.proxy) {
-		// a rotating proxy's next regular probe is minutes away
+		// Probe again after the running probe, because a rotating proxy's next regular probe is
+		// minutes away.
 		st.running.repeat = true
 	}
 	e.probeEarly(st)

@@ -28,7 +28,7 @@ func symptomOf(f *failure) fleet.Symptom {
 		return fleet.SymptomCertificate
 	case handshake && f.reason == v1alpha1.ReasonTLSFailed:
 		return fleet.SymptomNoTLS
-	case handshake: // The port has answered, so no firewall is in the way.
+	case handshake: // The TLS handshake began, so no firewall is in the way.
 		return fleet.SymptomOther
 	case errno.Of(f.dialErr) == syscall.ECONNREFUSED:
 		return fleet.SymptomRefused
@@ -45,7 +45,8 @@ func isFromProxy(header http.Header) bool {
 
 func handshakeFailed(f *failure) bool { return errors.As(f.dialErr, new(*upstream.TLSError)) }
 
-// addSymptom completes the result of a Managed proxy's probe that has failed with f.
+// addSymptom sets r.Symptom for a Managed proxy's probe that has failed with f. For a failed TLS
+// handshake it also replaces the message, unless the certificate was wrong.
 func (r *Result) addSymptom(f *failure) {
 	r.Symptom = symptomOf(f)
 	if handshakeFailed(f) && r.Symptom != fleet.SymptomCertificate {

@@ -33,7 +33,7 @@ type traffic struct {
 	firstFailure time.Duration
 	// lastFailure is when the latest probe in the current run of failed probes ended, or never.
 	lastFailure time.Duration
-	// unexplained counts the failed probes since traffic last showed that the proxy works.
+	// unexplained counts the failed probes since real traffic last showed that the proxy works.
 	unexplained int
 	// atProxy counts the consecutive probes in which the proxy could not be reached or rejected the
 	// credentials.
@@ -42,7 +42,7 @@ type traffic struct {
 
 func newTraffic() traffic { return traffic{workedAt: never, firstFailure: never, lastFailure: never} }
 
-// endRun forgets the failed probes.
+// endRun resets the record of the proxy's consecutive failed probes.
 func (t *traffic) endRun() {
 	*t = traffic{workedAt: t.workedAt, firstFailure: never, lastFailure: never}
 }
@@ -58,8 +58,8 @@ func (t *traffic) inDoubt(threshold int) bool {
 	return t.atProxy > 0 && t.atProxy < threshold || t.failed && t.unexplained < threshold
 }
 
-// awaitsReport reports whether the proxy was carrying traffic when its latest probe failed, and it
-// is too early for a report about traffic since the probes began to fail.
+// awaitsReport reports whether the proxy was carrying traffic when its latest probe failed, and the
+// probes began to fail so recently that a report of later successful traffic could still be on its way.
 func (t *traffic) awaitsReport() bool {
 	busy := t.workedAt != never && t.lastFailure-t.workedAt < reportWait
 	return t.firstFailure != never && t.atProxy == 0 && busy && t.lastFailure < t.firstFailure+reportWait
@@ -70,11 +70,11 @@ func (t *traffic) awaitsReport() bool {
 type urlEvidence struct {
 	// passedAt is when the latest successful probe began, or never.
 	passedAt time.Duration
-	// witnessedAt is when real traffic last succeeded through a proxy whose failed probes an outage
-	// of the URL explains. A successful probe resets it to never.
+	// witnessedAt is when real traffic last succeeded through a proxy whose failed probes can be
+	// explained by an outage of the probe URL. A successful probe resets it to never.
 	witnessedAt time.Duration
-	// casualties says that, since the last successful probe, a proxy has been Unhealthy although an
-	// outage of the URL explains its failures.
+	// casualties says that, since the last successful probe of the URL, a proxy has been Unhealthy
+	// although an outage of the URL would explain its failed probes.
 	casualties bool
 }
 
@@ -152,7 +152,7 @@ func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
 	threshold := e.rulesFor(st.proxy).failureThreshold
 	t.unexplained++
 	if evidence > t.lastFailure {
-		t.unexplained = min(1, threshold-1) // This failure starts a new count, but must not reach the threshold alone.
+		t.unexplained = min(1, threshold-1) // Traffic has worked, so the count restarts below the threshold.
 	}
 	t.lastFailure = e.now()
 	return evidence != never && t.unexplained < threshold && t.atProxy < threshold

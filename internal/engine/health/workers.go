@@ -48,7 +48,7 @@ type workerPools struct {
 	fastCap int
 	slowCap int
 	inUse   [poolCount]int
-	// young holds the jobs of the fast pool, the oldest first.
+	// young holds the running probes of the fast worker pool, the oldest first.
 	young list.List
 }
 
@@ -83,8 +83,8 @@ func (w *workerPools) leave(j *job) {
 	}
 }
 
-// age moves the jobs that have run for youngAge from the fast pool to the slow pool, as far as the
-// slow pool has room.
+// age moves the probes that have run for youngAge from the fast worker pool to the slow one, as far
+// as the slow pool has room.
 func (w *workerPools) age(now time.Duration) {
 	for w.move(now, youngAge) {
 	}
@@ -99,8 +99,8 @@ func (w *workerPools) oldest() *job {
 	return front.Value.(*job) //nolint:forcetypeassert // enter puts nothing else in
 }
 
-// move transfers the oldest job of the fast pool to the slow pool, if the job has run for at least
-// age and the slow pool has room.
+// move transfers the oldest probe in the fast worker pool to the slow pool, if the probe has run
+// for at least age and the slow pool has room.
 func (w *workerPools) move(now, age time.Duration) bool {
 	j := w.oldest()
 	if j == nil || w.inUse[slow] >= w.slowCap || now-j.began < age {
@@ -112,8 +112,8 @@ func (w *workerPools) move(now, age time.Duration) bool {
 	return true
 }
 
-// nextMove returns when the oldest job of the fast pool may move to the slow pool, which is earlier
-// if other probes are waiting. It returns false if no job can move until a probe ends.
+// nextMove returns when the oldest probe in the fast worker pool may move to the slow pool, which
+// is earlier if other probes are waiting. It returns false if no probe can move until one ends.
 func (w *workerPools) nextMove(waiting bool) (time.Duration, bool) {
 	j := w.oldest()
 	if j == nil || w.inUse[slow] >= w.slowCap {

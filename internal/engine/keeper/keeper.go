@@ -33,7 +33,7 @@ type Content interface {
 	// Restore takes in entries that were read from the store, and ignores the entries that belong
 	// to another Content. The same entry can be passed more than once.
 	Restore([]store.Entry)
-	// Loaded says that all stored entries have been passed to Restore, or that there is no store.
+	// Loaded is called once all stored entries have been passed to Restore, or if there is no store.
 	Loaded()
 	// Changes returns the entries that have changed since the last call, or every entry if all is
 	// true. Their values must not change afterwards.
@@ -52,7 +52,7 @@ type Part struct {
 type Options struct {
 	// Store is where the parts are saved, or nil if they are kept only in memory. The Keeper closes it.
 	Store store.Store
-	// Parts must not be empty.
+	// Parts are the contents that the Keeper saves, each with its interval. There must be at least one.
 	Parts []Part
 	// Leading reports whether this process may write now. Nil means always.
 	Leading func() bool
@@ -194,8 +194,8 @@ func (k *Keeper) keep(ctx context.Context) error {
 	}
 }
 
-// save writes the changes of the parts that are due, together with the changes whose earlier writes
-// have failed. It returns an error only if the Keeper must stop.
+// save writes to the store the changes of each Part for which due returns true, together with the
+// changes whose earlier writes have failed. It returns an error only if the Keeper must stop.
 func (k *Keeper) save(ctx context.Context, due func(Part) bool) error {
 	now := k.o.Clock.Now()
 	for _, p := range k.o.Parts {
@@ -214,7 +214,7 @@ func (k *Keeper) save(ctx context.Context, due func(Part) bool) error {
 		return nil
 	}
 	if k.rewrite {
-		batch.Epoch = rand.Text() // the epoch only marks the store as complete, so any value will do
+		batch.Epoch = rand.Text() // any epoch will do; it only marks the store's content as complete
 	}
 
 	err := k.write(ctx, batch)

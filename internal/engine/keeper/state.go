@@ -16,8 +16,8 @@ const (
 	// Stored says that there is a store, and that it is not known to fail. It may not have been
 	// loaded yet.
 	Stored
-	// Unavailable says that the last load or write has failed, or that the current one is overdue.
-	// The Keeper keeps trying.
+	// Unavailable says that the last attempt to load or write the store has failed, or that the
+	// current attempt is overdue. The Keeper keeps trying.
 	Unavailable
 )
 

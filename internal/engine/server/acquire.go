@@ -92,7 +92,7 @@ func (s *leaseRoutes) acquireWaiting(x *exchange, r *http.Request, req lease.Req
 	now, presented, ok := s.auth.principal(r.Header.Values("Authorization"))
 	isNew := err == nil && x.principal.sees(granted.Proxy) // otherwise an idempotency key has returned an earlier lease
 	lost := now.Name != x.principal.Name || isNew && !now.sees(granted.Proxy)
-	// a Budget that was created during the wait covers the proxy
+	// covered is true if a Budget that was created during the wait covers the leased proxy.
 	covered := err == nil && granted.Proxy.Clears(req.Bars) && s.metered(granted)
 	if isNew && (lost || covered || now.Hosts != nil) {
 		// The error can be ignored. If the release fails, the ledger has stopped granting leases,

@@ -45,7 +45,7 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 	}, "", `"omitted":`+strconv.Itoa(summary.omitted), window, total.String())
 }
 
-// activityQuery has the parameters of a request for the activity.
+// activityQuery has the parameters of a request for /v1/activity.
 type activityQuery struct {
 	usage.ActivityQuery
 	// wantsExits says that the gateways must be asked which exits they can use for each site.
@@ -161,7 +161,8 @@ func (s *trafficRoutes) describeExits(rows []*activityView, principal *Principal
 		listed[row.Key] = row
 	}
 
-	// A proxy has at most one cooldown for each name that covers the host.
+	// A proxy has at most one cooldown for each name that covers the host: the host itself, each
+	// parent domain, and the name that stands for every target.
 	names := len(slices.Collect(policy.Target{Host: host}.Names()))
 	keep := func(p *fleet.Proxy) bool { return listed[p.Key.String()] != nil && principal.sees(p) }
 	cooldowns, _ := s.o.Ledger.Cooldowns(lease.CooldownQuery{Keep: keep, Target: host, Limit: len(rows) * names})

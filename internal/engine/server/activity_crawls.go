@@ -7,13 +7,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// A gateway reports only how many hosts it has given up, so these limits rule out the other hosts.
+// A gateway reports how many hosts of a crawl it has given up because they served no page, but not
+// which ones. A host that exceeds one of these limits cannot be among them.
 const (
-	// givenUpRequests is the largest number of recent requests for a host that counts as given up.
-	// A gateway gives up only hosts with few URLs.
+	// givenUpRequests is the largest number of recent requests that a host may have and still count
+	// as given up by a gateway for serving no page. A gateway gives up only hosts with few URLs.
 	givenUpRequests = 50
-	// givenUpWait is the longest wait of a request for a host that counts as given up. A gateway
-	// gives up a host within seconds.
+	// givenUpWait is the longest that a request for a host may have waited if the host is to count
+	// as given up by a gateway for serving no page. A gateway gives up a host within seconds.
 	givenUpWait = 30 * time.Second
 )
 
@@ -23,9 +24,9 @@ const (
 type crawls struct {
 	hosts map[string]*crawledHost
 	// broad has the principals with the finding NeverServed, which says that a gateway has given up
-	// hosts of their broad crawl.
+	// some hosts of their crawl of many sites, because those hosts served no page.
 	broad map[string]bool
-	// served has the principals that have recently got a page.
+	// served has the principals whose crawls have recently received a page from any site.
 	served map[string]bool
 }
 
@@ -34,16 +35,18 @@ type crawledHost struct {
 	requests    int64
 	served      bool
 	longestWait time.Duration
-	// lacksExit says that a request for the host is waiting for a reason other than a pause of the
-	// gateway.
+	// lacksExit says that a request for the host is waiting at a gateway, and not merely because
+	// the gateway has paused its traffic to the site.
 	lacksExit bool
 	// hasAdvice says that a gateway's finding about the host tells the clients what to change.
 	hasAdvice bool
-	// isExample says that a finding uses the host as the example for all hosts of a platform.
+	// isExample says that a gateway has named this host as the example for all hosts of a hosting
+	// platform, which share one rate limit.
 	isExample bool
 }
 
-// crawlsOf returns the crawls that viewer may see.
+// crawlsOf returns which hosts each principal requests and how they respond, for the principals
+// whose traffic viewer may see.
 func (s *trafficRoutes) crawlsOf(viewer *Principal, now time.Time) *crawls {
 	c := &crawls{hosts: map[string]*crawledHost{}, broad: map[string]bool{}, served: map[string]bool{}}
 	for _, use := range s.o.Activity.HostUses(viewer.observed()) {
@@ -66,8 +69,8 @@ func (s *trafficRoutes) crawlsOf(viewer *Principal, now time.Time) *crawls {
 	return c
 }
 
-// addReport adds the findings and waiting requests in r that belong to principal, or to any
-// principal if principal is empty.
+// addReport adds the conclusions about sites and the waiting requests in a gateway's report r that
+// belong to principal, or to any principal if principal is empty.
 func (c *crawls) addReport(r reportedFindings, principal string) {
 	for _, f := range r.findings {
 		if principal != "" && f.Principal != principal {
@@ -117,8 +120,9 @@ func (c *crawls) othersServe(name string) bool {
 	return host != nil && !host.served && host.askedOnlyBy(c.served)
 }
 
-// neverServed reports whether the named host is among the hosts that a NeverServed finding counts
-// as given up. lastPage is zero if the host has served no page.
+// neverServed reports whether the named host is among those that a gateway has given up because
+// they served no page, which a NeverServed finding only counts. lastPage is zero if the host has
+// served no page.
 func (c *crawls) neverServed(name string, lastPage time.Time) bool {
 	host := c.hosts[name]
 	if host == nil || !host.askedOnlyBy(c.broad) {

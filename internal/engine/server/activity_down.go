@@ -15,9 +15,10 @@ const (
 	pageShowsUp = time.Minute
 )
 
-// correctDown returns the findings without the site outages that a later page contradicts. That is
-// needed because a gateway knows only its own exits in one namespace, and keeps a finding for a
-// while after its last request. lastPage returns the zero time if a target has served no page.
+// correctDown returns the findings, corrected where a gateway has concluded that a site is down
+// although the site has served a page since. That is needed because a gateway knows only its own
+// exits in one namespace, and keeps a finding for a while after its last request. lastPage returns
+// when a target last served a page, or the zero time if it has served none.
 func correctDown(
 	findings []siteFindingView, lastPage func(target string) time.Time, now time.Time,
 ) (corrected []siteFindingView) {

@@ -21,8 +21,9 @@ type exitsView struct {
 func (s *trafficRoutes) withExits(
 	ctx context.Context, principal *Principal, rows []*activityView, only string,
 ) []*activityView {
-	// A gateway can avoid an exit for a site long after the last request. Only an observer may
-	// learn about that for a site to which it has sent no traffic itself.
+	// A gateway can avoid an exit for a site long after the last request. If the principal has sent
+	// no traffic to the site, it is shown those exits only if it is an observer, who may see the
+	// traffic of all principals.
 	if len(rows) == 0 && only != "" && principal.observed() == "" {
 		idle := []*activityView{{Key: only}}
 		s.describeUsable(ctx, principal, idle)

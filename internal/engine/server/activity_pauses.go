@@ -12,12 +12,13 @@ import (
 // maxPausedProxies bounds the total number of paused proxies in all rows of one activity response.
 const maxPausedProxies = 10_000
 
-// pausedProxies has the proxies that gateways have paused, by their namespace and then by the key
-// of the site.
+// pausedProxies has the proxies that gateways have temporarily stopped using for a site, by their
+// namespace and then by the key of the site.
 type pausedProxies map[string]map[string][]string
 
-// pausedProxiesOf returns the paused proxies that the principal may see, and that were paused
-// because a site rejected its requests. The exits of rotating proxies are left out.
+// pausedProxiesOf returns the proxies that the principal may see, and that a gateway has stopped
+// using for a site because the site rejected the principal's requests. An observer gets the pauses
+// of all principals. The exits of rotating proxies are left out.
 func (s *trafficRoutes) pausedProxiesOf(principal *Principal, now time.Time) pausedProxies {
 	byExit := map[string][]gatewayapi.Pause{}
 	for _, report := range s.findings.current(now) {

@@ -25,7 +25,8 @@ type siteStates struct {
 	aboutCrawls []siteFindingView
 }
 
-// siteStatesOf returns what principal may know about sites, except for the field paced.
+// siteStatesOf returns what principal may know about sites, apart from their traffic and cooldowns.
+// It leaves the field paced, which has the rate limits, for the caller to set.
 func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	now := s.o.Clock.Now()
 	visible := func() map[string]bool { return namespacesWith(s.o.Fleet, principal.sees) }
@@ -40,8 +41,8 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 			continue
 		}
 
-		// A Site that matches any host is named in a separate field, because a rule that is added
-		// to that Site would apply to all of its hosts.
+		// If the Site matches any host, the response names it in a separate field. A rule that the user
+		// added to such a Site would apply to all of its hosts, not only to the host of this finding.
 		switch spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; {
 		case spec == nil:
 		case slices.Contains(spec.Hosts, site.AnyHost):
@@ -98,8 +99,8 @@ func (h *siteStates) hosts(only string) map[string]int {
 	return waiting
 }
 
-// platformHosts returns the hosts that findings use as the example of a platform. If only is not
-// empty, all other hosts are left out.
+// platformHosts returns the hosts that gateways have named as the example of a hosting platform,
+// whose hosts share one rate limit. If only is not empty, all other hosts are left out.
 func (h *siteStates) platformHosts(only string) (hosts []string) {
 	for _, f := range h.findings {
 		if wanted := only == "" || f.Target == only; wanted && f.Platform != "" {
@@ -126,8 +127,9 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 		row.LastPageAt = pages.Last.UTC()
 		row.PagesPerBan = pages.PerBan
 
-		// A finding holds for all hosts of its Site, but this host may serve pages while the one
-		// that the finding names does not.
+		// A finding, such as that a site is down, holds for all hosts of its Site. This row's host
+		// may serve pages while the host that the finding names does not, so the time of this
+		// host's last page is used.
 		lastPage := func(string) time.Time { return pages.Last }
 		own := slices.DeleteFunc(findings(row.Key), func(f siteFindingView) bool {
 			return f.Target != row.Key && f.aboutOneHost()

@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	// maxRowGroups bounds each list of proxy groups in one row of the activity.
+	// maxRowGroups bounds each list of proxy groups (pools, imported lists or single proxies) in
+	// one row of the /v1/activity response.
 	maxRowGroups = 8
-	// maxRowFindings bounds the findings in one row of the activity, and also its kinds of waiting
-	// requests.
+	// maxRowFindings bounds the findings (the gateways' conclusions about a site) in one row of the
+	// /v1/activity response. It also bounds the row's entries for waiting requests.
 	maxRowFindings = 16
 )
 

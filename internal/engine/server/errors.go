@@ -116,7 +116,7 @@ func ofLedger(err error) *apiError {
 			http.StatusServiceUnavailable, "overloaded",
 			"the operator is cut off from the Kubernetes API server, so proxies with a lease limit cannot be leased or renewed; retry later",
 		}
-	case errors.Is(err, lease.ErrStoreUnavailable): // released clients retry only the codes that they know
+	case errors.Is(err, lease.ErrStoreUnavailable): // released clients retry "overloaded", but not a new code
 		return &apiError{
 			http.StatusServiceUnavailable, "overloaded",
 			"the lease store is unavailable, so proxies with a lease limit cannot be leased or renewed; retry later",

@@ -104,8 +104,8 @@ type gatewayProtocol struct {
 	relays   relays
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
-	// The public API reads findings and presence, and sends its queries for recent requests through
-	// recent.
+	// The fields findings, presence and recent are shared with the public API. It reads the first
+	// two, and uses recent to ask the gateways for their recent requests.
 	findings *findingTable
 	presence *gatewayPresence
 	recent   *recentQueries

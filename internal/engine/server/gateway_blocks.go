@@ -43,8 +43,8 @@ func blocksOf(in *gatewayapi.Report) (blocks []lease.Block) {
 // that the sum of such counts cannot overflow.
 const maxReportedCount = 1 << 20
 
-// movedUpOf returns the connections in a gateway's report that use a higher tier although a lower
-// tier might serve them, without malformed entries.
+// movedUpOf returns the connections in a gateway's report that use a more expensive tier of proxies
+// although a cheaper tier might serve them. It leaves out malformed entries.
 func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
 	for _, m := range in.MovedUp[:min(len(in.MovedUp), gatewayapi.MaxMovedUp)] {
 		who := Principal{Namespaces: m.Principal.Namespaces, Selector: m.Principal.Selector}
@@ -66,7 +66,8 @@ func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
 	return moved
 }
 
-// hostWaitsOf returns the waiting requests of a report that a new exit could serve.
+// hostWaitsOf returns the requests that wait at a gateway, according to its report, and that a new
+// exit could serve.
 func hostWaitsOf(in *gatewayapi.Report) (waits []lease.HostWait) {
 	for _, w := range waitingOf(in) {
 		if w.Cause == gatewayapi.ForExit || w.Cause == gatewayapi.ForPause {

@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
-// maxReportedSpan bounds the durations of findings and waits, so that they cannot overflow.
+// maxReportedSpan bounds the durations that a gateway reports for its findings and waiting
+// requests, so that they cannot overflow.
 const maxReportedSpan = gatewayapi.Millis(365 * 24 * time.Hour / time.Millisecond)
 
 const maxSectionBytes = 256
@@ -46,7 +47,8 @@ type siteFindingView struct {
 	gatewayapi.Page
 }
 
-// findingViewOf returns the view of a finding that was reported age ago.
+// findingViewOf converts a gateway's conclusion about a site, which was reported age ago, into its
+// form in API responses.
 func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	return siteFindingView{
 		Namespace: f.Namespace, Target: f.Host, Section: f.Section,
@@ -60,10 +62,10 @@ func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	}
 }
 
-// mergeKey returns the key by which the findings of several gateways are merged. Findings with the
-// same key are shown as a single finding.
+// mergeKey returns the key by which several gateways' findings (conclusions about a site) are
+// merged. Findings with the same key are shown as a single finding.
 func mergeKey(f *gatewayapi.Finding) gatewayapi.Finding {
-	switch { // In each of these cases, every gateway has its own example in Host.
+	switch { // In these cases Host is only an example, and differs between gateways.
 	case f.Conclusion == gatewayapi.NeverServed:
 		return gatewayapi.Finding{Principal: f.Principal, Conclusion: f.Conclusion}
 	case f.Conclusion == gatewayapi.SharedLimit:
@@ -88,8 +90,9 @@ type waitingView struct {
 	WaitSeconds float64 `json:"waitSeconds"`
 }
 
-// findingTable has the findings and the waiting requests of each gateway that reports any. The zero
-// value is empty.
+// findingTable holds, for each gateway, the findings (conclusions about sites and proxies) and the
+// waiting requests that it has reported. A gateway that reports none has no entry. The zero value
+// is an empty table.
 type findingTable struct {
 	mu        sync.Mutex
 	byGateway map[string]reportedFindings
@@ -101,20 +104,20 @@ type reportedFindings struct {
 	findings []gatewayapi.Finding
 	waiting  []gatewayapi.Waiting
 	proxies  []proxyFinding
-	// pauses has both the pauses that the gateway shares with other gateways and the pauses that
-	// apply only to itself.
+	// pauses lists the exits that the gateway has stopped using for a site. It has both the pauses
+	// that the gateway shares with other gateways and the pauses that apply only to itself.
 	pauses []gatewayapi.Pause
 }
 
-// record stores the findings of r in place of the gateway's earlier findings, and forgets the
-// gateways that have stopped reporting.
+// record stores the conclusions about sites and proxies in the report r, in place of the gateway's
+// earlier ones. It also forgets the gateways that have stopped reporting.
 func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Time) {
 	if !replacesState(r) {
 		return
 	}
 
-	// Findings about proxies, pages, browsers and whole crawls stay true when their gateway leaves,
-	// and the summary of epx run reads them after that.
+	// Findings about proxies, misjudged pages, missing sessions and whole crawls stay true when their
+	// gateway shuts down. They are kept, because the summary of epx run reads them afterwards.
 	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
 	if r.Leaving {
 		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool {
@@ -138,7 +141,8 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	t.byGateway[gateway] = reported
 }
 
-// isAboutCrawl reports whether c is about many hosts of a crawl, and so belongs to no single site.
+// isAboutCrawl reports whether the gateway's conclusion c is about many hosts of a crawl, and so
+// belongs to no single site.
 func isAboutCrawl(c gatewayapi.Conclusion) bool {
 	return c == gatewayapi.NeverServed || c == gatewayapi.SharedLimit
 }
@@ -210,10 +214,11 @@ func mergeFindings(a, b siteFindingView) siteFindingView {
 	a.PausedExits = max(a.PausedExits, b.PausedExits)
 	a.EndsInSeconds = max(a.EndsInSeconds, b.EndsInSeconds)
 
-	// The gateways share a crawl's requests, so a sum would count a host several times.
+	// Several gateways may count the same host of a crawl, so the result is the maximum and not the sum.
 	a.Hosts = max(a.Hosts, b.Hosts)
 
-	// The advised timeout and number of connections must work at every gateway.
+	// The client timeout and number of connections that the finding recommends must work at every
+	// gateway.
 	a.TimeoutSeconds = leastKnown(a.TimeoutSeconds, b.TimeoutSeconds)
 	a.EnoughTimeoutSeconds = max(a.EnoughTimeoutSeconds, b.EnoughTimeoutSeconds)
 	a.EnoughConnections = leastKnown(a.EnoughConnections, b.EnoughConnections)
@@ -249,8 +254,8 @@ func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
 	})
 }
 
-// findingsOf returns the findings of a report, without malformed ones. It keeps an unknown
-// conclusion, which a newer gateway may have.
+// findingsOf returns the findings about sites in a gateway's report, without malformed ones. It
+// keeps a finding whose Conclusion is unknown, because a newer gateway may have sent it.
 func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 	for _, f := range firstOf(r.Findings, gatewayapi.MaxFindings) {
 		if !hostlist.IsCanonical(f.Host) || !isWord(string(f.Conclusion)) ||
@@ -266,11 +271,12 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 
 		if f.Conclusion != gatewayapi.SharedLimit {
 			f.Header = ""
-		} else if !gatewayapi.IsHeaderText(f.Header) { // A site wrote the header, and epx puts it into a command.
+		} else if !gatewayapi.IsHeaderText(f.Header) { // The header comes from a site, and epx prints it in a command.
 			continue
 		}
 
-		if f.ForbiddenPath != site.PlainPrefix(f.ForbiddenPath) { // epx puts the path into a command
+		if f.ForbiddenPath != site.PlainPrefix(f.ForbiddenPath) {
+			// epx prints the path in a command, so it must be plain
 			f.ForbiddenPath = ""
 		}
 		f.Sign = clipped(f.Sign, maxWordBytes)

@@ -99,7 +99,8 @@ func (g *gatewayProtocol) answerAcquire(x *exchange, granted lease.Lease, err er
 		out.Refusal = gatewayapi.Overloaded
 	default:
 		if errors.Is(err, lease.ErrStoreUnavailable) {
-			// an error, not a Refusal, so the gateway retries while its request waits
+			// The response is an error and not a Refusal, so that the gateway retries while the
+			// crawler's request waits.
 			countLeaseRequest(g.o, x, outcome)
 		}
 		x.fail(ofLedger(err))

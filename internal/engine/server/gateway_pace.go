@@ -30,7 +30,8 @@ func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway strin
 }
 
 // forgetOverruledRates drops the learned request rates of the sites whose Site object has turned
-// learning off. The rate of a platform is kept, because its other hosts still use it.
+// learning off. The rate that all hosts of a hosting platform share is kept, because the other
+// hosts still use it.
 func (g *gatewayProtocol) forgetOverruledRates(sites *site.Index) {
 	g.o.Pace.Forget(func(key pace.Key, host string) bool {
 		_, isPlatform := site.ParsePlatformKey(key.Site)

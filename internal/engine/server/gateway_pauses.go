@@ -13,8 +13,8 @@ const (
 	// maxSharedPauses bounds the pauses of all gateways together, and thereby the size of each
 	// response to a gateway's report.
 	maxSharedPauses = 10 * gatewayapi.MaxPauses
-	// maxPauseBytes bounds each text field of a reported pause. It fits the key of a site, and the
-	// ID of a proxy with a long host name.
+	// maxPauseBytes bounds each text field of a pause, in which a gateway reports that it has stopped
+	// using an exit for a site. It fits the key of a site, and the ID of a proxy with a long host name.
 	maxPauseBytes = 512
 )
 
@@ -29,13 +29,15 @@ type pauseTable struct {
 
 type pauseKey struct{ namespace, site, exit, principal string }
 
-// keptPause is a pause as last reported by keeper, the gateway that owns it.
+// keptPause is a pause of one exit for one site, as last reported by keeper, the gateway that owns
+// the pause.
 type keptPause struct {
 	gatewayapi.Pause
 	keeper string
 }
 
-// exchange stores the pauses in a gateway's report, and returns the pauses that other gateways own.
+// exchange stores the pauses in a gateway's report, which say that it has stopped using an exit for
+// a site. It returns the pauses that other gateways own.
 func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Time) (others []gatewayapi.Pause) {
 	reported := pausesOf(r)
 	t.mu.Lock()
@@ -67,11 +69,12 @@ func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Tim
 	return others
 }
 
-// replacesState reports whether r replaces the pauses, findings and waiting requests that its
-// gateway has reported before.
+// replacesState reports whether the report r replaces the paused exits, the findings about sites
+// and proxies, and the waiting requests that its gateway has reported before.
 func replacesState(r *gatewayapi.Report) bool { return !r.Uncounted || r.Leaving }
 
-// pausesOf returns the pauses of a report, without malformed ones.
+// pausesOf returns the pauses in a gateway's report, which say that it has stopped using an exit
+// for a site. It leaves out malformed ones.
 func pausesOf(r *gatewayapi.Report) map[pauseKey]gatewayapi.Pause {
 	if r.Uncounted || r.Leaving {
 		return nil
@@ -83,8 +86,8 @@ func pausesOf(r *gatewayapi.Report) map[pauseKey]gatewayapi.Pause {
 	return pauses
 }
 
-// wellFormed returns the valid pauses from one list in a gateway's report. It limits their number
-// and their durations.
+// wellFormed returns the valid entries of a list of pauses, in which a gateway reports the exits
+// that it has stopped using for a site. It limits their number and their durations.
 func wellFormed(reported []gatewayapi.Pause) (pauses []gatewayapi.Pause) {
 	for _, p := range firstOf(reported, gatewayapi.MaxPauses) {
 		if p.Site != "" && p.Exit != "" &&

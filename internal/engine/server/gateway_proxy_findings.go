@@ -25,8 +25,9 @@ type proxyFindingView struct {
 	Trait     string `json:"trait"`
 }
 
-// proxyFindingsOf returns a report's findings about proxies, without malformed ones. It keeps an
-// unknown trait, which a newer gateway may have.
+// proxyFindingsOf returns what a gateway's report says about single proxies, such as that one is
+// slow, without malformed entries. It keeps an entry with an unknown Trait, because a newer gateway
+// may have sent it.
 func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 	for _, f := range firstOf(r.ProxyFindings, gatewayapi.MaxProxyFindings) {
 		key, ok := parseObjectKey(f.Proxy)
@@ -37,8 +38,8 @@ func proxyFindingsOf(r *gatewayapi.Report) (findings []proxyFinding) {
 	return findings
 }
 
-// aboutProxies merges the gateways' findings about the proxies that principal may see, and sorts
-// them by trait.
+// aboutProxies merges what the gateways have found about the proxies that principal may see, and
+// sorts the result by Trait, such as slow or flaky.
 func (t *findingTable) aboutProxies(proxies *fleet.Store, principal *Principal, now time.Time) []proxyFindingView {
 	merged := map[proxyFinding]proxyFindingView{}
 	for _, r := range t.current(now) {

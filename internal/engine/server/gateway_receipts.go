@@ -19,7 +19,7 @@ type usageReceipts struct {
 }
 
 type usageReceipt struct {
-	// next is the number of the first row that has not been counted.
+	// next is the sequence number of the gateway's first usage row that has not been counted.
 	next uint64
 	seen time.Time
 }

@@ -16,7 +16,7 @@ const (
 	// maxRecentQueries bounds the concurrent queries that wait for responses from gateways. One
 	// principal may use half of them.
 	maxRecentQueries = 16
-	// recentTimeout is how long a query waits for the gateways.
+	// recentTimeout is how long a query for recent requests waits for the gateways to respond.
 	recentTimeout = time.Second
 )
 
@@ -105,7 +105,7 @@ func (q *recentQueries) send(
 		select {
 		case q.watches[gateway] <- query:
 			awaited[gateway] = true
-		default: // the gateway does not read its watch
+		default: // the gateway is not reading its watch stream, so it is skipped
 		}
 	}
 

@@ -50,15 +50,16 @@ func (r *relay[T]) exchange(gateway string, entries []T, limit int, now time.Tim
 	return others
 }
 
-// relays has the lists that the operator only passes from each gateway to the others.
+// relays has the lists that the operator does not use itself, and only passes from each gateway to the
+// others: hashes of login cookies, how sites have treated exits, and the sites that reject requests.
 type relays struct {
 	cookies relay[gatewayapi.CookieDigest]
 	events  relay[gatewayapi.ExitEvent]
 	sites   relay[gatewayapi.RejectingSite]
 }
 
-// exchange stores the lists in a gateway's report, and puts the lists of the other gateways into
-// the response.
+// exchange stores the login cookies, exit events and rejecting sites in a gateway's report, and
+// puts those of the other gateways into the response.
 func (r *relays) exchange(gateway string, in *gatewayapi.Report, out *gatewayapi.ReportResponse, now time.Time) {
 	if in.Uncounted {
 		return
@@ -73,7 +74,8 @@ func (r *relays) exchange(gateway string, in *gatewayapi.Report, out *gatewayapi
 	}
 
 	events := slices.DeleteFunc(in.ExitEvents, func(e gatewayapi.ExitEvent) bool {
-		return max(len(e.Namespace), len(e.Site), len(e.Exit), len(e.Kind), len(e.Group), len(e.Principal)) > maxPauseBytes ||
+		return max(len(e.Namespace), len(e.Site), len(e.Exit), len(e.Kind),
+			len(e.Group), len(e.Principal)) > maxPauseBytes ||
 			e.Age < 0 || e.Age > maxReportedSpan
 	})
 	for _, other := range r.events.exchange(gateway, events, gatewayapi.MaxExitEvents, now) {

@@ -171,8 +171,8 @@ func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
 	return u
 }
 
-// withholdPerRequest takes the proxies with a price per request out of service, for a gateway that
-// would not count that price.
+// withholdPerRequest marks the proxies that have a price per request as unavailable, in an update
+// for a gateway that does not count that price.
 func withholdPerRequest(proxies []gatewayapi.Proxy) {
 	for i := range proxies {
 		if p := &proxies[i]; p.PerRequest > 0 {

@@ -17,7 +17,8 @@ const (
 	maxLists = 128
 	// listTime is the longest time for writing one list response.
 	listTime = 15 * time.Second
-	// listPatience is how long a request waits for a free slot when too many lists are in progress.
+	// listPatience is how long a request waits for a free slot when too many long list responses
+	// are being written.
 	listPatience = 2 * time.Second
 	// maxPiece is how many bytes of a list are encoded before they are written. The entry that exceeds
 	// maxPiece still fits into pieceBuffer, because the API contract limits a proxy to 13 KB.
@@ -27,7 +28,8 @@ const (
 
 var pieces = sync.Pool{New: func() any { return bytes.NewBuffer(make([]byte, 0, pieceBuffer)) }}
 
-// listWriter writes the lists of all routes, and bounds how many long lists are in progress.
+// listWriter writes the responses of all routes that return a list, and bounds how many long
+// responses are written at a time.
 type listWriter struct {
 	slots *slotLimiter
 	// timeout bounds the writing of one list.
@@ -121,6 +123,6 @@ func encode(b *bytes.Buffer, v any) {
 	}
 }
 
-// deterministic holds the options of encode. Names cannot repeat in structs and maps, so the
+// deterministic holds the JSON options of encode. Field names and map keys cannot repeat, so the
 // encoder need not check for duplicates.
 var deterministic = json.JoinOptions(json.Deterministic(true), jsontext.AllowDuplicateNames(true))

@@ -23,7 +23,8 @@ type Objects interface {
 	DescribeBudget(*budget.Spec) v1alpha1.Budget
 }
 
-// objectView has the spec and the status as Kubernetes encodes them.
+// objectView is a Site or a Budget in an API response. It has the spec and the status as Kubernetes
+// encodes them.
 type objectView struct {
 	Namespace string         `json:"namespace"`
 	Name      string         `json:"name"`
@@ -89,7 +90,7 @@ func (s *publicAPI) listBudgets(x *exchange, r *http.Request) {
 		found := s.o.Objects.DescribeBudget(page[i])
 		if !x.principal.Observer {
 			meta.RemoveStatusCondition(&found.Status.Conditions, v1alpha1.BudgetConditionEffective)
-			// Stalled repeats the Effective condition
+			// The Stalled condition repeats what the Effective condition says, so it is hidden too.
 			meta.RemoveStatusCondition(&found.Status.Conditions, v1alpha1.ConditionStalled)
 			found.Spec.Principals = slices.DeleteFunc(slices.Clone(found.Spec.Principals), func(name string) bool {
 				return name != x.principal.Name

@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// maxHostSections bounds the rate-limited sections (path prefixes) that are listed for one host.
-// The same bound applies to its platforms.
+// maxHostSections bounds the rate-limited sections (path prefixes) that are listed for one host. It
+// also bounds the rate-limited hosting platforms that are listed under that host.
 const maxHostSections = 16
 
 type pacingView struct {
@@ -32,7 +32,8 @@ type pacingView struct {
 // pacedSites has the rate-limited sites of the namespaces in which a principal sees a proxy. The
 // zero value has no sites.
 type pacedSites struct {
-	// principal is the name of the principal who views the sites, or "" for an observer.
+	// principal is the name of the principal who views the sites, or "" for an observer, who may
+	// see the traffic of all principals.
 	principal  string
 	index      *site.Index
 	statuses   map[pace.Key]pace.Status
@@ -42,7 +43,8 @@ type pacedSites struct {
 	// owned has the rate limits that apply to a single principal or to one of its credentials, by
 	// the key of their site.
 	owned map[pace.Key][]pace.Status
-	// platforms has the rate-limited platforms, by the example host under which each platform is shown.
+	// platforms has the hosting platforms whose hosts share one rate limit, by the example host
+	// under which each platform is shown.
 	platforms map[string][]pacingView
 }
 
@@ -90,14 +92,14 @@ func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 }
 
 // hasAskedFor reports whether the principal has recently queued a request under the rate limit that
-// status describes, or is an observer.
+// status describes. It is always true for an observer, who may see the traffic of all principals.
 func (p *pacedSites) hasAskedFor(status pace.Status) bool {
 	_, asked := status.Queues[p.principal]
 	return asked || p.principal == ""
 }
 
-// addPlatforms lists each platform under the example host that its finding names, or else under the
-// host of one of its latest requests.
+// addPlatforms lists the rate limit of each hosting platform under the example host that a
+// gateway's finding names, or else under the host of one of the platform's latest requests.
 func (p *pacedSites) addPlatforms(byPlatform map[platformID][]pace.Status, examples platformExamples) {
 	p.platforms = map[string][]pacingView{}
 	for id, statuses := range byPlatform {
@@ -159,8 +161,9 @@ func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
 	}
 }
 
-// views returns the rate limits that apply to host. The entries for the whole site come first,
-// followed by the platforms and then the sections of host, each with the longest queue first.
+// views returns the rate limits that apply to host. The limits of the whole site come first,
+// followed by those of the hosting platforms and then those of the sections (path prefixes) of
+// host, each with the longest queue first.
 func (p *pacedSites) views(host string) []pacingView {
 	var views []pacingView
 	for _, namespace := range p.namespaces {

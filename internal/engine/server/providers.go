@@ -17,7 +17,7 @@ type ProviderChecker interface {
 	Run(ctx context.Context, req preflight.Request) (preflight.Report, error)
 }
 
-// maxCheckParameter bounds each parameter of a check, in bytes.
+// maxCheckParameter bounds each query parameter of a request that runs a provider's checks, in bytes.
 const maxCheckParameter = 1024
 
 type providerCheckView struct {

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// slotLimiter bounds how many long lists are written concurrently, in total and to each principal.
-// Clients that do not read their responses therefore cannot block other principals.
+// slotLimiter bounds how many expensive responses, such as long lists, are in progress at a time,
+// in total and for each principal. Clients that do not read their responses therefore cannot block
+// other principals.
 type slotLimiter struct {
 	all chan struct{}
 

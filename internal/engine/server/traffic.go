@@ -6,9 +6,10 @@ type trafficRoutes struct {
 	o       *Options
 	lists   *listWriter
 	reports *usageReports
-	// summaries bounds the concurrent requests for the activity.
+	// summaries bounds the concurrent requests for /v1/activity.
 	summaries *slotLimiter
-	// findings, presence and recent belong to the gatewayProtocol.
+	// The fields findings, presence and recent are shared with the gatewayProtocol, which fills
+	// them with what the gateways report.
 	findings *findingTable
 	presence *gatewayPresence
 	recent   *recentQueries

@@ -31,7 +31,7 @@ type usageQuery struct {
 	// until is the end of the queried period, or zero for no bound.
 	until time.Time
 	site  string
-	// from is the first key of the requested page.
+	// from is the key of the first row on the requested page of the usage report.
 	from  string
 	limit int
 }

@@ -40,8 +40,8 @@ func ignoredByGateways(fields []string) (omissions []Omission) {
 	return omissions
 }
 
-// notApplied returns the condition Applied=False, with the reason of the first omission and the
-// messages of all omissions.
+// notApplied returns the condition Applied=False for a Site whose spec has parts without effect
+// (omissions). The condition has the reason of the first omission and the messages of all of them.
 func notApplied(omissions []Omission) metav1.Condition {
 	messages := make([]string, len(omissions))
 	for i, o := range omissions {

@@ -28,8 +28,8 @@ type Limits struct {
 	ReadTimeout time.Duration
 	// WriteTimeout bounds the time for writing the response to one request.
 	WriteTimeout time.Duration
-	// ProvingTime, if not 0, replaces the grace period of an unauthenticated connection, as in
-	// connlimit.Options.
+	// ProvingTime, if not 0, replaces the default time for which a connection that has not
+	// authenticated yet is protected from eviction. See connlimit.Options.
 	ProvingTime time.Duration
 	// IdleTimeout bounds the time between two requests on one connection.
 	IdleTimeout time.Duration
