@@ -33,7 +33,7 @@ func cloudMutants() []mutant {
 			from: "if live > 1 {", to: "if live > 2 {",
 			pkg: cloudTests, test: "TestTwins_AreOneFailedInstanceAndAreDeletedTogether"},
 		{rule: "R12", what: "aws: a copy with the same tags is deleted", file: "internal/providers/aws/instances.go",
-			from: "inst.Marks = provider.Marks{} //", to: "_ = inst //",
+			from: "inst.Marks = provider.Marks{} }", to: "_ = inst }",
 			pkg: cloudTests, test: "TestAWS_CopyWithTheSameTagsIsForeign"},
 		{rule: "R12", what: "digitalocean: the tag of an invisible Droplet is deleted", file: "internal/providers/digitalocean/sweep.go",
 			from: "since = d.window.Clock.Now()", to: "since = time.Time{}",

@@ -17,7 +17,8 @@ var batches = sync.Pool{New: func() any { return new([2 * BufferSize]byte) }}
 // record that it has, and continues with the next read.
 var errNoData = os.ErrDeadlineExceeded
 
-// ErrDeclined, when the config callback returns it, makes Accept leave the connection as it was.
+// ErrDeclined is the error that the config callback returns to make Accept leave the connection as
+// it was.
 var ErrDeclined = errors.New("the TLS handshake was declined")
 
 // Accept performs the server's side of a TLS handshake on c, and returns the decrypted connection.
