@@ -22,7 +22,7 @@ type (
 	Origin = controls.Origin
 	// Control is a URL for a control request.
 	Control = controls.Control
-	// Turn is when a request with a limited login may go.
+	// Turn says when a request may be sent if the site rate-limits its login.
 	Turn = logins.Turn
 	// Diagnosis is what a Rejection has turned out to mean.
 	Diagnosis = rules.Diagnosis
@@ -42,7 +42,7 @@ const (
 	Unknown            = rules.Unknown
 )
 
-// Fetched is the Source of a Control that has worked for a client.
+// Fetched is the Source of a Control whose URL has worked for a client.
 const Fetched = model.Fetched
 
 // IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.

@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// GroupAvailability is where a group stands with a site.
+// GroupAvailability says whether a site serves or refuses a pool, a proxy list or a vendor.
 type GroupAvailability struct {
 	// Blocked says that only trials go through the group.
 	Blocked bool
@@ -42,7 +42,7 @@ func (s *Site) Group(name string) GroupAvailability {
 // Access says whether an exit may take a request for a site.
 type Access uint8
 
-// The kinds of access.
+// The values of Access say whether an exit takes a request, or why it does not.
 const (
 	// Open lets the request through.
 	Open Access = iota
@@ -56,16 +56,18 @@ const (
 	GroupBlocked
 )
 
-// Availability is where an exit stands with a site at one moment.
+// Availability says whether an exit may take a request for a site at one moment, and how well it
+// has worked there.
 type Availability struct {
 	Access Access
 	// Until is when AwaitsTest or GroupBlocked is expected to end.
 	Until time.Time
-	// Stated says that the site has named that time.
+	// Stated says that the site itself has named the time in Until.
 	Stated bool
 	// Test says that a request would test a paused exit, so that the event Sending must come first.
 	Test bool
-	// Trial says the same for a blocked group.
+	// Trial says that a request would be a trial of a blocked group, so that the event Sending must
+	// come first.
 	Trial bool
 	// Unreliable says that the exit has not worked although other exits have, or that it keeps failing.
 	Unreliable bool

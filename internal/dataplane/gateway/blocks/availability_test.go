@@ -30,7 +30,9 @@ func TestStanding_RanksAnExitByWhatItHasBeenServed(t *testing.T) {
 
 	s.warmUp(a)
 	s.wantStanding("after its page", a, blocks.Availability{})
-	s.wantStanding("after a page of another", b, blocks.Availability{Access: blocks.AwaitsTest, OnlyRejected: true, Unreliable: true, Unusable: true})
+	s.wantStanding("after a page of another", b, blocks.Availability{
+		Access: blocks.AwaitsTest, OnlyRejected: true, Unreliable: true, Unusable: true,
+	})
 	s.wantStanding("after a page of another", c, blocks.Availability{Untried: true, Unreliable: true})
 
 	s.reply(status429, through(a))
@@ -88,6 +90,7 @@ func TestStanding_ABannedExitReturnsOnlyAfterItsCooldown(t *testing.T) {
 	if s.site.HasServed(a.ID) {
 		t.Error("a page from before the ban counts for the exit")
 	}
+
 	s.wantAccess(a, blocks.Excluded)
 	s.wait(storyCooldown)
 	s.wantAccess(a, blocks.Open)
@@ -139,15 +142,18 @@ func TestStanding_AListedExitRestsOnlyWhileItsRefusalMayBeABan(t *testing.T) {
 			f.try(a)
 			c.next(s, f)
 			s.wait(10 * time.Second)
-			if rests, isTold := s.standing(a).Rests, s.finding(gatewayapi.Bans) != nil; rests != c.want || isTold != c.want {
+			if rests, isTold := s.standing(a).Rests, s.finding(gatewayapi.Bans) != nil; rests != c.want ||
+				isTold != c.want {
 				t.Errorf("the exit rests: %t, and the user is told of bans: %t; want %t", rests, isTold, c.want)
 			}
+
 			s.wait(time.Minute)
 			if s.standing(a).Rests {
 				t.Error("the first rest lasts for more than a minute")
 			}
 		})
 	}
+
 	t.Run("the refusals of another exit turn out to be a limit", func(t *testing.T) {
 		s := newStory(t)
 		s.warmUp(exits...)
@@ -173,6 +179,7 @@ func TestStanding_WhileAVendorsIDsFailOneNewIDAtATimeTestsTheSite(t *testing.T) 
 	for _, e := range ids[:4] {
 		s.get(e, "", noGuess)
 	}
+
 	s.wantAccess(fresh, blocks.AwaitsTest)
 	s.wantStanding("during the outage", working, blocks.Availability{})
 	s.wantStanding("during the outage", listed, untried)
@@ -190,7 +197,9 @@ func TestStanding_TheTestThatDecidesOnABanDoesNotWaitForItsGroup(t *testing.T) {
 		"a 429 that may now be a ban":      {status429, 100 * time.Second, blocks.Open},
 		"a 429 that is too young for that": {status429, 30 * time.Second, blocks.AwaitsTest},
 		"a 502, which never is one":        {status502, 100 * time.Second, blocks.AwaitsTest},
-		"a 429 that has stated its end":    {retryAfter(status429, 10*time.Second), 100 * time.Second, blocks.AwaitsTest},
+		"a 429 that has stated its end": {
+			retryAfter(status429, 10*time.Second), 100 * time.Second, blocks.AwaitsTest,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, exits := newStory(t), list(8)
@@ -264,6 +273,7 @@ func TestNextStep_AnotherExitIsAskedBeforeABanUnlessOneWasJustServed(t *testing.
 				s.reply(status502, times(1))
 				s.get(b, "")
 			}
+
 			s.wait(20*time.Second - c.servedFor)
 			wantEffects[blocks.Ban](s, 1)
 			if got := len(slices.DeleteFunc(s.controls, through(a))); got != c.want {

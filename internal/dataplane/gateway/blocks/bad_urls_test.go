@@ -41,12 +41,14 @@ func TestAClientsRetryOfAURLThatWasJustGivenBackGetsOneTry(t *testing.T) {
 			wantEqual(s, "final", s.get(c.exit, c.path).Final, c.final)
 		})
 	}
+
 	tell(t, "a page that has had only one try", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(status500, under("/bad"))
 		s.request("/bad", noGuess).failThrough(exitA)
 		wantEqual(s, "final", s.get(exitA, "/bad").Final, false)
 	})
+
 	tell(t, "a page that has failed together with its controls' proxy", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(status500, under("/bad"))
@@ -78,7 +80,10 @@ func TestURLsGetTwoTriesOnceRetriesHaveNeverHelped(t *testing.T) {
 		{"a shop with many broken pages", status503, 3, nil, true},
 		{"two broken pages", status503, 2, nil, false},
 		{"the site also fails by chance", status503, 3, func(s *story) { s.knows(status503, factChance) }, false},
-		{"the site also limits with that status", status503, 3, func(s *story) { s.knows(status503, factLimit) }, false},
+		{
+			"the site also limits with that status", status503, 3,
+			func(s *story) { s.knows(status503, factLimit) }, false,
+		},
 		{"the site states an end", retryAfter(status503, time.Second), 3, nil, false},
 		{"forbidden pages have their own number of tries", status403, 3, nil, false},
 		{"a quarter of an hour later", status503, 3, func(s *story) {
@@ -90,7 +95,10 @@ func TestURLsGetTwoTriesOnceRetriesHaveNeverHelped(t *testing.T) {
 				s.meet(status503, e)
 			}
 		}, false},
-		{"no control shows that the exit works", status503, 3, func(s *story) { s.reply(proxyFails, toControls) }, false},
+		{
+			"no control shows that the exit works", status503, 3,
+			func(s *story) { s.reply(proxyFails, toControls) }, false,
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			giveBackURLs(s, c.gaveUp, c.response)
@@ -103,10 +111,12 @@ func TestURLsGetTwoTriesOnceRetriesHaveNeverHelped(t *testing.T) {
 			wantEqual(s, "the second try is final", page.try(exitA).Final, c.final)
 		})
 	}
+
 	tell(t, "a first try is never the last", func(s *story) {
 		giveBackURLs(s, 3, status503)
 		wantEqual(s, "final", s.get(exitA, "/bad/next", noGuess).Final, false)
 	})
+
 	tell(t, "the site limits the request's login with that status", func(s *story) {
 		limitLogin(s, status503)
 		s.crawl(20, 0, exitA)

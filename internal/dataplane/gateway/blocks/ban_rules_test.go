@@ -12,11 +12,15 @@ import (
 func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *testing.T) {
 	began, sign := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), site.Sign{Outcome: site.Limited, Name: "429"}
 	now := began.Add(2 * model.SlowBanAfter)
-	for servedAfter, want := range map[time.Duration]exitEffect{5 * time.Millisecond: banAsTrial, time.Minute: noEffect} {
+	for servedAfter, want := range map[time.Duration]exitEffect{
+		5 * time.Millisecond: banAsTrial, time.Minute: noEffect,
+	} {
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", began)
 		x := &exit{Exit: Exit{Replaceable: true}, exitState: exitState{servedPage: true}}
 		x.rejectionRun = rejectionRun{since: began, sign: sign, lasting: true}
-		known := moment{s, now}.factsAbout(x, &group{served: began.Add(servedAfter)}, exitEvent{kind: confirmed, sign: sign, sent: now})
+		known := moment{s, now}.factsAbout(x, &group{served: began.Add(servedAfter)}, exitEvent{
+			kind: confirmed, sign: sign, sent: now,
+		})
 		if got := purchase(x.rejectionRun, known, now); got != want {
 			t.Errorf("with a last page %v into the streak, the effect is %d, want %d", servedAfter, got, want)
 		}
@@ -36,7 +40,9 @@ func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
 	} {
 		c.facts.groupServed = true
 		c.facts.othersServed = true
-		if got := purchase(rejectionRun{since: epoch, sign: site.Timeout, lasting: true, pauses: rules.PausesToRuleOutHangs}, c.facts, at(60)); got != c.want {
+		if got := purchase(rejectionRun{
+			since: epoch, sign: site.Timeout, lasting: true, pauses: rules.PausesToRuleOutHangs,
+		}, c.facts, at(60)); got != c.want {
 			t.Errorf("%s: the effect is %d, want %d", name, got, c.want)
 		}
 	}
@@ -44,7 +50,9 @@ func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
 
 func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
 	sign := site.Sign{Outcome: site.Refused, Name: "403", HasRetryAfter: true}
-	for second, want := range map[time.Duration]time.Duration{5 * time.Second: model.BanAfter, 3 * time.Second: time.Minute} {
+	for second, want := range map[time.Duration]time.Duration{
+		5 * time.Second: model.BanAfter, 3 * time.Second: time.Minute,
+	} {
 		s := newScene(sign).site
 		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "a"}}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
 		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "b"}}, Sign: sign, RetryAfter: second}, epoch)
@@ -66,7 +74,9 @@ func TestPurchase_AnExitThatNeverHadATurnBuysNoTrialWhileItsGroupIsServed(t *tes
 
 func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T) {
 	sign := site.Sign{Outcome: site.Failed, Name: "503"}
-	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, reopened: at(30)}} {
+	for name, f := range map[string]exitFacts{
+		"a limit": {endsByItself: true}, "an outage": {hasWorked: true, reopened: at(30)},
+	} {
 		f.groupServed = true
 		f.lastingAfter = model.SlowBanAfter
 		k := rejectionRun{since: epoch, last: epoch, sign: sign, pauses: 1}
@@ -94,11 +104,17 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 		s.exits[lucky.ID].rejectionRun.singledOut = singledOut
 		s.ObserveServed(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
 
-		other := rejectionRun{since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: rules.TestsToRuleOutLuck - 1}
-		f := exitFacts{endsByItself: true, groupServed: true, othersServed: true, lastingAfter: model.SlowBanAfter, reopened: s.history.reopened}
+		other := rejectionRun{
+			since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: rules.TestsToRuleOutLuck - 1,
+		}
+		f := exitFacts{
+			endsByItself: true, groupServed: true, othersServed: true,
+			lastingAfter: model.SlowBanAfter, reopened: s.history.reopened,
+		}
 		other.add(exitEvent{kind: confirmed, sign: sign, sent: at(121), now: at(121)}, f)
 		if got := purchase(other, f, at(121)); got != want {
-			t.Errorf("after the page of an exit that was singled out %d times, the effect is %d, want %d", singledOut, got, want)
+			t.Errorf("after the page of an exit that was singled out %d times, the effect is %d, want %d",
+				singledOut, got, want)
 		}
 	}
 }
@@ -112,15 +128,21 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 		"a further ban":                   {afterBan: true, wantControls: 1},
 		"a further ban, of a flaky proxy": {afterBan: true, flaky: true, wantControls: 2},
 	} {
-		f := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: model.BanAfter}
+		f := exitFacts{
+			hasWorked: true, groupHasWorked: true, groupServed: true,
+			othersServed: true, lastingAfter: model.BanAfter,
+		}
 		f.bansByAddress = c.afterBan
 		f.flaky = c.flaky
+
 		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(12), sign: site.Timeout}}
 		controls := 0
 		for now := at(22); x.phase != banned && controls < 10; now = now.Add(model.QuietPause) {
-			x = x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: now.Add(-10 * time.Second), now: now}, f).exitState
+			x = x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: now.Add(-10 * time.Second), now: now},
+				f).exitState
 			controls++
 		}
+
 		if controls != c.wantControls {
 			t.Errorf("%s: it takes %d controls, want %d", name, controls, c.wantControls)
 		}
@@ -128,7 +150,11 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 }
 
 func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T) {
-	alone := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: model.BanAfter}
+	alone := exitFacts{
+		hasWorked: true, groupHasWorked: true, groupServed: true,
+		othersServed: true, lastingAfter: model.BanAfter,
+	}
+
 	together := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: model.BanAfter}
 	afterTimeout := rejectionRun{since: epoch, last: at(12), sign: site.Timeout}
 	afterLimit := rejectionRun{since: epoch, last: at(12), sign: tooMany, pauses: 3}
@@ -146,7 +172,8 @@ func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T
 		x := exitState{phase: confirming, rejectionRun: c.before}
 		for i, want := range []exitEffect{beginPause, beginPause, c.want} {
 			sent := at(30).Add(time.Duration(i) * time.Minute)
-			got := x.next(exitEvent{kind: confirmed, sign: c.sign, sent: sent, now: sent.Add(40 * time.Second)}, c.facts)
+			got := x.next(exitEvent{kind: confirmed, sign: c.sign, sent: sent, now: sent.Add(40 * time.Second)},
+				c.facts)
 			if got.effect != want {
 				t.Errorf("%s: the effect of control %d is %d, want %d", name, i+1, got.effect, want)
 			}
@@ -156,15 +183,22 @@ func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T
 }
 
 func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarlierOneWasServed(t *testing.T) {
-	f := exitFacts{hasWorked: true, groupServed: true, othersServed: true, endsByItself: true, lastingAfter: model.SlowBanAfter}
+	f := exitFacts{
+		hasWorked: true, groupServed: true, othersServed: true, endsByItself: true,
+		lastingAfter: model.SlowBanAfter,
+	}
 	for wasServed, want := range map[bool]exitEffect{true: beginPause, false: banExit} {
-		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(200), sign: tooMany, pauses: 10, confirmed: true, lasting: true}}
+		x := exitState{phase: confirming, rejectionRun: rejectionRun{
+			since: epoch, last: at(200), sign: tooMany, pauses: 10, confirmed: true, lasting: true,
+		}}
 		if wasServed {
 			x = x.next(exitEvent{kind: unexplained, now: at(201)}, f).exitState
 			x = x.next(exitEvent{kind: requestRejected, sign: tooMany, sent: at(300), now: at(300)}, f).exitState
 		}
+
 		control := x.rejectionRun.last.Add(time.Second)
-		if got := x.next(exitEvent{kind: confirmed, sign: tooMany, sent: control, now: control}, f).effect; got != want {
+		if got := x.next(exitEvent{kind: confirmed, sign: tooMany, sent: control, now: control},
+			f).effect; got != want {
 			t.Errorf("with an earlier control that was served: %t, the effect is %d, want %d", wasServed, got, want)
 		}
 	}
@@ -181,7 +215,8 @@ func TestPurchase_OnlyTheBuyingTrialOfABlockedGroupBuysAnExit(t *testing.T) {
 
 func TestPurchase_TheTrialOfABlockedGroupBuysNoExitForALimitOrAnOutage(t *testing.T) {
 	for _, sign := range []site.Sign{tooMany, unavailable, site.NoConnection} {
-		if got := purchase(rejectionRun{since: epoch, sign: sign, lasting: true}, exitFacts{role: buyingTrial}, at(600)); got != noEffect {
+		if got := purchase(rejectionRun{since: epoch, sign: sign, lasting: true},
+			exitFacts{role: buyingTrial}, at(600)); got != noEffect {
 			t.Errorf("for %s, the effect is %d", sign.Name, got)
 		}
 	}
@@ -227,7 +262,8 @@ func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
 		},
 		{
 			"a challenge, although one has once ended by itself after a trial",
-			rejectionRun{since: epoch, sign: challenge}, exitFacts{hasWorked: true, ignoresAddress: true, endsByItself: true}, banExit,
+			rejectionRun{since: epoch, sign: challenge},
+			exitFacts{hasWorked: true, ignoresAddress: true, endsByItself: true}, banExit,
 		},
 		{
 			"a new pool is challenged from its first request on",

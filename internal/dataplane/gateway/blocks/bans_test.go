@@ -45,7 +45,9 @@ func TestIfAllExitsAreRejectedAPoolReplacesOneAsATrial(t *testing.T) {
 }
 
 func TestTheBanOfOneExitIsNoTrialAndIsReportedByItsSign(t *testing.T) {
-	for response, finding := range map[site.Summary]gatewayapi.Conclusion{status403: gatewayapi.Bans, noConnect: gatewayapi.Firewalls} {
+	for response, finding := range map[site.Summary]gatewayapi.Conclusion{
+		status403: gatewayapi.Bans, noConnect: gatewayapi.Firewalls,
+	} {
 		tell(t, response.Name, func(s *story) {
 			s.warmUp(exitA, exitB)
 			s.reply(response, through(exitA))
@@ -185,6 +187,7 @@ func TestAnUnbanClearsOnlyItsExitsAndLetsAControlFinish(t *testing.T) {
 	s.get(exitA, "")
 	s.get(exitB, "")
 	s.holdsControls = true
+
 	waiting := s.get(exitC, "")
 	s.observe(blocks.Unban{Exits: map[string]bool{exitA.ID: true, exitC.ID: true}})
 	s.sendControls()
@@ -256,6 +259,7 @@ func TestAKnownBanEndsOnceAllNewMembersOfItsPoolAreRefused(t *testing.T) {
 	for i := range successors {
 		successors[i].GroupSize = exitA.GroupSize
 	}
+
 	for _, c := range []struct {
 		crawl   string
 		refused []blocks.Exit

@@ -57,6 +57,7 @@ func TestARefusedTrialNeedsNoMoreEvidence(t *testing.T) {
 			wantEqual(s, "the time until the next trial", s.standing(exitB).Until.Sub(s.now), 2*time.Minute)
 		})
 	}
+
 	tell(t, "a trial with a control gets it", func(s *story) {
 		blockPool(s)
 		s.wait(time.Minute)
@@ -151,7 +152,9 @@ func TestAControlThatShowsNothingDoesNotFailATrialThatIsUnderWay(t *testing.T) {
 	s.request("").send(exitA)
 
 	s.forget()
-	s.observe(blocks.ServedElsewhere{RejectedTry: refused, Control: blocks.Control{Path: "/item", Source: blocks.Fetched}})
+	s.observe(blocks.ServedElsewhere{
+		RejectedTry: refused, Control: blocks.Control{Path: "/item", Source: blocks.Fetched},
+	})
 	s.sendControls()
 	s.wantControls("/item")
 	if wait := s.standing(exitB).Until.Sub(s.now); wait > time.Minute {

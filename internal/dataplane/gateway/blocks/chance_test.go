@@ -22,10 +22,12 @@ func TestRefusalsDuringAUselessControlBlameTheExitOnlyIfNoPageCameBetweenThem(t 
 			s.reply(status503, toControls)
 			s.holdsControls = true
 			s.get(a, "/refused")
+
 			var pageArrives func() *blocks.RejectedTry
 			if c.servesPage {
 				pageArrives = s.request("").send(a)
 			}
+
 			for _, letter := range "abcdefghi" {
 				s.get(a, "/refused/"+string(letter))
 			}
@@ -53,6 +55,7 @@ func TestChanceWithOneSignDoesNotDropARateThatAnotherHasTaught(t *testing.T) {
 			f.try(a)
 		}
 	}
+
 	crawlWithErrors(50 * time.Millisecond)
 	crawlWithErrors(time.Second, func(f *fetch) { f.Rates.Site = 1 })
 	wantEffects[blocks.LearnRate](s, 0)

@@ -45,7 +45,8 @@ const (
 	// whyRejected asks whether the exit is the cause of a rejection. Later tests ask whether it
 	// still is.
 	whyRejected question = iota
-	// whyServedElsewhere asks the same, with a control that another exit has just fetched.
+	// whyServedElsewhere asks whether the exit is the cause of a rejection, with a URL that another
+	// exit has just fetched as the control.
 	whyServedElsewhere
 	// whySilent asks on a new connection whether the exit reaches the site at all.
 	whySilent
@@ -67,7 +68,7 @@ type Step struct {
 	AsSent bool
 	// Fresh asks for a new connection.
 	Fresh bool
-	// Full says that the head of the response may not be enough.
+	// Full says that the response's head may not show the rejection, so that the body may be needed.
 	Full bool
 	// Had is set if the page has had those expected texts, so that their absence is a rejection.
 	Had site.TextsID
@@ -81,12 +82,12 @@ type Step struct {
 	Precautionary bool
 }
 
-// StepKind is the kind of a Step.
+// StepKind says whether a Step ends its Check, or which kind of control request it is.
 type StepKind uint8
 
-// The kinds.
+// The kinds of step that a Check can take next.
 const (
-	// Stop ends the Check.
+	// Stop means that the Check has ended, and that no further control request is sent.
 	Stop StepKind = iota
 	// Urgent is a control that requests may be waiting for. It follows the client's try under the
 	// same lease.

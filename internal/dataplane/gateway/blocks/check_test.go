@@ -20,24 +20,63 @@ func TestWhatTheControlOfAnExitThatHasWorkedShows(t *testing.T) {
 		unproven bool
 		access   blocks.Access
 	}{
-		{"a controlPath works", "/a", status403, nil, []option{controlPath("/health")}, blocks.Forbidden, false, blocks.Open},
+		{
+			"a controlPath works", "/a", status403, nil,
+			[]option{controlPath("/health")}, blocks.Forbidden, false, blocks.Open,
+		},
 		{"a page works during a 429", "/a", status429, nil, nil, blocks.Occasional, false, blocks.Open},
 		{"a limit leaves out images", "/a.png", status429, nil, nil, blocks.Paused, false, blocks.AwaitsTest},
 		{"a limit leaves out the front page", none, status429, nil, nil, blocks.Paused, false, blocks.AwaitsTest},
 		{"a ban may leave out the front page", none, status403, nil, nil, blocks.Forbidden, true, blocks.Open},
-		{"the front page is limited too", none, status429, []site.Summary{status429}, nil, blocks.Paused, false, blocks.AwaitsTest},
-		{"the front page fails too", none, status503, []site.Summary{status503}, nil, blocks.Paused, false, blocks.AwaitsTest},
+		{
+			"the front page is limited too", none, status429,
+			[]site.Summary{status429}, nil, blocks.Paused, false, blocks.AwaitsTest,
+		},
+		{
+			"the front page fails too", none, status503, []site.Summary{status503},
+			nil, blocks.Paused, false, blocks.AwaitsTest,
+		},
 		{"the front page works during an error", none, status503, nil, nil, blocks.Occasional, false, blocks.Open},
-		{"the front page may be refused to everybody", none, status403, []site.Summary{status403}, nil, blocks.Unknown, true, blocks.Open},
-		{"a forbidden page's control meets a limit", "/a", status403, []site.Summary{status429}, nil, blocks.Occasional, false, blocks.AwaitsTest},
-		{"a refusal's control gets an error", "/a", status403, []site.Summary{status502}, nil, blocks.Occasional, false, blocks.Open},
-		{"the front page may always get that error", none, status403, []site.Summary{status502}, nil, blocks.Unknown, true, blocks.Open},
-		{"the control's proxy fails", "/a", status403, []site.Summary{proxyFails}, nil, blocks.Unknown, true, blocks.Open},
-		{"the control gets a 5xx that is taken as it is", "/a", status403, []site.Summary{{Grade: site.Erred}}, nil, blocks.Unknown, true, blocks.Open},
-		{"an image is refused only with the parameter", "/a.png", status403, []site.Summary{status403}, nil, blocks.Occasional, true, blocks.Open},
-		{"a signed URL is refused only with it", "/a?sig=1", status403, []site.Summary{status403}, nil, blocks.Unknown, true, blocks.Open},
-		{"a login's first control is unlucky", "/a", status429, []site.Summary{status429}, []option{withLogin(1)}, blocks.Occasional, false, blocks.Open},
-		{"the same with an image", "/a.png", status429, []site.Summary{status429}, []option{withLogin(1)}, blocks.Occasional, false, blocks.Open},
+		{
+			"the front page may be refused to everybody", none, status403,
+			[]site.Summary{status403}, nil, blocks.Unknown, true, blocks.Open,
+		},
+		{
+			"a forbidden page's control meets a limit", "/a", status403,
+			[]site.Summary{status429}, nil, blocks.Occasional, false, blocks.AwaitsTest,
+		},
+		{
+			"a refusal's control gets an error", "/a", status403,
+			[]site.Summary{status502}, nil, blocks.Occasional, false, blocks.Open,
+		},
+		{
+			"the front page may always get that error", none, status403,
+			[]site.Summary{status502}, nil, blocks.Unknown, true, blocks.Open,
+		},
+		{
+			"the control's proxy fails", "/a", status403,
+			[]site.Summary{proxyFails}, nil, blocks.Unknown, true, blocks.Open,
+		},
+		{
+			"the control gets a 5xx that is taken as it is", "/a", status403,
+			[]site.Summary{{Grade: site.Erred}}, nil, blocks.Unknown, true, blocks.Open,
+		},
+		{
+			"an image is refused only with the parameter", "/a.png", status403,
+			[]site.Summary{status403}, nil, blocks.Occasional, true, blocks.Open,
+		},
+		{
+			"a signed URL is refused only with it", "/a?sig=1", status403,
+			[]site.Summary{status403}, nil, blocks.Unknown, true, blocks.Open,
+		},
+		{
+			"a login's first control is unlucky", "/a", status429, []site.Summary{status429},
+			[]option{withLogin(1)}, blocks.Occasional, false, blocks.Open,
+		},
+		{
+			"the same with an image", "/a.png", status429, []site.Summary{status429},
+			[]option{withLogin(1)}, blocks.Occasional, false, blocks.Open,
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.reply(okFile, under("/a.png"))
@@ -45,6 +84,7 @@ func TestWhatTheControlOfAnExitThatHasWorkedShows(t *testing.T) {
 			if c.known != none {
 				s.get(exitA, c.known)
 			}
+
 			for _, response := range c.controls {
 				s.reply(response, toControls, times(1))
 			}
@@ -76,13 +116,19 @@ func TestASecondControlIsSentOnlyIfAMistakeWouldBeCostly(t *testing.T) {
 	}{
 		{"a refusal only pauses", status403, nil, nil, one},
 		{"a challenge bans", captcha, nil, nil, two},
-		{"a refusal bans after a recent ban", status403, nil, func(s *story) { s.banThrough(status403, exitB, exitC) }, two},
+		{
+			"a refusal bans after a recent ban", status403, nil,
+			func(s *story) { s.banThrough(status403, exitB, exitC) }, two,
+		},
 		{"an earlier challenge counts as one", captcha, nil, func(s *story) {
 			s.reply(proxyFails, toControls, times(1))
 			s.meet(captcha, exitA)
 		}, one},
 		{"a limit may be on the login", status429, login, nil, two},
-		{"unless it is known to be on the exits", status429, login, func(s *story) { s.knows(status429, factLimit) }, one},
+		{
+			"unless it is known to be on the exits", status429, login,
+			func(s *story) { s.knows(status429, factLimit) }, one,
+		},
 		{"or the site has asked to be left alone", retryAfter(status429, time.Second), login, nil, one},
 		{"which the end of a refusal does not say", retryAfter(status403, time.Second), login, nil, two},
 	} {
@@ -97,6 +143,7 @@ func TestASecondControlIsSentOnlyIfAMistakeWouldBeCostly(t *testing.T) {
 			s.wantControls(c.want...)
 		}, controlPath("/health"))
 	}
+
 	tell(t, "a login through an exit that has never worked", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(status429)
@@ -140,6 +187,7 @@ func TestABanBehindACacheIsFoundAfterThreeURLs(t *testing.T) {
 		s.crawl(20, time.Second, exitB)
 		wantEffects[blocks.Ban](s, 1)
 	})
+
 	tell(t, "a control that gets into the cache during a pause", func(s *story) {
 		s.warmUp(exitA, exitB)
 		s.knows(status403, factBadURLs)
@@ -151,6 +199,7 @@ func TestABanBehindACacheIsFoundAfterThreeURLs(t *testing.T) {
 		s.crawl(20, time.Second, exitB)
 		wantEffects[blocks.Ban](s, 1)
 	})
+
 	tell(t, "a further ban at once", func(s *story) {
 		s.warmUp(exitA)
 		s.banThrough(status403, exitB, exitC)

@@ -13,8 +13,9 @@ const (
 	// pagesAfterTests is how many pages show that the site is still open after it has rejected the
 	// old exits.
 	pagesAfterTests = 3
-	// shareOfAllowance is the part of the allowance that the new exit must get. It is below 1,
-	// because flaky proxies lose pages, and each gateway sees only its own pages.
+	// shareOfAllowance is the share of an old exit's average number of pages that the new exit must
+	// get, to show that a new address helps. It is below 1, because flaky proxies lose pages, and
+	// each gateway sees only its own pages.
 	shareOfAllowance = 0.75
 )
 
@@ -27,9 +28,9 @@ type comparison struct {
 	newExit string
 	// sign is how the site has rejected the old exits.
 	sign site.Sign
-	// allowance is how many pages an old exit had got on average.
+	// allowance is how many pages each old exit of the pool had got on average before it was rejected.
 	allowance float64
-	// began is when the first page of the new exit arrived.
+	// began is when the first page arrived through the pool's new exit.
 	began time.Time
 	// pausedAt is when the new exit was first paused with the same sign, or zero.
 	pausedAt time.Time
@@ -92,8 +93,9 @@ func (c *comparison) addFailedTest(id string, now time.Time) {
 	}
 }
 
-// showsThatAddressHelps also holds for a new exit that has used up a small allowance before the
-// tests were over.
+// showsThatAddressHelps reports whether the new exit has got enough pages to show that a new
+// address helps. That includes a new exit that has got most of a small per-address allowance before
+// the tests of the old exits were over.
 func (c *comparison) showsThatAddressHelps() bool {
 	return c.laterPages >= pagesAfterTests || float64(c.pages) >= shareOfAllowance*c.allowance
 }

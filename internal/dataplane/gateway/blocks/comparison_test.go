@@ -32,7 +32,10 @@ func TestComparison_TheOldExitsAreReplacedOnlyIfTheNewOneDoesBetter(t *testing.T
 		{site: "a limit on all exits lets one page through", allowance: 20, firstPages: 1},
 		{site: "it lets several through at once", allowance: 20, firstPages: 8},
 		{site: "it has refilled a little during the tests", allowance: 20, firstPages: 1, laterPages: 2},
-		{site: "it refuses the new exit, and then reopens", allowance: 20, firstPages: 1, refusedBetween: true, laterPages: 3},
+		{
+			site: "it refuses the new exit, and then reopens", allowance: 20,
+			firstPages: 1, refusedBetween: true, laterPages: 3,
+		},
 		{site: "a ban leaves the new exit working", allowance: 20, firstPages: 1, laterPages: 3, bans: 2},
 		{site: "another gateway has got a part of an allowance", allowance: 8, firstPages: 6, bans: 2},
 		{site: "each address has a small allowance", allowance: 4, firstPages: 4, bans: 2},
@@ -42,10 +45,12 @@ func TestComparison_TheOldExitsAreReplacedOnlyIfTheNewOneDoesBetter(t *testing.T
 			for range c.firstPages {
 				s.warmUp(fresh)
 			}
+
 			if c.refusedBetween {
 				s.reply(status403, s.during(time.Second/10))
 				s.get(fresh, "")
 			}
+
 			s.wait(2 * time.Second)
 			for range c.laterPages {
 				s.warmUp(fresh)
@@ -128,6 +133,7 @@ func TestComparison_AnOldExitThatIsBeingCheckedIsLeftToItsControl(t *testing.T) 
 	s.get(fresh, "")
 	s.holdsControls = true
 	s.advanceTo(s.now.Add(12 * time.Second))
+
 	waiting := s.get(exits[1], "")
 	slowPageArrives()
 	s.wantAccess(exits[1], blocks.AwaitsControl)

@@ -13,7 +13,7 @@ type checkEnd struct {
 	rules.Decision[rules.Conclusion]
 	// sign is the sign that the exit was cleared of, or confirmed with.
 	sign site.Sign
-	// beganPause says that the exit was paused although no control could tell.
+	// beganPause says that the exit was paused although no control request could show the cause.
 	beganPause bool
 }
 
@@ -124,7 +124,7 @@ func (o *observation) explainByExit(r *RejectedTry) {
 	}
 }
 
-// unexplained ends q without an answer.
+// unexplained ends the check q, which has neither cleared nor blamed the exit x.
 func (o *observation) unexplained(x *exit, q *Check, end checkEnd) {
 	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
 	for _, r := range q.waiting {

@@ -38,7 +38,10 @@ func TestTheControlIsTheBestRecentPage(t *testing.T) {
 		{"not a huge URL", []string{"/" + strings.Repeat("a", 4000)}, "/?_"},
 		{"not a feed's only URL, which may be a cursor", []string{"/feed?after=1"}, "/?_"},
 		{"nor that URL after robots.txt", []string{"/robots.txt", "/feed?after=1"}, "/?_"},
-		{"a query once the crawl has had several", []string{"/list?page=1", "/list?page=2", "/list?page=1"}, "/list?page=1&_"},
+		{
+			"a query once the crawl has had several",
+			[]string{"/list?page=1", "/list?page=2", "/list?page=1"}, "/list?page=1&_",
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.reply(okFile, under("/b.png"))
@@ -49,6 +52,7 @@ func TestTheControlIsTheBestRecentPage(t *testing.T) {
 			wantControlFor(s, status403, exitA, c.want)
 		})
 	}
+
 	tell(t, "a Site's controlPath as it is written", func(s *story) {
 		s.warmUp(exitA)
 		wantControlFor(s, status403, exitA, "/health")
@@ -88,6 +92,7 @@ func TestAURLWithAQueryIsAControlOnlyForItsOwnExitOrAVendorsIDs(t *testing.T) {
 		wantControlFor(s, status403, exitA, "/file?for=a&_")
 		wantControlFor(s, status403, exitC, "/?_")
 	})
+
 	tell(t, "a vendor's IDs, which cost nothing to replace", func(s *story) {
 		ids := vendorIDs(3)
 		s.get(ids[0], "/list?page=1")
@@ -143,7 +148,10 @@ func TestTheControlOfAPossibleLimitComesFromTheSameSection(t *testing.T) {
 		{"a refusal", "/api/1", status403, false, "/api/1?_"},
 		{"a limit, with a known query", "/api/1?key=1", status429, false, "/api/1?key=1&_"},
 		{"a refusal, with a known query that may be used up", "/api/1?key=1", status403, false, "/home?_"},
-		{"the same in a section that is known to have its own limit", "/api/1?key=1", status403, true, "/api/1?key=1&_"},
+		{
+			"the same in a section that is known to have its own limit",
+			"/api/1?key=1", status403, true, "/api/1?key=1&_",
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.reply(okFile, under("/api/1.png"))
@@ -167,6 +175,7 @@ func TestACrawlWithoutAFitPageFetchesTheFrontPageAsAPrecaution(t *testing.T) {
 		}
 		return n
 	}
+
 	for _, c := range []struct {
 		name            string
 		options         []option
@@ -191,6 +200,7 @@ func TestACrawlWithoutAFitPageFetchesTheFrontPageAsAPrecaution(t *testing.T) {
 			wantEqual(s, "front pages", frontPages(s), c.want)
 		}, c.options...)
 	}
+
 	tell(t, "POSTs after a page, until that grows old", func(s *story) {
 		s.warmUp(exitA)
 		s.defaults = []option{asPost}
@@ -200,6 +210,7 @@ func TestACrawlWithoutAFitPageFetchesTheFrontPageAsAPrecaution(t *testing.T) {
 		s.crawl(4, time.Second, exitA)
 		s.wantControls("/?_")
 	})
+
 	tell(t, "a check that was not sent is made up for at the next page", func(s *story) {
 		s.reply(proxyFails, toFrontPage, times(1))
 		s.crawl(5, 0, exitA)
@@ -225,32 +236,38 @@ func TestAPageOfALoginBecomesAControlOnceItHasWorkedWithoutTheLogin(t *testing.T
 			wantControlFor(s, status403, exitA, c.want)
 		}, withLogin(1))
 	}
+
 	tell(t, "one page is enough", func(s *story) {
 		s.crawl(20, 0, exitA)
 		s.wantControls("/page/1")
 	}, withLogin(1))
+
 	tell(t, "private pages are checked ever more rarely", func(s *story) {
 		s.reply(status403, toControls)
 		s.crawl(10, 0, exitA)
 		s.wantControls("/page/1", "/page/2", "/page/4", "/page/8")
 	}, withLogin(1))
+
 	tell(t, "a page replaces an image", func(s *story) {
 		s.reply(okFile, under("/b.png"))
 		s.get(exitA, "/b.png")
 		s.get(exitA, "/a")
 		s.wantControls("/b.png", "/a")
 	}, withLogin(1))
+
 	tell(t, "a Site with a controlPath needs none", func(s *story) {
 		s.get(exitA, "/a")
 		s.get(exitA, "/health")
 		s.wantControls()
 	}, withLogin(1), controlPath("/health"))
+
 	tell(t, "each section gets one", func(s *story) {
 		for _, path := range []string{"/shop/1", "/shop/2", "/api/1", "/api/2"} {
 			s.get(exitA, path)
 		}
 		s.wantControls("/shop/1", "/api/1")
 	}, withLogin(1), inItsSection)
+
 	tell(t, "but not each of a site's thousands of profiles", func(s *story) {
 		for i := range 50 {
 			s.get(exitA, fmt.Sprintf("/user%d/posts", i))
@@ -279,7 +296,10 @@ func TestOnlyTheControlItselfShowsThroughAnotherExitThatTheParameterWorks(t *tes
 		want    []string
 	}{
 		"a public page": {nil, []string{"/c?_"}},
-		"a session's page, for which the other exit fetches the front page": {[]option{inSession}, []string{"/c?_", "/c"}},
+		"a session's page, for which the other exit fetches the front page": {
+			[]option{inSession},
+			[]string{"/c?_", "/c"},
+		},
 	} {
 		tell(t, name, func(s *story) {
 			s.get(exitB, "", asPost)

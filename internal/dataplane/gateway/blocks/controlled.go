@@ -57,7 +57,8 @@ func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
 	return c.Normal() && !servedToAnybody
 }
 
-// silenceChecked blames an exit whose control cannot reach a site that has worked.
+// silenceChecked handles the control request that was sent because a request through x got no
+// response. It blames x if the control cannot reach a site that has worked before.
 func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	h := &o.site.history
 	q.step.Kind = Stop
@@ -143,9 +144,9 @@ func (o *observation) countRejectedControl(x *exit, q *Check, c *ControlResult) 
 	}
 }
 
-// turnToLastChoice reports whether q goes on with the last choice, after the front page has shown
-// nothing about a run of rejections. Otherwise the run would pause the exit, although its URLs may
-// all be forbidden.
+// turnToLastChoice reports whether the check q goes on with a page whose link may work only once,
+// after the front page has shown nothing about a run of rejections. Otherwise the run would pause
+// the exit, although its URLs may all be forbidden.
 func (o *observation) turnToLastChoice(x *exit, q *Check) bool {
 	if !q.lacksControl || q.Control.Source != model.FrontPage || x.episode.urls.Len() < model.RejectionsToBan {
 		return false

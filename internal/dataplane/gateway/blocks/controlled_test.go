@@ -63,11 +63,13 @@ func TestARefusedURLIsNotForbiddenIfTheSiteAlsoRefusesByChance(t *testing.T) {
 			s.wantVerdict(s.meet(status403, exitA, noGuess), c.want)
 		})
 	}
+
 	tell(t, "a new exit's first control is challenged, and its second is not", func(s *story) {
 		s.knows(captcha, factBadURLs)
 		s.reply(captcha, times(2))
 		s.wantVerdict(s.get(exitA, ""), blocks.Occasional)
 	}, controlPath("/health"))
+
 	tell(t, "an error that has waited for the control of a forbidden URL", func(s *story) {
 		s.warmUp(exitA)
 		s.holdsControls = true
@@ -104,6 +106,7 @@ func TestAURLThatAlwaysGetsALongEndLeavesNoExitPaused(t *testing.T) {
 			if c.meanwhile != nil {
 				c.meanwhile(s)
 			}
+
 			noGuess(trap)
 			s.wantVerdict(trap.try(exitB), blocks.Occasional)
 			s.wantAccess(exitA, c.want)
@@ -119,7 +122,10 @@ func TestARequestIsBlamedIfOnlyItsControlHasMetALimit(t *testing.T) {
 		want             blocks.Verdict
 	}{
 		{"a broken page under a limit with 429", status500, status429, nil, blocks.Occasional},
-		{"a broken page under a known limit with 503", status500, status503, []site.Summary{status503}, blocks.Occasional},
+		{
+			"a broken page under a known limit with 503", status500, status503,
+			[]site.Summary{status503}, blocks.Occasional,
+		},
 		{"an overloaded site with several errors", status500, status503, nil, blocks.Paused},
 		{"a site with two limits", status503, status429, []site.Summary{status503}, blocks.Paused},
 	} {
@@ -159,7 +165,9 @@ func TestAConfirmedRejectionExcusesTheEarlierTriesWithItsSign(t *testing.T) {
 }
 
 func TestOnlyAConfirmed429WithAnEndIsALimitAtOnce(t *testing.T) {
-	for response, want := range map[site.Summary]bool{retryAfter(status429, time.Second): true, status429: false, retryAfter(status503, time.Second): false} {
+	for response, want := range map[site.Summary]bool{
+		retryAfter(status429, time.Second): true, status429: false, retryAfter(status503, time.Second): false,
+	} {
 		tell(t, fmt.Sprint(response.Name, " ", response.RetryAfter), func(s *story) {
 			s.warmUp(exitA)
 			s.reply(response)
@@ -237,6 +245,7 @@ func TestSilencePausesAnExitOnlyIfItsControlCannotReachASiteThatHasWorked(t *tes
 			s.wantAccess(exitA, c.want)
 		}, c.options...)
 	}
+
 	tell(t, "an exit keeps the end that it was told meanwhile", func(s *story) {
 		s.warmUp(exitA)
 		fallSilent(s, exitA, func() {
@@ -245,12 +254,14 @@ func TestSilencePausesAnExitOnlyIfItsControlCannotReachASiteThatHasWorked(t *tes
 		})
 		wantEqual(s, "the pause has a stated end", s.standing(exitA).Stated, true)
 	})
+
 	tell(t, "a silent test fails like any other", func(s *story) {
 		s.warmUp(exitA)
 		s.meet(status429, exitA)
 		fallSilent(s, exitA, func() { s.reply(timedOut) })
 		s.wantAccess(exitA, blocks.AwaitsTest)
 	})
+
 	tell(t, "an exit that was quarantined stays so", func(s *story) {
 		s.warmUp(list(1)...)
 		fallSilent(s, exitA, func() {

@@ -12,10 +12,10 @@ import (
 // counterMemory is how long the counters of a sign last without a change.
 const counterMemory = time.Hour
 
-// counters has what has followed the rejections with one sign.
+// counters records what has followed the rejections with one sign.
 type counters struct {
 	findings.Counts
-	// comparison finds out whether lower rates bring fewer such rejections.
+	// comparison finds out whether lower request rates bring fewer rejections with this sign.
 	comparison pace.Comparison
 }
 

@@ -13,9 +13,9 @@ type SendControls struct{ Check *Check }
 // Exclusion must follow.
 type Ban struct {
 	Exit Exit
-	// Trial is as in gatewayapi.Ban.
+	// Trial says that the ban only tests whether a new address helps, as in gatewayapi.Ban.
 	Trial bool
-	// TrialAfter is as in gatewayapi.Ban.
+	// TrialAfter is passed on to the operator as gatewayapi.Ban.TrialAfter.
 	TrialAfter time.Duration
 }
 

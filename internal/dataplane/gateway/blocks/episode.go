@@ -11,8 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/urls"
 )
 
-// episode is the evidence of one rejection run. It shows something about the rate once the exit works
-// again and a rejected URL is known to work.
+// episode is the evidence from one run of rejections of an exit. It shows something about the
+// site's rate limit once the exit works again and a rejected URL is known to work.
 type episode struct {
 	exit *exit
 	// sign is the sign of the first rejection whose URL is known to work.
@@ -31,19 +31,20 @@ type episode struct {
 	rejections int
 	// proven counts the first few rejections whose URL is known to work.
 	proven int
-	// marked counts the proven rejections that the meters know of.
+	// marked counts the rejections in proven that have already been counted towards a rate limit.
 	marked int
 	// inARow counts the rejections since the last page that the exit has fetched between them.
 	inARow int
 
 	// urls has the refused requests.
 	urls urls.Set
-	// lacksControl says that Request.LacksControl holds for some of those requests.
+	// lacksControl says that some of the rejected requests, such as POSTs, cannot serve as controls.
 	lacksControl bool
-	// gaveUp is the sign with which such a request was given up, or zero. The request's URL was the
-	// cause if the exit works again.
+	// gaveUp is the sign with which one of the rejected requests was given up, or zero. The
+	// request's URL was the cause if the exit works again.
 	gaveUp site.Sign
-	// frontPage is the sign with which the front page has confirmed the rejection run, or zero.
+	// frontPage is the sign with which a control request for the front page was rejected, if that
+	// has confirmed the exit as the cause. Otherwise it is zero.
 	frontPage site.Sign
 
 	// accepted counts the exit's pages until it reopened.
@@ -54,7 +55,7 @@ type episode struct {
 	together bool
 	// servedBefore is rates.served when the episode began.
 	servedBefore int
-	// rate is the learned rate of the first rejected request, or 0.
+	// rate is the learned request rate that applied when the first rejected request was sent, or 0.
 	rate float64
 	// used says that a rate has been learned from the episode.
 	used bool
@@ -94,7 +95,8 @@ func (i *episode) prove(sign site.Sign) {
 // isProven reports whether the exit has been rejected for a URL that works. i can be nil.
 func (i *episode) isProven() bool { return i != nil && i.proven > 0 }
 
-// showsSomething reports whether i is complete, and has rejections that have not been counted yet.
+// showsSomething reports whether a rate may be learned from i: its exit works again, and it has
+// rejections of working URLs that have not been counted yet.
 func (i *episode) showsSomething() bool {
 	return !i.used && !i.isExcused() && i.proven != i.marked && !i.reopened.IsZero()
 }

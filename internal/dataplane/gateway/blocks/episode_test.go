@@ -38,10 +38,12 @@ func TestALimitIsMeasuredOnlyByTheRejectionsWithItsOwnSign(t *testing.T) {
 	s.reply(proxyFails, toControls)
 	other := retryAfter(status429, 0)
 	other.Name = "rule"
+
 	for _, response := range []site.Summary{status429, status429, status429, other} {
 		s.meet(response, exitA)
 		s.wait(time.Second)
 	}
+
 	s.wait(10 * time.Second)
 	s.warmUp(exitA)
 	limit := wantEffects[blocks.LearnRate](s, 1)[0].Limit

@@ -22,7 +22,7 @@ type Sending struct {
 	MayBuy bool
 }
 
-// TrialOver follows each try whose Availability had Trial.
+// TrialOver must be sent after each try that was a trial of a blocked group (Availability.Trial).
 type TrialOver struct{ Exit Exit }
 
 // Request describes a client's try.
@@ -35,8 +35,8 @@ type Request struct {
 	Use ownership.Refetch
 	// OwnExit says that the page may be a control only for the exit that has fetched it.
 	OwnExit bool
-	// ID is 0 if the URL tells the request from others. Otherwise it differs between the tries that
-	// count as different requests.
+	// ID is 0 if the URL alone identifies the request. Otherwise, as for POSTs, it differs between
+	// the tries that count as different requests.
 	ID uint64
 	// Login identifies the request's cookies and credentials, as in ownership.Traits.
 	Login uint64
@@ -93,17 +93,17 @@ type Rejection struct {
 	Sign site.Sign
 	// RetryAfter is the wait that the site has stated, or 0.
 	RetryAfter time.Duration
-	// Guesses is how many of the request's rejections may go without a control request.
+	// Guesses is how many of the request's rejections may be judged without a control request.
 	Guesses int
 	// Last says that the request will not be sent again.
 	Last bool
 	// NeedsProof says that the request will be sent again only if the exit is shown to be the cause.
 	NeedsProof bool
-	// Corroborated says that other hosts of the platform have rejected the exit too, which shows as
-	// much as a control.
+	// Corroborated says that other hosts of the same hosting platform, which share one limit, have
+	// rejected the exit too. That shows as much as a control request.
 	Corroborated bool
-	// FromGuest says that the host of a corroborated rejection has served no page. That host may
-	// reject everybody, so only a later page from it shows a rate.
+	// FromGuest says that the host of a Corroborated rejection has served no page. That host may
+	// reject everybody, so the rejection shows a rate limit only if the host serves a page later.
 	FromGuest bool
 	// OldCookies says that the request's cookies may belong to another address. Unless the exit turns
 	// out to be the cause, the verdict is final, and shows nothing about the site.
@@ -119,7 +119,8 @@ type ServedElsewhere struct {
 	Control Control
 }
 
-// GaveUp says that the client has got a rejection, after those tries.
+// GaveUp says that a request has failed for good after the tries in Rejections, so that its client
+// has got a rejection.
 type GaveUp struct {
 	Rejections []*RejectedTry
 	// ClientLeft says that the client has not waited for the end of the tries.
@@ -170,7 +171,7 @@ type SharedPause struct {
 	ID    string
 	Until time.Time
 
-	// The remaining fields are as in gatewayapi.Pause.
+	// The remaining fields have the same meaning as those of gatewayapi.Pause.
 
 	Principal   string
 	RejectedFor time.Duration
@@ -202,8 +203,8 @@ type Unban struct {
 	Groups map[string]bool
 }
 
-// Rotation says that each connection of a proxy counts as an exit from now on. The proxy's pages are
-// still counted together, in case it turns out not to rotate.
+// Rotation says that a proxy seems to change its address, so that each of its connections counts as an
+// exit from now on. The proxy's pages are still counted together, in case it turns out not to rotate.
 type Rotation struct{ ID string }
 
 // Disposal says that an exit will never be used again.

@@ -25,7 +25,8 @@ const (
 	inTrouble
 	// hasStatedEnd is for a site that has asked an exit or a login to wait.
 	hasStatedEnd
-	// inUse is for the most recently used sites (protectedShare).
+	// inUse is for the most recently used sites, up to the share of memory in protectedShare. They
+	// are evicted last.
 	inUse
 )
 

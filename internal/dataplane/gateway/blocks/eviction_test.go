@@ -34,7 +34,10 @@ func (f fullTable) pauseForAnHour(host string) {
 	_, effects := s.Judge(blocks.Rejection{Request: request(onlyExit, f.now), Sign: sign, RetryAfter: time.Hour}, f.now)
 	for _, effect := range effects {
 		if send, ok := effect.(blocks.SendControls); ok {
-			s.Observe(blocks.ControlResult{Check: send.Check, Exit: onlyExit, Summary: site.Summary{Sign: sign, RetryAfter: time.Hour}, Sent: f.now}, f.now)
+			s.Observe(blocks.ControlResult{
+				Check: send.Check, Exit: onlyExit,
+				Summary: site.Summary{Sign: sign, RetryAfter: time.Hour}, Sent: f.now,
+			}, f.now)
 		}
 	}
 }
@@ -46,8 +49,14 @@ func TestTable_ForgetsUntroubledSitesFirstAndStatedEndsLast(t *testing.T) {
 		after time.Duration
 		kept  map[string]bool
 	}{
-		"healthy hosts":      {fullTable.visit, 0, map[string]bool{"paused": true, "refusing": true, "healthy": false, "busy": true}},
-		"refusing hosts":     {fullTable.refuse, 0, map[string]bool{"paused": true, "refusing": false, "healthy": false, "busy": true}},
+		"healthy hosts": {
+			fullTable.visit, 0,
+			map[string]bool{"paused": true, "refusing": true, "healthy": false, "busy": true},
+		},
+		"refusing hosts": {
+			fullTable.refuse, 0,
+			map[string]bool{"paused": true, "refusing": false, "healthy": false, "busy": true},
+		},
 		"the end has passed": {fullTable.refuse, 61 * time.Minute, map[string]bool{"paused": false, "busy": true}},
 		"only stated ends":   {fullTable.pauseForAnHour, 0, map[string]bool{"paused": false, "busy": true}},
 	} {
@@ -76,7 +85,8 @@ func TestTable_ForgetsUntroubledSitesFirstAndStatedEndsLast(t *testing.T) {
 			for range f.All() {
 				gone--
 			}
-			if counted.Untroubled+counted.Troubled+counted.StatedEnd != gone || (counted.StatedEnd > 0) != (name == "only stated ends") {
+			if counted.Untroubled+counted.Troubled+counted.StatedEnd != gone ||
+				(counted.StatedEnd > 0) != (name == "only stated ends") {
 				t.Errorf("%d sites are gone, and the counts are %+v", gone, counted)
 			}
 		})

@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
-// pauses follow each other while an exit is rejected. The first are short, because most rejections
-// pass within a moment.
+// pauses has the lengths of an exit's first pauses while it keeps being rejected. The first are
+// short, because most rejections pass within a moment.
 var pauses = [...]time.Duration{model.ShortestPause, time.Second, 4 * time.Second, model.QuietPause}
 
 const (
@@ -43,7 +43,8 @@ const (
 	working
 	// suspected means that the exit's last try was rejected. It still takes requests.
 	suspected
-	// confirming lasts while a control request is under way.
+	// confirming means that a control request is under way, to find out whether the exit is the
+	// cause of a rejection.
 	confirming
 	// paused takes one test at a time, after exitState.until.
 	paused
@@ -63,11 +64,12 @@ type exitState struct {
 	rejectionRun rejectionRun
 	// served says that the exit has got a normal response since its last ban.
 	served bool
-	// servedPage says that such a response was not a static file.
+	// servedPage says that the exit has got a normal response other than a static file since its
+	// last ban.
 	servedPage bool
 	// check is the check that is under way, or nil.
 	check *Check
-	// episode has the evidence of the rejection run, or is nil.
+	// episode has the evidence about the exit's current run of rejections, or is nil.
 	episode *episode
 }
 
@@ -107,12 +109,13 @@ const (
 	requestRejected
 	// cleared means that a check has shown the exit to work.
 	cleared
-	// confirmed means that a check has shown the exit to be the cause.
+	// confirmed means that a check has shown the exit to be the cause of its rejections.
 	confirmed
-	// unexplained means that a check has shown neither.
+	// unexplained means that a check has neither cleared the exit nor shown it to be the cause.
 	unexplained
-	// exonerated is like cleared, but a URL or the limit of a scope has caused the rejection run, so
-	// that its episode shows nothing.
+	// exonerated means that a URL, or the limit of one section or owner, has caused the exit's
+	// rejections. The exit is in use again, as after cleared, but no rate is learned from those
+	// rejections.
 	exonerated
 	// groupServed means that another exit of the group has been served.
 	groupServed
@@ -142,10 +145,11 @@ type exitFacts struct {
 	banOnlyHarms     bool
 	// groupIsBlocked says that the site refuses the exit's whole group.
 	groupIsBlocked bool
-	// mayTry says that the exit's pool may have a trial now.
+	// mayTry says that the exit's pool may now replace one member as a trial.
 	mayTry bool
 
-	// lastingAfter is as in model.Traits, but longer if the site is known to limit.
+	// lastingAfter is how long the exit must have been rejected before it can be banned. It is that
+	// of model.Traits, but longer if the site is known to limit.
 	lastingAfter time.Duration
 	// reopened is when an outage last ended by itself, as in history.
 	reopened time.Time
@@ -165,7 +169,7 @@ type exitEffect uint8
 const (
 	noEffect exitEffect = iota
 	sendControl
-	// beginPause follows each new pause.
+	// beginPause means that a new pause of the exit has begun.
 	beginPause
 	banExit
 	banAsTrial
@@ -272,8 +276,8 @@ func (t *transition) addRejection(e exitEvent, f exitFacts) (isNews bool) {
 			return false
 		}
 
-		// The operator declines a trial if another gateway has just had one. The exit then returns
-		// at once, and has not recovered.
+		// The operator declines to replace an exit as a trial if another gateway has just had a
+		// trial. The exit then returns at once, and has not recovered.
 		if t.rejectionRun.trial && e.sent.Sub(t.rejectionRun.last) < quarantineTime {
 			t.phase = paused
 		}
@@ -347,7 +351,8 @@ func (t *transition) afterGroupServed(e exitEvent, f exitFacts) {
 	t.pause(e, f)
 }
 
-// afterNewExitHelped judges the last test again. An exit that is being checked is left to its control.
+// afterNewExitHelped asks the table Ban again about a paused exit, now that a new exit has done
+// better. An exit that is being checked is left to its control request.
 func (t *transition) afterNewExitHelped(e exitEvent, f exitFacts) {
 	f.othersServed = true
 	if t.phase == paused && t.askBanRules(f, e.now) == banExit {
@@ -378,7 +383,8 @@ func (t *transition) askBanRules(f exitFacts, now time.Time) exitEffect {
 	}
 }
 
-// ban ends the episode, and takes back what the exit has been served. effect is banExit or banAsTrial.
+// ban marks the exit as banned, and drops the evidence about its rejections. Unless the ban is a
+// trial, the exit no longer counts as having been served. effect is banExit or banAsTrial.
 func (t *transition) ban(effect exitEffect) {
 	t.phase = banned
 	t.effect = effect

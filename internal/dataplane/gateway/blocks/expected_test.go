@@ -21,9 +21,18 @@ func TestOnlyAPageThatHasHadAnExpectedTextCanShowItsLoss(t *testing.T) {
 	}{
 		{"a product page", nil, []string{"/item"}, []string{"/item?_"}},
 		{"a text that no page has had", nil, nil, nil},
-		{"a product page rather than one of the same section", []option{inItsSection}, []string{"/item"}, []string{"/item?_"}},
-		{"a controlPath that has had the text", []option{controlPath("/health")}, []string{"/health", "/item"}, []string{"/health"}},
-		{"the same for a login", []option{controlPath("/health"), withLogin(1)}, []string{"/health"}, []string{"/health"}},
+		{
+			"a product page rather than one of the same section",
+			[]option{inItsSection}, []string{"/item"}, []string{"/item?_"},
+		},
+		{
+			"a controlPath that has had the text", []option{controlPath("/health")},
+			[]string{"/health", "/item"}, []string{"/health"},
+		},
+		{
+			"the same for a login", []option{controlPath("/health"), withLogin(1)},
+			[]string{"/health"}, []string{"/health"},
+		},
 		{"a controlPath that has not", []option{controlPath("/health")}, []string{"/item"}, nil},
 	} {
 		tell(t, c.name, func(s *story) {
@@ -35,6 +44,7 @@ func TestOnlyAPageThatHasHadAnExpectedTextCanShowItsLoss(t *testing.T) {
 			wantControlFor(s, withoutPrice, exitA, c.want...)
 		}, c.options...)
 	}
+
 	tell(t, "a login's other pages are not checked if the Site has a controlPath", func(s *story) {
 		s.meet(withPrice, exitA)
 		s.wantControls()

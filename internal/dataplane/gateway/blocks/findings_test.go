@@ -18,15 +18,21 @@ func TestFindings_NameWhatKeepsAnExitPausedWhileAnotherIsServed(t *testing.T) {
 		isUnused bool
 		want     gatewayapi.Conclusion
 	}{
-		"429":                                   {response: status429, want: gatewayapi.Limits},
-		"429 from the first request on":         {response: status429, isUnused: true, want: gatewayapi.Failing},
-		"a stated end from the first request":   {response: retryAfter(status429, time.Minute), isUnused: true, want: gatewayapi.Limits},
-		"a Site's rule from the first request":  {response: ruleSaysLimit, isUnused: true, want: gatewayapi.Limits},
-		"403":                                   {response: status403, want: gatewayapi.Testing},
-		"403 from the first request on":         {response: status403, isUnused: true, want: gatewayapi.Testing},
-		"403 with a stated end":                 {response: retryAfter(status403, time.Minute), want: gatewayapi.Limits},
-		"502":                                   {response: status502, want: gatewayapi.Failing},
-		"503 with the Retry-After of its cache": {response: retryAfter(status503, time.Minute), want: gatewayapi.Failing},
+		"429":                           {response: status429, want: gatewayapi.Limits},
+		"429 from the first request on": {response: status429, isUnused: true, want: gatewayapi.Failing},
+		"a stated end from the first request": {
+			response: retryAfter(status429, time.Minute), isUnused: true, want: gatewayapi.Limits,
+		},
+		"a Site's rule from the first request": {response: ruleSaysLimit, isUnused: true, want: gatewayapi.Limits},
+		"403":                                  {response: status403, want: gatewayapi.Testing},
+		"403 from the first request on":        {response: status403, isUnused: true, want: gatewayapi.Testing},
+		"403 with a stated end": {
+			response: retryAfter(status403, time.Minute), want: gatewayapi.Limits,
+		},
+		"502": {response: status502, want: gatewayapi.Failing},
+		"503 with the Retry-After of its cache": {
+			response: retryAfter(status503, time.Minute), want: gatewayapi.Failing,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, exits := newStory(t), pool(2)
@@ -58,6 +64,7 @@ func TestFindings_ASiteIsDownOnlyIfEveryExitFails(t *testing.T) {
 			s.wantFindings(c.want)
 		})
 	}
+
 	t.Run("the exit that worked last has had no request since", func(t *testing.T) {
 		s, exits := newStory(t), pool(2)
 		s.warmUp(exits...)
@@ -116,13 +123,16 @@ func TestFindings_CountTheExitsThatWaitForTheTestOfTheirGroup(t *testing.T) {
 	for _, e := range exits {
 		s.failTests(3, e)
 	}
+
 	if f := s.wantFinding(gatewayapi.Down); f.Exits != len(exits) {
 		t.Errorf("only %d exits count as paused during the outage", f.Exits)
 	}
+
 	s.wait(time.Minute)
 	if f := s.wantFinding(gatewayapi.Down); f.Exits != 0 {
 		t.Errorf("%d exits count as paused after the crawl has left", f.Exits)
 	}
+
 	s.observe(blocks.Prohibition{Group: "pool"})
 	if f := s.wantFinding(gatewayapi.Down); f.Exits != 0 {
 		t.Errorf("%d exits count as paused, although it is their vendor that holds them back", f.Exits)
@@ -138,6 +148,7 @@ func TestFindings_ALimitLastsFromItsFirstRejectionUntilTheNextStatedEnd(t *testi
 		s.get(exits[i], "")
 		s.wait(1200 * time.Millisecond)
 	}
+
 	for range 10 { // the exits are summed up in any order
 		f := s.wantFinding(gatewayapi.Limits)
 		if f.For.Duration() != s.now.Sub(began) || f.EndsIn.Duration().Round(time.Second) != 55*time.Second {
@@ -157,6 +168,7 @@ func TestFindings_NameAStatedEndASecondLaterWithoutAFurtherRequest(t *testing.T)
 	for range 10 { // the exits are looked at in any order
 		s.wantFindings()
 	}
+
 	s.wait(time.Second)
 	s.wantFindings(gatewayapi.Limits)
 }
@@ -179,12 +191,27 @@ func TestFindings_AKnownLimitExplainsOnlyRejectionsOfItsKind(t *testing.T) {
 		lasts       time.Duration
 		want        []gatewayapi.Conclusion
 	}{
-		"it pauses an exit again":           {status503, status503, false, 4 * time.Second, []gatewayapi.Conclusion{limits}},
-		"it now states an end":              {status429, retryAfter(status429, time.Minute), false, 4 * time.Second, []gatewayapi.Conclusion{limits}},
-		"an exit gets another error":        {status503, status502, false, 4 * time.Second, []gatewayapi.Conclusion{limits, gatewayapi.Failing}},
-		"it closes the site and states so":  {status503, retryAfter(status503, time.Minute), true, 4 * time.Second, []gatewayapi.Conclusion{limits}},
-		"the site stays closed for minutes": {status503, retryAfter(status503, time.Minute), true, 2 * time.Minute, []gatewayapi.Conclusion{limits, gatewayapi.Down}},
-		"all exits get another error":       {status503, status502, true, 4 * time.Second, []gatewayapi.Conclusion{limits, gatewayapi.Down}},
+		"it pauses an exit again": {
+			status503, status503, false, 4 * time.Second, []gatewayapi.Conclusion{limits},
+		},
+		"it now states an end": {
+			status429, retryAfter(status429, time.Minute), false, 4 * time.Second,
+			[]gatewayapi.Conclusion{limits},
+		},
+		"an exit gets another error": {
+			status503, status502, false, 4 * time.Second, []gatewayapi.Conclusion{limits, gatewayapi.Failing},
+		},
+		"it closes the site and states so": {
+			status503, retryAfter(status503, time.Minute), true, 4 * time.Second,
+			[]gatewayapi.Conclusion{limits},
+		},
+		"the site stays closed for minutes": {
+			status503, retryAfter(status503, time.Minute), true, 2 * time.Minute,
+			[]gatewayapi.Conclusion{limits, gatewayapi.Down},
+		},
+		"all exits get another error": {
+			status503, status502, true, 4 * time.Second, []gatewayapi.Conclusion{limits, gatewayapi.Down},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, exits := newStory(t), list(2)

@@ -2,9 +2,9 @@ package blocks
 
 import "math"
 
-// firstTries is about the very first try of each exit of a group. Some sites refuse most of a
-// vendor's addresses and serve the others, so a run of refused IDs says something about the group
-// only if it is unusually long.
+// firstTries counts how the very first try of each exit of a group has ended. Some sites refuse
+// most of a vendor's addresses and serve the others, so a run of refused IDs says something about
+// the group only if it is unusually long.
 type firstTries struct {
 	// inARow counts the rejected first tries since a first try was last served.
 	inARow int
@@ -24,14 +24,14 @@ func (f *firstTries) addServed() {
 	f.inARow = 0
 }
 
-// runIsUsual reports whether chance explains the present run. Each earlier run counts once, and the
-// first not at all, so that an outage does not make long runs usual.
+// runIsUsual reports whether chance explains the present run of exits whose first try was rejected. Each
+// earlier run counts once, and the first not at all, so that an outage does not make long runs usual.
 func (f *firstTries) runIsUsual() bool {
 	const (
-		// mostRefused bounds the estimated share of refused addresses, so that every run becomes
-		// unusual.
+		// mostRefused bounds the estimated share of addresses that a site refuses, so that every
+		// run of refused first tries counts as unusual once it is long enough.
 		mostRefused = 0.85
-		// unlikely is the probability below which chance does not explain a run.
+		// unlikely is the probability below which chance does not explain a run of rejected first tries.
 		unlikely = 0.01
 	)
 

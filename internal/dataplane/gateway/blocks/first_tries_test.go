@@ -36,6 +36,7 @@ func TestARunOfRefusedIDsBlocksNoVendorOfWhichTheSiteRefusesManyAnyway(t *testin
 			wantEqual(s, "blocked", s.site.Group(c.exits[0].Group).Blocked, c.blocked)
 		}, controlPath("/health"))
 	}
+
 	tell(t, "a limit on IDs that have worked is still an outage", func(s *story) {
 		ids := vendorIDs(40)
 		refuseEveryOther(s, ids)

@@ -18,8 +18,8 @@ const (
 	// quarantinedToBlock is how many exits in a row must be quarantined to block their group,
 	// unless the group has fewer.
 	quarantinedToBlock = 3
-	// quarantinedToBlockWorkingGroup is that number for a rotating vendor, and for a group that has
-	// worked before.
+	// quarantinedToBlockWorkingGroup is how many exits in a row must be quarantined to block a
+	// rotating vendor, or a group that has worked before.
 	quarantinedToBlockWorkingGroup = 10
 	// quarantinedToGiveUp is after how many quarantined exits the untried members of a blocked
 	// group get no try any more. A bought list can be mostly unusable.
@@ -85,13 +85,14 @@ const (
 	testSent
 	// trialBegun is for a timed trial of a blocked group.
 	trialBegun
-	// trialFailed means that the site has refused that trial.
+	// trialFailed means that the site has refused the timed trial of a blocked group.
 	trialFailed
 	// trialEnded means that the trial is over, perhaps without a result.
 	trialEnded
 	// trialBought means that a member was banned as a trial.
 	trialBought
-	// newcomerRefused means that the successor of that member is refused too.
+	// newcomerRefused means that the site also refuses the exit that has replaced a member which
+	// was banned as a trial.
 	newcomerRefused
 	// prohibited means that the vendor does not allow the site. That rarely changes, so no request
 	// waits for a trial.
@@ -157,11 +158,12 @@ type role uint8
 
 const (
 	noRole role = iota
-	// newcomer is the single try of a member that has not had any.
+	// newcomer is the one try that a blocked group allows through each member that has had none.
 	newcomer
-	// timedTrial is the trial after an interval.
+	// timedTrial is the one request that a blocked group lets through after each waiting interval.
 	timedTrial
-	// buyingTrial is a timed trial that bans its exit if it fails.
+	// buyingTrial is a periodic trial request through a blocked group that bans its exit if it
+	// fails, so that the pool buys a new one.
 	buyingTrial
 )
 

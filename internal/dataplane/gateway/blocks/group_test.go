@@ -23,11 +23,13 @@ func TestGroup_ThatIsBlockedGivesEachUntriedMemberOneTryUpTo32(t *testing.T) {
 	s := refusingStory(t, exits[:3]...)
 	trial := s.standing(exits[0]).Until
 	s.wait(time.Second)
+
 	for _, e := range exits[3:32] {
 		s.wantAccess(e, blocks.Open)
 		s.get(e, "")
 		s.wantAccess(e, blocks.GroupBlocked)
 	}
+
 	s.wantAccess(exits[32], blocks.GroupBlocked)
 	added := exits[33]
 	added.Joined = s.now
@@ -54,6 +56,7 @@ func TestGroup_ThatIsBlockedAfterAPurchaseDoublesItsIntervalOnlyWithEachTrial(t 
 	for _, e := range exits[1:] {
 		s.get(e, "")
 	}
+
 	successor := blocks.Exit{ID: "successor", Group: "pool", GroupSize: len(exits), Joined: s.now}
 	s.get(successor, "")
 	s.wait(time.Minute)
@@ -109,11 +112,13 @@ func TestGroup_ALongListThatIsRefusedThroughoutNeedsTenURLsInAll(t *testing.T) {
 				s.warmUp(blocks.Exit{ID: "removed", Group: "list"})
 				s.wait(time.Minute)
 			}
+
 			s.reply(status403)
 			urls := 1
 			for urls < 100 && s.get(c.exits[(urls-1)%len(c.exits)], "").Verdict != blocks.ExitRefused {
 				urls++
 			}
+
 			if urls != c.want {
 				t.Errorf("it takes %d URLs, want %d", urls, c.want)
 			}

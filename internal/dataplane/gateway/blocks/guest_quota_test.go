@@ -63,6 +63,7 @@ func TestAnExitGetsNoControlForALoginWhileTheGuestsQuotaIsUsedUp(t *testing.T) {
 			wantEqual(s, "controls", len(s.controls), c.controls)
 		})
 	}
+
 	tell(t, "the third refused URL in a row may be a ban", func(s *story) {
 		useUpQuota(s)
 		s.meet(status403, exitA, withLogin(1))

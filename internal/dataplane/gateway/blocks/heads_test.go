@@ -34,7 +34,10 @@ func TestAHeadGetsOneTryAtASiteThatServesOnlyGET(t *testing.T) {
 		{"a refused GET", status403, 3, status403, true, false},
 		{"a HEAD with another error", status403, 3, status502, false, false},
 		{"a limit applies to every method", status429, 3, status429, false, false},
-		{"so does a stated end", retryAfter(status503, time.Second), 3, retryAfter(status503, time.Second), false, false},
+		{
+			"so does a stated end", retryAfter(status503, time.Second), 3,
+			retryAfter(status503, time.Second), false, false,
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.reply(c.heads, toHeads)
@@ -44,6 +47,7 @@ func TestAHeadGetsOneTryAtASiteThatServesOnlyGET(t *testing.T) {
 			wantEqual(s, "final", page.meet(c.next, exitA).Final, c.final)
 		})
 	}
+
 	tell(t, "such HEADs do not count as forbidden URLs", func(s *story) {
 		s.reply(status403, toHeads)
 		checkLinks(s, 3)

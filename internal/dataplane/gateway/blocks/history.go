@@ -22,7 +22,7 @@ const (
 type history struct {
 	// first is when the first request was sent that has got a normal response.
 	first time.Time
-	// last is when the last such request was sent.
+	// last is when the latest request was sent that has got a normal response.
 	last time.Time
 	// lastExit is the ID of the exit that has got the last normal response.
 	lastExit string
@@ -64,14 +64,16 @@ type history struct {
 // hasServed reports whether any gateway has got a normal response.
 func (h *history) hasServed() bool { return !h.first.IsZero() || h.servedElsewhere }
 
-// suspectedOutage is about the rejections since the site's last normal response. It leaves out the
+// suspectedOutage records the rejections since the site's last normal response. It leaves out the
 // rejections of exits that were paused already.
 type suspectedOutage struct {
-	// since is the time of the first such rejection, or zero if there is none.
+	// since is the time of the first rejection after the site's last normal response, or zero if
+	// there is none. Rejections of paused exits do not count.
 	since time.Time
 	// urls has the refused requests.
 	urls urls.Set
-	// paused is the sign of the last exit that was paused meanwhile, or zero.
+	// paused is the sign of the last exit that was paused since the site's last normal response, or
+	// zero.
 	paused site.Sign
 }
 
@@ -96,7 +98,8 @@ type period struct {
 // uptime has the normal responses between two outages.
 type uptime struct {
 	served int
-	// cycle includes the outage before the responses, because a limit refills during that time.
+	// cycle is how long the responses took, including the outage before them, because a limit
+	// refills during that time.
 	cycle time.Duration
 }
 

@@ -64,7 +64,10 @@ func TestARefusedURLMayHaveMetALimitThatItsControlGotPast(t *testing.T) {
 		{"it is the third refused URL", noGuess, status403, 2, nil, nil, blocks.Occasional},
 		{"it has been told an end", noGuess, statesEnd, 0, nil, nil, blocks.Occasional},
 		{"such URLs have never worked", noGuess, statesEnd, 0, nil, []string{factBadURLs}, blocks.Forbidden},
-		{"the third POST, which pages say little about", noGuess, status403, 2, []option{asPost}, nil, blocks.Forbidden},
+		{
+			"the third POST, which pages say little about", noGuess, status403, 2,
+			[]option{asPost}, nil, blocks.Forbidden,
+		},
 		{"the third URL, with only the front page", asPost, status403, 2, nil, nil, blocks.Forbidden},
 		{"the same for a login", asPost, status403, 2, []option{withLogin(1)}, nil, blocks.Occasional},
 		{"an end, with only the front page", asPost, statesEnd, 0, nil, nil, blocks.Occasional},
@@ -83,7 +86,9 @@ func TestARefusedURLMayHaveMetALimitThatItsControlGotPast(t *testing.T) {
 
 func TestFourRejectedURLsPauseTheirLoginOnlyWithTheSignOfALimit(t *testing.T) {
 	byRule := site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "rule", Temporary: true}}
-	for response, want := range map[site.Summary]blocks.Verdict{status403: blocks.Paused, byRule: blocks.Paused, status500: blocks.Occasional} {
+	for response, want := range map[site.Summary]blocks.Verdict{
+		status403: blocks.Paused, byRule: blocks.Paused, status500: blocks.Occasional,
+	} {
 		tell(t, response.Name, func(s *story) {
 			s.warmUp(exitA)
 			for range 3 {
@@ -129,16 +134,19 @@ func TestARequestGetsMoreTriesTheMoreWorkingURLsTheSiteRejects(t *testing.T) {
 			for range c.failed {
 				s.meet(status429, exitA)
 			}
+
 			for range c.recovered {
 				page := s.request("")
 				page.meet(status429, exitA)
 				page.try(exitA)
 			}
+
 			s.reply(status429, under("/item"))
 			last := s.request("/item").failThrough(exitA, exitA, exitA, exitA, exitA)
 			wantEqual(s, "excused of five tries", last.ExtraTries, c.excused)
 		}, noGuess)
 	}
+
 	tell(t, "tries without a control are excused too, but not those that a pause has made free", func(s *story) {
 		s.warmUp(exitA, exitB, exitC)
 		s.knows(status503, factChance)
@@ -149,6 +157,7 @@ func TestARequestGetsMoreTriesTheMoreWorkingURLsTheSiteRejects(t *testing.T) {
 		s.wantVerdict(page.try(exitC), blocks.Paused)
 		wantEqual(s, "excused", page.meet(status503, exitB).ExtraTries, 2)
 	})
+
 	tell(t, "pages that have recovered from another error", func(s *story) {
 		s.warmUp(exitA)
 		for range 2 {
@@ -159,6 +168,7 @@ func TestARequestGetsMoreTriesTheMoreWorkingURLsTheSiteRejects(t *testing.T) {
 		s.knows(status429, factBadURLs)
 		wantEqual(s, "excused", s.meet(status429, exitA).ExtraTries, 0)
 	}, noGuess)
+
 	tell(t, "a limited login at a site with broken pages", func(s *story) {
 		limitLogin(s, status503)
 		s.crawl(20, 0, exitA)
@@ -214,6 +224,7 @@ func TestTriesInARowThroughOneExitCountAsOneAgainstTheirURL(t *testing.T) {
 			wantEqual(s, "excused", s.request("").failThrough(c.exits...).ExtraTries, c.excused)
 		})
 	}
+
 	tell(t, "tries that have had their controls count fully", func(s *story) {
 		s.get(exitA, "", asPost)
 		s.reply(status403, toClients)
@@ -226,14 +237,17 @@ func TestOldCookiesAreBlamedAtOnceUnlessTheExitIsTheCause(t *testing.T) {
 		s.warmUp(exitA)
 		got := s.meet(status403, exitA, withOldCookies)
 		wantEqual(s, "the judgement", got.Diagnosis, blocks.Diagnosis{
-			Ruling: rules.Ruling{Verdict: blocks.Forbidden, BlamesRequest: true, Final: true}, Rule: "AfterControl/exit-works-and-url-is-refused", BlamesCookies: true,
+			Ruling: rules.Ruling{Verdict: blocks.Forbidden, BlamesRequest: true, Final: true},
+			Rule:   "AfterControl/exit-works-and-url-is-refused", BlamesCookies: true,
 		})
 	})
+
 	tell(t, "the control is refused", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(status403)
 		wantEqual(s, "final", s.get(exitA, "", withOldCookies).Final, false)
 	})
+
 	tell(t, "many such refusals do not look like a limit", func(s *story) {
 		s.warmUp(exitA)
 		for range 3 {
@@ -277,11 +291,13 @@ func TestARequestThatIsGivenBackShowsABadURLOnlyIfItsExitWorks(t *testing.T) {
 			wantEqual(s, "learned after the next page", hasLearned(s, factBadURLs), c.atLast)
 		})
 	}
+
 	tell(t, "a first POST, which the front page has shown to be forbidden", func(s *story) {
 		s.reply(status403, toClients)
 		s.request("").failThrough(exitA)
 		wantEqual(s, "learned", hasLearned(s, factBadURLs), true)
 	}, asPost)
+
 	tell(t, "a POST whose exit has been served meanwhile", func(s *story) {
 		s.warmUp(exitA)
 		post := s.request("")

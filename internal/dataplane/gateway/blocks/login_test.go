@@ -89,6 +89,7 @@ func TestLogin_IsStoppedByALimitButNotByBadURLs(t *testing.T) {
 		s.rejectURLs(1, status403)[0].giveBack()
 		s.crawl(20, time.Second, s.exit)
 	}
+
 	// amongPages rejects so many URLs so many times each, with a page after each URL.
 	amongPages := func(s loginStory, urls, tries int) {
 		for range urls {
@@ -100,9 +101,13 @@ func TestLogin_IsStoppedByALimitButNotByBadURLs(t *testing.T) {
 		}
 	}
 	playLogins(t, map[string]loginCase{
-		"one 429":                           {func(s loginStory) { s.rejectURLs(1, status429) }, "free"},
-		"one 429 with an end":               {func(s loginStory) { s.rejectURLs(1, retryAfter(status429, time.Minute)) }, "stopped"},
-		"one 403 with a cache's end":        {func(s loginStory) { s.rejectURLs(1, retryAfter(status403, time.Minute)) }, "free"},
+		"one 429": {func(s loginStory) { s.rejectURLs(1, status429) }, "free"},
+		"one 429 with an end": {
+			func(s loginStory) { s.rejectURLs(1, retryAfter(status429, time.Minute)) }, "stopped",
+		},
+		"one 403 with a cache's end": {
+			func(s loginStory) { s.rejectURLs(1, retryAfter(status403, time.Minute)) }, "free",
+		},
 		"one URL is refused four times":     {func(s loginStory) { amongPages(s, 1, 4) }, "free"},
 		"a limit lets every third try pass": {func(s loginStory) { amongPages(s, 4, 2) }, "stopped"},
 		"the same at a site that forbids URLs": {func(s loginStory) {
@@ -173,6 +178,7 @@ func TestLogin_StaysStoppedWhileItsRejectionsLookLikeALimit(t *testing.T) {
 			s.rejectAgain(f, response)
 		}
 	}
+
 	// twoURLsAgain stops a paced login, whose first limit has lasted ten seconds, with two URLs.
 	twoURLsAgain := func(s loginStory) *fetch {
 		s.pace(status429, 10*time.Second)
@@ -239,12 +245,14 @@ func TestLogin_WaitsForAnEndThatOnlyItsTestIsTold(t *testing.T) {
 func TestLogin_IsPacedForFiveMinutesByWhatItHadBeforeTheLimit(t *testing.T) {
 	s := newLoginStory(t)
 	s.pace(status429, 5*time.Second)
-	if rate := wantEffects[blocks.LearnRate](s.story, 1)[0]; rate.Login == (blocks.Key{}) || rate.Limit.Accepted != pagesOfLogin || rate.Limit.Span == 0 {
+	if rate := wantEffects[blocks.LearnRate](s.story, 1)[0]; rate.Login == (blocks.Key{}) ||
+		rate.Limit.Accepted != pagesOfLogin || rate.Limit.Span == 0 {
 		t.Errorf("the gateway has learned %+v, want %d pages for the login", rate, pagesOfLogin)
 	}
 	if f := s.wantFinding(gatewayapi.Limits); !f.Login {
 		t.Errorf("the finding %+v does not name the login", f)
 	}
+
 	s.crawl(4, time.Minute, s.exit)
 	s.wantLogin("paced")
 	s.crawl(3, time.Minute, s.exit)
@@ -259,6 +267,7 @@ func TestLogin_LearnsNoRateFromAPauseThatBadURLsMayHaveCaused(t *testing.T) {
 			s.rejectURLs(1, response)[0].try(s.exit)
 		}
 	}
+
 	for name, c := range map[string]struct {
 		closed time.Duration
 		next   func(s loginStory, rejected *fetch)
@@ -296,6 +305,7 @@ func TestLogin_AKnownLimitSavesMostControls(t *testing.T) {
 		}
 		return all
 	}
+
 	stop := func(s loginStory) { s.rejectURLs(4, status403) }
 	for name, c := range map[string]struct {
 		before   func(loginStory)
@@ -303,8 +313,12 @@ func TestLogin_AKnownLimitSavesMostControls(t *testing.T) {
 		tries    int
 		want     []int
 	}{
-		"the first stated end may be for the exit": {func(loginStory) {}, retryAfter(status429, time.Minute), 1, []int{1}},
-		"a paced login's URL is given back soon":   {func(s loginStory) { s.pace(status403, 0) }, status403, 3, []int{3}},
+		"the first stated end may be for the exit": {
+			func(loginStory) {}, retryAfter(status429, time.Minute), 1, []int{1},
+		},
+		"a paced login's URL is given back soon": {
+			func(s loginStory) { s.pace(status403, 0) }, status403, 3, []int{3},
+		},
 		"a stopped login is tested again and again": {func(s loginStory) {
 			stop(s)
 			s.defaults = append(s.defaults, noGuess)
@@ -338,13 +352,18 @@ func TestLogin_SlowsDownOtherLoginsOnlyIfTheLimitIsOnTheExit(t *testing.T) {
 		isKnownLimit bool
 		wantSiteRate bool
 	}{
-		"429 for the login":                {response: status429, options: []option{noGuess}},
-		"503 for the login":                {response: status503, options: []option{manyTries}},
-		"an end for a browser's image":     {response: retryAfter(status429, time.Second), options: []option{bestEffort}},
-		"429 for controls too":             {response: status429, hitsControls: true, wantSiteRate: true},
-		"403 with an end for controls too": {response: retryAfter(status403, time.Second), hitsControls: true, wantSiteRate: true},
+		"429 for the login": {response: status429, options: []option{noGuess}},
+		"503 for the login": {response: status503, options: []option{manyTries}},
+		"an end for a browser's image": {
+			response: retryAfter(status429, time.Second), options: []option{bestEffort},
+		},
+		"429 for controls too": {response: status429, hitsControls: true, wantSiteRate: true},
+		"403 with an end for controls too": {
+			response: retryAfter(status403, time.Second), hitsControls: true, wantSiteRate: true,
+		},
 		"an end that other clients get too": {
-			response: retryAfter(status429, time.Second), options: []option{bestEffort}, isKnownLimit: true, wantSiteRate: true,
+			response: retryAfter(status429, time.Second), options: []option{bestEffort},
+			isKnownLimit: true, wantSiteRate: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -354,6 +373,7 @@ func TestLogin_SlowsDownOtherLoginsOnlyIfTheLimitIsOnTheExit(t *testing.T) {
 				s.crawl(pagesOfLogin, time.Second, s.exit)
 				s.forget()
 			}
+
 			s.reply(c.response, func(v visit) bool { return c.hitsControls || toLogins(v) }, times(3))
 			s.request("", c.options...).untilServed(s.exit)
 			isForSite := func(rate blocks.LearnRate) bool { return rate.Login == blocks.Key{} }

@@ -18,19 +18,19 @@ type exitMeter struct {
 	recent model.Window
 	// latest is when the last request was sent that was served.
 	latest time.Time
-	// limitedAt is when the exit last met a limit.
+	// limitedAt is when the exit last hit a rate limit of the site.
 	limitedAt time.Time
 	// warnedAt is when the exit last got a response that rejected it.
 	warnedAt time.Time
-	// warnedOfLimit says that the sign of that response was known as a limit.
+	// warnedOfLimit says that the sign of the rejection at warnedAt was known to mean a rate limit.
 	warnedOfLimit bool
 }
 
 func (m *exitMeter) limited() bool { return !m.limitedAt.IsZero() }
 
-// punishment follows a ban at the end of the run. If the site rejected requests before its firewall
-// shut the exit out, it bans the addresses that exceed a limit, as fail2ban can. The next exits must
-// then meet that limit as rarely as possible.
+// punishment returns the limit that a ban shows, if the ban has ended that run of rejections. If
+// the site rejected requests before its firewall shut the exit out, it bans the addresses that
+// exceed a limit, as fail2ban can. The next exits must then meet that limit as rarely as possible.
 func (m *exitMeter) punishment(run rejectionRun, now time.Time) (_ Limit, punished bool) {
 	justMetLimit := m.warnedOfLimit && run.since.Sub(m.warnedAt) < time.Minute
 	warned := m.warnedAt.After(m.latest) || justMetLimit
@@ -47,15 +47,15 @@ func (m *exitMeter) punishment(run rejectionRun, now time.Time) (_ Limit, punish
 
 // rates measures what a site accepts through all exits together.
 type rates struct {
-	// run counts the pages since the last limit on all exits.
+	// run counts the pages since the site last applied a rate limit to all exits together.
 	run model.PageRun
 	// recent has the recent rejections of URLs that work.
 	recent model.Window
-	// sign is the sign of the last such rejection.
+	// sign is the sign of the last rejection that has counted towards a limit on all exits together.
 	sign site.Sign
-	// served counts all normal responses.
+	// served counts all normal responses of the site.
 	served int
-	// activeSince is when the requests began after the last idleGap.
+	// activeSince is when requests resumed after the site last had none for idleGap.
 	activeSince time.Time
 }
 

@@ -13,9 +13,9 @@ import (
 // This file is about a site whose Site has turned learning off. No rejection reaches the state
 // machines there, so no exit is paused or banned, and no rate is learned.
 
-// statedEnds has the ends that such a site has stated to one exit, by principal. No control shows
-// whether a limit is on the address or on credentials, so an end binds only the principal that was
-// told it.
+// statedEnds has, by principal, until when a site with learning turned off has told one exit to
+// wait. No control request shows whether a limit is on the address or on credentials, so each time
+// binds only the principal that was told it.
 type statedEnds map[string]time.Time
 
 // StatedEnd returns until when a site without learning has told the principal not to use the exit

@@ -31,6 +31,7 @@ func TestWithoutLearningOnlyAProbablyMissingFileGetsNoExtraTries(t *testing.T) {
 				page.meet(c.response, exitA)
 				page.try(exitA)
 			}
+
 			s.meet(c.response, exitA)
 			s.meet(c.response, exitA)
 			wantEqual(s, "excused tries", s.meet(c.response, c.exit).ExtraTries, c.excused)

@@ -175,7 +175,8 @@ func (o *observation) sending(e Sending) {
 	}
 }
 
-// beginTrial precedes a try through x, whose group g is blocked. mayBuy is as in Sending.
+// beginTrial is called before a trial request goes through x, whose group g is blocked. mayBuy says
+// that a ban could bring a new address, and that the request has no other group left.
 func (o *observation) beginTrial(x *exit, g *group, mayBuy bool) {
 	x.role = g.roleFor(x.Exit, x, o.now)
 	x.admitTrial()

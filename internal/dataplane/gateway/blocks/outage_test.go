@@ -13,6 +13,7 @@ func TestOutage_IsReportedOnlyIfTheSiteWasClosedForSeconds(t *testing.T) {
 	const none, unsure, certain = "none", "unsure", "certain"
 	exits := pool(8)
 	a, b, last, fresh := exits[0], exits[1], exits[6], exits[7]
+
 	// fail has each exit get server errors until it is paused.
 	fail := func(s *story, exits ...blocks.Exit) {
 		end := s.replyUntil(status502)
@@ -21,6 +22,7 @@ func TestOutage_IsReportedOnlyIfTheSiteWasClosedForSeconds(t *testing.T) {
 		}
 		end()
 	}
+
 	for name, c := range map[string]struct {
 		before func(s *story)
 		closed time.Duration
@@ -28,13 +30,17 @@ func TestOutage_IsReportedOnlyIfTheSiteWasClosedForSeconds(t *testing.T) {
 		served blocks.Exit
 		want   string
 	}{
-		"an exit fails and comes back":                {func(s *story) { fail(s, a) }, 5 * time.Second, a, certain},
-		"it comes back within a second":               {func(s *story) { fail(s, a) }, time.Second, a, none},
-		"the requests have only waited for it":        {func(s *story) { fail(s, a) }, 5 * time.Second, b, none},
-		"the exit that worked last has failed":        {func(s *story) { fail(s, last) }, 5 * time.Second, b, unsure},
-		"so many have failed that others were spared": {func(s *story) { fail(s, exits[:4]...) }, 5 * time.Second, last, unsure},
-		"only a new address is served":                {func(s *story) { fail(s, last) }, 5 * time.Second, fresh, none},
-		"a new exit has failed with the others":       {func(s *story) { fail(s, last, fresh) }, 5 * time.Second, fresh, unsure},
+		"an exit fails and comes back":         {func(s *story) { fail(s, a) }, 5 * time.Second, a, certain},
+		"it comes back within a second":        {func(s *story) { fail(s, a) }, time.Second, a, none},
+		"the requests have only waited for it": {func(s *story) { fail(s, a) }, 5 * time.Second, b, none},
+		"the exit that worked last has failed": {func(s *story) { fail(s, last) }, 5 * time.Second, b, unsure},
+		"so many have failed that others were spared": {
+			func(s *story) { fail(s, exits[:4]...) }, 5 * time.Second, last, unsure,
+		},
+		"only a new address is served": {func(s *story) { fail(s, last) }, 5 * time.Second, fresh, none},
+		"a new exit has failed with the others": {
+			func(s *story) { fail(s, last, fresh) }, 5 * time.Second, fresh, unsure,
+		},
 		"the exit that comes back had met a limit": {func(s *story) {
 			s.reply(status429, times(1))
 			s.get(a, "")
@@ -52,6 +58,7 @@ func TestOutage_IsReportedOnlyIfTheSiteWasClosedForSeconds(t *testing.T) {
 			c.before(s)
 			s.wait(c.closed)
 			s.warmUp(c.served)
+
 			got := none
 			switch f := s.finding(gatewayapi.Recovered); {
 			case f == nil:
@@ -60,6 +67,7 @@ func TestOutage_IsReportedOnlyIfTheSiteWasClosedForSeconds(t *testing.T) {
 			default:
 				got = certain
 			}
+
 			if got != c.want {
 				t.Errorf("the recovery is reported as %s, want %s", got, c.want)
 			}
@@ -115,6 +123,7 @@ func TestOutage_OnlyTheReturnOfARejectedExitEndsThePausesOfOthers(t *testing.T) 
 			s.get(e, "", noGuess)
 		}
 	}
+
 	for name, c := range map[string]struct {
 		// before ends with the failure of b, and served then gets a page.
 		before func(s *story)
@@ -177,11 +186,13 @@ func TestOutage_DoesNotCountTowardsTheBanOfAnExitThatIsSlowToReturn(t *testing.T
 		// wantRestart says that the time of b's rejections counts from the end of the outage.
 		wantRestart bool
 	}{
-		"it has worked":                         {hasWorked: true, closed: 10 * time.Second, wantRestart: true},
-		"it was failing before, but had worked": {hasWorked: true, wasUnusable: true, closed: 10 * time.Second, wantRestart: true},
-		"it has joined during a long outage":    {closed: 2 * time.Minute, wantRestart: true},
-		"it has joined during a short outage":   {closed: 10 * time.Second},
-		"it was unusable before the outage":     {wasUnusable: true, closed: 2 * time.Minute},
+		"it has worked": {hasWorked: true, closed: 10 * time.Second, wantRestart: true},
+		"it was failing before, but had worked": {
+			hasWorked: true, wasUnusable: true, closed: 10 * time.Second, wantRestart: true,
+		},
+		"it has joined during a long outage":  {closed: 2 * time.Minute, wantRestart: true},
+		"it has joined during a short outage": {closed: 10 * time.Second},
+		"it was unusable before the outage":   {wasUnusable: true, closed: 2 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t)
@@ -193,6 +204,7 @@ func TestOutage_DoesNotCountTowardsTheBanOfAnExitThatIsSlowToReturn(t *testing.T
 			if c.wasUnusable {
 				s.crawlFor(2*time.Second, a, b)
 			}
+
 			end := s.replyUntil(status503)
 			s.crawlFor(c.closed, a, b)
 			end()
@@ -216,17 +228,21 @@ func TestOutage_ANewExitIsHeldOnlyForTestsThatCanShowABan(t *testing.T) {
 		served   blocks.Exit
 		want     blocks.Access
 	}{
-		"a lasting 429":               {status429, 2 * time.Minute, nil, fresh, blocks.AwaitsTest},
-		"a 429 that may still end":    {status429, 10 * time.Second, nil, fresh, blocks.Open},
-		"an exit of another group":    {status429, 2 * time.Minute, nil, pool(1)[0], blocks.Open},
-		"an exit that is not new":     {status429, 2 * time.Minute, nil, other, blocks.Open},
-		"the outage has ended before": {status429, 2 * time.Minute, func(s *story) { s.warmUp(other) }, fresh, blocks.Open},
+		"a lasting 429":            {status429, 2 * time.Minute, nil, fresh, blocks.AwaitsTest},
+		"a 429 that may still end": {status429, 10 * time.Second, nil, fresh, blocks.Open},
+		"an exit of another group": {status429, 2 * time.Minute, nil, pool(1)[0], blocks.Open},
+		"an exit that is not new":  {status429, 2 * time.Minute, nil, other, blocks.Open},
+		"the outage has ended before": {
+			status429, 2 * time.Minute, func(s *story) { s.warmUp(other) }, fresh, blocks.Open,
+		},
 		"the site has now stated an end": {status429, 2 * time.Minute, func(s *story) {
 			s.reply(retryAfter(status429, time.Minute), through(old))
 			s.failTests(1, old)
 		}, fresh, blocks.Open},
 		"another gateway tests the old exit": {status429, 2 * time.Minute, func(s *story) {
-			s.observe(blocks.SharedEvent{ID: old.ID, Kind: gatewayapi.ExitTried, At: s.now, Group: old.Group, Principal: "team"})
+			s.observe(blocks.SharedEvent{
+				ID: old.ID, Kind: gatewayapi.ExitTried, At: s.now, Group: old.Group, Principal: "team",
+			})
 		}, fresh, blocks.Open},
 		"the old exit is being checked": {status429, 2 * time.Minute, func(s *story) {
 			s.holdsControls = true
@@ -244,6 +260,7 @@ func TestOutage_ANewExitIsHeldOnlyForTestsThatCanShowABan(t *testing.T) {
 			if c.before != nil {
 				c.before(s)
 			}
+
 			s.warmUp(c.served)
 			s.wantAccess(c.served, c.want)
 		})

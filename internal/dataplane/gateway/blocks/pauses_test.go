@@ -44,12 +44,14 @@ func TestAControlTestsAPausedExitOnlyIfARequestWillNotDo(t *testing.T) {
 			wantEqual(s, "tested by a control", len(s.controls) > 0, c.byControl)
 		})
 	}
+
 	tell(t, "a front page that has not been rejected shows nothing", func(s *story) {
 		s.warmUp(exitA)
 		s.meet(status429, exitA, lastTry)
 		s.wait(time.Minute)
 		s.wantControls()
 	}, asPost)
+
 	tell(t, "one that has been does", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(timedOut, times(2))
@@ -77,6 +79,7 @@ func TestControlsGoOnTestingAnExitIfNoRequestWaitsForIt(t *testing.T) {
 			wantEqual(s, "tests", len(s.controls), c.tests)
 		})
 	}
+
 	tell(t, "a request that is not repeated has confirmed an error", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(status502, times(3))
@@ -96,10 +99,12 @@ func TestTheTestThatDecidesOnABanIsAControlAfterOneThroughAnotherExit(t *testing
 	s.crawl(40, time.Second, exitA)
 	wantEffects[blocks.Ban](s, 1)
 	s.wait(time.Minute)
+
 	var through []string
 	for _, v := range s.controls {
 		through = append(through, v.exit.ID)
 	}
+
 	if want := []string{exitB.ID, exitA.ID, exitA.ID, exitA.ID}; !slices.Equal(through, want) {
 		t.Errorf("the controls have gone through %v, want %v", through, want)
 	}
@@ -126,6 +131,7 @@ func TestTestsAreSkippedWhileNoRequestWaits(t *testing.T) {
 		wantEqual(s, "tests", len(s.controls), 5)
 		wantEqual(s, "the next request is the test", s.standing(exitA).Test, true)
 	})
+
 	tell(t, "an exit that rests is not tested", func(s *story) {
 		entry := list(1)[0]
 		s.warmUp(entry)
@@ -136,6 +142,7 @@ func TestTestsAreSkippedWhileNoRequestWaits(t *testing.T) {
 		s.wait(time.Minute)
 		s.wantControls()
 	})
+
 	tell(t, "a banned exit is tested again once requests wait", func(s *story) {
 		s.banThrough(status403, exitA, exitB)
 		s.isIdle = true
@@ -146,12 +153,14 @@ func TestTestsAreSkippedWhileNoRequestWaits(t *testing.T) {
 		s.wait(15 * time.Second)
 		wantEffects[blocks.Lift](s, 1)
 	})
+
 	tell(t, "unless its tests have been called off", func(s *story) {
 		s.banThrough(status403, exitA, exitB)
 		s.observe(blocks.TestSkipped{Check: s.checks[0]})
 		s.wait(5 * time.Minute)
 		s.wantControls()
 	})
+
 	tell(t, "calling off an old check leaves the present one", func(s *story) {
 		s.warmUp(exitA)
 		s.meet(status403, exitA)
@@ -221,7 +230,10 @@ func TestOnlyALastingRefusalWithoutAnEndIsNotWorthWaitingFor(t *testing.T) {
 		{"a refusal for two minutes", status403, 120, blocks.Excluded},
 		{"for three seconds", status403, 3, blocks.AwaitsTest},
 		{"a limit", status429, 120, blocks.AwaitsTest},
-		{"a refusal with an end, which is tested every five minutes", retryAfter(status403, time.Hour), 1000, blocks.AwaitsTest},
+		{
+			"a refusal with an end, which is tested every five minutes",
+			retryAfter(status403, time.Hour), 1000, blocks.AwaitsTest,
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.site.NeedsNoExit = true
@@ -241,6 +253,7 @@ func TestOneRequestInFiveMinutesTestsALongEnd(t *testing.T) {
 	s.get(exitB, "")
 	s.wait(5 * time.Minute)
 	s.wantAccess(exitB, blocks.Open)
+
 	arrive := s.request("").send(exitA)
 	s.wantAccess(exitB, blocks.AwaitsTest)
 	arrive()
@@ -289,7 +302,10 @@ func TestFourPausesInARowLookLikeAnOutageOnlyIfTheExitsStandForTheirGroup(t *tes
 	}{
 		{"entries that have worked", long[:4], long[:4], blocks.Paused},
 		{"a list that has never worked", nil, long[:4], blocks.Paused},
-		{"one entry that keeps failing its tests", long[:2], []blocks.Exit{long[0], long[0], long[0], long[1]}, blocks.Paused},
+		{
+			"one entry that keeps failing its tests", long[:2],
+			[]blocks.Exit{long[0], long[0], long[0], long[1]}, blocks.Paused,
+		},
 		{"a vendor's IDs", ids, ids, blocks.Paused},
 		{"unusable entries of a list that works", long[9:], long[:4], blocks.PausedOnSuspicion},
 		{"a short list, whose pauses keep the tests rare", list(4), list(4), blocks.PausedOnSuspicion},
@@ -356,11 +372,13 @@ func TestWhatTheEndOfAPauseShowsAboutItsSign(t *testing.T) {
 				s.get(c.exit, "", c.options...)
 				s.wait(5 * time.Second)
 			}
+
 			s.reply(okPage)
 			s.warmUp(c.exit)
 			wantEqual(s, "learned "+c.fact, hasLearned(s, c.fact), c.learned)
 		})
 	}
+
 	tell(t, "a ban that is lifted shows no true end", func(s *story) {
 		s.banThrough(retryAfter(status403, time.Second), exitA, exitB)
 		s.reply(okPage)

@@ -35,8 +35,11 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 		return func(s scene) { s.exit.phase, s.exit.rejectionRun = p, rejectionRun{sign: s.rejection.Sign} }
 	}
 	rejectedBefore := func(s scene) {
-		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter}, Diagnosis{Ruling: rules.Ruling{Verdict: ProbablyOccasional}}))
+		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{
+			Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter,
+		}, Diagnosis{Ruling: rules.Ruling{Verdict: ProbablyOccasional}}))
 	}
+
 	longEnd := func(s scene) { s.rejection.RetryAfter = time.Minute }
 	newID := func(s scene) { *s.exit = exit{Exit: Exit{Rotating: true}} }
 	inVain := func(s scene) {
@@ -44,18 +47,23 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 			s.site.urls.GaveUp(urls.Request{Path: path}, s.rejection.Sign, true)
 		}
 	}
+
 	metPausedExit := func(s scene) {
 		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Ruling: rules.Ruling{Verdict: Paused}})
 		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
 	}
+
 	blamedBefore := func(s scene) {
 		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Ruling: rules.Ruling{Verdict: Occasional}})
 		earlier.BlamesRequest = true
 		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
 	}
+
 	strayError := func(s scene) {
-		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: badGateway}, Diagnosis{Ruling: rules.Ruling{Verdict: ProbablyOccasional}}))
+		s.rejection.Earlier = append(s.rejection.Earlier,
+			Settled(Rejection{Sign: badGateway}, Diagnosis{Ruling: rules.Ruling{Verdict: ProbablyOccasional}}))
 	}
+
 	lastTry := func(s scene) { s.rejection.Guesses = 0 }
 	oneTry := func(s scene) { s.rejection.Origin.NoControls = true }
 	withLogin := func(s scene) { s.rejection.Login = 1 }
@@ -71,11 +79,13 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 		in(paused)(s)
 		s.exit.rejectionRun.pauses = len(pauses)
 	}
+
 	testedBefore := func(s scene) {
 		metPausedExit(s)
 		proven(s)
 		s.rejection.Earlier[0].episode = s.exit.episode
 	}
+
 	maintenance := site.Sign{Outcome: site.Failed, Name: "503", HasRetryAfter: true}
 	quotaUsedUp := site.Sign{Outcome: site.Limited, Name: "403", Temporary: true}
 	for _, c := range []struct {
@@ -100,21 +110,36 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 		{"at a host that has never worked", badGateway, given{in(suspected), deadHost}, rules.KeepInUse},
 		{"while all exits fail", badGateway, given{allFail}, rules.Pause},
 		{"a failed test", unavailable, given{in(paused)}, rules.Pause},
-		{"with another server error than before", unavailable, given{in(paused), func(s scene) { s.rejection.Sign = badGateway }}, rules.SendControl},
+		{
+			"with another server error than before", unavailable,
+			given{in(paused), func(s scene) { s.rejection.Sign = badGateway }}, rules.SendControl,
+		},
 		{"whose URL may be bad", unavailable, given{in(paused), known(meansBadURL)}, rules.SendControl},
 		{"a sign that only bad URLs have had", tooMany, given{known(meansBadURL), inVain}, rules.KeepInUse},
 		{"its second try", tooMany, given{known(meansBadURL), inVain, rejectedBefore}, rules.SendControl},
 		{"a limited new ID", tooMany, given{newID}, rules.Pause},
 		{"the third for one URL", tooMany, given{newID, rejectedBefore, rejectedBefore}, rules.SendControl},
 		{"a new ID for a URL that a control has blamed", tooMany, given{newID, blamedBefore}, rules.SendControl},
-		{"a URL meets the limit of three IDs that have worked", tooMany, given{vendorsID, metPausedExit, metPausedExit}, rules.Pause},
-		{"a URL meets the third unusable entry of a list", tooMany, given{neverServed, rejectedBefore, rejectedBefore}, rules.Pause},
+		{
+			"a URL meets the limit of three IDs that have worked", tooMany,
+			given{vendorsID, metPausedExit, metPausedExit}, rules.Pause,
+		},
+		{
+			"a URL meets the third unusable entry of a list", tooMany,
+			given{neverServed, rejectedBefore, rejectedBefore}, rules.Pause,
+		},
 
 		// A mistake would cost an exit.
 		{"a reset at a site without a firewall", site.Reset, nil, rules.KeepInUse},
-		{"a reset at a site whose firewall has just banned an exit", site.Reset, given{known(bansByAddress)}, rules.SendControl},
+		{
+			"a reset at a site whose firewall has just banned an exit", site.Reset,
+			given{known(bansByAddress)}, rules.SendControl,
+		},
 		{"a 429 must last, even after a ban with that status", tooMany, given{known(bansByAddress)}, rules.Pause},
-		{"a refused ID is dropped, even while all are refused", forbidden, given{vendorsID, allFail}, rules.SendControl},
+		{
+			"a refused ID is dropped, even while all are refused", forbidden,
+			given{vendorsID, allFail}, rules.SendControl,
+		},
 		{"a refused member of a pool is only paused then", forbidden, given{allFail}, rules.Pause},
 		{"the trial of a blocked group", tooMany, given{func(s scene) { s.exit.role = timedTrial }}, rules.SendControl},
 
@@ -123,14 +148,23 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 		{"a URL gets 502 again", badGateway, given{in(suspected), rejectedBefore}, rules.KeepInUse},
 		{"a URL gets a 403 again, which waiting does not end", forbidden, given{rejectedBefore}, rules.SendControl},
 		{"a 403 that only forbidden URLs have had", forbidden, given{known(meansBadURL), inVain}, rules.SendControl},
-		{"the 429 of bad URLs hits one exit twice in a row", tooMany, given{known(meansBadURL), inVain, in(suspected)}, rules.Pause},
+		{
+			"the 429 of bad URLs hits one exit twice in a row", tooMany,
+			given{known(meansBadURL), inVain, in(suspected)}, rules.Pause,
+		},
 
 		// A stated end pauses each exit that the request tries.
 		{"a URL that a control has blamed states an end again", tooManyTill, given{blamedBefore}, rules.SendControl},
 		{"the same under a known limit", tooManyTill, given{known(meansLimit), blamedBefore}, rules.Pause},
-		{"a URL is told to wait by its fourth exit", tooManyTill, given{metPausedExit, metPausedExit, metPausedExit}, rules.SendControl},
+		{
+			"a URL is told to wait by its fourth exit", tooManyTill,
+			given{metPausedExit, metPausedExit, metPausedExit}, rules.SendControl,
+		},
 		{"a long end is followed by a short one", tooManyTill, given{longEnd, rejectedBefore, shortEnd}, rules.Pause},
-		{"a cache puts the same long end on each 503", maintenance, given{longEnd, rejectedBefore, endConfirmed}, rules.SendControl},
+		{
+			"a cache puts the same long end on each 503", maintenance,
+			given{longEnd, rejectedBefore, endConfirmed}, rules.SendControl,
+		},
 		{"a confirmed end does not explain a bare 429", tooMany, given{lastTry, endConfirmed}, rules.SendControl},
 		{"nor the quota of a login", tooManyTill, given{longEnd, withLogin, endConfirmed}, rules.SendControl},
 		{"a Site that allows one try is told an end", tooManyTill, given{oneTry}, rules.PauseWithoutControl},
@@ -140,20 +174,32 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 		{"a login meets the known limit of the exits", tooMany, given{withLogin, known(meansLimit)}, rules.Pause},
 		{"a login gets one 503", unavailable, given{withLogin}, rules.KeepInUse},
 		{"a login gets many", unavailable, given{withLogin, known(meansChance)}, rules.SendControl},
-		{"but through an exit that has never worked", unavailable, given{withLogin, known(meansChance), neverServed}, rules.KeepInUse},
+		{
+			"but through an exit that has never worked", unavailable,
+			given{withLogin, known(meansChance), neverServed}, rules.KeepInUse,
+		},
 
 		// The host has never served a page.
 		{"a dead host times out", site.Timeout, given{deadHost}, rules.KeepInUse},
 		{"a crawl begins during announced maintenance", maintenance, given{deadHost, in(suspected)}, rules.SendControl},
 
 		// The request has tested a paused exit.
-		{"a request that is repeated only if the exit is the cause", tooMany, given{in(paused), needsProof}, rules.InsistOnControl},
+		{
+			"a request that is repeated only if the exit is the cause", tooMany,
+			given{in(paused), needsProof}, rules.InsistOnControl,
+		},
 		{"the same after a control has shown that", tooMany, given{in(paused), needsProof, proven}, rules.Pause},
-		{"a used-up quota turns into a bare 403", quotaUsedUp, given{in(paused), func(s scene) { s.rejection.Sign = forbidden }}, rules.SendControl},
+		{
+			"a used-up quota turns into a bare 403", quotaUsedUp,
+			given{in(paused), func(s scene) { s.rejection.Sign = forbidden }}, rules.SendControl,
+		},
 		{"a URL is told an end for the second time", tooManyTill, given{in(paused), rejectedBefore}, rules.Pause},
 		{"for the third time", tooManyTill, given{in(paused), rejectedBefore, rejectedBefore}, rules.SendControl},
 		{"for the first time, after stray errors", tooManyTill, given{in(paused), strayError, strayError}, rules.Pause},
-		{"a bad URL cannot explain an exit that has never worked", unavailable, given{in(paused), known(meansBadURL), neverServed}, rules.Pause},
+		{
+			"a bad URL cannot explain an exit that has never worked", unavailable,
+			given{in(paused), known(meansBadURL), neverServed}, rules.Pause,
+		},
 		{"a session tests its exit again after a short pause", tooMany, given{in(paused), testedBefore}, rules.Pause},
 		{"after a long one", tooMany, given{pausedLong, testedBefore}, rules.SendControl},
 		{"but the exit has never worked", tooMany, given{pausedLong, testedBefore, neverServed}, rules.Pause},
@@ -200,6 +246,7 @@ func TestRequestsWaitForTheFirstTestOfAnExitOnlyIfMostOfItsGroupIsPaused(t *test
 			request := Request{Exit: Exit{ID: id, GroupSize: c.groupSize}, Sent: epoch}
 			s.Judge(Rejection{Request: request, Sign: tooMany, Guesses: 3}, epoch)
 		}
+
 		tested := Exit{ID: "a", GroupSize: c.groupSize}
 		s.Observe(Sending{Exit: tested}, at(1))
 		if got := s.Availability(tested, at(1)).Access; got != c.want {

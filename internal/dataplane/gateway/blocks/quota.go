@@ -11,11 +11,12 @@ import (
 // The reset of a quota is nearer the later it is used up, while a penalty always has the same
 // length. Only a quota's period says what rate the site allows.
 type statedWaits struct {
-	// first is the wait that the first rejection of the last closure has stated.
+	// first is the wait that the site stated in its first rejection when the quota was last used up.
 	first time.Duration
-	// ends is when that closure ends.
+	// ends is when the wait that the site last stated for a used-up quota ends.
 	ends time.Time
-	// isPenalty says that the closure before that has begun with the same wait.
+	// isPenalty says that the site has stated the same first wait the last two times that the quota
+	// was used up.
 	isPenalty bool
 }
 
@@ -28,5 +29,6 @@ func (w *statedWaits) add(wait time.Duration, now time.Time) {
 	*w = statedWaits{first: wait, ends: now.Add(wait), isPenalty: (wait - w.first).Abs() < time.Second}
 }
 
-// showQuota returns gatewayapi.Limit.Quota for a limit with that sign.
+// showQuota reports whether a limit with that sign is a quota, and not a penalty of fixed length.
+// The result is gatewayapi.Limit.Quota.
 func (w *statedWaits) showQuota(sign site.Sign) bool { return sign.Quota && !w.isPenalty }

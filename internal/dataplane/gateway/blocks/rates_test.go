@@ -22,6 +22,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			s.site.history.outage = period{at(began), at(ended)}
 		}
 	}
+
 	knownLimit := func(recent model.Window, paced func(scene, *episode)) func(scene, *episode) {
 		return func(s scene, i *episode) {
 			s.learn(meansLimit, i.sign)
@@ -29,6 +30,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			paced(s, i)
 		}
 	}
+
 	exitIsPaced := func(s scene, _ *episode) { s.exit.meter.limitedAt = at(-30) }
 	allArePaced := func(s scene, i *episode) { s.learn(limitsMostExits, i.sign) }
 	together := func(_ scene, i *episode) { i.together = true }
@@ -43,14 +45,26 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"one rejection may be chance", tooMany, 1, unchanged, "none"},
 		{"unless it states an end", tooManyTill, 1, unchanged, "exit"},
 		{"but not if its URL never works", tooManyTill, 0, unchanged, "none"},
-		{"one rejection lowers a known rate", tooMany, 1, func(s scene, i *episode) { s.learn(meansLimit, i.sign) }, "isolated"},
+		{
+			"one rejection lowers a known rate", tooMany, 1,
+			func(s scene, i *episode) { s.learn(meansLimit, i.sign) }, "isolated",
+		},
 		{"three in a row", forbidden, 3, unchanged, "exit"},
 		{"but not with a page between them", forbidden, 3, func(_ scene, i *episode) { i.addPage(at(0.5)) }, "none"},
-		{"a page that was sent with the first does not end the run", forbidden, 3, func(_ scene, i *episode) { i.addPage(epoch) }, "exit"},
+		{
+			"a page that was sent with the first does not end the run", forbidden,
+			3, func(_ scene, i *episode) { i.addPage(epoch) }, "exit",
+		},
 		{"errors come in clusters", badGateway, 4, unchanged, "none"},
 		{"but not in such long ones", badGateway, 5, unchanged, "exit"},
-		{"frequent ones at one exit", unavailable, 1, func(s scene, _ *episode) { s.exit.meter.recent.AddRejections(5) }, "exit"},
-		{"frequent ones at all exits", unavailable, 1, func(s scene, i *episode) { s.site.rates = rates{recent: 0x7f, sign: i.sign} }, "site"},
+		{
+			"frequent ones at one exit", unavailable, 1,
+			func(s scene, _ *episode) { s.exit.meter.recent.AddRejections(5) }, "exit",
+		},
+		{
+			"frequent ones at all exits", unavailable, 1,
+			func(s scene, i *episode) { s.site.rates = rates{recent: 0x7f, sign: i.sign} }, "site",
+		},
 		{"the exit is still rejected", tooMany, 3, func(_ scene, i *episode) { i.reopened = time.Time{} }, "none"},
 		{"it was tested too late", tooMany, 3, func(_ scene, i *episode) { i.reopened = at(60) }, "none"},
 		{"it had never been served", tooMany, 3, func(_ scene, i *episode) { i.unserved = true }, "none"},
@@ -66,10 +80,19 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			outages(1)(s, i)
 			s.site.rates.run = model.PageRun{Since: at(2), AfterLimit: true}
 		}, "none"},
-		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *episode) { i.accepted.Count = 2 }, "none"},
+		{
+			"no firewall is that strict", site.NoConnection, 3,
+			func(_ scene, i *episode) { i.accepted.Count = 2 }, "none",
+		},
 		{"a firewall that limits connections", site.NoConnection, 3, unchanged, "exit"},
-		{"three that a Site's rule calls a limit", site.Sign{Outcome: site.Limited, Name: "slow-down", Temporary: true}, 3, unchanged, "exit"},
-		{"one 503 with its cache's Retry-After", site.Sign{Outcome: site.Failed, Name: "503", HasRetryAfter: true}, 1, unchanged, "none"},
+		{
+			"three that a Site's rule calls a limit",
+			site.Sign{Outcome: site.Limited, Name: "slow-down", Temporary: true}, 3, unchanged, "exit",
+		},
+		{
+			"one 503 with its cache's Retry-After",
+			site.Sign{Outcome: site.Failed, Name: "503", HasRetryAfter: true}, 1, unchanged, "none",
+		},
 
 		{"a limit after a restart", unavailable, 3, outageAt(-50, -40), "exit"},
 		{"a limit whose URL is repeated only after a restart", unavailable, 3, outageAt(10, 20), "exit"},
@@ -78,17 +101,30 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			outages(2)(s, i)
 			s.learn(meansOutage, i.sign)
 		}, "none"},
-		{"it limits one exit in between", unavailable, 3, func(s scene, i *episode) { s.learn(meansOutage, i.sign) }, "exit"},
+		{
+			"it limits one exit in between", unavailable, 3,
+			func(s scene, i *episode) { s.learn(meansOutage, i.sign) }, "exit",
+		},
 		{"the only exit is closed out", tooMany, 3, func(s scene, i *episode) {
 			outages(1)(s, i)
 			delete(s.site.exits, "b")
 		}, "exit"},
-		{"one exit is limited after all were", tooMany, 3, func(s scene, _ *episode) { s.site.rates.run = model.PageRun{Since: at(-10), AfterLimit: true} }, "exit"},
+		{
+			"one exit is limited after all were", tooMany, 3,
+			func(s scene, _ *episode) { s.site.rates.run = model.PageRun{Since: at(-10), AfterLimit: true} },
+			"exit",
+		},
 
 		{"each exit of a large pool is told to wait once", tooMany, 1, together, "site"},
 		{"each gets one 503", unavailable, 1, together, "none"},
-		{"two stray errors", unavailable, 1, func(s scene, i *episode) { s.site.rates = rates{recent: 1, sign: i.sign} }, "none"},
-		{"one error after many of another kind", unavailable, 1, func(s scene, _ *episode) { s.site.rates = rates{recent: 0x7f, sign: tooMany} }, "none"},
+		{
+			"two stray errors", unavailable, 1,
+			func(s scene, i *episode) { s.site.rates = rates{recent: 1, sign: i.sign} }, "none",
+		},
+		{
+			"one error after many of another kind", unavailable, 1,
+			func(s scene, _ *episode) { s.site.rates = rates{recent: 0x7f, sign: tooMany} }, "none",
+		},
 		{"its URL works only after many pages of other exits", unavailable, 1, func(s scene, i *episode) {
 			s.site.rates = rates{recent: 0x7f, sign: i.sign, served: 100}
 		}, "none"},
@@ -97,13 +133,26 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"the third in a short time", tooMany, 1, knownLimit(0b11, exitIsPaced), "exit"},
 		{"the same while all exits are paced", tooMany, 1, knownLimit(0b11, allArePaced), "exit"},
 		{"the same at an exit without a rate", tooMany, 1, knownLimit(0b11, unchanged), "isolated"},
-		{"a second URL of one incident works", tooMany, 2, knownLimit(0, func(_ scene, i *episode) { i.marked = 1 }), "none"},
-		{"the proxy has failed its probes since", unavailable, 3, func(s scene, _ *episode) { s.exit.excused = at(1) }, "none"},
-		{"a further URL works after the limit was learned", tooMany, 4, func(_ scene, i *episode) { i.used = true }, "none"},
+		{
+			"a second URL of one incident works", tooMany, 2,
+			knownLimit(0, func(_ scene, i *episode) { i.marked = 1 }), "none",
+		},
+		{
+			"the proxy has failed its probes since", unavailable, 3,
+			func(s scene, _ *episode) { s.exit.excused = at(1) }, "none",
+		},
+		{
+			"a further URL works after the limit was learned", tooMany, 4,
+			func(_ scene, i *episode) { i.used = true }, "none",
+		},
 	} {
 		s := newScene(c.sign)
-		i := &episode{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, inARow: c.proven, accepted: model.PageRun{Count: 30, Since: at(-10)}}
+		i := &episode{
+			exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2),
+			proven: c.proven, inARow: c.proven, accepted: model.PageRun{Count: 30, Since: at(-10)},
+		}
 		c.change(s, i)
+
 		got, isComplete := "none", i.showsSomething()
 		switch limit, found := (limitFinder{s.moment}).limitIn(i); {
 		case !isComplete, !found:
@@ -117,6 +166,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 				t.Errorf("%s: %+v is not what the exit has got", c.name, limit)
 			}
 		}
+
 		if got != c.want {
 			t.Errorf("%s: the limit is %s, want %s", c.name, got, c.want)
 		}
@@ -143,10 +193,15 @@ func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *test
 			state.served = true
 			s.site.exits[id] = &exit{exitState: state, seen: s.now}
 		}
-		i := &episode{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit, inARow: rejectionsToLimit}
+
+		i := &episode{
+			exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2),
+			proven: rejectionsToLimit, inARow: rejectionsToLimit,
+		}
 		limit, found := limitFinder{s.moment}.limitIn(i)
 		if coversAll := limit.Exit == ""; !found || coversAll != c.wantCoversAll {
-			t.Errorf("%s: found a limit: %t, for the exit %q; want it for all: %t", name, found, limit.Exit, c.wantCoversAll)
+			t.Errorf("%s: found a limit: %t, for the exit %q; want it for all: %t",
+				name, found, limit.Exit, c.wantCoversAll)
 		}
 	}
 }
@@ -156,6 +211,7 @@ func TestPagesThatALimitSavesUpDuringALongPauseDoNotMakeItAnOutage(t *testing.T)
 		closedSeconds float64
 		pages         int
 	}
+
 	const openSeconds = 4
 	for name, c := range map[string]struct {
 		first, second cycle
@@ -175,6 +231,7 @@ func TestPagesThatALimitSavesUpDuringALongPauseDoNotMakeItAnOutage(t *testing.T)
 			}
 			seconds += openSeconds
 		}
+
 		if got := h.cameAtLowerRate(); got != c.wantOutage {
 			t.Errorf("%s: it counts as an outage: %t, want %t", name, got, c.wantOutage)
 		}

@@ -32,15 +32,18 @@ func TestAWorkingFileExcusesARefusedFileOfTheSameKind(t *testing.T) {
 			wantEqual(s, "no search", got.NoSearch, c.noSearch)
 		})
 	}
+
 	tell(t, "the front page excuses no file", func(s *story) {
 		s.get(exitA, "", asPost)
 		wantEqual(s, "no search", s.request("/b.png").meet(status403, exitA).NoSearch, false)
 	})
+
 	tell(t, "a refusal with an end is no missing file", func(s *story) {
 		s.reply(okFile)
 		s.get(exitA, "/a.png")
 		s.wantVerdict(s.request("/b.png").meet(retryAfter(status403, time.Second), exitA), blocks.Unknown)
 	})
+
 	tell(t, "twenty files in a row, whatever errors come in between", func(s *story) {
 		s.reply(okFile)
 		s.get(exitA, "/a.png")
@@ -67,14 +70,23 @@ func TestAFindingNamesTheURLsThatMaySimplyBeForbidden(t *testing.T) {
 	}{
 		{name: "a run of refused POSTs", response: status403, want: "/admin/"},
 		{name: "a block page", response: blockPage},
-		{name: "refusals with an end", response: retryAfter(status403, time.Second), before: func(s *story) { refuseOnce(s, "/old/1") }},
+		{
+			name: "refusals with an end", response: retryAfter(status403, time.Second),
+			before: func(s *story) { refuseOnce(s, "/old/1") },
+		},
 		{name: "a retry has helped before", response: status403, before: func(s *story) {
 			page := s.request("")
 			page.meet(status403, exitB)
 			page.try(exitA)
 		}},
-		{name: "another principal reads the finding", response: status403, after: func(s *story) { s.get(exitB, "", byPrincipal("other")) }},
-		{name: "the finding is about another sign now", response: status403, after: func(s *story) { s.meet(blockPage, exitB, controlPath("/health")) }},
+		{
+			name: "another principal reads the finding", response: status403,
+			after: func(s *story) { s.get(exitB, "", byPrincipal("other")) },
+		},
+		{
+			name: "the finding is about another sign now", response: status403,
+			after: func(s *story) { s.meet(blockPage, exitB, controlPath("/health")) },
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.crawl(4, 0, exitA)
@@ -85,10 +97,12 @@ func TestAFindingNamesTheURLsThatMaySimplyBeForbidden(t *testing.T) {
 			if c.after != nil {
 				c.after(s)
 			}
+
 			wantEqual(s, "the path", s.finding(gatewayapi.Forbids).ForbiddenPath, c.want)
 			wantEqual(s, "the path of another finding", s.finding(gatewayapi.NoControl).ForbiddenPath, "")
 		}, asPost)
 	}
+
 	tell(t, "a run through an exit that has never worked is no such finding", func(s *story) {
 		s.crawl(4, 0, exitB)
 		refuseRun(s, status403, 10)

@@ -141,7 +141,8 @@ func (o *observation) count(r *RejectedTry, x *exit, g *group, before exitState)
 	}
 }
 
-// addToEpisode adds r to the episode of x, and begins one if there is none.
+// addToEpisode adds r to the evidence about the current run of rejections of x, and creates that
+// record if there is none.
 func (o *observation) addToEpisode(r *RejectedTry, x *exit, before exitState) {
 	if x.episode == nil {
 		x.episode = &episode{

@@ -30,7 +30,10 @@ func TestAKnownLimitOfALoginNeedsNoControlThroughAnExitThatWorks(t *testing.T) {
 		{"another login", exitA, 2, nil, blocks.Occasional},
 		{"an exit that has never worked", exitB, 1, nil, blocks.Occasional},
 		{"an exit that has just failed", exitA, 1, func(s *story) { s.meet(status502, exitA) }, blocks.Occasional},
-		{"the site limits exits too", exitA, 1, func(s *story) { s.knows(status429, factLimit) }, blocks.PausedOnSuspicion},
+		{
+			"the site limits exits too", exitA, 1,
+			func(s *story) { s.knows(status429, factLimit) }, blocks.PausedOnSuspicion,
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			limitLogin(s, status429)
@@ -111,6 +114,7 @@ func TestRequestsPassASlowControlOnlyAtASiteWithForbiddenPages(t *testing.T) {
 			for range c.rejected {
 				s.sendControl(s.nextControl())
 			}
+
 			s.advanceTo(s.now.Add(time.Second))
 			s.wantAccess(exitA, c.want)
 		})
@@ -128,7 +132,9 @@ func TestAFindingOfARecoveryDatesFromTheLastOutage(t *testing.T) {
 }
 
 func TestA429ForNewExitsIsReportedAsALimitOnlyForAVendorsIDs(t *testing.T) {
-	for e, want := range map[blocks.Exit]gatewayapi.Conclusion{vendorIDs(1)[0]: gatewayapi.Limits, exitA: gatewayapi.Failing} {
+	for e, want := range map[blocks.Exit]gatewayapi.Conclusion{
+		vendorIDs(1)[0]: gatewayapi.Limits, exitA: gatewayapi.Failing,
+	} {
 		tell(t, e.Group, func(s *story) {
 			s.reply(status429)
 			s.crawl(4, time.Second, e)

@@ -55,7 +55,7 @@ func (r *RejectedTry) doubts() (all, longEnds int) {
 	return all, longEnds
 }
 
-// doubtful reports whether r has got no control request, and its URL may still be the cause.
+// doubtful reports whether r was judged without a control request, and its URL may still be the cause.
 func (r *RejectedTry) doubtful() bool {
 	if !r.isProvisional() {
 		return false

@@ -28,6 +28,7 @@ func TestARejectionIsExplainedOnlyIfItsExitWasShownToBeTheCause(t *testing.T) {
 			wantEqual(s, "explained", s.meet(c.response, exitA).IsExplained(), c.explained)
 		}, c.options...)
 	}
+
 	tell(t, "a request that was under way when its exit was banned", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(captcha)

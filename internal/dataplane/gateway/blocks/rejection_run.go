@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// rejectionRun is about the rejections of an exit since its last normal response.
+// rejectionRun records the rejections of an exit since its last normal response.
 type rejectionRun struct {
 	// since is when the first try was sent that got this kind of sign.
 	since time.Time
@@ -28,9 +28,9 @@ type rejectionRun struct {
 	// exit had just been served.
 	singledOut int
 
-	// confirmed says that the exit was shown to be the cause.
+	// confirmed says that the exit was shown to be the cause of these rejections.
 	confirmed bool
-	// lasting says that waiting has not helped.
+	// lasting says that the exit is still rejected after pauses, and for long enough to be banned.
 	lasting bool
 	// unexplained says that a check has not shown the exit to be the cause, for example because the
 	// front page worked but no other page could be a control.
@@ -47,7 +47,8 @@ func (run *rejectionRun) statesEnd() bool {
 	return run.sign.HasRetryAfter && run.endsPassed < falseEnds
 }
 
-// isLastingRefusal reports whether the exit is not worth waiting for.
+// isLastingRefusal reports whether the site still refuses the exit after pauses, and has stated no
+// end that is still believed. Such an exit is not worth waiting for.
 func (run *rejectionRun) isLastingRefusal() bool {
 	return run.lasting && run.sign.Outcome == site.Refused && !run.statesEnd()
 }
@@ -101,7 +102,7 @@ func (run *rejectionRun) isLastingAfter(e exitEvent, f exitFacts, wasQuiet bool)
 	return hasWaited && f.lastingAfter > 0 && e.now.Sub(run.since) >= f.lastingAfter
 }
 
-// restart lets the run count towards a ban only from that time on.
+// restart lets the run of rejections count towards a ban only from that time on.
 func (run *rejectionRun) restart(since time.Time) {
 	run.since = since
 	run.endsPassed = 0

@@ -110,7 +110,8 @@ func (t *Table) ReportToPeers(r *gatewayapi.Report, shared bool, now time.Time) 
 func (state *sharing) newFacts(s *Site, now time.Time) (facts []gatewayapi.SiteFact) {
 	for key, at := range state.learned {
 		isForPrincipal := key.principal == "" || key.principal == s.principal
-		if now.Sub(at) < eventTime && s.facts[key].After(now) && isForPrincipal && len(facts) < gatewayapi.MaxSiteFacts {
+		if now.Sub(at) < eventTime && s.facts[key].After(now) && isForPrincipal &&
+			len(facts) < gatewayapi.MaxSiteFacts {
 			facts = append(facts, gatewayapi.SiteFact{Sign: key.sign, Meaning: sharedFacts[key.fact]})
 		}
 	}
@@ -150,7 +151,7 @@ func (o *observation) takeSharedFacts(e SharedFacts) {
 	}
 	s.table.sharingOf(s).asked = o.now
 	if e.Principal != s.principal {
-		return // The facts may hold only for that principal's credentials.
+		return // The shared facts may hold only for the credentials of the other gateway's principal.
 	}
 
 	for _, told := range e.Facts {

@@ -35,7 +35,10 @@ func (s *story) hear(kind gatewayapi.ExitEventKind, e blocks.Exit, principal str
 
 // othersPause is that of another gateway, which has found e rejected for ten seconds.
 func (s *story) othersPause(e blocks.Exit, sign site.Sign) blocks.SharedPause {
-	return blocks.SharedPause{ID: e.ID, Until: s.now.Add(2 * time.Second), Principal: "team", RejectedFor: 10 * time.Second, Sign: sign}
+	return blocks.SharedPause{
+		ID: e.ID, Until: s.now.Add(2 * time.Second), Principal: "team",
+		RejectedFor: 10 * time.Second, Sign: sign,
+	}
 }
 
 func TestPeers_AreToldOfPagesForFiveMinutesAfterARejection(t *testing.T) {
@@ -46,6 +49,7 @@ func TestPeers_AreToldOfPagesForFiveMinutesAfterARejection(t *testing.T) {
 			t.Errorf("%s, the news are %+v and %+v", when, news.Rejecting, news.ExitEvents)
 		}
 	}
+
 	s.reply(status502, times(1))
 	s.get(exits[0], "")
 	want("after a rejection", 1, 1)
@@ -67,10 +71,12 @@ func TestPeers_AreToldTheNewFactsThatApplyToThem(t *testing.T) {
 			s.request("").untilServed(a)
 		}
 	}
+
 	forbidsURL := func(s *story) {
 		s.reply(status403, under("/admin"))
 		s.request("/admin").failThrough(a, a)
 	}
+
 	lacksText := status403
 	lacksText.Lacks = 1
 	type steps []func(*story)
@@ -78,12 +84,21 @@ func TestPeers_AreToldTheNewFactsThatApplyToThem(t *testing.T) {
 		steps steps
 		want  []string
 	}{
-		"a refusal by chance":                     {steps{worksWithARetry(status403)}, []string{"chance"}},
-		"three seconds later":                     {steps{worksWithARetry(status403), func(s *story) { s.wait(3 * time.Second) }}, nil},
-		"a gateway without peers":                 {steps{func(s *story) { s.table.SetPeers(false) }, worksWithARetry(status403)}, nil},
-		"a text that only this one knows":         {steps{worksWithARetry(lacksText)}, nil},
-		"a forbidden URL":                         {steps{forbidsURL}, []string{"bad_url"}},
-		"the report is now for another principal": {steps{forbidsURL, func(s *story) { s.get(a, "", byPrincipal("other")) }}, nil},
+		"a refusal by chance": {steps{worksWithARetry(status403)}, []string{"chance"}},
+		"three seconds later": {
+			steps{worksWithARetry(status403), func(s *story) { s.wait(3 * time.Second) }},
+			nil,
+		},
+		"a gateway without peers": {
+			steps{func(s *story) { s.table.SetPeers(false) }, worksWithARetry(status403)},
+			nil,
+		},
+		"a text that only this one knows": {steps{worksWithARetry(lacksText)}, nil},
+		"a forbidden URL":                 {steps{forbidsURL}, []string{"bad_url"}},
+		"the report is now for another principal": {
+			steps{forbidsURL, func(s *story) { s.get(a, "", byPrincipal("other")) }},
+			nil,
+		},
 		"the user has ordered to forget it": {steps{forbidsURL, func(s *story) {
 			s.observe(blocks.Unban{Exits: map[string]bool{a.ID: true}})
 		}}, nil},
@@ -124,10 +139,13 @@ func TestPeers_GetNoMoreThanTheOperatorAccepts(t *testing.T) {
 		host := fmt.Sprint("shop-", n)
 		limiting := s.table.Open(blocks.Key{Site: host}, host, "team", s.now)
 		for _, e := range exits {
-			limiting.Judge(blocks.Rejection{Request: request(e, s.now), Sign: toldToWait.Sign, RetryAfter: time.Minute, Guesses: 2}, s.now)
+			limiting.Judge(blocks.Rejection{
+				Request: request(e, s.now), Sign: toldToWait.Sign, RetryAfter: time.Minute, Guesses: 2,
+			}, s.now)
 		}
 	}
-	if sites, pauses := len(s.news().Rejecting), len(s.report().Pauses); sites != gatewayapi.MaxRejectingSites || pauses != gatewayapi.MaxPauses {
+	if sites, pauses := len(s.news().Rejecting), len(s.report().Pauses); sites != gatewayapi.MaxRejectingSites ||
+		pauses != gatewayapi.MaxPauses {
 		t.Errorf("the report has %d sites and %d pauses", sites, pauses)
 	}
 }
@@ -167,6 +185,7 @@ func TestPeers_ABanByAnotherGatewayCountsIfTheExitIsHeldBackHereToo(t *testing.T
 			if c.controlFails {
 				s.reply(proxyFails, toControls, through(banned))
 			}
+
 			s.get(banned, "", c.options...)
 			s.hear(gatewayapi.ExitBanned, banned, "team")
 			s.get(next, "")
@@ -244,6 +263,7 @@ func TestPeers_LeaveAnExitAloneOnlyIfItsURLsCannotBeTheCause(t *testing.T) {
 				s.awaitAccess(a)
 				f.try(a)
 			}
+
 			if got := s.report().Pauses; len(got) != c.want {
 				t.Errorf("the shared pauses are %+v, want %d", got, c.want)
 			}
@@ -261,6 +281,7 @@ func TestPeers_AreNotToldOfAPauseWhileOneOfThemTestsTheExit(t *testing.T) {
 			t.Errorf("%s, the shared pauses are %+v, want %d", when, got, pauses)
 		}
 	}
+
 	s.warmUp(a)
 	toldToWait := retryAfter(status429, 5*time.Second)
 	s.reply(toldToWait)
@@ -268,6 +289,7 @@ func TestPeers_AreNotToldOfAPauseWhileOneOfThemTestsTheExit(t *testing.T) {
 		s.awaitAccess(a)
 		s.get(a, "")
 	}
+
 	want("after two rejections", 1)
 	s.observe(s.othersPause(a, toldToWait.Sign))
 	want("while another gateway tests the exit", 0)
@@ -306,10 +328,16 @@ func TestPeers_AGatewayGoesOnWithTheTestsOfAnotherInTheSameCrawl(t *testing.T) {
 		// want is the standing after that pause.
 		want blocks.Availability
 	}{
-		"the same crawl":                  {func(*story, *blocks.SharedPause) {}, blocks.Availability{Test: true}},
-		"another principal":               {func(_ *story, p *blocks.SharedPause) { p.Principal = "other" }, blocks.Availability{}},
-		"an older gateway states no sign": {func(_ *story, p *blocks.SharedPause) { p.Sign = site.Sign{} }, blocks.Availability{}},
-		"the exit has worked here since":  {func(s *story, _ *blocks.SharedPause) { s.warmUp(a) }, blocks.Availability{}},
+		"the same crawl": {func(*story, *blocks.SharedPause) {}, blocks.Availability{Test: true}},
+		"another principal": {
+			func(_ *story, p *blocks.SharedPause) { p.Principal = "other" }, blocks.Availability{},
+		},
+		"an older gateway states no sign": {
+			func(_ *story, p *blocks.SharedPause) { p.Sign = site.Sign{} }, blocks.Availability{},
+		},
+		"the exit has worked here since": {
+			func(s *story, _ *blocks.SharedPause) { s.warmUp(a) }, blocks.Availability{},
+		},
 		"it is banned here": {func(s *story, _ *blocks.SharedPause) {
 			s.reply(captcha)
 			s.get(a, "")
@@ -383,11 +411,15 @@ func TestPeers_APageEndsAJoinedPauseOnceTheOtherGatewayHasEndedIt(t *testing.T) 
 				s.reply(status429)
 				s.get(a, "")
 			}
+
 			if c.hasEnded {
 				pause.Until = s.now
 				s.observe(pause)
 			}
-			s.observe(blocks.SharedEvent{ID: a.ID, Kind: gatewayapi.ExitServed, At: s.now.Add(-c.age), Group: a.Group, Principal: "team"})
+
+			s.observe(blocks.SharedEvent{
+				ID: a.ID, Kind: gatewayapi.ExitServed, At: s.now.Add(-c.age), Group: a.Group, Principal: "team",
+			})
 			s.wait(3 * time.Second)
 			s.wantStanding("three seconds later", a, blocks.Availability{Test: c.wantTest})
 		})

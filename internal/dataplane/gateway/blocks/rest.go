@@ -14,7 +14,7 @@ import (
 // a request only if no other exit can.
 
 const (
-	// firstRest is the length of the first rest. Each further rest is four times as long.
+	// firstRest is how long a refused exit is first set aside. Each further rest is four times as long.
 	firstRest = time.Minute
 	// longestRest bounds the rests, so that the end of a ban is noticed.
 	longestRest = time.Hour
@@ -26,14 +26,17 @@ const (
 	untilRetried = 2 * time.Second
 )
 
-// rest has the rests of one rejection run.
+// rest records the periods, during one run of rejections, in which an exit is used only if no other
+// is available.
 type rest struct {
-	// count leaves out the short rest before the request has been retried.
+	// count counts the rest periods. It leaves out the short one while the refused request is
+	// retried elsewhere.
 	count int
 	ends  time.Time
 }
 
-// next returns the rest that follows r. It is r itself if r has only just begun.
+// next returns the rest period that follows r, during which the exit is used only if no other is
+// available. It is r itself if r has only just begun.
 func (r *rest) next(now time.Time) rest {
 	if r.ends.Sub(now) > firstRest/2 {
 		return *r
@@ -59,7 +62,8 @@ func (m moment) othersServe(x *exit) bool {
 	return lastIsOther && m.now.Sub(h.last) < justBefore+h.slowest
 }
 
-// beginRest follows the evidence that x is the cause of its refusals.
+// beginRest sets x aside, so that it is used only if no other exit is available. It is called once
+// x has turned out to be the cause of its refusals.
 func (o *observation) beginRest(x *exit) {
 	x.rejectionRun.rest = x.rejectionRun.rest.next(o.now)
 	o.traceRest(x)
@@ -68,7 +72,8 @@ func (o *observation) beginRest(x *exit) {
 	}
 }
 
-// endRest follows a page for an exit that has rested because of that sign, which therefore was no ban.
+// endRest handles a page through an exit that was set aside because of that sign. The sign was
+// therefore no ban.
 func (o *observation) endRest(sign site.Sign) {
 	if o.site.countersBySign.get(sign, o.now).Bans == 0 {
 		o.site.findings.Withdraw(gatewayapi.Bans)

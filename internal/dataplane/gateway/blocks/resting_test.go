@@ -34,7 +34,10 @@ func TestARefusedEntryOfALongListNeedsNoControlUnlessSomethingElseMayBeTheCause(
 				page.meet(status403, e)
 			}
 		}, false},
-		{"a URL that a working entry has refused", used, func(_ *story, page *fetch) { page.meet(status403, entries[1]) }, false},
+		{
+			"a URL that a working entry has refused", used,
+			func(_ *story, page *fetch) { page.meet(status403, entries[1]) }, false,
+		},
 		{"a site with forbidden pages", used, hears(factBadURLs), false},
 		{"an entry that has never worked there", unused, hears(factBadURLs), true},
 		{"a site that refuses by chance", unused, hears(factChance), false},
@@ -55,12 +58,14 @@ func TestARefusedEntryOfALongListNeedsNoControlUnlessSomethingElseMayBeTheCause(
 			wantEqual(s, "moves on without a control", len(s.controls) == 0, c.movesOn)
 		})
 	}
+
 	tell(t, "the one try of a further entry of a blocked list is judged at once", func(s *story) {
 		s.reply(status403, through(entries...))
 		s.warmUp(entries[:3]...)
 		s.warmUp(exitA)
 		s.wantVerdict(s.get(unused, ""), blocks.ExitRefused)
 	}, controlPath("/health"))
+
 	tell(t, "a stated end is checked", func(s *story) {
 		s.warmUp(used, entries[1])
 		wantControlFor(s, retryAfter(status403, time.Second), used, "/page/2?_")
@@ -79,12 +84,14 @@ func TestAnEntryRestsTwiceBeforeItsRefusalGetsAControl(t *testing.T) {
 		if rest == time.Minute { // a last resort must not shorten the rest
 			s.get(entries[0], "")
 		}
+
 		s.wait(rest - time.Second)
 		wantEqual(s, "rests until the end", s.standing(entries[0]).Rests, true)
 		s.wait(time.Second)
 		wantEqual(s, "rests afterwards", s.standing(entries[0]).Rests, false)
 		s.warmUp(entries[1])
 	}
+
 	s.wantControls()
 	s.wantVerdict(s.get(entries[0], ""), blocks.Paused)
 }

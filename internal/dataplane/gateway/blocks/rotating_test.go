@@ -30,14 +30,17 @@ func TestSite_BlocksAVendorAfterTenRefusedExitsInARow(t *testing.T) {
 		drop(s, disposable(n), now)
 	}
 	serve(s, disposable(9), now)
+
 	for n := 10; n < 20; n++ {
 		if standing := s.Availability(disposable(n), now).Access; standing != blocks.Open {
 			t.Fatalf("after %d refusals in a row, a new exit has the standing %d", n-10, standing)
 		}
 		drop(s, disposable(n), now)
 	}
+
 	// A new ID is no new member, which would get a try at once.
-	if got := s.Availability(disposable(20), now); got.Access != blocks.GroupBlocked || !got.Until.Equal(now.Add(time.Minute)) {
+	if got := s.Availability(disposable(20), now); got.Access != blocks.GroupBlocked ||
+		!got.Until.Equal(now.Add(time.Minute)) {
 		t.Errorf("after ten refusals, a new exit has the standing %d for %v", got.Access, got.Until.Sub(now))
 	}
 }
@@ -54,6 +57,7 @@ func TestSite_BansOfExitsThatHaveWorkedNeverBlockAVendorAndLeaveNothing(t *testi
 		}
 		s.Observe(blocks.Disposal{ID: e.ID}, now)
 	}
+
 	if grown := heapInUse() - before; grown > 100<<10 {
 		t.Errorf("10,000 forgotten exits take %d KiB", grown>>10)
 	}
@@ -66,6 +70,7 @@ func TestDisposal_ClearsOnlyThatExit(t *testing.T) {
 	refuse(s, disposable(0), now)
 	refuse(s, disposable(1), now)
 	s.Observe(blocks.Disposal{ID: disposable(0).ID}, now)
+
 	for n, want := range []blocks.Access{blocks.Open, blocks.Excluded} {
 		if got := s.Availability(disposable(n), now).Access; got != want {
 			t.Errorf("exit %d has the standing %d, want %d", n, got, want)

@@ -57,7 +57,8 @@ func (s *Site) inherit(whole *Site, share float64) {
 	}
 }
 
-// handOver copies x to part. If the scope's limit has held x back, x stays held back only in part.
+// handOver copies the record of x to part, which is the record of a newly separated section or
+// owner. If the limit of that scope has held x back, x stays held back only there.
 func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
 	// An exit that has never been served may be unusable for all paths. That does not apply to the
 	// scope of an owner, because only this owner has tried the exit.

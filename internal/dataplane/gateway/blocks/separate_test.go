@@ -11,8 +11,14 @@ import (
 )
 
 var (
-	searchSection = scopes.Scope{Dimension: scopes.ByPath, Key: "shop.test/search", Section: "/search", Host: "shop.test", Principal: "team", Sign: "429"}
-	teamsKey      = scopes.Scope{Dimension: scopes.ByOwner, Key: "shop.test key", IsCredentials: true, Host: "shop.test", Principal: "team", Sign: "429"}
+	searchSection = scopes.Scope{
+		Dimension: scopes.ByPath, Key: "shop.test/search", Section: "/search",
+		Host: "shop.test", Principal: "team", Sign: "429",
+	}
+	teamsKey = scopes.Scope{
+		Dimension: scopes.ByOwner, Key: "shop.test key", IsCredentials: true,
+		Host: "shop.test", Principal: "team", Sign: "429",
+	}
 )
 
 // separate gives a scope that is limited with 429 a record of its own.
@@ -42,6 +48,7 @@ func TestSeparate_FreesTheExitsThatOnlyTheScopesLimitHasPaused(t *testing.T) {
 			}
 			s.reply(c.response)
 			s.get(a, "/search", noGuess)
+
 			part := s.separate(c.scope)
 			s.wantAccess(a, c.want)
 			if got := part.Availability(a, s.now).Access; got != blocks.AwaitsTest {
@@ -72,7 +79,9 @@ func TestSeparate_FreesALoginThatOnlyTheScopesLimitHasStopped(t *testing.T) {
 	}{
 		"the scope's 429": {before: status429, urls: 4, site: "free", inPart: "stopped"},
 		"a 403":           {before: status403, urls: 4, site: "stopped", inPart: "stopped"},
-		"three of its 429s, and then a single other": {before: status429, urls: 3, after: 1, site: "free", inPart: "free"},
+		"three of its 429s, and then a single other": {
+			before: status429, urls: 3, after: 1, site: "free", inPart: "free",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newLoginStory(t)
@@ -93,7 +102,8 @@ func TestSeparate_AProvenLimitIsReportedAndSaysWhoseItIs(t *testing.T) {
 		scope.Proven = true
 		s.separate(scope)
 		f := s.wantFinding(gatewayapi.Limits)
-		if f.Section != scope.Section || f.Login != scope.IsCredentials || !f.Unsure { // it may be an overload of the scope
+		if f.Section != scope.Section || f.Login != scope.IsCredentials || !f.Unsure {
+			// it may be an overload of the scope
 			t.Errorf("the finding for %+v is %+v", scope, f)
 		}
 	}

@@ -74,7 +74,8 @@ func (o *observation) takeSharedPause(e SharedPause) {
 	}
 }
 
-// onlyPausedFor returns Availability.OnlyFor.
+// onlyPausedFor returns the principal for which another gateway has paused x, unless this gateway
+// has paused x too. Otherwise it returns "".
 func (x *exit) onlyPausedFor(now time.Time) string {
 	if x.phase != paused && x.shared.After(now) {
 		return x.sharedFor

@@ -19,15 +19,16 @@ type Site struct {
 
 	// seen is when the site last had a request.
 	seen time.Time
-	// Host is the host of that request.
+	// Host is the host of the site's last request.
 	Host string
-	// principal has sent that request.
+	// principal is the principal of the site's last request.
 	principal string
 
 	// NeedsNoExit says that a new exit would get no page, because the crawl has left the site, or
 	// because the section may be forbidden to everybody. The caller of Observe keeps it current.
 	NeedsNoExit bool
-	// Scope says which requests the record is for. It is zero for a whole site and for a platform.
+	// Scope says which requests the record is for. It is zero for a whole site, and for a hosting
+	// platform whose hosts share one limit.
 	Scope scopes.Scope
 	// Scopes finds the sections and owners that have their own limit. Only a whole site uses it.
 	Scopes scopes.Tracker
@@ -67,7 +68,7 @@ type exit struct {
 
 	// shared is until when another gateway has the exit paused.
 	shared time.Time
-	// sharedFor is the principal whose request has caused that pause.
+	// sharedFor is the principal whose request has caused another gateway to pause the exit.
 	sharedFor string
 	// sharedRefusal says that the other gateway has found a lasting refusal.
 	sharedRefusal bool
@@ -82,7 +83,8 @@ type exit struct {
 	// role says why the exit has a try under way although its group is blocked.
 	role  role
 	meter exitMeter
-	// ends is nil unless learning is off.
+	// ends has the times until which the site has told each principal not to use the exit. It is
+	// nil unless the Site has turned learning off.
 	ends statedEnds
 }
 

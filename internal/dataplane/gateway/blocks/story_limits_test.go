@@ -105,6 +105,7 @@ func (s *story) sendMany(n int, e blocks.Exit) (arrive func()) {
 		tries = append(tries, s.request("").send(e))
 		s.advanceTo(s.now.Add(time.Millisecond))
 	}
+
 	return func() {
 		for _, try := range tries {
 			try()

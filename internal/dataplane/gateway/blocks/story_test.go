@@ -84,7 +84,9 @@ func list(n int) []blocks.Exit { return members("list", n, false) }
 func members(group string, n int, replaceable bool) (all []blocks.Exit) {
 	for i := range n {
 		id := fmt.Sprint(group, "-", i)
-		all = append(all, blocks.Exit{ID: id, Name: id, Group: group, GroupSize: n, Joined: storyStart, Replaceable: replaceable})
+		all = append(all, blocks.Exit{
+			ID: id, Name: id, Group: group, GroupSize: n, Joined: storyStart, Replaceable: replaceable,
+		})
 	}
 	return all
 }
@@ -92,7 +94,9 @@ func members(group string, n int, replaceable bool) (all []blocks.Exit) {
 // vendorIDs returns IDs of a rotating vendor.
 func vendorIDs(n int) (all []blocks.Exit) {
 	for i := range n {
-		all = append(all, blocks.Exit{ID: fmt.Sprint("id-", i), Name: "vendor", Vendor: "vendor", Group: "vendor", Rotating: true})
+		all = append(all, blocks.Exit{
+			ID: fmt.Sprint("id-", i), Name: "vendor", Vendor: "vendor", Group: "vendor", Rotating: true,
+		})
 	}
 	return all
 }
@@ -111,7 +115,9 @@ var (
 	noConnect  = site.Summary{Sign: site.NoConnection}
 	connReset  = site.Summary{Sign: site.Reset}
 	timedOut   = site.Summary{Sign: site.Timeout}
-	proxyFails = site.Summary{Sign: site.Sign{Outcome: site.Unreachable, Name: "the control has not got as far as the site"}}
+	proxyFails = site.Summary{
+		Sign: site.Sign{Outcome: site.Unreachable, Name: "the control has not got as far as the site"},
+	}
 )
 
 // retryAfter returns the response with a stated end.
@@ -226,10 +232,15 @@ func (s *story) request(path string, options ...option) *fetch {
 		s.paths++
 		path = fmt.Sprint("/page/", s.paths)
 	}
+
 	f := &fetch{story: s, maxTries: 3}
 	f.Path = path
 	f.Use = ownership.AsSent
-	f.Origin = blocks.Origin{Site: storyKey, Audience: blocks.Audience{Principal: "team", Address: "shop.test:443", Host: "shop.test"}}
+	f.Origin = blocks.Origin{
+		Site:     storyKey,
+		Audience: blocks.Audience{Principal: "team", Address: "shop.test:443", Host: "shop.test"},
+	}
+
 	for _, o := range slices.Concat(s.defaults, options) {
 		o(f)
 	}
@@ -276,6 +287,7 @@ func (f *fetch) send(e blocks.Exit) (arrive func() *blocks.RejectedTry) {
 	if !slices.ContainsFunc(s.exits, func(known blocks.Exit) bool { return known.ID == e.ID }) {
 		s.exits = append(s.exits, e)
 	}
+
 	isTrial := s.announce(e)
 	response := s.responseTo(visit{exit: e, path: r.Path, login: r.Login, isHead: r.IsHead, at: s.now})
 	return func() *blocks.RejectedTry {
@@ -295,6 +307,7 @@ func (f *fetch) guesses() int {
 	if f.Last {
 		return 1
 	}
+
 	spent := 0
 	for _, c := range f.Earlier {
 		if c.Verdict >= blocks.Forbidden {
@@ -308,11 +321,13 @@ func (f *fetch) record(r blocks.Rejection, response site.Summary) *blocks.Reject
 	s := f.story
 	if response.Outcome == site.Normal {
 		served := blocks.Served{
-			Request: r.Request, Grade: response.Grade, Static: response.Static, Large: response.Large, Has: response.Has, MayBeTied: f.mayBeTied,
+			Request: r.Request, Grade: response.Grade, Static: response.Static,
+			Large: response.Large, Has: response.Has, MayBeTied: f.mayBeTied,
 		}
 		s.carryOut(s.site.ObserveServed(&served, s.now))
 		return nil
 	}
+
 	r.Sign = response.Sign
 	r.RetryAfter = response.RetryAfter
 	c, effects := s.site.Judge(r, s.now)
@@ -350,7 +365,9 @@ const (
 // shorter than the story of finding out.
 func (s *story) knows(response site.Summary, meanings ...string) {
 	for _, meaning := range meanings {
-		s.observe(blocks.SharedFacts{Principal: "team", Facts: []gatewayapi.SiteFact{{Sign: response.Sign, Meaning: meaning}}})
+		s.observe(blocks.SharedFacts{
+			Principal: "team", Facts: []gatewayapi.SiteFact{{Sign: response.Sign, Meaning: meaning}},
+		})
 	}
 }
 
@@ -426,7 +443,9 @@ func (s *story) advanceTo(then time.Time) {
 }
 
 func (s *story) nextControl() (next *blocks.Check, step blocks.Step) {
-	s.checks = slices.DeleteFunc(s.checks, func(q *blocks.Check) bool { return s.site.NextStep(q, s.now).Kind == blocks.Stop })
+	s.checks = slices.DeleteFunc(s.checks, func(q *blocks.Check) bool {
+		return s.site.NextStep(q, s.now).Kind == blocks.Stop
+	})
 	for _, q := range s.checks {
 		if candidate := s.site.NextStep(q, s.now); next == nil || candidate.At.Before(step.At) {
 			next, step = q, candidate
@@ -437,7 +456,9 @@ func (s *story) nextControl() (next *blocks.Check, step blocks.Step) {
 
 func (s *story) sendControl(q *blocks.Check, step blocks.Step) {
 	e := q.Exit
-	other := slices.IndexFunc(s.exits, func(o blocks.Exit) bool { return o.ID != e.ID && s.standing(o) == blocks.Availability{} })
+	other := slices.IndexFunc(s.exits, func(o blocks.Exit) bool {
+		return o.ID != e.ID && s.standing(o) == blocks.Availability{}
+	})
 	switch {
 	case step.IfWanted && s.isIdle:
 		s.observe(blocks.TestSkipped{Check: q, Later: true})
@@ -448,6 +469,7 @@ func (s *story) sendControl(q *blocks.Check, step blocks.Step) {
 	case step.Kind == blocks.Test:
 		s.observe(blocks.Sending{Exit: e})
 	}
+
 	v := visit{Step: step, exit: e, path: step.Path, at: s.now}
 	s.controls = append(s.controls, v)
 	result := blocks.ControlResult{Check: q, Exit: e, Summary: s.responseTo(v), Sent: s.now}
@@ -519,7 +541,8 @@ func (s *story) wantVerdict(c *blocks.RejectedTry, want blocks.Verdict) {
 func (s *story) wantAccess(e blocks.Exit, want blocks.Access) {
 	s.t.Helper()
 	if got := s.standing(e).Access; got != want {
-		s.t.Errorf("after %v, %s has the access %s, want %s", s.now.Sub(storyStart), e.ID, accessNames[got], accessNames[want])
+		s.t.Errorf("after %v, %s has the access %s, want %s",
+			s.now.Sub(storyStart), e.ID, accessNames[got], accessNames[want])
 	}
 }
 
@@ -538,6 +561,7 @@ func (s *story) wantControls(want ...string) {
 			got = append(got, v.path+"?_")
 		}
 	}
+
 	if !slices.Equal(got, want) {
 		s.t.Errorf("the control requests are %q, want %q", got, want)
 	}

@@ -23,8 +23,10 @@ func TestSweep_ForgetsTheExitsThatAreGoneOrLongUnused(t *testing.T) {
 		s.wait(c.after)
 		s.warmUp(busy)
 		s.table.Sweep(s.now, func(e blocks.Exit) bool { return e.ID == gone.ID })
-		if knowsIdle, knowsGone := s.site.HasServed(idle.ID), s.site.HasServed(gone.ID); knowsIdle != c.wantIdle || knowsGone != c.wantGone {
-			t.Errorf("after %v, the idle exit is known: %t, and the one that is gone: %t", s.now.Sub(storyStart), knowsIdle, knowsGone)
+		if knowsIdle, knowsGone := s.site.HasServed(idle.ID), s.site.HasServed(gone.ID); knowsIdle != c.wantIdle ||
+			knowsGone != c.wantGone {
+			t.Errorf("after %v, the idle exit is known: %t, and the one that is gone: %t",
+				s.now.Sub(storyStart), knowsIdle, knowsGone)
 		}
 	}
 }
@@ -36,7 +38,8 @@ func TestSweep_ForgetsALongUnusedGroupUnlessItIsBlocked(t *testing.T) {
 	s.wait(3 * time.Hour)
 	s.warmUp(pool(1)...)
 	s.table.Sweep(s.now, func(blocks.Exit) bool { return false })
-	if used, unused, blocked := s.site.Group("pool"), s.site.Group("list"), s.site.Group("vendor"); !used.HasWorked || unused.HasWorked || !blocked.Blocked {
+	if used, unused, blocked := s.site.Group("pool"), s.site.Group("list"), s.site.Group("vendor"); !used.HasWorked ||
+		unused.HasWorked || !blocked.Blocked {
 		t.Errorf("the pool is %+v, the list %+v, and the vendor %+v", used, unused, blocked)
 	}
 }
@@ -56,6 +59,7 @@ func TestTable_ABroadCrawlKeepsAHostWithOnePageThatHasRejectedAnExitOrAGroup(t *
 		for n := range 1100 {
 			visitOnce(s.table, fmt.Sprint(n), "team", s.now)
 		}
+
 		if s.table.Get(storyKey) == nil {
 			t.Errorf("the host that has rejected %s is forgotten", name)
 		}

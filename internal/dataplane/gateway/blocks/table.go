@@ -45,7 +45,7 @@ type Table struct {
 	// swept is the time of the last Sweep.
 	swept     time.Time
 	evictions Evictions
-	// mayRefetch is as in NewTable.
+	// mayRefetch reports whether a page that has worked is still fit to be a control. It must not block.
 	mayRefetch func(principal, address, path string) bool
 }
 

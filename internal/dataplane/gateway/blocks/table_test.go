@@ -21,7 +21,10 @@ func heapInUse() int64 {
 
 func request(e blocks.Exit, now time.Time) blocks.Request {
 	audience := blocks.Audience{Principal: "team", Group: e.Group, Address: "shop.test:443", Host: "shop.test"}
-	return blocks.Request{Exit: e, Origin: blocks.Origin{Audience: audience, ControlPath: "/control"}, Sent: now, Path: "/page", Use: ownership.AsSent}
+	return blocks.Request{
+		Exit: e, Origin: blocks.Origin{Audience: audience, ControlPath: "/control"},
+		Sent: now, Path: "/page", Use: ownership.AsSent,
+	}
 }
 
 func serve(s *blocks.Site, e blocks.Exit, now time.Time) {
@@ -38,7 +41,9 @@ func reject(s *blocks.Site, e blocks.Exit, sign site.Sign, now time.Time) []bloc
 	for _, effect := range effects {
 		send, ok := effect.(blocks.SendControls)
 		for ok && s.NextStep(send.Check, now).Kind == blocks.Urgent {
-			effects = append(effects, s.Observe(blocks.ControlResult{Check: send.Check, Exit: e, Summary: site.Summary{Sign: sign}, Sent: now}, now)...)
+			effects = append(effects, s.Observe(blocks.ControlResult{
+				Check: send.Check, Exit: e, Summary: site.Summary{Sign: sign}, Sent: now,
+			}, now)...)
 		}
 	}
 	return effects
@@ -66,9 +71,11 @@ func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
 		visitOnce(table, host, "broad", now)
 		visitOnce(table, host, "broad", now)
 	}
+
 	if grown := heapInUse() - before; grown > 48<<20 {
 		t.Errorf("a full table takes %d MiB", grown>>20)
 	}
+
 	for host, want := range map[string]bool{"shop.test": true, "host-0.test": false, "host-7999.test": true} {
 		if kept := table.Get(blocks.Key{Site: host}) != nil; kept != want {
 			t.Errorf("%s: kept is %t", host, kept)
@@ -78,7 +85,8 @@ func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
 
 func TestTable_ForgetsABlockedGroupOnlyAfterItsLongestInterval(t *testing.T) {
 	table, now := blocks.NewTable(anyPage), time.Now()
-	refuse(table.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now), blocks.Exit{ID: "a", Group: "own", GroupSize: 1}, now)
+	refuse(table.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now),
+		blocks.Exit{ID: "a", Group: "own", GroupSize: 1}, now)
 	for _, c := range []struct {
 		after   time.Duration
 		blocked int
@@ -97,12 +105,14 @@ func TestSite_BlocksALargeGroupAfterThreeExitsOrTenIfItHasWorked(t *testing.T) {
 		if worked {
 			serve(s, blocks.Exit{ID: "first", Group: "own"}, now)
 		}
+
 		refused := 0
 		for ; !s.Group("own").Blocked && refused < 100; refused++ {
 			if has[blocks.Ban](refuse(s, blocks.Exit{ID: fmt.Sprint(refused), Group: "own", GroupSize: 100}, now)) {
 				t.Errorf("exit %d was banned although it has never worked", refused)
 			}
 		}
+
 		if refused != want {
 			t.Errorf("worked before: %t: blocked after %d exits, want %d", worked, refused, want)
 		}
@@ -115,13 +125,16 @@ func TestSite_HoldsANewExitUntilThoseThatWereRejectedTogetherAreTested(t *testin
 	s := newSite(now)
 	old, fresh := blocks.Exit{ID: "old", Group: "own", GroupSize: 2}, blocks.Exit{ID: "new", Group: "own", GroupSize: 2}
 	serve(s, old, now)
+
 	for range 10 {
 		now = now.Add(20 * time.Second)
 		reject(s, old, site.Sign{Outcome: site.Limited, Name: "429"}, now)
 	}
+
 	now = now.Add(time.Second)
 	serve(s, fresh, now)
-	if soon, later := s.Availability(fresh, now).Access, s.Availability(fresh, now.Add(2*time.Second)).Access; soon != blocks.AwaitsTest || later != blocks.Open {
+	if soon, later := s.Availability(fresh, now).Access, s.Availability(fresh,
+		now.Add(2*time.Second)).Access; soon != blocks.AwaitsTest || later != blocks.Open {
 		t.Errorf("the new exit has the standing %d, and %d two seconds later", soon, later)
 	}
 }
@@ -140,6 +153,7 @@ func TestTable_ForgetsOnlyTheHostsThatABroadCrawlHasVisitedOnce(t *testing.T) {
 	for n := range 1100 {
 		visit(fmt.Sprint(n), "team")
 	}
+
 	for host, want := range map[string]bool{"once": false, "foreign": true, "twice": true, "refusing": true} {
 		if kept := table.Get(blocks.Key{Site: host}) != nil; kept != want {
 			t.Errorf("%s: kept is %t", host, kept)

@@ -88,7 +88,7 @@ func (t Tracer) Verdict(d Diagnosis, about Subject) {
 	t(Traced{Subject: about, Sentence: sentence})
 }
 
-// The words of a trace.
+// The texts with which a trace names phases, events and facts.
 var (
 	phaseNames = [...]string{
 		untried:     "untried",
@@ -148,7 +148,8 @@ func (m moment) timeUntil(end time.Time) string {
 func (m moment) traceExit(x *exit, e exitEvent) {
 	if m.isTraced() {
 		m.trace("%s is %s%s, because %s (lasting: %t, trial: %t)",
-			x.Name, phaseNames[x.phase], m.timeUntil(x.until), reasons[e.kind], x.rejectionRun.lasting, x.rejectionRun.trial)
+			x.Name, phaseNames[x.phase], m.timeUntil(x.until), reasons[e.kind],
+			x.rejectionRun.lasting, x.rejectionRun.trial)
 	}
 }
 

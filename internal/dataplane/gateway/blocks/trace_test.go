@@ -14,10 +14,12 @@ func TestTrace_NamesAFactOnlyWhenItIsNew(t *testing.T) {
 			learned++
 		}
 	}
+
 	for range 3 {
 		s.reply(status502, times(1))
 		s.request("").untilServed(a)
 	}
+
 	if learned != 1 {
 		t.Errorf("the trace names the fact %d times", learned)
 	}

@@ -99,7 +99,8 @@ func (o *observation) move(x *exit, e exitEvent) exitEffect {
 	return next.effect
 }
 
-// reopen follows the end of a rejection run. before is the state of x during the run.
+// reopen handles an exit that works again after a run of rejections. before is the state of x
+// during those rejections.
 func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 	if before.phase == untried {
 		return
@@ -154,12 +155,12 @@ func (o *observation) endEpisode(x *exit, i *episode, sign site.Sign, sent time.
 	}
 	o.learnFrom(i)
 
-	if sent.Sub(i.began) >= pace.LongClosure { // The closure would make the next run of pages look slow.
+	if sent.Sub(i.began) >= pace.LongClosure { // The time without pages would lower the rate that is measured next.
 		x.meter.run = model.PageRun{Since: sent, AfterLimit: i.isProven()}
 	}
 }
 
-// keepPaused follows each new pause of x.
+// keepPaused records what follows for the group and the site from each new pause of x.
 func (o *observation) keepPaused(x *exit, f exitFacts) {
 	s, run := o.site, &x.rejectionRun
 	s.paused[x.ID] = x
@@ -204,7 +205,7 @@ func (o *observation) quarantine(x *exit) {
 		o.moveGroup(x.Exit, memberQuarantined)
 	}
 
-	// New addresses no longer help. Under a limit on all exits, each ban without waiting would
+	// New addresses no longer help. Under a limit on all exits together, each immediate ban would
 	// otherwise justify the next.
 	if x.Replaceable && g.phase == blocked && g.hasWorked() {
 		o.site.facts.forget(bansByAddress, x.rejectionRun.sign)
@@ -256,7 +257,8 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	}
 }
 
-// noteBan keeps a ban for the findings. isSound is as in findings.Counts.SoundBans.
+// noteBan records a ban for the reports to the operator. isSound says that the exit had worked, and
+// that its group's connections are reliable.
 func (m moment) noteBan(sign site.Sign, isSound bool) {
 	m.counters(sign).Bans++
 	if isSound {

@@ -38,6 +38,7 @@ func TestAProxyThatFailsItsProbesIsExcusedFromItsRecentErrors(t *testing.T) {
 			}
 		})
 	}
+
 	tell(t, "its ban by a firewall stays", func(s *story) {
 		s.banThrough(connReset, exitA, exitB)
 		failProbes(s, exitA)
@@ -104,6 +105,7 @@ func TestTheErrorsOfABrokenProxyShowNoLimit(t *testing.T) {
 			if c.isBroken {
 				failProbes(s, exitA)
 			}
+
 			page.try(exitB)
 			wantEffects[blocks.LearnRate](s, c.rates)
 		})

@@ -107,7 +107,7 @@ func (r *RejectedTry) earlierView(x *exit) rules.EarlierTries {
 	return v
 }
 
-// checkView describes q, which is about x.
+// checkView describes the check q of the exit x for the tables of package rules.
 func (m moment) checkView(x *exit, q *Check) rules.Check {
 	sign := q.sign(x)
 	v := rules.Check{
@@ -123,6 +123,7 @@ func (m moment) checkView(x *exit, q *Check) rules.Check {
 		HasLogin:     len(q.waiting) > 0 && q.waiting[0].Login != 0,
 		LacksControl: q.lacksControl,
 	}
+
 	if x.episode != nil {
 		v.RefusedURLs = x.episode.urls.Len()
 	}
@@ -179,7 +180,7 @@ func (m moment) endedCheckView(x *exit, q *Check, answer rules.Answer) rules.End
 	v.WasRefusedBefore = s.urls.IsDoubted(q.waiting[0].url())
 	v.NewURLsInARow = min(s.urls.CountUndoubted(x.episode.urls), x.episode.inARow)
 	if _, g := s.records(x.Exit); g.wasRefusedThroughout(x.Exit) {
-		// A long list would otherwise need that many URLs for each of its exits.
+		// A long proxy list would otherwise need a full run of refused URLs for each of its exits.
 		v.NewURLsInARow = max(v.NewURLsInARow, s.urls.CountUndoubted(atSite))
 	}
 	return v

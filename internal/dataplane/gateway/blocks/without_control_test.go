@@ -50,10 +50,12 @@ func TestWithoutAControlARunOfDifferentRequestsHoldsAnExitBack(t *testing.T) {
 			wantEqual(s, "rejections", rejectionsToHold(s, c.response, c.exit, noGuess), c.want)
 		}, c.crawl)
 	}
+
 	tell(t, "a crawl whose first POST has worked", func(s *story) {
 		s.warmUp(exitA)
 		wantEqual(s, "rejections", rejectionsToHold(s, status403, exitA), 3)
 	}, asPost)
+
 	tell(t, "POSTs that have never worked may all be forbidden", func(s *story) {
 		s.wantVerdict(s.meet(status403, exitA), blocks.Forbidden)
 	}, asPost)
@@ -61,15 +63,18 @@ func TestWithoutAControlARunOfDifferentRequestsHoldsAnExitBack(t *testing.T) {
 		s.warmUp(exitA)
 		s.wantVerdict(s.meet(status503, exitA, noGuess), blocks.Occasional)
 	}, asPost)
+
 	tell(t, "a front page that is challenged only once shows chance", func(s *story) {
 		s.crawl(4, 0, exitA)
 		s.reply(captcha, times(2))
 		s.wantVerdict(s.get(exitA, ""), blocks.Occasional)
 	}, asPost)
+
 	tell(t, "POSTs beside pages have a control", func(s *story) {
 		s.warmUp(exitA)
 		s.wantVerdict(s.meet(status403, exitA, asPost), blocks.Forbidden)
 	})
+
 	tell(t, "a site that allows one try and fails for POSTs", func(s *story) {
 		s.warmUp(exitA)
 		wantEqual(s, "rejections", rejectionsToHold(s, status503, exitA), 0)
@@ -95,6 +100,7 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		}
 		s.wantAccess(exitA, blocks.Open)
 	}, asPost)
+
 	tell(t, "a new request is refused beside such a one", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x")
@@ -105,6 +111,7 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		s.wantVerdict(again, blocks.Unknown)
 		wantEqual(s, "the old one is unproven", again.ExitNotCleared, false)
 	}, asPost)
+
 	tell(t, "such a request at a site that refuses by chance", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x")
@@ -112,17 +119,20 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Occasional)
 		s.wantVerdict(s.meet(status403, exitA), blocks.Unknown)
 	}, asPost)
+
 	tell(t, "chance is rare beside the forbidden requests", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x")
 		s.knows(status403, factChance, factBadURLs)
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Forbidden)
 	}, asPost)
+
 	tell(t, "many forbidden requests are no chance", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x", "/y", "/z")
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Forbidden)
 	}, asPost)
+
 	tell(t, "a page that was under way shows nothing about them", func(s *story) {
 		s.crawl(4, 0, exitA)
 		s.latency = 0
@@ -130,6 +140,7 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		s.warmUp(exitA)
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Unknown)
 	}, asPost)
+
 	tell(t, "a refused page in between changes nothing", func(s *story) {
 		s.crawl(4, 0, exitA)
 		s.reply(proxyFails, toControls)
@@ -140,6 +151,7 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		s.crawl(20, 0, exitA)
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Forbidden)
 	}, asPost)
+
 	tell(t, "they do not cause a random link to be fetched again", func(s *story) {
 		s.warmUp(exitA)
 		refuseOnce(s, "/x", "/y")
@@ -147,6 +159,7 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		s.request("/y").meet(status403, exitA)
 		wantControlFor(s, status403, exitA, "/?_")
 	}, asRandomLink)
+
 	tell(t, "only a new request confirms the ban of a paused exit", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x")
@@ -158,6 +171,7 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		s.meet(status403, exitA)
 		wantEffects[blocks.Ban](s, 1)
 	}, asPost)
+
 	tell(t, "they do not make another group unpromising", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x")
@@ -174,12 +188,14 @@ func TestARefusalWithoutAControlIsOccasionalOnlyUnderAKnownLimitOnSuchRequests(t
 		s.knows(status403, factLimit)
 		s.wantVerdict(s.meet(status403, exitA, noGuess), blocks.Occasional)
 	}, asPost)
+
 	tell(t, "a page's control has only failed", func(s *story) {
 		s.warmUp(exitA)
 		s.knows(status403, factLimit)
 		s.reply(proxyFails, toControls)
 		s.wantVerdict(s.meet(status403, exitA, noGuess), blocks.Unknown)
 	})
+
 	tell(t, "the control of a new exit gets an error", func(s *story) {
 		s.warmUp(exitA)
 		s.reply(status502, toControls)
@@ -198,9 +214,15 @@ func TestARandomLinkIsFetchedAgainOnlyToKeepARunOfRefusalsFromPausingItsExit(t *
 	}{
 		{"expired links", "/d/8f3a", okPage, okPage, nil, []string{"/?_", "/d/8f3a?_"}, blocks.Open},
 		{"a ban", "/d/8f3a", okPage, status403, nil, []string{"/?_", "/d/8f3a?_"}, blocks.AwaitsTest},
-		{"the link has become a file, which anybody may get", "/d/8f3a", okPage, okFile, nil, []string{"/?_", "/d/8f3a?_"}, blocks.AwaitsTest},
+		{
+			"the link has become a file, which anybody may get", "/d/8f3a", okPage,
+			okFile, nil, []string{"/?_", "/d/8f3a?_"}, blocks.AwaitsTest,
+		},
 		{"the link was a file", "/d/8f3a", okFile, okFile, nil, []string{"/?_"}, blocks.AwaitsTest},
-		{"the link is huge", "/d/" + strings.Repeat("a", 4000), okPage, okPage, nil, []string{"/?_"}, blocks.AwaitsTest},
+		{
+			"the link is huge", "/d/" + strings.Repeat("a", 4000), okPage, okPage,
+			nil, []string{"/?_"}, blocks.AwaitsTest,
+		},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.get(exitA, "/form", asPost)
@@ -213,6 +235,7 @@ func TestARandomLinkIsFetchedAgainOnlyToKeepARunOfRefusalsFromPausingItsExit(t *
 			s.wantAccess(exitA, c.access)
 		}, asRandomLink)
 	}
+
 	tell(t, "a refused link counts as a control once links have worked twice", func(s *story) {
 		s.warmUp(exitA)
 		for range 3 {
@@ -223,12 +246,14 @@ func TestARandomLinkIsFetchedAgainOnlyToKeepARunOfRefusalsFromPausingItsExit(t *
 		s.get(exitA, "")
 		wantEqual(s, "explained", s.get(exitA, "").IsExplained(), true)
 	}, asRandomLink)
+
 	tell(t, "a refused link confirms three refusals, even at a site with forbidden requests", func(s *story) {
 		s.warmUp(exitA)
 		s.knows(status403, factBadURLs)
 		s.reply(status403, under("/page"))
 		wantEqual(s, "rejections", rejectionsToHold(s, status403, exitA), 3)
 	}, asRandomLink)
+
 	tell(t, "ordinary pages do not use the link", func(s *story) {
 		s.get(exitA, "/d/8f3a", asRandomLink)
 		s.reply(status403)
@@ -269,12 +294,14 @@ func TestTheFrontPageIsNotFetchedWhereItsAnswerIsKnown(t *testing.T) {
 		wantControlFor(s, status403, exitA, "/?_")
 		wantControlFor(s, status403, exitB)
 	})
+
 	tell(t, "an exit that has worked still fetches it", func(s *story) {
 		s.get(exitB, "", asPost)
 		s.reply(status403)
 		s.get(exitA, "")
 		wantControlFor(s, status403, exitB, "/?_")
 	})
+
 	for _, c := range []struct {
 		name     string
 		response site.Summary
@@ -330,10 +357,12 @@ func TestAnUnprovenRefusalIsCheckedAgainOnceItsURLHasWorkedElsewhere(t *testing.
 			if c.hasWorked {
 				s.get(exitA, "", asPost)
 			}
+
 			var last *blocks.RejectedTry
 			for range c.refusals {
 				last = s.meet(status403, exitA)
 			}
+
 			if c.recovers {
 				s.warmUp(exitA)
 			}
@@ -345,6 +374,7 @@ func TestAnUnprovenRefusalIsCheckedAgainOnceItsURLHasWorkedElsewhere(t *testing.
 			s.wantAccess(exitA, c.access)
 		})
 	}
+
 	tell(t, "an exit that was paused meanwhile gets no further control", func(s *story) {
 		s.get(exitA, "", asPost)
 		refused := s.meet(status403, exitA)

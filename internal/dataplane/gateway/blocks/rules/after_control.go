@@ -9,7 +9,8 @@ import (
 // control is refused too, but only when that cannot come from a cache.
 const urlsBehindCache = 3
 
-// EndedCheck is the view of AfterControl.
+// EndedCheck is the input of the table AfterControl. It describes a check whose last control
+// request has ended or was skipped.
 type EndedCheck struct {
 	Check
 	Answer Answer
@@ -17,7 +18,8 @@ type EndedCheck struct {
 	ControlHasQuery bool
 	// ControlErred says that a control which usually works has got an error of the site.
 	ControlErred bool
-	// RefusedURLsAtSite is RefusedURLs for all exits together.
+	// RefusedURLsAtSite counts the different requests that were refused through any exit since the
+	// site's last page.
 	RefusedURLsAtSite int
 	// WasRefusedBefore says that the first waiting request was refused through an exit that has
 	// worked since, so that it may be forbidden.
@@ -35,7 +37,7 @@ const (
 	// Unclear leaves the exit in use, unless it was told to slow down or had been confirmed before.
 	// It is paused then.
 	Unclear Cause = iota
-	// NotAsked leaves the exit as it is.
+	// NotAsked means that the check has ended without judging the exit, whose state stays as it is.
 	NotAsked
 	// NotTheExit clears the exit.
 	NotTheExit
@@ -58,7 +60,8 @@ type Conclusion struct {
 	MayBeForbiddenURLs bool
 }
 
-// AfterControl ends a check.
+// AfterControl decides at the end of a check whether the exit is the cause, and which verdict the
+// waiting requests get.
 var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 	{
 		// The exit was unbanned or the site forgotten, so the control shows nothing any more.
@@ -94,7 +97,8 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Cause: NotTheExit, Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true}},
 	},
 	{
-		// No other exit would find the file either.
+		// A similar static file works, so the refused file is probably missing, and no other exit
+		// would find it either.
 		Name: "file-is-missing",
 		When: func(v EndedCheck) bool { return v.Answer == FileWorks && v.Exit.WasServed },
 		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true, ExitNotCleared: true, NoSearch: true}},
@@ -112,7 +116,8 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Unknown, ExitNotCleared: true}},
 	},
 	{
-		// Other requests can settle it while this one pauses.
+		// Too few URLs were refused to show that a cache hides a ban. Other requests can settle
+		// that while this one pauses.
 		Name: "too-early-to-blame-cache",
 		When: func(v EndedCheck) bool {
 			areFew := max(v.RefusedURLs, v.RefusedURLsAtSite) < urlsBehindCache
@@ -137,13 +142,13 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 
 	// From here on, no control has shown anything, so only the clients' requests can.
 	{
-		// No request needs a verdict.
+		// The check has only tested the exit, so no request needs a verdict.
 		Name: "test-shows-nothing",
 		When: func(v EndedCheck) bool { return !v.HasWaiting },
 		Then: Conclusion{},
 	},
 	{
-		// Limits and errors often pass.
+		// No control has explained the rejection, but it is a limit or an error, and those often pass.
 		Name: "unexplained-error",
 		When: func(v EndedCheck) bool { return !v.wasRefused() && !v.LacksControl },
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
@@ -162,19 +167,20 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Unknown, ExitNotCleared: true}},
 	},
 	{
-		// So many URLs in a row are rarely all forbidden. The exit has worked, though, so they may be.
+		// So many URLs in a row are rarely all forbidden, so the exit is blamed. It has worked
+		// before, though, so the operator is told that the URLs may be forbidden.
 		Name: "many-urls-in-a-row",
 		When: func(v EndedCheck) bool { return v.areTooManyInARow() && v.Exit.WasServed },
 		Then: Conclusion{Cause: ExitByRequests, MayBeForbiddenURLs: true},
 	},
 	{
-		// So many URLs in a row are rejected through an exit that has never worked.
+		// Too many different URLs in a row were rejected through an exit that has never worked.
 		Name: "many-urls-and-no-page",
 		When: EndedCheck.areTooManyInARow,
 		Then: Conclusion{Cause: ExitByRequests},
 	},
 	{
-		// A blocked group needs no more evidence.
+		// The try was a trial of a blocked group, so its refusal is enough to blame the exit.
 		Name: "trial-is-refused",
 		When: func(v EndedCheck) bool { return v.Exit.IsOnTrial },
 		Then: Conclusion{Cause: ExitByRequests},
@@ -209,7 +215,8 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Unknown}},
 	},
 	{
-		// Only a request that was refused before is refused again.
+		// No control has shown anything, and the only requests that the exit is refused were
+		// refused before, so their URLs are probably forbidden.
 		Name: "only-old-urls-are-refused",
 		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true}},
 	},

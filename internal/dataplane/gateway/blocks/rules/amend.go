@@ -2,14 +2,16 @@ package rules
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 
-// Waiter is the view of PerRequest. It is taken after the exit has followed the Conclusion.
+// Waiter is the input of the table PerRequest. It describes a request that has waited for a check,
+// after the Conclusion has been applied to the exit.
 type Waiter struct {
 	Conclusion
 	// Sign is how the site has rejected this request.
 	Sign site.Sign
 	// Known is what has been learned about Sign.
 	Known Facts
-	// Checked is the sign that the check has cleared the exit of, or has confirmed.
+	// Checked is the sign that the check was about if it has cleared the exit, or the sign with
+	// which it has confirmed the exit as the cause.
 	Checked site.Sign
 	// KnownOfChecked is what has been learned about Checked.
 	KnownOfChecked Facts
@@ -43,7 +45,8 @@ var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 		Then: Ruling{Verdict: ExitRefused},
 	},
 	{
-		// No control could tell, but the exit was told to slow down, or had been confirmed before.
+		// No control request could show the cause, but the exit was paused because it was told to
+		// slow down, or had been confirmed as the cause before.
 		Name: "exit-is-paused-anyway",
 		When: func(v Waiter) bool { return v.BeganPause },
 		Then: Ruling{Verdict: Paused},
@@ -56,7 +59,8 @@ var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 	},
 })
 
-// Blamed is the view of Amend. It is taken after the rejection has counted against its login.
+// Blamed is the input of the table Amend. It describes a rejection for which the request is blamed,
+// after the rejection has counted against its login.
 type Blamed struct {
 	Rejection
 	Ruling Ruling
@@ -64,10 +68,11 @@ type Blamed struct {
 	StopsLogin bool
 }
 
-// Amendment is the result of Amend.
+// Amendment is the result of the table Amend: the verdict that replaces that of an earlier table.
 type Amendment struct {
 	Verdict Verdict
-	// OnLogin says that the login is the cause, so that nothing else of the ruling still holds.
+	// OnLogin says that the request's login is the cause, so that the other fields of the earlier
+	// ruling no longer hold.
 	OnLogin bool
 }
 

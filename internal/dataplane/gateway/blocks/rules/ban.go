@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// TestsToRuleOutLuck is how often an exit must be singled out where the site also turns working
-	// exits away.
+	// TestsToRuleOutLuck is how many tests of an exit must be rejected while other exits are
+	// served, before it is banned at a site that also rejects working exits.
 	TestsToRuleOutLuck = 3
 	// PausesToRuleOutHangs makes a first ban or a trial take four timeouts in a row. Among free
 	// proxies, three happen by chance in some crawls.
 	PausesToRuleOutHangs = 2
 )
 
-// Culprit is the view of an exit that has been shown to be the cause of its rejections.
+// Culprit is the input of the tables Ban and HoldBack. It describes an exit that has been shown to
+// be the cause of its rejections.
 type Culprit struct {
 	// Sign is the sign of the exit's last rejection.
 	Sign site.Sign
@@ -52,8 +53,8 @@ type Culprit struct {
 	GroupServed bool
 	// GroupStopped says that the group's last page was already under way when the rejections began.
 	GroupStopped bool
-	// AwaitsComparison says that the exit is still open whether a new member does better than the
-	// old ones.
+	// AwaitsComparison says that it is not known yet whether a new member of the exit's pool does
+	// better than the old ones.
 	AwaitsComparison bool
 	// PoolMayTry says that the exit's pool may replace one member as a trial now.
 	PoolMayTry bool
@@ -73,20 +74,20 @@ type Culprit struct {
 	StatesTrueEnds bool
 }
 
-// Sanction is the result of Ban and HoldBack.
+// Sanction is what the tables Ban and HoldBack do with an exit that has caused its rejections.
 type Sanction uint8
 
-// The sanctions.
+// What can be done with an exit that has caused its rejections.
 const (
 	// NoBan leaves the exit to HoldBack.
 	NoBan Sanction = iota
 	// BanExit puts the exit into cooldown. A pool replaces it, and a vendor's ID is dropped.
 	BanExit
-	// BanAsTrial does so to find out whether another address helps.
+	// BanAsTrial bans the exit to find out whether a new address helps.
 	BanAsTrial
 	// Quarantine leaves the exit alone until another member of its group is served.
 	Quarantine
-	// PauseExit has the exit tested after growing times.
+	// PauseExit pauses the exit, and has it tested at growing intervals.
 	PauseExit
 )
 
@@ -94,7 +95,8 @@ const (
 // is confirmed as the cause, and again when a page shows that another address does better.
 var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 	{
-		// HoldBack drops such an ID, which costs nothing to replace.
+		// The exit is a rotating vendor's ID, which costs nothing to replace. HoldBack decides
+		// whether to drop it.
 		Name: "rotating-id",
 		When: func(v Culprit) bool { return v.Rotating },
 		Then: NoBan,
@@ -178,16 +180,19 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 	},
 })
 
-// HoldBack decides about an exit that has just been confirmed as the cause, and that Ban has spared.
+// HoldBack decides whether an exit is paused, quarantined or dropped. It is asked when the exit has
+// just been confirmed as the cause of its rejections, and the table Ban has not banned it.
 var HoldBack = newTable("HoldBack", []Rule[Culprit, Sanction]{
 	{
-		// A new ID costs less than a pause.
+		// The exit is a vendor's ID that has worked before. Dropping it for a new ID costs less
+		// than a pause.
 		Name: "used-id-is-dropped",
 		When: func(v Culprit) bool { return v.Rotating && v.isHopeless() && v.HasWorked },
 		Then: BanExit,
 	},
 	{
-		// The ID is dropped too, and counts towards blocking its vendor.
+		// The exit is a vendor's ID that has never worked. It is dropped, and counts towards
+		// blocking its vendor.
 		Name: "new-id-is-dropped",
 		When: func(v Culprit) bool { return v.Rotating && v.isHopeless() },
 		Then: Quarantine,
@@ -199,13 +204,14 @@ var HoldBack = newTable("HoldBack", []Rule[Culprit, Sanction]{
 		Then: Quarantine,
 	},
 	{
-		// The same holds for a firewall.
+		// A firewall may shut out the group's whole network, so that neither a pause nor a new
+		// address would help.
 		Name: "group-has-never-worked",
 		When: func(v Culprit) bool { return v.traits().MostlyBans && !v.StatesEnd && !v.GroupHasWorked },
 		Then: Quarantine,
 	},
 	{
-		// The group stays blocked.
+		// The trial of a blocked group has failed, so the group stays blocked.
 		Name: "trial-has-failed",
 		When: func(v Culprit) bool { return v.IsOnTrial && v.traits().MostlyBans },
 		Then: Quarantine,

@@ -8,16 +8,18 @@ import (
 // Answer is what a control request shows about a rejection.
 type Answer uint8
 
-// The answers.
+// What a control request can show about a rejection, or which control must follow it.
 const (
-	// ExitWorks blames the URL, the credentials or chance.
+	// ExitWorks means that the exit works, so that the URL, the credentials or chance has caused
+	// the rejection.
 	ExitWorks Answer = iota
 	// ExitRejected blames the exit.
 	ExitRejected
 	// NoAnswer means that the control shows nothing, so that only other requests can.
 	NoAnswer
-	// FileWorks excuses a refused file of the same kind. It does not clear the exit, because a cache
-	// may have served it.
+	// FileWorks means that a static file of the same kind as the refused one was served, so that
+	// the refused file is probably missing. It does not clear the exit, because a cache may have
+	// served the control.
 	FileWorks
 	// FrontPageWorks does not clear the exit, because sites also ban from single sections.
 	FrontPageWorks
@@ -27,7 +29,8 @@ const (
 	// Either a cache hides a ban, or the site rejects the parameter, as it does for a signed URL.
 	// A limit may also have ended in between.
 	MayBeCached
-	// GuestsAreLimited means that the site limits requests without a login, which controls are.
+	// GuestsAreLimited means that the site rate-limits requests without a login, which includes all
+	// control requests.
 	GuestsAreLimited
 	// AskAsFetched repeats the control without the random parameter.
 	AskAsFetched
@@ -56,27 +59,30 @@ type Check struct {
 	Rejected int
 	// HasWaiting says that requests wait for the check. Otherwise it only tests the exit.
 	HasWaiting bool
-	// HasLogin says that the first of those requests has cookies or credentials.
+	// HasLogin says that the first request that waits for the check has cookies or credentials.
 	HasLogin bool
-	// LacksControl says that the crawl's requests, such as POSTs, cannot be controls, so that only
-	// the front page or a last choice is left.
+	// LacksControl says that the crawl's requests, such as POSTs, cannot be controls. Only the
+	// front page is left, or a page whose link may work only once.
 	LacksControl bool
 	// RefusedURLs counts the different requests that the exit was refused since its last page.
 	RefusedURLs int
 }
 
-// NewCheck is the view of SkipControl.
+// NewCheck is the input of the table SkipControl. It describes a check whose first control request
+// has not been sent yet.
 type NewCheck struct {
 	Check
 	// EarlierTries counts the earlier rejections of the request.
 	EarlierTries int
 	// GuestsAreLimited says that the exit's last control got a 429 whose end has not come.
 	GuestsAreLimited bool
-	// FrontPageWasRefused says that the group was refused that page since it was last served.
+	// FrontPageWasRefused says that the site has refused its front page to the exit's group since
+	// it last served that group.
 	FrontPageWasRefused bool
 }
 
-// SkipControl picks the controls that are not worth sending, and gives AfterControl their answer.
+// SkipControl picks the control requests that are not worth sending. Its result goes to
+// AfterControl in place of the control's answer.
 var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 	{
 		// The control would meet the same quota. Several refused URLs in a row get one again,
@@ -115,7 +121,7 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 	},
 })
 
-// Response is the view of Control.
+// Response is the input of the table Control. It describes the response to a control request.
 type Response struct {
 	Check
 	// Got is the sign of the control's response. It is zero if the response was no rejection.
@@ -131,7 +137,8 @@ type Response struct {
 	IsRandom bool
 	// IsTrusted says that the same control has shown the exit to be the cause before.
 	IsTrusted bool
-	// HasWorkedBefore says that the site has served this front page, or such a last choice.
+	// HasWorkedBefore says that the site has served the front page before, if that is the control. For a
+	// control whose link may work only once, it says that such a link has worked again before.
 	HasWorkedBefore bool
 	// WasJustFetched says that another exit has just fetched the control's URL.
 	WasJustFetched bool
@@ -182,7 +189,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: ExitWorks,
 	},
 	{
-		// A last choice is one of the crawl's own pages, which a ban would cover.
+		// The control was one of the crawl's own pages, which a ban would cover.
 		Name: "last-choice-is-served",
 		When: func(v Response) bool { return v.IsNormal && v.Source == model.LastChoice && !v.IsStatic },
 		Then: ExitWorks,
@@ -214,7 +221,8 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// This is the second control, after "parameter-may-be-rejected".
+		// The control was refused with a random parameter (see "parameter-may-be-rejected"), and is
+		// now served without it.
 		Name: "served-only-without-parameter",
 		When: func(v Response) bool {
 			return v.IsNormal && v.Sign.Outcome == site.Refused && v.Source == model.Fetched && !v.IsRandom
@@ -222,7 +230,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: MayBeCached,
 	},
 	{
-		// A site may serve that page to an exit that it bans from others.
+		// A site may serve its front page to an exit that it bans from other pages.
 		Name: "front-page-is-served",
 		When: func(v Response) bool {
 			return v.isServedAtOnce() && v.Sign.Outcome == site.Refused && v.Source == model.FrontPage
@@ -245,7 +253,8 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// A first refusal is left out, because any URL can have confirmed a timeout or a limit, even
+		// This control has shown the exit to be the cause before. That does not count if it is now
+		// refused for the first time, because any URL can have confirmed a timeout or a limit, even
 		// one that the site refuses to everybody.
 		Name: "trusted-control-is-rejected",
 		When: func(v Response) bool {
@@ -255,7 +264,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: ExitRejected,
 	},
 	{
-		// The link may work only once.
+		// The control's link may work only once, so its rejection says nothing about the exit.
 		Name: "last-choice-may-be-used-up",
 		When: func(v Response) bool { return v.Source == model.LastChoice && !v.HasWorkedBefore },
 		Then: NoAnswer,
@@ -269,7 +278,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// Nobody has seen that page work.
+		// The front page has never been seen to work, so the site may refuse it to everybody.
 		Name: "front-page-is-refused",
 		When: func(v Response) bool {
 			return v.Got.Outcome == site.Refused && v.Source == model.FrontPage && !v.HasWorkedBefore
@@ -303,7 +312,7 @@ func (v Response) isServedAtOnce() bool { return v.IsNormal && v.Rejected == 0 }
 
 // needsTwoControls reports whether one rejected control is too little to blame the exit.
 func (v Response) needsTwoControls() bool {
-	// A second control would add nothing, be slow, or be unwelcome.
+	// A second control request would add nothing, be slow, or be unwelcome.
 	if v.Exit.IsOnTrial || !v.Exit.IsBeingChecked || v.Got == site.Timeout || model.AnnouncesLimit(v.Got) {
 		return false
 	}

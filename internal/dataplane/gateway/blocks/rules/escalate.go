@@ -5,7 +5,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Planned is the view of Escalate. It is taken after the rejection has counted against its exit.
+// Planned is the input of the table Escalate. It describes a rejection and the action that Plan has
+// chosen, after the rejection has counted against its exit.
 type Planned struct {
 	// Action is the result of Plan.
 	Action Action
@@ -56,7 +57,8 @@ var Escalate = newTable("Escalate", []Rule[Planned, Action]{
 	},
 })
 
-// Retried is the view of Recheck.
+// Retried is the input of the table Recheck. It describes an exit that has rejected a request which
+// then succeeded through another exit.
 type Retried struct {
 	// Exit has rejected the request, and has had no normal response since.
 	Exit Exit
@@ -70,7 +72,8 @@ type Retried struct {
 // ExitNotCleared. If no rule matches, the exit that has rejected the request stays in use.
 var Recheck = newTable("Recheck", []Rule[Retried, Action]{
 	{
-		// The URL works, so these rejections show as much as a control could.
+		// The URL works through another exit, so this exit's rejections show as much as a control
+		// request could.
 		Name: "rejections-are-enough",
 		When: func(v Retried) bool {
 			controlAddsNothing := !v.URLMayBeControl || !v.Exit.HasWorked

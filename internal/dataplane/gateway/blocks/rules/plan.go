@@ -12,11 +12,11 @@ import (
 // sent before the end of its pause leave it as it is.
 type Action uint8
 
-// The actions.
+// The actions that the tables Plan, Escalate and Recheck can choose for the exit of a rejected try.
 const (
 	// SendControl asks with a control request whether the exit is the cause.
 	SendControl Action = iota
-	// InsistOnControl sends one even during a pause.
+	// InsistOnControl sends a control request even while the exit is paused.
 	InsistOnControl
 	// KeepInUse takes the rejection for chance.
 	KeepInUse
@@ -24,9 +24,11 @@ const (
 	TryOtherExit
 	// Pause pauses the exit on suspicion.
 	Pause
-	// PauseWithoutControl is like Pause, and keeps Escalate from sending a control.
+	// PauseWithoutControl pauses the exit on suspicion, and keeps Escalate from sending a control
+	// request.
 	PauseWithoutControl
-	// BlameLogin leaves the exit as it is.
+	// BlameLogin takes the rate limit on the request's login for the cause, and leaves the exit as
+	// it is.
 	BlameLogin
 	// BlameExit takes the exit for the cause without a control, so that Ban and HoldBack decide
 	// about it.
@@ -55,7 +57,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: PauseWithoutControl,
 	},
 	{
-		// The other hosts of the platform have shown as much as a control would.
+		// Other hosts of the same hosting platform have rejected the exit too, which shows as much
+		// as a control request would.
 		Name: "platform-rejects-exit",
 		When: func(v Rejection) bool { return v.Request.Corroborated },
 		Then: PauseWithoutControl,
@@ -77,8 +80,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: InsistOnControl,
 	},
 	{
-		// In a long list, the next exit's response shows as much as a control, and this exit can
-		// rest meanwhile.
+		// In a long proxy list, the next exit's response shows as much as a control request.
+		// Meanwhile this exit rests: it is used only if no other is available.
 		Name: "long-list-has-other-exits",
 		When: func(v Rejection) bool { return v.exitCanRest() && v.mayMoveOn() && !v.mayNotBeExit() },
 		Then: TryOtherExit,
@@ -91,13 +94,15 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The request gets no further try unless the exit is the cause.
+		// The request's cookies may belong to another address, so it gets no further try unless a
+		// control request shows that the exit is the cause.
 		Name: "cookies-may-be-old",
 		When: func(v Rejection) bool { return v.Request.OldCookies },
 		Then: SendControl,
 	},
 	{
-		// A control has just confirmed such an end.
+		// A control request has just been told a long Retry-After too, so another control would add
+		// nothing.
 		Name: "long-end-was-confirmed",
 		When: func(v Rejection) bool {
 			return v.saysLimit() && v.RetryAfter >= model.LongEnd && v.Site.EndWasConfirmed && !v.mayBeLogin()
@@ -108,7 +113,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 	// The next five rules take every rejection through a paused exit. If each client holds a URL
 	// that never works, only a control can clear such an exit.
 	{
-		// The cause of the pause may be over.
+		// The test of a paused exit has got another sign, so the original cause of the pause may be
+		// over.
 		Name: "test-gets-new-sign",
 		When: func(v Rejection) bool {
 			isNew := v.Sign.Outcome != v.Exit.LastSign.Outcome || v.Sign.Name != v.Exit.LastSign.Name
@@ -117,7 +123,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The URL must be judged before it pauses further exits.
+		// The same request keeps failing as the test of paused exits. A control request must judge
+		// its URL before it pauses further exits.
 		Name: "test-url-keeps-failing",
 		When: func(v Rejection) bool {
 			failsAgain := v.Earlier.SuspectURL && v.Earlier.Doubts > 1
@@ -126,7 +133,7 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The site has asked to be left alone.
+		// The test of a paused exit has got a Retry-After, so the site has asked to be left alone.
 		Name: "test-is-told-end",
 		When: func(v Rejection) bool { return v.Exit.IsPaused && v.Sign.HasRetryAfter },
 		Then: Pause,
@@ -142,14 +149,15 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The cause of the pause is still there.
+		// The test of a paused exit was rejected, so the cause of the pause is still there.
 		Name: "test-fails",
 		When: func(v Rejection) bool { return v.Exit.IsPaused },
 		Then: Pause,
 	},
 
 	{
-		// The URL must be judged before it is given up.
+		// The request has had all the rejections that may go without a control request. A control
+		// must judge its URL before it is given up.
 		Name: "no-guess-left",
 		When: Rejection.hasNoGuessLeft,
 		Then: SendControl,
@@ -176,7 +184,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The second try gets that control.
+		// This sign has lately meant only bad URLs. The exit stays in use, and the request's second
+		// try gets a control request by the rule "bad-url-fails-again".
 		Name: "sign-of-bad-urls",
 		When: func(v Rejection) bool { return v.retriesAreInVain() && v.oftenPasses() && v.Exit.IsWorking },
 		Then: KeepInUse,
@@ -214,15 +223,16 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: KeepInUse,
 	},
 	{
-		// This leaves a refusal, a second error in a row, and a 429 for a login.
+		// No earlier rule explains the rejection, which is a refusal, a second error in a row, or a
+		// 429 for a request with a login.
 		Name: "cause-is-open",
 		Then: SendControl,
 	},
 })
 
 const (
-	// restsWithoutControl is after how many rests a refusal gets a control again, so that a lasting
-	// one ends in a ban.
+	// restsWithoutControl is how often a refused exit is set aside without a control request. Its
+	// next refusal gets a control, so that a lasting refusal ends in a ban.
 	restsWithoutControl = 2
 	// movesWithoutControl is how many exits a refused request may leave before its URL gets a control.
 	movesWithoutControl = 3
@@ -242,8 +252,9 @@ func (v Rejection) keepsGettingEnds() bool {
 	return v.Sign.HasRetryAfter && (v.Earlier.WasBlamed || v.isFourthTry())
 }
 
-// hasNoGuessLeft reports whether too many rejections of the request have gone without a control.
-// One that has paused an exit for long is enough.
+// hasNoGuessLeft reports whether too many rejections of the request have been judged without a
+// control request. A single one is enough if it has paused an exit for long, and the site now asks
+// for a long wait again.
 func (v Rejection) hasNoGuessLeft() bool {
 	repeatsLongEnd := v.Earlier.LongEnds > 0 && v.RetryAfter >= model.LongEnd
 	return v.Earlier.Doubts >= v.Request.Guesses || repeatsLongEnd

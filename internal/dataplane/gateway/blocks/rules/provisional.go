@@ -2,7 +2,8 @@ package rules
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 
-// Unchecked is the view of Provisional. It is taken after the exit has followed the Plan.
+// Unchecked is the input of the table Provisional. It describes a rejection that gets no control
+// request, after the action of Plan has been applied to the exit.
 type Unchecked struct {
 	Action Action
 	Exit   Exit
@@ -11,7 +12,8 @@ type Unchecked struct {
 	BeganPause bool
 }
 
-// Presumption is the result of Provisional.
+// Presumption is the result of the table Provisional: the ruling on a rejection that gets no
+// control request.
 type Presumption struct {
 	Ruling
 	// Finding is what the operator is told, if anything.
@@ -21,7 +23,8 @@ type Presumption struct {
 // Provisional gives the verdict on a rejection that waits for no control request.
 var Provisional = newTable("Provisional", []Rule[Unchecked, Presumption]{
 	{
-		// Amend turns this into a pause if the login is stopped.
+		// The login's rate limit explains the rejection. Amend changes the verdict to Paused if the
+		// login is stopped.
 		Name: "login-is-limited",
 		When: func(v Unchecked) bool { return v.Action == BlameLogin },
 		Then: Presumption{Ruling: Ruling{Verdict: ProbablyOccasional, BlamesRequest: true}},
@@ -51,7 +54,7 @@ var Provisional = newTable("Provisional", []Rule[Unchecked, Presumption]{
 		Then: Presumption{Ruling: Ruling{Verdict: PausedOnSuspicion}},
 	},
 	{
-		// Other requests have been rejected through this exit or its group too.
+		// The exit is paused, and other requests have been rejected through it or its group too.
 		Name: "exit-is-paused",
 		When: func(v Unchecked) bool { return v.Exit.IsPaused },
 		Then: Presumption{Ruling: Ruling{Verdict: Paused}},

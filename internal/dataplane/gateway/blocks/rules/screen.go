@@ -5,7 +5,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Arrival is the view of Intake.
+// Arrival is the input of the table Intake. It describes a rejection that has just arrived.
 type Arrival struct {
 	// ExitIsGone says that the exit was banned, dropped or replaced while the try was under way.
 	ExitIsGone bool
@@ -15,7 +15,8 @@ type Arrival struct {
 	RefusedAsNewGroup bool
 }
 
-// Dismissal is the result of Intake.
+// Dismissal is the result of the table Intake: the ruling on a rejection that is no evidence about
+// the site.
 type Dismissal struct {
 	Ruling
 	// DropsID says that a vendor's ID is not used again.
@@ -38,16 +39,18 @@ var Intake = newTable("Intake", []Rule[Arrival, Dismissal]{
 	},
 })
 
-// Screening is the result of Screen.
+// Screening is the result of the table Screen: the ruling on a rejection that does not change its
+// exit's state.
 type Screening struct {
 	Ruling
 	// AtFaceValue says that the response is believed as it is: an end that it states binds its exit.
 	AtFaceValue bool
-	// Finding is what the operator is told, if anything.
+	// Finding is the conclusion about the site that is reported to the operator, if any.
 	Finding gatewayapi.Conclusion
 }
 
-// Screen picks the rejections that leave the exit's phase as it is. Any other goes on to Plan.
+// Screen picks the rejections that are decided without changing the exit's state. Any other goes on
+// to Plan.
 var Screen = newTable("Screen", []Rule[Rejection, Screening]{
 	{
 		// Link checkers send a HEAD before each GET, and some sites reject every HEAD.

@@ -5,13 +5,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Judged is the view of LastTry and ExtraTries.
+// Judged is the input of the tables LastTry and ExtraTries. It describes a rejection that has got
+// its verdict.
 type Judged struct {
 	Rejection
 	Ruling Ruling
 }
 
-// Ending is the result of LastTry.
+// Ending is the result of the table LastTry.
 type Ending struct {
 	// BlamesCookies says that the request's cookies are a likelier cause than its URL.
 	BlamesCookies bool
@@ -29,7 +30,8 @@ var LastTry = newTable("LastTry", []Rule[Judged, Ending]{
 		Then: Ending{BlamesCookies: true},
 	},
 	{
-		// Such a request is repeated only if the exit is shown to be the cause.
+		// A request whose cookies may belong to another address is repeated only if the exit is
+		// shown to be the cause.
 		Name: "old-cookies-are-unexplained",
 		When: func(v Judged) bool { return v.Request.OldCookies && v.Ruling.Verdict.LeavesURLInDoubt() },
 	},
@@ -64,7 +66,7 @@ var ExtraTries = newTable("ExtraTries", []Rule[Judged, Allowance]{
 		},
 	},
 	{
-		// The site may not support the method.
+		// The request is a HEAD, and the site may not support that method.
 		Name: "none-for-head",
 		When: func(v Judged) bool { return v.URL.HeadIsUnproven },
 		Then: Allowance{NoSearch: true},
@@ -84,7 +86,8 @@ var ExtraTries = newTable("ExtraTries", []Rule[Judged, Allowance]{
 		Then: Allowance{ForFrequency: true, ForRepeats: true},
 	},
 	{
-		// This gives no extra try while the site rarely rejects a URL that works.
+		// The extra tries depend on how often the site rejects URLs that work. There are none while
+		// that is rare.
 		Name: "by-frequency",
 		Then: Allowance{ForFrequency: true},
 	},
@@ -102,7 +105,8 @@ const (
 type Tries struct {
 	// ByFrequency counts the tries by how often the site was rejecting working URLs.
 	ByFrequency [Often + 1]int
-	// Repeats counts the tries that Allowance.ForRepeats describes.
+	// Repeats counts the tries that were repeated through one working exit, without a control
+	// request and with no page in between.
 	Repeats int
 }
 

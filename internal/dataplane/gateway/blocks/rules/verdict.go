@@ -3,7 +3,7 @@ package rules
 // Verdict says what has caused a rejection.
 type Verdict uint8
 
-// The verdicts.
+// The verdicts on a rejected try.
 const (
 	// Undecided means that a control request is under way.
 	Undecided Verdict = iota
@@ -19,7 +19,7 @@ const (
 	Forbidden
 	// Occasional means that the URL or chance is to blame, so that a later try may succeed.
 	Occasional
-	// Unknown means that no control could tell.
+	// Unknown means that no control request could show the cause.
 	Unknown
 )
 
@@ -65,8 +65,8 @@ type Diagnosis struct {
 	Ruling
 	// Rule is the name of the rule that has given the verdict.
 	Rule string
-	// Strikes counts the earlier tries with a provisional verdict for which the exit has not turned
-	// out to be the cause.
+	// Strikes counts the request's earlier tries that were judged without a control request, and
+	// for which the exit has not turned out to be the cause.
 	Strikes int
 	// ExtraTries counts the tries, this one included, that prove little because the site was
 	// rejecting many URLs that work.

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Rejection is the view of one rejected try.
+// Rejection describes one rejected try. It is the input of the tables Screen and Plan.
 type Rejection struct {
 	// Sign is how the site has rejected the try.
 	Sign site.Sign
@@ -50,7 +50,8 @@ type Request struct {
 	NoLearning bool
 	// NeedsProof says that the request is sent again only if the exit is shown to be the cause.
 	NeedsProof bool
-	// Corroborated says that other hosts of the platform have rejected the exit too.
+	// Corroborated says that other hosts of the same hosting platform, which share one limit, have
+	// rejected the exit too.
 	Corroborated bool
 	// OldCookies says that the request's cookies may belong to another address.
 	OldCookies bool
@@ -60,25 +61,27 @@ type Request struct {
 	LacksControl bool
 	// IsLast says that the request will not be sent again.
 	IsLast bool
-	// Guesses is how many of the request's rejections may go without a control request.
+	// Guesses is how many of the request's rejections may be judged without a control request.
 	Guesses int
 }
 
-// EarlierTries is about the earlier rejections of the same request.
+// EarlierTries summarizes the earlier rejections of the same request.
 type EarlierTries struct {
 	// Count counts the earlier rejections.
 	Count int
-	// Doubts counts the rejections that got no control, and that their exit is not known to have
-	// caused.
+	// Doubts counts the request's earlier rejections that got no control request, and that their
+	// exit is not known to have caused.
 	Doubts int
-	// LongEnds counts the doubts that have paused their exit for model.LongEnd or longer.
+	// LongEnds counts the rejections among Doubts that have paused their exit for model.LongEnd or
+	// longer.
 	LongEnds int
 	// WasBlamed says that an exit which works has rejected the request.
 	WasBlamed bool
 	// SuspectURL says that the request got the same sign before, and that no exit is known to have
 	// caused that. The URL is then a likelier cause than the exit.
 	SuspectURL bool
-	// MetSameExit says that the last rejection belongs to the present run of rejections of this exit.
+	// MetSameExit says that the request's previous rejection belongs to this exit's present run of
+	// rejections.
 	MetSameExit bool
 }
 
@@ -104,7 +107,7 @@ type Login struct {
 	IsStopped bool
 }
 
-// Exit is where the exit stands with the site.
+// Exit describes the state of an exit at the site, and its recent rejections there.
 type Exit struct {
 	// IsWorking says that the exit's last try was served.
 	IsWorking bool
@@ -119,7 +122,7 @@ type Exit struct {
 
 	// WasServed says that the exit has had a normal response since its last ban.
 	WasServed bool
-	// HasWorked is the same, but leaves out the static files that banned addresses may get too.
+	// HasWorked is like WasServed, but leaves out the static files that banned addresses may get too.
 	HasWorked bool
 	// Rotating says that the exit is an ID of a rotating vendor, which costs nothing to replace.
 	Rotating bool
@@ -127,9 +130,10 @@ type Exit struct {
 	IsOnTrial bool
 	// GroupIsFailing says that the circuit breaker of its group is open.
 	GroupIsFailing bool
-	// HasManyPeers says that the exit's group is a long list or a large pool.
+	// HasManyPeers says that the exit's group, which is a proxy list or a pool, has many members.
 	HasManyPeers bool
-	// MayRest says that no ban would replace the exit, and that it has probably not met a limit.
+	// MayRest says that the exit may be set aside instead of being tested, because no ban would
+	// replace it and it has probably not met a limit.
 	MayRest bool
 
 	// LastSign is the sign of the exit's last rejection.
@@ -137,11 +141,14 @@ type Exit struct {
 	// IsConfirmed says that the exit was shown to be the cause of its rejections since its last
 	// normal response.
 	IsConfirmed bool
-	// IsProven says that one of those rejections was for a URL that works.
+	// IsProven says that one of the exit's rejections since its last normal response was for a URL
+	// that is known to work.
 	IsProven bool
-	// HadLongPause says that those rejections have outlasted all the short pauses.
+	// HadLongPause says that the exit's rejections since its last normal response have outlasted
+	// all the short pauses.
 	HadLongPause bool
-	// Rests counts the rests that those rejections have caused.
+	// Rests counts how often the exit was set aside because of its rejections since its last normal
+	// response.
 	Rests int
 }
 
@@ -151,11 +158,13 @@ type Site struct {
 	HasServed bool
 	// ServesOthers says that another exit has just got a page.
 	ServesOthers bool
-	// EndWasConfirmed says that a control has just been told a long end too.
+	// EndWasConfirmed says that a control request has just been told to wait for model.LongEnd or
+	// longer.
 	EndWasConfirmed bool
 	// Rejections counts the rejected requests among the last model.RecentTries.
 	Rejections int
-	// FalseRejections counts the rejections among those tries whose URL has turned out to work.
+	// FalseRejections counts the rejections, among the last model.RecentTries tries, whose URL has
+	// turned out to work.
 	FalseRejections int
 }
 
@@ -163,7 +172,7 @@ type Site struct {
 // prove.
 type Frequency uint8
 
-// The frequencies.
+// The frequencies with which a site rejects working URLs, in ascending order.
 const (
 	Rarely Frequency = iota
 	Sometimes

@@ -1,6 +1,6 @@
 package rules
 
-// Wait is the view of WhileWaiting.
+// Wait is the input of the table WhileWaiting. It describes a request that is waiting for its verdict.
 type Wait struct {
 	// IsOver says that the request's deadline has passed, or that its client has left.
 	IsOver bool
@@ -11,7 +11,8 @@ type Wait struct {
 	RefusedBesideOthers bool
 	// GroupHasWorked says that the site has served the group by now.
 	GroupHasWorked bool
-	// OthersAreUnderWay says that some of those tries have not ended, and are worth waiting for.
+	// OthersAreUnderWay says that some of the tries that used the same exit at the same time have
+	// not ended, and are worth waiting for.
 	OthersAreUnderWay bool
 
 	// The last two fields cost a search through other exits, so each is set only for the verdict
@@ -28,19 +29,21 @@ type Wait struct {
 // Basis says what a verdict rests on.
 type Basis uint8
 
-// The bases.
+// The kinds of evidence on which the verdict for a waiting request can rest.
 const (
-	// OwnRejection is for a verdict on the try itself.
+	// OwnRejection means that the verdict rests on the rejected try itself.
 	OwnRejection Basis = iota
-	// ConcurrentPage is for a page that the same exit has fetched at the same time.
+	// ConcurrentPage means that the site has served the exit's group while the refused try
+	// overlapped with others through the same exit, which suggests a limit on connections.
 	ConcurrentPage
 	// EarlierExit is for an exit that the request has left, and that has turned out to be the cause.
 	EarlierExit
-	// IdleExit is for another exit that could take the request.
+	// IdleExit means that the control request is late, and that another exit could take the request.
 	IdleExit
 )
 
-// Shortcut is the result of WhileWaiting. With Undecided, the request waits on if it can.
+// Shortcut is the result of the table WhileWaiting: the verdict that a waiting request gets in
+// place of the usual one. With Undecided, the request keeps waiting if it can.
 type Shortcut struct {
 	Verdict Verdict
 	Basis   Basis
@@ -51,7 +54,7 @@ type Shortcut struct {
 // of the other tables as soon as there is one.
 var WhileWaiting = newTable("WhileWaiting", []Rule[Wait, Shortcut]{
 	{
-		// The client gets the site's response.
+		// The request can wait no longer, so the client gets the site's response.
 		Name: "wait-is-over",
 		When: func(v Wait) bool { return v.IsOver },
 		Then: Shortcut{Verdict: Undecided},

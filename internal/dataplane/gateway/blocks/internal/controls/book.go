@@ -20,23 +20,24 @@ const (
 	maxBookBytes = 1 << 20
 )
 
-// Book has the controls of one site.
+// Book remembers which URLs of one site can be used for control requests.
 type Book struct {
 	// byAudience estimates the bytes of each entry as its size.
 	byAudience fair.LRU[Audience, *entry]
-	// mayRefetch is as in NewBook.
+	// mayRefetch reports whether a page that has worked is still fit to be a control. It must not block.
 	mayRefetch func(principal, address, path string) bool
-	// classDebt is the number of pages that would pay for the checks of classes so far.
+	// classDebt is how many pages must still be served to make up for the checks of URL classes so
+	// far (see pagesPerClassCheck).
 	classDebt int
 	// offered counts the pages that were served since a page last became a control.
 	offered int
-	// firstPath is the hash of the first URL that was served.
+	// firstPath is the hash of the first URL that the site has served.
 	firstPath uint64
 	// varied says that the site has served a second URL.
 	varied bool
 }
 
-// entry is what a Book has for one audience.
+// entry holds the control URL of one Audience, and when it last worked.
 type entry struct {
 	Control
 	// learned is when the control last worked. It is zero while there is no control.
@@ -47,11 +48,12 @@ type entry struct {
 	offers uint
 	// verified says that a control has worked with a random parameter.
 	verified bool
-	// repeatsLinks says that a last choice has worked, so that the site's links work more than once.
+	// repeatsLinks says that a control with a link that might have worked only once has succeeded,
+	// so that the site's links work more than once.
 	repeatsLinks bool
 	// frontPage is when the front page last worked.
 	frontPage time.Time
-	// unfit counts the pages since then that cannot be a control for every exit.
+	// unfit counts the pages that cannot be a control for every exit, since the front page last worked.
 	unfit uint
 	// frontPageIsDue says that the last check of the front page was not sent.
 	frontPageIsDue bool

@@ -22,8 +22,8 @@ type Control struct {
 	Static bool
 	// Large is as in site.Summary.
 	Large bool
-	// Works says that the site has served the front page or a last choice to this audience, so that
-	// a refusal of the control means something.
+	// Works is set for the front page, and for a link that may work only once. It says that such a
+	// control has worked for this audience before, so that a refusal of it is evidence.
 	Works bool
 	// Had is set if the page has had those expected texts, so that their absence is a rejection.
 	Had site.TextsID
@@ -31,7 +31,7 @@ type Control struct {
 	OwnExit bool
 }
 
-// FrontPage returns the control of a site without a known page.
+// FrontPage returns "/" as a control, for a site at which no suitable page is known.
 func FrontPage() Control { return Control{Path: "/", Source: model.FrontPage, Large: true} }
 
 // HasQuery reports whether the URL has a query, which may be signed or work only once.
@@ -68,7 +68,7 @@ type Audience struct {
 	class scopes.Class
 	// texts is set for a control that has had these expected texts.
 	texts site.TextsID
-	// lastChoice is set for a control with the source model.LastChoice.
+	// lastChoice is set for a control whose link may work only once (model.LastChoice).
 	lastChoice bool
 }
 
@@ -105,7 +105,8 @@ func (o *Origin) withTexts(id site.TextsID) Audience {
 	return a
 }
 
-// lastChoiceOf returns the audience of the last choice of an exit.
+// lastChoiceOf returns the key under which the Book keeps, for the exit e, a control whose link may
+// work only once.
 func (o *Origin) lastChoiceOf(e model.Exit) Audience {
 	a := o.Audience
 	a.exit = e.ID

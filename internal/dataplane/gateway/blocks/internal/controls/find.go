@@ -45,8 +45,9 @@ func (b *Book) Find(origin Origin, e model.Exit, now time.Time) Control {
 // URL, and has had no chance yet to show so by repeating it.
 func (b *Book) mayBeCursor(c Control) bool { return !b.varied && c.HasQuery() }
 
-// FindForSign is Find for an exit that has got that sign. The user may be wrong about an expected
-// text, so only a page that has had the text can show its loss.
+// FindForSign is like Find, for an exit that was rejected with that sign. If the sign is that a
+// page lacks a text which the Site expects, the control must be a page that has had the text,
+// because the user may be wrong to expect it.
 func (b *Book) FindForSign(sign site.Sign, origin Origin, e model.Exit, now time.Time) Control {
 	if sign.Lacks == 0 {
 		return b.Find(origin, e, now)
@@ -70,7 +71,8 @@ type Rejection struct {
 	Sign   site.Sign
 	Origin Origin
 	Exit   model.Exit
-	// InSection says that the request belongs to a section that is known to have its own limit.
+	// InSection says that the request belongs to a section of the site that is known to have its
+	// own rate limit.
 	InSection bool
 }
 
@@ -90,8 +92,8 @@ func (b *Book) FindForRejection(r Rejection, now time.Time) Control {
 	return b.FindForSign(r.Sign, r.Origin, r.Exit, now)
 }
 
-// LastChoice returns the control that follows the front page after several rejections of e. It is
-// zero if there is none.
+// LastChoice returns a page of the crawl whose link may work only once. It is the control after the
+// front page has not explained several rejections of e. It is zero if there is none.
 func (b *Book) LastChoice(origin Origin, e model.Exit, now time.Time) Control {
 	c := b.usable(origin.lastChoiceOf(e), now)
 	if c == nil || c.Static {

@@ -12,10 +12,11 @@ const (
 	// unfitBeforeCheck is after how many pages that cannot be a control the front page is fetched.
 	// It spares the sites that get only a login or a form.
 	unfitBeforeCheck = 4
-	// pagesPerClassCheck is how many pages pay for checking the page of one class. A site can have
-	// thousands of classes.
+	// pagesPerClassCheck is how many pages must be served for each check of a control page for one
+	// class of URLs. A site can have thousands of classes.
 	pagesPerClassCheck = 100
-	// maxClassDebt lets the first few classes have their checks at once.
+	// maxClassDebt bounds Book.classDebt. It lets the first few classes of URLs have their control
+	// pages checked at once.
 	maxClassDebt = 5 * pagesPerClassCheck
 )
 

@@ -6,12 +6,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Confidence is how a claim is reported.
+// Confidence says whether a claim about a site is reported to the operator as certain, as probable,
+// or not at all.
 type Confidence uint8
 
-// The degrees of confidence.
+// The degrees of confidence with which a claim about a site is reported.
 const (
-	// Unsaid leaves the claim out.
+	// Unsaid means that the claim is not reported to the operator.
 	Unsaid Confidence = iota
 	// Unsure has the claim worded with "probably", "seems" or "may".
 	Unsure
@@ -25,7 +26,8 @@ const (
 	controlsForLogin = 4
 	// bansForFirewall is after how many bans a firewall is certain. One proxy can break.
 	bansForFirewall = 2
-	// bansForSilentFirewall is the same for timeouts, which slow pages and slow proxies also cause.
+	// bansForSilentFirewall is after how many bans for timeouts a firewall is certain. Slow pages
+	// and slow proxies also cause timeouts.
 	bansForSilentFirewall = 3
 )
 
@@ -51,7 +53,8 @@ type Counts struct {
 	Comebacks int
 }
 
-// Grounds is what is known about the sign of a claim.
+// Grounds is the evidence about one sign, from which ConfidenceOf decides how certain a claim about
+// the site is.
 type Grounds struct {
 	Counts
 	Sign site.Sign
@@ -126,8 +129,8 @@ func certainIf(isProven bool) Confidence {
 	return Unsure
 }
 
-// banConfidence allows for a limit with a long penalty. An exit that only rests has not been tested,
-// and may have been unlucky.
+// banConfidence says how certain it is that the site bans. It allows for a rate limit with a long
+// penalty. An exit that has only been set aside has not been tested, and may have been unlucky.
 func banConfidence(g Grounds) Confidence {
 	if g.Bans == 0 && g.URLsWorked > 0 && !g.Sign.Final {
 		return Unsaid

@@ -15,7 +15,8 @@ import (
 // noteMemory is how long something that a site has done is reported.
 const noteMemory = 5 * time.Minute
 
-// Log has what one site has done recently. The zero value is empty.
+// Log records what one site has done recently, such as limiting or banning, for the reports to the
+// operator. The zero value is empty.
 type Log struct {
 	notes map[gatewayapi.Conclusion]Note
 	doubt Doubt
@@ -23,7 +24,7 @@ type Log struct {
 
 // Note is how and when a site has given cause for one conclusion.
 type Note struct {
-	// Sign is that of the last time.
+	// Sign is the sign of the last response that has suggested the conclusion.
 	Sign  site.Sign
 	First time.Time
 	Last  time.Time
@@ -87,13 +88,14 @@ type Doubt struct {
 	Principal string
 }
 
-// AddDoubt replaces the last doubt.
+// AddDoubt records a run of refusals whose URLs may simply be forbidden. It replaces the previous one.
 func (l *Log) AddDoubt(d Doubt) { l.doubt = d }
 
 // ClearDoubt follows a retry or a control which shows that the refused URLs were not forbidden.
 func (l *Log) ClearDoubt() { l.doubt = Doubt{} }
 
-// Qualified returns f, which also names the possibly forbidden URLs if it rests on the last doubt.
+// Qualified returns f. If f rests on the last run of refusals that was passed to AddDoubt, the
+// result also names the URLs that may simply be forbidden.
 func (l *Log) Qualified(f gatewayapi.Finding) gatewayapi.Finding {
 	d, doubted := l.doubt, gatewayapi.Forbids
 	if d.OnLogin {

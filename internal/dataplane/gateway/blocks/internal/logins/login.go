@@ -25,7 +25,7 @@ const (
 	forbiddenAfter = 75 * time.Second
 )
 
-// Phase is where the requests with one login stand.
+// Phase says how the requests with one login are held back.
 //
 //	Free or Paced ── many URLs rejected, or an end stated ──> Stopped
 //	Stopped ── a test is served ──> Paced ── time passes ──> Free
@@ -33,7 +33,7 @@ const (
 //	Free ── a URL is served after several 429s ──> Paced
 type Phase uint8
 
-// The phases.
+// The phases of a login at one site.
 const (
 	// Free holds no request back.
 	Free Phase = iota
@@ -41,7 +41,8 @@ const (
 	Stopped
 	// Paced sends the requests through a queue of their own, whose rate package pace learns.
 	Paced
-	// Distrusted is for a site that forbids runs of URLs. Such a run does not stop the login.
+	// Distrusted is for a site that forbids many URLs in a row. Consecutive rejections then do not
+	// stop the login.
 	Distrusted
 )
 
@@ -61,7 +62,8 @@ type login struct {
 	explained bool
 	// rate is the learned rate at which the login was last stopped, or 0.
 	rate float64
-	// ended is the last pause, until that is known to have been a limit.
+	// ended describes the login's last pause. It is kept until that pause is known to have been a
+	// rate limit.
 	ended *model.Limit
 	// longestClosure is the longest time without a page in which the site rejected a URL that has
 	// worked afterwards.
@@ -86,7 +88,8 @@ type login struct {
 
 func (l *login) isLimitedWith(sign site.Sign) bool { return l.explained && l.sign == sign }
 
-// served is as in Table.
+// served counts a normal response to a request with the login, and reports whether that ends a
+// pause of the login.
 func (l *login) served(sent time.Time, earlier []EarlierTry, now time.Time) (resumed bool) {
 	wasBlamed := slices.ContainsFunc(earlier, func(try EarlierTry) bool { return try.WasBlamed })
 	switch age := now.Sub(l.since); {
@@ -128,7 +131,7 @@ func (l *login) resume(began, sent, now time.Time) {
 			AfterLimit: last.Cycle > 0,
 		}
 	}
-	if l.resumedTooEarly() { // Both pauses are one closure.
+	if l.resumedTooEarly() { // The site was closed throughout both pauses.
 		began = l.ended.Began
 	}
 
@@ -155,8 +158,9 @@ func (l *login) resume(began, sent, now time.Time) {
 // resumedTooEarly reports whether the login has had no page since its last pause.
 func (l *login) resumedTooEarly() bool { return l.ended != nil && l.accepted.Count == 0 }
 
-// takePause is as in Table. A URL that was rejected must have worked, unless the pause was as long
-// as that of a limit. A pause lasts far longer if every client holds a bad URL.
+// takePause returns the login's last pause once it is clear that bad URLs were not its cause. A URL
+// that was rejected must have worked, unless the pause was as long as that of a limit. A pause
+// lasts far longer if every client holds a bad URL.
 func (l *login) takePause(earlier []EarlierTry, now time.Time) (_ Pause, found bool) {
 	closed := l.ended.Pause.Duration()
 	looksLikeLimit := closed >= model.OutageTime && closed <= forbiddenAfter
@@ -193,7 +197,8 @@ func (l *login) stop(r Rejection, now time.Time) {
 	}
 }
 
-// rejected is as in Table.
+// rejected counts a rejection through an exit that works, and reports whether that has changed the
+// login's Status.
 func (l *login) rejected(r Rejection, now time.Time) (changed bool) {
 	l.count(r)
 

@@ -45,10 +45,16 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 		{"the control is limited too", []step{toldEnd, func(all *Table) { all.Release(key, tooManyTill) }}, Free},
 		{"an earlier request is served", []step{toldEnd, served(0.5)}, Stopped},
 		{"a test is served", []step{toldEnd, served(61)}, Paced},
-		{"fewer URLs stop a paced login", []step{served(0), refused(urlsToStop, 1), served(100), refused(2, 101)}, Stopped},
+		{
+			"fewer URLs stop a paced login",
+			[]step{served(0), refused(urlsToStop, 1), served(100), refused(2, 101)}, Stopped,
+		},
 		{"the rate is forgotten", []step{toldEnd, served(61), served(400)}, Free},
 		{"no test is served", []step{served(0), refused(urlsToStop, 1), refused(1, 80)}, Distrusted},
-		{"refusals stop no distrusted login", []step{served(0), refused(urlsToStop, 1), refused(1, 80), served(81), refused(20, 82)}, Distrusted},
+		{
+			"refusals stop no distrusted login",
+			[]step{served(0), refused(urlsToStop, 1), refused(1, 80), served(81), refused(20, 82)}, Distrusted,
+		},
 		{"the distrust ends", []step{served(0), refused(urlsToStop, 1), refused(1, 80), served(700)}, Free},
 	} {
 		var all Table

@@ -16,10 +16,10 @@ import (
 // maxLogins bounds the logins of one principal at one site.
 const maxLogins = 64
 
-// Key names a login.
+// Key identifies a login, which is one set of cookies and credentials of one principal.
 type Key struct {
 	Principal string
-	// ID is ownership.Traits.Login.
+	// ID identifies the login's cookies and credentials. It is the value of ownership.Traits.Login.
 	ID uint64
 }
 
@@ -41,7 +41,7 @@ func (t *Table) open(key Key) *login {
 // Len counts the logins.
 func (t *Table) Len() int { return t.byKey.Size() }
 
-// Status is where a login stands.
+// Status says whether a login is stopped or paced, and when it may next be tested.
 type Status struct {
 	Phase Phase
 	// NextTest is when the next request may test a login that is Stopped.
@@ -56,7 +56,7 @@ func (t *Table) Status(key Key) Status {
 	return Status{}
 }
 
-// Turn is when a request with a limited login may go.
+// Turn says when a request may be sent if the site rate-limits its login.
 type Turn struct {
 	// At is when the request must ask again. It is zero if the request need not wait for a test.
 	At time.Time

@@ -22,7 +22,8 @@ type Exit struct {
 	GroupSize int
 	// Joined is when the exit became available. It is zero if the exit is Rotating.
 	Joined time.Time
-	// Rotating says that the group has any number of such exits, so that a refused one is dropped.
+	// Rotating says that the exit is an ID of a rotating vendor. The vendor has any number of IDs,
+	// so a refused one is dropped.
 	Rotating bool
 	// Replaceable says that a ban could bring a new address.
 	Replaceable bool

@@ -39,12 +39,13 @@ func (w Window) Rejections() int { return bits.OnesCount32(uint32(w) & (1<<Recen
 type PageRun struct {
 	Count int
 	Since time.Time
-	// AfterLimit says that the run began after a limit, so that the site had no burst left to give.
+	// AfterLimit says that the count of pages began after a rate limit was hit, so that the site
+	// had no burst left to give.
 	AfterLimit bool
 }
 
-// Add counts a page that was requested at the time sent. A run that began before activeSince starts
-// again.
+// Add counts a page that was requested at the time sent. A count that began before activeSince
+// starts again.
 func (r *PageRun) Add(sent, activeSince time.Time) {
 	if r.Since.Before(activeSince) || r.Since.IsZero() {
 		*r = PageRun{Since: sent}
@@ -52,7 +53,7 @@ func (r *PageRun) Add(sent, activeSince time.Time) {
 	r.Count++
 }
 
-// Part returns the run with only that share of its pages.
+// Part returns a copy of r whose count of pages is reduced to that share.
 func (r PageRun) Part(share float64) PageRun {
 	r.Count = int(math.Ceil(share * float64(r.Count)))
 	return r

@@ -14,7 +14,7 @@ type Traits struct {
 	LastingAfter time.Duration
 	// TrialAfter is when one exit is replaced as a trial if all were rejected together.
 	TrialAfter time.Duration
-	// RareTrials allows a pool one such trial in ten minutes, whatever the site.
+	// RareTrials allows a pool to replace only one exit as a trial in ten minutes, whatever the site.
 	RareTrials bool
 	// MostlyBans says that the sign is more often a ban than a limit. An exit that has never worked
 	// is then quarantined at once, and after one ban, further exits are banned without waiting.
@@ -25,9 +25,11 @@ type Traits struct {
 }
 
 const (
-	// BanAfter outlasts the usual blocks of ten seconds.
+	// BanAfter is how long an exit must have been refused or unable to reach the site before it can
+	// be banned. It outlasts the usual blocks of ten seconds.
 	BanAfter = 15 * time.Second
-	// SlowBanAfter outlasts the usual limits per minute.
+	// SlowBanAfter is how long an exit must have got signs such as 429 or 503 before it can be
+	// banned. It outlasts the usual limits per minute.
 	SlowBanAfter = 90 * time.Second
 	// outageTrialAfter gives a site the time to restart before an exit is bought as a trial.
 	outageTrialAfter = 30 * time.Second

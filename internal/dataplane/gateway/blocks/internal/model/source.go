@@ -3,9 +3,9 @@ package model
 // Source says how the URL of a control request is known. A higher Source is better evidence.
 type Source uint8
 
-// The sources.
+// The sources of a control URL, from the weakest evidence to the strongest.
 const (
-	// None means that there is no URL.
+	// None means that no URL is available for a control request.
 	None Source = iota
 	// LastChoice is a page of the crawl whose link may work only once (ownership.AsLastChoice).
 	LastChoice

@@ -6,12 +6,13 @@ import "time"
 const (
 	// ShortestPause is the first pause, and so the least time for which a site can be seen closed.
 	ShortestPause = 250 * time.Millisecond
-	// QuietPause outlasts a block of ten seconds, which some servers extend with each request.
+	// QuietPause is a pause that outlasts a block of ten seconds, which some servers extend with
+	// each request.
 	QuietPause = 11 * time.Second
 	// LongestPause bounds the pauses that the gateway chooses, so that it notices a recovery soon.
 	LongestPause = 5 * time.Minute
-	// LongEnd is from how long on a stated end is worth a control request. A single URL that always
-	// gets such an end would keep every exit paused.
+	// LongEnd is the shortest Retry-After that is worth a control request. A single URL that always
+	// gets such a long wait would keep every exit paused.
 	LongEnd = 10 * time.Second
 	// LongestEnd bounds the pauses that a site asks for. A daily quota needs all of it.
 	LongestEnd = 24 * time.Hour
@@ -39,7 +40,8 @@ const (
 	// FrequentAtSite is how many of a site's RecentTries must be rejected, although their URLs work,
 	// for a limit to be suspected. A pace.Comparison then finds out whether they are chance.
 	FrequentAtSite = 8
-	// FrequentAtExit is the same for the tries of one exit.
+	// FrequentAtExit is how many of one exit's RecentTries must be rejected, although their URLs
+	// work, for a limit to be suspected.
 	FrequentAtExit = 6
 )
 

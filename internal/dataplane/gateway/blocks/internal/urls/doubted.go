@@ -9,8 +9,8 @@ import (
 // maxDoubted bounds the requests that a site remembers as possibly forbidden.
 const maxDoubted = 128
 
-// Set has the first few different requests of a run of rejections. No rule counts any further.
-// The zero value is empty.
+// Set holds the first few different requests of a run of rejections. It is bounded, because no rule
+// needs a higher count. The zero value is empty.
 type Set struct{ hashes []uint64 }
 
 // Add adds r, unless the set has it already or is full.

@@ -10,7 +10,8 @@ import (
 // They may be forbidden or limited, or their exits may be banned.
 type refusedRun struct {
 	inARow int
-	// prefix is the site.PlainPrefix that the URLs have in common. It outlasts the run.
+	// prefix is the site.PlainPrefix that the refused URLs have in common. It is kept after the
+	// site has served a page again.
 	prefix string
 }
 
