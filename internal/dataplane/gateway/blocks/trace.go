@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/logins"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 // Tracer is told of each rule that decides, each verdict and each change of state, so that a simulated
@@ -31,6 +32,8 @@ type Subject struct {
 	Exit string
 	// Path is empty for a decision about the exit alone.
 	Path string
+	// IsHead says that the request is a HEAD, which is the only method that this package is told of.
+	IsHead bool
 }
 
 // String describes s without its site.
@@ -38,12 +41,15 @@ func (s Subject) String() string {
 	if s.Path == "" {
 		return fmt.Sprintf("%s through %s", s.Sign.Name, s.Exit)
 	}
+	if s.IsHead {
+		return fmt.Sprintf("%s for HEAD %s through %s", s.Sign.Name, s.Path, s.Exit)
+	}
 	return fmt.Sprintf("%s for %s through %s", s.Sign.Name, s.Path, s.Exit)
 }
 
 // Subject returns r as a trace names it.
 func (r *Rejection) Subject() Subject {
-	return Subject{Site: r.Origin.Site, Sign: r.Sign, Exit: r.Exit.Name, Path: r.Path}
+	return Subject{Site: r.Origin.Site, Sign: r.Sign, Exit: r.Exit.Name, Path: r.Path, IsHead: r.IsHead}
 }
 
 // subjectOf returns the rejection that q asks about. x is its exit.
@@ -54,14 +60,16 @@ func (m moment) subjectOf(x *exit, q *Check) Subject {
 	return Subject{Site: m.site.key, Sign: x.rejectionRun.sign, Exit: x.Name}
 }
 
-// Rule traces that the rule with that name has decided. It ignores an empty name.
+// Rule traces that the rule with that name has decided, and its result. It ignores an empty name.
 func (t Tracer) Rule(name string, about Subject) {
 	if t != nil && name != "" {
-		t(Traced{Subject: about, Rule: name, Sentence: fmt.Sprintf("rule %s decides on %v", name, about)})
+		sentence := fmt.Sprintf("rule %s decides on %v: %s", name, about, rules.ResultOf(name))
+		t(Traced{Subject: about, Rule: name, Sentence: sentence})
 	}
 }
 
-// Verdict traces a diagnosis, with the names of its fields that are set.
+// Verdict traces a diagnosis, with the names of its fields that are set. It leaves out ExtraTries
+// if no further try follows.
 func (t Tracer) Verdict(d Diagnosis, about Subject) {
 	if t == nil {
 		return
@@ -79,7 +87,7 @@ func (t Tracer) Verdict(d Diagnosis, about Subject) {
 		{d.NoSearch, "NoSearch"},
 		{d.OnLogin, "OnLogin"},
 		{d.Final, "Final"},
-		{d.ExtraTries > 0, fmt.Sprint("ExtraTries: ", d.ExtraTries)},
+		{d.ExtraTries > 0 && !d.Final, fmt.Sprintf("ExtraTries: %d of the tries so far prove little", d.ExtraTries)},
 	} {
 		if field.isSet {
 			sentence += ", " + field.name

@@ -33,9 +33,9 @@ func TestTrace_ExplainsAVerdictByItsControlAndItsRules(t *testing.T) {
 
 	s.request("/secret").meet(status403, exitA)
 	for _, want := range []string{
-		"rule Plan/cause-is-open decides on 403 for /secret through pool-0",
+		"rule Plan/cause-is-open decides on 403 for /secret through pool-0: SendControl",
 		"the control /known through pool-0 is served",
-		"rule Control/served decides on 403 for /secret through pool-0",
+		"rule Control/served decides on 403 for /secret through pool-0: ExitWorks",
 		"verdict on 403 for /secret through pool-0: Forbidden, by AfterControl/exit-works-and-url-is-refused, BlamesRequest",
 	} {
 		i := slices.Index(got, want)
@@ -43,5 +43,19 @@ func TestTrace_ExplainsAVerdictByItsControlAndItsRules(t *testing.T) {
 			t.Fatalf("%q is missing in the rest of the trace, which is %q", want, got)
 		}
 		got = got[i:]
+	}
+}
+
+func TestTrace_ShowsThatARequestIsAHead(t *testing.T) {
+	s := newStory(t)
+	s.get(exitA, "/known")
+	var got []string
+	s.table.Trace = func(line blocks.Traced) { got = append(got, line.Sentence) }
+
+	s.request("/link", asHead).meet(status403, exitA)
+
+	want := "rule ExtraTries/none-for-head decides on 403 for HEAD /link through pool-0: no extra tries"
+	if !slices.Contains(got, want) {
+		t.Errorf("%q is missing in the trace, which is %q", want, got)
 	}
 }

@@ -95,12 +95,14 @@ var Amend = newTable("Amend", []Rule[Blamed, Amendment]{
 		Then: Amendment{Verdict: Paused, OnLogin: true},
 	},
 	{
-		// A URL that seems forbidden may only have met a limit, which its control has got past.
+		// A URL that seems forbidden may only have met a limit. Either its control request has got
+		// past that limit, or no control has shown anything and the verdict rests on an earlier
+		// refusal of the URL (AfterControl/only-old-urls-are-refused).
 		Name: "may-have-met-limit",
 		When: func(v Blamed) bool {
 			looksLikeLimit := (v.Sign.HasRetryAfter || v.isFrequent()) && !v.Known.MeansBadURL
-			hadTrueControl := !v.Ruling.ExitNotCleared && !v.Request.LacksControl
-			isPlausible := hadTrueControl || v.Sign.HasRetryAfter || v.Known.MeansLimit || v.Login.IsSent
+			rulingIsFirm := !v.Ruling.ExitNotCleared && !v.Request.LacksControl
+			isPlausible := rulingIsFirm || v.Sign.HasRetryAfter || v.Known.MeansLimit || v.Login.IsSent
 			return v.Ruling.Verdict == Forbidden && looksLikeLimit && isPlausible
 		},
 		Then: Amendment{Verdict: Occasional},

@@ -34,7 +34,8 @@ type Culprit struct {
 	// OutlastedOutage says that the site has reopened for other exits meanwhile.
 	OutlastedOutage bool
 
-	// HasWorked says that the site has served the exit since its last ban.
+	// HasWorked says that the site has served the exit since its last ban. As in Exit.HasWorked,
+	// static files that a banned address may get too do not count.
 	HasWorked bool
 	// Rotating says that the exit is an ID of a rotating vendor.
 	Rotating bool
@@ -91,7 +92,8 @@ const (
 	PauseExit
 )
 
-// Ban is the only place where the gateway decides to buy an exit. It is asked each time that an exit
+// Ban is the only table whose result can make a pool buy an exit. HoldBack returns BanExit too, but
+// only for a rotating vendor's ID, which is dropped at no cost. Ban is asked each time that an exit
 // is confirmed as the cause, and again when a page shows that another address does better.
 var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 	{
@@ -102,7 +104,8 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 		Then: NoBan,
 	},
 	{
-		// No site bans with 500 or 502, and a Site's rule can call any sign a limit.
+		// LastingAfter is 0 for errors such as 500 and 502, with which no site bans, and for any
+		// sign that the site or a Site's rule calls a limit.
 		Name: "sign-is-never-a-ban",
 		When: func(v Culprit) bool { return v.traits().LastingAfter == 0 },
 		Then: NoBan,

@@ -44,7 +44,8 @@ const (
 
 // Check is what the views of a check have in common. A check is a series of controls through one exit.
 type Check struct {
-	// Sign is the sign of the rejection that has caused the check.
+	// Sign is the sign of the client's rejected try that has caused the check, and never that of the
+	// current control request (Response.Got). If no request waits for the check, it is Exit.LastSign.
 	Sign site.Sign
 	// Known is what has been learned about Sign.
 	Known Facts
@@ -124,7 +125,9 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 // Response is the input of the table Control. It describes the response to a control request.
 type Response struct {
 	Check
-	// Got is the sign of the control's response. It is zero if the response was no rejection.
+	// Got is the sign of the control request's own response, while Sign is that of the rejection
+	// which the control should explain. Got is zero if the response was no rejection. Exit.LastSign
+	// does not include it yet.
 	Got site.Sign
 	// WasSent says that the control has got as far as the site, and that its proxy has not failed.
 	WasSent bool

@@ -34,6 +34,37 @@
 //
 //	Recheck       escalate.go       Is an exit that was not cleared the cause after all?
 //
+// # Words
+//
+//   - A control request is the gateway's own request for a URL that is expected to work. It shows
+//     whether the exit or the rejected URL is the cause. A check is a series of them through one exit.
+//   - A suspected exit had its last try rejected, and still takes requests.
+//   - An exit that rests takes a request only if no other can. This is for refused exits that no ban
+//     would replace, such as the entries of a list.
+//   - A paused exit takes no request until its pause ends, and then one test at a time.
+//   - A quarantined exit was refused before it ever worked. It is left alone for a minute, or until the
+//     site serves its group, because a new address might be refused too.
+//   - A banned exit is in cooldown for the site, which can make its pool buy another.
+//   - A guess is a verdict without a control request. Each request is allowed only a few.
+//   - A doubt is a rejection that got a guess, and that its exit is not known to have caused.
+//   - A test is a request or a control request that shows whether an exit must still be held back.
+//   - A trial shows whether another address helps. It is a request through a blocked group, or the
+//     replacement of one exit.
+//
+// # Signs and thresholds
+//
+// A [site.Sign] is the form of a rejection, and is defined in internal/crawl/site. Its Outcome is the
+// kind, such as Refused, Limited or Failed. Its Name is the status, or the name of a Site's rule, a
+// challenge or a failure. A row tests for one status like this:
+//
+//	When: func(v Rejection) bool { return v.Sign.Name == "503" },
+//
+// The shared thresholds are in package model (blocks/internal/model/thresholds.go). Beside them,
+// [model.TraitsOf] says how signs differ. It gives 500 and 502 a LastingAfter of 0, so that
+// Ban/sign-is-never-a-ban matches and they never lead to a ban. A lasting 503 can.
+//
+// # Changing a decision
+//
 // To change a decision, add a row above the one that decides now, and say why in its comment. If the
 // row needs a value that its view lacks, add a field to the view and fill it in blocks/views.go.
 // make bench-worlds BASE=HEAD then shows whose decisions the row has taken, by their true cause.

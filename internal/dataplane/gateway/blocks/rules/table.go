@@ -41,19 +41,30 @@ func (t Table[View, Result]) Decide(view View) Decision[Result] {
 	return Decision[Result]{}
 }
 
-func (t Table[View, Result]) names() (names []string) {
-	for _, rule := range t.rules {
-		names = append(names, rule.Name)
-	}
-	return names
+// row is a rule without its condition, and without the types of its table.
+type row struct {
+	name   string
+	result any
 }
 
+func (t Table[View, Result]) rows() (rows []row) {
+	for _, rule := range t.rules {
+		rows = append(rows, row{rule.Name, rule.Then})
+	}
+	return rows
+}
+
+var allRows = slices.Concat(
+	Intake.rows(), Screen.rows(), Plan.rows(), Escalate.rows(), Provisional.rows(),
+	SkipControl.rows(), Control.rows(), AfterControl.rows(),
+	Ban.rows(), HoldBack.rows(), PerRequest.rows(),
+	Amend.rows(), LastTry.rows(), ExtraTries.rows(), WhileWaiting.rows(), Recheck.rows(),
+)
+
 // Names returns the names of all rules, in the order in which a rejection passes them.
-func Names() []string {
-	return slices.Concat(
-		Intake.names(), Screen.names(), Plan.names(), Escalate.names(), Provisional.names(),
-		SkipControl.names(), Control.names(), AfterControl.names(),
-		Ban.names(), HoldBack.names(), PerRequest.names(),
-		Amend.names(), LastTry.names(), ExtraTries.names(), WhileWaiting.names(), Recheck.names(),
-	)
+func Names() (names []string) {
+	for _, r := range allRows {
+		names = append(names, r.name)
+	}
+	return names
 }

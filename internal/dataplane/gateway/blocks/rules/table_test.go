@@ -25,6 +25,14 @@ func TestNoTwoRulesHaveTheSameName(t *testing.T) {
 	}
 }
 
+func TestEachRuleHasAResultForTheTrace(t *testing.T) {
+	for _, name := range Names() {
+		if ResultOf(name) == "" {
+			t.Errorf("the result of %s has no description", name)
+		}
+	}
+}
+
 // The handlers apply the results of these tables without asking whether a rule has matched.
 func TestTheTablesThatMustDecideEndWithARuleForEverything(t *testing.T) {
 	endsWithDefault(t, Plan)

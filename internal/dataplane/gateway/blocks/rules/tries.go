@@ -12,14 +12,17 @@ type Judged struct {
 	Ruling Ruling
 }
 
-// Ending is the result of the table LastTry.
+// Ending is the result of the table LastTry. It only adds detail, because the match itself ends the
+// tries.
 type Ending struct {
 	// BlamesCookies says that the request's cookies are a likelier cause than its URL.
 	BlamesCookies bool
 }
 
-// LastTry picks the requests that get no further try. If no rule matches, package retry counts the
-// try by its verdict.
+// LastTry picks the requests that get no further try. Any row that matches sets Ruling.Final, so a
+// row needs no Then. It runs after the verdict is known, so that one row covers the rulings of all
+// earlier tables. A row of those tables that always ends the tries sets Final itself. If Final
+// stays unset, package retry counts the try by its verdict.
 var LastTry = newTable("LastTry", []Rule[Judged, Ending]{
 	{
 		// The exit works, and another one would be refused the same cookies.

@@ -1,25 +1,38 @@
 package rules
 
-// Verdict says what has caused a rejection.
+// Verdict says what has caused a rejection. Package retry decides from it what happens to the request
+// next (retry/decide_rejections.go). With Ruling.Final, no further try follows, whatever the verdict.
 type Verdict uint8
 
-// The verdicts on a rejected try.
+// The verdicts on a rejected try. A free retry is one for which the rejected try does not count
+// against maxTries. A request gets a bounded number of them, and only until its deadline.
 const (
-	// Undecided means that a control request is under way.
+	// Undecided means that a control request is under way. The request waits for it. If it cannot
+	// wait any longer, its client gets the site's response.
 	Undecided Verdict = iota
-	// ExitRefused means that the exit is banned or quarantined. The try does not count.
+	// ExitRefused means that the exit is banned, quarantined, dropped or replaced. The request gets a
+	// free retry through another exit at once, unless it belongs to a strict session and was refused.
 	ExitRefused
-	// Paused means that the exit or the request's login is paused. The try does not count.
+	// Paused means that the exit or the request's login is paused. The request gets a free retry, and
+	// may wait for an exit. WhileWaiting also uses Paused for a free retry although this
+	// exit has not been paused, for example with ConcurrentPage.
 	Paused
-	// PausedOnSuspicion means that the exit is paused without a control request.
+	// PausedOnSuspicion means that the exit is paused without a control request. The request gets a free
+	// retry, but the try counts later (Diagnosis.Strikes) unless the exit turns out to be the cause.
 	PausedOnSuspicion
-	// ProbablyOccasional means that the exit stays in use without a control request.
+	// ProbablyOccasional means that the exit stays in use without a control request. The request
+	// gets a free retry, but the try counts later (Diagnosis.Strikes) unless the exit turns out to
+	// be the cause.
 	ProbablyOccasional
-	// Forbidden means that the site refuses the URL.
+	// Forbidden means that the site refuses the URL. The try counts against maxTries. The request
+	// is usually given up at its second such verdict, but a higher tier of proxies may get one try.
 	Forbidden
-	// Occasional means that the URL or chance is to blame, so that a later try may succeed.
+	// Occasional means that the URL or chance is to blame. The try counts against maxTries, and the
+	// request is retried after a short pause if it has tries left. Occasional can also be Final, as
+	// for a HEAD that the site does not support, and then there is no retry.
 	Occasional
-	// Unknown means that no control request could show the cause.
+	// Unknown means that no control request could show the cause. The try counts against maxTries.
+	// If the request has tries left, it is retried after a pause or in a higher tier of proxies.
 	Unknown
 )
 
@@ -56,7 +69,8 @@ type Ruling struct {
 	NoSearch bool
 	// OnLogin says that the request's credentials are limited, so that no other tier helps.
 	OnLogin bool
-	// Final says that further tries have not helped such requests, so that this one gets none.
+	// Final says that the request gets no further try. A row of Screen sets it directly, and
+	// package blocks also sets it whenever a row of LastTry matches.
 	Final bool
 }
 
@@ -68,8 +82,9 @@ type Diagnosis struct {
 	// Strikes counts the request's earlier tries that were judged without a control request, and
 	// for which the exit has not turned out to be the cause.
 	Strikes int
-	// ExtraTries counts the tries, this one included, that prove little because the site was
-	// rejecting many URLs that work.
+	// ExtraTries counts the tries so far, this one included, that prove little, for example because
+	// the site was rejecting many URLs that work. It is not the number of tries that are left:
+	// package retry may allow that many beyond maxTries. It has no effect with Final.
 	ExtraTries int
 	// BlamesCookies says that the exit works, and that the request's cookies are a likelier cause
 	// than its URL.

@@ -30,11 +30,15 @@ type Facts struct {
 	MeansLimit bool
 	// HasEnded says that the sign has ended by itself, as a limit or an outage does.
 	HasEnded bool
-	// MeansChance says that a URL which got the sign has worked later.
+	// MeansChance says that the sign, of any kind, has hit a URL that works, through an exit that
+	// works at other times. Unlike RetryHelps, it does not follow from a retry that has only left a
+	// banned exit.
 	MeansChance bool
 	// MeansBadURL says that a URL kept getting the sign through exits that work.
 	MeansBadURL bool
-	// RetryHelps says that a refused request has succeeded later.
+	// RetryHelps says that a request which was refused with the sign has succeeded later through any
+	// exit of the same group. Unlike MeansChance, it is only for refusals, and the first exit may have
+	// been banned. It shows only that the sign does not always mean a forbidden or missing URL.
 	RetryHelps bool
 	// BansByAddress says that an exit which had worked was banned with the sign.
 	BansByAddress bool
@@ -120,9 +124,11 @@ type Exit struct {
 	// IsPaused says that the exit takes only tests.
 	IsPaused bool
 
-	// WasServed says that the exit has had a normal response since its last ban.
+	// WasServed says that the exit has had any normal response since its last ban, even if only a
+	// static file. It is weaker than HasWorked.
 	WasServed bool
-	// HasWorked is like WasServed, but leaves out the static files that banned addresses may get too.
+	// HasWorked says that the exit has had a response since its last ban that a banned address would not
+	// get. Unlike WasServed, it ignores static files, unless the site is known to refuse those too.
 	HasWorked bool
 	// Rotating says that the exit is an ID of a rotating vendor, which costs nothing to replace.
 	Rotating bool
@@ -136,7 +142,10 @@ type Exit struct {
 	// replace it and it has probably not met a limit.
 	MayRest bool
 
-	// LastSign is the sign of the exit's last rejection.
+	// LastSign is the sign of the last rejection that has counted against the exit since its last
+	// normal response, or zero. In Screen and Plan, the try in Rejection.Sign has not counted yet.
+	// A rejected control request (Response.Got) changes LastSign only when its check ends by
+	// blaming the exit. Tries that are rejected during a check do not change it.
 	LastSign site.Sign
 	// IsConfirmed says that the exit was shown to be the cause of its rejections since its last
 	// normal response.

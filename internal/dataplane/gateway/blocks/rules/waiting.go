@@ -33,8 +33,9 @@ type Basis uint8
 const (
 	// OwnRejection means that the verdict rests on the rejected try itself.
 	OwnRejection Basis = iota
-	// ConcurrentPage means that the site has served the exit's group while the refused try
-	// overlapped with others through the same exit, which suggests a limit on connections.
+	// ConcurrentPage means that the refused try overlapped with others through the same exit, and that
+	// the site has since served the exit's group, though not necessarily this exit. That suggests a
+	// limit on connections, so the request gets a free retry. The rule itself pauses no exit.
 	ConcurrentPage
 	// EarlierExit is for an exit that the request has left, and that has turned out to be the cause.
 	EarlierExit
