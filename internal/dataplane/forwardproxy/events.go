@@ -32,8 +32,8 @@ const (
 	BeganRequest
 	GotPage
 	GotError
-	// MetConnectionLimit says that a connection or a request was rejected at a limit on connections
-	// or streams, before it got a Route.
+	// MetConnectionLimit says that a connection or a request was rejected before it got a Route,
+	// because of a limit on connections or streams, or for lack of memory.
 	MetConnectionLimit
 	// FoundUnavailable says that a connection or a request has found the proxy not ready, or has
 	// not reached the proxy.
