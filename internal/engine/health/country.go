@@ -1,9 +1,12 @@
 package health
 
 import (
+	"cmp"
+	"context"
 	"regexp"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
@@ -22,6 +25,25 @@ func countryIn(page []byte) string {
 		}
 	}
 	return ""
+}
+
+// probeAndConfirm makes one probe. If that shows a country at a new address, the country is kept only
+// if further connections show the same address, because the endpoint may rotate without saying so.
+// They are made at once, so that the first Healthy verdict has the country, and share one timeout.
+func (e *Engine) probeAndConfirm(ctx context.Context, j *job, t Target) Result {
+	r := e.probeOnce(ctx, j, t)
+	isNewExit := r.Exit != "" && r.Exit != j.exit && !j.exitVaries
+	if r.Country == "" || !isNewExit {
+		return r
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(t.Probe.Timeout, v1alpha1.DefaultProbeTimeout))
+	defer cancel()
+	confirmed, rotates := CompareExits(r.Exit, func() string { return e.probeOnce(ctx, j, t).Exit })
+	if !confirmed {
+		r.Country, r.rotates = "", rotates
+	}
+	return r
 }
 
 // countryTracker decides which of the countries that probes observe goes into the verdict. It follows

@@ -50,13 +50,62 @@ func FuzzCountry(f *testing.F) {
 	})
 }
 
-func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testing.T) {
-	seen := func(exit, country string) Result {
-		r := good(50 * time.Millisecond)
-		r.Exit, r.Country = exit, country
-		return r
+func pageOf(exit, country string) Result {
+	r := good(50 * time.Millisecond)
+	r.Exit, r.Country = exit, country
+	return r
+}
+
+func TestCountry_CountsOnceAnotherConnectionShowsTheSameAddress(t *testing.T) {
+	german, american := pageOf("192.0.2.1", "de"), pageOf("192.0.2.2", "us")
+	failed := bad(v1alpha1.ReasonTimeout)
+	for name, c := range map[string]struct {
+		// rounds has the results of the connections that each regular probe must make.
+		rounds   [][]Result
+		restarts bool
+		want     string
+	}{
+		"a fixed exit":       {rounds: [][]Result{{german, german, german}, {german}}, want: "de"},
+		"one failure":        {rounds: [][]Result{{german, failed, german}}, want: "de"},
+		"IPv4 and IPv6":      {rounds: [][]Result{{german, pageOf("2001:db8::1", "de"), german}}, want: "de"},
+		"it rotates":         {rounds: [][]Result{{german, american}, {german}, {german}}},
+		"it rotates at last": {rounds: [][]Result{{german, german, american}}},
+		"no confirmation":    {rounds: [][]Result{{german, failed, failed}}},
+		"a later one":        {rounds: [][]Result{{german, failed, failed}, {german}}, want: "de"},
+		"no country":         {rounds: [][]Result{{pageOf("192.0.2.1", "")}}},
+		"a stored verdict":   {rounds: [][]Result{{german}}, restarts: true, want: "de"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			underTest(t, nil, func(r *rig) {
+				r.apply(proxy("a", func(p *fleet.Proxy) {
+					p.Probe.ObserveExit = true
+					if c.restarts {
+						reported(fleet.Healthy)(p)
+						p.Reported.Exit, p.Reported.Country = german.Exit, german.Country
+					}
+				}))
+				r.start()
+
+				for _, round := range c.rounds {
+					for len(r.pending) == 0 {
+						r.pass(time.Second)
+					}
+					for _, result := range round {
+						r.end(r.take(), result)
+					}
+					r.idle()
+				}
+				if got := r.store.Get(keyOf("a")).ObservedCountry(); got != c.want || r.health("a") != fleet.Healthy {
+					t.Errorf("the proxy is %s with the country %q, want Healthy and %q",
+						healthName(r.health("a")), got, c.want)
+				}
+			})
+		})
 	}
-	german := seen("192.0.2.1", "de")
+}
+
+func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testing.T) {
+	german := pageOf("192.0.2.1", "de")
 	for name, c := range map[string]struct {
 		// The probes after the first, which is german, repeat these results.
 		results     []Result
@@ -64,10 +113,10 @@ func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testi
 		mostChanges int
 	}{
 		"probes fail":        {[]Result{bad(v1alpha1.ReasonTimeout)}, "de", 0},
-		"the page has none":  {[]Result{seen("192.0.2.1", "")}, "de", 0},
-		"the exit moves":     {[]Result{seen("192.0.2.2", "nl")}, "nl", 1},
-		"the country flips":  {[]Result{seen("192.0.2.1", "nl"), german}, "", 3},
-		"the exit is varied": {[]Result{seen("192.0.2.2", "de"), german}, "", 1},
+		"the page has none":  {[]Result{pageOf("192.0.2.1", "")}, "de", 0},
+		"the exit moves":     {[]Result{pageOf("192.0.2.2", "nl")}, "nl", 1},
+		"the country flips":  {[]Result{pageOf("192.0.2.1", "nl"), german}, "", 3},
+		"the exit is varied": {[]Result{pageOf("192.0.2.2", "de"), german}, "", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			underTest(t, func(*Options) {}, func(r *rig) {
@@ -75,6 +124,9 @@ func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testi
 				r.apply(proxy("a", func(p *fleet.Proxy) { p.Probe.ObserveExit = true }))
 				probe := func(result Result) string {
 					r.end(r.take(), result)
+					for len(r.pending) > 0 { // These probes confirm a new address.
+						r.end(r.take(), result)
+					}
 					r.pass(12 * time.Second)
 					if !result.OK {
 						r.pass(maxBackoff * 12 * time.Second)

@@ -14,6 +14,7 @@ import (
 // dropped: a probe without a slot stays due, and the most overdue starts first.
 func (e *Engine) startProbe(ctx context.Context, st *state, pool poolID, now time.Duration) bool {
 	j := &job{st: st, proxy: st.proxy, due: st.next, began: now, pool: pool}
+	j.exit, j.exitVaries = st.judge.verdict.Exit, st.judge.verdict.ExitVaries
 	if !e.workers.enter(j) {
 		return false
 	}

@@ -18,6 +18,8 @@ const (
 	// the same for stableExit probes in between.
 	maxExitChanges = 3
 	stableExit     = 20
+	// exitSamples is over how many connections CompareExits compares a proxy's exit.
+	exitSamples = 3
 )
 
 // ExitIn returns the caller's address from the body of a "what is my IP" service in canonical form,
@@ -46,6 +48,29 @@ func address(text string) string {
 	}
 	return a.String()
 }
+
+// CompareExits reports whether further connections show an exit again, and whether they show another
+// one. probe returns the exit of a new connection, or "". A fixed proxy can have one IPv4 and one
+// IPv6 address.
+func CompareExits(first string, probe func() string) (confirmed, rotates bool) {
+	byFamily := map[bool]string{isIPv6(first): first}
+	for range exitSamples - 1 {
+		exit := probe()
+		if exit == "" {
+			continue
+		}
+
+		earlier, seen := byFamily[isIPv6(exit)]
+		if seen && earlier != exit {
+			return false, true
+		}
+		confirmed = confirmed || seen
+		byFamily[isIPv6(exit)] = exit
+	}
+	return confirmed, false
+}
+
+func isIPv6(address string) bool { return strings.Contains(address, ":") }
 
 // exitTracker decides which of the addresses that probes observe goes into the verdict.
 type exitTracker struct {
@@ -109,6 +134,9 @@ func (e *Engine) followExit(st *state, r Result) (changed bool) {
 		v.Message, v.At, changed = r.Message, e.opts.Clock.Now(), true
 	}
 
+	if r.rotates {
+		st.exit.changes = maxExitChanges
+	}
 	exitChanged := r.Exit != "" && st.exit.observe(v, r.Exit)
 	countryChanged := st.country.observe(v, r.Country)
 	return changed || exitChanged || countryChanged

@@ -114,6 +114,9 @@ type Result struct {
 	// Inconclusive says that the probe was interrupted, or that this process ran out of file
 	// descriptors. Such a result says nothing about the proxy.
 	Inconclusive bool
+
+	// rotates says that the connections that were to confirm Country have shown another exit.
+	rotates bool
 }
 
 // MayBeProbeURL reports whether another probe URL is worth suggesting after the failure r.

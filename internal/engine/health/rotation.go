@@ -27,14 +27,14 @@ func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 	t := TargetOf(j.proxy)
 	t.Due = e.base.Add(j.due)
 	if j.proxy.Next == nil {
-		return e.probeOnce(ctx, j, t), false
+		return e.probeAndConfirm(ctx, j, t), false
 	}
 
 	old := make(chan Result, 1)
-	go func(t Target) { old <- e.probeOnce(ctx, j, t) }(t) // capturing t would allocate for every probe
+	go func(t Target) { old <- e.probeAndConfirm(ctx, j, t) }(t) // capturing t would allocate for every probe
 	next := t
 	next.Credentials = j.proxy.Next
-	r = e.probeOnce(ctx, j, next)
+	r = e.probeAndConfirm(ctx, j, next)
 	// Any failure falls back to the old credentials, because not every proxy rejects unknown ones
 	// with 407.
 	if other := <-old; !r.OK {

@@ -30,6 +30,10 @@ type job struct {
 	st *state
 	// proxy is the snapshot that is probed. The state may have a later snapshot when the result arrives.
 	proxy *fleet.Proxy
+	// exit and exitVaries are those of the verdict when the probe began.
+	exit       string
+	exitVaries bool
+
 	due   time.Duration
 	began time.Duration
 	pool  poolID

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
@@ -19,8 +18,6 @@ import (
 )
 
 const (
-	// exitSamples is over how many connections an entry's exit is compared.
-	exitSamples = 3
 	// reservedFiles are left to the standard streams, the runtime and DNS lookups.
 	reservedFiles = 64
 	// startsPerTimeout and startBurst spread the probes out. If all began at once, their latency
@@ -120,25 +117,6 @@ func (c *checker) probe(ctx context.Context, e *entry) {
 
 	e.probe = result
 	if result.Exit != "" {
-		e.rotates = c.hasOtherExit(ctx, target, result.Exit)
+		_, e.rotates = health.CompareExits(result.Exit, func() string { return c.prober.Probe(ctx, target).Exit })
 	}
 }
-
-// hasOtherExit reports whether further connections show another exit. A fixed proxy can have one
-// IPv4 and one IPv6 address.
-func (c *checker) hasOtherExit(ctx context.Context, target health.Target, first string) bool {
-	byFamily := map[bool]string{isIPv6(first): first}
-	for range exitSamples - 1 {
-		exit := c.prober.Probe(ctx, target).Exit
-		if exit == "" {
-			continue
-		}
-		if earlier, seen := byFamily[isIPv6(exit)]; seen && earlier != exit {
-			return true
-		}
-		byFamily[isIPv6(exit)] = exit
-	}
-	return false
-}
-
-func isIPv6(address string) bool { return strings.Contains(address, ":") }
