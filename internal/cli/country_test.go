@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"net"
@@ -11,9 +12,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -41,6 +44,7 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 	stated := writeFile(t, r.dir, "stated.csv",
 		fmt.Sprintf("proxy,country\n%s,us\n%s,Germany\n", exitIn(t, "DE", 5), exitIn(t, "DE", 6)))
 	single := writeFile(t, r.dir, "single.csv", fmt.Sprintf("proxy,country\n%s,us\n", exitIn(t, "DE", 7)))
+	unnamed := writeFile(t, r.dir, "unnamed.txt", exitIn(t, "", 8))
 	const probe, observe = "--probe-url=http://probe.test/", "--observe-exit"
 	run := func(list, script string, flags ...string) []string {
 		return slices.Concat([]string{"run", "--proxies", list, probe}, flags, []string{"--", "sh", "-c", script})
@@ -60,6 +64,13 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 		"German exits":    {run(plain, crawl, observe, "--attr=country=de"), 0, `^ip=192.0.2.1\nip=192.0.2.3\n[^=]*$`},
 		"another country": {run(plain, "true", observe, "--attr=country=fr"), 2, `the known countries are de, nl\n`},
 		"not observed":    {run(plain, "true", "--attr=country=de"), 2, `use --observe-exit`},
+		"upper case": {
+			run(plain, "true", observe, "--attr=country=DE"), 2, `de, nl; write the country in lower case\n`,
+		},
+		"a page without a country": {
+			run(unnamed, "true", observe, "--attr=country=de"), 2,
+			`--attr: no probe has observed a country; the probe URL`,
+		},
 		"stated wins": {
 			run(stated, "true", observe, "--attr=country=de"), 2, `the known countries are germany, us\n`,
 		},
@@ -86,4 +97,74 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 		}
 	}
 	together(t, tests)
+}
+
+func TestServe_SaysWhatSaveAndATokenLeaveOut(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	r := newJobRig(t, nil)
+	r.env = append(r.env, "EGRESS_VIA_CREDENTIALS=me:zzz")
+
+	// The only entry is on loopback, so the --via proxy gets no connection.
+	serve := r.epx(t.Context(), "serve", "--save", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0",
+		"--proxies", writeFile(t, r.dir, "plain.txt", exitIn(t, "DE", 1)),
+		"--probe-url=http://probe.test/", "--observe-exit",
+		"--via", servers.Listen(t, servers.AnyPort).Addr().String())
+	var notes strings.Builder
+	serve.Stderr = &notes
+	if err := serve.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		serve.Wait()
+		if got := notes.String(); !strings.Contains(got, "save --via-credentials-file FILE") ||
+			strings.Contains(got, "zzz") {
+			t.Errorf("want a warning about the login, without its password:\n%s", got)
+		}
+	})
+
+	eventually.True(t, "the country is observed", func() bool {
+		out, _ := r.epx(t.Context(), "get", "proxies").Output()
+		return strings.Contains(string(out), "OBSERVED-COUNTRY")
+	})
+	for attribute, warns := range map[string]bool{"country=de": true, "city=bonn": false} {
+		out, err := r.epx(t.Context(), "create", "token", "a", "--attr", attribute).CombinedOutput()
+		if err != nil || strings.Contains(string(out), "only stated countries") != warns {
+			t.Errorf("for %s, epx has ended with %v and printed:\n%s", attribute, err, out)
+		}
+	}
+}
+
+func TestRun_ReportsAFailingViaWhileItWaitsForProxies(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	r := newJobRig(t, nil)
+	entry, via := exitIn(t, "DE", 1), servers.Listen(t, servers.AnyPort)
+	var accepts atomic.Bool
+	servers.Proxy(t, via, forwardproxy.Config{
+		Authorize: func(string, string, bool) bool { return accepts.Load() },
+		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, entry)
+		},
+	})
+
+	cmd := r.epx(t.Context(), "run", "--proxy=http://198.51.100.1:8080", "--probe-url=http://probe.test/",
+		"--via", via.Addr().String(), "--", "true")
+	stderr, err := cmd.StderrPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	// The run succeeds only if the message comes before it has given up.
+	var notes strings.Builder
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		fmt.Fprintln(&notes, lines.Text())
+		accepts.Store(strings.Contains(notes.String(), "requires a login"))
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("epx has ended with %v and printed:\n%s", err, &notes)
+	}
 }

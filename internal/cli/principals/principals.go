@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
@@ -121,4 +122,28 @@ func (p *Store) Token(name string) (string, error) {
 		return "", NoSuchToken(name)
 	}
 	return entries[i].Token, nil
+}
+
+// HasObservedCountry reports whether a proxy of a running installation has only an observed country.
+// It returns false if the proxies cannot be listed.
+func (p *Store) HasObservedCountry(ctx context.Context, namespace string) bool {
+	if p.up == nil {
+		return false
+	}
+
+	c, err := client.New(client.Options{BaseURL: p.up.API, Token: p.up.Token})
+	if err != nil {
+		return false
+	}
+	defer c.Close(ctx) //nolint:errcheck // it holds no lease
+
+	for proxy, err := range c.Proxies(ctx, client.ListOptions{Namespace: namespace, PageSize: 1000}) {
+		if err != nil {
+			break
+		}
+		if _, stated := proxy.Attributes[policy.Country]; !stated && proxy.ObservedCountry != "" {
+			return true
+		}
+	}
+	return false
 }

@@ -35,7 +35,7 @@ func Countries(attributes map[string]string, choices Choices, observedCountry st
 // CountryHint returns a hint for a client whose selected country matches no proxy. The hint lists
 // the known countries or, if there are none, says how to give proxies a country. countries may have
 // duplicates.
-func CountryHint(countries []string) string {
+func CountryHint(selected string, countries []string) string {
 	countries = slices.Compact(slices.Sorted(slices.Values(countries)))
 	if len(countries) == 0 {
 		return "no proxy has a known country; set that attribute, or use --observe-exit (spec.healthCheck.observeExit) " +
@@ -45,6 +45,9 @@ func CountryHint(countries []string) string {
 	hint := "the known countries are " + strings.Join(countries[:min(len(countries), shownCountries)], ", ")
 	if more := len(countries) - shownCountries; more > 0 {
 		hint += fmt.Sprintf(" and %d more", more)
+	}
+	if lower := strings.ToLower(selected); lower != selected && slices.Contains(countries, lower) {
+		hint += "; write the country in lower case"
 	}
 	return hint
 }

@@ -45,5 +45,9 @@ func (s *Store) CountryHint(f policy.Filter) string {
 	for _, p := range others {
 		countries = append(countries, policy.Countries(p.Attributes, p.Rotating.Selectable(), p.ObservedCountry())...)
 	}
-	return policy.CountryHint(countries)
+	if len(countries) == 0 && slices.ContainsFunc(others, (*Proxy).ObservesCountry) {
+		return "no probe has observed a country; the probe URL must return the caller's address and country, " +
+			"and an endpoint that rotates gets none"
+	}
+	return policy.CountryHint(f.Selector[policy.Country], countries)
 }

@@ -15,10 +15,10 @@ func Countries(p *client.Proxy) []string {
 }
 
 // CountryHint says which countries the proxies have, or else how to give them one.
-func CountryHint(proxies []client.Proxy) string {
+func CountryHint(selected string, proxies []client.Proxy) string {
 	var countries []string
 	for i := range proxies {
 		countries = append(countries, Countries(&proxies[i])...)
 	}
-	return policy.CountryHint(countries)
+	return policy.CountryHint(selected, countries)
 }

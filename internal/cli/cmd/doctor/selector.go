@@ -91,7 +91,7 @@ func (d *doctor) selectProxies() (string, error) {
 		case len(d.proxies) > 0:
 			return nil
 		case len(known) == 0 && key == policy.Country:
-			return errors.New("the selector matches no proxy: " + policy.CountryHint(nil))
+			return errors.New("the selector matches no proxy: " + policy.CountryHint(want, nil))
 		case len(known) == 0:
 			return fmt.Errorf("the selector matches no proxy: none has the attribute %s; epx get proxies shows the attributes", key)
 		}

@@ -120,10 +120,10 @@ func runProxies(ctx context.Context, o *ProxiesOptions) error {
 
 // whyEmpty returns the note for a selector that matches no proxy.
 func (o *ProxiesOptions) whyEmpty(ctx context.Context, c *client.Client, selector map[string]string) string {
-	if _, asked := selector[policy.Country]; asked {
+	if country, asked := selector[policy.Country]; asked {
 		rest := client.ListOptions{Namespace: o.Namespace(), Selector: policy.WithoutCountry(selector), PageSize: 1000}
 		if others, err := factory.Collect(c.Proxies(ctx, rest)); err == nil && len(others) > 0 {
-			return "No proxy matches: " + output.Printable(diagnosis.CountryHint(others), "") + "."
+			return "No proxy matches: " + output.Printable(diagnosis.CountryHint(country, others), "") + "."
 		}
 	}
 	return "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import."

@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
@@ -115,6 +116,11 @@ func (o *startOptions) saveFlags(dir standalone.Dir) error {
 
 	fmt.Fprintf(output.PrintableWriter(o.Notes), "Saved the flags in %s. To drop a flag, delete it from that file.\n",
 		dir.FlagsFile())
+	if o.toSave["via"] != nil && o.toSave["via-credentials-file"] == nil &&
+		os.Getenv(upstream.EnvViaCredentials) != "" {
+		output.Warn(o.Notes, "--save does not keep "+upstream.EnvViaCredentials+
+			"; set it for every start, or put user:pass into a file and save --via-credentials-file FILE")
+	}
 	return nil
 }
 

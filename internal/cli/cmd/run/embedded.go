@@ -74,6 +74,8 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	}
 	defer instance.Stop()
 
+	stopVia := instance.ReportVia(ctx)
+	defer stopVia()
 	if err := explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route); err != nil {
 		return err
 	}
@@ -93,7 +95,6 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	}
 	stopWatching := w.start(ctx, o, in, from)
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
-	stopVia := instance.ReportVia(ctx)
 	err = l.start(ctx, in)
 	stopVia()
 	stopOutages()

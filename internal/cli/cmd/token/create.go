@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
 )
 
@@ -124,6 +125,11 @@ func (o *CreateOptions) createToken(ctx context.Context, entry tokenlist.Entry) 
 	stored, err := principals.Open(o.Installation)
 	if err != nil {
 		return err
+	}
+
+	if _, named := entry.Selector[policy.Country]; named && stored.HasObservedCountry(ctx, o.Namespace()) {
+		output.Warn(o.Notes, "a token matches only stated countries, and not those that probes observe; "+
+			"state the country in the list, or give --attr to epx run instead")
 	}
 
 	existed := false
