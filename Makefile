@@ -340,8 +340,9 @@ bench-growth: ## Measure the gateway with long lists; ROW=a,b selects rows.
 
 # This needs hack/install bench. Without GATEWAYFLAGS, it includes the rows of bench-growth.
 .PHONY: bench-gateway
-bench-gateway: $(if $(GATEWAYFLAGS),,bench-growth) ## Compare CPU time and memory with Squid, HAProxy and mitmproxy.
+bench-gateway: ## Compare CPU time and memory with Squid, HAProxy and mitmproxy.
 	tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS)
+	$(if $(GATEWAYFLAGS),,$(MAKE) bench-growth)
 
 # The rows whose names begin with "flaky", and those of the family "crawlers", have their own program, which needs no control plane.
 # The same holds for the rows whose names begin with "sessions".
