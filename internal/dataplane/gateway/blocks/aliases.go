@@ -16,11 +16,11 @@ type (
 	Exit = model.Exit
 	// Limit is what a site has been shown to accept.
 	Limit = model.Limit
-	// Audience says who may use a control.
+	// Audience says who may use the URL of a control request, which tests an exit.
 	Audience = controls.Audience
 	// Origin is what a control request takes from the request that causes it.
 	Origin = controls.Origin
-	// Control is a URL for a control request.
+	// Control is a URL for a control request, which tests an exit by fetching a page that should work.
 	Control = controls.Control
 	// Turn says when a request may be sent if the site rate-limits its login.
 	Turn = logins.Turn
@@ -42,14 +42,14 @@ const (
 	Unknown            = rules.Unknown
 )
 
-// Fetched is the Source of a Control whose URL has worked for a client.
+// Fetched is the Source of a Control (a URL for testing exits) that has worked for a client.
 const Fetched = model.Fetched
 
 // IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.
 func IsRobots(path string) bool { return controls.IsRobots(path) }
 
-// MayBeBan reports whether some sites ban an address with that sign.
+// MayBeBan reports whether some sites ban an address with that kind of rejection.
 func MayBeBan(sign site.Sign) bool { return model.MayBeBan(sign) }
 
-// MayBeLimit reports whether servers show a limit on requests or connections by that sign.
+// MayBeLimit reports whether servers show a limit on requests or connections by that kind of rejection.
 func MayBeLimit(sign site.Sign) bool { return model.MayBeRateLimit(sign) }

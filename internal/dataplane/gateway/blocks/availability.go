@@ -11,7 +11,8 @@ import (
 
 // GroupAvailability says whether a site serves or refuses a pool, a proxy list or a vendor.
 type GroupAvailability struct {
-	// Blocked says that only trials go through the group.
+	// Blocked says that the site refuses the group, so that only an occasional trial request is
+	// sent through it to see whether that has changed.
 	Blocked bool
 	// HasWorked says that the site has served a member.
 	HasWorked bool
@@ -48,7 +49,8 @@ const (
 	Open Access = iota
 	// AwaitsControl lasts while a control request is under way.
 	AwaitsControl
-	// AwaitsTest lasts until a paused exit is tested again.
+	// AwaitsTest lasts until a paused exit may take one request, to see whether the site accepts it
+	// again.
 	AwaitsTest
 	// Excluded is for an exit that is not worth waiting for, because the site refuses it for long.
 	Excluded
@@ -64,10 +66,11 @@ type Availability struct {
 	Until time.Time
 	// Stated says that the site itself has named the time in Until.
 	Stated bool
-	// Test says that a request would test a paused exit, so that the event Sending must come first.
+	// Test says that a request would test whether the site accepts a paused exit again, so that the
+	// event Sending must come first.
 	Test bool
-	// Trial says that a request would be a trial of a blocked group, so that the event Sending must
-	// come first.
+	// Trial says that a request would test whether the site still refuses the exit's blocked group,
+	// so that the event Sending must come first.
 	Trial bool
 	// Unreliable says that the exit has not worked although other exits have, or that it keeps failing.
 	Unreliable bool
@@ -156,7 +159,7 @@ func (s *Site) records(e Exit) (*exit, *group) {
 	return cmp.Or(s.exits[e.ID], &unknownExit), cmp.Or(s.groups[e.Group], &unknownGroup)
 }
 
-// resume returns when the next request or test may go through e, whose records are x and g.
+// resume returns when the next client or control request may go through e, whose records are x and g.
 func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 	at := policy.Later(x.tested, x.shared)
 	isNewID := x.phase == untried && e.Rotating
@@ -165,8 +168,8 @@ func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 	}
 
 	until := x.until
-	// One request for the whole site tests a distant stated end from time to time, because the end
-	// may be false.
+	// One request for the whole site is sent from time to time before a distant end that the site
+	// has stated, because that end may be false.
 	endTest := policy.Later(x.rejectionRun.last.Add(model.LongestPause), s.history.nextEndTest)
 	if endTest.Before(until) {
 		until = endTest
@@ -177,21 +180,23 @@ func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 	return policy.Later(at, until)
 }
 
-// isDecisive reports whether the run is old enough for its next test to make it lasting.
+// isDecisive reports whether the run of rejections is so old that it counts as lasting if the exit
+// is rejected once more after its pause.
 func (s *Site) isDecisive(run *rejectionRun, now time.Time) bool {
 	lastingAfter := s.lastingAfter(run, now)
 	return lastingAfter > 0 && !run.lasting && !run.statesEnd() && now.Sub(run.since) >= lastingAfter
 }
 
-// lastingAfter returns for how long the run must last to be a ban, or 0 if its sign never means a ban.
+// lastingAfter returns for how long the run of rejections must last to be a ban, or 0 if its kind
+// of rejection never means a ban.
 func (s *Site) lastingAfter(run *rejectionRun, now time.Time) time.Duration {
 	after := model.TraitsOf(run.sign).LastingAfter
 	if after == 0 {
 		return 0
 	}
 
-	// Under a limit or random failures, a few tests can all be unlucky. Some sites also refuse a
-	// client for a while after it has met their limit.
+	// Under a limit or random failures, a few requests that test a paused exit can all be rejected
+	// by bad luck. Some sites also refuse a client for a while after it has met their limit.
 	unlucky := s.facts.haveEnded(run.sign, now)
 	penalty := run.sign.Outcome == site.Refused && run.since.Sub(s.history.toldToWait) < time.Minute
 	if unlucky || penalty {

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Check is a series of control requests through one exit.
+// Check is a series of control requests through one exit. Each fetches a URL that should work,
+// usually to see whether the site rejects the exit.
 type Check struct {
 	Exit    Exit
 	Origin  Origin
@@ -22,37 +23,39 @@ type Check struct {
 	step Step
 	// rejected counts the control requests that the site has rejected.
 	rejected int
-	// trusted says that the control, in the form in which it is sent, has shown the exit to be the
-	// cause. Its success then clears the exit.
+	// trusted says that the control request, in the form in which it is sent, has shown the exit to
+	// cause the rejections. Its success then clears the exit.
 	trusted bool
-	// waiting has the rejections that wait for the answer. The first has caused the check.
+	// waiting has the rejections that wait for the result of these control requests. The first
+	// rejection has caused them.
 	waiting []*RejectedTry
 	// lacksControl says that the site serves requests like the rejected one, and that none of them
-	// can be a control.
+	// can be repeated as a control request to test an exit.
 	lacksControl bool
-	// erred says that a control which usually works has got an error of the site.
+	// erred says that a control request which usually works has got an error of the site.
 	erred bool
 	// silentSince is when the request was sent that has got no response.
 	silentSince time.Time
-	// retests counts the tests since the exit was banned.
+	// retests counts the control requests that have tested the exit since it was banned.
 	retests int
 }
 
-// question is what a Check finds out.
+// question is what a Check (a series of control requests through one exit) finds out.
 type question uint8
 
 const (
-	// whyRejected asks whether the exit is the cause of a rejection. Later tests ask whether it
-	// still is.
+	// whyRejected asks whether the exit is the cause of a rejection. Later control requests ask
+	// whether it still is.
 	whyRejected question = iota
-	// whyServedElsewhere asks whether the exit is the cause of a rejection, with a URL that another
-	// exit has just fetched as the control.
+	// whyServedElsewhere asks whether the exit is the cause of a rejection, by fetching through it
+	// a URL that another exit has just fetched.
 	whyServedElsewhere
 	// whySilent asks on a new connection whether the exit reaches the site at all.
 	whySilent
-	// isPageUsable asks whether a page works without its login, and so could be a control later.
+	// isPageUsable asks whether a page works without its login, and so could be fetched later to
+	// test an exit.
 	isPageUsable
-	// isFrontPageUsable asks whether the front page could be a control later.
+	// isFrontPageUsable asks whether the front page could be fetched later to test an exit.
 	isFrontPageUsable
 )
 
@@ -72,13 +75,17 @@ type Step struct {
 	Full bool
 	// Had is set if the page has had those expected texts, so that their absence is a rejection.
 	Had site.TextsID
-	// Elsewhere asks to send the control through another exit of the same tier first, if one works.
+	// Elsewhere asks to send the control request through another exit of the same tier first, if
+	// one works.
 	Elsewhere bool
-	// IfWanted says that the test is worth sending only while requests wait.
+	// IfWanted says that the control request, which tests an exit that is held back, is worth
+	// sending only while requests wait.
 	IfWanted bool
-	// AfterBan says that the test may lift a ban.
+	// AfterBan says that the control request goes through a banned exit, and may lift the ban if it
+	// succeeds.
 	AfterBan bool
-	// Precautionary says that nothing has gone wrong so far.
+	// Precautionary says that nothing has gone wrong so far: the request only shows whether its URL
+	// could test an exit later.
 	Precautionary bool
 }
 
@@ -89,10 +96,10 @@ type StepKind uint8
 const (
 	// Stop means that the Check has ended, and that no further control request is sent.
 	Stop StepKind = iota
-	// Urgent is a control that requests may be waiting for. It follows the client's try under the
-	// same lease.
+	// Urgent is a control request that requests may be waiting for. It follows the client's try
+	// under the same lease.
 	Urgent
-	// Test is a control after a pause or a ban.
+	// Test is a control request that shows whether the site accepts a paused or banned exit again.
 	Test
 )
 
@@ -118,7 +125,7 @@ func (q *Check) ThroughOtherExit(step Step) Step {
 	return step
 }
 
-// sign returns the sign of the rejection that q asks about. x is the record of its exit.
+// sign returns the kind of rejection that q asks about. x is the record of its exit.
 func (q *Check) sign(x *exit) site.Sign {
 	if len(q.waiting) > 0 {
 		return q.waiting[0].Sign
@@ -126,8 +133,9 @@ func (q *Check) sign(x *exit) site.Sign {
 	return x.rejectionRun.sign
 }
 
-// isForSameKindOfFile reports whether requests wait for q, and all are for files like its control.
-// A refusal does not say what its page would have been, so only the URL can show that.
+// isForSameKindOfFile reports whether requests wait for q, and all are for files like the one that
+// its control request fetches. A refusal does not say what its page would have been, so only the
+// URL can show that.
 func (q *Check) isForSameKindOfFile() bool {
 	kind := extensionOf(q.Control.Path)
 	isOtherKind := func(r *RejectedTry) bool { return extensionOf(r.Path) != kind }

@@ -21,8 +21,8 @@ const (
 
 // comparison asks whether a new member of a pool does better than the old ones, which were all
 // rejected together. Its first page does not show that. A limit on all exits reopens with a few
-// pages, and the tests of the old exits fail if the new one has just taken those. The zero value
-// means that no comparison is under way.
+// pages, and the requests that test the old exits fail if the new one has just taken those. The
+// zero value means that no comparison is under way.
 type comparison struct {
 	// newExit is the ID of the new member.
 	newExit string
@@ -32,17 +32,21 @@ type comparison struct {
 	allowance float64
 	// began is when the first page arrived through the pool's new exit.
 	began time.Time
-	// pausedAt is when the new exit was first paused with the same sign, or zero.
+	// pausedAt is when the new exit was first paused for the same kind of rejection as the old
+	// exits, or zero.
 	pausedAt time.Time
 	// pages counts the pages of the new exit.
 	pages int
-	// laterPages counts the pages that were requested after the tests of the old exits.
+	// laterPages counts the pages that were requested after the old exits were tested for whether
+	// the site still rejects them.
 	laterPages int
-	// rejected has the IDs of the exits whose test has failed meanwhile.
+	// rejected has the IDs of the old exits that the site has rejected again when they were tested
+	// meanwhile.
 	rejected []string
 }
 
-// newComparison follows the first page of fresh, which has ended an outage with that sign.
+// newComparison begins to compare the new exit fresh with the old exits. The first page through
+// fresh has ended an outage with that kind of rejection.
 func (m moment) newComparison(fresh *exit, sign site.Sign) comparison {
 	var exits, pages float64
 	for _, x := range m.site.paused {
@@ -56,11 +60,11 @@ func (m moment) newComparison(fresh *exit, sign site.Sign) comparison {
 
 func (c *comparison) isUnderWay(now time.Time) bool {
 	if c.pausedAt.IsZero() {
-		// Sessions may send nothing more through the new exit. The next test of each old exit then
-		// decides.
+		// Sessions may send nothing more through the new exit. The next request that tests each old
+		// exit then decides whether it is banned.
 		return now.Sub(c.began) < model.QuietPause
 	}
-	// The next trial would follow as soon if the new exit had got no page at all.
+	// The pool would try another new address just as soon if the new exit had got no page at all.
 	return now.Sub(c.began) < firstInterval
 }
 
@@ -95,13 +99,13 @@ func (c *comparison) addFailedTest(id string, now time.Time) {
 
 // showsThatAddressHelps reports whether the new exit has got enough pages to show that a new
 // address helps. That includes a new exit that has got most of a small per-address allowance before
-// the tests of the old exits were over.
+// the requests that test the old exits were over.
 func (c *comparison) showsThatAddressHelps() bool {
 	return c.laterPages >= pagesAfterTests || float64(c.pages) >= shareOfAllowance*c.allowance
 }
 
-// compare takes a page through x, which is a member of g. If that settles a comparison, the old
-// exits are judged.
+// compare takes a page through x, which is a member of g. If that settles whether a new member does
+// better than the old ones, the old exits are judged.
 func (o *observation) compare(x *exit, g *group, sent time.Time, origin Origin) {
 	c := &g.comparison
 	if x.ID != c.newExit || !c.isUnderWay(o.now) {

@@ -7,18 +7,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
-// checkEnd is how a check has ended. Its decision is zero for a check that no request waits for,
-// such as that of a silent exit.
+// checkEnd is how a check (a series of control requests through one exit) has ended. Its decision
+// is zero for a check that no request waits for, such as that of a silent exit.
 type checkEnd struct {
 	rules.Decision[rules.Conclusion]
-	// sign is the sign that the exit was cleared of, or confirmed with.
+	// sign is the kind of rejection that the exit was shown to cause, or not to cause.
 	sign site.Sign
-	// beganPause says that the exit was paused although no control request could show the cause.
+	// beganPause says that the exit was paused although no control request could show what has
+	// caused its rejection.
 	beganPause bool
 }
 
 // conclude ends q with that answer, and applies what rules.AfterControl makes of it. c is the last
-// control, or nil if no control has been sent.
+// control request, or nil if none has been sent.
 func (o *observation) conclude(x *exit, q *Check, answer rules.Answer, c *ControlResult) {
 	end := checkEnd{Decision: ask(o.moment, rules.AfterControl, o.endedCheckView(x, q, answer), o.subjectOf(x, q))}
 
@@ -50,7 +51,7 @@ func (o *observation) conclude(x *exit, q *Check, answer rules.Answer, c *Contro
 	}
 }
 
-// exitWorks follows the control c, which shows that x works.
+// exitWorks handles the control request c, whose success shows that x works.
 func (o *observation) exitWorks(x *exit, q *Check, c *ControlResult, end checkEnd) {
 	end.sign = q.sign(x)
 	waiting := q.waiting
@@ -80,7 +81,7 @@ func (o *observation) endPausesCausedBy(r *RejectedTry) {
 	}
 }
 
-// confirm follows the evidence e that x is the cause.
+// confirm handles the evidence e that the exit x has caused its rejections.
 func (o *observation) confirm(x *exit, q *Check, e exitEvent, end checkEnd) {
 	e.kind = confirmed
 	e.now = o.now
@@ -114,7 +115,7 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent, end checkEnd) {
 }
 
 // explainByExit follows the finding that the exit has caused r. Neither r nor the request's earlier
-// rejections with the same sign count against its login or its URL any more.
+// rejections of the same kind count against its login or its URL any more.
 func (o *observation) explainByExit(r *RejectedTry) {
 	o.site.logins.Release(r.login(), r.Sign)
 	for _, earlier := range r.Earlier {
@@ -124,7 +125,8 @@ func (o *observation) explainByExit(r *RejectedTry) {
 	}
 }
 
-// unexplained ends the check q, which has neither cleared nor blamed the exit x.
+// unexplained ends the check q, whose control requests have not shown whether the exit x has caused
+// its rejections.
 func (o *observation) unexplained(x *exit, q *Check, end checkEnd) {
 	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
 	for _, r := range q.waiting {
@@ -151,7 +153,8 @@ func (o *observation) finish(x *exit, q *Check, end checkEnd) {
 	o.endTrial(x)
 }
 
-// ruleAfterCheck gives r the ruling of rules.PerRequest, or else that of the whole check.
+// ruleAfterCheck gives r the ruling of rules.PerRequest, or else that of the whole check (the
+// control requests that r has waited for).
 func (o *observation) ruleAfterCheck(r *RejectedTry, x *exit, end checkEnd) {
 	if own := ask(o.moment, rules.PerRequest, o.waiterView(r, x, end), r.Subject()); own.Matched() {
 		o.rule(r, own.Then, own.Rule)

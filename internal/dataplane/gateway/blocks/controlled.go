@@ -37,7 +37,8 @@ func (o *observation) controlled(c *ControlResult) {
 	}
 }
 
-// precautionEnded takes the result of a check that has asked whether its URL could be a control later.
+// precautionEnded takes the result of a request that was sent only to see whether its URL could
+// test an exit later.
 func (o *observation) precautionEnded(q *Check, c *ControlResult) {
 	q.step = Step{}
 
@@ -58,13 +59,13 @@ func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
 }
 
 // silenceChecked handles the control request that was sent because a request through x got no
-// response. It blames x if the control cannot reach a site that has worked before.
+// response. It blames x if that request cannot reach a site that has worked before.
 func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	h := &o.site.history
 	q.step.Kind = Stop
 
-	// A request that tests a paused exit shows nothing if a second try overtakes it, so this control
-	// takes its place.
+	// A request that tests a paused exit shows nothing if a second try overtakes it, so this
+	// control request takes its place.
 	endsTest := x.phase == paused && x.check == nil && !c.Sent.Before(x.until)
 	isJudgedOtherwise := x.phase >= confirming && !endsTest
 	isUnreachable := !c.Sent.IsZero() && c.Outcome == site.Unreachable
@@ -81,12 +82,12 @@ func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: since, check: q}, checkEnd{})
 }
 
-// shortestGuestPause is how long an exit gets no control after the site has limited its guests,
-// unless the site states a later end.
+// shortestGuestPause is how long an exit gets no control request after the site has limited
+// requests without a login, unless the site states a later end.
 const shortestGuestPause = 10 * time.Second
 
-// answered asks rules.Control what c shows about the rejections of x, and records that. The check
-// then sends another control, or ends.
+// answered asks rules.Control what the control request c shows about the rejections of x, and
+// records that. The check then sends another control request, or ends.
 func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	if x.episode == nil {
 		x.episode = &episode{exit: x, began: x.rejectionRun.since}
@@ -125,7 +126,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	o.conclude(x, q, answer, c)
 }
 
-// countRejectedControl adds c to the evidence against x.
+// countRejectedControl adds the rejected control request c to the evidence against the exit x.
 func (o *observation) countRejectedControl(x *exit, q *Check, c *ControlResult) {
 	q.rejected++
 	x.episode.add(c.Sign, c.RetryAfter, o.now)
@@ -144,9 +145,9 @@ func (o *observation) countRejectedControl(x *exit, q *Check, c *ControlResult) 
 	}
 }
 
-// turnToLastChoice reports whether the check q goes on with a page whose link may work only once,
-// after the front page has shown nothing about a run of rejections. Otherwise the run would pause
-// the exit, although its URLs may all be forbidden.
+// turnToLastChoice reports whether the check q sends its next control request for a page whose link
+// may work only once, after the front page has not shown whether the exit causes a run of
+// rejections. Otherwise the run would pause the exit, although its URLs may all be forbidden.
 func (o *observation) turnToLastChoice(x *exit, q *Check) bool {
 	if !q.lacksControl || q.Control.Source != model.FrontPage || x.episode.urls.Len() < model.RejectionsToBan {
 		return false

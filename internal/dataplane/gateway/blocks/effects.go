@@ -5,8 +5,8 @@ import "time"
 // Effect is one of the types in this file. The caller of Site.Observe must carry out each effect.
 type Effect any
 
-// SendControls asks for the control requests of a new Check. Site.NextStep says when and how each is
-// sent.
+// SendControls asks for the control requests of a new Check, which tests an exit by fetching URLs
+// that should work. Site.NextStep says when and how each is sent.
 type SendControls struct{ Check *Check }
 
 // Ban puts an exit into cooldown for the site, which can make its pool buy another exit. The event

@@ -15,7 +15,7 @@ import (
 // site's rate limit once the exit works again and a rejected URL is known to work.
 type episode struct {
 	exit *exit
-	// sign is the sign of the first rejection whose URL is known to work.
+	// sign is the kind of the first rejection whose URL is known to work.
 	sign site.Sign
 
 	// began is when the first rejected request was sent.
@@ -27,7 +27,7 @@ type episode struct {
 	// end is the last end that the site has stated.
 	end time.Time
 
-	// rejections counts the rejected requests and controls.
+	// rejections counts the rejected client requests and control requests.
 	rejections int
 	// proven counts the first few rejections whose URL is known to work.
 	proven int
@@ -38,13 +38,14 @@ type episode struct {
 
 	// urls has the refused requests.
 	urls urls.Set
-	// lacksControl says that some of the rejected requests, such as POSTs, cannot serve as controls.
+	// lacksControl says that some of the rejected requests, such as POSTs, cannot be repeated as
+	// control requests to test an exit.
 	lacksControl bool
-	// gaveUp is the sign with which one of the rejected requests was given up, or zero. The
-	// request's URL was the cause if the exit works again.
+	// gaveUp is the kind of rejection with which one of the rejected requests was given up, or
+	// zero. The request's URL was the cause if the exit works again.
 	gaveUp site.Sign
-	// frontPage is the sign with which a control request for the front page was rejected, if that
-	// has confirmed the exit as the cause. Otherwise it is zero.
+	// frontPage is the kind of rejection that a control request for the front page has got, if that
+	// has shown the exit to cause the rejections. Otherwise it is zero.
 	frontPage site.Sign
 
 	// accepted counts the exit's pages until it reopened.
@@ -82,7 +83,7 @@ func (i *episode) addPage(sent time.Time) {
 	}
 }
 
-// prove notes that the URL of a rejection with that sign works.
+// prove notes that the URL of a rejection of that kind works.
 func (i *episode) prove(sign site.Sign) {
 	if i.proven == 0 {
 		i.sign = sign
@@ -110,7 +111,7 @@ func (i *episode) hadLongStatedEnd() bool {
 
 // limit describes i as a limit that the site has applied after it had accepted those pages.
 func (i *episode) limit(accepted model.PageRun) gatewayapi.Limit {
-	// The exit may have been tested long after the site had reopened.
+	// The exit may have been tried again long after the site had reopened.
 	rejectedFor := max(i.last.Sub(i.began), model.ShortestPause)
 	closed := min(i.reopened.Sub(i.began), 3*rejectedFor)
 

@@ -13,16 +13,17 @@ import (
 // Served has Site.ObserveServed instead, and Rejection has Site.Judge.
 type Event any
 
-// Sending says that a request or a control is about to go through an exit whose Availability has
-// Test or Trial.
+// Sending says that a client's request or a control request is about to go through a paused exit or
+// a blocked group, to see whether the site accepts it again (Availability.Test or Trial).
 type Sending struct {
 	Exit Exit
 	// MayBuy says that a ban could bring a new address, and that the request has no other group
-	// left. It matters only for a trial.
+	// left. It matters only for a trial request through a blocked group.
 	MayBuy bool
 }
 
-// TrialOver must be sent after each try that was a trial of a blocked group (Availability.Trial).
+// TrialOver must be sent after each try that has tested whether the site still refuses a blocked
+// group (Availability.Trial).
 type TrialOver struct{ Exit Exit }
 
 // Request describes a client's try.
@@ -31,9 +32,10 @@ type Request struct {
 	Origin Origin
 	Sent   time.Time
 	Path   string
-	// Use says whether the page may become a control.
+	// Use says whether the page may be fetched again as a control request, to test an exit.
 	Use ownership.Refetch
-	// OwnExit says that the page may be a control only for the exit that has fetched it.
+	// OwnExit says that the page may be fetched again as a control request only through the exit
+	// that has fetched it.
 	OwnExit bool
 	// ID is 0 if the URL alone identifies the request. Otherwise, as for POSTs, it differs between
 	// the tries that count as different requests.
@@ -58,8 +60,8 @@ type LearnedRates struct {
 	Login float64
 }
 
-// LacksControl reports whether requests like r become no ordinary controls, so that a crawl of them
-// must be judged by its own rejections.
+// LacksControl reports whether requests like r cannot routinely be repeated as control requests to
+// test an exit, so that a crawl of them must be judged by its own rejections.
 func (r *Request) LacksControl() bool { return !r.Use.IsRoutine() }
 
 // url returns r as package urls knows it.
@@ -97,16 +99,18 @@ type Rejection struct {
 	Guesses int
 	// Last says that the request will not be sent again.
 	Last bool
-	// NeedsProof says that the request will be sent again only if the exit is shown to be the cause.
+	// NeedsProof says that the request will be sent again only if the exit is shown to be the cause
+	// of the rejection.
 	NeedsProof bool
 	// Corroborated says that other hosts of the same hosting platform, which share one limit, have
-	// rejected the exit too. That shows as much as a control request.
+	// rejected the exit too. That shows as well as a control request would that the exit has caused
+	// the rejection.
 	Corroborated bool
 	// FromGuest says that the host of a Corroborated rejection has served no page. That host may
 	// reject everybody, so the rejection shows a rate limit only if the host serves a page later.
 	FromGuest bool
 	// OldCookies says that the request's cookies may belong to another address. Unless the exit turns
-	// out to be the cause, the verdict is final, and shows nothing about the site.
+	// out to have caused the rejection, the verdict is final, and shows nothing about the site.
 	OldCookies bool
 }
 
@@ -114,8 +118,8 @@ type Rejection struct {
 // exit.
 type ServedElsewhere struct {
 	RejectedTry *RejectedTry
-	// Control is the request's own URL, which can be the control now. It is zero if the request must
-	// not be repeated.
+	// Control is the request's own URL, which a control request can now fetch to test the exit that
+	// has rejected it. It is zero if the request must not be repeated.
 	Control Control
 }
 
@@ -146,10 +150,12 @@ func (c *ControlResult) Normal() bool {
 	return !c.Sent.IsZero() && c.Outcome == site.Normal && c.Grade != site.Erred
 }
 
-// TestSkipped says that a test which was due has not been sent.
+// TestSkipped says that a control request which was due, to test a paused or banned exit, has not
+// been sent.
 type TestSkipped struct {
 	Check *Check
-	// Later says that the test of a banned exit may be sent later. Otherwise the Check ends.
+	// Later says that the control request that tests a banned exit may be sent later. Otherwise the
+	// Check ends.
 	Later bool
 }
 

@@ -16,8 +16,9 @@ var pauses = [...]time.Duration{model.ShortestPause, time.Second, 4 * time.Secon
 const (
 	// quarantineTime is how long a quarantined exit is left alone while its group is not blocked.
 	quarantineTime = time.Minute
-	// falseEnds is how often a stated end may pass without the exit working, before the site's ends
-	// are no longer believed. Until then, they keep the exit from being banned.
+	// falseEnds is how often an end of a pause that the site has stated may pass without the exit
+	// working, before the site's ends are no longer believed. Until then, they keep the exit from
+	// being banned.
 	falseEnds = 2
 )
 
@@ -46,7 +47,8 @@ const (
 	// confirming means that a control request is under way, to find out whether the exit is the
 	// cause of a rejection.
 	confirming
-	// paused takes one test at a time, after exitState.until.
+	// paused means that the exit takes no request before exitState.until, and then one at a time to
+	// test whether the site accepts it again.
 	paused
 	// quarantined is for a refused exit that has never worked. Whether another address would help is
 	// not known until the site serves the exit's group.
@@ -67,7 +69,7 @@ type exitState struct {
 	// servedPage says that the exit has got a normal response other than a static file since its
 	// last ban.
 	servedPage bool
-	// check is the check that is under way, or nil.
+	// check is the series of control requests through the exit that is under way, or nil.
 	check *Check
 	// episode has the evidence about the exit's current run of rejections, or is nil.
 	episode *episode
@@ -87,16 +89,17 @@ func (x *exitState) afresh(p phase) exitState {
 // exitEvent is something that can change the phase of an exit.
 type exitEvent struct {
 	kind exitEventKind
-	// sign is set for a rejection.
+	// sign is the kind of rejection. It is set only for a rejection.
 	sign site.Sign
 	// retryAfter is the wait that a rejection has stated, or 0.
 	retryAfter time.Duration
-	// sent is when the request or the control was sent.
+	// sent is when the client's request or the control request was sent.
 	sent time.Time
 	now  time.Time
 	// action is the result of rules.Plan. It is set for requestRejected.
 	action rules.Action
-	// check is set for urlWorksElsewhere, and for confirmed if the check began with a silence.
+	// check is the series of control requests through the exit. It is set for urlWorksElsewhere,
+	// and for confirmed if the series began because a request got no response.
 	check *Check
 }
 
@@ -107,11 +110,11 @@ const (
 	requestServed exitEventKind = iota
 	// requestRejected means that the site has rejected a client's request.
 	requestRejected
-	// cleared means that a check has shown the exit to work.
+	// cleared means that control requests have shown the exit to work.
 	cleared
-	// confirmed means that a check has shown the exit to be the cause of its rejections.
+	// confirmed means that control requests have shown the exit to be the cause of its rejections.
 	confirmed
-	// unexplained means that a check has neither cleared the exit nor shown it to be the cause.
+	// unexplained means that control requests have not shown whether the exit has caused its rejections.
 	unexplained
 	// exonerated means that a URL, or the limit of one section or owner, has caused the exit's
 	// rejections. The exit is in use again, as after cleared, but no rate is learned from those
@@ -119,11 +122,11 @@ const (
 	exonerated
 	// groupServed means that another exit of the group has been served.
 	groupServed
-	// newExitHelped means that a comparison has shown a new member to work where the last test of
-	// this exit has failed.
+	// newExitHelped means that a comparison has shown a new member to work where this exit was
+	// rejected when it was last tested.
 	newExitHelped
-	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the
-	// control now.
+	// urlWorksElsewhere means that another exit has fetched the rejected URL, which a control
+	// request can now fetch to test this exit.
 	urlWorksElsewhere
 )
 
@@ -145,7 +148,7 @@ type exitFacts struct {
 	banOnlyHarms     bool
 	// groupIsBlocked says that the site refuses the exit's whole group.
 	groupIsBlocked bool
-	// mayTry says that the exit's pool may now replace one member as a trial.
+	// mayTry says that the exit's pool may now replace one member to see whether a new address helps.
 	mayTry bool
 
 	// lastingAfter is how long the exit must have been rejected before it can be banned. It is that
@@ -154,7 +157,7 @@ type exitFacts struct {
 	// reopened is when an outage last ended by itself, as in history.
 	reopened time.Time
 
-	// The remaining fields say which facts hold for the sign (facts.go).
+	// The remaining fields say which facts hold for this kind of rejection (facts.go).
 
 	endsByItself   bool
 	statesTrueEnds bool
@@ -264,8 +267,8 @@ func (t *transition) afterRejected(e exitEvent, f exitFacts) {
 	}
 }
 
-// addRejection adds e to the rejection run, and reports whether e says anything new about the exit.
-// It does not while a control is under way, or if its try was sent while the exit was held back.
+// addRejection adds e to the rejection run, and reports whether e says anything new about the exit. It
+// does not while a control request is under way, or if its try was sent while the exit was held back.
 func (t *transition) addRejection(e exitEvent, f exitFacts) (isNews bool) {
 	switch t.phase {
 	case confirming:
@@ -276,8 +279,8 @@ func (t *transition) addRejection(e exitEvent, f exitFacts) (isNews bool) {
 			return false
 		}
 
-		// The operator declines to replace an exit as a trial if another gateway has just had a
-		// trial. The exit then returns at once, and has not recovered.
+		// The operator declines to replace an exit as a trial of a new address if another gateway
+		// has just had such a trial. The exit then returns at once, and has not recovered.
 		if t.rejectionRun.trial && e.sent.Sub(t.rejectionRun.last) < quarantineTime {
 			t.phase = paused
 		}
@@ -323,8 +326,8 @@ func (t *transition) afterConfirmed(e exitEvent, f exitFacts) {
 	}
 }
 
-// afterUnexplained ends the check. It still pauses an exit that was told to slow down, or that had been
-// confirmed before.
+// afterUnexplained ends a check whose control requests have not shown what has caused the rejections. It
+// still pauses an exit that was told to slow down, or that had been shown to be their cause before.
 func (t *transition) afterUnexplained(e exitEvent, f exitFacts) {
 	t.check = nil
 	if t.phase != confirming {
@@ -383,13 +386,14 @@ func (t *transition) askBanRules(f exitFacts, now time.Time) exitEffect {
 	}
 }
 
-// ban marks the exit as banned, and drops the evidence about its rejections. Unless the ban is a
-// trial, the exit no longer counts as having been served. effect is banExit or banAsTrial.
+// ban marks the exit as banned, and drops the evidence about its rejections. Unless the ban only
+// tests whether a new address helps, the exit no longer counts as having been served. effect is
+// banExit or banAsTrial.
 func (t *transition) ban(effect exitEffect) {
 	t.phase = banned
 	t.effect = effect
 	t.episode = nil
-	if effect != banAsTrial { // The operator may decline a trial.
+	if effect != banAsTrial { // The operator may decline a ban that only tests a new address.
 		t.served = false
 		t.servedPage = false
 	}

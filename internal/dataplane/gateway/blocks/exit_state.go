@@ -14,27 +14,29 @@ func (x *exitState) noteServed(isStatic bool) {
 	x.servedPage = x.servedPage || !isStatic
 }
 
-// awaitControl keeps requests away from a confirming exit until q has ended. They come back earlier
-// if reopens is not zero.
+// awaitControl keeps requests away from the exit until the control requests of q have shown whether
+// it causes the rejections. They come back earlier if reopens is not zero.
 func (x *exitState) awaitControl(q *Check, reopens time.Time) {
 	x.check = q
 	x.until = reopens
 }
 
-// awaitNextControl follows a rejected control. Requests now stay away until the check has ended.
+// awaitNextControl follows a rejected control request. Clients' requests now stay away from the
+// exit until all control requests of the check have ended.
 func (x *exitState) awaitNextControl() {
 	if x.phase == confirming {
 		x.until = time.Time{}
 	}
 }
 
-// leaveTestToCheck has q send the next test of an exit that is held back.
+// leaveTestToCheck has a control request of q, and not a client's request, test whether a held-back
+// exit works again.
 func (x *exitState) leaveTestToCheck(q *Check) { x.check = q }
 
-// leaveTestToRequest makes the next request the test of an exit that is held back.
+// leaveTestToRequest makes the next client request test whether a held-back exit works again.
 func (x *exitState) leaveTestToRequest() { x.check = nil }
 
-// endPauseEarly makes the next test due now.
+// endPauseEarly lets a request test now whether the paused exit works again.
 func (x *exitState) endPauseEarly(now time.Time) { x.until = now }
 
 // admitTrial lets the result of a try through a blocked group count, even if the exit is held back.
@@ -72,7 +74,7 @@ func (x *exitState) joinSharedPause(shared SharedPause, now time.Time) {
 }
 
 // copyForScope returns the state of the exit in a scope that has just been separated from its site.
-// No check goes on there, and the copy has no episode.
+// No control requests go on there, and the copy has no episode.
 func (x *exitState) copyForScope(now time.Time) exitState {
 	copied := x.next(exitEvent{kind: unexplained, sent: now, now: now}, exitFacts{}).exitState
 	copied.episode = nil

@@ -11,7 +11,7 @@ func (o *observation) gaveUp(rejections []*RejectedTry) {
 
 	s.urls.GaveUp(last.url(), last.Sign, last.BlamesRequest && len(rejections) > 1)
 	if i := last.episode; last.LacksControl() && !last.BlamesRequest && i != nil && i.reopened.IsZero() {
-		i.gaveUp = last.Sign // The exit may still turn out to be the cause.
+		i.gaveUp = last.Sign // The exit may still turn out to have caused the rejection.
 	} else {
 		o.learn(meansBadURL, last.Sign)
 	}
@@ -36,7 +36,7 @@ func (o *observation) abandoned(rejections []*RejectedTry) {
 		isKnownLimit := o.knows(meansLimit, r.Sign)
 		switch {
 		case r.episode == nil, r.episode.unserved: // The exit may be unusable.
-		case r.BlamesRequest, r.isSuspect(), o.knows(meansBadURL, r.Sign): // The URL may be the cause.
+		case r.BlamesRequest, r.isSuspect(), o.knows(meansBadURL, r.Sign): // The URL may be the cause of the rejection.
 		case !isKnownLimit && r.Login != 0: // The limit may be on the login.
 		case isKnownLimit, r.Sign.Outcome == site.Limited:
 			r.episode.prove(r.Sign)

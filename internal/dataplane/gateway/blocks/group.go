@@ -13,7 +13,7 @@ const (
 	// breaker opens.
 	pausesToOpen = 4
 	// smallGroup is up to which size a group's circuit breaker never opens. The pauses of its few
-	// members keep the tests rare enough.
+	// members already keep the requests that test them rare enough.
 	smallGroup = 5
 	// quarantinedToBlock is how many exits in a row must be quarantined to block their group,
 	// unless the group has fewer.
@@ -24,13 +24,14 @@ const (
 	// quarantinedToGiveUp is after how many quarantined exits the untried members of a blocked
 	// group get no try any more. A bought list can be mostly unusable.
 	quarantinedToGiveUp = 32
-	// firstInterval is the time until the first trial of a blocked group. Each further interval is
-	// twice as long, because each trial can cost an exit.
+	// firstInterval is the time until the first trial request, which shows whether the site still
+	// refuses a blocked group. Each further interval is twice as long, because each trial can cost
+	// an exit.
 	firstInterval = time.Minute
-	// longestInterval bounds the time between two trials.
+	// longestInterval bounds the time between two trial requests through a blocked group.
 	longestInterval = time.Hour
-	// retrialDelay follows a trial that has shown nothing, for example because the proxy was
-	// unreachable.
+	// retrialDelay is the wait after a trial request that has not shown whether the site still
+	// refuses a blocked group, for example because the proxy was unreachable.
 	retrialDelay = 5 * time.Second
 )
 
@@ -45,10 +46,11 @@ type breakerPhase uint8
 const (
 	// closed holds nothing back.
 	closed breakerPhase = iota
-	// open makes paused exits and a vendor's new IDs take turns to test the site.
+	// open makes paused exits and a vendor's new IDs take turns to send one request that tests
+	// whether the site accepts them again.
 	open
-	// blocked lets only newcomers and timed trials through. If a site refuses a whole group,
-	// replacing its exits would only cost money.
+	// blocked lets through only the first try of each new member and a periodic trial request. If a
+	// site refuses a whole group, replacing its exits would only cost money.
 	blocked
 )
 
@@ -57,21 +59,22 @@ type breaker struct {
 	phase breakerPhase
 	// since is when the phase began.
 	since time.Time
-	// until is when the next test or timed trial may go.
+	// until is when the next request may test whether the site accepts the group again.
 	until time.Time
 	// paused counts the exits that were paused since the last normal response.
 	paused int
 	// quarantinedInARow counts the exits that were quarantined since the last normal response.
 	quarantinedInARow int
-	// interval is the time between two trials. It is 0 before the first.
+	// interval is the time between two trial requests through the blocked group. It is 0 before the
+	// first.
 	interval time.Duration
-	// onTrial says that a timed trial is under way.
+	// onTrial says that the periodic trial request through the blocked group is under way.
 	onTrial bool
 	// byVendor says that the group is blocked because its vendor has prohibited the site.
 	byVendor bool
-	// boughtAt is when an exit was last banned as a trial.
+	// boughtAt is when an exit was last banned to see whether a new address helps.
 	boughtAt time.Time
-	// nextPurchase is when the next exit may be banned as a trial.
+	// nextPurchase is when the next exit may be banned to see whether a new address helps.
 	nextPurchase time.Time
 }
 
@@ -81,21 +84,22 @@ const (
 	memberServed groupEvent = iota
 	memberPaused
 	memberQuarantined
-	// testSent is for a test while the breaker is open.
+	// testSent means that a request tests whether the site accepts an exit again while the breaker
+	// is open.
 	testSent
-	// trialBegun is for a timed trial of a blocked group.
+	// trialBegun means that the periodic trial request through a blocked group has begun.
 	trialBegun
-	// trialFailed means that the site has refused the timed trial of a blocked group.
+	// trialFailed means that the site has refused the periodic trial request through a blocked group.
 	trialFailed
-	// trialEnded means that the trial is over, perhaps without a result.
+	// trialEnded means that the trial request through a blocked group is over, perhaps without a result.
 	trialEnded
-	// trialBought means that a member was banned as a trial.
+	// trialBought means that a member was banned to see whether a new address helps.
 	trialBought
 	// newcomerRefused means that the site also refuses the exit that has replaced a member which
-	// was banned as a trial.
+	// was banned to see whether a new address helps.
 	newcomerRefused
 	// prohibited means that the vendor does not allow the site. That rarely changes, so no request
-	// waits for a trial.
+	// waits for a trial request through the blocked group.
 	prohibited
 )
 
@@ -177,13 +181,13 @@ type group struct {
 	served time.Time
 	// refusals counts the refusals since the last normal response.
 	refusals int
-	// frontPageRefused says that "/" was among those refusals, so that it is no use as a control.
+	// frontPageRefused says that "/" was among those refusals, so that it is no use for testing an exit.
 	frontPageRefused bool
 	firstTries       firstTries
 	// quarantined has the IDs of the exits that were quarantined since the last page.
 	quarantined map[string]struct{}
-	// tried says that an exit was banned as a trial, and that it is not known yet whether that has
-	// helped.
+	// tried says that an exit was banned to see whether a new address helps, and that the result is
+	// not known yet.
 	tried bool
 	// comparison holds back the purchases that would rest on the first pages of a new member.
 	comparison comparison
@@ -204,8 +208,9 @@ func (g *group) wasRefusedThroughout(e Exit) bool {
 	return !g.hasWorked() && e.GroupSize > smallGroup && g.firstTries.inARow >= e.GroupSize
 }
 
-// waitedForTrial returns for how long no gateway should have bought a trial, if this gateway buys
-// another now. A trial before the group's last page does not count, because it may have helped.
+// waitedForTrial returns for how long no gateway should have replaced an exit as a trial of a new
+// address, if this gateway replaces another now. A trial before the group's last page does not
+// count, because it may have helped.
 func (g *group) waitedForTrial(now time.Time) time.Duration {
 	return min(max(g.interval, firstInterval), now.Sub(g.served))
 }

@@ -53,7 +53,8 @@ type history struct {
 
 	// toldToWait is when a response last said that it is a rate limit.
 	toldToWait time.Time
-	// nextEndTest is when a request may next test whether a stated end was true.
+	// nextEndTest is when a request may next be sent before an end that the site has stated, to see
+	// whether that end was true.
 	nextEndTest time.Time
 	// lastEnd is the last rejection that has stated an end.
 	lastEnd statedEnd
@@ -72,8 +73,8 @@ type suspectedOutage struct {
 	since time.Time
 	// urls has the refused requests.
 	urls urls.Set
-	// paused is the sign of the last exit that was paused since the site's last normal response, or
-	// zero.
+	// paused is the kind of rejection of the last exit that was paused since the site's last normal
+	// response, or zero.
 	paused site.Sign
 }
 
@@ -82,8 +83,8 @@ type statedEnd struct {
 	after time.Duration
 }
 
-// endVaries notes the end that r states, and reports whether it differs from the last end with the same
-// sign. A limiter computes its ends, while a cache puts the same value on every error.
+// endVaries notes the end that r states, and reports whether it differs from the last end stated in the
+// same kind of rejection. A limiter computes its ends, while a cache puts the same value on every error.
 func (h *history) endVaries(r *RejectedTry) bool {
 	last := h.lastEnd
 	h.lastEnd = statedEnd{r.Sign, r.RetryAfter}
@@ -105,7 +106,7 @@ type uptime struct {
 
 func (u uptime) rate() float64 { return float64(u.served) / u.cycle.Seconds() }
 
-// served notes a normal response. If that ends an outage, it returns the sign of the outage.
+// served notes a normal response. If that ends an outage, it returns the outage's kind of rejection.
 func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
 	h.first = cmp.Or(h.first, sent)
 	h.last = policy.Later(h.last, sent)

@@ -22,7 +22,7 @@ type exitMeter struct {
 	limitedAt time.Time
 	// warnedAt is when the exit last got a response that rejected it.
 	warnedAt time.Time
-	// warnedOfLimit says that the sign of the rejection at warnedAt was known to mean a rate limit.
+	// warnedOfLimit says that the kind of rejection at warnedAt was known to mean a rate limit.
 	warnedOfLimit bool
 }
 
@@ -51,7 +51,7 @@ type rates struct {
 	run model.PageRun
 	// recent has the recent rejections of URLs that work.
 	recent model.Window
-	// sign is the sign of the last rejection that has counted towards a limit on all exits together.
+	// sign is the kind of the last rejection that has counted towards a limit on all exits together.
 	sign site.Sign
 	// served counts all normal responses of the site.
 	served int

@@ -48,9 +48,8 @@ func (o *observation) takeAtFaceValue(r *RejectedTry) {
 // Principal returns the principal of the last request.
 func (s *Site) Principal() string { return s.principal }
 
-// Unlearn drops what s holds against its exits, groups, logins and scopes, except for stated ends.
-// It returns the bans that this lifts. The checks that are under way end with their next control
-// request.
+// Unlearn drops what s holds against its exits, groups, logins and scopes, except for stated ends. It
+// returns the bans that this lifts. Each check that is under way ends with its next control request.
 func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 	for _, x := range s.exits {
 		if x.phase == banned && !x.Rotating {

@@ -144,7 +144,8 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 	}
 }
 
-// sending notes that a test or a trial is under way, so that other requests wait for its result.
+// sending notes that a request is testing a paused exit or a blocked group, so that other requests
+// wait for its result.
 func (o *observation) sending(e Sending) {
 	x, g, h := o.exit(e.Exit), o.group(e.Exit.Group), &o.site.history
 	if g.phase == blocked && x.check == nil {
@@ -152,15 +153,15 @@ func (o *observation) sending(e Sending) {
 		return
 	}
 
-	if x.phase == paused && x.until.After(o.now) { // The request tests a stated end.
+	if x.phase == paused && x.until.After(o.now) { // The request tests whether an end that the site has stated is true.
 		x.endPauseEarly(o.now)
 		h.nextEndTest = o.now.Add(model.LongestPause)
 	}
 
-	// After a first pause on suspicion, the exit most likely works, and other requests need not wait
-	// for its test. That does not hold if most of its group is paused too, because all waiting requests
-	// would then be rejected at each exit in turn. The count includes the paused exits of other groups.
-	// If it is too high, requests only wait for one test.
+	// After a first pause on suspicion, the exit most likely works, and other requests need not
+	// wait for the request that tests it. That does not hold if most of its group is paused too,
+	// because all waiting requests would then be rejected at each exit in turn. The count includes
+	// the paused exits of other groups. If it is too high, requests only wait for one test.
 	mostArePaused := len(o.site.paused) >= fewestToBeMost && 2*len(o.site.paused) > x.GroupSize
 	run := &x.rejectionRun
 	mayFail := run.pauses > 1 || run.confirmed || run.sign.HasRetryAfter || mostArePaused
@@ -190,7 +191,7 @@ func (o *observation) beginTrial(x *exit, g *group, mayBuy bool) {
 	}
 }
 
-// endTrial follows a try through a blocked group, unless a control request continues the trial.
+// endTrial follows a try through a blocked group, unless a control request goes on to test the group.
 func (o *observation) endTrial(x *exit) {
 	if x.phase == confirming {
 		return

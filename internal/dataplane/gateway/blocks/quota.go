@@ -29,6 +29,6 @@ func (w *statedWaits) add(wait time.Duration, now time.Time) {
 	*w = statedWaits{first: wait, ends: now.Add(wait), isPenalty: (wait - w.first).Abs() < time.Second}
 }
 
-// showQuota reports whether a limit with that sign is a quota, and not a penalty of fixed length.
-// The result is gatewayapi.Limit.Quota.
+// showQuota reports whether a limit with that kind of rejection is a quota, and not a penalty of
+// fixed length. The result is gatewayapi.Limit.Quota.
 func (w *statedWaits) showQuota(sign site.Sign) bool { return sign.Quota && !w.isPenalty }

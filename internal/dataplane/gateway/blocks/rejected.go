@@ -162,13 +162,14 @@ func (o *observation) addToEpisode(r *RejectedTry, x *exit, before exitState) {
 	}
 }
 
-// controlFor returns the URL that can show whether the exit is the cause of r.
+// controlFor returns the URL that can show whether the exit is the cause of the rejection r, when a
+// control request fetches it.
 func (m moment) controlFor(r *RejectedTry) Control {
 	rejection := controls.Rejection{Sign: r.Sign, Origin: r.Origin, Exit: r.Exit, InSection: m.site.Scope.Section != ""}
 	return m.site.controls.FindForRejection(rejection, m.now)
 }
 
-// beginCheck begins to find out whether x is the cause of r.
+// beginCheck begins the control requests that show whether the exit x has caused the rejection r.
 func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	q := o.checkFor(x, r)
 	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
@@ -176,8 +177,8 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 		o.note(gatewayapi.NoControl, r.Sign)
 	}
 
-	// A rejection comes sooner than a page. If the control takes much longer than r has, it probably
-	// works, and other requests need not wait for it.
+	// A rejection comes sooner than a page. If the control request takes much longer than r has, it
+	// probably works, and other requests need not wait for it.
 	var reopens time.Time
 	if o.knows(meansBadURL, r.Sign) && !r.Sign.Final {
 		reopens = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
@@ -195,7 +196,8 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	o.conclude(x, q, skipped.Then, nil)
 }
 
-// checkFor returns a new check of x, for which r waits.
+// checkFor returns a new check (a series of control requests) of the exit x, for which the
+// rejection r waits.
 func (m moment) checkFor(x *exit, r *RejectedTry) *Check {
 	q := newCheck(whyRejected, r.Exit, r.Origin, m.controlFor(r))
 	q.waiting = []*RejectedTry{r}
@@ -215,7 +217,7 @@ func (m moment) checkFor(x *exit, r *RejectedTry) *Check {
 func (o *observation) servedElsewhere(e ServedElsewhere) {
 	r := e.RejectedTry
 	x := o.exit(r.Exit)
-	if x.phase != suspected || x.episode == nil { // The exit's next response has settled the question.
+	if x.phase != suspected || x.episode == nil { // The exit's next response has shown already whether it works.
 		return
 	}
 

@@ -18,7 +18,7 @@ type RejectedTry struct {
 	// episode is nil if the rejection has not counted against the exit.
 	episode *episode
 	// explainedLater says that a later exit of the request was confirmed as the cause of the same
-	// sign. This try's exit is then a likelier cause than the URL too.
+	// kind of rejection. This try's exit is then a likelier cause than the URL too.
 	explainedLater bool
 	// frequency is how often the site was rejecting working URLs at the time of the verdict.
 	frequency rules.Frequency
@@ -55,7 +55,8 @@ func (r *RejectedTry) doubts() (all, longEnds int) {
 	return all, longEnds
 }
 
-// doubtful reports whether r was judged without a control request, and its URL may still be the cause.
+// doubtful reports whether r was judged without a control request, and its URL may still be the
+// cause of the rejection.
 func (r *RejectedTry) doubtful() bool {
 	if !r.isProvisional() {
 		return false
@@ -79,9 +80,9 @@ func (r *RejectedTry) isSuspect() bool {
 	})
 }
 
-// repeatedDoubts counts the doubtful tries that were repeated through the same working exit, with no
-// page in between. They add no evidence against the URL: a limit may have rejected them all, and have
-// let the control after them pass.
+// repeatedDoubts counts the doubtful tries that were repeated through the same working exit, with
+// no page in between. They add no evidence against the URL: a limit may have rejected them all, and
+// have let the control request after them pass.
 func (r *RejectedTry) repeatedDoubts() (n int) {
 	next := r
 	for _, earlier := range slices.Backward(r.Earlier) {
@@ -93,7 +94,7 @@ func (r *RejectedTry) repeatedDoubts() (n int) {
 	return n
 }
 
-// isProvisional reports whether r has got its verdict without a control request, and no later control
+// isProvisional reports whether r has got its verdict without a control request, and no later one
 // has explained it.
 func (r *RejectedTry) isProvisional() bool { return r.Verdict.IsProvisional() && !r.explainedLater }
 

@@ -25,7 +25,7 @@ const (
 )
 
 // sharedFacts names the facts that gateways exchange. A fact does nothing at a gateway that never
-// meets its sign, so a crawl of other paths is not paced because of it.
+// meets its kind of rejection, so a crawl of other paths is not paced because of it.
 var sharedFacts = map[fact]string{
 	meansLimit:      "limit",
 	endsByItself:    "ends_by_itself",
@@ -168,8 +168,8 @@ func (o *observation) takeSharedEvent(e SharedEvent) {
 	x := o.site.exits[e.ID]
 	switch e.Kind {
 	case gatewayapi.ExitBanned:
-		// Otherwise this gateway would wait for a trial of its own. A single rejection may have had
-		// another cause than the ban.
+		// Otherwise this gateway would wait for its own trial request through the blocked group. A
+		// single rejection may have had another cause than the ban.
 		if x != nil && (x.rejectionRun.pauses > 0 || x.rejectionRun.confirmed) {
 			o.learnOfBan(o.group(x.Group), x.rejectionRun.sign)
 		}
@@ -199,8 +199,8 @@ func (o *observation) takeSharedEvent(e SharedEvent) {
 	}
 }
 
-// takeSharedTrial keeps this gateway from asking for a trial of its own. It also keeps sessions
-// from moving to x if the operator declines.
+// takeSharedTrial keeps this gateway from also asking to replace an exit as a trial of a new
+// address. It also keeps sessions from moving to x if the operator declines.
 func (o *observation) takeSharedTrial(x *exit, e SharedEvent) {
 	o.noteTrial(Exit{Group: e.Group}, x.rejectionRun.sign)
 	x.shared = e.At.Add(model.QuietPause)

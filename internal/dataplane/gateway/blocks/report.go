@@ -14,10 +14,11 @@ import (
 
 // This file connects a Site with package findings, and writes the gateway's report.
 
-// testGrace is how long an exit still counts as paused after its pause, while it is tested.
+// testGrace is how long an exit still counts as paused after its pause, while a request tests
+// whether it works again.
 const testGrace = 2 * time.Second
 
-// note remembers for the operator that a response with that sign suggests the conclusion c.
+// note remembers for the operator that a response of that kind suggests the conclusion c.
 func (m moment) note(c gatewayapi.Conclusion, sign site.Sign) {
 	m.site.findings.Add(c, sign, m.now)
 	m.site.table.troubled[m.site] = struct{}{}
@@ -125,7 +126,7 @@ func (m moment) findingOf(claim findings.Claim) gatewayapi.Finding {
 	return f
 }
 
-// groundsFor collects what is known about sign.
+// groundsFor collects what is known about that kind of rejection.
 func (m moment) groundsFor(sign site.Sign) findings.Grounds {
 	s := m.site
 	counted := s.countersBySign.get(sign, m.now)
@@ -175,7 +176,7 @@ func (m moment) pausedExits() (p findings.PausedExits, firstEnd time.Time) {
 }
 
 // hasOutdatedEnd reports whether the run has a distant end that the site stated before it began to
-// serve pages again. The exit's next test will show more.
+// serve pages again. The next request through the exit will show whether that end holds.
 func (m moment) hasOutdatedEnd(run *rejectionRun) bool {
 	return run.end.Sub(m.now) > model.LongestPause && m.site.history.outage.ended.After(run.last)
 }

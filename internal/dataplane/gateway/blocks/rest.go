@@ -47,9 +47,9 @@ func (r *rest) next(now time.Time) rest {
 // extend makes the exit rest at least until that time, without counting a rest.
 func (r *rest) extend(until time.Time) { r.ends = policy.Later(r.ends, until) }
 
-// mayRest reports whether a rejection of x with that sign may begin a rest. Where such refusals have
-// ended by themselves, an exit that has worked has probably met a limit, and the crawl needs it back
-// soon.
+// mayRest reports whether that kind of rejection may set the exit x aside, so that it is used only
+// if no other exit is available. Where such refusals have ended by themselves, an exit that has
+// worked has probably met a limit, and the crawl needs it back soon.
 func (m moment) mayRest(x *exit, sign site.Sign) bool {
 	mayHaveMetLimit := x.served && m.site.facts.haveEnded(sign, m.now)
 	return !x.Replaceable && !x.Rotating && model.IsBareRefusal(sign) && !mayHaveMetLimit
@@ -72,8 +72,8 @@ func (o *observation) beginRest(x *exit) {
 	}
 }
 
-// endRest handles a page through an exit that was set aside because of that sign. The sign was
-// therefore no ban.
+// endRest handles a page through an exit that was set aside because of that kind of rejection. That
+// kind was therefore no ban.
 func (o *observation) endRest(sign site.Sign) {
 	if o.site.countersBySign.get(sign, o.now).Bans == 0 {
 		o.site.findings.Withdraw(gatewayapi.Bans)

@@ -88,7 +88,7 @@ func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
 	o.move(x, exitEvent{kind: exonerated, sent: o.now, now: o.now})
 }
 
-// forgetLimit drops what the site was thought to do with that sign.
+// forgetLimit drops what the site was thought to do with that kind of rejection.
 func (o *observation) forgetLimit(sign site.Sign) {
 	s := o.site
 	if o.knows(meansLimit, sign) {
@@ -102,8 +102,8 @@ func (o *observation) forgetLimit(sign site.Sign) {
 	o.emit(Wake{})
 }
 
-// banOnlyHarms reports whether a ban of x for that sign would take the exit from the rest of the
-// site, and gain the scope of s nothing.
+// banOnlyHarms reports whether a ban of x for that kind of rejection would take the exit from the
+// rest of the site, and gain the scope of s nothing.
 func (s *Site) banOnlyHarms(x *exit, sign site.Sign) bool {
 	if s.Scope.Dimension == scopes.ByOwner {
 		return sign.Name == s.Scope.Sign

@@ -17,7 +17,8 @@ func (m moment) isWorthSharing(x *exit) bool {
 	case !m.isOutOfUse(x), x.shared.After(m.now):
 		return false
 	case model.CannotConnect(run.sign):
-		// Such a test does no harm, and each gateway needs its own to tell a firewall from an outage.
+		// A request that cannot connect does no harm as a test of the exit, and each gateway needs
+		// its own to tell a firewall from an outage.
 		return false
 	case run.unexplained && !run.statesEnd() && run.sign.Outcome == site.Limited:
 		// This gateway may hold only URLs that never work, and only the requests of the other

@@ -48,7 +48,7 @@ type Site struct {
 	// then shows that an exit works.
 	guardsStatic bool
 
-	// controls is shared with the site's scopes.
+	// controls has the URLs for control requests, and is shared with the site's scopes.
 	controls *controls.Book
 	logins   logins.Table
 	urls     urls.Memory
@@ -61,7 +61,8 @@ type exit struct {
 	Exit
 	// seen is the time of the exit's last event.
 	seen time.Time
-	// tested is until when other requests wait for the request that tests the exit.
+	// tested is until when other requests wait for the request that tests whether the paused exit
+	// works again.
 	tested time.Time
 	// rejectedFor is the principal of the last request that was rejected.
 	rejectedFor string
@@ -158,7 +159,7 @@ func (s *Site) lastExitWorks() bool {
 	return last != nil && last.phase == working
 }
 
-// LimitsWith reports whether the site is known to show a rate limit by that sign.
+// LimitsWith reports whether the site is known to show a rate limit by that kind of rejection.
 func (s *Site) LimitsWith(sign site.Sign, now time.Time) bool {
 	return s != nil && s.facts.hold(meansLimit, sign, now)
 }

@@ -14,8 +14,8 @@ import (
 const (
 	// maxTableBytes bounds the estimated size of a Table.
 	maxTableBytes = 32 << 20
-	// retention is how long a record is kept without being used. It outlasts the longest time between
-	// two trials of a blocked group.
+	// retention is how long a record is kept without being used. It outlasts the longest time
+	// between two trial requests through a blocked group.
 	retention = 2 * longestInterval
 	// maxNewSites is how many newer sites of its principal displace a site that has served only one
 	// page, and has done nothing else.
@@ -45,12 +45,13 @@ type Table struct {
 	// swept is the time of the last Sweep.
 	swept     time.Time
 	evictions Evictions
-	// mayRefetch reports whether a page that has worked is still fit to be a control. It must not block.
+	// mayRefetch reports whether a page that has worked is still fit to be fetched again to test an
+	// exit. It must not block.
 	mayRefetch func(principal, address, path string) bool
 }
 
-// NewTable returns an empty table. mayRefetch reports whether a page that has worked is still fit to
-// be a control. It must not block.
+// NewTable returns an empty table. mayRefetch reports whether a page that has worked is still fit
+// to be fetched again to test an exit. It must not block.
 func NewTable(mayRefetch func(principal, address, path string) bool) *Table {
 	return &Table{
 		blocked:    map[*group]*Site{},

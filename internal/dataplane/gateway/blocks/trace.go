@@ -52,7 +52,7 @@ func (r *Rejection) Subject() Subject {
 	return Subject{Site: r.Origin.Site, Sign: r.Sign, Exit: r.Exit.Name, Path: r.Path, IsHead: r.IsHead}
 }
 
-// subjectOf returns the rejection that q asks about. x is its exit.
+// subjectOf returns the rejection that the control requests of q ask about. x is its exit.
 func (m moment) subjectOf(x *exit, q *Check) Subject {
 	if len(q.waiting) > 0 {
 		return q.waiting[0].Subject()

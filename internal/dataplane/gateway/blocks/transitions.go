@@ -13,11 +13,11 @@ import (
 // This file carries out what follows from the transition of an exit for its group and its site.
 
 const (
-	// unwantedAfter is after how long a paused exit is tested in the background only while requests
-	// wait. Otherwise the tests would go on after the crawl has ended.
+	// unwantedAfter is after how long the gateway sends control requests to test a paused exit only
+	// while clients' requests wait. Otherwise they would go on after the crawl has ended.
 	unwantedAfter = 25 * time.Second
-	// slowestRetest bounds the time between two tests of a banned exit. That time begins at
-	// model.BanAfter, and grows by as much with each test.
+	// slowestRetest bounds the time between two control requests that test whether a banned exit
+	// works again. That time begins at model.BanAfter, and grows by as much with each test.
 	slowestRetest = 2 * time.Minute
 )
 
@@ -76,7 +76,7 @@ func (o *observation) move(x *exit, e exitEvent) exitEffect {
 
 	o.traceExit(x, e)
 	x.tested = time.Time{}
-	if x.phase != confirming { // Other gateways must leave the exit alone during its test too.
+	if x.phase != confirming { // Other gateways must leave the exit alone even while a control request tests it.
 		delete(o.site.paused, x.ID)
 	}
 
@@ -120,7 +120,7 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 		o.learn(endsByItself, run.sign)
 	}
 	if run.singledOut > 0 && before.phase != banned && !hasPagesSinceBan {
-		h.reopened = e.sent // The exit's tests were unlucky, and so may be those of the other exits.
+		h.reopened = e.sent // The requests that tested this exit were unlucky, as may be those for other exits.
 	}
 
 	if run.end.After(e.sent) { // The stated end was false, so the next exit may test its own end.
@@ -136,8 +136,8 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 	o.emit(Wake{})
 }
 
-// endEpisode follows the first page of x after the episode i, whose last rejection had that sign. The
-// page was requested at the time sent.
+// endEpisode follows the first page of x after the episode i, whose last rejection was of that
+// kind. The page was requested at the time sent.
 func (o *observation) endEpisode(x *exit, i *episode, sign site.Sign, sent time.Time) {
 	// A request that was under way may have reached the site before the refusals began.
 	if i.lacksControl && sent.After(i.last) {
@@ -187,7 +187,7 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	}
 }
 
-// notePause follows a pause with that sign, which may belong to an outage.
+// notePause follows a pause for that kind of rejection, which may belong to an outage.
 func (s *Site) notePause(sign site.Sign, now time.Time) {
 	if outage := &s.history.suspectedOutage; !outage.since.IsZero() || !s.lastExitWorks() {
 		outage.since = cmp.Or(outage.since, now)
@@ -272,7 +272,7 @@ func (m moment) noteBan(sign site.Sign, isSound bool) {
 	}
 }
 
-// noteTrial follows the ban of e as a trial, by any gateway.
+// noteTrial is called after any gateway has banned e to see whether a new address helps.
 func (o *observation) noteTrial(e Exit, sign site.Sign) {
 	o.group(e.Group).tried = true
 	o.moveGroup(e, trialBought)
@@ -288,9 +288,10 @@ func (m moment) learnOfBan(g *group, sign site.Sign) {
 	m.site.facts.forget(ignoresAddress, sign)
 }
 
-// scheduleTests decides who tests x, which has just been paused or banned. Usually that is the next
-// request, because a page costs the site no more than a control. q is the check that could test x
-// instead, and last says that the rejected request could not be repeated.
+// scheduleTests decides which request tests whether x, which has just been paused or banned, works
+// again. Usually that is the next client request, because a page costs the site no more than a
+// control request. q is the check that could test x instead, and last says that the rejected
+// request could not be repeated.
 func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	run := &x.rejectionRun
 	lastingAfter := o.site.lastingAfter(run, o.now)
@@ -328,7 +329,8 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	}
 }
 
-// skipTest puts off the test of a banned exit. It leaves any other test to the exit's next request.
+// skipTest puts off the control request that tests a banned exit. It leaves the test of any other
+// exit to the exit's next request.
 func (o *observation) skipTest(e TestSkipped) {
 	q := e.Check
 	if e.Later && q.step.AfterBan {

@@ -43,7 +43,7 @@ func excuse(s *Site, x *exit, now time.Time) {
 // isExcused reports whether the proxy of i has turned out to be the cause of i.
 func (i *episode) isExcused() bool { return mayComeFromProxy(i.sign) && i.exit.excused.After(i.began) }
 
-// mayComeFromProxy reports whether a broken proxy can cause that sign.
+// mayComeFromProxy reports whether a broken proxy can cause that kind of failure.
 func mayComeFromProxy(sign site.Sign) bool {
 	isError := sign.Outcome == site.Failed || sign.Outcome == site.Unreachable
 	return isError && !sign.HasRetryAfter

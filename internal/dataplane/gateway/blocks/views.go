@@ -21,7 +21,7 @@ func (m moment) factsView(sign site.Sign) rules.Facts {
 	}
 }
 
-// exitView describes x, which has just got that sign.
+// exitView describes x, which has just got that kind of rejection.
 func (m moment) exitView(x *exit, sign site.Sign) rules.Exit {
 	_, g := m.site.records(x.Exit)
 	return rules.Exit{
@@ -107,7 +107,8 @@ func (r *RejectedTry) earlierView(x *exit) rules.EarlierTries {
 	return v
 }
 
-// checkView describes the check q of the exit x for the tables of package rules.
+// checkView describes the check q (a series of control requests) of the exit x for the tables of
+// package rules.
 func (m moment) checkView(x *exit, q *Check) rules.Check {
 	sign := q.sign(x)
 	v := rules.Check{
@@ -130,7 +131,8 @@ func (m moment) checkView(x *exit, q *Check) rules.Check {
 	return v
 }
 
-// newCheckView describes q, which r has just begun.
+// newCheckView describes the check q (a series of control requests), which the rejection r has just
+// begun.
 func (m moment) newCheckView(x *exit, q *Check, r *RejectedTry) rules.NewCheck {
 	_, g := m.site.records(x.Exit)
 	return rules.NewCheck{
@@ -141,7 +143,7 @@ func (m moment) newCheckView(x *exit, q *Check, r *RejectedTry) rules.NewCheck {
 	}
 }
 
-// responseView describes the result c of a control of q. x must have an episode.
+// responseView describes the result c of a control request of q. x must have an episode.
 func (m moment) responseView(x *exit, q *Check, c *ControlResult) rules.Response {
 	return rules.Response{
 		Check:    m.checkView(x, q),
@@ -162,7 +164,7 @@ func (m moment) responseView(x *exit, q *Check, c *ControlResult) rules.Response
 	}
 }
 
-// endedCheckView describes q, which ends with that answer.
+// endedCheckView describes the check q (a series of control requests), which ends with that answer.
 func (m moment) endedCheckView(x *exit, q *Check, answer rules.Answer) rules.EndedCheck {
 	s := m.site
 	atSite := s.history.suspectedOutage.urls
@@ -186,7 +188,8 @@ func (m moment) endedCheckView(x *exit, q *Check, answer rules.Answer) rules.End
 	return v
 }
 
-// waiterView describes r, which has waited for a check of x that has ended in that way.
+// waiterView describes r, which has waited for the control requests through x, which have ended in
+// that way.
 func (m moment) waiterView(r *RejectedTry, x *exit, end checkEnd) rules.Waiter {
 	return rules.Waiter{
 		Conclusion:     end.Then,

@@ -56,8 +56,8 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 	return false
 }
 
-// isUnrefused reports whether the request may use p once any pause or running check of p is over. p
-// must be one of the proxies that match the client (its inventory.Class).
+// isUnrefused reports whether the request may use p once any pause or control request that tests p
+// is over. p must be one of the proxies that match the client (its inventory.Class).
 func isUnrefused(c *candidates, p *inventory.Proxy) bool {
 	e := anyExitOf(p)
 	return c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Availability(c.m.view.Describe(e), c.now))
@@ -76,7 +76,7 @@ func (c *candidates) hasBetterExit(t *Try) bool {
 }
 
 // passedExitIsAtFault reports whether an exit that has refused the request for an unknown reason
-// has since turned out to be the cause.
+// has since turned out to have caused the refusal.
 func (c *candidates) passedExitIsAtFault() bool {
 	return slices.ContainsFunc(c.need.Exclusions.Unproven, func(t *Try) bool {
 		return t.exit.Proxy.Removed || c.standing(t.exit).Access > blocks.AwaitsControl ||
@@ -85,7 +85,8 @@ func (c *candidates) passedExitIsAtFault() bool {
 }
 
 // passedExitMayBeAtFault reports whether an exit that has refused the request for an unknown reason
-// may be the cause. Unlike passedExitIsAtFault, it also counts an exit that is still being checked.
+// may have caused the refusal. Unlike passedExitIsAtFault, it also counts an exit that control
+// requests are still testing.
 func (c *candidates) passedExitMayBeAtFault() bool {
 	isHeldBack := func(t *Try) bool { return !c.isEligible(t.exit, heldBack) }
 	return slices.ContainsFunc(c.need.Exclusions.Unproven, isHeldBack) || c.passedExitIsAtFault()

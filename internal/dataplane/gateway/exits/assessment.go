@@ -33,7 +33,7 @@ type Assessment struct {
 	// quick tries (breadth.Brief).
 	HostRejections int
 	// Unexplained counts the request's rejections that were investigated without showing that the
-	// exit was the cause.
+	// exit had caused them.
 	Unexplained int
 	Renewal     evidence.Renewal
 

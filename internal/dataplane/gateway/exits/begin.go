@@ -116,8 +116,8 @@ func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission
 	return a
 }
 
-// beginTest counts t as the test of a paused exit or a blocked group. If another request has begun
-// that test first, it ends t and reports false.
+// beginTest counts t as the one request that tests whether the site accepts a paused exit or a
+// blocked group again. If another request has begun that test first, it ends t and reports false.
 func (t *Try) beginTest() bool {
 	m := t.m
 	m.mu.Lock()

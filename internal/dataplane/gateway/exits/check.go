@@ -343,7 +343,7 @@ func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time)
 	}
 
 	t.subject.Crawled = origin.Crawled
-	if t.subject.SiteKey() == origin.SiteKey() { // the control's path may be in another section of the site
+	if t.subject.SiteKey() == origin.SiteKey() { // the control request's path may be in another section of the site
 		t.subject.Scope = origin.Scope
 	}
 	return t
@@ -364,7 +364,7 @@ func (c *Check) claimTest(ctx context.Context) bool {
 	switch {
 	case ctx.Err() != nil, o.exit.Proxy.Removed, step.AfterBan && !mayLiftBan:
 		m.record(o, blocks.TestSkipped{Check: c.check}, now)
-	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has been tested first
+	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has had its control request first
 	case !c.isWanted(step):
 		m.record(o, blocks.TestSkipped{Check: c.check, Later: true}, now)
 	default:

@@ -196,7 +196,7 @@ func (c *chooser) unbound() choice {
 	}
 
 	matching := c.m.view.ClassOf(c.client)
-	// The class holds only proxies that the client's selector matches, so the test omits that
+	// The class holds only proxies that the client's selector matches, so this function omits that
 	// check, which saves a cache miss.
 	suits := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }
 	if sites := c.m.evidence.Sites; !c.inspected() && sites.CountBlocked() > 0 {

@@ -10,14 +10,14 @@ import (
 )
 
 // record passes an event of t to package evidence, and carries out the effects. Like carryOut, it
-// returns the checks of other exits that the event begins.
+// returns the checks (series of control requests) of other exits that the event begins.
 func (m *Manager) record(t *Try, event blocks.Event, now time.Time) []*Check {
 	return m.carryOut(t, m.evidence.Record(&t.subject, event, now), now)
 }
 
 // carryOut is the only place that acts on what package evidence has concluded from t. It returns
-// the checks of other exits that the effects begin. A check of the exit of t is left in t.check,
-// because it must wait until t has ended.
+// the checks (series of control requests) of other exits that the effects begin. A check of the
+// exit of t is left in t.check, because it must wait until t has ended.
 func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (checks []*Check) {
 	vendor := m.inventory.Vendor
 	for _, name := range effects.RefusedIDs {
@@ -113,7 +113,7 @@ func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 		Summary: s, Tests: t.admission.scopeTest,
 	}
 	m.carryOut(t, m.evidence.Sites.RecordClass(&t.subject, &response, now), now)
-	if !t.admission.isTrial { // the trial of a blocked group must end in the record in which it began
+	if !t.admission.isTrial { // a trial request through a blocked group must end in the record in which it began
 		t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.classes)
 	}
 }

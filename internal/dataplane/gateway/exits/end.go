@@ -73,7 +73,8 @@ const (
 func (b Blame) Certain() bool { return b >= BlameProxy }
 
 // End gives the exit back, after the response has been closed. It returns the checks that the try
-// calls for. Their control requests begin only now, so that they do not exceed the proxy's cap.
+// calls for, each of which tests an exit. Their control requests begin only now, so that they do
+// not exceed the proxy's cap.
 func (t *Try) End(c Conclusion) (checks []*Check) {
 	t.meter()
 	m := t.m

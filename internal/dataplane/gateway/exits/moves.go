@@ -115,8 +115,8 @@ func isOutsideSession(t *Try) bool {
 	}
 }
 
-// mayRefuseOldCookies reports whether a rejection with that sign may only mean that the site ties
-// the request's cookies to an earlier address, from which the session or the login has since moved.
+// mayRefuseOldCookies reports whether a rejection of that kind may only mean that the site ties the
+// request's cookies to an earlier address, from which the session or the login has since moved.
 func mayRefuseOldCookies(t *Try, sign site.Sign) bool {
 	r, s := t.request(), t.session
 	if !r.Page.HasCookies || sign.Outcome != site.Refused || sign.HasRetryAfter {

@@ -87,7 +87,7 @@ type Exclusions struct {
 	// ID, and not the whole proxy.
 	PassedIDs []*Try
 	// Unproven has the rejected tries for which no control request was possible. It excludes
-	// nothing, but those exits may still turn out to be the cause.
+	// nothing, but those exits may still turn out to have caused the rejections.
 	Unproven []*Try
 }
 

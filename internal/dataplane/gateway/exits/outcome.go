@@ -89,7 +89,8 @@ type Findings struct {
 	// Pool is the connection pool in which the connection of a rejected try must be kept if the
 	// try's exit is then suspected.
 	Pool transport.Pool
-	// Checks has the checks that have begun. The caller must send their control requests.
+	// Checks has the checks that have begun. The caller must send their control requests, which
+	// test an exit.
 	Checks []*Check
 }
 

@@ -206,7 +206,7 @@ func (r *recorder) recordSetback() (ordinary bool) {
 
 // recordLoss records a try that has lost to another try of its request, which is no evidence about
 // the site. But a firewall that drops the packets of one exit would then never be noticed, so an
-// exit that loses unusually often is checked.
+// exit that loses unusually often is tested with a control request.
 func (r *recorder) recordLoss() {
 	m, t, req := r.m, r.t, r.t.request()
 	lost := Setback{Try: t, Step: r.outcome.Step}

@@ -20,8 +20,8 @@ type silenceKey struct {
 func silenceKeyOf(t *Try) silenceKey { return silenceKey{t.subject.SiteKey(), t.exit} }
 
 // Overdue says that the response to t should have arrived by now. A firewall that drops packets
-// looks like a slow page, so Overdue returns a check on a new connection, unless such a check is
-// under way. t is cut only if that check fails too.
+// looks like a slow page, so Overdue returns a check, whose control request tests the exit on a new
+// connection, unless such a check is under way. t is cut only if that check fails too.
 func (t *Try) Overdue() []*Check {
 	if t.activity.Responded() { // the site has sent an interim response
 		return nil

@@ -19,8 +19,8 @@ import (
 // methods any goroutine may call. Only the goroutine that sends the try may call the other methods.
 type Try struct {
 	m *Manager
-	// search is the Search of the try's request. It is nil for the try of a check, which can
-	// outlive that request.
+	// search is the Search of the try's request. It is nil for the try of a control request, which
+	// can outlive the client's request.
 	search  *Search
 	client  *Client
 	purpose purpose
@@ -69,7 +69,8 @@ type Try struct {
 	// blamed says that the usage statistics count the try as a failure of the proxy.
 	blamed bool
 	fee    feeState
-	// check is a check of the try's exit that begins when the try ends, or nil.
+	// check is a series of control requests that tests the try's exit and begins when the try ends,
+	// or nil.
 	check *blocks.Check
 }
 
@@ -101,7 +102,7 @@ func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *in
 	return t
 }
 
-// request returns the request of t. It must not be called for the try of a check.
+// request returns the request of t. It must not be called for the try of a control request.
 func (t *Try) request() *request { return &t.search.request }
 
 // Proxy returns the state of the proxy when it was chosen. The caller must not change it.

@@ -44,7 +44,8 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 }
 
 // judge records the site's rejection of the try, and carries out the effects. It returns the checks
-// of other exits that the rejection starts. The rejected try is still registered as open.
+// (series of control requests) of other exits that the rejection starts. The rejected try is still
+// registered as open.
 func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
 	rejection := blocks.Rejection{
 		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses,
@@ -105,8 +106,8 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 	return m.evidence.RecordRejection(&t.subject, rejection, now)
 }
 
-// dismiss gives a rejection its verdict at once, without further tests. dismissed is the decision
-// of the rules in rules.Intake, which recognize such rejections.
+// dismiss gives a rejection its verdict at once, without control requests. dismissed is the
+// decision of the rules in rules.Intake, which recognize such rejections.
 func (s *suspicion) dismiss(rejection blocks.Rejection, dismissed rules.Decision[rules.Dismissal]) *blocks.RejectedTry {
 	m := s.t.m
 	if dismissed.Then.DropsID {

@@ -5,18 +5,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// urlsBehindCache is how many different refused URLs in a row show that the exit is the cause, if its
-// control is refused too, but only when that cannot come from a cache.
+// urlsBehindCache is how many different refused URLs in a row show that the exit is the cause of
+// the refusals, if its control request is refused too, but only when that cannot come from a cache.
 const urlsBehindCache = 3
 
-// EndedCheck is the input of the table AfterControl. It describes a check whose last control
-// request has ended or was skipped.
+// EndedCheck is the input of the table AfterControl. It describes a series of control requests
+// through one exit, whose last request has ended or was skipped.
 type EndedCheck struct {
 	Check
 	Answer Answer
-	// ControlHasQuery says that the control's own URL has a query.
+	// ControlHasQuery says that the control request's own URL has a query.
 	ControlHasQuery bool
-	// ControlErred says that a control which usually works has got an error of the site.
+	// ControlErred says that a control request which usually works has got an error of the site.
 	ControlErred bool
 	// RefusedURLsAtSite counts the different requests that were refused through any exit since the
 	// site's last page.
@@ -28,20 +28,23 @@ type EndedCheck struct {
 	NewURLsInARow int
 }
 
-// Cause is what a check has found out about its exit.
+// Cause is what a check (a series of control requests) has found out about whether its exit causes
+// the rejections.
 type Cause uint8
 
-// The causes. If the exit is blamed, Ban and HoldBack decide about it, and PerRequest gives the
-// verdicts.
+// What control requests can show about whether an exit causes its rejections. If the exit is
+// blamed, Ban and HoldBack decide about it, and PerRequest gives the verdicts.
 const (
-	// Unclear leaves the exit in use, unless it was told to slow down or had been confirmed before.
-	// It is paused then.
+	// Unclear means that the cause of the rejections was not found. It leaves the exit in use,
+	// unless it was told to slow down or had been shown to cause them before. It is paused then.
 	Unclear Cause = iota
-	// NotAsked means that the check has ended without judging the exit, whose state stays as it is.
+	// NotAsked means that the check (a series of control requests) has ended without judging the
+	// exit, whose state stays as it is.
 	NotAsked
-	// NotTheExit clears the exit.
+	// NotTheExit means that the exit has not caused the rejections.
 	NotTheExit
-	// ExitByControl blames the exit, because its control was rejected too.
+	// ExitByControl blames the exit for the rejections, because its control request (for a URL that
+	// should work) was rejected too.
 	ExitByControl
 	// ExitBehindCache blames the exit, because only a cache seems to serve it.
 	ExitBehindCache
@@ -52,7 +55,8 @@ const (
 // IsExit reports whether c blames the exit.
 func (c Cause) IsExit() bool { return c >= ExitByControl }
 
-// Conclusion is the result of AfterControl. Its Ruling is for all requests that wait for the check.
+// Conclusion is the result of AfterControl. Its Ruling is for all requests that wait for the
+// control requests.
 type Conclusion struct {
 	Ruling
 	Cause Cause
@@ -60,11 +64,12 @@ type Conclusion struct {
 	MayBeForbiddenURLs bool
 }
 
-// AfterControl decides at the end of a check whether the exit is the cause, and which verdict the
-// waiting requests get.
+// AfterControl decides at the end of a check (a series of control requests) whether the exit has
+// caused the rejections, and which verdict the waiting requests get.
 var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 	{
-		// The exit was unbanned or the site forgotten, so the control shows nothing any more.
+		// The exit was unbanned or the site forgotten, so the result of the control request no
+		// longer matters.
 		Name: "check-is-obsolete",
 		When: func(v EndedCheck) bool { return v.Answer == Obsolete },
 		Then: Conclusion{Cause: NotAsked, Ruling: Ruling{Verdict: Unknown}},
@@ -110,7 +115,7 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true, ExitNotCleared: true}},
 	},
 	{
-		// The random parameter may have broken a signature.
+		// The control request's random parameter may have broken the signature of its URL.
 		Name: "control-may-be-signed",
 		When: func(v EndedCheck) bool { return v.Answer == MayBeCached && v.ControlHasQuery },
 		Then: Conclusion{Ruling: Ruling{Verdict: Unknown, ExitNotCleared: true}},
@@ -126,7 +131,7 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional, ExitNotCleared: true}},
 	},
 	{
-		// Many URLs are refused, and the control works only when a cache can serve it.
+		// Many URLs are refused, and the control request works only when a cache can serve it.
 		Name: "cache-hides-ban",
 		When: func(v EndedCheck) bool { return v.Answer == MayBeCached },
 		Then: Conclusion{Cause: ExitBehindCache},
@@ -140,22 +145,25 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true, ExitNotCleared: true}},
 	},
 
-	// From here on, no control has shown anything, so only the clients' requests can.
+	// From here on, no control request has shown whether the exit causes the rejections, so only
+	// the clients' requests can.
 	{
-		// The check has only tested the exit, so no request needs a verdict.
+		// The control request has only tested whether the exit works again, so no request needs a
+		// verdict.
 		Name: "test-shows-nothing",
 		When: func(v EndedCheck) bool { return !v.HasWaiting },
 		Then: Conclusion{},
 	},
 	{
-		// No control has explained the rejection, but it is a limit or an error, and those often pass.
+		// No control request has explained the rejection, but it is a limit or an error, and those
+		// often pass.
 		Name: "unexplained-error",
 		When: func(v EndedCheck) bool { return !v.wasRefused() && !v.LacksControl },
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
 	},
 	{
-		// Limits and errors often pass, but in a crawl without controls only later tries can clear
-		// the exit.
+		// Limits and errors often pass, but in a crawl without control requests only later tries
+		// can show that the exit works.
 		Name: "few-errors-without-control",
 		When: func(v EndedCheck) bool { return !v.wasRefused() && !v.areTooManyInARow() },
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional, ExitNotCleared: true}},
@@ -180,7 +188,8 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Cause: ExitByRequests},
 	},
 	{
-		// The try was a trial of a blocked group, so its refusal is enough to blame the exit.
+		// The try has tested whether the site still refuses a blocked group, so its refusal is
+		// enough to blame the exit.
 		Name: "trial-is-refused",
 		When: func(v EndedCheck) bool { return v.Exit.IsOnTrial },
 		Then: Conclusion{Cause: ExitByRequests},
@@ -196,14 +205,14 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
 	},
 	{
-		// If the site refused the exit, it would probably have refused the control too. The error
-		// may be a limit that the request got past.
+		// If the site refused the exit, it would probably have refused the control request too.
+		// That request's error may be a limit that the client's request got past.
 		Name: "control-got-error",
 		When: func(v EndedCheck) bool { return v.ControlErred && v.Exit.WasServed },
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
 	},
 	{
-		// The request is not known to be forbidden, so the exit may still be the cause.
+		// The request is not known to be forbidden, so the exit may still be the cause of the refusal.
 		Name: "new-url-is-refused",
 		When: func(v EndedCheck) bool { return v.NewURLsInARow > 0 && !v.WasRefusedBefore },
 		Then: Conclusion{Ruling: Ruling{Verdict: Unknown, ExitNotCleared: true}},
@@ -215,8 +224,8 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Unknown}},
 	},
 	{
-		// No control has shown anything, and the only requests that the exit is refused were
-		// refused before, so their URLs are probably forbidden.
+		// No control request has shown whether the exit causes the refusals, and the only requests
+		// that the exit is refused were refused before, so their URLs are probably forbidden.
 		Name: "only-old-urls-are-refused",
 		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true}},
 	},
@@ -224,9 +233,9 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 
 func (v EndedCheck) wasRefused() bool { return v.Exit.LastSign.Outcome == site.Refused }
 
-// areTooManyInARow reports whether so many different requests were rejected that the exit must be
-// the cause. A crawl without controls needs fewer, because it has no other evidence, but twice as
-// many if the site has recently forbidden single requests.
+// areTooManyInARow reports whether so many different requests were rejected that the exit must have
+// caused the rejections. A crawl without control requests needs fewer, because it has no other
+// evidence, but twice as many if the site has recently forbidden single requests.
 func (v EndedCheck) areTooManyInARow() bool {
 	switch {
 	case v.WasRefusedBefore:

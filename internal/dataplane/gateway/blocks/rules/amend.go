@@ -2,29 +2,29 @@ package rules
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 
-// Waiter is the input of the table PerRequest. It describes a request that has waited for a check,
-// after the Conclusion has been applied to the exit.
+// Waiter is the input of the table PerRequest. It describes a request that has waited for a check
+// (the control requests through its exit), after the Conclusion has been applied to the exit.
 type Waiter struct {
 	Conclusion
 	// Sign is how the site has rejected this request.
 	Sign site.Sign
-	// Known is what has been learned about Sign.
+	// Known is what has been learned about the kind of rejection in Sign.
 	Known Facts
-	// Checked is the sign that the check was about if it has cleared the exit, or the sign with
-	// which it has confirmed the exit as the cause.
+	// Checked is the kind of rejection that the control requests were about if they have cleared
+	// the exit, or the kind that they have shown the exit to cause.
 	Checked site.Sign
-	// KnownOfChecked is what has been learned about Checked.
+	// KnownOfChecked is what has been learned about the kind of rejection in Checked.
 	KnownOfChecked Facts
 	Exit           Exit
-	// BeganPause says that the end of the check has paused the exit.
+	// BeganPause says that the result of the control requests has paused the exit.
 	BeganPause bool
 }
 
-// PerRequest gives the verdict on each request that has waited for a check. If no rule matches, the
-// request gets the ruling of AfterControl.
+// PerRequest gives the verdict on each request that has waited for a check (the control requests
+// through its exit). If no rule matches, the request gets the ruling of AfterControl.
 var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 	{
-		// The request got past the limit, which only its control has met.
+		// The request got past the limit, which only its control request has met.
 		Name: "only-control-met-limit",
 		When: func(v Waiter) bool {
 			isLimit := v.Checked.Outcome == site.Limited || v.KnownOfChecked.MeansLimit
@@ -33,26 +33,27 @@ var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
 	},
 	{
-		// The exit is the cause, and HoldBack has paused it.
+		// The exit is the cause of the rejection, and HoldBack has paused it.
 		Name: "exit-is-paused",
 		When: func(v Waiter) bool { return v.Cause.IsExit() && v.Exit.IsPaused },
 		Then: Ruling{Verdict: Paused},
 	},
 	{
-		// The exit is the cause, and is now banned, dropped or quarantined.
+		// The exit is the cause of the rejection, and is now banned, dropped or quarantined.
 		Name: "exit-is-out-of-use",
 		When: func(v Waiter) bool { return v.Cause.IsExit() },
 		Then: Ruling{Verdict: ExitRefused},
 	},
 	{
-		// No control request could show the cause, but the exit was paused because it was told to
-		// slow down, or had been confirmed as the cause before.
+		// No control request could show what has caused the rejection, but the exit was paused
+		// because it was told to slow down, or had been confirmed as the cause before.
 		Name: "exit-is-paused-anyway",
 		When: func(v Waiter) bool { return v.BeganPause },
 		Then: Ruling{Verdict: Paused},
 	},
 	{
-		// The check has shown only that the first request's sign means a forbidden URL.
+		// The control requests have shown only that the first request's kind of rejection means a
+		// forbidden URL.
 		Name: "other-sign-than-checked",
 		When: func(v Waiter) bool { return v.Cause == NotTheExit && v.Verdict == Forbidden && v.Sign != v.Checked },
 		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
@@ -71,8 +72,8 @@ type Blamed struct {
 // Amendment is the result of the table Amend: the verdict that replaces that of an earlier table.
 type Amendment struct {
 	Verdict Verdict
-	// OnLogin says that the request's login is the cause, so that the other fields of the earlier
-	// ruling no longer hold.
+	// OnLogin says that the request's login is the cause of the rejection, so that the other fields
+	// of the earlier ruling no longer hold.
 	OnLogin bool
 }
 
@@ -96,8 +97,8 @@ var Amend = newTable("Amend", []Rule[Blamed, Amendment]{
 	},
 	{
 		// A URL that seems forbidden may only have met a limit. Either its control request has got
-		// past that limit, or no control has shown anything and the verdict rests on an earlier
-		// refusal of the URL (AfterControl/only-old-urls-are-refused).
+		// past that limit, or no control request has shown the cause and the verdict rests on an
+		// earlier refusal of the URL (AfterControl/only-old-urls-are-refused).
 		Name: "may-have-met-limit",
 		When: func(v Blamed) bool {
 			looksLikeLimit := (v.Sign.HasRetryAfter || v.isFrequent()) && !v.Known.MeansBadURL

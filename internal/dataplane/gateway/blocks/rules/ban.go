@@ -8,28 +8,30 @@ import (
 )
 
 const (
-	// TestsToRuleOutLuck is how many tests of an exit must be rejected while other exits are
-	// served, before it is banned at a site that also rejects working exits.
+	// TestsToRuleOutLuck is how many requests that test a paused exit must be rejected while other
+	// exits are served, before it is banned at a site that also rejects working exits.
 	TestsToRuleOutLuck = 3
-	// PausesToRuleOutHangs makes a first ban or a trial take four timeouts in a row. Among free
-	// proxies, three happen by chance in some crawls.
+	// PausesToRuleOutHangs makes a first ban or a trial of a new address take four timeouts in a
+	// row. Among free proxies, three happen by chance in some crawls.
 	PausesToRuleOutHangs = 2
 )
 
 // Culprit is the input of the tables Ban and HoldBack. It describes an exit that has been shown to
 // be the cause of its rejections.
 type Culprit struct {
-	// Sign is the sign of the exit's last rejection.
+	// Sign is the kind of the exit's last rejection.
 	Sign site.Sign
 	// RejectedFor is the time since the first rejection after the exit's last page.
 	RejectedFor time.Duration
-	// IsLasting says that the rejections have outlasted a pause and the sign's Traits.LastingAfter.
+	// IsLasting says that the rejections have outlasted a pause and the Traits.LastingAfter of
+	// their kind.
 	IsLasting bool
 	// StatesEnd says that the site has stated an end that is still believed.
 	StatesEnd bool
-	// Pauses counts the pauses for this kind of sign.
+	// Pauses counts the pauses for this kind of rejection.
 	Pauses int
-	// SingledOut counts the tests that were rejected although another exit had just been served.
+	// SingledOut counts the requests that tested the paused exit, and were rejected although
+	// another exit had just been served.
 	SingledOut int
 	// OutlastedOutage says that the site has reopened for other exits meanwhile.
 	OutlastedOutage bool
@@ -41,9 +43,10 @@ type Culprit struct {
 	Rotating bool
 	// Flaky says that connections through the exit's group often fail by chance.
 	Flaky bool
-	// IsOnTrial says that the exit's try is a trial of a blocked group.
+	// IsOnTrial says that the exit's try tests whether the site still refuses its blocked group.
 	IsOnTrial bool
-	// TrialMayBuy says that this is the group's timed trial, and that no other group is left.
+	// TrialMayBuy says that the try is the periodic trial request through a blocked group, and that
+	// the request has no other group left.
 	TrialMayBuy bool
 
 	// OthersServed says that any other exit was served right before the last rejection.
@@ -57,7 +60,8 @@ type Culprit struct {
 	// AwaitsComparison says that it is not known yet whether a new member of the exit's pool does
 	// better than the old ones.
 	AwaitsComparison bool
-	// PoolMayTry says that the exit's pool may replace one member as a trial now.
+	// PoolMayTry says that the exit's pool may replace one member now, to see whether a new address
+	// helps.
 	PoolMayTry bool
 	// BuysInVain says that a ban would buy an exit although the crawl has left the site.
 	BuysInVain bool
@@ -65,11 +69,12 @@ type Culprit struct {
 	// no other address is to be had or would help.
 	BanOnlyHarms bool
 
-	// HasEnded says that the sign has ended by itself, as a limit or an outage does.
+	// HasEnded says that this kind of rejection has ended by itself, as a limit or an outage does.
 	HasEnded bool
-	// BansByAddress says that an exit which had worked was banned with the sign.
+	// BansByAddress says that an exit which had worked was banned for this kind of rejection.
 	BansByAddress bool
-	// IgnoresAddress says that the old exits came back by themselves after a trial.
+	// IgnoresAddress says that the old exits came back by themselves after one was replaced as a
+	// trial of a new address.
 	IgnoresAddress bool
 	// StatesTrueEnds says that an exit has worked again after it was told an end.
 	StatesTrueEnds bool
@@ -88,13 +93,14 @@ const (
 	BanAsTrial
 	// Quarantine leaves the exit alone until another member of its group is served.
 	Quarantine
-	// PauseExit pauses the exit, and has it tested at growing intervals.
+	// PauseExit pauses the exit, and has requests test at growing intervals whether it works again.
 	PauseExit
 )
 
 // Ban is the only table whose result can make a pool buy an exit. HoldBack returns BanExit too, but
 // only for a rotating vendor's ID, which is dropped at no cost. Ban is asked each time that an exit
-// is confirmed as the cause, and again when a page shows that another address does better.
+// is confirmed as the cause of its rejections, and again when a page shows that another address
+// does better.
 var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 	{
 		// The exit is a rotating vendor's ID, which costs nothing to replace. HoldBack decides
@@ -105,7 +111,7 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 	},
 	{
 		// LastingAfter is 0 for errors such as 500 and 502, with which no site bans, and for any
-		// sign that the site or a Site's rule calls a limit.
+		// rejection that the site or a Site's rule calls a limit.
 		Name: "sign-is-never-a-ban",
 		When: func(v Culprit) bool { return v.traits().LastingAfter == 0 },
 		Then: NoBan,
@@ -130,7 +136,7 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 		Then: NoBan,
 	},
 	{
-		// The site refuses the whole group. Its next trial should have a new address.
+		// The site refuses the whole group. Its next trial request should have a new address.
 		Name: "timed-trial-is-refused",
 		When: func(v Culprit) bool { return v.TrialMayBuy && v.Sign.Outcome == site.Refused },
 		Then: BanAsTrial,
@@ -148,19 +154,19 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 		Then: NoBan,
 	},
 	{
-		// A few more tests cost less than an exit.
+		// A few more requests that test the paused exit cost less than a new exit.
 		Name: "may-be-bad-luck",
 		When: func(v Culprit) bool { return v.mayBeChance() && !v.needsNoWaiting() && !v.isKnownBan() },
 		Then: NoBan,
 	},
 	{
-		// A trial has shown that a new address does no better than waiting.
+		// Replacing one exit as a trial has shown that a new address does no better than waiting.
 		Name: "new-address-has-not-helped",
 		When: func(v Culprit) bool { return v.IgnoresAddress && v.HasEnded && !v.Sign.Final },
 		Then: NoBan,
 	},
 	{
-		// Other exits are served, or the site is known to ban addresses with this sign.
+		// Other exits are served, or the site is known to ban addresses with this kind of rejection.
 		Name: "address-is-the-cause",
 		When: Culprit.addressHelps,
 		Then: BanExit,
@@ -214,7 +220,7 @@ var HoldBack = newTable("HoldBack", []Rule[Culprit, Sanction]{
 		Then: Quarantine,
 	},
 	{
-		// The trial of a blocked group has failed, so the group stays blocked.
+		// The trial request through a blocked group has failed, so the group stays blocked.
 		Name: "trial-has-failed",
 		When: func(v Culprit) bool { return v.IsOnTrial && v.traits().MostlyBans },
 		Then: Quarantine,
@@ -234,16 +240,16 @@ func (v Culprit) isHopeless() bool { return v.isRefusedWithoutEnd() || v.IsLasti
 
 func (v Culprit) groupGoesOn() bool { return v.GroupServed && !v.GroupStopped }
 
-// mayBeProxy reports whether proxies like this one often cause the sign by chance.
+// mayBeProxy reports whether proxies like this one often cause this kind of failure by chance.
 func (v Culprit) mayBeProxy() bool { return v.Flaky && v.Sign == site.Timeout }
 
-// isKnownBan reports whether the site has banned another exit with the sign, and whether that has
-// not also ended by itself.
+// isKnownBan reports whether the site has banned another exit with this kind of rejection, and
+// whether that has not also ended by itself.
 func (v Culprit) isKnownBan() bool { return v.BansByAddress && !v.HasEnded }
 
-// needsNoWaiting holds for a challenge, for a Site's rule with the result banned, and for the
-// refusal or the firewall with which the site has just banned another exit. At a site that bans each
-// address after some pages, waiting would cost every exit the same pauses and rejected tests again.
+// needsNoWaiting holds for a challenge, for a Site's rule with the result banned, and for the refusal or
+// the firewall with which the site has just banned another exit. At a site that bans each address after
+// some pages, waiting would cost every exit the same pauses and rejected test requests again.
 func (v Culprit) needsNoWaiting() bool {
 	repeatsBan := v.traits().MostlyBans && v.isKnownBan() && !v.mayBeProxy()
 	return v.Sign.Final || repeatsBan
@@ -259,13 +265,13 @@ func (v Culprit) addressHelps() bool {
 	return standsOut && v.GroupServed
 }
 
-// mayBeChance reports whether the exit has had too few tests to rule out bad luck.
+// mayBeChance reports whether too few requests have tested the paused exit to rule out bad luck.
 func (v Culprit) mayBeChance() bool {
 	// A proxy that hangs looks like a firewall until it is known to be flaky.
 	mayOnlyHang := model.CannotConnect(v.Sign) && v.Pauses < PausesToRuleOutHangs
 
-	// Under a limit on all exits together, an exit can miss every opening for minutes, and its test
-	// can come just after another exit has got the last page.
+	// Under a limit on all exits together, an exit can miss every opening for minutes, and the
+	// request that tests it can come just after another exit has got the last page.
 	neverHadATurn := v.HasEnded && !v.HasWorked
 	mayBeUnlucky := (v.OutlastedOutage || neverHadATurn) && v.SingledOut < TestsToRuleOutLuck
 	isRejectedAlone := v.addressHelps() || v.groupGoesOn()

@@ -5,77 +5,85 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Answer is what a control request shows about a rejection.
+// Answer is what a control request (for a URL that should work) shows about a rejection.
 type Answer uint8
 
-// What a control request can show about a rejection, or which control must follow it.
+// What a control request can show about a rejection, or which control request must follow it.
 const (
 	// ExitWorks means that the exit works, so that the URL, the credentials or chance has caused
 	// the rejection.
 	ExitWorks Answer = iota
-	// ExitRejected blames the exit.
+	// ExitRejected means that the control request was rejected too, so that the exit is to blame.
 	ExitRejected
-	// NoAnswer means that the control shows nothing, so that only other requests can.
+	// NoAnswer means that the control request does not show whether the exit has caused the
+	// rejection, so that only other requests can.
 	NoAnswer
 	// FileWorks means that a static file of the same kind as the refused one was served, so that
 	// the refused file is probably missing. It does not clear the exit, because a cache may have
-	// served the control.
+	// served the control request.
 	FileWorks
-	// FrontPageWorks does not clear the exit, because sites also ban from single sections.
+	// FrontPageWorks means that the control request for the front page was served. That does not
+	// clear the exit, because sites also ban from single sections.
 	FrontPageWorks
-	// FrontPageRefused does not blame the exit, because some sites refuse that page to everybody.
+	// FrontPageRefused means that the control request for the front page was refused. That does not
+	// blame the exit, because some sites refuse that page to everybody.
 	FrontPageRefused
-	// MayBeCached means that the control was refused with a random parameter, and normal without.
-	// Either a cache hides a ban, or the site rejects the parameter, as it does for a signed URL.
-	// A limit may also have ended in between.
+	// MayBeCached means that the control request was refused with a random parameter, and normal
+	// without. Either a cache hides a ban, or the site rejects the parameter, as it does for a
+	// signed URL. A limit may also have ended in between.
 	MayBeCached
 	// GuestsAreLimited means that the site rate-limits requests without a login, which includes all
 	// control requests.
 	GuestsAreLimited
-	// AskAsFetched repeats the control without the random parameter.
+	// AskAsFetched repeats the control request without the random parameter.
 	AskAsFetched
-	// AskAgain repeats the control as it was.
+	// AskAgain repeats the control request as it was.
 	AskAgain
-	// Obsolete means that the exit was unbanned or the site forgotten while the control was under way.
+	// Obsolete means that the exit was unbanned or the site forgotten while the control request was
+	// under way.
 	Obsolete
 	// Separated means that the rejections have turned out to be the limit of one section or owner.
 	Separated
 )
 
-// Check is what the views of a check have in common. A check is a series of controls through one exit.
+// Check is what the views of a check have in common. A check is a series of control requests
+// through one exit, each for a URL that should work.
 type Check struct {
-	// Sign is the sign of the client's rejected try that has caused the check, and never that of the
-	// current control request (Response.Got). If no request waits for the check, it is Exit.LastSign.
+	// Sign is the kind of rejection of the client's try that has caused the check (a series of
+	// control requests), and never that of the current control request (Response.Got). If no
+	// request waits for the check, it is Exit.LastSign.
 	Sign site.Sign
-	// Known is what has been learned about Sign.
+	// Known is what has been learned about the kind of rejection in Sign.
 	Known Facts
 	Exit  Exit
-	// KnownOfLast is what is known about Exit.LastSign.
+	// KnownOfLast is what is known about the kind of the exit's last rejection (Exit.LastSign).
 	KnownOfLast Facts
 	Site        Site
 
-	// Source says how the control's URL is known.
+	// Source says how the control request's URL is known.
 	Source model.Source
-	// Rejected counts the controls of the check that the site has rejected so far.
+	// Rejected counts the control requests of the check that the site has rejected so far.
 	Rejected int
-	// HasWaiting says that requests wait for the check. Otherwise it only tests the exit.
+	// HasWaiting says that requests wait for the result of the control requests. Otherwise those
+	// only test whether the exit works again.
 	HasWaiting bool
-	// HasLogin says that the first request that waits for the check has cookies or credentials.
+	// HasLogin says that the first request that waits for the control requests has cookies or
+	// credentials.
 	HasLogin bool
-	// LacksControl says that the crawl's requests, such as POSTs, cannot be controls. Only the
-	// front page is left, or a page whose link may work only once.
+	// LacksControl says that the crawl's requests, such as POSTs, cannot be repeated as control requests
+	// to test an exit. Only the front page is left, or a page whose link may work only once.
 	LacksControl bool
 	// RefusedURLs counts the different requests that the exit was refused since its last page.
 	RefusedURLs int
 }
 
-// NewCheck is the input of the table SkipControl. It describes a check whose first control request
-// has not been sent yet.
+// NewCheck is the input of the table SkipControl. It describes a series of control requests through
+// one exit, whose first request has not been sent yet.
 type NewCheck struct {
 	Check
 	// EarlierTries counts the earlier rejections of the request.
 	EarlierTries int
-	// GuestsAreLimited says that the exit's last control got a 429 whose end has not come.
+	// GuestsAreLimited says that the exit's last control request got a 429 whose end has not come.
 	GuestsAreLimited bool
 	// FrontPageWasRefused says that the site has refused its front page to the exit's group since
 	// it last served that group.
@@ -83,11 +91,11 @@ type NewCheck struct {
 }
 
 // SkipControl picks the control requests that are not worth sending. Its result goes to
-// AfterControl in place of the control's answer.
+// AfterControl in place of what the request would have shown.
 var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 	{
-		// The control would meet the same quota. Several refused URLs in a row get one again,
-		// because the exit may have been banned.
+		// The control request would meet the site's limit on requests without a login again.
+		// Several refused URLs in a row get one again, because the exit may have been banned.
 		Name: "guests-are-limited",
 		When: func(v NewCheck) bool {
 			areFew := v.RefusedURLs < model.RejectionsToBan
@@ -96,13 +104,14 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 		Then: GuestsAreLimited,
 	},
 	{
-		// The Site allows no control, or no page is known that has had the missing text.
+		// The Site allows no control request, or no page is known that has had the missing text.
 		Name: "no-url",
 		When: func(v NewCheck) bool { return v.Source == model.None },
 		Then: NoAnswer,
 	},
 	{
-		// The front page can tell nothing if it is refused to the whole group.
+		// A control request for the front page says nothing about one exit if that page is refused
+		// to the whole group.
 		Name: "group-is-refused-front-page",
 		When: func(v NewCheck) bool {
 			refusedBefore := v.FrontPageWasRefused && !v.Exit.WasServed
@@ -111,8 +120,8 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// A request that goes from exit to exit at a site that has served none has had two controls
-		// for the front page already.
+		// A request that goes from exit to exit at a site that has served none has had two control
+		// requests for the front page already.
 		Name: "front-page-was-asked-twice",
 		When: func(v NewCheck) bool {
 			wasAskedTwice := v.EarlierTries >= 2 && !v.Site.HasServed
@@ -125,30 +134,34 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 // Response is the input of the table Control. It describes the response to a control request.
 type Response struct {
 	Check
-	// Got is the sign of the control request's own response, while Sign is that of the rejection
-	// which the control should explain. Got is zero if the response was no rejection. Exit.LastSign
-	// does not include it yet.
+	// Got is the kind of rejection in the control request's own response, while Sign is that of the
+	// rejection which that request should explain. Got is zero if the response was no rejection.
+	// Exit.LastSign does not include it yet.
 	Got site.Sign
-	// WasSent says that the control has got as far as the site, and that its proxy has not failed.
+	// WasSent says that the control request has got as far as the site, and that its proxy has not
+	// failed.
 	WasSent bool
-	// IsNormal says that the site has accepted the control.
+	// IsNormal says that the site has accepted the control request.
 	IsNormal bool
 	// IsStatic says that the response is a file such as an image.
 	IsStatic bool
 
-	// IsRandom says that the control had a random parameter, with which caches pass a request on.
+	// IsRandom says that the control request had a random parameter, with which caches pass a
+	// request on.
 	IsRandom bool
-	// IsTrusted says that the same control has shown the exit to be the cause before.
+	// IsTrusted says that the same control request has shown the exit to cause its rejections before.
 	IsTrusted bool
-	// HasWorkedBefore says that the site has served the front page before, if that is the control. For a
-	// control whose link may work only once, it says that such a link has worked again before.
+	// HasWorkedBefore says that the site has served the front page before, if the control request is for
+	// that page. For a link that may work only once, it says that such a link has worked again before.
 	HasWorkedBefore bool
-	// WasJustFetched says that another exit has just fetched the control's URL.
+	// WasJustFetched says that another exit has just fetched the control request's URL.
 	WasJustFetched bool
-	// IsSameKindOfFile says that all waiting requests have the control's file extension.
+	// IsSameKindOfFile says that all waiting requests have the file extension of the control
+	// request's URL.
 	IsSameKindOfFile bool
 
-	// RequestsRejected counts the rejections of the exit since its last page, without this check's.
+	// RequestsRejected counts the rejections of the exit since its last page, without those of the
+	// present control requests.
 	RequestsRejected int
 	// RefusedInARow counts the requests that the site has refused since its last page.
 	RefusedInARow int
@@ -160,11 +173,12 @@ type Response struct {
 // a ban or a limit behind a cache.
 const mostMissingInARow = 20
 
-// Control says what the response to a control request shows.
+// Control says what the response to a control request shows about whether the exit has caused a
+// rejection.
 var Control = newTable("Control", []Rule[Response, Answer]{
 	{
-		// Controls carry no credentials, so they use up a quota for guests. Their 429 would then
-		// pause an exit that still serves the login.
+		// Control requests carry no credentials, so they use up a quota for guests. Their 429 would
+		// then pause an exit that still serves the login.
 		Name: "only-guests-are-limited",
 		When: func(v Response) bool {
 			servesLogin := v.HasLogin && v.Exit.WasServed && !v.Exit.IsConfirmed && !v.LimitsClients
@@ -173,7 +187,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: GuestsAreLimited,
 	},
 
-	// The rules from here to "served" take every control that the site has accepted.
+	// The rules from here to "served" take every control request that the site has accepted.
 	{
 		// Object stores respond to a missing file with 403. That is far more common than a ban
 		// behind a cache that ignores queries.
@@ -186,13 +200,13 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: FileWorks,
 	},
 	{
-		// The site has rejected this very request before, so its success is no accident.
+		// The site has rejected this very control request before, so its success is no accident.
 		Name: "trusted-control-is-served",
 		When: func(v Response) bool { return v.IsNormal && v.IsTrusted },
 		Then: ExitWorks,
 	},
 	{
-		// The control was one of the crawl's own pages, which a ban would cover.
+		// The control request was for one of the crawl's own pages, which a ban would cover.
 		Name: "last-choice-is-served",
 		When: func(v Response) bool { return v.IsNormal && v.Source == model.LastChoice && !v.IsStatic },
 		Then: ExitWorks,
@@ -224,8 +238,8 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// The control was refused with a random parameter (see "parameter-may-be-rejected"), and is
-		// now served without it.
+		// The control request was refused with a random parameter (see
+		// "parameter-may-be-rejected"), and is now served without it.
 		Name: "served-only-without-parameter",
 		When: func(v Response) bool {
 			return v.IsNormal && v.Sign.Outcome == site.Refused && v.Source == model.Fetched && !v.IsRandom
@@ -241,14 +255,14 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: FrontPageWorks,
 	},
 	{
-		// The exit works, so the URL, the credentials or chance is the cause.
+		// The exit works, so the URL, the credentials or chance has caused the rejection.
 		Name: "served",
 		When: func(v Response) bool { return v.IsNormal },
 		Then: ExitWorks,
 	},
 
 	{
-		// The control has failed for a reason of its own, such as its proxy.
+		// The control request has failed for a reason of its own, such as its proxy.
 		Name: "control-is-broken",
 		When: func(v Response) bool {
 			return !v.WasSent || v.Got.Outcome == site.Normal || v.Got.Outcome == site.Unwelcome
@@ -256,9 +270,9 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// This control has shown the exit to be the cause before. That does not count if it is now
-		// refused for the first time, because any URL can have confirmed a timeout or a limit, even
-		// one that the site refuses to everybody.
+		// This control request has shown the exit to cause its rejections before. That does not
+		// count if it is now refused for the first time, because any URL can have confirmed a
+		// timeout or a limit, even one that the site refuses to everybody.
 		Name: "trusted-control-is-rejected",
 		When: func(v Response) bool {
 			isFirstRefusal := v.Got.Outcome == site.Refused && v.Sign.Outcome != site.Refused
@@ -267,13 +281,13 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: ExitRejected,
 	},
 	{
-		// The control's link may work only once, so its rejection says nothing about the exit.
+		// The control request's link may work only once, so its rejection says nothing about the exit.
 		Name: "last-choice-may-be-used-up",
 		When: func(v Response) bool { return v.Source == model.LastChoice && !v.HasWorkedBefore },
 		Then: NoAnswer,
 	},
 	{
-		// An error does not confirm a refusal.
+		// An error in response to the control request does not confirm that the site refuses the exit.
 		Name: "error-after-refusal",
 		When: func(v Response) bool {
 			return v.Sign.Outcome == site.Refused && v.Got.Outcome != site.Refused && v.Got.Outcome != site.Limited
@@ -289,7 +303,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: FrontPageRefused,
 	},
 	{
-		// Until a control has worked with a random parameter, the site may reject only that.
+		// Until a control request has worked with a random parameter, the site may reject only that.
 		Name: "parameter-may-be-rejected",
 		When: func(v Response) bool {
 			isUntested := v.Source == model.Fetched && v.IsRandom && v.Got.Outcome != site.Unreachable
@@ -298,7 +312,8 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: AskAsFetched,
 	},
 	{
-		// A ban would follow at once, or the limit may be on the login.
+		// One rejected control request is too little if a ban would follow at once, or the limit
+		// may be on the login.
 		Name: "one-rejection-is-not-enough",
 		When: func(v Response) bool { return v.Rejected == 0 && v.needsTwoControls() },
 		Then: AskAgain,
@@ -310,10 +325,10 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 	},
 })
 
-// isServedAtOnce reports whether the site has accepted the control, and rejected none before it.
+// isServedAtOnce reports whether the site has accepted the control request, and rejected none before it.
 func (v Response) isServedAtOnce() bool { return v.IsNormal && v.Rejected == 0 }
 
-// needsTwoControls reports whether one rejected control is too little to blame the exit.
+// needsTwoControls reports whether one rejected control request is too little to blame the exit.
 func (v Response) needsTwoControls() bool {
 	// A second control request would add nothing, be slow, or be unwelcome.
 	if v.Exit.IsOnTrial || !v.Exit.IsBeingChecked || v.Got == site.Timeout || model.AnnouncesLimit(v.Got) {
@@ -323,7 +338,7 @@ func (v Response) needsTwoControls() bool {
 	// If a ban follows at once, a random 403 must not be enough.
 	bansAtOnce := v.Exit.LastSign.Final || v.KnownOfLast.BansByAddress
 	mayBeRandom := bansAtOnce && v.RequestsRejected < model.RejectionsToBan-1
-	// The limit may be on the login, and this control just unlucky.
+	// The limit may be on the login, and this control request just unlucky.
 	mayBeLogin := v.HasLogin && v.Exit.WasServed && !v.KnownOfLast.MeansLimit
 	return mayBeRandom || mayBeLogin
 }

@@ -16,15 +16,15 @@ type Planned struct {
 	WasServed bool
 	// IsBeingChecked says that a control request through the exit is under way.
 	IsBeingChecked bool
-	// IsOnTrial says that the try is a trial of a blocked group.
+	// IsOnTrial says that the try tests whether the site still refuses a blocked group.
 	IsOnTrial bool
 	// GroupIsBlocked says that the site refuses the exit's whole group.
 	GroupIsBlocked bool
 
-	// WasTest says that the try has tested the exit after a pause.
+	// WasTest says that the try has tested whether the exit works again after a pause.
 	WasTest bool
-	// IsLasting says that the exit's rejections have outlasted a pause and the sign's
-	// model.Traits.LastingAfter.
+	// IsLasting says that the exit's rejections have outlasted a pause and the
+	// model.Traits.LastingAfter of their kind.
 	IsLasting bool
 	// StatesEnd says that the site has stated an end that is still believed.
 	StatesEnd bool
@@ -36,8 +36,8 @@ type Planned struct {
 // rule matches, the action of Plan is carried out.
 var Escalate = newTable("Escalate", []Rule[Planned, Action]{
 	{
-		// The try was under way when its group was blocked. The other members have shown as much as a
-		// control would.
+		// The try was under way when its group was blocked. The other members have shown as well as
+		// a control request would that the site refuses the exit.
 		Name: "refused-like-blocked-group",
 		When: func(v Planned) bool {
 			isUnjudged := !v.WasServed && !v.IsBeingChecked && !v.IsOnTrial
@@ -46,8 +46,8 @@ var Escalate = newTable("Escalate", []Rule[Planned, Action]{
 		Then: BlameExit,
 	},
 	{
-		// The pause may end in a ban now, which needs a control. No ban follows where the site states
-		// true ends, and controls would only take the few pages that such a limit allows.
+		// The pause may end in a ban now, which needs a control request. No ban follows where the site
+		// states true ends, and control requests would only take the few pages that such a limit allows.
 		Name: "pause-may-become-ban",
 		When: func(v Planned) bool {
 			mayBeBan := v.WasTest && v.IsLasting && !v.StatesEnd && !v.StatesTrueEnds
@@ -62,9 +62,9 @@ var Escalate = newTable("Escalate", []Rule[Planned, Action]{
 type Retried struct {
 	// Exit has rejected the request, and has had no normal response since.
 	Exit Exit
-	// Rejections counts the exit's rejected requests and controls since its last page.
+	// Rejections counts the exit's rejected client requests and control requests since its last page.
 	Rejections int
-	// URLMayBeControl says that the gateway may fetch the request's URL again.
+	// URLMayBeControl says that the gateway may fetch the request's URL again, to test the exit.
 	URLMayBeControl bool
 }
 
@@ -72,8 +72,8 @@ type Retried struct {
 // ExitNotCleared. If no rule matches, the exit that has rejected the request stays in use.
 var Recheck = newTable("Recheck", []Rule[Retried, Action]{
 	{
-		// The URL works through another exit, so this exit's rejections show as much as a control
-		// request could.
+		// The URL works through another exit, so this exit's rejections show as well as a control
+		// request could that the site rejects the exit.
 		Name: "rejections-are-enough",
 		When: func(v Retried) bool {
 			controlAddsNothing := !v.URLMayBeControl || !v.Exit.HasWorked
@@ -82,7 +82,7 @@ var Recheck = newTable("Recheck", []Rule[Retried, Action]{
 		Then: BlameExit,
 	},
 	{
-		// The URL is now known to work, so it can be the control that was missing.
+		// The URL is now known to work, so a control request can fetch it to test the exit.
 		Name: "url-can-be-control",
 		When: func(v Retried) bool { return v.URLMayBeControl },
 		Then: SendControl,

@@ -7,20 +7,22 @@ import (
 
 // Action is how a rejection is treated until more is known.
 //
-// An action changes the exit only if the try says something new about it. If the exit is being
-// checked already, the request waits for that check. If the exit is held back, the tries that were
-// sent before the end of its pause leave it as it is.
+// An action changes the exit only if the try says something new about it. If control requests are
+// testing the exit already, the request waits for their result. If the exit is held back, the tries
+// that were sent before the end of its pause leave it as it is.
 type Action uint8
 
 // The actions that the tables Plan, Escalate and Recheck can choose for the exit of a rejected try.
 const (
-	// SendControl asks with a control request whether the exit is the cause.
+	// SendControl asks with a control request (for a URL that should work) whether the exit has
+	// caused the rejection.
 	SendControl Action = iota
 	// InsistOnControl sends a control request even while the exit is paused.
 	InsistOnControl
 	// KeepInUse takes the rejection for chance.
 	KeepInUse
-	// TryOtherExit leaves it to the request's next exit to show the cause.
+	// TryOtherExit leaves it to the request's next exit to show whether the exit or the URL has
+	// caused the rejection.
 	TryOtherExit
 	// Pause pauses the exit on suspicion.
 	Pause
@@ -30,8 +32,8 @@ const (
 	// BlameLogin takes the rate limit on the request's login for the cause, and leaves the exit as
 	// it is.
 	BlameLogin
-	// BlameExit takes the exit for the cause without a control, so that Ban and HoldBack decide
-	// about it.
+	// BlameExit takes the exit for the cause of the rejection without a control request, so that
+	// Ban and HoldBack decide about it.
 	BlameExit
 )
 
@@ -40,7 +42,7 @@ const (
 var Plan = newTable("Plan", []Rule[Rejection, Action]{
 	{
 		// The login's limit explains the rejection. While the login is stopped, every fourth try
-		// still gets a control.
+		// still gets a control request.
 		Name: "login-is-limited",
 		When: func(v Rejection) bool {
 			exitWorks := v.Exit.WasServed && (v.Exit.IsWorking || v.Exit.IsUntried)
@@ -51,21 +53,21 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: BlameLogin,
 	},
 	{
-		// The request must cause no control, but a limit still binds its exit.
+		// The request must cause no control request, but a limit still binds its exit.
 		Name: "control-not-allowed",
 		When: func(v Rejection) bool { return v.Request.BestEffort || v.Request.NoControls && v.Sign.HasRetryAfter },
 		Then: PauseWithoutControl,
 	},
 	{
-		// Other hosts of the same hosting platform have rejected the exit too, which shows as much
-		// as a control request would.
+		// Other hosts of the same hosting platform have rejected the exit too, which shows as well
+		// as a control request would that the exit has caused the rejection.
 		Name: "platform-rejects-exit",
 		When: func(v Rejection) bool { return v.Request.Corroborated },
 		Then: PauseWithoutControl,
 	},
 	{
-		// No page is known that could be the control. A pause would make each URL of a dead host
-		// use up its whole wait.
+		// No page is known that a control request could fetch to test the exit. A pause would make
+		// each URL of a dead host use up its whole wait.
 		Name: "host-may-be-dead",
 		When: func(v Rejection) bool {
 			isBroken := v.Sign.Outcome == site.Failed && !v.Sign.HasRetryAfter
@@ -74,35 +76,35 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: KeepInUse,
 	},
 	{
-		// Without a control, the request would be given up although its exit may be the cause.
+		// Without a control request, the request would be given up although its exit may be the
+		// cause of the rejection.
 		Name: "retry-needs-proof",
 		When: func(v Rejection) bool { return v.Request.NeedsProof && !v.Exit.IsProven },
 		Then: InsistOnControl,
 	},
 	{
-		// In a long proxy list, the next exit's response shows as much as a control request.
-		// Meanwhile this exit rests: it is used only if no other is available.
+		// In a long proxy list, the next exit's response shows as well as a control request whether
+		// the URL works. Meanwhile this exit rests: it is used only if no other is available.
 		Name: "long-list-has-other-exits",
 		When: func(v Rejection) bool { return v.exitCanRest() && v.mayMoveOn() && !v.mayNotBeExit() },
 		Then: TryOtherExit,
 	},
 	{
-		// The exit would be banned, dropped or quarantined without a pause, so no later test could
-		// correct a mistake.
+		// The exit would be banned, dropped or quarantined without a pause, so no later request
+		// through it could correct a mistake.
 		Name: "exit-is-at-stake",
 		When: Rejection.losesExitAtOnce,
 		Then: SendControl,
 	},
 	{
 		// The request's cookies may belong to another address, so it gets no further try unless a
-		// control request shows that the exit is the cause.
+		// control request shows that the exit has caused the rejection.
 		Name: "cookies-may-be-old",
 		When: func(v Rejection) bool { return v.Request.OldCookies },
 		Then: SendControl,
 	},
 	{
-		// A control request has just been told a long Retry-After too, so another control would add
-		// nothing.
+		// A control request has just been told a long Retry-After too, so another one would add nothing.
 		Name: "long-end-was-confirmed",
 		When: func(v Rejection) bool {
 			return v.saysLimit() && v.RetryAfter >= model.LongEnd && v.Site.EndWasConfirmed && !v.mayBeLogin()
@@ -110,11 +112,11 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: Pause,
 	},
 
-	// The next five rules take every rejection through a paused exit. If each client holds a URL
-	// that never works, only a control can clear such an exit.
+	// The next five rules take every rejection through a paused exit. If each client holds a URL that
+	// never works, only a control request (for a URL that should work) can show that such an exit works.
 	{
-		// The test of a paused exit has got another sign, so the original cause of the pause may be
-		// over.
+		// The request that tests a paused exit has got another kind of rejection, so the original
+		// cause of the pause may be over.
 		Name: "test-gets-new-sign",
 		When: func(v Rejection) bool {
 			isNew := v.Sign.Outcome != v.Exit.LastSign.Outcome || v.Sign.Name != v.Exit.LastSign.Name
@@ -123,8 +125,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The same request keeps failing as the test of paused exits. A control request must judge
-		// its URL before it pauses further exits.
+		// The same request keeps failing when it tests whether paused exits work again. A control
+		// request must judge its URL before it pauses further exits.
 		Name: "test-url-keeps-failing",
 		When: func(v Rejection) bool {
 			failsAgain := v.Earlier.SuspectURL && v.Earlier.Doubts > 1
@@ -133,7 +135,8 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The test of a paused exit has got a Retry-After, so the site has asked to be left alone.
+		// The request that tests a paused exit has got a Retry-After, so the site has asked to be
+		// left alone.
 		Name: "test-is-told-end",
 		When: func(v Rejection) bool { return v.Exit.IsPaused && v.Sign.HasRetryAfter },
 		Then: Pause,
@@ -149,7 +152,7 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// The test of a paused exit was rejected, so the cause of the pause is still there.
+		// The request that tests a paused exit was rejected, so the cause of the pause is still there.
 		Name: "test-fails",
 		When: func(v Rejection) bool { return v.Exit.IsPaused },
 		Then: Pause,
@@ -157,7 +160,7 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 
 	{
 		// The request has had all the rejections that may go without a control request. A control
-		// must judge its URL before it is given up.
+		// request must show whether its URL is the cause before it is given up.
 		Name: "no-guess-left",
 		When: Rejection.hasNoGuessLeft,
 		Then: SendControl,
@@ -178,20 +181,21 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: SendControl,
 	},
 	{
-		// Retries have not helped other URLs, so one control ends the tries.
+		// Retries have not helped other URLs, so the tries end once one control request shows that
+		// the exit works.
 		Name: "bad-url-fails-again",
 		When: func(v Rejection) bool { return v.retriesAreInVain() && v.Earlier.SuspectURL },
 		Then: SendControl,
 	},
 	{
-		// This sign has lately meant only bad URLs. The exit stays in use, and the request's second
-		// try gets a control request by the rule "bad-url-fails-again".
+		// This kind of rejection has lately meant only bad URLs. The exit stays in use, and the
+		// request's second try gets a control request by the rule "bad-url-fails-again".
 		Name: "sign-of-bad-urls",
 		When: func(v Rejection) bool { return v.retriesAreInVain() && v.oftenPasses() && v.Exit.IsWorking },
 		Then: KeepInUse,
 	},
 	{
-		// Only a control tells a limit on the login from one on the exit.
+		// Only a control request, which has no login, tells a limit on the login from one on the exit.
 		Name: "login-is-often-rejected",
 		When: func(v Rejection) bool { return v.mayBeLogin() && v.Exit.WasServed && v.isFrequent() },
 		Then: SendControl,
@@ -205,19 +209,19 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 		Then: KeepInUse,
 	},
 	{
-		// A control would most likely meet the limit too.
+		// A control request would most likely meet the limit too.
 		Name: "limit",
 		When: func(v Rejection) bool { return v.Known.MeansLimit || v.saysLimit() && !v.Login.IsSent },
 		Then: Pause,
 	},
 	{
-		// A control would most likely fail like the other exits of the group.
+		// A control request would most likely fail like the other exits of the group.
 		Name: "group-is-failing",
 		When: func(v Rejection) bool { return v.Exit.GroupIsFailing },
 		Then: Pause,
 	},
 	{
-		// The next request through the exit shows as much as a control.
+		// The next request through the exit shows as well as a control request whether the exit works.
 		Name: "first-error",
 		When: func(v Rejection) bool { return model.TraitsOf(v.Sign).OftenChance && !v.Exit.IsSuspected },
 		Then: KeepInUse,
@@ -232,9 +236,10 @@ var Plan = newTable("Plan", []Rule[Rejection, Action]{
 
 const (
 	// restsWithoutControl is how often a refused exit is set aside without a control request. Its
-	// next refusal gets a control, so that a lasting refusal ends in a ban.
+	// next refusal gets one, so that a lasting refusal ends in a ban.
 	restsWithoutControl = 2
-	// movesWithoutControl is how many exits a refused request may leave before its URL gets a control.
+	// movesWithoutControl is how many exits a refused request may leave before a control request
+	// shows whether its URL is the cause.
 	movesWithoutControl = 3
 )
 
@@ -245,7 +250,8 @@ func (v Rejection) oftenPasses() bool {
 	return v.Known.MeansLimit || v.saysLimit() || model.TraitsOf(v.Sign).OftenChance
 }
 
-// isFourthTry picks the tries that get a control although their cause seems to be known.
+// isFourthTry picks the tries that get a control request although the cause of their rejection
+// seems to be known.
 func (v Rejection) isFourthTry() bool { return v.Earlier.Count%4 == 3 }
 
 func (v Rejection) keepsGettingEnds() bool {

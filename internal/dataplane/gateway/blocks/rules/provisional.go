@@ -30,13 +30,15 @@ var Provisional = newTable("Provisional", []Rule[Unchecked, Presumption]{
 		Then: Presumption{Ruling: Ruling{Verdict: ProbablyOccasional, BlamesRequest: true}},
 	},
 	{
-		// The exit rests until the request's next try has shown the cause.
+		// The exit rests until the request's next try has shown whether the exit or the URL has
+		// caused the rejection.
 		Name: "next-exit-will-tell",
 		When: func(v Unchecked) bool { return v.Action == TryOtherExit },
 		Then: Presumption{Ruling: Ruling{Verdict: ProbablyOccasional, MovedOn: true}},
 	},
 	{
-		// No control will ever follow at such a site, so the try counts at once.
+		// No control request will ever follow at a site that has served no page, so the try counts
+		// at once.
 		Name: "site-has-never-served",
 		When: func(v Unchecked) bool { return v.Exit.IsSuspected && !v.Site.HasServed },
 		Then: Presumption{Ruling: Ruling{Verdict: Occasional}},

@@ -34,12 +34,12 @@ var LastTry = newTable("LastTry", []Rule[Judged, Ending]{
 	},
 	{
 		// A request whose cookies may belong to another address is repeated only if the exit is
-		// shown to be the cause.
+		// shown to have caused the rejection.
 		Name: "old-cookies-are-unexplained",
 		When: func(v Judged) bool { return v.Request.OldCookies && v.Ruling.Verdict.LeavesURLInDoubt() },
 	},
 	{
-		// The URL has failed twice, and retries have not helped others with this sign.
+		// The URL has failed twice, and retries have not helped others with this kind of rejection.
 		Name: "retries-are-in-vain",
 		When: func(v Judged) bool {
 			hasFailedTwice := v.Ruling.BlamesRequest && v.Earlier.SuspectURL
@@ -53,7 +53,7 @@ type Allowance struct {
 	// ForFrequency is for the tries that were rejected while the site rejected many working URLs.
 	ForFrequency bool
 	// ForRepeats is for the tries that were repeated through one working exit, without a control
-	// and with no page in between.
+	// request and with no page in between.
 	ForRepeats bool
 	// NoSearch says that the request is not worth a search through all exits.
 	NoSearch bool
@@ -83,7 +83,7 @@ var ExtraTries = newTable("ExtraTries", []Rule[Judged, Allowance]{
 	},
 	{
 		// Repeats add no evidence against the URL. A limit may have rejected them all, and have let
-		// the control after them pass.
+		// the control request after them pass.
 		Name: "may-be-limit",
 		When: func(v Judged) bool { return model.CanBeLimit(v.Sign) && !v.Known.MeansBadURL },
 		Then: Allowance{ForFrequency: true, ForRepeats: true},
@@ -113,7 +113,7 @@ type Tries struct {
 	Repeats int
 }
 
-// Count returns how many of the tries are extra, if the last one got that sign.
+// Count returns how many of the tries are extra, if the last one got that kind of rejection.
 func (a Allowance) Count(tries Tries, sign site.Sign) (extra int) {
 	most := extraSometimes
 	if sign.Outcome == site.Failed { // Repeating an error provokes no ban.

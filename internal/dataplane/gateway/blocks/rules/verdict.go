@@ -17,12 +17,13 @@ const (
 	// may wait for an exit. WhileWaiting also uses Paused for a free retry although this
 	// exit has not been paused, for example with ConcurrentPage.
 	Paused
-	// PausedOnSuspicion means that the exit is paused without a control request. The request gets a free
-	// retry, but the try counts later (Diagnosis.Strikes) unless the exit turns out to be the cause.
+	// PausedOnSuspicion means that the exit is paused without a control request. The request gets a
+	// free retry, but the try counts later (Diagnosis.Strikes) unless the exit turns out to have
+	// caused the rejection.
 	PausedOnSuspicion
 	// ProbablyOccasional means that the exit stays in use without a control request. The request
 	// gets a free retry, but the try counts later (Diagnosis.Strikes) unless the exit turns out to
-	// be the cause.
+	// have caused the rejection.
 	ProbablyOccasional
 	// Forbidden means that the site refuses the URL. The try counts against maxTries. The request
 	// is usually given up at its second such verdict, but a higher tier of proxies may get one try.
@@ -31,8 +32,9 @@ const (
 	// request is retried after a short pause if it has tries left. Occasional can also be Final, as
 	// for a HEAD that the site does not support, and then there is no retry.
 	Occasional
-	// Unknown means that no control request could show the cause. The try counts against maxTries.
-	// If the request has tries left, it is retried after a pause or in a higher tier of proxies.
+	// Unknown means that no control request could show what has caused the rejection. The try
+	// counts against maxTries. If the request has tries left, it is retried after a pause or in a
+	// higher tier of proxies.
 	Unknown
 )
 
@@ -44,12 +46,12 @@ var verdictNames = [...]string{
 // String returns the name of the constant, as the tables have it.
 func (v Verdict) String() string { return verdictNames[v] }
 
-// IsProvisional reports whether v has come without a control request, so that the URL may still be
-// the cause.
+// IsProvisional reports whether v has come without a control request, so that the URL may still
+// have caused the rejection.
 func (v Verdict) IsProvisional() bool { return v == PausedOnSuspicion || v == ProbablyOccasional }
 
-// LeavesURLInDoubt reports whether v says that the exit is not known to be the cause, even after a
-// control request was sent or found useless.
+// LeavesURLInDoubt reports whether v says that the exit is not known to have caused the rejection,
+// even after a control request was sent or found useless.
 func (v Verdict) LeavesURLInDoubt() bool { return v == Forbidden || v == Occasional || v == Unknown }
 
 // Ruling is what a rule says about a rejected request.
@@ -58,11 +60,11 @@ type Ruling struct {
 	// BlamesRequest says that the URL, the credentials or chance is taken for the cause, and not the
 	// exit. The rejection then counts against the request's login and its URL.
 	BlamesRequest bool
-	// ExitNotCleared says that the exit may still be the cause. If the request then succeeds through
-	// another exit, this one is checked again.
+	// ExitNotCleared says that the exit may still have caused the rejection. If the request then
+	// succeeds through another exit, this one is checked again.
 	ExitNotCleared bool
-	// MovedOn says that the request leaves its exit without a control, because its next try shows
-	// as much.
+	// MovedOn says that the request leaves its exit without a control request, because its next try
+	// shows just as well whether the URL works.
 	MovedOn bool
 	// NoSearch says that the request is not worth a search through all exits, because its file is
 	// probably missing or its method unsupported.
@@ -80,7 +82,7 @@ type Diagnosis struct {
 	// Rule is the name of the rule that has given the verdict.
 	Rule string
 	// Strikes counts the request's earlier tries that were judged without a control request, and
-	// for which the exit has not turned out to be the cause.
+	// for which the exit has not turned out to have caused the rejection.
 	Strikes int
 	// ExtraTries counts the tries so far, this one included, that prove little, for example because
 	// the site was rejecting many URLs that work. It is not the number of tries that are left:

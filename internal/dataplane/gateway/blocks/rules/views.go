@@ -11,7 +11,7 @@ import (
 type Rejection struct {
 	// Sign is how the site has rejected the try.
 	Sign site.Sign
-	// Known is what has been learned about that sign.
+	// Known is what has been learned about the try's kind of rejection.
 	Known Facts
 	// RetryAfter is the wait that the site has stated, or 0.
 	RetryAfter time.Duration
@@ -24,23 +24,25 @@ type Rejection struct {
 	Site    Site
 }
 
-// Facts is what has been learned about one sign of a site. blocks/facts.go says for how long.
+// Facts is what has been learned about one kind of rejection at a site, such as a status or a
+// challenge. blocks/facts.go says for how long.
 type Facts struct {
-	// MeansLimit says that exits which got the sign have worked again, and have shown a rate.
+	// MeansLimit says that exits which got this kind of rejection have worked again, and have shown
+	// a rate.
 	MeansLimit bool
-	// HasEnded says that the sign has ended by itself, as a limit or an outage does.
+	// HasEnded says that this kind of rejection has ended by itself, as a limit or an outage does.
 	HasEnded bool
-	// MeansChance says that the sign, of any kind, has hit a URL that works, through an exit that
-	// works at other times. Unlike RetryHelps, it does not follow from a retry that has only left a
-	// banned exit.
+	// MeansChance says that this kind of rejection, whether a refusal or not, has hit a URL that
+	// works, through an exit that works at other times. Unlike RetryHelps, it does not follow from
+	// a retry that has only left a banned exit.
 	MeansChance bool
-	// MeansBadURL says that a URL kept getting the sign through exits that work.
+	// MeansBadURL says that a URL kept getting this kind of rejection through exits that work.
 	MeansBadURL bool
-	// RetryHelps says that a request which was refused with the sign has succeeded later through any
-	// exit of the same group. Unlike MeansChance, it is only for refusals, and the first exit may have
-	// been banned. It shows only that the sign does not always mean a forbidden or missing URL.
+	// RetryHelps says that a request which was refused in this way has succeeded later through any exit
+	// of the same group. Unlike MeansChance, it is only for refusals, and the first exit may have been
+	// banned. It shows only that this kind of rejection does not always mean a forbidden or missing URL.
 	RetryHelps bool
-	// BansByAddress says that an exit which had worked was banned with the sign.
+	// BansByAddress says that an exit which had worked was banned for this kind of rejection.
 	BansByAddress bool
 }
 
@@ -52,7 +54,8 @@ type Request struct {
 	NoControls bool
 	// NoLearning says that the Site has turned learning off.
 	NoLearning bool
-	// NeedsProof says that the request is sent again only if the exit is shown to be the cause.
+	// NeedsProof says that the request is sent again only if the exit is shown to have caused the
+	// rejection.
 	NeedsProof bool
 	// Corroborated says that other hosts of the same hosting platform, which share one limit, have
 	// rejected the exit too.
@@ -61,7 +64,8 @@ type Request struct {
 	OldCookies bool
 	// KeepsExit says that the request has a session, or follows another request.
 	KeepsExit bool
-	// LacksControl says that requests like this one, such as POSTs, cannot serve as controls.
+	// LacksControl says that requests like this one, such as POSTs, cannot be repeated as control
+	// requests to test an exit.
 	LacksControl bool
 	// IsLast says that the request will not be sent again.
 	IsLast bool
@@ -81,8 +85,8 @@ type EarlierTries struct {
 	LongEnds int
 	// WasBlamed says that an exit which works has rejected the request.
 	WasBlamed bool
-	// SuspectURL says that the request got the same sign before, and that no exit is known to have
-	// caused that. The URL is then a likelier cause than the exit.
+	// SuspectURL says that the request got the same kind of rejection before, and that no exit is
+	// known to have caused that. The URL is then a likelier cause than the exit.
 	SuspectURL bool
 	// MetSameExit says that the request's previous rejection belongs to this exit's present run of
 	// rejections.
@@ -93,9 +97,11 @@ type EarlierTries struct {
 type URL struct {
 	// WasGivenUp says that a client has just got this rejection for the same URL.
 	WasGivenUp bool
-	// RetriedInVain counts the URLs that were given up with the sign since a retry last helped.
+	// RetriedInVain counts the URLs that were given up with this kind of rejection since a retry
+	// last helped.
 	RetriedInVain int
-	// HeadIsUnsupported says that this is a HEAD, and that GET works where HEAD gets the sign.
+	// HeadIsUnsupported says that this is a HEAD, and that GET works where HEAD gets this kind of
+	// rejection.
 	HeadIsUnsupported bool
 	// HeadIsUnproven says that this is a HEAD, and that no HEAD has worked so far.
 	HeadIsUnproven bool
@@ -105,9 +111,10 @@ type URL struct {
 type Login struct {
 	// IsSent says that the request has cookies or credentials. Control requests never do.
 	IsSent bool
-	// IsLimited says that the login is known to be limited with the sign.
+	// IsLimited says that the login is known to be limited with this kind of rejection.
 	IsLimited bool
-	// IsStopped says that the login's requests are paused, apart from one test at a time.
+	// IsStopped says that the login's requests are paused, apart from one at a time that tests
+	// whether the limit has ended.
 	IsStopped bool
 }
 
@@ -119,9 +126,9 @@ type Exit struct {
 	IsSuspected bool
 	// IsUntried says that the exit has had no try.
 	IsUntried bool
-	// IsBeingChecked says that the exit takes no request until a control has ended.
+	// IsBeingChecked says that the exit takes no request until a control request has tested it.
 	IsBeingChecked bool
-	// IsPaused says that the exit takes only tests.
+	// IsPaused says that the exit takes only the requests that test whether the site accepts it again.
 	IsPaused bool
 
 	// WasServed says that the exit has had any normal response since its last ban, even if only a
@@ -132,7 +139,7 @@ type Exit struct {
 	HasWorked bool
 	// Rotating says that the exit is an ID of a rotating vendor, which costs nothing to replace.
 	Rotating bool
-	// IsOnTrial says that the exit's try is a trial of a blocked group.
+	// IsOnTrial says that the exit's try tests whether the site still refuses its blocked group.
 	IsOnTrial bool
 	// GroupIsFailing says that the circuit breaker of its group is open.
 	GroupIsFailing bool
@@ -142,10 +149,10 @@ type Exit struct {
 	// replace it and it has probably not met a limit.
 	MayRest bool
 
-	// LastSign is the sign of the last rejection that has counted against the exit since its last
-	// normal response, or zero. In Screen and Plan, the try in Rejection.Sign has not counted yet.
-	// A rejected control request (Response.Got) changes LastSign only when its check ends by
-	// blaming the exit. Tries that are rejected during a check do not change it.
+	// LastSign is the kind of the last rejection that has counted against the exit since its last normal
+	// response, or zero. In Screen and Plan, the try in Rejection.Sign has not counted yet. A rejected
+	// control request (Response.Got) changes LastSign only when its series of control requests ends by
+	// blaming the exit. Tries that are rejected during such a series do not change it.
 	LastSign site.Sign
 	// IsConfirmed says that the exit was shown to be the cause of its rejections since its last
 	// normal response.
@@ -188,7 +195,8 @@ const (
 	Often
 )
 
-// frequency says how often the site has just rejected working URLs with a sign that has those facts.
+// frequency says how often the site has just rejected working URLs with a kind of rejection that
+// has those facts.
 func (s Site) frequency(known Facts) Frequency {
 	someWorked := known.MeansChance || known.MeansLimit
 
@@ -211,11 +219,11 @@ func (v Rejection) isFrequent() bool { return v.Site.frequency(v.Known) != Rarel
 
 func (v Rejection) saysLimit() bool { return v.Sign.Outcome == site.Limited }
 
-// urlsToDoubtRetries is how many URLs must be given up with a sign, without a retry having helped,
-// before further URLs get fewer tries.
+// urlsToDoubtRetries is how many URLs must be given up with one kind of rejection, without a retry
+// having helped, before further URLs get fewer tries.
 const urlsToDoubtRetries = 3
 
-// retriesAreInVain reports whether the sign has lately meant a bad URL, and nothing else.
+// retriesAreInVain reports whether this kind of rejection has lately meant a bad URL, and nothing else.
 func (v Rejection) retriesAreInVain() bool {
 	hasOtherMeaning := v.Known.MeansChance || v.Known.MeansLimit || v.Login.IsLimited
 	if hasOtherMeaning || v.Sign.HasRetryAfter || !v.Known.MeansBadURL {

@@ -18,11 +18,11 @@ type Wait struct {
 	// The last two fields cost a search through other exits, so each is set only for the verdict
 	// that needs it.
 
-	// EarlierExitWasCause says that the verdict is Unknown, that the crawl has no controls, and that
-	// an exit which the request has left was paused or banned since.
+	// EarlierExitWasCause says that the verdict is Unknown, that the crawl has no URL for control
+	// requests, and that an exit which the request has left was paused or banned since.
 	EarlierExitWasCause bool
-	// OtherExitIsFree says that the verdict is Undecided, that the control is late or queued behind
-	// a rate, and that another exit could take the request.
+	// OtherExitIsFree says that the verdict is Undecided, that the control request is late or
+	// queued behind a rate, and that another exit could take the request.
 	OtherExitIsFree bool
 }
 
@@ -37,7 +37,8 @@ const (
 	// the site has since served the exit's group, though not necessarily this exit. That suggests a
 	// limit on connections, so the request gets a free retry. The rule itself pauses no exit.
 	ConcurrentPage
-	// EarlierExit is for an exit that the request has left, and that has turned out to be the cause.
+	// EarlierExit is for an exit that the request has left, and that has turned out to have caused
+	// its rejection.
 	EarlierExit
 	// IdleExit means that the control request is late, and that another exit could take the request.
 	IdleExit
@@ -61,7 +62,7 @@ var WhileWaiting = newTable("WhileWaiting", []Rule[Wait, Shortcut]{
 		Then: Shortcut{Verdict: Undecided},
 	},
 	{
-		// No control can ask about the old exit any more.
+		// No control request can test the old exit any more.
 		Name: "exit-was-replaced",
 		When: func(v Wait) bool { return v.ExitWasReplaced },
 		Then: Shortcut{Verdict: ExitRefused},
@@ -79,14 +80,14 @@ var WhileWaiting = newTable("WhileWaiting", []Rule[Wait, Shortcut]{
 		Then: Shortcut{Verdict: Undecided},
 	},
 	{
-		// Without a control, a request could use up its tries before other requests have shown that
-		// its exits were the cause.
+		// Without control requests, a request could use up its tries before other requests have
+		// shown that its exits have caused its rejections.
 		Name: "earlier-exit-was-cause",
 		When: func(v Wait) bool { return v.EarlierExitWasCause },
 		Then: Shortcut{Verdict: Paused, Basis: EarlierExit},
 	},
 	{
-		// The control of a silent or paced exit can take minutes.
+		// The control request that tests a silent or paced exit can take minutes.
 		Name: "control-is-late",
 		When: func(v Wait) bool { return v.OtherExitIsFree },
 		Then: Shortcut{Verdict: Paused, Basis: IdleExit},

@@ -72,7 +72,8 @@ func New(o Options) *Store {
 
 // Effects is what the caller must do because of something that it has recorded.
 type Effects struct {
-	// Checks has the checks that have begun. The caller must send their control requests.
+	// Checks has the checks that have begun. The caller must send their control requests, which
+	// test an exit.
 	Checks []*blocks.Check
 	// Rates has the learned limits, which the caller must pass to package pacing.
 	Rates []Rate

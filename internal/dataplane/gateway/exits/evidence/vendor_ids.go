@@ -120,7 +120,7 @@ func (p *Performance) RejectedID(sub *Subject, r IDRejection, now time.Time) (ne
 // rate limit.
 func isUsualForLimits(sign site.Sign) bool { return sign.Outcome == site.Limited || sign.Name == "503" }
 
-// mayDependOnAddress reports whether a response with that sign can depend on the address of the exit.
+// mayDependOnAddress reports whether that kind of rejection can depend on the address of the exit.
 func mayDependOnAddress(sign site.Sign) bool {
 	return sign.Outcome == site.Refused || isUsualForLimits(sign)
 }

@@ -12,24 +12,28 @@ import (
 )
 
 const (
-	// refreshAfter is the age at which any newer URL replaces a control.
+	// refreshAfter is the age at which any newer URL replaces the URL that control requests fetch
+	// to test an exit.
 	refreshAfter = 5 * time.Minute
-	// lifetime is the age at which a control is no longer used, because signed URLs expire.
+	// lifetime is the age at which a URL is no longer used for control requests, because signed
+	// URLs expire.
 	lifetime = 10 * time.Minute
-	// maxBookBytes bounds the controls of one principal for one site.
+	// maxBookBytes bounds the URLs for control requests of one principal for one site.
 	maxBookBytes = 1 << 20
 )
 
-// Book remembers which URLs of one site can be used for control requests.
+// Book remembers which URLs of one site can be used for control requests, which test an exit by
+// fetching a page that should work.
 type Book struct {
 	// byAudience estimates the bytes of each entry as its size.
 	byAudience fair.LRU[Audience, *entry]
-	// mayRefetch reports whether a page that has worked is still fit to be a control. It must not block.
+	// mayRefetch reports whether a page that has worked is still fit to be fetched again to test an
+	// exit. It must not block.
 	mayRefetch func(principal, address, path string) bool
-	// classDebt is how many pages must still be served to make up for the checks of URL classes so
-	// far (see pagesPerClassCheck).
+	// classDebt is how many pages must still be served to make up for the requests that were sent
+	// to find a control URL for a class of URLs (see pagesPerClassCheck).
 	classDebt int
-	// offered counts the pages that were served since a page last became a control.
+	// offered counts the pages that were served since a page last became the URL for control requests.
 	offered int
 	// firstPath is the hash of the first URL that the site has served.
 	firstPath uint64
@@ -40,27 +44,29 @@ type Book struct {
 // entry holds the control URL of one Audience, and when it last worked.
 type entry struct {
 	Control
-	// learned is when the control last worked. It is zero while there is no control.
+	// learned is when the URL for control requests last worked. It is zero while there is none.
 	learned time.Time
 	// seen is when a URL was last offered.
 	seen time.Time
-	// offers counts the private URLs that were offered since the control was last improved.
+	// offers counts the private URLs that were offered since the URL for control requests was last
+	// improved.
 	offers uint
-	// verified says that a control has worked with a random parameter.
+	// verified says that a control request has worked with a random parameter.
 	verified bool
-	// repeatsLinks says that a control with a link that might have worked only once has succeeded,
-	// so that the site's links work more than once.
+	// repeatsLinks says that a control request for a link that might have worked only once has
+	// succeeded, so that the site's links work more than once.
 	repeatsLinks bool
 	// frontPage is when the front page last worked.
 	frontPage time.Time
-	// unfit counts the pages that cannot be a control for every exit, since the front page last worked.
+	// unfit counts the pages that cannot be fetched again to test every exit, since the front page
+	// last worked.
 	unfit uint
-	// frontPageIsDue says that the last check of the front page was not sent.
+	// frontPageIsDue says that the last request to see whether the front page works was not sent.
 	frontPageIsDue bool
 }
 
 // NewBook returns an empty book. mayRefetch reports whether a page that has worked is still fit to
-// be a control. It must not block.
+// be fetched again to test an exit. It must not block.
 func NewBook(mayRefetch func(principal, address, path string) bool) *Book {
 	return &Book{mayRefetch: mayRefetch}
 }
@@ -93,11 +99,12 @@ func (b *Book) Worked(a Audience, control Control, withParameter bool, now time.
 }
 
 // Learn takes a page that has got a normal 2xx response through e, without cookies and credentials.
-// The page can become the control of its host, of its expected texts and of its class.
+// The page can become the URL that control requests fetch for its host, for its expected texts and
+// for its class.
 func (b *Book) Learn(origin Origin, e model.Exit, page Control, now time.Time) {
 	b.learnFor(origin.Audience, e, page, now)
 
-	// A Site with a controlPath allows no other control.
+	// A Site with a controlPath allows control requests for no other path.
 	isAllowed := origin.ControlPath == "" || origin.ControlPath == page.Path
 	if page.Had != 0 && isAllowed {
 		b.learnFor(origin.withTexts(page.Had), e, page, now)
@@ -120,7 +127,8 @@ func (b *Book) learnFor(a Audience, e model.Exit, page Control, now time.Time) {
 	}
 }
 
-// keepBest makes page the control of a, unless the present control is better. It returns the entry.
+// keepBest makes page the URL for the control requests of a, unless the present URL is better. It
+// returns the entry.
 func (b *Book) keepBest(a Audience, page Control, now time.Time) *entry {
 	c := b.open(a, now)
 	if b.needs(a, c, page, now) {
@@ -138,13 +146,13 @@ func (b *Book) keepBest(a Audience, page Control, now time.Time) *entry {
 	return b.open(a, now) // The entry's size has changed.
 }
 
-// needs reports whether page should replace c, which is the control of a.
+// needs reports whether page should replace c, which is the URL for the control requests of a.
 func (b *Book) needs(a Audience, c *entry, page Control, now time.Time) bool {
 	isOld := now.Sub(c.learned) > refreshAfter
 	return isOld || page.flaws() < c.flaws() || !b.mayRefetch(a.Principal, a.Address, c.Path)
 }
 
-// usable returns the control of a, or nil if a has none that may be sent now.
+// usable returns the URL for the control requests of a, or nil if a has none that may be sent now.
 func (b *Book) usable(a Audience, now time.Time) *entry {
 	c := b.byAudience.Get(a)
 	if c == nil || now.Sub(c.learned) > lifetime || !b.mayRefetch(a.Principal, a.Address, c.Path) {

@@ -11,10 +11,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// maxControlBytes bounds the host and the path of a control together.
+// maxControlBytes bounds the host and the path of a control request together.
 const maxControlBytes = 2 << 10
 
-// Control is a URL for a control request.
+// Control is a URL for a control request, which tests an exit by fetching a page that should work.
 type Control struct {
 	Path   string
 	Source model.Source
@@ -22,8 +22,9 @@ type Control struct {
 	Static bool
 	// Large is as in site.Summary.
 	Large bool
-	// Works is set for the front page, and for a link that may work only once. It says that such a
-	// control has worked for this audience before, so that a refusal of it is evidence.
+	// Works is set for the front page, and for a link that may work only once. It says that a
+	// control request for such a URL has worked for this audience before, so that a refusal of it
+	// is evidence against the exit.
 	Works bool
 	// Had is set if the page has had those expected texts, so that their absence is a rejection.
 	Had site.TextsID
@@ -31,14 +32,14 @@ type Control struct {
 	OwnExit bool
 }
 
-// FrontPage returns "/" as a control, for a site at which no suitable page is known.
+// FrontPage returns "/" as the URL for control requests, for a site at which no suitable page is known.
 func FrontPage() Control { return Control{Path: "/", Source: model.FrontPage, Large: true} }
 
 // HasQuery reports whether the URL has a query, which may be signed or work only once.
 func (c Control) HasQuery() bool { return strings.Contains(c.Path, "?") }
 
-// flaws orders controls, with 0 for the best. A static file cannot clear an exit, and a query may
-// hold something that works only once.
+// flaws orders the URLs for control requests, with 0 for the best. A static file cannot show that
+// an exit works, and a query may hold something that works only once.
 func (c Control) flaws() (n int) {
 	if c.Static {
 		n += 2
@@ -52,8 +53,9 @@ func (c Control) flaws() (n int) {
 // IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.
 func IsRobots(path string) bool { return strings.HasPrefix(path, "/robots.txt") }
 
-// Audience says who may use a control: one principal, for the exits of one group. A control is sent
-// with the header fields of the rejected request, so it must also go to the same server.
+// Audience says who may use a URL for control requests: one principal, for the exits of one group.
+// A control request is sent with the header fields of the rejected request, so it must also go to
+// the same server.
 type Audience struct {
 	Principal  string
 	Group      string
@@ -61,18 +63,18 @@ type Audience struct {
 	ServerName string
 	Host       string
 
-	// exit is set for a control that only this exit may use, because the URL has a query or belongs
-	// to a session or a login.
+	// exit is set for a control request's URL that only this exit may use, because the URL has a
+	// query or belongs to a session or a login.
 	exit string
-	// class is set for a control that belongs to this class of URLs.
+	// class is set for a control request's URL that belongs to this class of URLs.
 	class scopes.Class
-	// texts is set for a control that has had these expected texts.
+	// texts is set for a control request's page that has had these expected texts.
 	texts site.TextsID
-	// lastChoice is set for a control whose link may work only once (model.LastChoice).
+	// lastChoice is set for a control request's URL that may work only once (model.LastChoice).
 	lastChoice bool
 }
 
-// allows reports whether path can be a control at all.
+// allows reports whether path can be fetched by a control request at all.
 func (a *Audience) allows(path string) bool {
 	return strings.HasPrefix(path, "/") && !IsRobots(path) && len(path)+len(a.Host) <= maxControlBytes
 }
@@ -91,21 +93,21 @@ type Origin struct {
 	Class scopes.Class
 }
 
-// inClass returns the audience of the controls that belong to the request's class.
+// inClass returns the audience of the control URLs that belong to the request's class.
 func (o *Origin) inClass() Audience {
 	a := o.Audience
 	a.class = o.Class
 	return a
 }
 
-// withTexts returns the audience of the controls that have had those expected texts.
+// withTexts returns the audience of the control URLs that have had those expected texts.
 func (o *Origin) withTexts(id site.TextsID) Audience {
 	a := o.Audience
 	a.texts = id
 	return a
 }
 
-// lastChoiceOf returns the key under which the Book keeps, for the exit e, a control whose link may
+// lastChoiceOf returns the key under which the Book keeps, for the exit e, a control URL that may
 // work only once.
 func (o *Origin) lastChoiceOf(e model.Exit) Audience {
 	a := o.Audience

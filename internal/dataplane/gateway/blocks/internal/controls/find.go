@@ -8,9 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// Find returns the control for a request through e. It is zero if the Site allows none, and the front
-// page if no other page is known. A URL with a query may be signed for the address that has fetched
-// it, so another exit gets that URL only if the exit costs nothing to replace.
+// Find returns the URL that a control request fetches to test the exit e. It is zero if the Site allows
+// none, and the front page if no other page is known. A URL with a query may be signed for the address
+// that has fetched it, so another exit gets that URL only if the exit costs nothing to replace.
 func (b *Book) Find(origin Origin, e model.Exit, now time.Time) Control {
 	switch {
 	case origin.NoControls:
@@ -41,13 +41,14 @@ func (b *Book) Find(origin Origin, e model.Exit, now time.Time) Control {
 	return control
 }
 
-// mayBeCursor reports whether c has a query and is the only URL so far. Its client may poll that
-// URL, and has had no chance yet to show so by repeating it.
+// mayBeCursor reports whether c may hold a cursor (a pagination token that works once), because it
+// has a query and is the only URL so far. Its client may poll that URL, and has had no chance yet
+// to show so by repeating it.
 func (b *Book) mayBeCursor(c Control) bool { return !b.varied && c.HasQuery() }
 
-// FindForSign is like Find, for an exit that was rejected with that sign. If the sign is that a
-// page lacks a text which the Site expects, the control must be a page that has had the text,
-// because the user may be wrong to expect it.
+// FindForSign is like Find, for an exit that was rejected in that way. If a page has lacked a text
+// which the Site expects, the control request must fetch a page that has had the text, because the
+// user may be wrong to expect it.
 func (b *Book) FindForSign(sign site.Sign, origin Origin, e model.Exit, now time.Time) Control {
 	if sign.Lacks == 0 {
 		return b.Find(origin, e, now)
@@ -66,7 +67,8 @@ func (b *Book) FindForSign(sign site.Sign, origin Origin, e model.Exit, now time
 	return control
 }
 
-// Rejection is a client's try that needs a control.
+// Rejection is a client's rejected try that needs a control request, to show whether its exit has
+// caused the rejection.
 type Rejection struct {
 	Sign   site.Sign
 	Origin Origin
@@ -92,8 +94,8 @@ func (b *Book) FindForRejection(r Rejection, now time.Time) Control {
 	return b.FindForSign(r.Sign, r.Origin, r.Exit, now)
 }
 
-// LastChoice returns a page of the crawl whose link may work only once. It is the control after the
-// front page has not explained several rejections of e. It is zero if there is none.
+// LastChoice returns a page of the crawl whose link may work only once. A control request fetches
+// it after the front page has not explained several rejections of e. It is zero if there is none.
 func (b *Book) LastChoice(origin Origin, e model.Exit, now time.Time) Control {
 	c := b.usable(origin.lastChoiceOf(e), now)
 	if c == nil || c.Static {

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// unfitBeforeCheck is after how many pages that cannot be a control the front page is fetched.
-	// It spares the sites that get only a login or a form.
+	// unfitBeforeCheck is how many served pages must be unfit for control requests before the front page
+	// is fetched, to see whether it is fit. It spares the sites that get only a login or a form.
 	unfitBeforeCheck = 4
-	// pagesPerClassCheck is how many pages must be served for each check of a control page for one
-	// class of URLs. A site can have thousands of classes.
+	// pagesPerClassCheck is how many pages must be served for each request that checks whether a
+	// page could be the control URL of its class. A site can have thousands of classes.
 	pagesPerClassCheck = 100
-	// maxClassDebt bounds Book.classDebt. It lets the first few classes of URLs have their control
-	// pages checked at once.
+	// maxClassDebt bounds Book.classDebt. It lets the first few classes of URLs have their pages
+	// fetched at once, to see whether those could be control URLs.
 	maxClassDebt = 5 * pagesPerClassCheck
 )
 
@@ -32,15 +32,16 @@ type Page struct {
 	BestEffort bool
 }
 
-// Precaution is a control request that shows whether its URL could be a control later.
+// Precaution is a control request that shows whether its URL could be used to test an exit later.
 type Precaution struct {
 	Origin Origin
 	// Control is the front page, or a private page that is now fetched without its login.
 	Control Control
 }
 
-// Offer takes a page that was served. It can ask for a precaution. If that is for a private page and
-// the page works without its login, the caller passes it to Learn.
+// Offer takes a page that was served. It can ask for a precaution, a request that shows whether a
+// URL could test an exit later. If that is for a private page and the page works without its login,
+// the caller passes it to Learn.
 func (b *Book) Offer(p Page, now time.Time) (_ Precaution, isNeeded bool) {
 	b.offered++
 	b.noteServed(p.Path)
@@ -57,15 +58,17 @@ func (b *Book) Offer(p Page, now time.Time) (_ Precaution, isNeeded bool) {
 		b.Learn(origin, p.Exit, page, now)
 	}
 
-	// A session's images cause no check, because they arrive while its browser uses all the
-	// connections that a site expects.
+	// A session's images cause no request for the front page, because they arrive while its browser
+	// uses all the connections that a site expects.
 	needsFrontPage := !p.Use.IsRoutine() || p.OwnExit && !p.Static
-	// A Site with a controlPath allows no other page, so a check can only show which texts it has.
+	// A Site with a controlPath allows no other page, so fetching a page as a precaution can only
+	// show which texts it has.
 	mayCheckPage := origin.ControlPath == "" || origin.ControlPath == p.Path && p.Had != 0
 	switch {
 	case p.BestEffort:
 	case needsFrontPage && origin.ControlPath == "" && b.wantsFrontPage(p.Origin.Audience, now):
-		// Checks are rationed. The front page comes first, because it serves every exit.
+		// Requests that look for a control URL are rationed. The front page comes first, because it
+		// serves every exit.
 		return Precaution{Origin: p.Origin, Control: FrontPage()}, true
 	case p.Use == ownership.WithoutLogin && mayCheckPage && b.wantsPage(&origin, page, now):
 		return Precaution{Origin: origin, Control: page}, true
@@ -73,13 +76,16 @@ func (b *Book) Offer(p Page, now time.Time) (_ Precaution, isNeeded bool) {
 	return Precaution{}, false
 }
 
-// MissedFrontPage says that a precaution for the front page was not sent. The next page asks again.
+// MissedFrontPage says that the request to see whether the front page works was not sent. The next
+// page asks again.
 func (b *Book) MissedFrontPage(a Audience, now time.Time) { b.open(a, now).frontPageIsDue = true }
 
-// HasOnlyUnfitPages reports whether the site serves pages, of which none can be a control.
+// HasOnlyUnfitPages reports whether the site serves pages, of which none can be fetched again to
+// test an exit.
 func (b *Book) HasOnlyUnfitPages() bool { return b.offered >= unfitBeforeCheck }
 
-// wantsPage reports whether the whole host, or else the page's class, needs a check of that page.
+// wantsPage reports whether the whole host, or else the page's class, needs that page to be fetched
+// once more, to see whether it could be a control URL.
 func (b *Book) wantsPage(origin *Origin, page Control, now time.Time) bool {
 	b.classDebt = max(b.classDebt-1, 0)
 	if b.wantsCheck(origin.withTexts(page.Had), page, now) {
@@ -94,8 +100,8 @@ func (b *Book) wantsPage(origin *Origin, page Control, now time.Time) bool {
 	return true
 }
 
-// wantsCheck reports whether a page with cookies or credentials should be fetched once without them.
-// It asks for that ever more rarely while no page passes.
+// wantsCheck reports whether a page with cookies or credentials should be fetched once without them, to
+// see whether it could be a control URL. It asks for that ever more rarely while no page passes.
 func (b *Book) wantsCheck(a Audience, page Control, now time.Time) bool {
 	if !a.allows(page.Path) {
 		return false
@@ -109,9 +115,9 @@ func (b *Book) wantsCheck(a Audience, page Control, now time.Time) bool {
 	return isPowerOfTwo(c.offers)
 }
 
-// wantsFrontPage follows a page that cannot be a control for every exit, and reports whether the
-// front page should be fetched. Once the site has banned every exit, it is too late to learn whether
-// the front page works.
+// wantsFrontPage follows a page that cannot be fetched again to test every exit, and reports
+// whether the front page should be fetched. Once the site has banned every exit, it is too late to
+// learn whether the front page works.
 func (b *Book) wantsFrontPage(a Audience, now time.Time) bool {
 	c := b.open(a, now)
 	hasControl := now.Sub(c.learned) < refreshAfter && b.usable(a, now) != nil

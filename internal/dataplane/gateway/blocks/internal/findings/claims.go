@@ -16,11 +16,13 @@ type Present struct {
 	Paused PausedExits
 	// DownSince is since when every try has failed, or zero.
 	DownSince time.Time
-	// OutageSign is the sign of the last exit that was paused since the site's last page, or zero.
+	// OutageSign is the kind of rejection of the last exit that was paused since the site's last
+	// page, or zero.
 	OutageSign site.Sign
 	// LastRequest is when the site last had a request.
 	LastRequest time.Time
-	// HasOnlyUnfitPages says that the site serves pages, of which none can be a control.
+	// HasOnlyUnfitPages says that the site serves pages, of which none can be fetched again to test
+	// an exit.
 	HasOnlyUnfitPages bool
 }
 
@@ -34,8 +36,8 @@ type PausedExits struct {
 	Since time.Time
 	// StatesEnd says that the site has stated an end that is still believed.
 	StatesEnd bool
-	// HitsOnlyUnusedExits says that the sign has hit only exits that have had no page, and that can
-	// therefore have exceeded no rate.
+	// HitsOnlyUnusedExits says that this kind of rejection has hit only exits that have had no
+	// page, and that can therefore have exceeded no rate.
 	HitsOnlyUnusedExits bool
 }
 
@@ -59,7 +61,7 @@ func (l *Log) Claims(p Present, now time.Time) (all []Claim) {
 		isMinor := c == gatewayapi.Errs || c == gatewayapi.Recovered
 		switch {
 		case l.isOutweighed(c):
-		case c == gatewayapi.NoControl && !p.HasOnlyUnfitPages: // A control has turned up since.
+		case c == gatewayapi.NoControl && !p.HasOnlyUnfitPages: // A URL for control requests has turned up since.
 		case isTroubled && (isMinor || present.Conclusion == c): // What the site does now says more.
 		default:
 			all = append(all, Claim{Conclusion: c, Sign: n.Sign, Since: n.First})

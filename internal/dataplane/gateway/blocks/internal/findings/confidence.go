@@ -16,13 +16,13 @@ const (
 	Unsaid Confidence = iota
 	// Unsure has the claim worded with "probably", "seems" or "may".
 	Unsure
-	// Certain means that the other causes of the sign are ruled out.
+	// Certain means that the other causes of the rejections are ruled out.
 	Certain
 )
 
 const (
-	// controlsForLogin is how many controls must pass to show that a limit is on a login. Under a
-	// limit on all requests, some controls pass by luck.
+	// controlsForLogin is how many control requests, which carry no login, must succeed to show
+	// that a limit is on a login. Under a limit on all requests, some succeed by luck.
 	controlsForLogin = 4
 	// bansForFirewall is after how many bans a firewall is certain. One proxy can break.
 	bansForFirewall = 2
@@ -31,39 +31,41 @@ const (
 	bansForSilentFirewall = 3
 )
 
-// Counts has what has followed the rejections with one sign.
+// Counts has what has followed the rejections of one kind.
 type Counts struct {
 	// Rejections counts the rejections of exits that had worked, and of a vendor's IDs.
 	Rejections int
 	// URLsWorked counts the rejected requests that have succeeded later.
 	URLsWorked int
-	// GaveUp counts the requests whose URL was blamed for good after a control.
+	// GaveUp counts the requests whose URL was blamed for good after a control request.
 	GaveUp int
-	// ControlsPassed counts the checks whose first control has cleared the exit.
+	// ControlsPassed counts the times that the first control request after a rejection has shown
+	// the exit to work.
 	ControlsPassed int
-	// ControlsRejected counts the rejected controls through exits that had worked.
+	// ControlsRejected counts the rejected control requests through exits that had worked.
 	ControlsRejected int
 	// Limits counts the limits that neither chance, a single outage nor a new address explains.
 	Limits int
-	// Bans counts all bans except trials.
+	// Bans counts all bans except those that only test whether a new address helps.
 	Bans int
 	// SoundBans counts the bans of exits that had worked, in groups whose connections are reliable.
 	SoundBans int
-	// Comebacks counts the outages that were ended by an exit which had worked and then got the sign.
+	// Comebacks counts the outages that were ended by an exit which had worked and then got this
+	// kind of rejection.
 	Comebacks int
 }
 
-// Grounds is the evidence about one sign, from which ConfidenceOf decides how certain a claim about
-// the site is.
+// Grounds is the evidence about one kind of rejection, from which ConfidenceOf decides how certain
+// a claim about the site is.
 type Grounds struct {
 	Counts
 	Sign site.Sign
-	// HasEnded says that an exit which was rejected with the sign has worked again by itself.
+	// HasEnded says that an exit which got this kind of rejection has worked again by itself.
 	HasEnded bool
-	// MeansLimit says that a limit with the sign, or with a similar sign, is known.
+	// MeansLimit says that a limit with this kind of rejection, or with a similar kind, is known.
 	MeansLimit bool
-	// HasOtherLimit says that a limit with another sign is known. Few sites have two limits, so this
-	// sign probably has another cause.
+	// HasOtherLimit says that a limit with another kind of rejection is known. Few sites have two
+	// limits, so this kind probably has another cause.
 	HasOtherLimit bool
 	// OnLogin says that the limit seems to be on credentials.
 	OnLogin bool
@@ -84,14 +86,15 @@ func ConfidenceOf(c gatewayapi.Conclusion, g Grounds) Confidence {
 // needs has the evidence that each conclusion needs. A conclusion without an entry only repeats what
 // the site has said, and is certain.
 var needs = map[gatewayapi.Conclusion]func(g Grounds) Confidence{
-	// A limit or a ban on every exit looks like an outage, unless no site uses the sign for those.
+	// A limit or a ban on every exit looks like an outage, unless no site uses this kind of
+	// rejection for those.
 	gatewayapi.Down: func(g Grounds) Confidence { return certainIf(!model.MayBeBan(g.Sign) && !g.MeansLimit) },
 
-	// Without a response, the proxies can be the cause.
+	// If there is no response, the proxies can have caused the failures.
 	gatewayapi.Failing: func(g Grounds) Confidence { return certainIf(g.Sign.Outcome != site.Unreachable) },
 
-	// The sign may be that of exits which never work, or of forbidden URLs. Chance alone can pause
-	// one or two exits for seconds.
+	// The rejections may come from exits which never work, or from forbidden URLs. Chance alone can
+	// pause one or two exits for seconds.
 	gatewayapi.Recovered: func(g Grounds) Confidence {
 		return certainIf(g.Comebacks > 0 && g.GaveUp == 0 && g.ControlsPassed < model.Several && !g.HasOtherLimit)
 	},
@@ -107,13 +110,13 @@ var needs = map[gatewayapi.Conclusion]func(g Grounds) Confidence{
 		return certainIf(g.SoundBans >= bansForFirewall && !g.HasEnded)
 	},
 
-	// A control can get past a limit that the request has met.
+	// A control request can get past a limit that the request has met.
 	gatewayapi.Forbids: func(g Grounds) Confidence {
 		return certainIf(g.GaveUp > 0 && !g.HasEnded && g.URLsWorked == 0)
 	},
 
-	// A control has no credentials, so a controlPath would explain nothing about a login that is
-	// known to be limited.
+	// A control request has no credentials, so a controlPath would explain nothing about a login
+	// that is known to be limited.
 	gatewayapi.NoControl: func(g Grounds) Confidence {
 		if g.OnLogin {
 			return Unsaid
@@ -147,13 +150,13 @@ func limitConfidence(g Grounds) Confidence {
 		return Certain
 	}
 
-	// Bans, outages and chance have the same signs. Only a limit ends by itself again and again, and
-	// is avoided by a lower rate.
+	// Bans, outages and chance show the same kinds of rejection. Only a limit ends by itself again
+	// and again, and is avoided by a lower rate.
 	return certainIf(g.Limits > 0 && g.RateHelps && !g.HasOtherLimit)
 }
 
-// errorConfidence allows for faults of the proxies, and for the first signs of a limit, a ban or an
-// outage, which look like chance.
+// errorConfidence allows for faults of the proxies, and for the first rejections of a limit, a ban
+// or an outage, which look like chance.
 func errorConfidence(g Grounds) Confidence {
 	switch {
 	case g.HadOutage, g.Sign.Outcome == site.Unreachable:

@@ -24,13 +24,13 @@ type Log struct {
 
 // Note is how and when a site has given cause for one conclusion.
 type Note struct {
-	// Sign is the sign of the last response that has suggested the conclusion.
+	// Sign is the kind of the last rejection that has suggested the conclusion.
 	Sign  site.Sign
 	First time.Time
 	Last  time.Time
 }
 
-// Add notes that a response with that sign suggests the conclusion c.
+// Add notes that a response of that kind suggests the conclusion c.
 func (l *Log) Add(c gatewayapi.Conclusion, sign site.Sign, now time.Time) {
 	first := l.notes[c].First
 	if first.IsZero() || c == gatewayapi.Recovered {
@@ -52,7 +52,7 @@ func (l *Log) Len() int { return len(l.notes) }
 // Withdraw drops the note for a conclusion that has proved wrong.
 func (l *Log) Withdraw(c gatewayapi.Conclusion) { delete(l.notes, c) }
 
-// WithdrawSign drops the notes whose sign has the same name as that sign.
+// WithdrawSign drops the notes whose kind of rejection has the same name as that sign.
 func (l *Log) WithdrawSign(sign site.Sign) {
 	maps.DeleteFunc(l.notes, func(_ gatewayapi.Conclusion, n Note) bool { return n.Sign.Name == sign.Name })
 }
@@ -62,8 +62,8 @@ func (l *Log) Expire(now time.Time) {
 	maps.DeleteFunc(l.notes, func(_ gatewayapi.Conclusion, n Note) bool { return now.Sub(n.Last) > noteMemory })
 }
 
-// outweighedBy has, for a conclusion, the stronger conclusions that explain it if they have the same
-// sign. Before a limit or a ban is known, its signs look like chance.
+// outweighedBy has, for a conclusion, the stronger conclusions that explain it if they have the
+// same kind of rejection. Before a limit or a ban is known, its rejections look like chance.
 var outweighedBy = map[gatewayapi.Conclusion][]gatewayapi.Conclusion{
 	gatewayapi.Errs:      {gatewayapi.Limits, gatewayapi.Recovered, gatewayapi.Firewalls},
 	gatewayapi.Forbids:   {gatewayapi.Limits, gatewayapi.Recovered, gatewayapi.Firewalls},
@@ -91,7 +91,7 @@ type Doubt struct {
 // AddDoubt records a run of refusals whose URLs may simply be forbidden. It replaces the previous one.
 func (l *Log) AddDoubt(d Doubt) { l.doubt = d }
 
-// ClearDoubt follows a retry or a control which shows that the refused URLs were not forbidden.
+// ClearDoubt follows a retry or a control request which shows that the refused URLs were not forbidden.
 func (l *Log) ClearDoubt() { l.doubt = Doubt{} }
 
 // Qualified returns f. If f rests on the last run of refusals that was passed to AddDoubt, the

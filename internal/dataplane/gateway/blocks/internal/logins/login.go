@@ -37,7 +37,7 @@ type Phase uint8
 const (
 	// Free holds no request back.
 	Free Phase = iota
-	// Stopped lets one request through at a time, as a test.
+	// Stopped lets one request through at a time, to test whether the site accepts the login again.
 	Stopped
 	// Paced sends the requests through a queue of their own, whose rate package pace learns.
 	Paced
@@ -51,12 +51,12 @@ type login struct {
 	phase Phase
 	// since is when the phase began.
 	since time.Time
-	// next is when the next test may go.
+	// next is when the next request may test whether the site accepts the login again.
 	next time.Time
 	// end is the end that the site has stated, or zero.
 	end time.Time
 
-	// sign is how the site shows the limit.
+	// sign is the kind of rejection by which the site shows the limit.
 	sign site.Sign
 	// explained says that a control request has shown the limit not to be on the exit.
 	explained bool
@@ -119,7 +119,8 @@ func (l *login) served(sent time.Time, earlier []EarlierTry, now time.Time) (res
 	return resumed
 }
 
-// resume ends a pause that has lasted from began until its test was sent.
+// resume ends a pause that has lasted from began until the request was sent that has shown the
+// login to work again.
 func (l *login) resume(began, sent, now time.Time) {
 	accepted := l.accepted
 	if last := l.ended; last != nil {
@@ -178,7 +179,7 @@ func (l *login) takePause(earlier []EarlierTry, now time.Time) (_ Pause, found b
 	return pause, true
 }
 
-// stop begins a pause, or puts off the next test of the present pause.
+// stop begins a pause, or puts off the next request that tests whether the present pause can end.
 func (l *login) stop(r Rejection, now time.Time) {
 	if l.phase != Stopped {
 		l.phase = Stopped
@@ -188,7 +189,7 @@ func (l *login) stop(r Rejection, now time.Time) {
 		l.rate = r.Rate
 	}
 
-	if r.Sent.After(l.since) { // A test has failed.
+	if r.Sent.After(l.since) { // The request that tested the stopped login was rejected.
 		l.next = now.Add(min(max(now.Sub(l.since)/2, model.ShortestPause), model.QuietPause))
 	}
 	if r.RetryAfter > 0 {
@@ -244,8 +245,8 @@ func (l *login) hasManyRejections(r Rejection, now time.Time) bool {
 
 	needed := urlsToStop
 	if l.sign == r.Sign {
-		// The rejections of a known limit get no control, so they are counted before the responses
-		// to the requests that are still under way.
+		// The rejections of a known limit get no control request, so they are counted before the
+		// responses to the requests that are still under way.
 		rate := float64(l.accepted.Count) / max(now.Sub(l.accepted.Since), time.Second).Seconds()
 		needed = urlsToStop/2 + int(rate*r.Slowest.Seconds()/3)
 	}

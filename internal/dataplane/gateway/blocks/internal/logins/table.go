@@ -41,7 +41,8 @@ func (t *Table) open(key Key) *login {
 // Len counts the logins.
 func (t *Table) Len() int { return t.byKey.Size() }
 
-// Status says whether a login is stopped or paced, and when it may next be tested.
+// Status says whether a login is stopped or paced, and when a request may next test whether the
+// site accepts it again.
 type Status struct {
 	Phase Phase
 	// NextTest is when the next request may test a login that is Stopped.
@@ -58,7 +59,8 @@ func (t *Table) Status(key Key) Status {
 
 // Turn says when a request may be sent if the site rate-limits its login.
 type Turn struct {
-	// At is when the request must ask again. It is zero if the request need not wait for a test.
+	// At is when the request must ask again. It is zero if the request need not wait for another
+	// request to test the stopped login.
 	At time.Time
 	// End is the end that the site has stated, or zero.
 	End time.Time
@@ -75,7 +77,7 @@ func (t *Table) Admit(key Key, isRetry bool, now time.Time) Turn {
 	}
 
 	next := l.next
-	if isRetry { // A URL that has not been rejected is the better test.
+	if isRetry { // A URL that has not been rejected shows better whether the limit has ended.
 		next = next.Add(model.ShortestPause)
 	}
 	if next.After(now) {
@@ -129,7 +131,7 @@ type Rejection struct {
 	Rate float64
 	// IsFirst says that no exit which works has rejected the request before.
 	IsFirst bool
-	// MeansBadURL says that some URLs of the site always get the sign.
+	// MeansBadURL says that some URLs of the site always get this kind of rejection.
 	MeansBadURL bool
 	// Slowest is how long the site's slow responses take.
 	Slowest time.Duration
@@ -151,29 +153,29 @@ func (t *Table) ToldEnd(r Rejection, now time.Time) (stopped bool) {
 }
 
 // Rejected counts a rejection through an exit that works. It reports whether that has changed the
-// login's Status. If the login is Stopped then, the sign of r is the reason.
+// login's Status. If the login is Stopped then, the kind of rejection in r is the reason.
 func (t *Table) Rejected(r Rejection, now time.Time) (changed bool) {
 	return t.open(r.Key).rejected(r, now)
 }
 
-// Release follows a control request that has got the same sign as a request with the login, so that
-// the limit is not on the login.
+// Release follows a control request that has got the same kind of rejection as a request with the
+// login, so that the limit is not on the login.
 func (t *Table) Release(key Key, sign site.Sign) {
-	// Without a stated end, a login is stopped only after several controls have worked. One rejected
-	// control does not outweigh those.
+	// Without a stated end, a login is stopped only after several control requests have worked. One
+	// rejected control request does not outweigh those.
 	if l := t.byKey.Get(key); l != nil && l.sign == sign && sign.HasRetryAfter {
 		*l = login{accepted: l.accepted}
 	}
 }
 
-// IsLimitedWith reports whether the login is known to be limited with that sign.
+// IsLimitedWith reports whether the login is known to be limited with that kind of rejection.
 func (t *Table) IsLimitedWith(key Key, sign site.Sign) bool {
 	l := t.byKey.Get(key)
 	return l != nil && l.isLimitedWith(sign)
 }
 
-// AnyLimitedWith reports whether any login is known to be limited with that sign. It also returns the
-// last end that the site has stated to such a login, or zero.
+// AnyLimitedWith reports whether any login is known to be limited with that kind of rejection. It
+// also returns the last end that the site has stated to such a login, or zero.
 func (t *Table) AnyLimitedWith(sign site.Sign) (end time.Time, found bool) {
 	for _, l := range t.byKey.All() {
 		if l.isLimitedWith(sign) {
@@ -194,7 +196,7 @@ func (t *Table) HasStatedEnd(now time.Time) bool {
 }
 
 // Split returns a copy of the logins for a scope, which has had that share of the pages and has a
-// limit with that sign. It frees the logins of t that this limit has held back.
+// limit with that kind of rejection. It frees the logins of t that this limit has held back.
 func (t *Table) Split(sign site.Sign, share float64) (part Table) {
 	for key, l := range t.byKey.All() {
 		copied := *l

@@ -7,20 +7,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Traits are all the ways in which the signs of a rejection differ.
+// Traits are all the ways in which the kinds of rejection, such as statuses and challenges, differ.
 type Traits struct {
 	// LastingAfter is for how long an exit must have been rejected before it can be banned. It is 0
-	// for a sign that never means a ban.
+	// for a kind of rejection that never means a ban.
 	LastingAfter time.Duration
-	// TrialAfter is when one exit is replaced as a trial if all were rejected together.
+	// TrialAfter is after how long one exit is replaced, to see whether a new address helps, if all
+	// were rejected together.
 	TrialAfter time.Duration
-	// RareTrials allows a pool to replace only one exit as a trial in ten minutes, whatever the site.
+	// RareTrials allows a pool to replace only one exit in ten minutes as a trial of a new address,
+	// whatever the site.
 	RareTrials bool
-	// MostlyBans says that the sign is more often a ban than a limit. An exit that has never worked
-	// is then quarantined at once, and after one ban, further exits are banned without waiting.
+	// MostlyBans says that this kind of rejection is more often a ban than a limit. An exit that
+	// has never worked is then quarantined at once, and after one ban, further exits are banned
+	// without waiting.
 	MostlyBans bool
 	// OftenChance says that one rejection is not worth a control request, because the next request
-	// through the exit shows as much.
+	// through the exit shows just as well whether the exit works.
 	OftenChance bool
 }
 
@@ -28,14 +31,15 @@ const (
 	// BanAfter is how long an exit must have been refused or unable to reach the site before it can
 	// be banned. It outlasts the usual blocks of ten seconds.
 	BanAfter = 15 * time.Second
-	// SlowBanAfter is how long an exit must have got signs such as 429 or 503 before it can be
+	// SlowBanAfter is how long an exit must have got rejections such as 429 or 503 before it can be
 	// banned. It outlasts the usual limits per minute.
 	SlowBanAfter = 90 * time.Second
-	// outageTrialAfter gives a site the time to restart before an exit is bought as a trial.
+	// outageTrialAfter gives a site the time to restart before an exit is bought to see whether a
+	// new address helps.
 	outageTrialAfter = 30 * time.Second
 )
 
-// TraitsOf returns the traits of sign.
+// TraitsOf returns the traits of a kind of rejection.
 func TraitsOf(sign site.Sign) Traits {
 	switch {
 	case sign.Temporary: // The site or a Site's rule calls it a limit.
@@ -58,17 +62,18 @@ func TraitsOf(sign site.Sign) Traits {
 // AnnouncesLimit reports whether the site has called the rejection a limit, and has stated its end.
 func AnnouncesLimit(sign site.Sign) bool { return sign.Outcome == site.Limited && sign.HasRetryAfter }
 
-// CannotConnect reports whether a try with that sign has probably not got as far as the server.
+// CannotConnect reports whether a try that has failed in that way has probably not got as far as
+// the server.
 func CannotConnect(sign site.Sign) bool { return sign == site.NoConnection || sign == site.Timeout }
 
-// MayBeBan reports whether some sites ban an address with that sign.
+// MayBeBan reports whether some sites ban an address with that kind of rejection.
 func MayBeBan(sign site.Sign) bool { return TraitsOf(sign).LastingAfter > 0 }
 
-// CanBeLimit is false for signs such as 500 and 502, with which no server limits a client.
+// CanBeLimit is false for rejections such as 500 and 502, with which no server limits a client.
 func CanBeLimit(sign site.Sign) bool { return sign.Temporary || MayBeBan(sign) }
 
-// MayBeRateLimit reports whether servers show a limit on requests or connections by that sign. Unlike
-// CanBeLimit, it leaves out challenges and firewalls.
+// MayBeRateLimit reports whether servers show a limit on requests or connections by that kind of
+// rejection. Unlike CanBeLimit, it leaves out challenges and firewalls.
 func MayBeRateLimit(sign site.Sign) bool {
 	return CanBeLimit(sign) && !sign.Final && !CannotConnect(sign)
 }
@@ -76,7 +81,7 @@ func MayBeRateLimit(sign site.Sign) bool {
 // IsBareRefusal reports whether the site has refused a request without stating an end.
 func IsBareRefusal(sign site.Sign) bool { return sign.Outcome == site.Refused && !sign.HasRetryAfter }
 
-// LooksAlike reports whether a user would take two signs for the same.
+// LooksAlike reports whether a user would take two kinds of rejection for the same.
 func LooksAlike(a, b site.Sign) bool {
 	bothUnreachable := a.Outcome == site.Unreachable && b.Outcome == site.Unreachable
 	return a.Name == b.Name || bothUnreachable

@@ -11,12 +11,14 @@ const (
 	QuietPause = 11 * time.Second
 	// LongestPause bounds the pauses that the gateway chooses, so that it notices a recovery soon.
 	LongestPause = 5 * time.Minute
-	// LongEnd is the shortest Retry-After that is worth a control request. A single URL that always
-	// gets such a long wait would keep every exit paused.
+	// LongEnd is the shortest Retry-After that is worth a control request, to see whether the exit
+	// or the URL has caused it. A single URL that always gets such a long wait would keep every
+	// exit paused.
 	LongEnd = 10 * time.Second
 	// LongestEnd bounds the pauses that a site asks for. A daily quota needs all of it.
 	LongestEnd = 24 * time.Hour
-	// TestTime is how long other requests wait for the request that tests an exit or a login.
+	// TestTime is how long other requests wait for the request that tests whether a paused exit or
+	// login works again.
 	TestTime = time.Second
 	// OutageTime is how long a site must go without a normal response, while exits are paused, to
 	// have had an outage.
@@ -27,11 +29,12 @@ const (
 
 // The counts that more than one package needs.
 const (
-	// RejectionsToBan is how many rejections in a row, a control among them, a ban without waiting
-	// needs. Two can be random.
+	// RejectionsToBan is how many rejections in a row, a control request among them, a ban without
+	// waiting needs. Two can be random.
 	RejectionsToBan = 3
-	// URLsWithoutControl is how many different refused URLs in a row show that the exit is the cause.
-	// A crawl can easily meet a few forbidden URLs in a row.
+	// URLsWithoutControl is how many different refused URLs in a row show that the exit is the
+	// cause of the refusals, if no control request can test it. A crawl can easily meet a few
+	// forbidden URLs in a row.
 	URLsWithoutControl = 10
 	// Several is how many rejections are more than chance.
 	Several = 3

@@ -13,8 +13,8 @@ const maxBadURLs = 64
 // badURLs has the URLs that kept failing through exits that work.
 type badURLs struct {
 	recent []badURL
-	// inVain counts the bad URLs of each principal and sign, since a retry last helped against that
-	// sign.
+	// inVain counts the bad URLs of each principal and kind of rejection, since a retry last helped
+	// against that kind.
 	inVain map[principalSign]int
 }
 
@@ -39,16 +39,17 @@ func badURLOf(r Request, sign site.Sign) badURL {
 	return badURL{principal: r.Principal, hash: hash, login: r.Login, sign: sign}
 }
 
-// WasGivenUp reports whether a client has recently got that sign for r, after all its tries.
+// WasGivenUp reports whether a client has recently got that kind of rejection for r, after all its
+// tries.
 func (m *Memory) WasGivenUp(r Request, sign site.Sign) bool { return m.bad.has(r, sign) }
 
-// RetriedInVain counts the URLs of r's principal that were given up with that sign since a retry
-// last helped.
+// RetriedInVain counts the URLs of r's principal that were given up with that kind of rejection
+// since a retry last helped.
 func (m *Memory) RetriedInVain(r Request, sign site.Sign) int {
 	return m.bad.inVain[principalSignOf(r, sign)]
 }
 
-// RetryHelped takes a request that has succeeded after it had got that sign.
+// RetryHelped takes a request that has succeeded after it had got that kind of rejection.
 func (m *Memory) RetryHelped(r Request, sign site.Sign) {
 	delete(m.bad.inVain, principalSignOf(r, sign))
 }

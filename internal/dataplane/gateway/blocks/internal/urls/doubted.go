@@ -23,8 +23,8 @@ func (s *Set) Add(r Request) {
 // Len counts the requests.
 func (s *Set) Len() int { return len(s.hashes) }
 
-// Doubt takes requests without a control that were refused through an exit which has worked since.
-// They may be forbidden, so their further tries are no evidence against an exit.
+// Doubt takes requests that no control request could explain, and that were refused through an exit
+// which has worked since. They may be forbidden, so their further tries are no evidence against an exit.
 func (m *Memory) Doubt(requests Set) {
 	m.doubted = keepLast(append(m.doubted, requests.hashes...), maxDoubted)
 }

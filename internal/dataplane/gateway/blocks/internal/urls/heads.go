@@ -7,15 +7,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// urlsToDoubtHeads is for how many URLs a GET must have worked after a failed HEAD, to show that the
-// method is the cause.
+// urlsToDoubtHeads is for how many URLs a GET must have worked after a failed HEAD, to show that
+// the method has caused the failures.
 const urlsToDoubtHeads = 3
 
 // failingHeads finds out that a site does not support HEAD. Link checkers send one before each GET.
 type failingHeads struct {
 	// sign is how the site has rejected the last HEAD that was given up.
 	sign site.Sign
-	// gaveUp has the hashes of the last URLs whose HEAD has failed with that sign.
+	// gaveUp has the hashes of the last URLs whose HEAD has failed with the kind of rejection in sign.
 	gaveUp []uint64
 	// gotByGET counts the URLs that have worked after their HEAD had failed.
 	gotByGET int
@@ -23,19 +23,20 @@ type failingHeads struct {
 	hasWorked bool
 }
 
-// HeadIsUnsupported reports whether the method is why r has got that sign. The rejection then says
-// nothing about its exit or its URL.
+// HeadIsUnsupported reports whether the method is why r has got that kind of rejection. The
+// rejection then says nothing about its exit or its URL.
 func (m *Memory) HeadIsUnsupported(r Request, sign site.Sign) bool {
 	return r.IsHead && sign == m.heads.sign && m.heads.gotByGET >= urlsToDoubtHeads
 }
 
-// HeadIsUnproven reports whether the method may be why r has got that sign, because the site has
-// served no HEAD so far.
+// HeadIsUnproven reports whether the method may be why r has got that kind of rejection, because
+// the site has served no HEAD so far.
 func (m *Memory) HeadIsUnproven(r Request, sign site.Sign) bool {
 	return mayBeMethod(r, sign) && !m.heads.hasWorked
 }
 
-// mayBeMethod reports whether HEAD may be the cause of that sign. A limit applies to every method.
+// mayBeMethod reports whether HEAD may be the cause of that kind of rejection. A limit applies to
+// every method.
 func mayBeMethod(r Request, sign site.Sign) bool {
 	return r.IsHead && sign.Outcome != site.Limited && !sign.HasRetryAfter
 }

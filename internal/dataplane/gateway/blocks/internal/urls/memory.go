@@ -42,8 +42,8 @@ func (m *Memory) Served(r Request) {
 	m.refused.inARow = 0
 }
 
-// GaveUp takes a request that has failed for good with that sign. isBadURL says that the request had
-// several tries, and that its exit was cleared.
+// GaveUp takes a request that has failed for good with that kind of rejection. isBadURL says that
+// the request had several tries, and that its exit was shown to work.
 func (m *Memory) GaveUp(r Request, sign site.Sign, isBadURL bool) {
 	m.heads.add(r, sign)
 	if isBadURL {
