@@ -31,7 +31,10 @@ import (
 // Under the name epx, the test binary is that program. epx run changes the environment of its
 // process, so runs at the same time need their own.
 func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) == "epx" {
+	// With --detach, epx starts itself again under the test binary's own name. That must not run the
+	// tests once more.
+	hasCommand := len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-")
+	if filepath.Base(os.Args[0]) == "epx" || hasCommand {
 		os.Exit(Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
 	}
 	os.Exit(m.Run())
