@@ -206,8 +206,8 @@ type LeaseRequest struct {
 	// that have failed. Without it, and with an older operator, such a request is refused at once
 	// if no other proxy is free.
 	WaitForOther bool `json:"waitForOther,omitzero"`
-	// Bars are rules that exclude proxies: those of spent Budgets, and those in the cheaper tiers
-	// that the request has already given up on. The operator adds the rules of the host's Sites.
+	// Bars are rules that exclude proxies, such as those of spent Budgets and those in the tiers that
+	// the request has given up on or must not use. The operator adds the rules of the host's Sites.
 	Bars policy.Bars `json:"bars,omitempty"`
 	// PerRequest allows proxies with a price per request.
 	PerRequest bool `json:"perRequest,omitzero"`
@@ -220,8 +220,9 @@ type LeaseRequest struct {
 	// PreviousExit is the session's exit on the proxy that Previous names. It is nil if that exit
 	// must not be used again.
 	PreviousExit *VendorExit `json:"previousExit,omitzero"`
-	// MoveTo names the proxy that the session should get if it has to move, or the only proxy that
-	// a connection may use because its client has asked for that one.
+	// MoveTo names the proxy that the session should get if it has to move. Without a session, it
+	// names the proxy that the connection needs, because its client has asked for that one or
+	// because it follows an earlier request through it.
 	MoveTo string `json:"moveTo,omitzero"`
 	// Replaces is the lease under which the gateway has tested the proxy in MoveTo, if the test
 	// needed a lease. The gateway gives that lease back.
@@ -387,8 +388,8 @@ type Usage struct {
 	// normally, by how they ended. A key is a status such as "503", the name of a challenge or
 	// rule, or one of "no connection", "reset" and "timeout".
 	Rejections map[string]int64 `json:"rejections,omitempty"`
-	// Controls counts the control requests, which the gateway sends on its own to test whether a
-	// site accepts an exit.
+	// Controls counts the requests that the gateway sends on its own to test an exit or a URL, or
+	// to check a suspected block page.
 	Controls int64 `json:"controls,omitzero"`
 	// Forbidden is the part of Results.Banned for which the URL was to blame.
 	Forbidden int64 `json:"forbidden,omitzero"`

@@ -41,8 +41,9 @@ type Inspection interface {
 	// Exempt reports whether a tunnel with that TLS server name is exempt from inspection, so that
 	// its bytes must be relayed instead.
 	Exempt(serverName string) bool
-	// CheckRelay is called before a tunnel is relayed instead of inspected. It returns the reason
-	// to forbid relaying, or nil. The tunnel's server name is already set in the request.
+	// CheckRelay is called before a TLS tunnel is relayed instead of inspected, but not for a
+	// tunnel with another protocol. It returns the reason to forbid relaying, or nil. The tunnel's
+	// server name is already set in the request.
 	CheckRelay(tunnel *message.Request) *message.Failure
 	// CanRelay reports whether an uninspected tunnel to host is worth trying. It is false while
 	// only inspected requests could reach host.

@@ -187,8 +187,8 @@ func (u *Usage) AddTry(key Key, s site.Summary, responded bool) {
 	u.addTryLocked(u.rowLocked(key), s, responded)
 }
 
-// AddControl is like AddTry, but for a control request, which the gateway sends by itself to find
-// the cause of a rejection.
+// AddControl is like AddTry, but for a request that the gateway sends on its own to test an exit or
+// a URL, or to check a suspected block page.
 func (u *Usage) AddControl(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -30,13 +30,14 @@ type Check struct {
 	// rejection has caused them.
 	waiting []*RejectedTry
 	// lacksControl says that the site serves requests like the rejected one, and that none of them
-	// can be repeated as a control request to test an exit.
+	// can routinely be repeated as a control request to test an exit.
 	lacksControl bool
 	// erred says that a control request which usually works has got an error of the site.
 	erred bool
 	// silentSince is when the request was sent that has got no response.
 	silentSince time.Time
-	// retests counts the control requests that have tested the exit since it was banned.
+	// retests counts the control requests that have been scheduled to test the exit since it was
+	// banned, whether or not they were sent.
 	retests int
 }
 

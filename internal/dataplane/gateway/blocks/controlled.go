@@ -59,7 +59,7 @@ func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
 }
 
 // silenceChecked handles the control request that was sent because a request through x got no
-// response. It blames x if that request cannot reach a site that has worked before.
+// response. It blames x if the control request cannot reach a site that has worked before.
 func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	h := &o.site.history
 	q.step.Kind = Stop

@@ -31,15 +31,16 @@ type episode struct {
 	rejections int
 	// proven counts the first few rejections whose URL is known to work.
 	proven int
-	// marked counts the rejections in proven that have already been counted towards a rate limit.
+	// marked counts the rejections in proven that have already been judged, either as chance or as
+	// possible evidence of a rate limit.
 	marked int
 	// inARow counts the rejections since the last page that the exit has fetched between them.
 	inARow int
 
 	// urls has the refused requests.
 	urls urls.Set
-	// lacksControl says that some of the rejected requests, such as POSTs, cannot be repeated as
-	// control requests to test an exit.
+	// lacksControl says that some of the rejected requests, such as POSTs, cannot routinely be
+	// repeated as control requests to test an exit.
 	lacksControl bool
 	// gaveUp is the kind of rejection with which one of the rejected requests was given up, or
 	// zero. The request's URL was the cause if the exit works again.

@@ -89,7 +89,7 @@ func (x *exitState) afresh(p phase) exitState {
 // exitEvent is something that can change the phase of an exit.
 type exitEvent struct {
 	kind exitEventKind
-	// sign is the kind of rejection. It is set only for a rejection.
+	// sign is the kind of rejection. It is set for requestRejected and confirmed.
 	sign site.Sign
 	// retryAfter is the wait that a rejection has stated, or 0.
 	retryAfter time.Duration

@@ -14,8 +14,8 @@ func (x *exitState) noteServed(isStatic bool) {
 	x.servedPage = x.servedPage || !isStatic
 }
 
-// awaitControl keeps requests away from the exit until the control requests of q have shown whether
-// it causes the rejections. They come back earlier if reopens is not zero.
+// awaitControl keeps requests away from an exit in the phase confirming until the control requests
+// of q have ended, with or without an answer. Requests come back earlier if reopens is not zero.
 func (x *exitState) awaitControl(q *Check, reopens time.Time) {
 	x.check = q
 	x.until = reopens
@@ -36,7 +36,8 @@ func (x *exitState) leaveTestToCheck(q *Check) { x.check = q }
 // leaveTestToRequest makes the next client request test whether a held-back exit works again.
 func (x *exitState) leaveTestToRequest() { x.check = nil }
 
-// endPauseEarly lets a request test now whether the paused exit works again.
+// endPauseEarly ends the exit's pause now, so that a client's request or a control request may test
+// whether the exit works again.
 func (x *exitState) endPauseEarly(now time.Time) { x.until = now }
 
 // admitTrial lets the result of a try through a blocked group count, even if the exit is held back.
