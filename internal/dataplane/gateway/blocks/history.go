@@ -99,8 +99,8 @@ type period struct {
 // uptime has the normal responses between two outages.
 type uptime struct {
 	served int
-	// cycle is how long the responses took, including the outage before them, because a limit
-	// refills during that time.
+	// cycle is the time from the start of one outage to the start of the next. It includes the
+	// outage before the responses, because a limit refills during that time.
 	cycle time.Duration
 }
 

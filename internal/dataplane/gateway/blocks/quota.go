@@ -13,7 +13,8 @@ import (
 type statedWaits struct {
 	// first is the wait that the site stated in its first rejection when the quota was last used up.
 	first time.Duration
-	// ends is when the wait that the site last stated for a used-up quota ends.
+	// ends is when the wait in the field first is over. Waits that the site states before then are
+	// ignored.
 	ends time.Time
 	// isPenalty says that the site has stated the same first wait the last two times that the quota
 	// was used up.

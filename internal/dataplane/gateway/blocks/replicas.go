@@ -168,8 +168,8 @@ func (o *observation) takeSharedEvent(e SharedEvent) {
 	x := o.site.exits[e.ID]
 	switch e.Kind {
 	case gatewayapi.ExitBanned:
-		// Otherwise this gateway would wait for its own trial request through the blocked group. A
-		// single rejection may have had another cause than the ban.
+		// Otherwise this gateway would wait until it may replace an exit itself, to see whether a
+		// new address helps. A single rejection may have had another cause than the ban.
 		if x != nil && (x.rejectionRun.pauses > 0 || x.rejectionRun.confirmed) {
 			o.learnOfBan(o.group(x.Group), x.rejectionRun.sign)
 		}

@@ -30,8 +30,8 @@ const (
 	// crawlGap is how long after its last try a host still counts as being crawled. It is shorter
 	// than the time that it takes to confirm a ban.
 	crawlGap = 10 * time.Second
-	// lackMemory is how long a host counts as lacking exits after a request was queued for lack of
-	// them. It spans the time between two requests that are paced at a low rate.
+	// lackMemory is how long a host counts as lacking exits after a request has left a queue that more
+	// exits would have shortened. It spans the time between two requests that are paced at a low rate.
 	lackMemory = 30 * time.Second
 	// maxHosts bounds the hosts that are remembered for one principal.
 	maxHosts = 4096
@@ -55,7 +55,7 @@ type crawl struct {
 	// time is at the index next.
 	met  [manyHosts]time.Time
 	next int
-	// givenUp counts the hosts that the gateway has given up on.
+	// givenUp counts the hosts that the gateway has given up on, and that have served no page since.
 	givenUp int
 	// example is the last host that the gateway has given up on.
 	example struct{ namespace, host string }
@@ -76,7 +76,7 @@ type Host struct {
 	// lackedExits is when a request last left a queue that more exits would have shortened.
 	lackedExits time.Time
 	// givenUp says that a request with the effort Brief, which tries only a few exits, has failed
-	// at the host.
+	// at the host, and that the host has served no page yet.
 	givenUp bool
 	// exhausted says that a request with the effort Brief has failed at the host although it was
 	// free to try other exits.
@@ -190,8 +190,8 @@ func (h *Host) IsSmall(now time.Time) bool {
 	return h != nil && h.urls <= fewURLs && h.crawl.isBroad(now)
 }
 
-// NoteLackOfExits records that a request for h was queued by pacing, and that more exits would have
-// shortened its wait. h can be nil.
+// NoteLackOfExits records that a request for h has left the pacing queue, and that more exits would
+// have shortened its wait. h can be nil.
 func (h *Host) NoteLackOfExits(now time.Time) {
 	if h != nil {
 		h.lackedExits = now

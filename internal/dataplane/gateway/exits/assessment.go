@@ -32,8 +32,8 @@ type Assessment struct {
 	// HostRejections counts the earlier rejections of all requests to the host that got only a few
 	// quick tries (breadth.Brief).
 	HostRejections int
-	// Unexplained counts the request's rejections that were investigated without showing that the
-	// exit had caused them.
+	// Unexplained counts the request's rejections that were judged, with or without a control
+	// request, and whose exits have not been shown to have caused them.
 	Unexplained int
 	Renewal     evidence.Renewal
 

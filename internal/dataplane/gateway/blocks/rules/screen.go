@@ -39,8 +39,8 @@ var Intake = newTable("Intake", []Rule[Arrival, Dismissal]{
 	},
 })
 
-// Screening is the result of the table Screen: the ruling on a rejection that does not change its
-// exit's state.
+// Screening is the result of the table Screen: the ruling on a rejection that leaves its exit's
+// phase (such as working or paused) as it is.
 type Screening struct {
 	Ruling
 	// AtFaceValue says that the response is believed as it is: an end that it states binds its exit.
@@ -49,8 +49,8 @@ type Screening struct {
 	Finding gatewayapi.Conclusion
 }
 
-// Screen picks the rejections that are decided without changing the exit's state. Any other goes on
-// to Plan.
+// Screen picks the rejections that are decided without changing the exit's phase, such as working
+// or paused. Any other goes on to Plan.
 var Screen = newTable("Screen", []Rule[Rejection, Screening]{
 	{
 		// Link checkers send a HEAD before each GET, and some sites reject every HEAD.

@@ -174,8 +174,8 @@ type Site struct {
 	HasServed bool
 	// ServesOthers says that another exit has just got a page.
 	ServesOthers bool
-	// EndWasConfirmed says that a control request has just been told to wait for model.LongEnd or
-	// longer.
+	// EndWasConfirmed says that a control request has been told to wait for model.LongEnd or longer, or
+	// that a request has tested whether a stated end is true. It holds for up to model.LongestPause.
 	EndWasConfirmed bool
 	// Rejections counts the rejected requests among the last model.RecentTries.
 	Rejections int

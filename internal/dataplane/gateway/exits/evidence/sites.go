@@ -15,8 +15,8 @@ type Sites struct{ known *blocks.Table }
 // records something.
 func (s Sites) Get(key blocks.Key) *blocks.Site { return s.known.Get(key) }
 
-// Of returns the record of the site of sub, or of its section if that has a limit of its own. The
-// result can be nil, and is valid until the next call that records something.
+// Of returns the record of the site of sub, or of its section or owner if that has a limit of its
+// own. The result can be nil, and is valid until the next call that records something.
 func (s Sites) Of(sub *Subject) *blocks.Site { return s.known.Get(sub.Scope.Key) }
 
 // ForClasses returns the record that applies to a request with those path and owner classes: that
@@ -33,8 +33,8 @@ func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
 	return whole
 }
 
-// Open returns the record of the site of sub, or of its section if that has a limit of its own. It
-// adds the record if it is new.
+// Open returns the record of the site of sub, or of its section or owner if that has a limit of its
+// own. It adds the record if it is new.
 func (s Sites) Open(sub *Subject, now time.Time) *blocks.Site {
 	known := s.known.Open(sub.Scope.Key, sub.Host, sub.Principal, now)
 	if sub.Scope.Separate != nil {

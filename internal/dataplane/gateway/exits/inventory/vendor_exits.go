@@ -67,7 +67,7 @@ const (
 type exitLoss uint8
 
 const (
-	// givenUp means that the exit was given up for any reason other than failing connections.
+	// givenUp means that the exit was given up in any way other than by GiveUpAsBroken.
 	givenUp exitLoss = iota + 1
 	broken
 )
@@ -75,8 +75,8 @@ const (
 // IsBroken reports whether e was given up because its connections have failed.
 func (e *VendorExit) IsBroken() bool { return e.loss == broken }
 
-// WasGivenUp reports whether e was taken out of use because of a site's rejection or a report, and
-// not because its connections have failed.
+// WasGivenUp reports whether e was taken out of use in any way other than by GiveUpAsBroken, for
+// example because of a site's rejection or a report.
 func (e *VendorExit) WasGivenUp() bool { return e.loss == givenUp }
 
 // IsUsable reports whether neither the gateway nor the operator has given e up.

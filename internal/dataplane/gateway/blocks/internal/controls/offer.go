@@ -15,8 +15,9 @@ const (
 	// pagesPerClassCheck is how many pages must be served for each request that checks whether a
 	// page could be the control URL of its class. A site can have thousands of classes.
 	pagesPerClassCheck = 100
-	// maxClassDebt bounds Book.classDebt. It lets the first few classes of URLs have their pages
-	// fetched at once, to see whether those could be control URLs.
+	// maxClassDebt is the highest Book.classDebt at which a page may still be fetched for its
+	// class. It lets the first few classes of URLs have their pages fetched at once, to see whether
+	// those could be control URLs.
 	maxClassDebt = 5 * pagesPerClassCheck
 )
 

@@ -119,8 +119,8 @@ func (l *login) served(sent time.Time, earlier []EarlierTry, now time.Time) (res
 	return resumed
 }
 
-// resume ends a pause that has lasted from began until the request was sent that has shown the
-// login to work again.
+// resume ends a pause that has lasted from began until the last request was sent that has tested
+// the login. That request may have been rejected, if its URL may be one that never works.
 func (l *login) resume(began, sent, now time.Time) {
 	accepted := l.accepted
 	if last := l.ended; last != nil {
