@@ -46,7 +46,8 @@ func (l *link) WasCut() bool {
 }
 
 // WasSilenced reports whether the try was cut because it got no response, and neither did the
-// control request that tested its exit.
+// control request that tested its exit. It is also true for a try that has lost to another try of
+// its request, if its exit is tested for that reason.
 func (l *link) WasSilenced() bool { return l.silenced.Load() }
 
 // overdue tells the connection that its response should have arrived by now.

@@ -44,8 +44,8 @@ type Options struct {
 	// MaxStale is how long the gateway keeps using its last known proxies and settings after it
 	// last heard from the operator.
 	MaxStale time.Duration
-	// Patience is how long the gateway waits for the other open tries through the same exit before
-	// it decides why the site has refused a try.
+	// Patience is how long the gateway waits for the other open tries through the same exit before it
+	// decides why the site has refused a try. The time counts from when the refused try was sent.
 	Patience time.Duration
 	// ClientStopping reports whether the gateway's only client has been told to stop. It must not block.
 	ClientStopping func() bool

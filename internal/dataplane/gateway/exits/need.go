@@ -80,7 +80,7 @@ func (t Tiers) Allowed() policy.Tiers { return policy.AllTiers &^ policy.Below(t
 type Exclusions struct {
 	// Failed has the tries whose proxies have failed the request, or that its session has left.
 	Failed []Failure
-	// Passed has the tries that the site has refused, and whose proxies the request now skips,
+	// Passed has the tries that the site has rejected, and whose proxies the request now skips,
 	// although the URL may have been the cause.
 	Passed []*Try
 	// PassedIDs is like Passed for tries through rotating proxies. Each excludes only its own exit

@@ -51,8 +51,8 @@ type OutcomeKind uint8
 
 // The values of OutcomeKind say whether a try has got a response, has opened a tunnel or has failed.
 const (
-	// Relayed is a response that the gateway passes on without inspecting it, and so learns nothing
-	// from.
+	// Relayed is a response from which the gateway learns nothing about the site, because its
+	// request is not inspected or is pinned to one proxy.
 	Relayed OutcomeKind = iota
 	// Inspected is a response from which the gateway learns about the site.
 	Inspected
@@ -75,7 +75,7 @@ type Findings struct {
 	// or was overtaken. Otherwise Setback.Try is nil.
 	Setback Setback
 	// SuspectsSettled says that the Suspects and the Untrusted tries of Need.Doubts have been
-	// counted against their proxies.
+	// judged, and counted against their proxies where those were to blame.
 	SuspectsSettled bool
 	// SetbacksSettled says that the Setbacks of Need.Doubts have been counted against their proxies.
 	SetbacksSettled bool

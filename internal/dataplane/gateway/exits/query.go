@@ -70,8 +70,8 @@ type Page struct {
 	// HasBody says that the request has a body, so that its URL alone does not distinguish it from
 	// other requests.
 	HasBody bool
-	// JustWorked says that the principal has got a response for the URL within the last minute
-	// (ownership.Traits.JustWorked). It is set only for a request without a body.
+	// JustWorked says that the principal has got a response with a status below 400 for the URL within
+	// the last minute (ownership.Traits.JustWorked). It is set only for a request without a body.
 	JustWorked bool
 	// BestEffort says that the request is for a third-party resource, which a page of another site
 	// waits for. The request does not wait for a pause, a learned rate or a new exit, and it

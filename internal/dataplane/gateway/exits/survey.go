@@ -33,7 +33,8 @@ type survey struct {
 	open bool
 	// avoid names the proxies that the operator must not choose.
 	avoid []string
-	// suspected says that control requests are testing whether the site rejects some exit.
+	// suspected says that control requests are testing whether the site rejects some exit, or that
+	// some exit has as many requests as it may have after a test of whether it rotates.
 	suspected bool
 	// cooling says that some exit is in cooldown.
 	cooling bool

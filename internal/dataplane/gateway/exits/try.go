@@ -19,8 +19,9 @@ import (
 // methods any goroutine may call. Only the goroutine that sends the try may call the other methods.
 type Try struct {
 	m *Manager
-	// search is the Search of the try's request. It is nil for the try of a control request, which
-	// can outlive the client's request.
+	// search is the Search of the try's request. It is nil for a try with the purpose forCheck,
+	// because a Check can outlive the client's request. The other control requests of a Check have
+	// a Search of their own.
 	search  *Search
 	client  *Client
 	purpose purpose
@@ -102,7 +103,8 @@ func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *in
 	return t
 }
 
-// request returns the request of t. It must not be called for the try of a control request.
+// request returns the request of t. It must not be called for a try with the purpose forCheck,
+// which has no Search.
 func (t *Try) request() *request { return &t.search.request }
 
 // Proxy returns the state of the proxy when it was chosen. The caller must not change it.

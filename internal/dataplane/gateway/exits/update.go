@@ -91,7 +91,8 @@ type acknowledgements struct {
 	// update, and the oldest comes first.
 	unsettled []uint64
 	// countDue says that the next report must count the open connections, because a proxy has been
-	// withdrawn since they were last counted.
+	// withdrawn since they were last counted, or because the operator's last response has made a
+	// full report necessary.
 	countDue bool
 }
 

@@ -17,7 +17,8 @@ const (
 	MaxListed = 100_000
 	// MaxListedBytes bounds the total bytes of the losses whose URLs are kept.
 	MaxListedBytes = 16 << 20
-	// maxUnlisted bounds the number of losses beyond MaxListed that are kept, only as hashes.
+	// maxUnlisted bounds the number of losses that are kept only as hashes, because MaxListed or
+	// MaxListedBytes has been reached.
 	maxUnlisted = 1_000_000
 	// apartDivisor divides each of the Ledger's size limits for the separate list of failures that
 	// do not count against --max-lost (LostApart).
@@ -30,8 +31,8 @@ const (
 	maxHeads = 100_000
 )
 
-// Progress counts the finished requests of an epx run command's crawler whose responses can count
-// as pages.
+// Progress counts the running and the finished requests of an epx run command's crawler whose
+// responses can count as pages.
 type Progress struct {
 	// Waiting counts the requests that have no response yet.
 	Waiting int64

@@ -29,7 +29,8 @@ type Traits struct {
 	// Repeated says that the principal has asked for the URL again within a minute of getting it,
 	// as with a cursor or polling.
 	Repeated bool
-	// JustWorked says that the principal has got a response for the URL within the last minute.
+	// JustWorked says that the principal has got a response with a status below 400 for the URL
+	// within the last minute.
 	JustWorked bool
 
 	purpose purpose

@@ -68,8 +68,8 @@ type pacedSite struct {
 	aloneShare float64
 	// exitBound says that more exits would shorten the wait of the site's queued requests.
 	exitBound bool
-	// isBacklogged says that the operator's last response about pacing has left at least one
-	// request that could not be sent at once.
+	// isBacklogged says that the last round of turns, from the operator or from the gateway's own
+	// scheduler, has left at least one request that could not be sent at once.
 	isBacklogged bool
 }
 

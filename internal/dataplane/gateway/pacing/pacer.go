@@ -44,8 +44,8 @@ type pacer struct {
 	lostAt time.Time
 }
 
-// round is one call to the operator for turns, together with the sites and the lines of waiting
-// requests that the call is about.
+// round is one request for turns, together with the sites and the lines of waiting requests that it
+// is about. It goes to the operator unless the gateway paces the sites by itself.
 type round struct {
 	request gatewayapi.PaceRequest
 	sites   []*pacedSite

@@ -18,8 +18,8 @@ const (
 	// fewestWitnesses is how many hosts must send a header field before it is suggested as the mark
 	// of a platform. They must also be three quarters of the hosts that are compared.
 	fewestWitnesses = 3
-	// maxWitnesses is how many of the latest hosts that served a page are kept, so that their
-	// header fields can be compared in search of a common hosting platform.
+	// maxWitnesses is how many of the latest hosts that served a page, and are on no known platform, are
+	// kept, so that their header fields can be compared in search of a common hosting platform.
 	maxWitnesses = 8
 	// maxFields bounds the header fields that are kept for each host.
 	maxFields = 8

@@ -9,8 +9,8 @@ const (
 	// therefore add only about a tenth to its traffic, even if a whole site slows down.
 	pagesPerSecondTry = 10
 	// lossesToStop is how many second tries in a row must lose to the first try before a site gets
-	// no more second tries. If the first try keeps winning, the pages are slow and not the exits,
-	// and second tries only load the site.
+	// second tries only for overdue requests. If the first try keeps winning, the pages are slow
+	// and not the exits, and second tries only load the site.
 	lossesToStop = 4
 	// pagesPerLoss is the number of pages after which the gateway forgets one second try that was
 	// sent in vain, because the first try finished sooner.
@@ -20,7 +20,7 @@ const (
 	// timeout of 30 seconds can still use the second response.
 	leastOverdue = 6 * time.Second
 	// overdueInterval is the least time between two second tries outside the budget, while a site
-	// responds to no request at all.
+	// gives no request a normal response.
 	overdueInterval = 10 * time.Second
 )
 
@@ -51,7 +51,7 @@ type secondTries struct {
 	// first try, as the number of pages after which they will all be forgotten.
 	losses int
 	// lastOverdue is when an overdue request was last allowed a second try while the site was
-	// responding to no request at all.
+	// giving no request a normal response.
 	lastOverdue time.Time
 }
 

@@ -47,16 +47,16 @@ type Site struct {
 	recent results
 	// byProxy has the latest results of each proxy that has failed lately, by the proxy's ID.
 	byProxy map[string]*results
-	// waits has, for recent requests, the seconds until the head of the response arrived.
+	// waits has, for recent normal responses, the seconds until the head arrived.
 	waits window
-	// totals has the seconds that recent tries have taken as a whole.
+	// totals has the seconds that recent tries with a normal response have taken as a whole.
 	totals window
 	// rates has the bytes per second of recent bodies.
 	rates   window
 	seconds secondTries
 	// seen is when the record was last used for a request.
 	seen time.Time
-	// responded is when the site last responded.
+	// responded is when the site last gave a normal response. Rejections do not count.
 	responded time.Time
 }
 
