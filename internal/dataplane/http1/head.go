@@ -117,7 +117,7 @@ func headEnd(data []byte, from int) int {
 func readHead(c *wire.Conn, limit int, plausible func([]byte) bool) (string, error) {
 	const (
 		maxBlank = 8   // line breaks may precede a message (RFC 9112, section 2.2)
-		checked  = 512 // only this many bytes are checked for plausibility, which bounds the work
+		checked  = 512 // bounds the plausibility checks for a peer that sends one byte at a time
 	)
 	for scanned := 0; ; {
 		data := c.Buffered()

@@ -8,8 +8,8 @@ import (
 // Coverage describes the proxies that a Budget covers.
 type Coverage struct {
 	matches bool
-	// unpriced is the first covered proxy, by name, that has no price per GB. It is nil if all have
-	// a price.
+	// unpriced is the first covered proxy, by name, that has a price neither per GB nor per
+	// request. It is nil if there is no such proxy.
 	unpriced *fleet.Proxy
 }
 

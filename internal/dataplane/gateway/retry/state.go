@@ -107,7 +107,8 @@ func (f *failures) mayCutAgain() bool { return f.cuts+1 < maxFailedExits }
 type blockedTries struct {
 	// spent counts the tries that count against the Site's maxTries.
 	spent int
-	// free counts the tries that do not count against the Site's maxTries.
+	// free counts the rejections whose likely cause is the exit. Up to maxFree of them do not count
+	// against the Site's maxTries, if they come before the request's deadline.
 	free int
 	// responses counts all tries that have got a response.
 	responses int
@@ -122,14 +123,15 @@ type blockedTries struct {
 	explored int
 	// forbidden counts the request's verdicts of the kind blocks.Forbidden.
 	forbidden int
-	// byChance counts the verdicts other than blocks.Forbidden that have not blamed the exit.
+	// byChance counts the rejections that were retried as random ones, after the verdict
+	// blocks.Occasional.
 	byChance int
 	// sign says in which way the site has last rejected the request.
 	sign site.Sign
 	// retryAfter is the wait that the site has asked for in its last rejection.
 	retryAfter time.Duration
-	// inTier counts the verdicts that have not found an exit to be refused, since the request last
-	// moved to a higher tier.
+	// inTier counts the rejections for which the URL may be to blame, since such rejections last
+	// moved the request to a higher tier.
 	inTier int
 	// extra is the set of tiers above the tier in which the URL was found to be forbidden. The URL
 	// gets only one try in those tiers, because they cost more.

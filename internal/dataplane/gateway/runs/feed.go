@@ -44,7 +44,7 @@ type feed struct {
 	writing int
 	// broken says why the stream of messages to epx run has ended early. It is empty otherwise.
 	broken string
-	// stopped is when epx run said that its command is stopping, or zero.
+	// stopped is when epx run last said that its command is stopping or has ended, or zero.
 	stopped time.Time
 	// ended is when epx run said that its command has ended, or zero.
 	ended time.Time

@@ -27,8 +27,8 @@ const (
 	// that the rate limit does not cover that page. The margin is needed because servers round
 	// Retry-After up.
 	clearlyEarly = 2 * time.Second
-	// closureLifetime is how long a rejection through an exit counts as evidence of a rate limit if
-	// the site has sent no Retry-After.
+	// closureLifetime is how long a rejection through an exit counts as evidence of a rate limit on
+	// a path. A longer Retry-After extends that time.
 	closureLifetime = 30 * time.Second
 	// maxClosures bounds the exits whose rejections are remembered for one class of requests, such
 	// as one path.
@@ -124,7 +124,8 @@ type closure struct {
 	// pagesBeside counts the pages that requests outside the rejected class have got through the
 	// exit since the last rejection.
 	pagesBeside int
-	// lifetime is how long after the last rejection this record counts as evidence of a rate limit.
+	// lifetime is how long after the last rejection this record counts as evidence of a rate limit,
+	// unless the field end is later.
 	lifetime time.Duration
 }
 

@@ -88,7 +88,7 @@ type Response struct {
 	Sign site.Sign
 	// RetryAfter is how long the site has asked the client to wait, as in site.Summary.
 	RetryAfter time.Duration
-	// Static is set for a static file, and also for a redirect or a missing page.
+	// Static is set for a static file or a cached response, and also for a redirect or a missing page.
 	Static bool
 	// WasRejected says that an earlier try of the same request was rejected.
 	WasRejected bool
@@ -128,8 +128,8 @@ type record struct {
 	class Class
 	pages int
 	// rank decides which class of requests is evicted from the tracker for a new class: the class
-	// with the lowest rank. The new class inherits that rank, so that a class which has become
-	// frequent can stay.
+	// with the lowest rank among those without a limit. The new class inherits that rank, so that a
+	// class which has become frequent can stay.
 	rank int
 	// static says that the last response for the class was not a page, but a static file or the
 	// like.

@@ -238,7 +238,7 @@ type Attempt struct {
 	opened   time.Time
 	progress Progress
 	// slot is the attempt's share of a browser's limit on HTTP/1.1 connections to a site. It is nil
-	// if that limit does not apply.
+	// unless the attempt currently counts against that limit.
 	slot *slot
 	// account tracks the connections of the vendor account behind the proxy's list. It is nil until
 	// the attempt opens a connection to an entry of a list.
