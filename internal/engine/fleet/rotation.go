@@ -3,7 +3,8 @@ package fleet
 import "k8s.io/apimachinery/pkg/types"
 
 // rotate lets a working proxy keep its old credentials after new ones were put into its Secret. The
-// new credentials stay in p.Next until they have been seen to work and Promote is called.
+// new credentials stay in p.Next until Promote is called, which normally happens once they have
+// been seen to work.
 func (p *Proxy) rotate(old *Proxy) {
 	if p.Credentials == nil || old.Credentials == nil || p.UID != old.UID ||
 		p.Attempt != old.Attempt || p.Endpoint != old.Endpoint ||

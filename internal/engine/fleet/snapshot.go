@@ -202,7 +202,7 @@ type Proxy struct {
 	Next *provider.Credentials
 	// CredentialsMissing says that the spec names credentials that cannot be read.
 	CredentialsMissing bool
-	// lastCredentials are the credentials that the proxy had before they became unreadable.
+	// lastCredentials are the credentials that the spec last named before they became unreadable.
 	lastCredentials *provider.Credentials
 	// Suspended is the Healthy verdict that the instance had when its credentials went missing. It
 	// is nil if there was none, and once there is a new verdict.

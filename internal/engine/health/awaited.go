@@ -23,9 +23,9 @@ const (
 	filtersPerRound = 8
 	// restartTime is how long a proxy that has become Unhealthy is assumed to be restarting.
 	restartTime = time.Minute
-	// costlyInterval is the minimum time between two early probes of a proxy for the sake of
-	// waiting requests, if those probes cost money or may lock an account. It does not apply
-	// during the restartTime after a Healthy proxy has become Unhealthy.
+	// costlyInterval is the minimum time from any probe of a proxy to an early probe for the sake
+	// of waiting requests, if probes cost money or may lock an account. It does not apply during
+	// the restartTime after a Healthy proxy has become Unhealthy.
 	costlyInterval = 15 * time.Second
 )
 

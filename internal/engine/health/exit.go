@@ -127,7 +127,7 @@ func (e *Engine) followExit(st *state, r Result) (changed bool) {
 		return false
 	}
 	// The verdict's message says whether the response contains an IP address, so it is updated when
-	// that changes. Otherwise the message is kept until the health changes.
+	// that changes. It would otherwise be kept until a verdict is published for another reason.
 	if v.Health == fleet.Healthy && !v.Held &&
 		strings.HasSuffix(v.Message, noExit) != strings.HasSuffix(r.Message, noExit) &&
 		e.opts.Clock.Since(v.At) >= e.opts.MinReportInterval {

@@ -31,7 +31,8 @@ type state struct {
 	next time.Duration
 	// began is when the last probe began, or never.
 	began time.Duration
-	// seededAt is when the proxy's health verdict was restored from its status.
+	// seededAt is when the time began in which a probe must confirm a restored verdict. That time starts
+	// when the verdict is restored, and again after a shared outage or a pause of the probes.
 	seededAt time.Duration
 	// lapseAt is when a restored verdict expires, unless a probe confirms it.
 	lapseAt time.Duration

@@ -34,7 +34,8 @@ type rules struct {
 	failureThreshold int
 	// minReport is the minimum time between two published verdicts that do not change the health.
 	minReport time.Duration
-	// held keeps the proxy from becoming Unhealthy while a shared outage is suspected.
+	// held keeps the proxy from becoming Unhealthy while a shared outage is suspected, or while a
+	// report of its successful traffic may still be on its way.
 	held bool
 	// confirmed says that most proxies fail their probes and that the control URL fails too, which
 	// confirms a shared outage. A verdict that would have become Unhealthy then keeps its health

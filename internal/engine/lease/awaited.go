@@ -14,7 +14,7 @@ import (
 const maxWaitsChecked = 64
 
 // HostWait counts the requests for one canonical host that wait inside a gateway, either for an
-// exit or because the gateway has paused all requests to the host.
+// exit or for the end of an exit's pause.
 type HostWait struct {
 	Host  string
 	Count int

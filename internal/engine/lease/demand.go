@@ -26,7 +26,7 @@ type Pool struct {
 	Placements map[string]map[string]string
 	// Empty says that no member of the pool is Ready.
 	Empty bool
-	// Full says that the pool has reached its maximum size.
+	// Full says that the pool's desired size has reached its maximum.
 	Full bool
 	// Encrypted says that the pool's new members are reached with the proxy scheme https.
 	Encrypted bool

@@ -154,7 +154,7 @@ func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
 }
 
 // pickAmong picks among the proxies that match q. Within a tier, it prefers the proxies that are not in
-// c.PassOver. After EndSession, it instead prefers any proxy to the one that the session had.
+// c.PassOver. After EndSession, the proxy that the session had takes the place of c.PassOver.
 func (g *granter) pickAmong(q picker.Query, c *claim, now time.Time) (*seat, picker.Refusal) {
 	passOver := c.PassOver
 	if left, ended := g.sessions.leftProxy(c.keyName()); ended {

@@ -165,7 +165,8 @@ type Lease struct {
 	Exit *VendorExit
 	// Live counts the leases held on the same proxy instance (Key), this one included.
 	Live int
-	// Target is the target of the request that got the lease.
+	// Target is the default target of reports on the lease. It is the target of the lease's
+	// session, or else of the request that got the lease.
 	Target string
 	// Principal is the principal whose request got the lease.
 	Principal string

@@ -29,7 +29,8 @@ type Standings struct {
 	// Cooling counts the proxies that are in cooldown for every target.
 	Cooling int
 	// Unoffered counts the proxies that no request can get: those that the fleet withholds, those
-	// that Ledger.Withdraw has withdrawn, and capped proxies during Options.StartupHold.
+	// that Ledger.Withdraw has withdrawn, and capped proxies while they cannot be leased, as during
+	// Options.StartupHold or an outage of the store.
 	Unoffered int
 }
 

@@ -60,7 +60,9 @@ type waiter struct {
 	done chan outcome
 }
 
-// errDisplaced ends the wait of a request that has lost its place in the queue to another request.
+// errDisplaced ends the wait of a request that has lost its place in the queue to another request,
+// or whose session has got a lease through another request. The request then tries once more
+// without waiting.
 var errDisplaced = errors.New("displaced")
 
 // served returns the outcome that the waiting request has received. served is false if it has
@@ -196,7 +198,8 @@ func (ws *waiters) answer(w *waiter, result outcome) {
 }
 
 // answerRepeats gives the lease that the request c has got to its repetitions: the requests that
-// wait with the same idempotency key and the same body.
+// wait with the same idempotency key and the same body. Requests that wait for the same session are
+// made to ask again instead.
 func (ws *waiters) answerRepeats(c *claim, lease Lease) {
 	for w := range ws.keyed[c.keyName()] {
 		if c.Session.ID != "" { // w may be for another host or gateway, so make it ask again

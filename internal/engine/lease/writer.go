@@ -40,7 +40,8 @@ type StoreStats struct {
 	Pending int
 	// Writes counts the written batches that had entries.
 	Writes uint64
-	// Failures counts the failed loads and writes.
+	// Failures counts the failed loads and writes. A load that fails without a timeout counts only
+	// from the attempt loadTries on.
 	Failures uint64
 	// WriteTime is the total time that the batches in Writes took.
 	WriteTime time.Duration

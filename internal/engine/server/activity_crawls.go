@@ -35,8 +35,8 @@ type crawledHost struct {
 	requests    int64
 	served      bool
 	longestWait time.Duration
-	// lacksExit says that a request for the host is waiting at a gateway, and not merely because
-	// the gateway has paused its traffic to the site.
+	// lacksExit says that a request for the host is waiting at a gateway, and not merely for the
+	// end of an exit's pause or for the result of the gateway's own test request.
 	lacksExit bool
 	// hasAdvice says that a gateway's finding about the host tells the clients what to change.
 	hasAdvice bool
