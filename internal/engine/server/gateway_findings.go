@@ -109,8 +109,9 @@ type reportedFindings struct {
 	pauses []gatewayapi.Pause
 }
 
-// record stores the conclusions about sites and proxies in the report r, in place of the gateway's
-// earlier ones. It also forgets the gateways that have stopped reporting.
+// record stores the conclusions about sites and proxies, the waiting requests and the paused exits
+// in the report r, in place of the gateway's earlier ones. It also forgets the gateways that have
+// stopped reporting.
 func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Time) {
 	if !replacesState(r) {
 		return

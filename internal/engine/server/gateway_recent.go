@@ -69,8 +69,9 @@ func (q *recentQueries) unsubscribe(gateway string, queries <-chan gatewayapi.Re
 	}
 }
 
-// ask sends query to every gateway, together with that gateway's position in cursor. It calls the
-// function each for every response that arrives in time, and returns how many gateways are connected.
+// ask sends query to up to maxCursorGateways connected gateways, together with each gateway's
+// position in cursor. It calls the function each for every response that arrives in time, and
+// returns how many gateways are connected.
 func (q *recentQueries) ask(
 	ctx context.Context, query gatewayapi.RecentQuery, cursor recentCursor, each func(*recentReply),
 ) int {

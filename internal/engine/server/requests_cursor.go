@@ -17,8 +17,9 @@ const (
 	positionBytes = 16
 )
 
-// gatewayPosition records, for one gateway, the number of the last request that a client has
-// already received.
+// gatewayPosition records, for one gateway, the number of the last request that had ended when the
+// gateway last responded to a client's query. The query's filters or limit may have left that
+// request out.
 type gatewayPosition struct {
 	// gateway is a hash of the gateway's ID. The ID is new each time that a gateway starts.
 	gateway uint64
@@ -35,7 +36,7 @@ func gatewayHash(id string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// after returns the number of the gateway's last request that the client has received, or 0 for an
+// after returns the number of the gateway's request after which the next page continues, or 0 for an
 // unknown gateway.
 func (c recentCursor) after(gateway string) uint64 {
 	hash := gatewayHash(gateway)

@@ -63,7 +63,7 @@ type step struct {
 	// does not use up the room for its sites.
 	sites cells
 	// exits holds the interval's traffic by host and proxy. It is the same traffic that sites holds
-	// by host alone.
+	// by host and proxy group.
 	exits cells
 }
 

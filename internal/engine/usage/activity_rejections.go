@@ -11,20 +11,20 @@ import (
 // name of a challenge or a rule.
 const maxSignBytes = 64
 
-// Rejection counts the tries that a site rejected in the same way. Sign says how, for example with
-// an HTTP status or the name of a challenge or a rule.
+// Rejection counts the tries and the gateway's own test requests that ended abnormally in the same way.
+// Sign says how, for example with an HTTP status, the name of a challenge or a rule, or "timeout".
 type Rejection struct {
 	Sign  string
 	Tries int64
 }
 
-// Rejections counts the tries that a site rejected, by the sign of the rejection (such as an HTTP
-// status), with the most frequent sign first. Beyond gatewayapi.MaxRejections signs, the rarest
-// count as gatewayapi.Other. The slice is never modified once it is built, so copies of the traffic
-// counters can share it.
+// Rejections counts the tries that did not end normally, by the sign of how they ended (such as an
+// HTTP status or a timeout), with the most frequent sign first. Beyond gatewayapi.MaxRejections
+// signs, the rarest count as gatewayapi.Other. The slice is never modified once it is built, so
+// copies of the traffic counters can share it.
 type Rejections []Rejection
 
-// RejectionsOf converts the counts of rejected tries that a gateway has reported.
+// RejectionsOf converts a gateway's reported counts of the tries that did not end normally.
 func RejectionsOf(bySign map[string]int64) (all Rejections) {
 	for sign, tries := range bySign {
 		if sign == "" || len(sign) > maxSignBytes {

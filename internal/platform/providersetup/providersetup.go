@@ -36,8 +36,8 @@ type Request struct {
 	Step Step
 	File []byte
 	Name string
-	// Credentials, or else the AWS profile in Profile, replace the credentials that the provider's
-	// configuration names. Only the step Discover uses them.
+	// Credentials replace the credentials that the provider's configuration names. If Profile names an
+	// AWS profile, that profile's credentials are used instead. Only the step Discover uses them.
 	Credentials Credentials
 	Profile     string
 	// Subnets are the IDs of the AWS subnets to use instead of the default ones.

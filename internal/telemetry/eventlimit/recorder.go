@@ -112,8 +112,8 @@ func (r *Recorder) Eventf(regarding, related runtime.Object, eventtype, reason, 
 }
 
 // admits reports whether an Event may be published. That needs a token from each of three buckets:
-// those for its object, for its reason, and for all Events. If all three have a token, admits takes
-// one from each.
+// those for its object, for its reason, and for all Events. Only a Warning may use the reserved
+// tokens of the last bucket. If all three have a token for the Event, admits takes one from each.
 func (r *Recorder) admits(s subject) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -39,7 +39,7 @@ return {ARGV[1], term, epoch or ''}`
 
 // write is the script that stores a batch. Its arguments are the format version, the term (the writer's
 // number), the batch number, the last acknowledged batch number and the epoch (the marker of a complete
-// state), and then a TTL and a value for each key after the first. It begins with a write that a server
+// state), and then a TTL and a value for each key after the first. Its first write is one that a server
 // rejects if it is out of memory. Once that write has passed, the server lets the script finish.
 const write = `
 local term, batch, epoch = unpack(redis.call('HMGET', KEYS[1], 'term', 'batch', 'epoch'))
