@@ -196,8 +196,8 @@ func (c *chooser) unbound() choice {
 	}
 
 	matching := c.m.view.ClassOf(c.client)
-	// The class holds only proxies that the client's selector matches, so this function omits that
-	// check, which saves a cache miss.
+	// For a client with neither a session nor a pinned proxy, the class holds only proxies that it
+	// wants. Omitting the check Client.Wants saves a cache miss.
 	suits := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }
 	if sites := c.m.evidence.Sites; !c.inspected() && sites.CountBlocked() > 0 {
 		isUnblocked := func(p *inventory.Proxy) bool {

@@ -55,8 +55,8 @@ func (c *chooser) otherFamily(
 	})
 }
 
-// knownHeldBack reports whether a similar request has just found that pauses or blocks leave no
-// usable exit in that tier, which saves a search.
+// knownHeldBack reports whether a similar request has just found every exit of that tier held back,
+// for example by a pause, a block or a pending check. This saves a search.
 func (c *chooser) knownHeldBack(tier policy.Tier) bool {
 	if !c.inspected() {
 		return false
