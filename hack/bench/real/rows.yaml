@@ -454,6 +454,7 @@ nginx:
   http: split_clients $request_id $unlucky { 10% 1; * 0; }
   location: if ($unlucky) { return 503; }
 ---
+# A timeout of 5 seconds serves the frameworks no better in these two rows, nor one of 20 in the second.
 name: shared_proxies
 frameworks: true
 mocks: {profile: shared, timeout: 10s, mostTime: 1.25}
@@ -463,7 +464,7 @@ nginx: {}
 ---
 name: free_proxies
 frameworks: true
-mocks: {profile: free, timeout: 10s, mostTime: 1}
+mocks: {profile: free, timeout: 10s, mostTime: 0.9}
 pages: 300
 pageTime: 1s
 nginx: {}
