@@ -334,15 +334,12 @@ test-mirror: ## Test mirror with real clients (needs hack/install mirror).
 bench: controlplane ## Measure leases, probes, usage reports and startup.
 	GOGC=100 $(GO) run ./hack/bench
 
-.PHONY: bench-growth
-bench-growth: ## Measure the gateway with long lists; ROW=a,b selects rows.
-	$(GO) run ./hack/bench/growth -row '$(ROW)' $(GROWTHFLAGS)
-
-# This needs hack/install bench. Without GATEWAYFLAGS, it includes the rows of bench-growth.
+# This needs hack/install bench. It compares the gateway with Squid, HAProxy and mitmproxy, and then measures it with long lists.
+# GATEWAYFLAGS runs only the first part, and ROW=a,b only those rows of the second.
 .PHONY: bench-gateway
-bench-gateway: ## Compare CPU time and memory with Squid, HAProxy and mitmproxy.
-	tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS)
-	$(if $(GATEWAYFLAGS),,$(MAKE) bench-growth)
+bench-gateway: ## Measure CPU time and memory, beside other proxies and with long lists.
+	$(if $(ROW),,tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS))
+	$(if $(GATEWAYFLAGS),,$(GO) run ./hack/bench/growth -row '$(ROW)' $(GROWTHFLAGS))
 
 # The rows whose names begin with "flaky", and those of the family "crawlers", have their own program, which needs no control plane.
 # The same holds for the rows whose names begin with "sessions".
