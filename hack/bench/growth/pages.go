@@ -81,6 +81,8 @@ func proxiesRow() row {
 }
 
 // sitesRow crawls healthy sites through 1,000 proxies. The largest size fills the table of sites.
+// Its bound compares the two larger sizes, because both have more pairs of a site and a proxy than
+// the gateway keeps idle connections, and a new connection doubles the cost of a page.
 func sitesRow() row {
 	sizes := []int{1, 10, 100}
 	nameOf := func(sites int) string { return fmt.Sprintf("growth_%d_sites", sites) }
@@ -88,7 +90,9 @@ func sitesRow() row {
 	for _, sites := range sizes {
 		r.figures = append(r.figures, pageFigures(nameOf(sites))...)
 	}
-	r.figures = append(r.figures, harness.AtMost("growth_sites_ratio", 2, "CPU time per page with 100 sites and 1,000 proxies ÷ with one site"))
+	r.figures = append(r.figures,
+		harness.Unbounded("growth_10_sites_ratio", "CPU time per page with 10 sites and 1,000 proxies ÷ with one site"),
+		harness.AtMost("growth_sites_ratio", 1.5, "the same with 100 sites ÷ with 10"))
 
 	r.measure = func(ctx context.Context, f harness.Figures) error {
 		for _, sites := range sizes {
@@ -97,7 +101,8 @@ func sitesRow() row {
 				return err
 			}
 		}
-		addRatio(f, "growth_sites_ratio", nameOf(100)+"_cpu_micros", nameOf(1)+"_cpu_micros")
+		addRatio(f, "growth_10_sites_ratio", nameOf(10)+"_cpu_micros", nameOf(1)+"_cpu_micros")
+		addRatio(f, "growth_sites_ratio", nameOf(100)+"_cpu_micros", nameOf(10)+"_cpu_micros")
 		return nil
 	}
 	return r
