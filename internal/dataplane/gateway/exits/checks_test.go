@@ -126,6 +126,7 @@ func TestSilentTry_IsCutOnlyIfAControlFailsToo(t *testing.T) {
 			g.pass(controlTime)
 			expect(g, "cut", try.WasCut(), c.cut)
 			expect(g, "silenced", try.WasSilenced(), c.silenced)
+			expect(g, "has lost its proxy", try.HasLostProxy(), c.control.ProxyIsDown)
 		})
 	}
 }

@@ -15,8 +15,9 @@ type link struct {
 	// bytes belong to another try.
 	stream transport.Stream
 	// isCut says that the gateway has cut the stream, or will cut it once it exists.
-	isCut    bool
-	silenced atomic.Bool
+	isCut     bool
+	silenced  atomic.Bool
+	lostProxy atomic.Bool
 }
 
 // set replaces the stream, and reports false if the link has been cut.
@@ -49,6 +50,10 @@ func (l *link) WasCut() bool {
 // control request that tested its exit. It is also true for a try that has lost to another try of
 // its request, if its exit is tested for that reason.
 func (l *link) WasSilenced() bool { return l.silenced.Load() }
+
+// HasLostProxy reports whether the try was cut before its response, because its proxy has failed
+// its health probes or has accepted no new connection.
+func (l *link) HasLostProxy() bool { return l.lostProxy.Load() }
 
 // overdue tells the connection that its response should have arrived by now.
 func (l *link) overdue() {

@@ -46,10 +46,12 @@ func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
 			state.Cooldown = v.CooldownFor(t.client, t.exit, t.subject.Host, now)
 		}
 
-		// A frozen proxy would keep the client waiting until the idle timeout.
-		frozen := t.exit.Proxy.Spec.Unhealthy && !t.activity.Responded()
 		switch {
-		case frozen || !state.KeepsConnection() || !v.Sees(t.client, t.exit.Proxy):
+		case t.exit.Proxy.Spec.Unhealthy && !t.activity.Responded():
+			// A frozen proxy would keep the client waiting until the idle timeout.
+			t.link.lostProxy.Store(true)
+			t.Cut()
+		case !state.KeepsConnection() || !v.Sees(t.client, t.exit.Proxy):
 			t.Cut()
 		case state.KeepsIdleConnection():
 			all[t] = time.Time{}

@@ -55,7 +55,9 @@ func (all silentTries) end(t *Try, control *ControlResult) {
 		if !failed || silent.activity.Responded() {
 			continue
 		}
-		if !control.ProxyIsDown {
+		if control.ProxyIsDown {
+			silent.link.lostProxy.Store(true)
+		} else {
 			silent.link.silenced.Store(true)
 		}
 		silent.Cut()

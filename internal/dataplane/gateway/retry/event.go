@@ -55,6 +55,9 @@ type Event struct {
 	Fault transport.Fault
 	// Cut says that the gateway itself has ended the try.
 	Cut bool
+	// LostProxy says that the gateway has ended the try before its response, because its proxy
+	// has failed its health probes or has accepted no new connection.
+	LostProxy bool
 	// Aborted is the response that the client gets because its front end has ended the request, or
 	// nil, as in message.Client.
 	Aborted *message.Failure

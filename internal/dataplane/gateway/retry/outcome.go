@@ -181,6 +181,7 @@ func (r *run) explain(ctx context.Context, kind Kind) Event {
 	}
 
 	event.Cut = r.current.WasCut()
+	event.LostProxy = r.current.HasLostProxy()
 	event.Aborted = r.req.Client.Aborted()
 	if r.current.WasSilenced() {
 		event.Cut = false

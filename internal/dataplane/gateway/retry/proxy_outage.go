@@ -58,10 +58,9 @@ func (t *failedTry) stoppedAtProxy() bool {
 	f := &t.Fault
 	isRefusal := f.Status >= http.StatusMultipleChoices && f.Status < http.StatusInternalServerError
 	refusesTunnel := f.Cause == transport.TunnelRefused && isRefusal && !t.sent
-	// The gateway aborts a try that is still dialing its proxy if health probes find that proxy broken.
-	wasCutWhileDialing := t.Cut && t.Aborted == nil && f.Progress == transport.Dialing
+	lostProxy := t.LostProxy && t.Aborted == nil
 
-	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel || wasCutWhileDialing)
+	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel || lostProxy)
 }
 
 // shouldHaveWorked reports whether a failure at the proxy is likely to be temporary. If a proxy

@@ -17,7 +17,8 @@ func TestProxyOutage_HoldsARequestThatStopsAtItsProxies(t *testing.T) {
 	down, offAllowList := dead.justReached(), forbiddenHost.justReached()
 	portal := offAllowList.with(func(e *played) { e.Fault.Status = 302 })
 	vanished := fault(transport.TimedOut, transport.Dialing).justReached()
-	cutWhileDialing := down.with(func(e *played) { e.Cut = true })
+	cutWhileDialing := down.with(func(e *played) { e.Cut, e.LostProxy = true, true })
+	cutWhileSilent := cutWhileDialing.with(func(e *played) { e.Fault.Progress = transport.Sent })
 
 	checkStories(t, map[string]story{
 		"the request does not wait for a proxy that may be dead": {
@@ -50,6 +51,9 @@ func TestProxyOutage_HoldsARequestThatStopsAtItsProxies(t *testing.T) {
 		},
 		"tries that are cut as probes fail one proxy after the other": {
 			page, 4, times(3, cutWhileDialing), "... retry in 250ms (nobody)",
+		},
+		"tries that stay silent on idle connections while their proxies are down": {
+			page, 4, times(3, cutWhileSilent), "... retry in 250ms (nobody)",
 		},
 		"a session whose test of another exit fails too": {
 			bound(page, Session), 4, []played{offAllowList, forbiddenHost, noExit}, "... retry in 250ms",
