@@ -124,6 +124,9 @@ type closure struct {
 	// pagesBeside counts the pages that requests outside the rejected class have got through the
 	// exit since the last rejection.
 	pagesBeside int
+	// rejectsBeside says that a request outside the rejected class has been rejected through the
+	// exit in the same way, and that no later request of that kind has been served.
+	rejectsBeside bool
 	// lifetime is how long after the last rejection this record counts as evidence of a rate limit,
 	// unless the field end is later.
 	lifetime time.Duration
@@ -184,13 +187,20 @@ func (l *limit) takeOwn(r *Response, now time.Time) {
 		l.rejected = now
 		l.lastPath = r.Path
 		l.failingSince = cmp.Or(l.failingSince, now)
-		if earlier := l.closureFor(&r.Request); earlier != nil {
+		if earlier := l.closureFor(&r.Request); earlier != nil && !l.mayHaveClosedForAll(earlier) {
 			// Pages that other classes got between two rejections of this class are evidence that
 			// the rate limit covers only this class.
 			l.add(min(earlier.pagesBeside, 2))
 		}
 		l.close(r, now)
 	}
+}
+
+// mayHaveClosedForAll reports whether the exit of c may have met a limit on its address, because it
+// has just rejected another owner too. The pages that it got before are then no evidence of a limit
+// on this owner. With many owners, each has so few requests that chance would separate one of them.
+func (l *limit) mayHaveClosedForAll(c *closure) bool {
+	return l.Dimension == ByOwner && c.rejectsBeside
 }
 
 func (l *limit) served(r *Response) {
@@ -267,14 +277,20 @@ func (l *limit) takeBeside(r *Response, now time.Time) {
 	case l.isPage(r) && r.Sent.Before(c.since):
 		// The page was requested before the last rejection arrived, which is common because a page takes
 		// longer than a rejection. It is still evidence that the limit covers only the suspected class.
-		l.add(1)
+		if !l.mayHaveClosedForAll(c) {
+			l.add(1)
+		}
 	case l.isPage(r):
 		c.pagesBeside++
+		c.rejectsBeside = false
 		if c.pagesBeside <= pagesOutweighChance && c.end.Sub(now) >= clearlyEarly {
 			l.add(2)
 		}
-	case r.Sign.Name == l.sign.Name && c.pagesBeside < pagesOutweighChance:
-		l.add(-scoreToSeparate)
+	case r.Sign.Name == l.sign.Name:
+		c.rejectsBeside = true
+		if c.pagesBeside < pagesOutweighChance {
+			l.add(-scoreToSeparate)
+		}
 	}
 }
 

@@ -90,3 +90,42 @@ func TestEverNewKeysCostBoundedMemory(t *testing.T) {
 		t.Errorf("the tracker has %d classes in %d bytes", len(o.classes), o.Bytes())
 	}
 }
+
+func TestALimitOnTheAddressSeparatesNoOwnerByChance(t *testing.T) {
+	// observe gives the principal a response without Retry-After, to a request of that age.
+	observe := func(o *owners, principal string, age time.Duration, served bool) {
+		o.now = o.now.Add(time.Millisecond)
+		r := Response{Request: o.request(principal, 0, "/"), Site: "shop.test", Host: "shop.test", Principal: principal}
+		r.Sent = o.now.Add(-age)
+		if !served {
+			r.Sign = tooMany
+		}
+		o.Observe(&r, o.now)
+	}
+
+	for name, story := range map[string]func(*owners){
+		"the slower pages of a burst arrive after its rejections": func(o *owners) {
+			observe(o, "a", 0, false)
+			o.now = o.now.Add(time.Minute)
+			observe(o, "b", 0, false)
+			observe(o, "a", 0, false)
+			for range 20 {
+				observe(o, "c", time.Second, true)
+			}
+		},
+		"an owner has a request only at the end of each window": func(o *owners) {
+			for range 4 {
+				for range 20 {
+					observe(o, "c", 0, true)
+				}
+				observe(o, "c", 0, false)
+				observe(o, "a", 0, false)
+			}
+		},
+	} {
+		o := &owners{}
+		if story(o); o.isSeparate("a", 0) {
+			t.Errorf("the owner is separate if %s", name)
+		}
+	}
+}

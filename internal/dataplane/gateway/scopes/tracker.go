@@ -227,7 +227,37 @@ func (t *Tracker) Observe(r *Response, now time.Time) (separated []Separation) {
 			separated = t.advance(rec, separated, now)
 		}
 	}
+
+	if r.Sign.Outcome != site.Normal && t.hasJustRejectedOtherOwner(r) {
+		t.noteRejectsBeside(r)
+	}
 	return separated
+}
+
+// hasJustRejectedOtherOwner reports whether the exit of the rejection r has got the same rejection
+// for another owner that has no separate limit, and no page since.
+func (t *Tracker) hasJustRejectedOtherOwner(r *Response) bool {
+	return slices.ContainsFunc(t.classes, func(rec record) bool {
+		l := rec.limit
+		if l == nil || l.phase != suspected || l.sign.Name != r.Sign.Name || !rec.class.isBeside(r.Owner) {
+			return false
+		}
+		c := l.closures[r.Exit]
+		return c != nil && c.holds(r.Sent) && c.pagesBeside == 0
+	})
+}
+
+// noteRejectsBeside records on the closures that the rejection r has left for its own owner that
+// the exit rejects other owners too.
+func (t *Tracker) noteRejectsBeside(r *Response) {
+	for _, rec := range t.classes {
+		if rec.limit == nil || !rec.class.contains(r.Owner) {
+			continue
+		}
+		if c := rec.limit.closures[r.Exit]; c != nil {
+			c.rejectsBeside = true
+		}
+	}
 }
 
 // take adds the response r to the evidence that the class of rec has a rate limit of its own. own
