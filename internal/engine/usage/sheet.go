@@ -48,10 +48,10 @@ type page struct {
 	// weight is how much the principal's rows count against the sheet's size limit: the sum of
 	// weightOf over their keys, not counting gatewayapi.Other.
 	weight int
-	// floor is the highest rank (a measure of a row's traffic) of any row that has been merged into
-	// gatewayapi.Other. A new row's rank starts from floor, as in the Space-Saving algorithm,
-	// because its key may have been merged before. Otherwise a site that grows slowly would never
-	// displace the many sites that were visited once.
+	// floor is the highest rank (a measure of a row's traffic and cost) of any row that has been
+	// merged into gatewayapi.Other. A new row's rank starts from floor, as in the Space-Saving
+	// algorithm, because its key may have been merged before. Otherwise a site that grows slowly
+	// would never displace the many sites that were visited once.
 	floor int64
 }
 
@@ -126,9 +126,9 @@ func (s *sheet) trim() {
 	}
 }
 
-// trim merges the principal's rows with the least traffic into gatewayapi.Other, until the total
-// weight of the rows (see weightOf) is at most weight. It returns how many request counts by proxy
-// group (row.via) the merged rows had.
+// trim merges the principal's rows with the lowest rank (a measure of traffic and cost) into
+// gatewayapi.Other, until the total weight of the rows (see weightOf) is at most weight. It returns
+// how many request counts by proxy group (row.via) the merged rows had.
 func (p *page) trim(weight int) (freed int) {
 	if p.weight <= weight {
 		return 0

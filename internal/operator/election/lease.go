@@ -116,8 +116,9 @@ func wasSetBack(before, after *coordinationv1.Lease) bool {
 		return before != nil
 	}
 
-	// To detect a restore from a backup, check both the resource version and the renewal time. A replica
-	// may have written to the restored Lease already, so only one of the two may have gone backwards.
+	// To detect a restore from a backup, check both the resource version and the renewal time. A
+	// replica may have written to the restored Lease already, so either check alone can miss the
+	// restore.
 	order, err := resourceversion.CompareResourceVersion(after.ResourceVersion, before.ResourceVersion)
 	if err == nil && order < 0 {
 		return true

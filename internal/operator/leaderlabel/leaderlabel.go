@@ -31,8 +31,8 @@ const (
 	// callTimeout bounds one round of correcting the leader label on the Pods, and each patch.
 	callTimeout = 10 * time.Second
 	// soon is the wait between checks while this process is not certain to be the leader. It is
-	// short, because the manager starts the leader's runnables a moment before Labeler.Leading
-	// returns true, and the Service has no endpoint until the leader label is set.
+	// short, so that the leader label is set promptly once Labeler.Leading returns true. The
+	// Service has no endpoint until the label is set.
 	soon = 100 * time.Millisecond
 )
 

@@ -24,8 +24,9 @@ const (
 	// first.
 	IntermediateLifetime = 48 * time.Hour
 	caLifetime           = 10 * 365 * 24 * time.Hour
-	// backdating is how far in the past a certificate's validity begins. It allows for clocks that
-	// differ from the operator's by as much as a wrong time zone can cause.
+	// backdating is how far in the past an intermediate certificate's validity begins. A generated
+	// CA is backdated by at least as much. This allows for clocks that differ from the operator's
+	// by as much as a wrong time zone can cause.
 	backdating = 26 * time.Hour
 	// earlyUse is how long before the start of its validity a CA may already sign.
 	earlyUse = time.Hour

@@ -117,8 +117,8 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 		return store.Loaded{}, scanErr
 	}
 
-	// If the stored term, the number that identifies the current writer, has changed, a flush or
-	// failover happened during the scan, so the scan is incomplete.
+	// A flush or failover during the scan leaves the scan incomplete. To detect that, check that
+	// the store still has this writer's term, the number that identifies the current writer.
 	if term, err := s.client.HGet(ctx, s.meta, "term").Result(); err != nil || term != s.term {
 		return store.Loaded{}, errors.Join(errors.New("the store changed while it was loaded"), err)
 	}
