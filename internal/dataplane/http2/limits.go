@@ -78,7 +78,8 @@ const (
 	overheadPerSecond = 100
 	// resetCost is how many units a client's early reset of a stream costs of the overhead budget,
 	// which limits frames without content. It is more than other frames cost, because the stream
-	// has already started a request.
+	// has already started a request. A stream that we reject, a push beyond maxPushes and an
+	// unexpected block of fields on a closed stream cost the same.
 	resetCost = 10
 	// contentCredit is how many units a frame with content adds to the overhead budget, which
 	// limits frames without content. It allows for the frames of that kind that follow content.

@@ -137,8 +137,8 @@ func (s *Server) takeReset(stream *Stream) error {
 		return s.spend(resetCost)
 	}
 
-	// This reset is free. Also refund to the overhead budget what the client's PRIORITY and
-	// WINDOW_UPDATE frames for the stream have cost.
+	// This reset is free. Also add a fixed amount to the overhead budget, to make up for the
+	// PRIORITY and WINDOW_UPDATE frames that the client has sent for the stream.
 	s.overhead.credit(resetCost)
 	return nil
 }

@@ -60,8 +60,8 @@ func (e *Error) Unwrap() error { return e.cause }
 func (e *Error) Incomplete() bool {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](e.cause)
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](e.cause)
-	// The site may send an expired intermediate, while the issuer URL in its certificate leads to
-	// the renewed one.
+	// The site may send an expired intermediate, while the issuer URL in the certificate that this
+	// intermediate has signed leads to the renewed intermediate.
 	outdated := isInvalid && invalid.Reason == x509.Expired && !invalid.Cert.Equal(e.chain.leaf())
 	return unknown || outdated
 }

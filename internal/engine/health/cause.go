@@ -52,7 +52,7 @@ type cause struct {
 	// dead counts the proxies that began to fail their probes before the control URL last worked,
 	// and so have a fault of their own.
 	dead int
-	// since is when a shared cause was first suspected, or never.
+	// since is when the current suspicion of a shared cause began, or never if there is none.
 	since time.Duration
 	// held says that none of the tracked proxies may become Unhealthy, because a shared outage may
 	// explain their failures.
@@ -240,7 +240,8 @@ func (e *Engine) probeOverdue(st *state) bool {
 	return false
 }
 
-// showCauses publishes the number of probe URLs with a confirmed shared outage as a metric.
+// showCauses publishes the number of probe URLs with a confirmed shared outage as a metric. A URL
+// counts once for each probe interval whose proxies have such an outage.
 func (e *Engine) showCauses() {
 	m, ok := e.opts.Metrics.(SharedCauseRecorder)
 	if !ok {

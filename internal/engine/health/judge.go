@@ -150,7 +150,9 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 			j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
 		return false
 	case r.OK:
-		r.Latency = min(r.Latency, tookBefore) // one stalled probe must not set the published latency
+		// Take the faster of the last two probes, because publishing the latency of a stalled probe
+		// would need another correction later.
+		r.Latency = min(r.Latency, tookBefore)
 	}
 
 	j.seeded, j.verdict.Held = false, false

@@ -36,8 +36,8 @@ func (q *queue) first() (entry, bool) {
 
 func (q *queue) pop() { heap.Pop(&q.entries) }
 
-// compact drops the outdated entries of the queue once they outnumber the valid ones. alive is the
-// number of proxies that the engine probes.
+// compact drops the outdated entries of the queue once they outnumber the proxies that the engine
+// probes. alive is the number of those proxies.
 func (q *queue) compact(alive int) {
 	if len(q.entries) <= 2*alive+64 {
 		return

@@ -152,7 +152,9 @@ func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
 	threshold := e.rulesFor(st.proxy).failureThreshold
 	t.unexplained++
 	if evidence > t.lastFailure {
-		t.unexplained = min(1, threshold-1) // Traffic has worked, so the count restarts below the threshold.
+		// Traffic has worked, so the count restarts. This failed probe is the first of the new
+		// count, unless it alone would reach the threshold.
+		t.unexplained = min(1, threshold-1)
 	}
 	t.lastFailure = e.now()
 	return evidence != never && t.unexplained < threshold && t.atProxy < threshold

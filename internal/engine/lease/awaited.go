@@ -13,8 +13,8 @@ import (
 // of each banned member of a pool, because the ledger's lock is held meanwhile.
 const maxWaitsChecked = 64
 
-// HostWait counts the requests for one canonical host that wait inside a gateway, either for an
-// exit or for the end of an exit's pause.
+// HostWait counts the requests for one canonical host that wait inside a gateway: for an exit, for
+// the end of a pause, or for the result of a test request that the gateway has sent on its own.
 type HostWait struct {
 	Host  string
 	Count int
