@@ -194,8 +194,8 @@ type Network struct {
 	Operator http.RoundTripper
 	// Sites carries the requests that go through proxies to sites.
 	Sites transport.Sender
-	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors, as in
-	// inventory.Options. If it is 0, both are random.
+	// Seed fixes the order in which idle proxies are first used, and the exit IDs that are
+	// generated for rotating proxies, as in inventory.Options. If it is 0, both are random.
 	Seed uint64
 	// Trace, unless it is nil, receives the gateway's conclusions about sites.
 	Trace blocks.Tracer

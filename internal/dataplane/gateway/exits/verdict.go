@@ -177,14 +177,14 @@ type Explanation struct {
 	MayRotate bool
 }
 
-// RejectedTry returns the record of the try's rejection. It may be called after End for a suspected
-// try. The caller must only pass the result back, in Need.Rejections or to GiveBack, because its
-// verdict changes under the Manager's mutex.
+// RejectedTry returns the record of the try's rejection. It may be called only for a suspected try,
+// and only after End. The caller must only pass the result back, in Need.Rejections or to GiveBack,
+// because its verdict changes under the Manager's mutex.
 func (t *Try) RejectedTry() *blocks.RejectedTry { return t.suspicion.rejection }
 
-// AwaitVerdict blocks until it is clear what has caused the rejection of t. It may be called after
-// End for a suspected try. The verdict is blocks.Undecided if the deadline passes, ctx ends or the
-// client leaves first.
+// AwaitVerdict blocks until it is clear what has caused the rejection of t. It may be called only
+// for a suspected try, and only after End. The verdict is blocks.Undecided if the deadline passes,
+// ctx ends or the client leaves first.
 func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) (Explanation, Assessment) {
 	for waits := true; ; {
 		found, assessment, changed := t.suspicion.readVerdict(need, waits)

@@ -159,8 +159,8 @@ func (s *Search) keepsWaiting() bool {
 	return !s.waiting.dismissed
 }
 
-// delaysStop reports whether a request that has waited since received keeps its client from
-// shutting down. A crawler exits only once all its requests have a response.
+// delaysStop reports whether a waiting request, which arrived at the time received, keeps its
+// client from shutting down. A crawler exits only once all its requests have a response.
 func (m *Manager) delaysStop(received time.Time) bool {
 	if m.o.ClientStopping == nil || received.IsZero() { // control requests have no client
 		return false

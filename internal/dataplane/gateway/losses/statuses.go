@@ -22,7 +22,7 @@ type clientErrors struct {
 }
 
 // clientErrorsOf returns the counts of 4xx pages for a number of pages that have the same status
-// and have matched the same rule of a Site.
+// and have matched the same rule, if any.
 func clientErrorsOf(status int, rule string, pages int64) clientErrors {
 	switch {
 	case !isClientError(status):

@@ -20,8 +20,9 @@ import (
 // Traits are the properties of a request that show whether it belongs to a user or to an exchange
 // of several requests. The zero value is for a request of the gateway's own.
 type Traits struct {
-	// Login is a hash of the request's cookies and credentials, which is equal for the requests of
-	// one user. It is 0 if the request identifies no user.
+	// Login is a hash that is equal for the requests of one user. It covers the Cookie and
+	// Authorization fields, and equals Key if the request has neither. It is 0 if the request
+	// identifies no user.
 	Login uint64
 	// Key is a hash of the request's credentials. Unlike Login, it leaves out the cookies, which
 	// many sites change with each response.

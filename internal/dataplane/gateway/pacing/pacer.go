@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// askGap is the minimum time between two calls that ask the operator when queued requests may
-	// be sent.
+	// askGap is the minimum time between two rounds. A round asks the operator, or else the
+	// gateway's own scheduler, when queued requests may be sent.
 	askGap = 5 * time.Millisecond
-	// askPeriod is the minimum time between two calls to the operator about a queue in which not
-	// all requests were allowed to go.
+	// askPeriod is the minimum time between two rounds (requests for turns) about a queue in which
+	// not all requests were allowed to go.
 	askPeriod = 50 * time.Millisecond
 	// retryTime limits for how long a failed call to the operator is repeated. It is half of the
 	// time that a tunnel waits by default.
@@ -50,8 +50,8 @@ type round struct {
 	request gatewayapi.PaceRequest
 	sites   []*pacedSite
 	lines   [][]*line
-	// partial says, for each site, that one of its queues can use more exits than this call has
-	// offered to the operator. The next call offers those exits.
+	// partial says, for each site, that one of its queues can use more exits than this round has
+	// offered. The next round offers those exits.
 	partial []bool
 	// alone says that the gateway decides by itself, without the operator, when the queued requests
 	// of this round may be sent.
@@ -78,8 +78,8 @@ func (q *Queue) Run(ctx context.Context) {
 	}
 }
 
-// compose returns a round, which is one call to the operator, with the sites for which it is time
-// to ask when their queued requests may be sent. next is when the next round is due, or zero if no
+// compose returns a round, which is one request for turns, with the sites for which it is time to
+// ask when their queued requests may be sent. next is when the next round is due, or zero if no
 // request is waiting.
 func (p *pacer) compose() (r *round, next time.Time) {
 	q := p.q
@@ -99,9 +99,9 @@ func (p *pacer) compose() (r *round, next time.Time) {
 	return r, next
 }
 
-// addSiteLocked adds the queues (lines) of the site s to the call r to the operator, and returns
-// how many it has added. If a line has no usable exit, its requests are removed from the queue with
-// the result Unsuited.
+// addSiteLocked adds the queues (lines) of the site s to r, which is one request for turns, and
+// returns how many it has added. If a line has no usable exit, its requests are removed from the
+// queue with the result Unsuited.
 func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	var lines []*line
 	var counts fair.Counts

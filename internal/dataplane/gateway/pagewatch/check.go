@@ -111,8 +111,8 @@ func (s *Stage) mayLackLogin(c *check) bool {
 }
 
 // fetch requests the earlier page that the check c uses as its sample, through the given exit. The
-// request is pinned to that exit, so it is paced and billed, is never repeated, and is no evidence
-// against the exit. The status is 0 if there was no normal response.
+// request is paced and billed. It is pinned to that exit, so it is never repeated, and is no
+// evidence against the exit. The status is 0 if there was no normal response.
 func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 	ctx, cancel := context.WithCancel(s.life)
 	defer cancel()

@@ -131,9 +131,9 @@ func (h *host) add(s shape, path string) *group {
 type needs struct {
 	sample  bool
 	reading bool
-	// unknown is the known block page with which the body is compared, in order to count its
-	// copies, or nil. A block page that is found later has already counted this response by its
-	// shape.
+	// unknown is the block page that a check has already found at the host, or nil. The body is
+	// compared with that page in order to count its copies. A block page that is found later has
+	// already counted this response by its shape.
 	unknown *unknownPage
 }
 

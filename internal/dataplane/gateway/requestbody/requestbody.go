@@ -65,9 +65,9 @@ func (s *Store) Buffer(principal string, req *message.Request) (held int, _ erro
 	return len(body.Content), nil
 }
 
-// dropExpectation removes Expect: 100-continue, and reports whether req had it. Otherwise the
-// site's interim response would reach the client, after which the gateway could no longer hide a
-// failed try from the client.
+// dropExpectation removes Expect: 100-continue, and reports whether req had it. If the field were
+// sent, the site's interim response would reach the client, after which the gateway could no longer
+// hide a failed try from the client.
 func dropExpectation(req *message.Request) bool {
 	before := len(req.Fields)
 	req.Fields = slices.DeleteFunc(req.Fields, func(f message.Field) bool {

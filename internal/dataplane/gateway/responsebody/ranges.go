@@ -96,8 +96,8 @@ func parseContentRange(text string) (_ Part, valid bool) {
 	return Part{Version: Version{size: int64(size)}, Start: int64(first), End: int64(last) + 1}, true
 }
 
-// strongValidator returns the strong ETag of resp, or else a Last-Modified that is old enough to
-// count as strong. It returns "" if resp has no strong validator.
+// strongValidator returns the strong ETag of resp or, if resp has no ETag at all, a Last-Modified
+// that is old enough to count as strong. It returns "" if resp has no strong validator.
 func strongValidator(resp *message.Head) string {
 	switch tag := value(resp, "ETag"); {
 	case isStrongTag(tag):

@@ -97,8 +97,9 @@ func (d *download) locate(s *segment) {
 	hasSeam := part.Start <= s.seam.start && s.seam.start < part.End
 	isWithin := d.whole.Start <= part.Start && part.End <= d.whole.End
 
-	// If the site has sent the whole body again, it is better to use it as it is. Joining it to the
-	// old beginning would cost the same, and could go wrong.
+	// If the site has sent the whole body again while the download is still held back from the
+	// client, it is better to use the new body as it is. Joining it to the old beginning would cost
+	// the same, and could go wrong.
 	isBetterAlone := d.held.Load() && d.isWholeBody(s)
 	s.continues = sameVersion && hasSeam && isWithin && !isBetterAlone
 	s.start = part.Start

@@ -31,8 +31,8 @@ func (s *Stage) hold(ctx context.Context, d *download, resp *message.Response) (
 	}
 
 	held.Release()
-	// A client that leaves sooner than quality.LeastSilence has probably not timed out, because a
-	// browser cancels many requests.
+	// A client that leaves sooner than quality.LeastSilence has probably not timed out. It may be a
+	// browser, which cancels many requests.
 	mayHaveTimedOut := s.clock.Since(now) >= quality.LeastSilence
 	if mayHaveTimedOut && req.Client.Left() {
 		s.bodies.Timeouts.ClientLeft(req.From.Principal, s.clock.Since(req.Record.Arrived))

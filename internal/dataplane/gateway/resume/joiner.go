@@ -68,7 +68,7 @@ type joiner struct {
 }
 
 // seam returns the last bytes that have been passed to the client, and their position in the file.
-// A response that continues the body now would have to begin with them.
+// A response that continues the body now would have to contain the same bytes at that position.
 func (j *joiner) seam() seam {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -111,8 +111,8 @@ func mayComplete(req *pipeline.Request, resp *message.Response) bool {
 
 func mayRepeat(req *pipeline.Request) bool {
 	if exits.FeeOf(req.LastTry).Applies() {
-		// No further request is sent through a proxy that charges per request, because only the
-		// retry loop counts paid tries.
+		// If the last try had a price per request, no further request is sent for the body, because
+		// only the retry loop counts paid tries.
 		return false
 	}
 	governing := req.LastTry.Site()
