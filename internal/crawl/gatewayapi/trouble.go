@@ -172,8 +172,9 @@ type WaitCause string
 
 // These are the things that a request can wait for.
 const (
-	// ForPause means that the request waits for the pause of an exit to end, or for the result of a
-	// test request that the gateway has sent on its own.
+	// ForPause means that the request waits for a pause to end, such as the pause of an exit, a
+	// login or a vendor. It also covers waiting for the result of a test request that the gateway
+	// has sent on its own, or of other tries at a host that has served no page yet.
 	ForPause WaitCause = "pause"
 	// ForExit means that the request waits for an exit, because all exits are in cooldown, in a
 	// blocked group, at capacity or unavailable.

@@ -74,8 +74,8 @@ func (cs *claims) reset(gateway string, now time.Time) {
 }
 
 // add adds a queue of waiting requests to the claim of its principal at gateway, and returns the
-// claim. A new claim starts with a count of zero allowed requests, and limitLag then brings that
-// count close to the others.
+// claim. A new claim takes its count of allowed requests from another claim of the same principal.
+// A new principal starts at most one request behind the principal with the highest count.
 func (cs *claims) add(gateway string, line *gatewayapi.Line, now time.Time) *claim {
 	i := slices.IndexFunc(cs.all, func(c *claim) bool {
 		return c.gateway == gateway && c.principal.name == line.Principal

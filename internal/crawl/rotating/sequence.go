@@ -49,7 +49,7 @@ func (q *Sequence) Hold(n uint64) {
 	q.held[n]++
 }
 
-// Release undoes one call of Hold, which keeps Next from returning n.
+// Release undoes one call of Hold for n. Next can return n again once every such call is undone.
 func (q *Sequence) Release(n uint64) {
 	q.held[n]--
 	if q.held[n] == 0 {
