@@ -58,8 +58,8 @@ func signOfPaidFailure(e *Event, isSites bool) string {
 }
 
 // countOthers handles the tries that ran in parallel with the try whose result is used, and adds
-// them to the usage and the log. If none of the parallel tries has succeeded, they count against
-// the Site's maxTries.
+// them to the usage and the log. If the try whose result is used has failed too, the other tries
+// that were sent count against the Site's maxTries.
 func (r *run) countOthers(result *tries.Result) {
 	r.state.addLosses(result.Losses)
 	for _, t := range result.Others {

@@ -31,14 +31,14 @@ const (
 	triesPerTier = 2
 
 	// maxFree limits the tries of a request that do not count against maxTries, because their exit
-	// or their login was the cause of the rejection.
+	// or their login was the cause of the rejection or failure.
 	maxFree = 32
 	// quickFree is how many of a request's tries that do not count against maxTries follow each
 	// other without a pause. That gets a request past a proxy list that is mostly banned, without
 	// sending one URL through every exit of a large list.
 	quickFree = 8
-	// quickEnds replaces quickFree, the number of retries without a pause, if the site has sent
-	// Retry-After.
+	// quickEnds replaces quickFree, the number of retries without a pause, if the site has stated
+	// how long to wait, with Retry-After or the reset time of a quota.
 	quickEnds = 4
 	// quickAsGuest replaces quickFree, the number of retries without a pause, for a host that has served
 	// no page yet and only seems to belong to a hosting platform whose hosts share one rate limit.

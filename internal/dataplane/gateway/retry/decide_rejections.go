@@ -89,9 +89,9 @@ func (s *State) abandon(e *Event) Action {
 	return s.giveUp(e, cmp.Or(s.failures.last, failure.NothingFree))
 }
 
-// afterExitsFault handles a rejection for which the exit is the likely cause. Until the request's
-// deadline, such a try does not count against maxTries, because it says nothing about the URL so
-// far.
+// afterExitsFault handles a rejection for which the exit or the login is, or may turn out to be,
+// the cause. Until the request's deadline, such a try does not count against maxTries, because it
+// says nothing about the URL so far.
 func (s *State) afterExitsFault(e *Event) Action {
 	b := &s.blocked
 	b.free++
@@ -111,7 +111,7 @@ func (s *State) afterExitsFault(e *Event) Action {
 		// The site refuses this exit, which says nothing about the next exit, so no pause is
 		// needed.
 	case b.sign.HasRetryAfter && b.free >= quickEnds:
-		// A site may keep sending the same short Retry-After for ever, so the pauses grow.
+		// A site may keep asking for the same short wait for ever, so the pauses grow.
 		pause = forFalseEnd.after(b.free - quickEnds)
 	case e.Guest && b.free >= quickAsGuest:
 		// The host only seems to belong to a hosting platform with a shared rate limit, and may
@@ -134,14 +134,15 @@ func (s *State) afterExitsFault(e *Event) Action {
 	return Action{Step: Retry, NotBefore: s.resumeAfter(pause, e.Now)}
 }
 
-// afterChance handles a rejection that was judged to be random. It tries again after a short pause.
-// It moves to a higher tier of proxies only after a refusal, because only then may that tier do
-// better.
+// afterChance handles a rejection for which chance or the URL is to blame (blocks.Occasional). It
+// tries again after a short pause. It moves to a higher tier of proxies only after a refusal,
+// because only then may that tier do better.
 func (s *State) afterChance(e *Event) Action {
 	b := &s.blocked
 	pause := e.restOf(forLuck.after(b.byChance + e.Strikes))
 	if b.sign.Outcome == site.Limited {
-		// The rate limit may apply to only a part of the site, so Retry-After is obeyed.
+		// The rate limit may apply to only a part of the site, so the request waits as long as the
+		// site has asked.
 		pause = max(pause, b.retryAfter)
 	}
 	b.byChance++
@@ -186,8 +187,8 @@ func (s *State) afterForbidden(e *Event) Action {
 	mayBeLimit := e.Verdict == blocks.Unknown && looksLikeLimit
 	excused := 0
 
-	// If a site that works through this group of exits sends Retry-After, it is better to keep
-	// retrying in this tier than to pay for a higher tier.
+	// If a site that works through this group of exits states how long to wait, it is better to
+	// keep retrying in this tier than to pay for a higher tier.
 	statesLimit := b.sign.HasRetryAfter && rejectsMany
 	worthPatience := !e.HasDearer || statesLimit
 	if mayBeLimit && worthPatience {

@@ -43,9 +43,9 @@ const (
 	// trying is the normal phase. If no try succeeds, the client gets the response that was held
 	// back, or else an error.
 	trying phase = iota
-	// owingResponse means that the gateway has no response that it could give the client, because
-	// the last one did not fit in memory, broke off or did not come in time. If the tries are given
-	// up, one final try follows as a last resort.
+	// owingResponse means that the gateway cannot give the client the last response, because that
+	// response did not fit in memory, broke off or did not come in time. If the tries are given up,
+	// one final try follows as a last resort.
 	owingResponse
 	// lastTry means that the client gets whatever the next try brings.
 	lastTry
@@ -107,8 +107,9 @@ func (f *failures) mayCutAgain() bool { return f.cuts+1 < maxFailedExits }
 type blockedTries struct {
 	// spent counts the tries that count against the Site's maxTries.
 	spent int
-	// free counts the rejections whose likely cause is the exit. Up to maxFree of them do not count
-	// against the Site's maxTries, if they come before the request's deadline.
+	// free counts the rejections for which the exit or the login is, or may turn out to be, the
+	// cause. Up to maxFree of them do not count against the Site's maxTries, if they come before
+	// the request's deadline.
 	free int
 	// responses counts all tries that have got a response.
 	responses int

@@ -18,8 +18,8 @@ type statedTries struct {
 	// rejected counts the judged rejections whose exits have not been shown to be the cause. It is
 	// a copy of exits.Assessment.Unexplained.
 	rejected int
-	// unjudged counts the tries that were sent and have got no verdict on why they failed, such as
-	// parallel second tries.
+	// unjudged counts the tries that were sent and have got no verdict, such as parallel second
+	// tries.
 	unjudged int
 }
 
@@ -28,8 +28,8 @@ func (t *statedTries) used() int { return t.rejected + t.unjudged }
 // hasLeft reports whether the given number of further tries may reach the site.
 func (t *statedTries) hasLeft(tries int) bool { return t.limit == 0 || t.used()+tries <= t.limit }
 
-// update copies the Site's explicit maxTries, and the number of rejections for which no exit was shown
-// to be the cause, from e. Every event that follows a try has both, and other events are ignored.
+// update copies the Site's explicit maxTries, and the number of rejections for which no exit was
+// shown to be the cause, from e. It ignores an event whose MaxTries is not set.
 func (t *statedTries) update(e *Event) {
 	if e.MaxTries == 0 {
 		return

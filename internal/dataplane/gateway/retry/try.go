@@ -135,7 +135,7 @@ func (r *run) planSecondTries(p *tries.Plan, maxTries int, isStated bool) {
 	p.WasCut = r.state.failures.cuts > 0
 }
 
-// maxTries returns the most tries that the request may have while it uses the exit of t.
+// maxTries returns the value of maxTries that applies to the request while it uses the exit of t.
 func (r *run) maxTries(t *exits.Try) int { return cmp.Or(r.req.MaxTries, t.Site().MaxTries()) }
 
 func (r *run) clientLeft(ctx context.Context) bool { return ctx.Err() != nil || r.req.Client.Left() }

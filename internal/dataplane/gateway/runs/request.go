@@ -13,8 +13,8 @@ import (
 type phase uint8
 
 const (
-	// uncounted is for a request that is left out of the State of its epx run, such as a browser's
-	// subresource, which says nothing about the progress of a crawl.
+	// uncounted is for a request that counts neither in State.Waiting nor in State.Receiving, such
+	// as a browser's subresource, which says nothing about the progress of a crawl.
 	uncounted phase = iota
 	waiting
 	receiving

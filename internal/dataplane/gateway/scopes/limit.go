@@ -23,12 +23,12 @@ const (
 	// has rejected the suspected class. After that many, a rejection of one of those other classes
 	// no longer counts against the suspicion that the rate limit covers only one class.
 	pagesOutweighChance = 3
-	// clearlyEarly is how long before the end of a site's Retry-After a page must be served to show
-	// that the rate limit does not cover that page. The margin is needed because servers round
-	// Retry-After up.
+	// clearlyEarly is how long before the stated end of a rate limit a page must be served to show
+	// that the limit does not cover that page. The margin is needed because servers round up the
+	// time that they state.
 	clearlyEarly = 2 * time.Second
 	// closureLifetime is how long a rejection through an exit counts as evidence of a rate limit on
-	// a path. A longer Retry-After extends that time.
+	// a path. That time is extended if the site has asked for a longer wait.
 	closureLifetime = 30 * time.Second
 	// maxClosures bounds the exits whose rejections are remembered for one class of requests, such
 	// as one path.
@@ -118,7 +118,8 @@ type closure struct {
 	began time.Time
 	// since is when the last rejection arrived.
 	since time.Time
-	// end is when the Retry-After of the last rejection expires, or zero if it had none.
+	// end is when the wait that the last rejection has asked for is over, or zero if it has stated
+	// none.
 	end time.Time
 
 	// pagesBeside counts the pages that requests outside the rejected class have got through the
@@ -228,8 +229,8 @@ func (l *limit) served(r *Response) {
 
 	delete(l.closures, r.Exit)
 	if l.Dimension == ByOwner && r.Path != l.lastPath && c.end.Sub(r.Sent) >= clearlyEarly {
-		// The owner was served another path before its Retry-After had passed, so the rate limit is
-		// not on the owner, but on a path that only this owner requests.
+		// The owner was served another path before the stated end of the rate limit, so the limit
+		// is not on the owner, but on a path that only this owner requests.
 		l.score = 0
 	}
 

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// testInterval spaces the requests that test a rate limit through a paused exit and are not
-	// served. It is the least time between two such tests of a limit on a path, and the longest
-	// time between two such tests of a limit on an owner (a principal or its key).
+	// testInterval spaces the requests that test a rate limit through a paused or blocked exit and
+	// are not served. It is the least time between two such tests of a limit on a path, and the
+	// longest time between two such tests of a limit on an owner (a principal or its key).
 	testInterval = time.Minute
 	// firstOwnerInterval is the wait after the first rejected request that has tested whether a
 	// rate limit covers only one owner (a principal or its key). The wait then doubles with each
@@ -24,8 +24,8 @@ const (
 // that is paused after a rate limit, to show whether the limit also covers other paths or owners.
 type tests struct {
 	next time.Time
-	// unserved counts the requests that have tested a rate limit through a paused exit since the
-	// site last served such a request.
+	// unserved counts the requests that have tested a rate limit through a paused or blocked exit
+	// since the site last served such a request.
 	unserved int
 }
 
@@ -38,8 +38,8 @@ func (t *Tracker) NextTest(r *Request, by Dimension) (at time.Time, may bool) {
 	return t.tests[by].next, true
 }
 
-// BeginTest reports whether r may now use its paused exit to test which requests a rate limit
-// covers (see NextTest), and if so counts r as such a test. The next test has to wait, unless
+// BeginTest reports whether r may now use its paused or blocked exit to test which requests a rate
+// limit covers (see NextTest), and if so counts r as such a test. The next test has to wait, unless
 // TestServed is called.
 func (t *Tracker) BeginTest(r *Request, by Dimension) bool {
 	tested := t.testedBy(r, by)

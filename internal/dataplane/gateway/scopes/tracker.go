@@ -32,8 +32,8 @@ const (
 	// class of requests has a rate limit of its own.
 	doubtLifetime = 2 * time.Minute
 	// sectionLifetime is how long after the last rejection a rate limit is forgotten, if its class
-	// of requests has been separated from its site or the site has sent Retry-After. It replaces
-	// doubtLifetime.
+	// of requests has been separated from its site or the site has stated how long to wait. It
+	// replaces doubtLifetime.
 	sectionLifetime = time.Hour
 	// ownerLifetime is how long an owner (a principal, or one of its keys) keeps a rate limit separate
 	// from its site's after another owner last got a page. The time is limited because rejections of a

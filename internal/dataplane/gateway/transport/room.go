@@ -163,7 +163,7 @@ type opening struct {
 }
 
 // begin is called before a new connection is opened. Some full proxies leave a connection waiting
-// instead of refusing it, so an unused connection is also closed if the new connection is not open
+// instead of refusing it, so unused connections are also closed if the new connection is not open
 // after patience.
 func (r *room) begin(a *Attempt, patience time.Duration) opening {
 	proxyID, stock := a.ProxyID, a.Stock

@@ -60,8 +60,8 @@ type situation struct {
 	// patience is the shortest time without a response after which a control request checks the
 	// try's exit, as in Plan.
 	patience time.Duration
-	// mayGiveUp allows aborting a try that still has no response after all parallel tries have
-	// ended, as in Plan.
+	// mayGiveUp allows aborting a try that still has no response, or whose held body has stopped
+	// arriving, when no other try of the request is running. See Plan.MayGiveUp.
 	mayGiveUp bool
 	// overlap says when two tries may be at the site at once, as in Plan.
 	overlap ownership.Overlap
