@@ -96,9 +96,9 @@ func (s *Stage) renew(e entry, head *message.Head, requested time.Time, f *fill)
 	s.store.update(f.key, e)
 }
 
-// updatedFields returns the header fields of e, updated in place with the fields of a 304 response
-// as in RFC 9111, section 3.2. The 304 can add names to Vary but not remove any, because servers
-// leave out the names that only their compression adds.
+// updatedFields returns a copy of the header fields of e, in which the fields of a 304 response
+// replace the old fields at the same positions, as in RFC 9111, section 3.2. The 304 can add names
+// to Vary but not remove any, because servers leave out the names that only their compression adds.
 func updatedFields(e *entry, notModified *message.Head) []message.Field {
 	fresh := message.Head{Fields: slices.DeleteFunc(storedFields(notModified), describesContent)}
 	var updated message.Head

@@ -182,7 +182,7 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 }
 
 // awaitBody waits longer for a slow body than the rules that classify responses would, if the
-// result of the control request c depends on the body.
+// result of the control request c depends on the body, or if its connection must stay open.
 func (s *Sender) awaitBody(c *exits.ControlRequest, resp *message.Response) {
 	switch wait := s.o.Timeout / 3; {
 	case resp.Length > maxDrained:

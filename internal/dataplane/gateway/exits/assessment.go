@@ -45,8 +45,9 @@ type Assessment struct {
 	// OutsideSession says that the try belongs to a session, but goes to a host outside the site
 	// that the session is for, such as an advertiser.
 	OutsideSession bool
-	// SessionIsNew says that the site has served nothing through the exit yet, neither to the request's
-	// session nor to other requests. Moving the session to another exit then costs nothing.
+	// SessionIsNew says that the request's session has received nothing but rejections through the
+	// exit, from any host, and that the site has served no other request through the exit either.
+	// Moving the session to another exit then costs nothing.
 	SessionIsNew bool
 	// SessionHasBetterExit says that a new session (see SessionIsNew) could move to another exit of
 	// its tier.

@@ -188,7 +188,8 @@ func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
 		}
 
 		// A new exit ID of a rotating proxy costs little, so the request does not test a paused ID.
-		// After a rejection, it does not take an ID that the site often rejects either.
+		// After a rejection, it also skips an ID that keeps failing, or that has not worked at the
+		// site although other exits have.
 		standing := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
 		isRisky := standing.Unreliable && len(c.need.Rejections) > 0
 		if standing.Access != blocks.AwaitsTest && !isRisky {

@@ -343,7 +343,8 @@ func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time)
 	}
 
 	t.subject.Crawled = origin.Crawled
-	if t.subject.SiteKey() == origin.SiteKey() { // the control request's path may be in another section of the site
+	if t.subject.SiteKey() == origin.SiteKey() {
+		// The control request may belong to another section or owner than the checked request.
 		t.subject.Scope = origin.Scope
 	}
 	return t

@@ -24,8 +24,8 @@ const (
 	unavailable
 	// outOfService means that even the present users of the proxy must leave it.
 	outOfService
-	// needsLease means that the proxy has a cap on connections, and so can be used only with a
-	// lease from the operator.
+	// needsLease means that the proxy has a cap on concurrent leases, and so can be used only with
+	// a lease from the operator.
 	needsLease
 	// wrongTier means that the request has left the tier, or that a Site keeps the request from the
 	// tier or from the namespace.

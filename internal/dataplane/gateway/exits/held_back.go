@@ -43,8 +43,9 @@ func (c *chooser) heldBack(s *survey) choice {
 	return c.awaitChange(0, rateLimited(s.pause.until.Sub(c.now)))
 }
 
-// withoutWaiting decides what a best-effort request (Page.BestEffort) does when pauses or blocks keep it
-// from its exits. Such a request may only wait for a free slot of a capped proxy, as a tunnel would.
+// withoutWaiting decides what a best-effort request (Page.BestEffort) does when its exits are held
+// back, for example by pauses or blocks. Such a request may only wait for a free slot of a capped
+// proxy, as a tunnel would.
 func (c *chooser) withoutWaiting(s *survey) choice {
 	switch {
 	case s.open:
@@ -99,8 +100,8 @@ func (c *chooser) forPause(p pause) time.Duration {
 	return deadline.Sub(c.now)
 }
 
-// awaitPause makes the request wait for the end of the exit's pause p if that comes before its
-// deadline, even if the request would not wait for a new exit.
+// awaitPause makes the request wait for the end of the exit's pause p if the pause ends within the
+// time that forPause allows, even if the request would not wait for a new exit.
 func (c *chooser) awaitPause(p pause) choice {
 	left, patience := p.until.Sub(c.now), c.forPause(p)
 	refusal := rateLimited(left)

@@ -58,8 +58,8 @@ func (s *Search) admitLogin(t *Try) loginAdmission {
 	return loginAdmission{Turn: turn, queue: described.LoginKey(), changed: m.waiting.changed}
 }
 
-// beginLoginWait ends t, and refuses the request if requests with its credentials are paused at the
-// site for longer than it may wait.
+// beginLoginWait ends t. It refuses the request if requests with its credentials are paused at the
+// site beyond its deadline, unless it should wait until that deadline anyway (see waitsOut).
 func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
 	m := s.m
 	m.mu.Lock()

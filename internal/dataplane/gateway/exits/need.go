@@ -131,7 +131,6 @@ type Doubts struct {
 type Setback struct {
 	Try  *Try
 	Step quality.Step
-	// Ordinary says that proxies of the same group often fail in this way, so that the failure does
-	// not stand out.
+	// Ordinary says that the failure is within the usual failure rate of the proxy's group.
 	Ordinary bool
 }

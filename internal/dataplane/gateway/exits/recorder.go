@@ -181,8 +181,8 @@ func (r *recorder) recordFailure() {
 	r.recordVersion()
 }
 
-// recordSetback counts the failure of an inspected try. It reports whether proxies of its group
-// often fail in that way, so that the failure says nothing about the site.
+// recordSetback counts the failure of an inspected try. It reports whether that failure is within
+// the usual failure rate of the proxy's group, and so says nothing about the site.
 func (r *recorder) recordSetback() (ordinary bool) {
 	t, o, performance := r.t, &r.outcome, &r.m.evidence.Performance
 	switch known := t.known(); {

@@ -63,15 +63,15 @@ func (c *chooser) mustNotMove(p *inventory.Proxy) bool {
 	return worksForOtherHosts && !c.isEligible(anyExitOf(p), wrongTier|inCooldown)
 }
 
-// mayUseLease reports whether l is valid and the request may use its exit. It does not check
-// whether the exit is paused or blocked for the site.
+// mayUseLease reports whether l is valid and the request may use its exit. The exit can still be
+// held back for the site, for example by a pause, a block or a pending check.
 func (c *candidates) mayUseLease(l *inventory.Lease) bool {
 	hasOutdatedID := c.inSession() && !l.Exit.IsCurrent()
 	return !l.HasExpired(c.now) && !hasOutdatedID && c.isEligible(l.Exit, forLease)
 }
 
-// useLease starts a try under l, unless the request is inspected and the exit of l is paused or
-// blocked for its site.
+// useLease starts a try under l, unless the request is inspected and the exit of l is held back for
+// its site, for example by a pause, a block or a pending check.
 func (c *chooser) useLease(l *inventory.Lease) choice {
 	switch standing := c.standing(l.Exit); {
 	case standing.Access == blocks.Open:

@@ -78,9 +78,9 @@ func (s *tierSearch) key() shortlistKey {
 	}
 }
 
-// isHeld reports whether a cooldown or the evidence about the site keeps requests from p, and until
-// when (an inventory.HoldTest). It ignores obstacles that concern only this request, and those that
-// end within a moment.
+// isHeld reports whether a cooldown, a recent failure or the evidence about the site keeps requests
+// from p, and until when (an inventory.HoldTest). It ignores obstacles that concern only this
+// request, and those that end within a moment.
 func (s *tierSearch) isHeld(p *inventory.Proxy) (until time.Time, _ bool) {
 	c, e := s.c, anyExitOf(p)
 	if c.isInCooldown(e) {

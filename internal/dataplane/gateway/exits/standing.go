@@ -11,8 +11,9 @@ func (c *candidates) siteKey(namespace string) blocks.Key {
 	return blocks.Key{Namespace: namespace, Site: c.m.view.SiteOf(namespace, c.request.Host).Key}
 }
 
-// known returns what is known about the exits of a namespace at the request's site, or at the
-// request's section of the site if that has a limit of its own. The result can be nil.
+// known returns what is known about the exits of a namespace at the request's site. If the site
+// limits the request's section or owner separately, it returns the record of that section or owner
+// instead. The result can be nil.
 func (c *candidates) known(namespace string) *blocks.Site {
 	return c.m.evidence.Sites.ForClasses(c.siteKey(namespace), c.request.classes)
 }

@@ -81,7 +81,7 @@ func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	if asksForPerRequest(c) {
 		text += "$"
 	}
-	if scope.Separate != nil { // a section with its own limit has its own paused exits
+	if scope.Separate != nil { // a section or owner with its own limit has its own paused exits
 		text += "!" + scope.Key.Site
 	}
 	return text

@@ -122,8 +122,8 @@ func (t *Try) UsesIPv6() bool { return t.spec.IPv6 }
 // Site returns the site.Site that governs the try's host in the namespace of its exit.
 func (t *Try) Site() site.Site { return t.subject.Site }
 
-// known returns what is known about the site of t, or about its section of the site if that has a
-// limit of its own. The result can be nil.
+// known returns what is known about the site of t, or about the section or owner of t if the site
+// limits that separately. The result can be nil.
 func (t *Try) known() *blocks.Site { return t.m.evidence.Sites.Of(&t.subject) }
 
 // isOutdated reports whether the proxy of t has been reclassified since t began: it was found to

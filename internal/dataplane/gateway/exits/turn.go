@@ -28,8 +28,9 @@ type turnState struct {
 type queue uint8
 
 // The pacing queues, in the order in which a try passes through them. The rate that a Site resource
-// states comes after the learned rates of a hosting platform and of a site's section. A Crawl-delay
-// comes last, so that no later wait can bring two requests closer together again.
+// states comes after the learned rates of a hosting platform, and of a section or owner that the
+// site limits separately. A Crawl-delay comes last, so that no later wait can bring two requests
+// closer together again.
 const (
 	ofPlatform queue = iota
 	ofScope

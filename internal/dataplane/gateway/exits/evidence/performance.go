@@ -146,8 +146,9 @@ func (p *Performance) addSpeed(sub *Subject, record *quality.Site, took quality.
 	}
 }
 
-// Failed notes that the try sub has failed at a step. It reports whether proxies of its group often
-// fail in that way, so that the failure says nothing about the site.
+// Failed notes that the try sub has failed at a step. It reports whether such failures at the site
+// are no more frequent than is usual for the proxy's group, so that the failure says nothing about
+// the site.
 func (p *Performance) Failed(sub *Subject, step quality.Step, now time.Time) (ordinary bool) {
 	return p.Site(sub, now).Failed(p.Group(sub, now), sub.Spec.ID, step)
 }

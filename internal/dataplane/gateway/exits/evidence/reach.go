@@ -36,7 +36,8 @@ func (h *Health) noteResponse(sub *Subject, now time.Time) {
 }
 
 // Unreached notes that the proxy of sub has failed in a way that can also mean that the host is
-// down. It reports whether other hosts have recently responded through the proxy's group.
+// down. It reports whether the proxy's group still serves other hosts: a site has recently
+// responded through the group, and fewer than maxUnreached hosts have failed since then.
 func (h *Health) Unreached(sub *Subject, now time.Time) (servesOthers bool) {
 	g := h.byGroup[sub.GroupKey]
 	if g == nil {

@@ -22,8 +22,8 @@ const (
 type Reputation struct {
 	everywhere timing.Backoff
 	byHost     map[string]*timing.Backoff
-	// strikes counts the hosts for which the proxy has failed since the last response through it
-	// (see Health.Strike).
+	// strikes counts the hosts that Health.Strike has added to byHost since the last response
+	// through the proxy. A failure at a host that is already in byHost does not count.
 	strikes int
 }
 

@@ -199,8 +199,8 @@ func (all *Leases) doubt(newEpoch bool) {
 	}
 }
 
-// lose records that l has ended in the operator's ledger. If the proxy has no cap on connections,
-// the lease's connections stay open, and its session is restored with the next use.
+// lose records that l has ended in the operator's ledger. If the proxy has no cap on concurrent
+// leases, the lease's connections stay open, and its session is restored with the next use.
 func (all *Leases) lose(l *Lease) {
 	l.doubted = true
 	l.granted, l.kept = time.Time{}, time.Time{}

@@ -244,8 +244,7 @@ type TierList struct {
 	buckets []*slot
 	// lowest is an index of buckets below which every list is empty.
 	lowest int
-	// capped has the proxies with a cap on connections, which can be used only with a lease from
-	// the operator.
+	// capped has the proxies with a cap on concurrent leases. Only the operator can give them out.
 	capped *slot
 }
 
@@ -292,8 +291,8 @@ func (s *slot) insertBefore(next *slot) {
 
 func (s *slot) unlink() { s.prev.next, s.next.prev = s.next, s.prev }
 
-// HasCapped reports whether the tier has an available proxy with a cap on connections, which can be
-// used only with a lease from the operator.
+// HasCapped reports whether the tier has an available proxy with a cap on concurrent leases. Only
+// the operator can give out such a proxy.
 func (l *TierList) HasCapped() bool { return l.capped.next != l.capped }
 
 // Pick returns the first uncapped proxy for which usable is true, or nil. It takes a proxy that is

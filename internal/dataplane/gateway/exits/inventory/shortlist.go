@@ -13,8 +13,8 @@ import (
 // maxRechecked bounds how many of the proxies that a Shortlist has set aside one search tests again.
 const maxRechecked = 32
 
-// HoldTest reports whether a cooldown, a pause or a block keeps requests from a proxy, and until
-// when. That time is zero if it is not known.
+// HoldTest reports whether a proxy is held back, for example by a cooldown, a pause, a block or a
+// recent failure, and until when. That time is zero if it is not known.
 type HoldTest func(*Proxy) (until time.Time, isHeld bool)
 
 // Shortlist speeds up the search for a proxy where many proxies are held back by cooldowns, pauses
@@ -31,8 +31,8 @@ type Shortlist struct {
 	// version is the value of Class.version when the shortlist copied the proxies of its class.
 	version uint64
 
-	// ready has the proxies that searches consider, because no cooldown, pause or block is known
-	// for them.
+	// ready has the proxies that searches consider, because they are not known to be held back (see
+	// HoldTest).
 	ready []*Proxy
 	// nextReady is the index at which the next search begins.
 	nextReady int
