@@ -27,9 +27,9 @@ var (
 	ErrMayNotGrant = errors.New("this replica may not grant leases")
 	// ErrStoreUnavailable means that the proxy has a cap, and the store cannot record the lease.
 	ErrStoreUnavailable = errors.New("the lease store is unavailable")
-	// ErrCutOff means that a proxy with a cap cannot be leased, because this leader's term has run
-	// out and another ledger may be granting leases on the proxy. It wraps ErrStoreUnavailable,
-	// because both have the same consequences.
+	// ErrCutOff means that a proxy with a cap can be neither leased nor renewed, because this
+	// leader's term has run out and another ledger may be granting leases on the proxy. It wraps
+	// ErrStoreUnavailable, because both have the same consequences.
 	ErrCutOff = fmt.Errorf("the leader is cut off, which counts as if %w", ErrStoreUnavailable)
 	// ErrTTL means that the requested TTL is not positive.
 	ErrTTL = errors.New("lease ttl must be positive")

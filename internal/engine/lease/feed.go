@@ -176,8 +176,9 @@ func (fs *feedSet) cooldownChanged(c *cooldown) {
 	}
 }
 
-// leaseRetired tells every gateway that a lease may no longer be used, not only the gateways that
-// hold the lease, because each gateway must acknowledge the version number of this change.
+// leaseRetired announces that a lease must not be used for new connections. It tells every gateway,
+// and not only the gateways that hold the lease, because each gateway must acknowledge the version
+// number of this change.
 func (fs *feedSet) leaseRetired(r Retired) {
 	fs.version++
 	fs.urgent = fs.version

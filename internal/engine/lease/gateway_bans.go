@@ -108,8 +108,9 @@ func (ro *roster) applyBans(r *GatewayReport, now time.Time) (started []Cooldown
 	return started
 }
 
-// liftBans ends the cooldowns that gateways' bans have started, for exits that work again. It also
-// forgets these bans, so that a pool does not replace such an exit because of them.
+// liftBans ends the cooldowns of exits that work again, if a gateway may lift them (see
+// cooldown.liftable). It also forgets the bans behind these cooldowns, so that a pool does not
+// replace such an exit because of them.
 func (ro *roster) liftBans(lifted []GatewayBan, now time.Time) {
 	for _, b := range lifted {
 		s := ro.seatOf(b)

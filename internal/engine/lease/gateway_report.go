@@ -57,8 +57,8 @@ type GatewayReport struct {
 
 // ReportGateway applies r, and returns how long the gateway may use each lease in r.Extend. A lease
 // that has ended is left out. A lease is extended even while its proxy drains, so that downloads
-// can finish. If the store cannot record an extension, that lease gets 0, which means that the
-// gateway keeps the time that it already had.
+// can finish. If the store cannot record the extension of a lease on a capped proxy, that lease
+// gets 0, which means that the gateway keeps the time that it already had.
 //
 // Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string]time.Duration, error) {
@@ -125,7 +125,8 @@ type extensions struct {
 	capped []string
 }
 
-// extend extends each lease in wanted by its duration, provided that gateway holds the lease.
+// extend extends the leases in wanted that gateway holds. wanted says, by lease ID, for how long
+// from now the gateway needs each lease.
 func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now time.Time) extensions {
 	granted := extensions{ttls: make(map[string]time.Duration, len(wanted))}
 	for id, ttl := range wanted {

@@ -118,8 +118,8 @@ type Request struct {
 	PerRequest bool
 }
 
-// class returns which proxies match the request: those of Query.class, narrowed by the request's
-// own restrictions.
+// class returns which proxies match the request. It is Query.class, completed with the request's
+// Bars and PerRequest, and with whether the request is for a session.
 func (r *Request) class() picker.Class {
 	class := r.Query.class()
 	class.ForSession = r.Session.ID != ""
@@ -163,7 +163,7 @@ type Lease struct {
 	Proxy *fleet.Proxy
 	// Exit is nil unless the lease has an exit of a rotating proxy.
 	Exit *VendorExit
-	// Live counts the leases held on the same proxy instance (Key), this one included.
+	// Live counts the leases held on the same instance or endpoint (Key), this one included.
 	Live int
 	// Target is the default target of reports on the lease. It is the target of the lease's
 	// session, or else of the request that got the lease.

@@ -105,7 +105,7 @@ type Options struct {
 	OnWait func(policy.Filter) (done func())
 }
 
-// Cooldown describes a cooldown that a report has started or extended.
+// Cooldown describes the cooldown that one report has caused.
 type Cooldown struct {
 	Proxy     types.NamespacedName
 	Principal string

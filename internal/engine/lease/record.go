@@ -53,8 +53,8 @@ type record struct {
 	direct bool
 	// gatewayUntil is the latest time until which any gateway was allowed to use the lease.
 	gatewayUntil time.Time
-	// retired says that the lease may no longer be used, and ends as soon as its gateways have
-	// released it.
+	// retired says that the lease must not be used for new connections, and ends as soon as its
+	// gateways have released it.
 	retired bool
 	// sent says that the lease has been included in a write, so the store may have it.
 	sent bool

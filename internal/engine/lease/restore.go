@@ -170,8 +170,8 @@ func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
 	if v.Session != "" {
 		name := sessionName(v.Principal, v.Session)
 		other := l.sessions.byName[name]
-		// If the store has two live leases of one session, the newer becomes the session's lease.
-		// The older lease only keeps its slot on the proxy until it expires.
+		// If a session has two live leases, the newer becomes the session's lease. The older lease
+		// only keeps its slot on the proxy until it expires.
 		if other == nil || other.lease == nil || other.lease.start.Before(rec.start) {
 			l.sessions.bind(rec, name, v.Selector)
 		}

@@ -64,8 +64,8 @@ type generation struct {
 	forget time.Duration
 }
 
-// digest is a fixed-size hash of a lease's ID. Its size is fixed because the ID that is looked up
-// may be any string that a client has made up.
+// digest is a hash of a lease's ID, which the table uses in place of the ID. An ID that is looked
+// up may be any string that a client has made up.
 type digest [16]byte
 
 func digestOf(id string) digest {

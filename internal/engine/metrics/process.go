@@ -161,7 +161,8 @@ func (c certificates) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// Spans counts the trace spans that were sent, refused by the collector or dropped.
+// Spans counts the trace spans that were sent, refused or dropped. Refused spans include those for
+// which the collector was unreachable.
 type Spans interface {
 	Sent() uint64
 	Refused() uint64

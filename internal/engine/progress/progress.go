@@ -21,8 +21,8 @@ type State struct {
 	resetsTime bool
 }
 
-// Done returns the state of an object that has reached its spec, and so is neither Reconciling nor
-// Stalled.
+// Done returns the state of an object that is neither Reconciling nor Stalled, such as an object
+// that has reached its spec or is being deleted.
 func Done() State { return State{} }
 
 // Reconciling returns the state of an object that may only need more time to reach its spec. It
@@ -37,8 +37,8 @@ func Stalled(cause *metav1.Condition) State {
 	return State{condition: v1alpha1.ConditionStalled, reason: cause.Reason, message: cause.Message}
 }
 
-// Patience is how long an object with a fault stays Reconciling before it becomes Stalled. In that
-// time, the other objects of the same release may be applied and fix the fault.
+// Patience is how long the other objects of a release have to fix an object's fault, before
+// StalledUnlessCured reports that object as Stalled.
 const Patience = 30 * time.Second
 
 // StalledUnlessCured returns the state of an object with a fault that a change of another object

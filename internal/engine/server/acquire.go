@@ -72,7 +72,8 @@ func (s *leaseRoutes) acquireLease(x *exchange, r *http.Request) {
 }
 
 // acquireWaiting acquires a lease for a client that is willing to wait for a proxy. By the end of
-// the wait the client may have disconnected, or the permissions of its token may have changed.
+// the wait the client may have disconnected. Its token may also have been revoked, belong to
+// another principal, or have other permissions.
 func (s *leaseRoutes) acquireWaiting(x *exchange, r *http.Request, req lease.Request) {
 	control := http.NewResponseController(x)
 	// The body has been read, so the read deadline is cleared. Otherwise it could end the wait.

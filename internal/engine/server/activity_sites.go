@@ -41,8 +41,9 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 			continue
 		}
 
-		// If the Site matches any host, the response names it in a separate field. A rule that the user
-		// added to such a Site would apply to all of its hosts, not only to the host of this finding.
+		// If the Site covers every host that no other Site names (site.AnyHost), the response names
+		// it in a separate field. A rule that the user added to such a Site would apply to all of
+		// these hosts, not only to the host of this finding.
 		switch spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; {
 		case spec == nil:
 		case slices.Contains(spec.Hosts, site.AnyHost):
@@ -148,8 +149,8 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 	}
 }
 
-// aboutOneHost reports whether the finding f applies only to the host that it names, and not to the
-// other hosts of the same Site.
+// aboutOneHost reports whether the finding f says nothing about the other hosts of the Site to
+// which its host belongs.
 func (f *siteFindingView) aboutOneHost() bool {
 	c := gatewayapi.Conclusion(f.Conclusion)
 	return f.Section != "" || f.Platform != "" || c.IsAboutPrincipal()

@@ -90,9 +90,9 @@ type waitingView struct {
 	WaitSeconds float64 `json:"waitSeconds"`
 }
 
-// findingTable holds, for each gateway, the findings (conclusions about sites and proxies) and the
-// waiting requests that it has reported. A gateway that reports none has no entry. The zero value
-// is an empty table.
+// findingTable holds, for each gateway, the findings (conclusions about sites and proxies), the
+// waiting requests and the paused exits that it has reported. A gateway that reports none of these
+// has no entry. The zero value is an empty table.
 type findingTable struct {
 	mu        sync.Mutex
 	byGateway map[string]reportedFindings
@@ -162,9 +162,9 @@ func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
 	return reports
 }
 
-// findings returns the merged findings about the requests of principal, or of all principals if it
-// is empty, sorted by target. visible returns the namespaces to include, and is called only if
-// there is a finding.
+// findings returns the merged findings that the requests of principal have run into, or all
+// findings if principal is empty, sorted by target. visible returns the namespaces to include, and
+// is called only if there is a finding.
 func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []siteFindingView {
 	namespaces := sync.OnceValue(visible)
 	merged := map[gatewayapi.Finding]siteFindingView{}

@@ -53,8 +53,8 @@ func (p *gatewayPresence) record(gateway string, r *gatewayapi.Report) {
 	}
 }
 
-// recordRefusal notes that a gateway is alive, although this replica has rejected its request
-// because it is not the leader.
+// recordRefusal notes that a gateway is alive, although its request was rejected because this
+// replica is not the leader or is not ready to serve.
 func (p *gatewayPresence) recordRefusal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -30,7 +30,7 @@ const (
 
 // watch streams the fleet to a gateway until either side stops or this replica no longer leads.
 func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
-	if g.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting their cost
+	if g.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting against Budgets
 		x.fail(notLeader())
 		return
 	}

@@ -112,8 +112,8 @@ type Options struct {
 	// LeadingSince returns when this replica began to lead. If the function is nil, the time at
 	// which New was called is used. It must not block.
 	LeadingSince func() time.Time
-	// CutOffSince returns when the leader lost contact with the Kubernetes API server, or the zero
-	// time if it has contact. It can be nil, and must not block.
+	// CutOffSince returns the end of the leader's last term if the leader is cut off from the
+	// Kubernetes API server, and otherwise the zero time. It can be nil, and must not block.
 	CutOffSince func() time.Time
 	// Unreadable returns the kinds of Kubernetes object that the operator cannot read. It can be
 	// nil, and must not block.

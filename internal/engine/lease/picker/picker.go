@@ -50,9 +50,10 @@ type Limits struct {
 	Members int
 	// Rankings limits the number of cached rankings.
 	Rankings int
-	// FreeEffort is how many entries may be examined to build a ranking at once, the first time that a
-	// class of queries is used. A ranking that needs more is built only when earlier picks have saved up
-	// enough effort (see EffortPerPick), so that a class that is used only once does not get one.
+	// FreeEffort is how many entries may be examined to build a ranking at once, the first time
+	// that a class of queries is used. A ranking that needs more is paid for from a budget (see
+	// EffortPerPick), so that classes that are used only once do not each get a ranking. Pick
+	// ignores the budget if it has proxies to avoid, or if Picker.glance finds no proxy.
 	FreeEffort int
 	// EffortPerPick is how much a pick adds to the budget of entries that may be examined to build
 	// large rankings, which are those beyond FreeEffort. Only a pick that needs a large ranking and

@@ -26,8 +26,9 @@ func (p *Picker[T]) holds(c *Class, target policy.Target) bool {
 	return k != nil && !p.stale(k.ranking)
 }
 
-// affords reports whether the ranking for c and target is cached or may be built now. If building it
-// means examining more than Limits.FreeEffort entries, affords deducts their number from p.budget.
+// affords reports whether the ranking for c and target is cached or may be built now. If it allows
+// a ranking that needs more than Limits.FreeEffort entries examined, it deducts their number from
+// p.budget. The ranking of the whole fleet is always allowed, and is not charged.
 func (p *Picker[T]) affords(c *Class, target policy.Target) bool {
 	if p.holds(c, target) {
 		return true
