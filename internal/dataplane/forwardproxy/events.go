@@ -20,7 +20,7 @@ const (
 	SentWrongCredentials
 	Authenticated
 	// OpenedOpaqueTunnel says that a client has opened a tunnel to a port other than 80, and that
-	// the proxy does not inspect the requests inside.
+	// the client's Route has not asked to inspect the tunnel.
 	OpenedOpaqueTunnel
 	// LeftAfterCertificate says that a client has ended an inspected TLS connection before its
 	// first request. Some clients verify the certificate only after the handshake, but browsers

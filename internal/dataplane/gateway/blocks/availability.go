@@ -11,8 +11,8 @@ import (
 
 // GroupAvailability says whether a site serves or refuses a pool, a proxy list or a vendor.
 type GroupAvailability struct {
-	// Blocked says that the site refuses the group, so that only an occasional trial request is
-	// sent through it to see whether that has changed.
+	// Blocked says that the site refuses the group, or that the group's vendor prohibits the site.
+	// Only an occasional trial request is sent through the group, to see whether that has changed.
 	Blocked bool
 	// HasWorked says that the site has served a member.
 	HasWorked bool

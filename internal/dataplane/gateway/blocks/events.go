@@ -13,8 +13,10 @@ import (
 // Served has Site.ObserveServed instead, and Rejection has Site.Judge.
 type Event any
 
-// Sending says that a client's request or a control request is about to go through a paused exit or
-// a blocked group, to see whether the site accepts it again (Availability.Test or Trial).
+// Sending says that a client's request or a control request is about to test whether the site
+// accepts an exit or its group again. It is needed if the exit's Availability has Test or Trial:
+// for a paused exit, for a vendor's new ID while the group's circuit breaker is open, and for a
+// member of a blocked group.
 type Sending struct {
 	Exit Exit
 	// MayBuy says that a ban could bring a new address, and that the request has no other group

@@ -49,8 +49,8 @@ const (
 	// open makes paused exits and a vendor's new IDs take turns to send one request that tests
 	// whether the site accepts them again.
 	open
-	// blocked lets through only the first try of each new member and a periodic trial request. If a
-	// site refuses a whole group, replacing its exits would only cost money.
+	// blocked lets through only the first try of a member that has had none, and a periodic trial
+	// request. If a site refuses a whole group, replacing its exits would only cost money.
 	blocked
 )
 

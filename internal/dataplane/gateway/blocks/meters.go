@@ -28,9 +28,10 @@ type exitMeter struct {
 
 func (m *exitMeter) limited() bool { return !m.limitedAt.IsZero() }
 
-// punishment returns the limit that a ban shows, if the ban has ended that run of rejections. If
-// the site rejected requests before its firewall shut the exit out, it bans the addresses that
-// exceed a limit, as fail2ban can. The next exits must then meet that limit as rarely as possible.
+// punishment is called when a run of rejections has ended in a ban, and returns the limit that the
+// ban shows, if any. If the site rejected requests before its firewall shut the exit out, it bans
+// the addresses that exceed a limit, as fail2ban can. The next exits must then meet that limit as
+// rarely as possible.
 func (m *exitMeter) punishment(run rejectionRun, now time.Time) (_ Limit, punished bool) {
 	justMetLimit := m.warnedOfLimit && run.since.Sub(m.warnedAt) < time.Minute
 	warned := m.warnedAt.After(m.latest) || justMetLimit

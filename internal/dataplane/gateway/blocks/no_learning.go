@@ -14,8 +14,8 @@ import (
 // machines there, so no exit is paused or banned, and no rate is learned.
 
 // statedEnds has, by principal, until when a site with learning turned off has told one exit to
-// wait. No control request shows whether a limit is on the address or on credentials, so each time
-// binds only the principal that was told it.
+// wait. No control request shows whether a limit is on the address or on credentials, so a wait
+// binds only the principal that was told to wait.
 type statedEnds map[string]time.Time
 
 // StatedEnd returns until when a site without learning has told the principal not to use the exit

@@ -144,8 +144,8 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 	}
 }
 
-// sending notes that a request is testing a paused exit or a blocked group, so that other requests
-// wait for its result.
+// sending notes that a request is testing whether the site accepts an exit or its group again, so
+// that other requests wait for its result.
 func (o *observation) sending(e Sending) {
 	x, g, h := o.exit(e.Exit), o.group(e.Exit.Group), &o.site.history
 	if g.phase == blocked && x.check == nil {

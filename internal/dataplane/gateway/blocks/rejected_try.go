@@ -94,8 +94,8 @@ func (r *RejectedTry) repeatedDoubts() (n int) {
 	return n
 }
 
-// isProvisional reports whether r has got its verdict without a control request, and no later one
-// has explained it.
+// isProvisional reports whether r has got its verdict without a control request, and no later
+// control request has explained r.
 func (r *RejectedTry) isProvisional() bool { return r.Verdict.IsProvisional() && !r.explainedLater }
 
 // countTries counts r and the earlier tries of its request that prove little. strikes is as in

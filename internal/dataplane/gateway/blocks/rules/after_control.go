@@ -148,8 +148,7 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 	// From here on, no control request has shown whether the exit causes the rejections, so only
 	// the clients' requests can.
 	{
-		// The control request has only tested whether the exit works again, so no request needs a
-		// verdict.
+		// The control request has only tested the exit, and no request is waiting for a verdict.
 		Name: "test-shows-nothing",
 		When: func(v EndedCheck) bool { return !v.HasWaiting },
 		Then: Conclusion{},

@@ -96,9 +96,9 @@ var Amend = newTable("Amend", []Rule[Blamed, Amendment]{
 		Then: Amendment{Verdict: Paused, OnLogin: true},
 	},
 	{
-		// A URL that seems forbidden may only have met a limit. Either its control request has got
-		// past that limit, or no control request has shown the cause and the verdict rests on an
-		// earlier refusal of the URL (AfterControl/only-old-urls-are-refused).
+		// A URL that seems forbidden may only have met a limit. Its control request may have got
+		// past that limit, or no control request may have shown the cause, as when the verdict
+		// rests on an earlier refusal of the URL (AfterControl/only-old-urls-are-refused).
 		Name: "may-have-met-limit",
 		When: func(v Blamed) bool {
 			looksLikeLimit := (v.Sign.HasRetryAfter || v.isFrequent()) && !v.Known.MeansBadURL

@@ -111,7 +111,7 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 	},
 	{
 		// LastingAfter is 0 for errors such as 500 and 502, with which no site bans, and for any
-		// rejection that the site or a Site's rule calls a limit.
+		// rejection that a Site's rule or a used-up quota identifies as a rate limit.
 		Name: "sign-is-never-a-ban",
 		When: func(v Culprit) bool { return v.traits().LastingAfter == 0 },
 		Then: NoBan,

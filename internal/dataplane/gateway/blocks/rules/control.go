@@ -64,8 +64,8 @@ type Check struct {
 	Source model.Source
 	// Rejected counts the control requests of the check that the site has rejected so far.
 	Rejected int
-	// HasWaiting says that requests wait for the result of the control requests. Otherwise those
-	// only test whether the exit works again.
+	// HasWaiting says that clients' requests wait for the result of the control requests. Otherwise
+	// the control requests only test the exit, for example after a pause.
 	HasWaiting bool
 	// HasLogin says that the first request that waits for the control requests has cookies or
 	// credentials.

@@ -28,13 +28,14 @@ const (
 	// Forbidden means that the site refuses the URL. The try counts against maxTries. The request
 	// is usually given up at its second such verdict, but a higher tier of proxies may get one try.
 	Forbidden
-	// Occasional means that the URL or chance is to blame. The try counts against maxTries, and the
-	// request is retried after a short pause if it has tries left. Occasional can also be Final, as
-	// for a HEAD that the site does not support, and then there is no retry.
+	// Occasional means that the URL or chance is to blame, so that a later try may succeed. The try
+	// counts against maxTries, and the request is retried after a pause if it has tries and time
+	// left. Occasional can also be Final, as for a HEAD that the site does not support, and then
+	// there is no retry.
 	Occasional
 	// Unknown means that no control request could show what has caused the rejection. The try
-	// counts against maxTries. If the request has tries left, it is retried after a pause or in a
-	// higher tier of proxies.
+	// counts against maxTries. If the request has tries left, it is usually retried: at once, after
+	// a pause, or in a higher tier of proxies.
 	Unknown
 )
 

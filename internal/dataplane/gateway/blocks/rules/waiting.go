@@ -40,7 +40,8 @@ const (
 	// EarlierExit is for an exit that the request has left, and that has turned out to have caused
 	// its rejection.
 	EarlierExit
-	// IdleExit means that the control request is late, and that another exit could take the request.
+	// IdleExit means that the control request is late or queued behind a rate limit, and that
+	// another exit could take the request.
 	IdleExit
 )
 

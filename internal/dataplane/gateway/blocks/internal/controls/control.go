@@ -22,9 +22,9 @@ type Control struct {
 	Static bool
 	// Large is as in site.Summary.
 	Large bool
-	// Works is set for the front page, and for a link that may work only once. It says that a
-	// control request for such a URL has worked for this audience before, so that a refusal of it
-	// is evidence against the exit.
+	// Works applies only to the front page, and to a link that may work only once. It says that a
+	// control request for such a URL has worked for this audience before, so that a refusal of the
+	// URL is evidence against the exit.
 	Works bool
 	// Had is set if the page has had those expected texts, so that their absence is a rejection.
 	Had site.TextsID

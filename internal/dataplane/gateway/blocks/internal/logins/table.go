@@ -59,8 +59,8 @@ func (t *Table) Status(key Key) Status {
 
 // Turn says when a request may be sent if the site rate-limits its login.
 type Turn struct {
-	// At is when the request must ask again. It is zero if the request need not wait for another
-	// request to test the stopped login.
+	// At is when the request must ask again. It is zero if the login is not stopped, or if this
+	// request may go now to test whether the site accepts the login again.
 	At time.Time
 	// End is the end that the site has stated, or zero.
 	End time.Time

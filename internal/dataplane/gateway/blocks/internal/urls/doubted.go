@@ -23,8 +23,9 @@ func (s *Set) Add(r Request) {
 // Len counts the requests.
 func (s *Set) Len() int { return len(s.hashes) }
 
-// Doubt takes requests that no control request could explain, and that were refused through an exit
-// which has worked since. They may be forbidden, so their further tries are no evidence against an exit.
+// Doubt takes requests that were refused through an exit which has worked since, in a crawl whose
+// requests, such as POSTs, cannot routinely be repeated as control requests. The requests may be
+// forbidden, so their further tries are no evidence against an exit.
 func (m *Memory) Doubt(requests Set) {
 	m.doubted = keepLast(append(m.doubted, requests.hashes...), maxDoubted)
 }
