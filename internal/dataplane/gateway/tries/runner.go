@@ -62,8 +62,8 @@ type Plan struct {
 	Duplicates int
 	// Overlap says when a second try may send the request while another try is at the site.
 	Overlap ownership.Overlap
-	// MayGiveUp allows aborting a try that still has no response after all the parallel tries of
-	// its request have ended.
+	// MayGiveUp allows aborting a try that still has no response, or whose held body has stopped
+	// arriving, after all the parallel tries of its request have ended.
 	MayGiveUp bool
 	// WasCut says that an earlier try of the request has been cut. Another silent try is then cut
 	// only if the proxy is flaky, because the page is otherwise the likelier cause.

@@ -15,7 +15,8 @@ type Counts struct {
 	dropped atomic.Uint64
 }
 
-// Sent returns how many spans a collector has accepted.
+// Sent returns how many spans a collector has accepted or the Console exporter has written. With
+// both exporters, a span counts twice.
 func (c *Counts) Sent() uint64 { return c.sent.Load() }
 
 // Refused returns how many spans were in batches that could not be sent, or that no collector has

@@ -34,7 +34,7 @@ type Options struct {
 	// Out is where the Console exporter writes spans.
 	Out io.Writer
 	Log logr.Logger
-	// Counts, unless it is nil, counts the results of sending spans to a collector.
+	// Counts, unless it is nil, counts the results of exporting spans.
 	Counts *Counts
 }
 
