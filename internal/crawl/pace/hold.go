@@ -16,7 +16,8 @@ const (
 	// that ends an exit's pause.
 	longestHold = 55 * time.Minute
 	// attemptTime is the last part of a hold, during which a higher rate is probed for. Before
-	// that, the hold keeps the learned rate in place.
+	// that, the hold keeps the learned rate in place. A hold after a ban is the exception (see
+	// doublingAfterBan).
 	attemptTime = 10 * time.Minute
 	// doublingAfterBan is how long probing for a higher rate takes to double the learned rate at a
 	// site that bans exits. Probing begins at once there, because the pages before a ban can

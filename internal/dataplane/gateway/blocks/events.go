@@ -46,7 +46,8 @@ type Request struct {
 	Login uint64
 	// BestEffort says that the request must cause neither a control request nor a ban.
 	BestEffort bool
-	// KeepsExit says that the request has a session, or follows another request.
+	// KeepsExit says that the request should stay on one exit, because it has a session or is tied
+	// to the exit of an earlier request, as after a login or a redirect.
 	KeepsExit bool
 	IsHead    bool
 	// Earlier has the last rejections of the same request.

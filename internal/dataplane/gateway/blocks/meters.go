@@ -50,7 +50,8 @@ func (m *exitMeter) punishment(run rejectionRun, now time.Time) (_ Limit, punish
 type rates struct {
 	// run counts the pages since the site last applied a rate limit to all exits together.
 	run model.PageRun
-	// recent has the recent rejections of URLs that work.
+	// recent records which of the latest tries were rejected. Only rejections of URLs that are
+	// known to work count.
 	recent model.Window
 	// sign is the kind of the last rejection that has counted towards a limit on all exits together.
 	sign site.Sign

@@ -51,7 +51,9 @@ func (o *observation) screenedOut(r *RejectedTry, screened rules.Decision[rules.
 	if screened.Then.AtFaceValue {
 		o.takeAtFaceValue(r)
 	}
-	if screened.Then.BlamesRequest { // The site has rejected a request, so its records are still in use.
+	if screened.Then.BlamesRequest {
+		// The site has rejected a request. Mark the records of the exit and its group as used, so
+		// that they do not expire, and tell the other gateways about the rejection.
 		o.exit(r.Exit)
 		o.group(r.Exit.Group)
 		o.site.table.shareRejection(o.site, o.now)

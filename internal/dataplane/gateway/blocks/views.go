@@ -21,7 +21,7 @@ func (m moment) factsView(sign site.Sign) rules.Facts {
 	}
 }
 
-// exitView describes x, which has just got that kind of rejection.
+// exitView describes the exit x, which has just got a rejection of the kind sign.
 func (m moment) exitView(x *exit, sign site.Sign) rules.Exit {
 	_, g := m.site.records(x.Exit)
 	return rules.Exit{

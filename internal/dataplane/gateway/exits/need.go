@@ -14,7 +14,8 @@ type Need struct {
 	// TunnelTest asks for a tunnel through a proxy other than the session's, to see whether the
 	// site is up.
 	TunnelTest bool
-	// Responded says that the site has responded to an earlier try.
+	// Responded says that the site has responded to an earlier try, so this try does not wait for
+	// an exit of last resort. It is also set for a try that runs in parallel with another one.
 	Responded bool
 	// LastResort lets the try use an exit even if that exit is paused or blocked for the site.
 	// Nothing is concluded if such a try is blocked.

@@ -22,8 +22,8 @@ var seed = maphash.MakeSeed()
 
 func hash(text string) uint64 { return maphash.String(seed, text) }
 
-// shape has the properties of a response that are known without reading its body, such as its
-// status and size.
+// shape has the properties of a response that are known without examining the content of its
+// body, such as its status and size.
 type shape struct {
 	status int
 	size   int

@@ -55,7 +55,8 @@ type situation struct {
 	waited time.Duration
 	// mayConnect says that another try may be started.
 	mayConnect bool
-	// mayDuplicate says that another try may send the request although a try has sent it already.
+	// mayDuplicate says that a parallel try may send the request although another try has already
+	// sent it.
 	mayDuplicate bool
 	// patience is the shortest time without a response after which a control request checks the
 	// try's exit, as in Plan.

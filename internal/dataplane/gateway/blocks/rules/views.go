@@ -62,7 +62,8 @@ type Request struct {
 	Corroborated bool
 	// OldCookies says that the request's cookies may belong to another address.
 	OldCookies bool
-	// KeepsExit says that the request has a session, or follows another request.
+	// KeepsExit says that the request should stay on one exit, because it has a session or is tied
+	// to the exit of an earlier request, as after a login or a redirect.
 	KeepsExit bool
 	// LacksControl says that requests like this one, such as POSTs, cannot be repeated as control
 	// requests to test an exit.
