@@ -201,7 +201,7 @@ type PoolPlacement struct {
 	// +required
 	Name string `json:"name"`
 	// weight is the placement's share of the members, relative to the other weights. Defaults to 1. A placement with weight 0 gets
-	// new members only while all others are skipped.
+	// new members only while all others are skipped, or for waiting requests that only it matches.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10000
 	// +optional

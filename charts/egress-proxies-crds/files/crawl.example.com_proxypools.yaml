@@ -188,7 +188,7 @@ spec:
                     weight:
                       description: |-
                         weight is the placement's share of the members, relative to the other weights. Defaults to 1. A placement with weight 0 gets
-                        new members only while all others are skipped.
+                        new members only while all others are skipped, or for waiting requests that only it matches.
                       format: int32
                       maximum: 10000
                       minimum: 0
