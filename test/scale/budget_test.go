@@ -35,6 +35,11 @@ func TestBudget_HoldsWhileTheFleetSyncsAfterARestart(t *testing.T) {
 		w.pass(5 * time.Minute)
 		w.setting.syncDelay = time.Minute
 		w.restart(time.Second)
+		w.pass(30 * time.Second)
+		if n := w.store.Len(); n > 0 {
+			t.Fatalf("the fleet already has %d Proxies, so its sync was not delayed", n)
+		}
+
 		w.pass(5 * time.Minute)
 		if gone.max() != 2 {
 			t.Errorf("%d Proxies lost their instance, and the budget is 2", gone.max())

@@ -13,11 +13,11 @@ import (
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet/informers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
@@ -70,7 +70,8 @@ type setting struct {
 	judge bool
 	// absent: the provider's entry is not configured at first.
 	absent bool
-	// syncDelay delays the start of the feed that fills the fleet.
+	// syncDelay starts the controller and its caches this long before all other parts, which
+	// include the feed that fills the fleet.
 	syncDelay time.Duration
 	// targetOf divides the cloud into targets.
 	targetOf func(provider.Ref) string
@@ -130,9 +131,12 @@ func (w *world) start() {
 	syncDelay := w.setting.syncDelay
 	for _, p := range w.parts {
 		w.running.Go(func() {
-			if _, feed := p.(*informers.Feed); feed {
+			switch p.(type) {
+			case controller.Controller, cache.Cache:
+			default:
 				<-time.After(syncDelay)
 			}
+
 			if err := p.Start(ctx); err != nil {
 				w.t.Errorf("%T: %v", p, err)
 			}
