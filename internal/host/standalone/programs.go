@@ -28,8 +28,8 @@ func findOwnPrograms() (paths map[string]string, beside string, err error) {
 	beside = filepath.Dir(self)
 	paths = firstWith(ownPrograms, beside, searchPath)
 	if paths == nil {
-		return nil, "",
-			fmt.Errorf("operator, egress-gateway and egress-proxy must be in %s or in PATH; install them with make install in a clone", beside)
+		return nil, "", fmt.Errorf("operator, egress-gateway and egress-proxy must be in %s or in PATH; "+
+			"run make install in a clone, and add the directory that it prints to PATH", beside)
 	}
 	return paths, beside, nil
 }
