@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// mostFrameworkTime bounds a framework's time per page behind the gateway over all rows without
-	// mock proxies, as a multiple of its time per page alone. Whole times would favour a crawl that
-	// gives up on pages, because it can end sooner than the site allows for all of them.
+	// mostFrameworkTime bounds a framework's time behind the gateway over all rows without mock
+	// proxies, as a multiple of its time alone.
 	mostFrameworkTime = 1.25
 	// frameworkSpeedGoal is the share of its pages a second that a framework should keep behind the gateway in each row. It fails nothing.
 	frameworkSpeedGoal = 0.8
@@ -97,7 +96,7 @@ func (c comparison) figures() []figure {
 func (c comparison) missed() []string {
 	return outOfBounds([]figure{
 		{"pages", float64(c.behind.pages), float64(c.alone.pages), math.Inf(1)},
-		{"speed", c.speed(), 1 / mostFrameworkTime, math.Inf(1)},
+		{"seconds", c.behind.seconds, 0, mostFrameworkTime * c.alone.seconds},
 	})
 }
 

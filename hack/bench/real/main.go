@@ -43,8 +43,7 @@
 //
 // The rows with frameworks: true run next, and ROW=frameworks selects all of them. Scrapy and Crawlee each crawl such a row alone, and at
 // the same time behind epx run --inspect. Their scripts have the settings. Summed over the selected rows, each framework must get no fewer
-// pages behind the gateway, in at most 1.25 times the time per page. The goal for each row is 0.8 times the
-// framework's own pages a second.
+// pages behind the gateway, in at most 1.25 times the time. The goal for each row is 0.8 times the framework's own pages a second.
 //
 // A row with mocks uses a profile of package flakyproxy, and stays out of that sum. Behind the gateway, each framework must get all of
 // its pages within mostTime times its time alone. REALFLAGS='-seed N' draws other proxies.

@@ -134,21 +134,12 @@ func TestEachBoundOfAProxyCanBeMissed(t *testing.T) {
 
 func TestTheBoundsOfAFrameworkApplyToTheSumOfItsRows(t *testing.T) {
 	for want, second := range map[string]frameworkResult{
-		"":                   {pages: 110, seconds: 10},
-		"pages 199 < 200":    {pages: 109, seconds: 9},
-		"speed 0.7692 < 0.8": {pages: 110, seconds: 11},
+		"":                {pages: 110, seconds: 10},
+		"pages 199 < 200": {pages: 109, seconds: 10},
+		"seconds 26 > 25": {pages: 110, seconds: 11},
 	} {
 		alone := frameworkResult{pages: 100, seconds: 10}
 		sum := sumOf("total", []comparison{{alone: alone, behind: frameworkResult{pages: 90, seconds: 15}}, {alone: alone, behind: second}})
-		if missed := strings.Join(sum.missed(), "; "); missed != want {
-			t.Errorf("got %q, want %q", missed, want)
-		}
-	}
-}
-
-func TestAFrameworkThatGivesUpEarlyIsComparedByItsTimePerPage(t *testing.T) {
-	for want, seconds := range map[string]float64{"": 24, "speed 0.7692 < 0.8": 26} {
-		sum := comparison{alone: frameworkResult{pages: 50, seconds: 10}, behind: frameworkResult{pages: 100, seconds: seconds}}
 		if missed := strings.Join(sum.missed(), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)
 		}
@@ -193,7 +184,7 @@ func TestAGainThroughMockProxiesHidesNoLossInTheSum(t *testing.T) {
 	slow := frameworkResult{pages: 100, seconds: 20}
 
 	sum := sumOf("total", []comparison{{alone: quick, behind: slow}, {alone: slow, behind: quick, mocked: true}})
-	if got, want := strings.Join(sum.missed(), "; "), "speed 0.5 < 0.8"; got != want {
+	if got, want := strings.Join(sum.missed(), "; "), "seconds 20 > 12.5"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
