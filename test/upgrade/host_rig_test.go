@@ -58,7 +58,9 @@ type host struct {
 }
 
 // releases has the commits that count as released, from the oldest.
-var releases = []string{"c9625f6", "95653cd", "d928ec2", "3900f45b", "dc8f7f57", "a33de8e8", "f1c54f7e", "b67b3b75"}
+var releases = []string{
+	"c9625f6", "95653cd", "d928ec2", "3900f45b", "dc8f7f57", "a33de8e8", "f1c54f7e", "b67b3b75", "056d6092",
+}
 
 // eachRelease runs test for each release.
 func eachRelease(t *testing.T, test func(t *testing.T, release string)) {
