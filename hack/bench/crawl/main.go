@@ -13,6 +13,21 @@
 // The modes "limits" and "sites" measure pacing. The mode "limits" reports the worse of two inspected crawls: in one the principals
 // share both gateways, and in the other each principal has its own. Separate runs measure autoscaling, and compare 30 idle seconds
 // with and without 10,000 Sites.
+//
+// # The workloads
+//
+// Most rows crawl 1,000 pages of the demo's sites through a mock vendor or a pool of five, or of
+// eight at a site that sends 429. The counts include control requests, and the rates include the
+// time that it takes to learn the limit.
+//
+// The row "tiers" crawls ten sites, each with 500 pages of 30 kB, through a pool of five and a
+// vendor. Three sites block the pool, so 1,500 pages need the vendor. Two others forbid robots.txt
+// to everyone.
+//
+// In the mode "limits", two principals with 64 and 4 clients crawl a Site whose total rate is 20
+// requests a second. The operator is stopped for 60 seconds, and later a gateway is killed. The run
+// for autoscaling has a pool of 1 to 6 members, in which requests wait for 20 seconds. The pool
+// should grow under a rate of 5 a second for each exit, but not under the same rate in total.
 package main
 
 import (

@@ -7,6 +7,31 @@
 // faults, but not which request meets a fault.
 //
 // Both crawls are recorded, so that they do equal work, and package audit checks the one through the gateway.
+//
+// # Flaky proxies
+//
+// The client fetches 1,200 pages of a healthy site with a timeout of 30 seconds and no retries, and
+// compares every body with the original. The proxies are the mocks of package flakyproxy, and no
+// real proxy was measured. The peer is the loop of package retryloop, which gets the list without
+// its dead entries. The time of a page includes all its tries.
+//
+// # Other crawlers
+//
+//   - broad fetches three URLs from each host for two minutes, with 32 connections and a timeout of
+//     180 seconds. The median round trip is 250 ms.
+//   - broad_scrapy crawls the same hosts for 90 seconds with Scrapy and the settings of its guide
+//     to broad crawls. The median round trip is 1,200 ms, and the row fails if Scrapy is short of
+//     CPU time. Scrapy does not verify certificates, so without the gateway it also gets the pages
+//     behind expired ones. The published figure is for the default seed.
+//   - broad_memory fetches one URL from each of 20,000 hosts, with 256 connections and a timeout of
+//     10 seconds. The median round trip is 20 ms.
+//   - short_timeout has 64 connections, a timeout of 10 seconds and two retries, at a site that
+//     allows 90 pages in 30 seconds. Its peer is the retry loop.
+//   - one_page starts epx run 40 times for one page each, at a site that has banned 8 of the 10
+//     proxies.
+//
+// In a broad crawl, 69 of 100 hosts serve pages. That mix is in openweb.go, and is mostly an
+// estimate. The client without a gateway picks a random proxy for each request.
 package main
 
 import (

@@ -12,6 +12,19 @@
 //   - One HTTPS probe per proxy every 30 s, and a metrics scrape every 15 s.
 //   - 20,000 lasting leases and 10,000 cooldowns in Redis 7.0, plus 200 short leases and 10 bans per second.
 //   - Two gateways with 100 new tunnels per second and 1,000 open ones.
+//
+// # The figures
+//
+// The operator runs without a memory limit, first with the whole fleet and then with a tenth of it.
+//
+//   - The writes per Proxy are those of Proxies, pools and Events in the API server's audit log.
+//     They include rejected writes, but not corrections of a latency.
+//   - The growth of the heap is the live heap per Proxy beyond that of an empty operator, divided
+//     by the same figure for the small fleet.
+//   - The growth of CPU use is the cores per Proxy once the fleet has settled, divided by the same
+//     figure for the small fleet.
+//   - The idle writes are counted once the fleet has settled, without corrections of a latency and
+//     without heartbeats.
 package main
 
 import (

@@ -9,6 +9,20 @@
 //
 // Mirror is measured over HTTP/2. Each of 16 clients has one connection and one request at a time. The handshakes offer X25519MLKEM768, as
 // browsers do. The times of distant transfers include opening the connection, and the client grants 10 MiB after its request, as curl 8 does.
+//
+// # Reading the results
+//
+// Four egress-proxy processes run on loopback, of which mitmproxy uses only one. A figure is the
+// CPU time of the program under test, as the median of five rounds, or of fifteen for the tunnels
+// and plain requests. New tunnels and plain requests come from 16 clients, bulk transfers use 4
+// tunnels, and the memory of an idle tunnel is measured with 2,000 open. The CPU time of TLS to the
+// gateway or to a proxy is not measured.
+//
+// Squid and mitmproxy tie one connection to the site to each client connection. A new connection
+// therefore costs them a second handshake, while the gateway reuses its own connection.
+//
+// The ratios vary between machines. A small inspected GET takes 0.57 to 0.71 of Squid's time, and a
+// GET of 100 KiB has taken up to 1.56 times as long with mirror as with inspect.
 package main
 
 import (

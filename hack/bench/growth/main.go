@@ -4,6 +4,10 @@
 //
 // This process generates the load, and one listener in it plays every proxy and site. Requests are
 // inspected, and use plain HTTP so that handshakes do not hide the cost of choosing an exit.
+//
+// With 10,000 proxies, a page costs more because it needs a new connection. The rows with 5,000
+// waiting requests miss their bound of 5% of a core. Polling the connections of their clients alone
+// takes 3%.
 package main
 
 import (

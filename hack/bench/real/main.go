@@ -47,6 +47,33 @@
 //
 // A row with mocks uses a profile of package flakyproxy, and stays out of that sum. Behind the gateway, each framework must get all of
 // its pages within mostTime times its time alone. REALFLAGS='-seed N' draws other proxies.
+//
+// # The crawls of servers
+//
+// Each crawl has 8 connections and no Site. Its pool replaces an exit after one ban, and at most
+// 100 exits an hour. The exits are local processes, which are replaced much sooner than VMs would
+// be. Rejections are counted in the servers' logs, which miss those of a firewall or a stopped
+// server. The published figures were measured with conda-forge's control plane.
+//
+// The retry loop cannot tell a long run of forbidden URLs from a ban, so it is slow in the row
+// modsecurity.
+//
+// # The crawls of frameworks
+//
+// Each framework fetches 300 pages through ten local proxies, with 16 concurrent requests. A page
+// takes one second, so a crawl needs at least 19 seconds, or 40 in the row rate_limit and 38 in
+// stated_quota. The measured times include the start of the programs.
+//
+// Behind the gateway, a framework has the settings of docs/guides/clients.md. Alone, Crawlee has
+// proxyUrls and ten retries. Scrapy has no rotation, so it gets the middleware in
+// framework_scrapy.py, with ten retries and growing cooldowns. In a row with mocks, the site is
+// healthy. A framework alone then gets only the living entries and a timeout of ten seconds, while
+// epx gets the whole list.
+//
+// # The crawls through real proxies
+//
+// The proxies are Squid, tinyproxy, privoxy, Apache, microsocks, ssh -D and proxy-chain. Each
+// restart stops the proxy for four seconds.
 package main
 
 import (

@@ -6,6 +6,24 @@
 // of faults, but not which session gets an exit.
 //
 // Both sides are recorded, so that they do equal work, and package audit checks the one through the gateway.
+//
+// # The workload
+//
+// The proxies are the profiles shared, residential and poor of package flakyproxy. The last two are
+// endpoints, which are declared as vendors with IDs. The peer gives each session one living proxy
+// or one ID. The site refuses a cookie from another address with 403, and bans an address after
+// eight documents.
+//
+//   - 24 scripts make 120 logins, once with inspect and once with a new tunnel for each page. Each
+//     login has its own session, and lasts if its eight pages arrive.
+//   - Chromium loads 60 pages of 40 files on five hosts with mirror. It uses three contexts, or ten
+//     on the poor endpoint, and each has a session. A load is whole if all files arrive within 30
+//     seconds at the first try. The time of a load includes up to three repetitions.
+//
+// The client starts a new session at once after a 403, and in the browser also after its session
+// has moved to another exit. Bytes and connections are counted at the proxies, without health
+// checks. On the poor endpoint, the browser's loads need more than twice as many connections with
+// the gateway as without it.
 package main
 
 import (
