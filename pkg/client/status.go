@@ -20,6 +20,9 @@ type Status struct {
 	// or --lease-startup-hold, proxies with a limit on concurrent leases are then neither leased
 	// nor renewed.
 	CutOffSince time.Time `json:"cutOffSince,omitzero"`
+	// WithoutPools reports that the installation cannot have pools or providers, as with epx serve.
+	// It is false if the server is too old.
+	WithoutPools bool `json:"withoutPools,omitzero"`
 }
 
 // UnreadableKind is a kind of object that the operator cannot read from the Kubernetes API server.

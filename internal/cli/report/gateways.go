@@ -28,6 +28,7 @@ func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *
 	}
 
 	s.Gateways = status.Gateways
+	s.withoutPools = status.WithoutPools
 	if time.Since(status.LeadingSince) < time.Hour {
 		s.LastHour.Since = status.LeadingSince
 	}

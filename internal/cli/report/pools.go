@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -56,21 +57,42 @@ func poolCells(in *factory.Installation, p v1alpha1.ProxyPool) []any {
 // ObjectProblems returns the pools, and what is wrong with providers and pools. It leaves out what the
 // user may not read. With onlyPool, it leaves out the other pools and the providers that only they use.
 func ObjectProblems(ctx context.Context, in *factory.Installation, onlyPool string) ([]v1alpha1.ProxyPool, []string) {
-	pools, problems := objectProblems(ctx, in, nil, onlyPool)
+	pools, problems, _ := objectProblems(ctx, in, nil, onlyPool)
 	return pools, textsOf(problems)
 }
 
+// readPools adds the problems of providers and pools, or notes why the pools cannot be read. used
+// has the number of proxies by provider.
+func (s *Status) readPools(ctx context.Context, in *factory.Installation, used map[string]int) {
+	if s.installation.Kind == diagnosis.Remote && !s.withoutPools {
+		s.PoolsNotChecked = factory.ErrNoCluster.Error()
+	}
+	if s.installation.Kind != diagnosis.Kubernetes {
+		return
+	}
+
+	pools, problems, err := objectProblems(ctx, in, used, "")
+	if err != nil {
+		s.PoolsNotChecked = err.Error()
+	}
+
+	s.pools = pools
+	s.add(problems...)
+	s.add(unownedProxies(pools, in.DisplayName)...)
+}
+
 // objectProblems also takes the number of proxies by provider, and names the providers that are missing.
+// poolsErr is the error of the list of pools. The problems of providers are returned despite it.
 func objectProblems(
 	ctx context.Context, in *factory.Installation, used map[string]int, onlyPool string,
-) (_ []v1alpha1.ProxyPool, problems []attention.Item) {
+) (_ []v1alpha1.ProxyPool, problems []attention.Item, poolsErr error) {
 	var providers v1alpha1.ProviderHealthList
 	var pools v1alpha1.ProxyPoolList
 	if err := in.Objects().List(ctx, &providers); err != nil && !apierrors.IsForbidden(err) {
-		return nil, itemsOf([]string{"the Kubernetes API failed: " + err.Error()})
+		return nil, itemsOf([]string{"the Kubernetes API failed: " + err.Error()}), nil
 	}
 
-	_ = in.Objects().List(ctx, &pools)
+	poolsErr = in.Objects().List(ctx, &pools)
 	if onlyPool != "" {
 		pools.Items = slices.DeleteFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return p.Name != onlyPool })
 		providers.Items = slices.DeleteFunc(providers.Items, func(h v1alpha1.ProviderHealth) bool {
@@ -99,7 +121,7 @@ func objectProblems(
 		}
 	}
 	return pools.Items, slices.Concat(problems,
-		poolProblems(pools.Items, in.DisplayName), providerWarnings(providers.Items))
+		poolProblems(pools.Items, in.DisplayName), providerWarnings(providers.Items)), poolsErr
 }
 
 // aboutProvider returns the item whose text is the provider's name followed by rest.

@@ -16,6 +16,10 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, s.gatewayLine())
 	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n",
 		s.Available, s.Proxies, s.Leases, s.Cooldowns)
+	if s.PoolsNotChecked != "" {
+		fmt.Fprintf(w, "Pools       not checked: %s\n", output.Printable(s.PoolsNotChecked, ""))
+	}
+
 	requests := fmt.Sprintf("%s (%d failed)", output.Counted(int(h.Connections), "request", "requests"), h.Failures)
 	if h.Refused > 0 {
 		requests += fmt.Sprintf(", %d refused", h.Refused)

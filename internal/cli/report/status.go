@@ -49,6 +49,8 @@ type Status struct {
 	ExhaustedAccounts []ExhaustedAccount `json:"exhaustedAccounts"`
 	// CountryMismatches are no part of Problems.
 	CountryMismatches []CountryMismatch `json:"countryMismatches,omitempty"`
+	// PoolsNotChecked says why the pools could not be read. It is no part of Problems.
+	PoolsNotChecked string `json:"poolsNotChecked,omitempty"`
 	// Budgets are those that the user may see.
 	Budgets []v1alpha1.Budget `json:"budgets"`
 	// Problems has the texts of Items.
@@ -59,6 +61,7 @@ type Status struct {
 	Sites TroubledSites    `json:"-"`
 
 	pools        []v1alpha1.ProxyPool
+	withoutPools bool
 	installation diagnosis.Installation
 }
 
@@ -177,13 +180,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		return nil, err
 	}
 
-	if c.HasKube {
-		var problems []attention.Item
-		s.pools, problems = objectProblems(ctx, in, used, "")
-		s.add(problems...)
-		s.add(unownedProxies(s.pools, in.DisplayName)...)
-	}
-
+	s.readPools(ctx, in, used)
 	s.Budgets = visibleBudgets(ctx, c)
 	s.add(budgetProblems(in, s.Budgets...)...)
 	s.Problems = textsOf(s.Items)

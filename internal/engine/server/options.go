@@ -118,6 +118,8 @@ type Options struct {
 	// Unreadable returns the kinds of Kubernetes object that the operator cannot read. It can be
 	// nil, and must not block.
 	Unreadable func() []UnreadableKind
+	// WithoutPools says that the installation cannot have pools or providers, as with epx serve.
+	WithoutPools bool
 	// Metrics receives the metrics of requests. It may be nil.
 	Metrics Recorder
 	Log     logr.Logger

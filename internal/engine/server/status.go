@@ -12,6 +12,7 @@ type statusView struct {
 	LeadingSince  time.Time          `json:"leadingSince"`
 	CutOffSince   time.Time          `json:"cutOffSince,omitzero"`
 	Unreadable    []UnreadableKind   `json:"unreadable,omitempty"`
+	WithoutPools  bool               `json:"withoutPools,omitzero"`
 	Gateways      *gatewaysView      `json:"gateways,omitzero"`
 	LeaseStore    *leaseStoreView    `json:"leaseStore,omitzero"`
 	BlockedGroups []blockedGroupView `json:"blockedGroups,omitempty"`
@@ -48,6 +49,7 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view := statusView{LeadingSince: s.o.LeadingSince().UTC().Truncate(time.Second), Gateways: s.presence.view()}
 	view.CutOffSince = s.o.CutOffSince().UTC().Truncate(time.Second)
 	view.Unreadable = s.unreadableFor(&x.principal)
+	view.WithoutPools = s.o.WithoutPools
 	if store := s.o.Ledger.Stats().Store; store != nil {
 		view.LeaseStore = &leaseStoreView{
 			Available:      store.Up,

@@ -257,6 +257,8 @@ func (in *Instance) startAPI(ctx context.Context) error {
 		Token: o.Token, Tokens: o.Tokens, RequireAuth: true, Metrics: in.recorder, Log: o.Log.WithName("discovery"),
 		Gateway:    server.GatewayOptions{Token: o.GatewayToken, URL: gatewayURL, ExternalAllow: loopback},
 		Inspection: server.InspectionOptions{Authority: o.Authority},
+
+		WithoutPools: true,
 	})
 	if err != nil {
 		return err

@@ -40,7 +40,11 @@ It names a failing lease store, file reload, list refresh or --notify-url.
 
 The rest needs no attention: paced sites, other conclusions about sites, hosts of
 a broad crawl that have served no page, unusual proxies, and settings of a Site
-that cannot apply without inspection.`,
+that cannot apply without inspection.
+
+Pools and providers are read from Kubernetes. With --api or EGRESS_API, also pass
+--context or --kubeconfig. Otherwise a line says that the pools were not checked,
+and --check can pass although a pool is stalled.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
