@@ -150,7 +150,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		},
 		Health: health.Options{
 			Prober: env.Prober, Rand: env.ProbeRand, Workers: o.healthWorkers,
-			Tick: o.healthTick, MinReportInterval: o.minReportInterval,
+			Tick: o.healthTick, MinReportInterval: o.minReportInterval, ProvisioningTimeout: o.provisioningTimeout,
 			Metrics: env.Metrics, OnTransition: c.Triggers.Wake,
 			OnLatency: c.Triggers.WakeLast, JudgeURL: o.judgeURL, Fetch: env.Fetch,
 		},

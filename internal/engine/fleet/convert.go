@@ -74,6 +74,7 @@ func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {
 	p.Mode, p.Provider = v1alpha1.ModeManaged, o.Spec.Provider
 	if o.Status.Instance != nil {
 		p.ProviderID, p.Attempt = o.Status.ProviderID, o.Status.Instance.Attempt
+		p.RequestedAt = o.Status.Instance.RequestedAt.Time
 	}
 	p.Replacing, p.Recovering = o.Status.ReplacingSince != nil, o.Status.RecoveringSince != nil
 	p.Endpoint = Endpoint{Host: o.Status.IP, Port: o.Status.Port}

@@ -50,7 +50,7 @@ func TestFromObjectTakesOverEverything(t *testing.T) {
 	want := &fleet.Proxy{
 		Key: name("a"), UID: "u1", Generation: 3, Mode: v1alpha1.ModeManaged,
 		Provider: "cloud", ProviderID: "zones/a/instances/x",
-		Attempt: 2, Endpoint: endpoint, ExitAddress: "198.51.100.1",
+		Attempt: 2, RequestedAt: epoch, Endpoint: endpoint, ExitAddress: "198.51.100.1",
 		Attributes: map[string]string{"country": "de"}, Cap: 4,
 		Provisioned: true, Phase: v1alpha1.PhaseReady, Probe: p.Spec.Probe(), ObservedAt: epoch,
 		Reported: fleet.Verdict{

@@ -153,8 +153,11 @@ type Proxy struct {
 	ProviderID string
 	// Attempt is the attempt number of the instance in the status. It is 0 for an External proxy,
 	// and before the first instance.
-	Attempt  int64
-	Endpoint Endpoint
+	Attempt int64
+	// RequestedAt is when the instance in the status was requested. It is the zero time whenever
+	// Attempt is 0.
+	RequestedAt time.Time
+	Endpoint    Endpoint
 	// TLS is how the certificate of an https proxy is verified, or nil.
 	TLS *v1alpha1.EndpointTLS
 	// SiteCA is spec.endpoint.siteCA if that field takes effect. Probe.CABundle then includes this CA.

@@ -54,6 +54,8 @@ type state struct {
 	alone int
 	// rotatedAt is when the credentials that the proxy is being rotated to were first seen.
 	rotatedAt time.Duration
+	// bootDeadline is when the time for the first boot of the proxy's instance ends.
+	bootDeadline time.Duration
 	// running is the current probe. The results of earlier probes are dropped.
 	running *job
 	// paused says that the last probe that was due has been skipped, because a Budget is spent.
@@ -124,6 +126,8 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 		began:     never,
 		fellAt:    never,
 		rotatedAt: e.now(),
+
+		bootDeadline: e.bootDeadline(p, st),
 	}
 	e.states[key] = st
 	e.lists.join(st, e.now())

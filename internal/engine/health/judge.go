@@ -75,6 +75,8 @@ type judge struct {
 	// seeded says that the verdict was restored from an earlier state, and that no probe result has
 	// confirmed it yet.
 	seeded bool
+	// wasHealthy says that the verdict is Healthy or has been before.
+	wasHealthy bool
 	// latencyStable says that the reported latency has proved stable. A new report then needs twice
 	// minLatencyChange and twice latencyRun. Without this hysteresis, proxies near the threshold
 	// would cross it by chance, and cause status writes for hours.
@@ -88,7 +90,7 @@ func newJudge(subject fleet.Subject) judge {
 
 // seededJudge returns a judge that starts from the restored verdict v, whose Health must not be Unknown.
 func seededJudge(v fleet.Verdict) judge {
-	j := judge{verdict: v, seeded: true}
+	j := judge{verdict: v, seeded: true, wasHealthy: v.Health == fleet.Healthy}
 	if v.Held || v.Health == fleet.Unhealthy {
 		j.before = new(v)
 	}
@@ -107,7 +109,7 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	if r.OK {
 		j.oks, j.fails = j.oks+1, 0
 		if j.oks >= by.successThreshold {
-			health = fleet.Healthy
+			health, j.wasHealthy = fleet.Healthy, true
 		}
 	} else {
 		j.oks, j.fails = 0, j.fails+1
@@ -240,8 +242,8 @@ func (j *judge) failing() bool {
 }
 
 // backoff returns the factor for the probe interval, which grows to 2 and then 4 while the proxy
-// stays Unhealthy. Before that it is 1, so that a booting or a dying proxy gets its verdict as soon
-// as the spec says.
+// stays Unhealthy. Before that it is 1, so that a new or a dying proxy gets its verdict as soon as
+// the spec says.
 func (j *judge) backoff(by rules) int {
 	if j.verdict.Health != fleet.Unhealthy || j.fails <= by.failureThreshold {
 		return 1

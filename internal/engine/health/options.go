@@ -59,9 +59,12 @@ type Options struct {
 	// MinReportInterval is the minimum time between two published verdicts about a proxy whose
 	// health does not change.
 	MinReportInterval time.Duration
-	Metrics           Recorder
-	Meter             Meter
-	Logger            logr.Logger
+	// ProvisioningTimeout is how long after its request a Managed proxy's instance may still be
+	// booting. Its probes do not back off meanwhile, unless it has been Healthy. The default is 0.
+	ProvisioningTimeout time.Duration
+	Metrics             Recorder
+	Meter               Meter
+	Logger              logr.Logger
 	// OnTransition is called after the store has a new verdict, and when the verdict in the status
 	// no longer applies. It is called without a lock, and must not block.
 	OnTransition func(key types.NamespacedName)

@@ -37,7 +37,11 @@ func (e *Engine) fraction(d time.Duration) time.Duration {
 // delay returns the time from the beginning of the last probe of st to the beginning of its next probe.
 func (e *Engine) delay(st *state) time.Duration {
 	whole := interval(st.proxy)
-	d := whole * time.Duration(st.judge.backoff(e.rulesFor(st.proxy)))
+	d := whole
+	if !st.mayBeBooting(e.now()) {
+		d *= time.Duration(st.judge.backoff(e.rulesFor(st.proxy)))
+	}
+
 	d += time.Duration(float64(d) * jitter * (2*e.opts.Rand.Float64() - 1))
 	if d > maxBackoff*whole {
 		d = maxBackoff * whole
