@@ -2,6 +2,9 @@ package operator
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,8 +12,10 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
 func TestDestroyer_SucceedsOnlyIfACompleteListIsEmpty(t *testing.T) {
@@ -79,5 +84,41 @@ func TestDestroyer_SucceedsOnlyIfACompleteListIsEmpty(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestDestroyer_NeedsOnlyTheGoogleZonesOfTheProvidersRegions(t *testing.T) {
+	const providersFile = `providers:
+- name: cloud
+  type: gcp
+  gcp:
+    project: project-a
+    regions: [us-central1]
+    endpoint: %s
+    anonymous: true
+    firewall: {existingSourceRanges: [10.0.0.0/8]}
+`
+	cloud, err := gcpemulator.New(gcpemulator.Options{}).Listen(t.Context(), "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cloud.Close()
+
+	i := installations.Installation{ID: "mine", Cluster: "here", Providers: filepath.Join(t.TempDir(), "providers.yaml")}
+	o, err := ParseFlags()
+	if err := errors.Join(err, os.WriteFile(i.Providers, fmt.Appendf(nil, providersFile, cloud.URL), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	d := destroyer{clock: clock.RealClock{}, callTimeout: time.Minute, deadline: time.Now().Add(time.Minute)}
+
+	cloud.SetUnreachable("project-a", "europe-west1-b", gcpemulator.ScopeWarns)
+	if err := d.installation(t.Context(), i, o.factories()); err != nil {
+		t.Errorf("with an unreachable zone in another region: %v", err)
+	}
+
+	cloud.SetUnreachable("project-a", "us-central1-b", gcpemulator.ScopeWarns)
+	const want = "the instances in zones/us-central1-b could not be listed"
+	if err := d.installation(t.Context(), i, o.factories()); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the error is %v, want one with %q", err, want)
 	}
 }

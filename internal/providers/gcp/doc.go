@@ -22,7 +22,7 @@
 //     It sends no request while a deletion is running. If a deletion has failed, it reports the
 //     error and sends a new request. If the operations cannot be listed, it deletes anyway.
 //   - ListByTag lists disks and then VMs, across all zones, with 500 per page: four calls for 1,000
-//     instances. Unreachable zones are reported in Listing.Unread.
+//     instances. Unreachable zones of the provider's regions are reported in Listing.Unread.
 //   - Check lists one disk and one VM, unless ListByTag has succeeded recently.
 //
 // # Ownership labels

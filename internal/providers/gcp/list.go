@@ -3,6 +3,7 @@ package gcp
 import (
 	"context"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,7 @@ import (
 )
 
 // List lists the disks and VMs with this installation's ownership labels in all zones of the
-// project. Unreachable zones are reported in Listing.Unread.
+// project. Unreachable zones of the provider's regions are reported in Listing.Unread.
 func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	const op = "list"
 	found := map[string]provider.Instance{}
@@ -48,7 +49,7 @@ func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	p.heard.note(p.window.Clock.Now(), time.Since(began))
 	listing := provider.Listing{
 		Instances: slices.Collect(maps.Values(found)),
-		Unread:    scopesOf(slices.Concat(unread, more)),
+		Unread:    scopesOf(slices.DeleteFunc(slices.Concat(unread, more), p.outsideRegions)),
 	}
 	used.complete = len(listing.Unread) == 0
 	p.settle(ctx, used)
@@ -69,6 +70,20 @@ func (p *Provider) young(inst provider.Instance) provider.Instance {
 func (p *Provider) listed(inst provider.Instance) bool {
 	_, err := p.placeOf(inst.ID)
 	return err == nil && p.owner.Owns(inst.Marks)
+}
+
+// outsideRegions reports whether a scope that the API names is a zone or region in which this
+// provider has no instances. A list is complete without such a scope.
+func (p *Provider) outsideRegions(scope string) bool {
+	kind, region := path.Base(path.Dir(scope)), path.Base(scope)
+	if len(p.config.Regions) == 0 || kind != "zones" && kind != "regions" {
+		return false
+	}
+
+	if zoneName.MatchString(region) {
+		region = regionOf(region)
+	}
+	return regionName.MatchString(region) && !slices.Contains(p.config.Regions, region)
 }
 
 // scopesOf converts the scopes that the API reports as unreachable ("zones/x",

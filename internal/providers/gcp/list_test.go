@@ -95,9 +95,8 @@ func TestAPageThatFails(t *testing.T) {
 
 func TestZonesThatCannotBeReachedAreUnread(t *testing.T) {
 	for name, how := range map[string]gcpemulator.Unreachable{
-		"the scope warns":                        gcpemulator.ScopeWarns,
-		"the list fails without partial success": gcpemulator.ScopeFails,
-		"the scope is missing":                   gcpemulator.ScopeMissing,
+		"the scope warns":      gcpemulator.ScopeWarns,
+		"the scope is missing": gcpemulator.ScopeMissing,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newT(t, gcpemulator.Options{})
@@ -120,6 +119,31 @@ func TestZonesThatCannotBeReachedAreUnread(t *testing.T) {
 				t.Errorf("listed is %q, unread %q", shown, unread)
 			}
 		})
+	}
+}
+
+func TestOnlyScopesInTheProvidersRegionsAreUnread(t *testing.T) {
+	const link = "https://www.googleapis.com/compute/v1/projects/project-a/"
+	w := newT(t, gcpemulator.Options{})
+	w.extra = "regions: [us-central1]\n"
+	p := w.provider()
+
+	for scope, want := range map[string][]string{
+		"zones/europe-west1-b":        nil,
+		link + "zones/europe-west1-b": nil,
+		"regions/europe-west1":        nil,
+		"zones/us-central1-b":         {"zones/us-central1-b"},
+		"regions/us-central1":         {"projects"},
+		"zones/UNKNOWN":               {"projects"},
+		"projects/project-a1":         {"projects"},
+		"global":                      {"projects"},
+	} {
+		w.emulator.InjectOnce(gcpemulator.On("disks.aggregatedList"), gcpemulator.Fault{
+			Status: 200, Body: `{"unreachables": ["` + scope + `"]}`,
+		})
+		if _, unread := w.list(p); !slices.Equal(unread, want) {
+			t.Errorf("%s: unread is %q, want %q", scope, unread, want)
+		}
 	}
 }
 
