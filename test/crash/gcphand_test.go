@@ -92,7 +92,7 @@ func (c *compute) shown(id string) bool {
 func (c *compute) unread(zone string, unread bool) {
 	how := gcpemulator.Reachable
 	if unread {
-		how = gcpemulator.ScopeFails
+		how = gcpemulator.ScopeWarns
 	}
 	c.SetUnreachable(project, zones[zone], how)
 }

@@ -110,6 +110,11 @@ func (e *Emulator) arrive(c *call, handle handler) (out outcome) {
 }
 
 func (e *Emulator) effect(c *call, handle handler) (proto.Message, error) {
+	if !e.opts.AcceptUndefined {
+		if err := c.checkDefined(); err != nil {
+			return nil, err
+		}
+	}
 	if c.project == nil && !strings.HasPrefix(c.name, "images.") { // public images lie in projects of others
 		// https://github.com/hashicorp/terraform/issues/4031
 		return nil, errNotFound("projects/" + c.projectID)

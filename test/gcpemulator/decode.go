@@ -17,10 +17,19 @@ func (c *call) decode(into proto.Message) error {
 	if err == nil {
 		return nil
 	}
-	message := "Invalid JSON payload received. " + err.Error()
 	if m := unknownField.FindStringSubmatch(err.Error()); m != nil {
-		message = "Invalid JSON payload received. Unknown name \"" + m[1] + "\": Cannot find field."
+		return errUnknownField(m[1])
 	}
+	return errPayload(err.Error())
+}
+
+func errUnknownField(name string) *apiError {
+	return errPayload("Unknown name " + strconv.Quote(name) + ": Cannot find field.")
+}
+
+// errPayload rejects a request that cannot be converted to the method's request message.
+func errPayload(why string) *apiError {
+	message := "Invalid JSON payload received. " + why
 	return &apiError{
 		code: http.StatusBadRequest, reason: "badRequest", message: message, status: "INVALID_ARGUMENT",
 		details: []any{map[string]any{

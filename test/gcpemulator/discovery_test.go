@@ -1,11 +1,9 @@
 package gcpemulator_test
 
 import (
-	"strconv"
 	"testing"
 
 	discovery "google.golang.org/api/compute/v1"
-	"google.golang.org/api/googleapi"
 	"google.golang.org/api/option"
 
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
@@ -46,42 +44,35 @@ func TestTheOtherClientReadsTheSame(t *testing.T) {
 	}
 }
 
-// Neither client has a field for returnPartialSuccess, but this one sends any parameter.
 func TestUnreachableZones(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	r.fill(2)
 	s := newService(r)
 	for _, tc := range []struct {
 		how          gcpemulator.Unreachable
-		partial      bool
-		want         string
 		instances    int
 		warning      string
 		unreachables int
 	}{
-		{gcpemulator.Reachable, false, "ok", 3, "", 0},
-		{gcpemulator.ScopeWarns, false, "ok", 1, "UNREACHABLE", 1},
-		{gcpemulator.ScopeFails, false, "503 backendError", 0, "", 0},
-		{gcpemulator.ScopeFails, true, "ok", 1, "UNREACHABLE", 1},
-		{gcpemulator.ScopeMissing, false, "ok", 1, "", 1},
+		{gcpemulator.Reachable, 3, "", 0},
+		{gcpemulator.ScopeWarns, 1, "UNREACHABLE", 1},
+		{gcpemulator.ScopeMissing, 1, "", 1},
 	} {
 		r.SetUnreachable(project, zone, tc.how)
-		list, err := s.Instances.AggregatedList(project).Do(googleapi.QueryParameter("returnPartialSuccess", strconv.FormatBool(tc.partial)))
-		if reason(err) != tc.want {
-			t.Errorf("%v: %v", tc, err)
+		list, err := s.Instances.AggregatedList(project).Do()
+		must(t, err)
+
+		n, warning := 0, ""
+		for _, scope := range list.Items {
+			n += len(scope.Instances)
 		}
-		if err == nil {
-			n, warning := 0, ""
-			for _, scope := range list.Items {
-				n += len(scope.Instances)
-			}
-			if scope, ok := list.Items["zones/"+zone]; ok && scope.Warning != nil {
-				warning = scope.Warning.Code
-			}
-			if n != tc.instances || warning != tc.warning || len(list.Unreachables) != tc.unreachables {
-				t.Errorf("%v: %d instances, warning %q, unreachable %v", tc, n, warning, list.Unreachables)
-			}
+		if scope, ok := list.Items["zones/"+zone]; ok && scope.Warning != nil {
+			warning = scope.Warning.Code
 		}
+		if n != tc.instances || warning != tc.warning || len(list.Unreachables) != tc.unreachables {
+			t.Errorf("%v: %d instances, warning %q, unreachable %v", tc, n, warning, list.Unreachables)
+		}
+
 		if tc.how != gcpemulator.Reachable {
 			if err := second(r.remove("i-000")); reason(err) != "503 backendError" {
 				t.Errorf("%v: delete: %v", tc, err)

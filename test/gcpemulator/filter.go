@@ -11,16 +11,21 @@ import (
 // expressions with eq and ne. As in https://google.aip.dev/160, OR binds more tightly than AND, and AND may be left out.
 type filter func(fields) bool
 
-func parseFilter(text string) (filter, error) {
+// parseFilter also returns the paths of the fields that the filter compares.
+func parseFilter(text string) (_ filter, paths []string, _ error) {
 	if strings.TrimSpace(text) == "" {
-		return func(fields) bool { return true }, nil
+		return func(fields) bool { return true }, nil, nil
 	}
 	p := &filterParser{tokens: tokenize(text)}
 	f, ok := p.all()
 	if !ok || len(p.tokens) > 0 {
-		return nil, errInvalid("filter", text, "Invalid list filter expression.")
+		return nil, nil, errFilter(text)
 	}
-	return f, nil
+	return f, p.paths, nil
+}
+
+func errFilter(text string) *apiError {
+	return errInvalid("filter", text, "Invalid list filter expression.")
 }
 
 var filterToken = regexp.MustCompile(`^(\(|\)|!=|<=|>=|=|<|>|:|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[^\s()=!<>:"']+)`)
@@ -37,7 +42,11 @@ func tokenize(text string) (tokens []string) {
 	return tokens
 }
 
-type filterParser struct{ tokens []string }
+type filterParser struct {
+	tokens []string
+	// paths are those of the fields in the comparisons that have been read.
+	paths []string
+}
 
 func (p *filterParser) peek() string {
 	if len(p.tokens) == 0 {
@@ -93,6 +102,7 @@ func (p *filterParser) one() (filter, bool) {
 	case t == "" || strings.ContainsAny(t[:1], "\x00)=!<>:\"'"):
 		return nil, false
 	default:
+		p.paths = append(p.paths, t)
 		return compare(t, p.next(), p.next())
 	}
 }

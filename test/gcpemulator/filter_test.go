@@ -62,7 +62,6 @@ func TestFilters(t *testing.T) {
 		`id > 5 AND id >= 5`:                             "a b",
 		`id <= 5`:                                        "",
 		`networkInterfaces.accessConfigs.name:NAT`:       "a b",
-		`nothing.at.all=x`:                               "",
 	} {
 		names, _, err := r.names(filter, 500)
 		if got := strings.Join(names, " "); err != nil || got != want {

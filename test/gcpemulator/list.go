@@ -12,16 +12,14 @@ import (
 // Unreachable is how a zone that cannot be reached shows in aggregated lists. All calls to the zone itself answer 503.
 type Unreachable int
 
-// The ways. The reference recommends returnPartialSuccess "to prevent failure", and has had the per-scope warning for
-// longer than that: https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList
+// A list always returns the zones that can be reached, as version 2026-11-01 of the API does:
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList
 const (
 	// Reachable is a zone like any other.
 	Reachable Unreachable = iota
 	// ScopeWarns shows the zone's scope without resources and with the warning UNREACHABLE, and the zone among the
-	// unreachables, whether the call allows partial success or not.
+	// unreachables.
 	ScopeWarns
-	// ScopeFails fails the whole list with 503 unless the call allows partial success; then as ScopeWarns.
-	ScopeFails
 	// ScopeMissing shows the zone among the unreachables only.
 	ScopeMissing
 )
@@ -38,12 +36,9 @@ func (c *call) aggregate(all func(zone string) []item) (scopes []scope, unreacha
 	zones := slices.Sorted(maps.Keys(c.opts.Zones))
 	var items []item
 	for _, zone := range zones {
-		switch how := c.project.unreached[zone]; {
-		case how == ScopeFails && !c.flag("returnPartialSuccess"):
-			return nil, nil, nil, errUnreachable(zone)
-		case how == Reachable:
+		if c.project.unreached[zone] == Reachable {
 			items = append(items, all(zone)...)
-		default:
+		} else {
 			unreachables = append(unreachables, c.project.link("zones", zone))
 		}
 	}

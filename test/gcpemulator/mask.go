@@ -19,9 +19,13 @@ func (c *call) partial(m proto.Message) (proto.Message, error) {
 	}
 	selected := mask{}
 	if rest := selected.parse(text); rest != "" || strings.Count(text, "(") != strings.Count(text, ")") || !selected.fits(m.ProtoReflect().Descriptor()) {
-		return nil, errInvalid("fields", text, "Invalid field selection.")
+		return nil, errSelection(text)
 	}
 	return selected.of(m.ProtoReflect()).Interface(), nil
+}
+
+func errSelection(text string) *apiError {
+	return errInvalid("fields", text, "Invalid field selection.")
 }
 
 // parse adds a list like a,b/c,d(e,f) and returns what follows it.

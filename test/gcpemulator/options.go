@@ -38,6 +38,9 @@ type Options struct {
 	// DensePages makes filters apply before results are cut into pages. By default they apply after it, so that a page
 	// may be empty although there are more.
 	DensePages bool
+	// AcceptUndefined turns off the check of requests against the SDK's definition of the API. It is
+	// for the tests of older releases, which send returnPartialSuccess.
+	AcceptUndefined bool
 	// Addresses are the external addresses to give to instances, one each, in this order; used up, creations fail.
 	// Default is a large pool on loopback, where nobody listens.
 	Addresses []string

@@ -28,7 +28,7 @@ type page struct {
 // cut returns the page of the items that the call asks for. A token is where the page before ended, so that what comes
 // and goes meanwhile does not shift the rest.
 func (c *call) cut(items []item) (page, error) {
-	match, err := parseFilter(c.query.Get("filter"))
+	match, _, err := parseFilter(c.query.Get("filter"))
 	if err != nil {
 		return page{}, err
 	}

@@ -34,13 +34,15 @@ const (
 	inGlobal  = inProject + "/global"
 )
 
-// routes are all methods there are, by the names they have in the reference.
-func (e *Emulator) routes() *http.ServeMux {
-	mux := http.NewServeMux()
-	for _, r := range []struct {
-		name, pattern string
-		handle        handler
-	}{
+// route is one method of the API, by the name that it has in the reference.
+type route struct {
+	name, pattern string
+	handle        handler
+}
+
+// routeTable returns all methods that the emulator implements.
+func routeTable() []route {
+	return []route{
 		{"instances.insert", "POST " + inZone + "/instances", insertInstance},
 		{"instances.get", "GET " + inZone + "/instances/{name}", getInstance},
 		{"instances.delete", "DELETE " + inZone + "/instances/{name}", deleteInstance},
@@ -72,7 +74,12 @@ func (e *Emulator) routes() *http.ServeMux {
 		{"machineTypes.get", "GET " + inZone + "/machineTypes/{name}", getMachineType},
 		{"images.get", "GET " + inGlobal + "/images/{name}", getImage},
 		{"images.getFromFamily", "GET " + inGlobal + "/images/family/{name}", getFamily},
-	} {
+	}
+}
+
+func (e *Emulator) routes() *http.ServeMux {
+	mux := http.NewServeMux()
+	for _, r := range routeTable() {
 		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { e.serve(w, req, r.name, r.handle) })
 	}
 	return mux

@@ -90,7 +90,8 @@ func newHost(t *testing.T, release string) *host {
 	write(t, h.kubeconfig, string(env.KubeConfig))
 
 	vms := []string{h.forwardProxy("127.0.142.1", false), h.forwardProxy("127.0.142.2", false)}
-	h.cloud, err = gcpemulator.New(gcpemulator.Options{Addresses: vms}).Listen(t.Context(), "127.0.0.1:0")
+	// Releases up to 0.9.0 send returnPartialSuccess, which the API no longer defines.
+	h.cloud, err = gcpemulator.New(gcpemulator.Options{Addresses: vms, AcceptUndefined: true}).Listen(t.Context(), "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { must(t, h.cloud.Close()) })
 	write(t, filepath.Join(h.dir, "providers.yaml"), fmt.Sprintf(providersFile, filepath.Join(h.dir, "state"), h.cloud.URL))

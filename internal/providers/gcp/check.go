@@ -73,11 +73,11 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 
 // probe lists at most one disk and one VM, because ListByTag needs permission for both.
 func (s *service) probe(ctx context.Context, filter string) error {
-	_, err := s.api.Disks.AggregatedList(s.project).Filter(filter).MaxResults(1).Fields("id").Context(ctx).Do(partial)
+	_, err := s.api.Disks.AggregatedList(s.project).Filter(filter).MaxResults(1).Fields("id").Context(ctx).Do()
 	if err := done(ctx, verbList, "disks", "", err); err != nil {
 		return err
 	}
-	_, err = s.api.Instances.AggregatedList(s.project).Filter(filter).MaxResults(1).Fields("id").Context(ctx).Do(partial)
+	_, err = s.api.Instances.AggregatedList(s.project).Filter(filter).MaxResults(1).Fields("id").Context(ctx).Do()
 	return done(ctx, verbList, "instances", "", err)
 }
 

@@ -94,7 +94,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 // One unreachable zone does not make the project unhealthy.
 func TestCheckOfAProjectWithAZoneDown(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
-	w.emulator.SetUnreachable("project-a", "us-central1-a", gcpemulator.ScopeFails)
+	w.emulator.SetUnreachable("project-a", "us-central1-a", gcpemulator.ScopeWarns)
 	if s := checked(t.Context(), t, w.provider()); !s.Ready {
 		t.Errorf("the check says %+v", s)
 	}

@@ -149,6 +149,6 @@ func (w *world) place(id string) func() bool {
 
 func (w *world) breakScope(id string) func() {
 	zone := strings.Split(id, "/")[3]
-	w.emulator.SetUnreachable("project-a", zone, gcpemulator.ScopeFails)
+	w.emulator.SetUnreachable("project-a", zone, gcpemulator.ScopeWarns)
 	return func() { w.emulator.SetUnreachable("project-a", zone, gcpemulator.Reachable) }
 }

@@ -32,10 +32,6 @@ const (
 	everything = "projects"
 )
 
-// partial makes an aggregated list return the reachable zones. Without it, one unreachable zone
-// fails the whole list.
-var partial = googleapi.QueryParameter("returnPartialSuccess", "true")
-
 // service is a client for the part of the Compute Engine API that the provider uses. It never
 // retries a request, because only the caller knows whether a retry is still allowed.
 type service struct {
@@ -129,6 +125,8 @@ func (s *service) operations(ctx context.Context, zone, filter string) ([]*compu
 }
 
 // instances calls each for every VM that matches, and returns the scopes that could not be reached.
+// The API version that the SDK requests returns the other scopes by default, and no longer has the
+// parameter returnPartialSuccess.
 func (s *service) instances(
 	ctx context.Context, filter string, each func(*compute.Instance),
 ) (unread []string, err error) {
@@ -136,7 +134,7 @@ func (s *service) instances(
 		page, err := s.api.Instances.AggregatedList(s.project).Filter(filter).MaxResults(pageSize).PageToken(token).
 			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/instances("+
 				instanceFields+")"), "items/*/warning(code)").
-			Context(ctx).Do(partial)
+			Context(ctx).Do()
 		if err != nil {
 			return "", err
 		}
@@ -165,7 +163,7 @@ func (s *service) disks(ctx context.Context, filter string, each func(*compute.D
 		page, err := s.api.Disks.AggregatedList(s.project).Filter(filter).MaxResults(pageSize).PageToken(token).
 			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/disks("+
 				diskFields+")"), "items/*/warning(code)").
-			Context(ctx).Do(partial)
+			Context(ctx).Do()
 		if err != nil {
 			return "", err
 		}
