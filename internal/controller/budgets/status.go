@@ -173,7 +173,7 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 		return err
 	}
 
-	saved := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name}}
+	saved := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: b.UID}}
 	err = c.Manager.GetClient().Status().Patch(ctx, saved, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlapObject(saved), err)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {

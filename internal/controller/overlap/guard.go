@@ -21,6 +21,7 @@ const forgetAfter = 2 * maxHold
 type Object struct {
 	Kind string
 	types.NamespacedName
+	UID        types.UID
 	Version    string
 	Generation int64
 	// Status is compared by its JSON.
@@ -33,6 +34,7 @@ func ObjectOf(kind string, o metav1.Object, status any) Object {
 	return Object{
 		Kind:           kind,
 		NamespacedName: name,
+		UID:            o.GetUID(),
 		Version:        o.GetResourceVersion(),
 		Generation:     o.GetGeneration(),
 		Status:         status,
@@ -60,19 +62,15 @@ type Guard struct {
 	// overwriteLimit is after how many overwrites this installation gives way.
 	overwriteLimit int
 
-	mu      sync.Mutex
-	objects map[objectKey]*history
+	mu sync.Mutex
+	// objects is keyed by UID, because a new object that reuses a name has not been overwritten.
+	objects map[types.UID]*history
 	// owners has the providers that another installation is known to manage, with the time when each
 	// was last asked about. One sign of an owner covers all its objects in the namespace.
 	owners map[providerKey]time.Time
 	// warned says when the overlap in each namespace was last logged.
 	warned  map[string]time.Time
 	sweptAt time.Time
-}
-
-type objectKey struct {
-	kind string
-	name types.NamespacedName
 }
 
 type providerKey struct{ namespace, provider string }
@@ -89,7 +87,7 @@ func fingerprintOf(status any) fingerprint {
 func NewGuard(c clock.PassiveClock, log logr.Logger, restricted bool) *Guard {
 	g := &Guard{
 		clock: c, log: log, overwriteLimit: overwritesToGiveWay,
-		objects: map[objectKey]*history{}, owners: map[providerKey]time.Time{}, warned: map[string]time.Time{},
+		objects: map[types.UID]*history{}, owners: map[providerKey]time.Time{}, warned: map[string]time.Time{},
 	}
 	if restricted {
 		g.overwriteLimit *= 2
@@ -141,7 +139,8 @@ func (g *Guard) WaitIfContested(o Object) time.Duration {
 	return h.hold.left(now)
 }
 
-// Wrote notes a write of the status. o is the API server's response, unless there is an error.
+// Wrote notes a write of the status. o is the API server's response. After an error, only its UID
+// is used.
 func (g *Guard) Wrote(o Object, err error) {
 	if g == nil {
 		return
@@ -149,29 +148,27 @@ func (g *Guard) Wrote(o Object, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	key := objectKey{o.Kind, o.NamespacedName}
-	switch h := g.objects[key]; {
+	switch h := g.objects[o.UID]; {
 	case h == nil, apierrors.IsConflict(err):
 	case err == nil:
 		h.wrote(o)
 	default:
-		delete(g.objects, key) // The write may have taken effect, and must not look like another's.
+		delete(g.objects, o.UID) // The write may have taken effect, and must not look like another's.
 	}
 }
 
 func (g *Guard) historyOf(o Object, now time.Time) *history {
 	if now.Sub(g.sweptAt) >= maxHold {
 		g.sweptAt = now
-		maps.DeleteFunc(g.objects, func(_ objectKey, h *history) bool { return now.Sub(h.usedAt) >= forgetAfter })
+		maps.DeleteFunc(g.objects, func(_ types.UID, h *history) bool { return now.Sub(h.usedAt) >= forgetAfter })
 		maps.DeleteFunc(g.owners, func(_ providerKey, at time.Time) bool { return now.Sub(at) >= forgetAfter })
 		maps.DeleteFunc(g.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= forgetAfter })
 	}
 
-	key := objectKey{o.Kind, o.NamespacedName}
-	if g.objects[key] == nil {
-		g.objects[key] = &history{}
+	if g.objects[o.UID] == nil {
+		g.objects[o.UID] = &history{}
 	}
-	return g.objects[key]
+	return g.objects[o.UID]
 }
 
 func (g *Guard) warn(o Object, now time.Time) {

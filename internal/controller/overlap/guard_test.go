@@ -26,7 +26,8 @@ type cluster struct {
 func newCluster() *cluster {
 	c := &cluster{clock: clocktesting.NewFakeClock(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))}
 	c.object = overlap.Object{
-		Kind: "Proxy", NamespacedName: types.NamespacedName{Namespace: "team", Name: "a"}, Generation: 1,
+		Kind: "Proxy", NamespacedName: types.NamespacedName{Namespace: "team", Name: "a"},
+		UID: "uid-a", Generation: 1,
 	}
 	c.write("owner")
 	return c
@@ -108,7 +109,7 @@ func TestAKnownOwnerGetsItsNewObjectsWithoutAWriteOfTheStranger(t *testing.T) {
 	owner, stranger := c.owner(), c.stranger("stranger", true)
 	c.run(time.Minute, stranger, owner)
 
-	c.object.Name = "b"
+	c.object.Name, c.object.UID = "b", "uid-b"
 	c.editSpec()
 	c.run(30*time.Second, stranger) // The owner is restarting.
 	c.run(10*time.Minute, stranger, owner)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -27,9 +28,9 @@ type entry struct {
 	// stored is the ProviderHealth as it was last read or written. It is nil if this installation
 	// has no such object.
 	stored *v1alpha1.ProviderHealth
-	// foreign is true if the ProviderHealth with the provider's name does not belong to this
-	// installation.
-	foreign bool
+	// foreign is the UID of the ProviderHealth with the provider's name if that does not belong to
+	// this installation, and otherwise empty.
+	foreign types.UID
 	// told is the state that Events and the log last reported. It is nil until that state is known.
 	told *told
 }

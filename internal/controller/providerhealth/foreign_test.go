@@ -204,3 +204,23 @@ func TestAConcurrentCreationIsLeftAloneAndAConcurrentDeletionIsRepaired(t *testi
 }
 
 var _ providerhealth.Writer = (*writer)(nil)
+
+func TestAnObjectThatAnotherInstallationCreatesAgainGetsItsOwnEvent(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	theirs := func() *v1alpha1.ProviderHealth {
+		return &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.name("cloud")}}
+	}
+	must(t, x.client.Create(t.Context(), theirs()))
+	x.entry("cloud", "1", newBackend(up("a")))
+	x.start(t.Context())
+	x.round()
+	x.events.take()
+
+	must(t, x.client.Delete(t.Context(), theirs()))
+	must(t, x.client.Create(t.Context(), theirs()))
+	x.round()
+	if lines := x.events.take(); len(lines) != 1 || !strings.HasPrefix(lines[0], "Warning NameConflict ") {
+		t.Errorf("events: %q", lines)
+	}
+}

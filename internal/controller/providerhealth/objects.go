@@ -135,7 +135,7 @@ func (m *Monitor) recall(ctx context.Context, e *entry, name string) {
 	case m.objects.failure != nil:
 		return
 	case !there:
-		e.stored, e.foreign = nil, false
+		e.stored, e.foreign = nil, ""
 		return
 	case !m.ours(&known):
 		m.claim(ctx, e, &known)
@@ -156,7 +156,7 @@ func (m *Monitor) reread(ctx context.Context, e *entry, name string) bool {
 	err := m.o.Live.Get(ctx, client.ObjectKey{Name: name}, obj)
 	switch {
 	case apierrors.IsNotFound(err):
-		e.stored, e.foreign = nil, false
+		e.stored, e.foreign = nil, ""
 		delete(m.objects.known, name)
 		return true
 	case err != nil:
@@ -170,20 +170,20 @@ func (m *Monitor) reread(ctx context.Context, e *entry, name string) bool {
 		return false
 	}
 
-	e.stored, e.foreign = obj, false
+	e.stored, e.foreign = obj, ""
 	e.remember()
 	return true
 }
 
 // claim records that the ProviderHealth does not belong to this installation, and reports the name
-// conflict once.
+// conflict once for each object.
 func (m *Monitor) claim(ctx context.Context, e *entry, o metav1.Object) {
 	e.stored = nil
-	if e.foreign {
+	if e.foreign == o.GetUID() {
 		return
 	}
 
-	e.foreign = true
+	e.foreign = o.GetUID()
 	whose := "something other than the operator"
 	if id := o.GetLabels()[v1alpha1.LabelInstallation]; id != "" {
 		whose = fmt.Sprintf("installation %q", cut(id, 63))

@@ -25,7 +25,7 @@ func (m *Monitor) problem(name string) string {
 // result. That is the case if the object is missing or was replaced, or if its
 // ConfigurationAccepted condition is out of date.
 func (m *Monitor) outdated(e *entry) bool {
-	if e.checked.IsZero() || m.objects.failure != nil || e.foreign {
+	if e.checked.IsZero() || m.objects.failure != nil || e.foreign != "" {
 		return false
 	}
 
@@ -45,7 +45,7 @@ func (m *Monitor) publish(ctx context.Context, e *entry) {
 	m.recall(ctx, e, e.handle.Name)
 	problem := m.problem(e.handle.Name)
 	switch {
-	case e.foreign, hopeless(m.objects.failure):
+	case e.foreign != "", hopeless(m.objects.failure):
 		m.announce(ctx, e, e.status(problem, m.tooLate(), m.now()), nil)
 		return
 	case m.objects.failure != nil:

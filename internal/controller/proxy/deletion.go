@@ -29,9 +29,6 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
-		if ps.p.DeletionTimestamp.IsZero() { // the deleted Proxy is gone, and a new Proxy has taken its name
-			return ctrl.Result{}, conflict(ps.key.Name, "the cache is behind")
-		}
 	}
 
 	if ps.resolveProvider(); ps.configured {

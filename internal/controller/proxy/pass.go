@@ -86,11 +86,15 @@ func (ps *pass) reset(p *v1alpha1.Proxy) {
 	ps.base, ps.p = p.DeepCopy(), p
 }
 
-// refresh replaces the cached copy of the Proxy with a fresh read from the API server.
+// refresh replaces the cached copy of the Proxy with a fresh read from the API server. It returns a
+// conflict if a new Proxy has taken the name, because the reconcile's memory belongs to the old one.
 func (ps *pass) refresh(ctx context.Context) error {
 	live, err := ps.readLive(ctx)
 	if err != nil {
 		return err
+	}
+	if live.UID != ps.p.UID {
+		return conflict(ps.key.Name, "the cache is behind")
 	}
 	ps.reset(live)
 	return nil

@@ -186,3 +186,25 @@ func TestAStaleCacheGivesNoSlotAway(t *testing.T) {
 		t.Errorf("%+v", got.Status)
 	}
 }
+
+// What the reconciler remembers of the deleted Proxy must not apply to the new one, and what it
+// learns about the new one must not be stored under the old UID.
+func TestAStaleCacheDoesNotReconcileANewProxyAsItsPredecessor(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+	key := x.managed("a", func(p *v1alpha1.Proxy) { p.Finalizers = []string{v1alpha1.FinalizerInstance} })
+	old := x.get(key)
+	x.delete(key)
+	x.until(key, "gone", gone)
+	x.managed("a")
+
+	cache := &stale{Client: x.client, old: old}
+	x.r.Client = cache
+	x.pass(key)
+	if creates := x.backend.Calls(providertest.OpCreate); creates > 0 {
+		t.Errorf("the reconcile of the deleted Proxy has called Create %d times", creates)
+	}
+
+	cache.old = nil
+	x.untilRunning(key)
+}

@@ -22,6 +22,7 @@ import (
 type record struct {
 	// spec is shared with the index, and with later records of the Site until it changes.
 	spec            *site.Spec
+	uid             types.UID
 	resourceVersion string
 	generation      int64
 	status          v1alpha1.SiteStatus
@@ -59,6 +60,7 @@ func (c *catalog) compact(object any) (any, error) {
 
 	r := &record{
 		spec:            siteobject.Spec(s),
+		uid:             s.UID,
 		resourceVersion: s.ResourceVersion,
 		generation:      s.Generation,
 		status:          s.Status,

@@ -208,6 +208,7 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconcil
 		seen := overlap.Object{
 			Kind:           v1alpha1.KindSite,
 			NamespacedName: r.key(),
+			UID:            r.uid,
 			Version:        r.resourceVersion,
 			Generation:     r.generation,
 			Status:         &r.status,
@@ -243,7 +244,7 @@ func (c *Controller) writeStatus(ctx context.Context, r *record, status v1alpha1
 		return err
 	}
 
-	s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: r.spec.Namespace, Name: r.spec.Name}}
+	s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: r.spec.Namespace, Name: r.spec.Name, UID: r.uid}}
 	err = c.Manager.GetClient().Status().Patch(ctx, s, client.RawPatch(types.JSONPatchType, patch))
 	c.Overlap.Wrote(overlap.ObjectOf(v1alpha1.KindSite, s, &s.Status), err)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
