@@ -67,6 +67,10 @@ const (
 	ReasonUnobserved = "Unobserved"
 )
 
+// ReasonWriteRejected says that the API server has rejected a write of the operator. It is the reason of an Event about an object of any
+// kind, and of the conditions of a Proxy or ProxyPool whose finalizer cannot be written.
+const ReasonWriteRejected = "WriteRejected"
+
 // Reasons of the Healthy condition.
 const (
 	ReasonProbeSucceeded = "ProbeSucceeded"

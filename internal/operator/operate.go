@@ -253,7 +253,9 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		return nil, err
 	}
 
-	sweeper := &expiry.Sweeper{Client: a.mgr.GetClient(), Clock: a.clock, Log: a.mgr.GetLogger().WithName("expiry")}
+	sweeper := &expiry.Sweeper{
+		Client: a.mgr.GetClient(), Events: a.events, Clock: a.clock, Log: a.mgr.GetLogger().WithName("expiry"),
+	}
 	if err := a.mgr.Add(fenced(a.leadership, sweeper)); err != nil {
 		return nil, err
 	}
@@ -263,7 +265,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	a.core.SiteSupport.Changed = supportChanged.Notify
 	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites,
-		Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock,
+		Pace: &a.core.Pace, Paced: a.paced, Events: a.events, Clock: a.clock,
 		Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
 		Support: &a.core.SiteSupport, SupportChanged: supportChanged, AllowTenantTrust: a.o.inspection.allowTenantTrust,
 	}, &budgets.Controller{

@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
 )
 
@@ -180,6 +181,7 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 		return nil // the event of the other write causes another pass
 	}
 	if err != nil {
+		rejection.Report(c.Events, v1alpha1.KindBudget, b, fmt.Errorf("writing the status: %w", err))
 		return fmt.Errorf("%s/%s: %w", b.Namespace, b.Name, err)
 	}
 

@@ -4,14 +4,17 @@ package expiry
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/go-logr/logr"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 )
 
 const interval = 30 * time.Second
@@ -20,6 +23,7 @@ const interval = 30 * time.Second
 type Sweeper struct {
 	// Client should read from a cache.
 	Client client.Client
+	Events events.EventRecorder
 	Clock  clock.WithTicker
 	Log    logr.Logger
 }
@@ -61,6 +65,7 @@ func (s *Sweeper) sweep(ctx context.Context) {
 			log.Info("deleting a Proxy at the end of its lifetime")
 		} else if client.IgnoreNotFound(err) != nil {
 			log.Error(err, "could not delete a Proxy at the end of its lifetime")
+			rejection.Report(s.Events, "Proxy", &p, fmt.Errorf("deleting the Proxy at the end of its lifetime: %w", err))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
@@ -35,7 +36,7 @@ func (r *run) act(ctx context.Context, p plan) error {
 
 	for i, c := range p.creations {
 		if err := r.cluster.create(ctx, c.member); err != nil {
-			if rejection(err) == "" {
+			if rejection.Message(err) == "" {
 				i++ // it may have been created
 			}
 			return r.abandon(ctx, p.creations[i:], r.skipTakenName(ctx, c.member, err))
@@ -98,16 +99,6 @@ func (r *run) skipTakenName(ctx context.Context, p *v1alpha1.Proxy, failed error
 		r.pool = pool
 	}
 	return errors.Join(failed, err)
-}
-
-// rejection returns the text of err if the API server has refused a write, and "" if the write may
-// have succeeded. An admission webhook that cannot be reached causes an internal error.
-func rejection(err error) string {
-	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
-		apierrors.ReasonForError(err) == metav1.StatusReasonInternalError {
-		return message.Clean(err.Error())
-	}
-	return ""
 }
 
 // announceStatus records Events for what a status write has changed.

@@ -47,7 +47,7 @@ func (d *decision) classify() {
 // sick reports whether m has not been Ready for too long.
 func (d *decision) sick(m *member) bool {
 	switch {
-	case m.ready() || m.held() || m.paused() || m.refused() || m.needsSecret():
+	case m.ready() || m.held() || m.paused() || m.refused() || m.needsSecret() || m.rejected():
 		return false
 	case m.everReady() && m.failsProbes():
 		limit := ptr.Deref(d.Pool.Spec.Template.Spec.ReplaceUnhealthyAfter,

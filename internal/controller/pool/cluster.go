@@ -45,6 +45,10 @@ type cluster interface {
 	update(ctx context.Context, from, to *v1alpha1.Proxy) error
 	// delete checks only the UID, because a member's status changes all the time.
 	delete(ctx context.Context, p *v1alpha1.Proxy) error
+
+	// dryRunUpdate and dryRunDelete return the error that update and delete would.
+	dryRunUpdate(ctx context.Context, from, to *v1alpha1.Proxy) error
+	dryRunDelete(ctx context.Context, p *v1alpha1.Proxy) error
 }
 
 // kubernetes is the real cluster.
@@ -151,4 +155,12 @@ func (k *kubernetes) update(ctx context.Context, from, to *v1alpha1.Proxy) error
 
 func (k *kubernetes) delete(ctx context.Context, p *v1alpha1.Proxy) error {
 	return client.IgnoreNotFound(k.client.Delete(ctx, p, client.Preconditions{UID: &p.UID}))
+}
+
+func (k *kubernetes) dryRunUpdate(ctx context.Context, from, to *v1alpha1.Proxy) error {
+	return k.client.Patch(ctx, to, client.MergeFrom(from), client.DryRunAll)
+}
+
+func (k *kubernetes) dryRunDelete(ctx context.Context, p *v1alpha1.Proxy) error {
+	return k.client.Delete(ctx, p, client.DryRunAll)
 }

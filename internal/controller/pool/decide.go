@@ -36,8 +36,8 @@ type input struct {
 	Demand  lease.Demand
 	History history
 	Now     time.Time
-	// Rejected is why the API server refused the last write of a member, or empty.
-	Rejected string
+	// Rejected is why the API server rejected the last write of a member or of the finalizer, if it did.
+	Rejected explanation
 	// RejectedGeneration is the pool's generation at that write.
 	RejectedGeneration int64
 	// Unowned are the Proxies that come from a pool of this name, and that no pool controls.
@@ -46,7 +46,8 @@ type input struct {
 	HasProvider func(name string) bool
 	// Admitted has the results of the dry runs that earlier plans asked for.
 	Admitted admittedSpecs
-	// Hold asks for a plan without writes to members, because one has just failed.
+	// Hold asks for a plan without writes to members, because a write has just failed or must come
+	// before them.
 	Hold bool
 }
 

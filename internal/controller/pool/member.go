@@ -139,6 +139,10 @@ func (m *member) creationFailed() bool {
 // replacement would wait too.
 func (m *member) needsSecret() bool { return aboutSecret(m.provisioned.Reason) }
 
+// rejected reports whether the API server rejects the member's finalizer. It would reject a
+// replacement's too.
+func (m *member) rejected() bool { return m.provisioned.Reason == v1alpha1.ReasonWriteRejected }
+
 func aboutSecret(reason string) bool {
 	return reason == v1alpha1.ReasonCloudInitError || reason == v1alpha1.ReasonAuthError
 }
@@ -146,7 +150,7 @@ func aboutSecret(reason string) bool {
 // failing reports whether the member is not Ready because of a fault, and not merely because it is
 // starting.
 func (m *member) failing() bool {
-	return !m.ready() && (m.refused() || m.needsSecret() || m.failsProbes() || m.held() || m.paused())
+	return !m.ready() && (m.refused() || m.needsSecret() || m.rejected() || m.failsProbes() || m.held() || m.paused())
 }
 
 func count(members []*member, match func(*member) bool) (n int) {

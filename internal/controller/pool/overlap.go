@@ -3,11 +3,13 @@ package pool
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 )
 
 func overlapObject(pool *v1alpha1.ProxyPool) overlap.Object {
@@ -68,6 +70,8 @@ func (r *run) setStatus(ctx context.Context, status v1alpha1.ProxyPoolStatus) (*
 	pool, err := r.cluster.setStatus(ctx, r.pool, status)
 	if err != nil {
 		r.Overlap.Wrote(overlapObject(r.pool), err)
+		err = fmt.Errorf("writing the status: %w", err)
+		rejection.Report(r.Events, v1alpha1.KindProxyPool, r.pool, err)
 		return nil, err
 	}
 	r.Overlap.Wrote(overlapObject(pool), nil)

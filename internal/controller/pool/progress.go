@@ -35,7 +35,7 @@ func (d *decision) mayRecover() bool {
 	switch {
 	case slices.ContainsFunc(d.members, (*member).foreign):
 		return false
-	case d.Rejected != "":
+	case d.Rejected.reason != "":
 		// A rejection says nothing about a spec that has not been tried.
 		return d.RejectedGeneration != d.Pool.Generation
 	case d.Hold, d.actions() > 0:

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
@@ -75,12 +77,7 @@ type memory struct {
 	uid     types.UID
 	history history
 	members int
-	// rejected is the API server's reason for refusing the last write of a member. No member is
-	// written before retryAt.
-	rejected string
-	retryAt  time.Time
-	// rejectedGeneration is the pool's generation at that write.
-	rejectedGeneration int64
+	failed  failedWrite
 	// admitted has the results of the dry runs for the pool's generation admittedGeneration.
 	admitted           admittedSpecs
 	admittedGeneration int64
@@ -162,31 +159,68 @@ func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
 	} else if r.pool == nil && len(r.strays) == 0 {
 		r.forget(r.key)
 		return 0, nil
+	} else if r.awaitsRetry() {
+		return resync, r.apply(ctx, r.decide())
 	}
 
 	if err := r.read(ctx, true); err != nil {
 		return 0, err
 	}
 
-	// Kubernetes would collect these too, but not every API server runs with a garbage collector.
-	for _, p := range r.strays {
-		if err := r.cluster.delete(ctx, p); err != nil {
-			return 0, err
-		}
+	if err := r.deleteStrays(ctx); err != nil {
+		return 0, err
 	}
-
-	r.strays = nil
 	if r.pool == nil {
 		r.forget(r.key)
 		return 0, nil
 	}
 	if present, wanted := r.finalizer(); present != wanted {
-		return resync, r.cluster.setFinalizer(ctx, r.pool, wanted)
+		return resync, r.setFinalizer(ctx, wanted)
 	}
 	if !r.settled() {
 		return resync, nil
 	}
-	return r.next(), r.apply(ctx, r.decide())
+
+	p := r.decide()
+	if r.lastFailure().isRejection() {
+		if err := tryFirstWrite(ctx, r.cluster, p); rejection.Message(err) != "" {
+			r.noteWrite(v1alpha1.PoolReasonMemberRejected, err)
+			return 0, err
+		}
+	}
+	return r.next(), r.apply(ctx, p)
+}
+
+// deleteStrays deletes the members of earlier pools. Kubernetes would collect them too, but not every API
+// server runs with a garbage collector.
+func (r *run) deleteStrays(ctx context.Context) error {
+	for _, p := range r.strays {
+		err := r.cluster.delete(ctx, p)
+		if err == nil {
+			continue
+		}
+
+		err = fmt.Errorf("deleting %s, a member of a deleted pool: %w", p.Name, err)
+		rejection.Report(r.Events, "Proxy", p, err)
+		if r.pool != nil && rejection.Message(err) != "" {
+			r.noteWrite(v1alpha1.PoolReasonMemberRejected, err)
+		}
+		return err
+	}
+
+	r.strays = nil
+	return nil
+}
+
+func (r *run) setFinalizer(ctx context.Context, present bool) error {
+	err := r.cluster.setFinalizer(ctx, r.pool, present)
+	if err != nil {
+		err = fmt.Errorf("writing the finalizer: %w", err)
+	}
+	if err == nil || rejection.Message(err) != "" {
+		r.noteWrite(v1alpha1.ReasonWriteRejected, err)
+	}
+	return err
 }
 
 // read reads the pool before its members. The garbage collector removes the members' references
@@ -265,10 +299,10 @@ func (r *run) decide() plan {
 	in.Demand, in.Uses = r.Ledger.Observe(r.key, names)
 	r.remember(func(m *memory) {
 		in.History = m.history
-		in.Rejected = m.rejected
-		in.RejectedGeneration = m.rejectedGeneration
+		in.Rejected = m.failed.rejected
+		in.RejectedGeneration = m.failed.generation
 		in.Admitted = m.admittedFor(r.pool)
-		in.Hold = in.Now.Before(m.retryAt)
+		in.Hold = in.Now.Before(m.failed.retryAt) || !r.settled()
 	})
 
 	r.held = in.Hold
@@ -326,13 +360,8 @@ func (r *run) apply(ctx context.Context, p plan) error {
 	r.Metrics.PoolObserved(r.key, &p.status, p.load)
 	r.remember(func(m *memory) { m.history, m.members = p.history, len(r.members) })
 	err := r.act(ctx, p)
-	r.remember(func(m *memory) {
-		if now := r.Clock.Now(); err != nil && !apierrors.IsAlreadyExists(err) {
-			m.rejected, m.retryAt = rejection(err), now.Add(retryDelay)
-			m.rejectedGeneration = r.pool.Generation
-		} else if !r.held {
-			m.rejected = ""
-		}
-	})
+	if !r.held {
+		r.noteWrite(v1alpha1.PoolReasonMemberRejected, err)
+	}
 	return err
 }

@@ -93,8 +93,8 @@ func (d *decision) trouble() explanation {
 	if other := d.otherInstallation(); other.reason != "" {
 		return other
 	}
-	if d.Rejected != "" {
-		return explanation{v1alpha1.PoolReasonMemberRejected, d.Rejected}
+	if d.Rejected.reason != "" {
+		return d.Rejected
 	}
 
 	faulty := func(m *member) bool { return m.failing() || m.creationFailed() }
@@ -145,7 +145,9 @@ func (d *decision) summarize() {
 	trouble := d.trouble()
 	switch {
 	case !d.Pool.DeletionTimestamp.IsZero():
-		d.condition(v1alpha1.ConditionReady, false, explanation{v1alpha1.ReasonDeleting, "the pool is being deleted"})
+		d.condition(v1alpha1.ConditionReady, false, cmp.Or(d.Rejected, explanation{
+			v1alpha1.ReasonDeleting, "the pool is being deleted",
+		}))
 		return
 	case trouble.reason == v1alpha1.PoolReasonOtherInstallation:
 		d.condition(v1alpha1.ConditionReady, false, trouble)
@@ -163,7 +165,15 @@ func (d *decision) summarize() {
 		}))
 	}
 
-	if st.UpdatedReplicas == st.Replicas && len(d.updates) == 0 {
+	if slices.ContainsFunc(d.members, budgeted) &&
+		(trouble.reason != v1alpha1.PoolReasonMembersFailing || slices.ContainsFunc(d.members, stuckReplacement)) {
+		d.rotationBlock = cmp.Or(d.rotationBlock, trouble)
+	}
+	d.rotationBlock = cmp.Or(d.brokenSecret(), d.rotationBlock)
+
+	// UpToDate reports a rejection that no other condition does, such as that of deleting a surplus member.
+	unreported := d.Rejected.reason != "" && st.ReadyReplicas >= st.DesiredReplicas && d.rotationBlock != d.Rejected
+	if st.UpdatedReplicas == st.Replicas && len(d.updates) == 0 && !unreported {
 		d.condition(v1alpha1.ConditionUpToDate, true, explanation{
 			v1alpha1.PoolReasonUpToDate, "every member matches the template",
 		})
@@ -173,11 +183,6 @@ func (d *decision) summarize() {
 		}))
 	}
 
-	if slices.ContainsFunc(d.members, budgeted) &&
-		(trouble.reason != v1alpha1.PoolReasonMembersFailing || slices.ContainsFunc(d.members, stuckReplacement)) {
-		d.rotationBlock = cmp.Or(d.rotationBlock, trouble)
-	}
-	d.rotationBlock = cmp.Or(d.brokenSecret(), d.rotationBlock)
 	d.condition(v1alpha1.ConditionRotationBlocked, d.rotationBlock.reason != "",
 		cmp.Or(d.rotationBlock, explanation{v1alpha1.PoolReasonNotBlocked, "no replacement is held back"}))
 }

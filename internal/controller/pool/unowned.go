@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 )
 
 const (
@@ -73,7 +74,9 @@ func (r *run) includeInBackups(ctx context.Context) error {
 		delete(next.Labels, labelNoBackup)
 		delete(next.Annotations, annotationNoBackup)
 		if err := r.cluster.update(ctx, p, next); err != nil {
-			return fmt.Errorf("removing the label %s from the former member %s: %w", labelNoBackup, p.Name, err)
+			err = fmt.Errorf("removing the label %s from the former member %s: %w", labelNoBackup, p.Name, err)
+			rejection.Report(r.Events, "Proxy", p, err)
+			return err
 		}
 	}
 	return nil

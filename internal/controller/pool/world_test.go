@@ -398,6 +398,14 @@ func (a *api) dryRun(_ context.Context, p *v1alpha1.Proxy) error {
 	})
 }
 
+func (a *api) dryRunUpdate(context.Context, *v1alpha1.Proxy, *v1alpha1.Proxy) error {
+	return a.write("dry run", func() error { return nil })
+}
+
+func (a *api) dryRunDelete(context.Context, *v1alpha1.Proxy) error {
+	return a.write("dry run", func() error { return nil })
+}
+
 func (a *api) update(_ context.Context, from, to *v1alpha1.Proxy) error {
 	return a.write("update", func() error {
 		if p := a.proxies[from.Name]; p == nil || p.ResourceVersion != from.ResourceVersion {

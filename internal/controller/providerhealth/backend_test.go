@@ -157,7 +157,9 @@ type events struct {
 func (e *events) Eventf(regarding, _ runtime.Object, kind, reason, _, note string, args ...any) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.about = append(e.about, regarding.(*v1alpha1.ProviderHealth))
+	if health, ok := regarding.(*v1alpha1.ProviderHealth); ok {
+		e.about = append(e.about, health)
+	}
 	e.lines = append(e.lines, fmt.Sprintf("%s %s %s", kind, reason, fmt.Sprintf(note, args...)))
 }
 

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 )
 
 // The RBAC permissions that the monitor needs. Without them the operator still works, and logs
@@ -110,6 +111,8 @@ func (m *Monitor) sweep(ctx context.Context, configured map[string]bool) {
 		case apierrors.IsConflict(err): // the object has changed, so the next round checks it again
 		default:
 			m.complain(ctx, "delete", err)
+			rejection.Report(m.o.Events, "ProviderHealth", &known,
+				fmt.Errorf("deleting the ProviderHealth of a removed provider: %w", err))
 		}
 	}
 }

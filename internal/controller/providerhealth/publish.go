@@ -2,6 +2,7 @@ package providerhealth
 
 import (
 	"context"
+	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -9,6 +10,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
@@ -96,6 +98,7 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 		obj := e.stored.DeepCopy() // keeps the resourceVersion, so that a concurrent change causes a conflict
 		obj.Status = status
 		if err := m.o.Client.Status().Update(calls, obj); err != nil {
+			rejection.Report(m.o.Events, "ProviderHealth", obj, fmt.Errorf("writing the status: %w", err))
 			return false, err
 		}
 		e.stored = obj

@@ -65,7 +65,12 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 		return ps.failCreation(full)
 	}
 	if err := ps.ensureFinalizer(ctx); err != nil {
-		return abort(err)
+		return ps.finalizerFailed(err)
+	}
+	if showsRejection(ps.p) {
+		// The rejection is over, and must not stay in the status while a busy backend delays the creation.
+		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, "creation of the instance is queued")
+		return reportThen(func(ctx context.Context) outcome { return ps.create(ctx, attempt, recordedID) })
 	}
 
 	req := ps.request()

@@ -84,9 +84,12 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 	// An instance that was requested but is not yet visible at the backend has no identity, so it
 	// cannot be deleted yet.
 	removable := todo == stepDelete && ps.inst.Identity != ""
-	if removable {
+	switch {
+	case removable:
 		ps.stageRemoving(v1alpha1.ReasonDeleting, removingMessage)
-	} else {
+	case todo == stepRemoveFinalizer && showsRejection(ps.p):
+		// The status keeps the rejection while the retry waits for a list, or each retry would write it twice.
+	default:
 		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, removingMessage)
 	}
 
@@ -121,7 +124,8 @@ func mayServe(observed observedState, address string) bool {
 // backend is busy and the instance cannot be deleted yet.
 func (ps *pass) stageQueuedDeletion() {
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
-	if c != nil && (c.Reason == v1alpha1.ReasonDeleting || c.Reason == v1alpha1.ReasonDraining) {
+	if c != nil && (c.Reason == v1alpha1.ReasonDeleting || c.Reason == v1alpha1.ReasonDraining) ||
+		showsRejection(ps.base) {
 		return
 	}
 	ps.r.Leases.Withdraw(ps.leaseKey())
@@ -181,25 +185,8 @@ func (ps *pass) skipCleanup(ctx context.Context) outcome {
 	}
 
 	o := ps.removeFinalizer(ctx)
-	if o.err == nil {
+	if removed := o.err == nil && o.effect == nil; removed {
 		ps.event(ctx, corev1.EventTypeWarning, "CleanupSkipped", "Delete", left)
 	}
 	return o
-}
-
-// ensureFinalizer adds the finalizer if the Proxy lacks it.
-func (ps *pass) ensureFinalizer(ctx context.Context) error {
-	if controllerutil.ContainsFinalizer(ps.base, v1alpha1.FinalizerInstance) {
-		return nil
-	}
-	return ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.AddFinalizer(p, v1alpha1.FinalizerInstance) })
-}
-
-func (ps *pass) removeFinalizer(ctx context.Context) outcome {
-	err := ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerInstance) })
-	if err != nil {
-		return abort(err)
-	}
-	ps.r.forget(ps.key)
-	return finish(ctrl.Result{})
 }

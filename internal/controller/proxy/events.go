@@ -33,6 +33,8 @@ func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 		case v1alpha1.ReasonProvisioning, v1alpha1.ReasonDeleting,
 			v1alpha1.ReasonExternalEndpoint, v1alpha1.ReasonUnobserved:
 			ctrl.LoggerFrom(ctx).V(1).Info("provisioned changed", "reason", now.Reason, "message", now.Message)
+		case v1alpha1.ReasonWriteRejected: // the rejected write has emitted the Event
+			emitted = true
 		case v1alpha1.ReasonCreated, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing, v1alpha1.ReasonOutdated:
 			ps.event(ctx, corev1.EventTypeNormal, now.Reason, "Reconcile", now.Message+ps.waitingFor())
 			emitted = true

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -28,10 +30,13 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 		}
 	}
 
+	var rejected error
 	if ps.p.Status.Instance != nil {
 		// An update that replaces the whole object, as kubectl replace does, drops the finalizer
 		// but keeps the status. This comes first, because any later step can end the reconcile.
-		if err := ps.ensureFinalizer(ctx); err != nil {
+		if err := ps.ensureFinalizer(ctx); rejection.Message(err) != "" {
+			rejected = err
+		} else if err != nil {
 			return ctrl.Result{}, err
 		}
 	}
@@ -40,7 +45,15 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 		return ctrl.Result{}, err
 	}
 	ctx = ps.redactSecrets(ctx)
-	return ps.commit(ctx, ps.observeAndAct(ctx))
+	if rejected == nil {
+		return ps.commit(ctx, ps.observeAndAct(ctx))
+	}
+
+	// Without the finalizer, a new instance could outlive the Proxy. The existing one is still observed,
+	// and the error makes the queue retry.
+	ps.blocked = cmp.Or(ps.blocked, &blocked{v1alpha1.ReasonWriteRejected, rejection.Message(rejected)})
+	_, err := ps.commit(ctx, ps.observeAndAct(ctx))
+	return ctrl.Result{}, cmp.Or(err, rejected)
 }
 
 // observeAndAct observes the instance and chooses the next step. It skips the observation if the

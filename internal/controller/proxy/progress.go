@@ -49,7 +49,7 @@ func specRefused(provisioned *metav1.Condition) bool {
 	switch provisioned.Reason {
 	case v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict,
 		v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonOpenProxyRefused,
-		v1alpha1.ReasonProviderNotConfigured, v1alpha1.ReasonQuotaExceeded:
+		v1alpha1.ReasonProviderNotConfigured, v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonWriteRejected:
 		return true
 	case v1alpha1.ReasonUpdateBlocked:
 		return strings.HasPrefix(provisioned.Message, noReplacementMessage)

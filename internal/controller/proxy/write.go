@@ -13,6 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
 const (
@@ -67,7 +69,8 @@ func (ps *pass) removalFailureChanged() (changed, failing bool) {
 //
 //   - For a running instance, it is the last message-only write.
 //   - For a new deletion error, it is the last message-only write that reported a new deletion error.
-//   - For a backend's progress message, it is the last status write of any kind.
+//   - For a backend's progress message, and for the API server's reason for a rejection, which can
+//     change with every write, it is the last status write of any kind.
 //   - A message that tells the user what to fix, or that a deletion error is resolved, is not delayed.
 func (ps *pass) messageIntervalStart() (t time.Time) {
 	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
@@ -86,7 +89,8 @@ func (ps *pass) messageIntervalStart() (t time.Time) {
 	}
 
 	switch c.Reason {
-	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting, v1alpha1.ReasonDraining:
+	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting, v1alpha1.ReasonDraining,
+		v1alpha1.ReasonWriteRejected:
 		return ps.r.memory.lastWrite(ps.key, false)
 	}
 	return time.Time{}
@@ -130,7 +134,7 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	})
 	ps.r.Overlap.Wrote(overlapObject(ps.p), err)
 	if err != nil {
-		return fmt.Errorf("writing the status: %w", err)
+		return ps.writeFailed("writing the status", err)
 	}
 
 	ps.r.memory.with(ps.key, func(e *proxyMemory) { e.written = ps.r.Clock.Now() })
@@ -164,8 +168,8 @@ func lockedPatch(before, after *v1alpha1.Proxy) (client.Patch, error) {
 }
 
 // patchMeta applies change, which adds or removes the finalizer, and patches the Proxy with
-// optimistic locking.
-func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) error {
+// optimistic locking. what names the change in an error.
+func (ps *pass) patchMeta(ctx context.Context, what string, change func(*v1alpha1.Proxy)) error {
 	if ps.r.termIsOver() {
 		return errTermOver
 	}
@@ -179,13 +183,20 @@ func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) err
 	change(target)
 	patch := client.MergeFromWithOptions(ps.base, client.MergeFromWithOptimisticLock{})
 	if err := ps.r.Client.Patch(ctx, target, patch); err != nil {
-		return fmt.Errorf("writing the finalizer: %w", err)
+		return ps.writeFailed(what, err)
 	}
 
 	staged := ps.p.Status
 	ps.afterWrite(target)
 	ps.p.Status = staged
 	return nil
+}
+
+// writeFailed returns the error of a failed write, and emits an Event if the API server has rejected it.
+func (ps *pass) writeFailed(what string, err error) error {
+	err = fmt.Errorf("%s: %w", what, err)
+	rejection.Report(ps.r.Events, "Proxy", ps.p, message.Wrap(ps.secrets.Hide(err.Error()), err))
+	return err
 }
 
 func (ps *pass) onlyMessagesDiffer() bool {

@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -26,6 +27,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/optional"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
@@ -63,6 +65,7 @@ type Controller struct {
 	SupportChanged Signal
 	// AllowTenantTrust lets insecureSkipVerify take effect.
 	AllowTenantTrust bool
+	Events           events.EventRecorder
 	Clock            clock.Clock
 	// Leading reports whether this process may write now. It must not block.
 	Leading   func() bool
@@ -249,6 +252,9 @@ func (c *Controller) writeStatus(ctx context.Context, r *record, status v1alpha1
 	c.Overlap.Wrote(overlap.ObjectOf(v1alpha1.KindSite, s, &s.Status), err)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the event of the other write causes another pass
+	}
+	if err != nil {
+		rejection.Report(c.Events, v1alpha1.KindSite, s, fmt.Errorf("writing the status: %w", err))
 	}
 	return err
 }

@@ -89,7 +89,7 @@ func missingReason(reason string) string {
 		v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict, v1alpha1.ReasonScopeMismatch,
 		v1alpha1.ReasonCloudInitError, v1alpha1.ReasonAuthError,
 		v1alpha1.ReasonOpenProxyRefused, v1alpha1.ReasonProviderNotConfigured,
-		v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonUnobserved:
+		v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonUnobserved, v1alpha1.ReasonWriteRejected:
 		return reason
 	}
 	return "other"

@@ -28,7 +28,7 @@ var faults = []string{
 	v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonPermanentError, v1alpha1.ReasonConflict,
 	v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonCloudInitError,
 	v1alpha1.ReasonAuthError, v1alpha1.ReasonOpenProxyRefused,
-	v1alpha1.ReasonProviderNotConfigured, v1alpha1.ReasonProviderUnavailable,
+	v1alpha1.ReasonProviderNotConfigured, v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonWriteRejected,
 }
 
 // state is the result of one poll.
