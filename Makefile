@@ -369,6 +369,7 @@ bench-real: controlplane-for-tests ## Crawl real servers (needs root); ROW=a,b s
 .PHONY: bench-worlds
 bench-worlds: ## Crawl generated sites in simulated time.
 	@$(GO) run ./hack/worlds -base '$(BASE)' -- -test.run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),$(if $(filter 1,$(TRACE)),1,$(if $(BASE),30,500))) \
+	  $(if $(BASE),-gateway-worlds $(or $(WORLDS),142)) \
 	  -schedule $(or $(SCHEDULE),0) -schedules $(or $(SCHEDULES),1) -saved dist/worlds $(if $(filter 1,$(TRACE)),-trace) $(if $(filter 1,$(ALL)),-all)
 
 .PHONY: bench-pace

@@ -44,6 +44,7 @@ func (w *world) crawl() *result {
 	defer w.sites.mu.Unlock()
 	r, s := w.result, w.sites
 	r.took = took
+	r.asked = w.next
 	r.blockedTries = blockedTries
 	for _, f := range status.Findings {
 		r.findings = append(r.findings, f.Conclusion)

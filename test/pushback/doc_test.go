@@ -19,6 +19,8 @@
 //   - Costly crawls sites for two hours at which exceeding the limit can cost a block or a ban. It has at most 40 worlds, or a fifth of WORLDS.
 //   - Outages makes all proxies fail for up to two minutes while the site works, as when the user's network drops, in half as many worlds.
 //     In a tenth of those, a vendor rejects single requests with its own limit instead.
+//   - Disruptions has faults that affect only a part of a crawl, in a fifth as many worlds, or 36 with BASE: exits with unequal quotas,
+//     an outage of the site that is longer than the wait, and a host that the proxies begin to refuse in mid-crawl.
 //   - Controls has sites at which control requests can cost more than they decide, in a fifth as many worlds: long lists that are partly
 //     banned, an allowance for each address, a quota for guests, runs of missing files, and a method that never works.
 //   - Replicas spreads the requests over up to six gateways.

@@ -27,6 +27,10 @@ var (
 	outcomeFile = flag.String("outcome", "", "crawl only the first world, in this process, and write its outcome to this file")
 )
 
+// gatewayWorlds lets a comparison crawl more worlds of TheGateway than of the other families. Its
+// sites combine many traits, so 30 worlds have too few with each to show that one has got slower.
+var gatewayWorlds = flag.Int("gateway-worlds", 0, "how many worlds the family TheGateway has, if that differs from -worlds")
+
 // totals are what a comparison adds up. Lost is 0 in the families in which not every page can be had.
 type totals struct {
 	Pages, Lost, Rejections, Purchases, FalseFindings, Seconds float64

@@ -44,6 +44,8 @@ const mainHost = "shop.test"
 type result struct {
 	setup
 	delivered, requests, rejected, vendorPages, vendorBytes int
+	// asked counts the pages that the clients have taken from their list.
+	asked int
 	// purchases has when each exit was bought.
 	purchases []time.Duration
 	// took is the time for the whole crawl, and lastPage that until the last page was delivered.

@@ -1,6 +1,7 @@
 package pushback_test
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 )
@@ -34,7 +35,7 @@ func compareWorlds(t *testing.T, count int, generate func(seed int) *traits) out
 }
 
 func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
-	all := compareWorlds(t, *worlds, generate)
+	all := compareWorlds(t, cmp.Or(*gatewayWorlds, *worlds), generate)
 	all.shareAtMost(t, "worlds_share_worse_than_loop", fallsShort, 0.02, 0.05)
 	all.shareAtMost(t, "worlds_share_with_missing_page", missesAPage, 0.006, 0.02)
 	atMost(t, "worlds_median_time_vs_loop", all.median(timeVsPeer), bound(1.1))
