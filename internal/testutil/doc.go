@@ -13,6 +13,7 @@
 //   - Many requests from several clients at once: workers.Each.
 //   - To wait for a result: the package eventually, or testing/synctest; never sleep.
 //   - A bound on real time: timing.AtMost, which only make bench enforces.
+//   - A clock that differs from the API server's or the backend's: the package wrongclock.
 //   - A whole operator in a simulation: operator.NewCore.
 //   - Gateways against a server that limits, bans or fails, in simulated time: a case in
 //     test/pushback; PUSHBACK_SEEDS=20 tries more thresholds.
