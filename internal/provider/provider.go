@@ -110,6 +110,7 @@ type Ref struct {
 	// Attempt numbers the tries to create an instance for the Proxy, starting at 1.
 	Attempt int64
 	// RequestedAt is when the intent to create the instance was last written to the Proxy's status.
+	// Get may receive a later time, which only delays the confirmation that the instance is absent.
 	RequestedAt time.Time
 	// Identity, if set, restricts a Delete to the instance for which ListByTag or Get returned this
 	// Instance.Identity.

@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,9 +25,16 @@ type Window struct {
 
 // CheckSend returns ErrTransient with reason WindowClosed if it is too late to send a Create for
 // ref. Call it right before sending: a process that was paused after it wrote ref to the Proxy's
-// status must not create the instance when it resumes.
+// status must not create the instance when it resumes. A request from the future is rejected too,
+// because its age is unknown.
 func (w Window) CheckSend(providerName string, ref Ref) error {
-	if now := w.Clock.Now(); !now.Before(ref.RequestedAt.Add(w.CallTimeout)) {
+	now := w.Clock.Now()
+	if ref.RequestedAt.After(now.Add(w.Skew)) {
+		return Wrap(ErrTransient, "create", providerName, ref.ID,
+			errors.New("the create request was not sent because the clock has been set back since it was recorded")).
+			WithReason(ReasonWindowClosed)
+	}
+	if !now.Before(ref.RequestedAt.Add(w.CallTimeout)) {
 		return Wrap(ErrTransient, "create", providerName, ref.ID,
 			fmt.Errorf("the create request was not sent because it is %s old; the limit is %s",
 				now.Sub(ref.RequestedAt).Round(time.Second), w.CallTimeout)).

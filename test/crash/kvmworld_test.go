@@ -146,7 +146,7 @@ func (c *hypervisors) provider(w *world) provider.Provider {
 	block, err := registry.ParseBlock(kvm.Type, []byte(config))
 	w.must(err)
 	window := w.window()
-	window.Clock = passive{w.clock}
+	window.Clock = passive{window.Clock}
 	e := &process{c: c}
 	e.kvm, err = kvm.NewWithSeams(provider.Options{Name: entry, Block: block, Owner: owner, Window: window}, kvm.Seams{
 		Dial: func(h kvm.HostConfig) func(context.Context) (net.Conn, error) {

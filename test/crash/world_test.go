@@ -25,6 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/wrongclock"
 )
 
 const (
@@ -53,6 +54,8 @@ type visibility struct {
 	bySteps bool
 	// chance: faults befall one call of those that a creation or deletion consists of, by chance.
 	chance bool
+	// clockJump is how far the operator's clock jumps forward when it is killed.
+	clockJump time.Duration
 }
 
 func visibilities() []visibility {
@@ -84,8 +87,10 @@ type died struct{}
 
 // world is one Proxy, one backend and one operator that can be killed.
 type world struct {
-	api     client.Client
-	clock   *clocktesting.FakeClock
+	api   client.Client
+	clock *clocktesting.FakeClock
+	// ahead is how far the running operator's clock is ahead of clock, which the backend uses.
+	ahead   time.Duration
 	backend backend
 	vis     visibility
 	random  *rand.Rand
@@ -135,8 +140,12 @@ func newWorld(on ground, vis visibility, seed uint64) *world {
 
 func (w *world) close() { w.backend.close() }
 
+func (w *world) operatorClock() wrongclock.Clock {
+	return wrongclock.Clock{WithTicker: w.clock, Ahead: w.ahead}
+}
+
 func (w *world) window() provider.Window {
-	return provider.Window{Clock: w.clock, CallTimeout: callTimeout, Visibility: w.vis.delay, Skew: skew}
+	return provider.Window{Clock: w.operatorClock(), CallTimeout: callTimeout, Visibility: w.vis.delay, Skew: skew}
 }
 
 // fault injects the visibility's late failure and holds back calls whose sender has died.
@@ -194,7 +203,7 @@ func (w *world) wire(p provider.Provider, health proxy.Health, env wiring.Enviro
 		panic(err)
 	}
 	env.Providers = lookup{registry.Handle{Name: entry, Revision: "1", Provider: instrument.WithMetrics(p, entry, w.clock, noMetrics{})}}
-	env.Store, env.Owner, env.Clock, env.Events = fleet.NewStore(), owner, w.clock, &events.FakeRecorder{}
+	env.Store, env.Owner, env.Clock, env.Events = fleet.NewStore(), owner, w.operatorClock(), &events.FakeRecorder{}
 	core, err := wiring.NewCore(o, env)
 	if err != nil {
 		panic(err)
@@ -227,6 +236,7 @@ func (w *world) pass() {
 	}
 	switch {
 	case dead:
+		w.ahead += w.vis.clockJump
 		w.restart()
 		wait = 2 * time.Second
 	case now != nil && w.version != rv:
@@ -251,6 +261,7 @@ func (w *world) reconcile() (res ctrl.Result, dead bool) {
 // poll lists, as the observer does now and then although there may be no Proxy.
 func (w *world) poll() {
 	if dies(func() { _, _ = w.p.ListByTag(w.ctx()) }) {
+		w.ahead += w.vis.clockJump
 		w.restart()
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/serverclock"
 )
 
 const interval = 30 * time.Second
@@ -25,7 +26,9 @@ type Sweeper struct {
 	Client client.Client
 	Events events.EventRecorder
 	Clock  clock.WithTicker
-	Log    logr.Logger
+	// ServerClock converts the API server's timestamps to Clock. It is optional.
+	ServerClock *serverclock.Clock
+	Log         logr.Logger
 }
 
 // Start blocks until ctx ends.
@@ -55,7 +58,7 @@ func (s *Sweeper) sweep(ctx context.Context) {
 
 	for _, p := range list.Items {
 		// A pool would replace its member, and so rent one VM after another.
-		if !v1alpha1.Expired(&p, s.Clock.Now()) || p.DeletionTimestamp != nil || metav1.GetControllerOf(&p) != nil {
+		if !s.expired(&p) || p.DeletionTimestamp != nil || metav1.GetControllerOf(&p) != nil {
 			continue
 		}
 
@@ -68,4 +71,11 @@ func (s *Sweeper) sweep(ctx context.Context) {
 			rejection.Report(s.Events, "Proxy", &p, fmt.Errorf("deleting the Proxy at the end of its lifetime: %w", err))
 		}
 	}
+}
+
+// expired reports whether p has outlived its lifetime on the API server's clock.
+func (s *Sweeper) expired(p *v1alpha1.Proxy) bool {
+	now, created := s.Clock.Now(), p.CreationTimestamp.Time
+	age := now.Sub(s.ServerClock.Local(string(p.UID), created, now))
+	return v1alpha1.Expired(p, created.Add(age))
 }

@@ -76,7 +76,7 @@ func (d *decision) rotationCause(m *member) cause {
 	}
 
 	if age := d.rotation.MaxAge; age != nil && m.everReady() &&
-		d.Now.Sub(m.CreationTimestamp.Time) >= lifetime(m, age.Duration.Duration) {
+		d.Now.Sub(m.created) >= lifetime(m, age.Duration.Duration) {
 		return causeExpired
 	}
 	return causeNone

@@ -30,9 +30,11 @@ type Settings struct {
 type input struct {
 	Settings
 	Pool *v1alpha1.ProxyPool
-	// Members includes those that are being deleted. Uses has one entry for each.
+	// Members includes those that are being deleted. Uses and Created have one entry for each.
 	Members []*v1alpha1.Proxy
 	Uses    []lease.Use
+	// Created has the members' creation timestamps, converted to the clock of Now.
+	Created []time.Time
 	Demand  lease.Demand
 	History history
 	Now     time.Time
@@ -114,6 +116,7 @@ func decide(in input) plan {
 		instances: map[string]int{},
 	}
 	d.status = *in.Pool.Status.DeepCopy()
+	correctTimes(&d.status, in.Now)
 	d.readPlacements()
 	d.readMembers()
 	if in.Pool.DeletionTimestamp.IsZero() {
@@ -141,7 +144,7 @@ func (d *decision) readMembers() {
 	prefix := namePrefix(d.Pool)
 	for i, p := range d.Members {
 		d.status.LastOrdinal = max(d.status.LastOrdinal, ordinalOf(prefix, p))
-		m := newMember(p, d.Uses[i])
+		m := newMember(p, d.Uses[i], d.Created[i])
 		m.hasProvider = d.HasProvider(p.Spec.Provider)
 		if !p.DeletionTimestamp.IsZero() {
 			if m.everReady() {

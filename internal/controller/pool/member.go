@@ -48,6 +48,8 @@ func (c cause) because() string {
 type member struct {
 	*v1alpha1.Proxy
 	use lease.Use
+	// created is the creation timestamp on the operator's clock.
+	created time.Time
 	// placement is nil if the member's instance matches no placement.
 	placement *placement
 	cause     cause
@@ -62,15 +64,15 @@ type member struct {
 	provisioned, healthy, readiness *metav1.Condition
 }
 
-func newMember(p *v1alpha1.Proxy, use lease.Use) *member {
+func newMember(p *v1alpha1.Proxy, use lease.Use, created time.Time) *member {
 	condition := func(kind string) *metav1.Condition {
 		if c := meta.FindStatusCondition(p.Status.Conditions, kind); c != nil {
 			return c
 		}
-		return &metav1.Condition{LastTransitionTime: p.CreationTimestamp}
+		return &metav1.Condition{LastTransitionTime: metav1.NewTime(created)}
 	}
 	return &member{
-		Proxy: p, use: use,
+		Proxy: p, use: use, created: created,
 		provisioned: condition(v1alpha1.ConditionProvisioned),
 		healthy:     condition(v1alpha1.ConditionHealthy), readiness: condition(v1alpha1.ConditionReady),
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/rejection"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/serverclock"
 )
 
 const (
@@ -48,14 +49,16 @@ type Recorder interface {
 	PoolGone(key types.NamespacedName)
 }
 
-// Reconciler reconciles ProxyPools. All exported fields except WithinTerm, HasProvider and Overlap
-// are required.
+// Reconciler reconciles ProxyPools. All exported fields except ServerClock, WithinTerm, HasProvider
+// and Overlap are required.
 type Reconciler struct {
 	Settings
 	Ledger  Ledger
 	Events  events.EventRecorder
 	Metrics Recorder
 	Clock   clock.PassiveClock
+	// ServerClock converts the API server's timestamps to Clock.
+	ServerClock *serverclock.Clock
 	// Leading reports whether this process may act now. It must not block.
 	Leading func() bool
 	// WithinTerm returns a child of ctx that ends when this process may no longer act.
@@ -292,8 +295,10 @@ func (r *run) decide() plan {
 	}
 
 	names := make([]string, len(r.members))
+	in.Created = make([]time.Time, len(r.members))
 	for i, p := range r.members {
 		names[i] = p.Name
+		in.Created[i] = r.ServerClock.Local(string(p.UID), p.CreationTimestamp.Time, in.Now)
 	}
 	r.offer(&r.pool.Status)
 	in.Demand, in.Uses = r.Ledger.Observe(r.key, names)

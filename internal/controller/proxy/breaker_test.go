@@ -231,7 +231,10 @@ func TestTheCreationBackoffEndsWhenTheBreakerCloses(t *testing.T) {
 				x.step(window)
 				x.pass(key)
 				if restart {
+					// A new process waits one window before it trusts the absence of the failed attempt.
 					x.restart()
+					x.pass(key)
+					x.step(window + time.Second)
 				}
 
 				before := x.get(key).Status.Instance.Attempt

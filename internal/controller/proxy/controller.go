@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/serverclock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
@@ -82,8 +83,8 @@ type Intervals struct {
 	Drain time.Duration
 }
 
-// Reconciler reconciles Proxies. Metrics, Overlap and the functions are optional, and all other
-// fields are required.
+// Reconciler reconciles Proxies. Metrics, Overlap, ServerClock and the functions are optional, and
+// all other fields are required.
 type Reconciler struct {
 	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a
 	// Proxy's spec.endpoint.siteCA.
@@ -109,6 +110,8 @@ type Reconciler struct {
 	Events       events.EventRecorder
 	Metrics      Recorder
 	Clock        clock.PassiveClock
+	// ServerClock converts the API server's timestamps to Clock.
+	ServerClock *serverclock.Clock
 	// CallTimeout is the timeout of one backend call. It also limits how long after
 	// status.instance.requestedAt a Create may be sent.
 	CallTimeout time.Duration

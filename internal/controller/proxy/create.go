@@ -15,6 +15,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
+// repeatLimit is for how many call timeouts after its request a Create may be repeated.
+const repeatLimit = 2
+
 // createNext starts the next attempt to create an instance. The caller must have confirmed that no
 // previous attempt left an instance.
 func (ps *pass) createNext(ctx context.Context) outcome {
@@ -52,6 +55,11 @@ func (ps *pass) repeatCreate(ctx context.Context) outcome {
 
 	rec := ps.p.Status.Instance
 	if ps.blocked != nil || ps.r.memory.createReturned(ps.key, rec.Attempt, rec.RequestedAt.Time) {
+		return ps.wait()
+	}
+	if ps.r.Clock.Since(rec.RequestedAt.Time) > repeatLimit*ps.r.CallTimeout {
+		// After a restart, even an attempt that failed long ago is not visible "yet". Repeating it
+		// would bypass its backoff.
 		return ps.wait()
 	}
 	return ps.create(ctx, rec.Attempt, ps.p.Status.ProviderID)
@@ -129,6 +137,7 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 // send calls the provider's Create for the attempt that has just been written to the status.
 func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated bool) outcome {
 	ref, _ := ps.ref()
+	ps.r.memory.requestFirstSeen(ps.key, ref, ps.r.Clock.Now()) // The window begins now, not at the first poll.
 	left := ps.r.CallTimeout - ps.r.Clock.Since(ref.RequestedAt)
 	cctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()

@@ -64,7 +64,8 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 		return finish(requeueAfter(wait))
 	}
 
-	if since := ps.p.DeletionTimestamp.Time; mayServe(ps.observed, ps.p.Status.IP) {
+	if mayServe(ps.observed, ps.p.Status.IP) {
+		since := ps.r.ServerClock.Local(string(ps.p.UID), ps.p.DeletionTimestamp.Time, ps.r.Clock.Now())
 		if left := ps.drainLeft(since); left > 0 {
 			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining,
 				"the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")

@@ -23,13 +23,11 @@ const (
 )
 
 // noteDeath updates the count of consecutive early deaths in status.recreations for a failed instance.
-// If createdAt is zero, the instance's age is measured from the time at which it was requested.
-func (ps *pass) noteDeath(createdAt time.Time) {
-	if ref, ok := ps.ref(); ok && createdAt.IsZero() {
-		createdAt = ref.RequestedAt
-	}
+// Its age counts from its request, because the backend's time of creation is from another clock. With
+// atAnyAge, the failure counts as early however old the instance is.
+func (ps *pass) noteDeath(atAnyAge bool) {
 	r := ptr.Deref(ps.p.Status.Recreations, v1alpha1.Recreations{})
-	if ps.r.Clock.Since(createdAt) >= earlyDeath {
+	if !atAnyAge && ps.r.Clock.Since(ps.p.Status.Instance.RequestedAt.Time) >= earlyDeath {
 		r.Count = 0
 	} else {
 		r.Count++
@@ -50,7 +48,7 @@ func (ps *pass) deathNoted() bool {
 func (ps *pass) noteVanished() {
 	if ps.observed == observedNotFound &&
 		meta.IsStatusConditionTrue(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned) {
-		ps.noteDeath(time.Time{})
+		ps.noteDeath(false)
 	}
 }
 

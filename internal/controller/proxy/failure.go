@@ -19,6 +19,9 @@ import (
 // In status.latch.revision, replaceSeparator precedes the hash of a pending replace annotation.
 const replaceSeparator = "/"
 
+// permanentRetryLimit is the longest backoff of any class of error.
+const permanentRetryLimit = 6 * time.Hour
+
 // unconfirmedMessage is shown when the user has changed something after a failed creation, but the
 // retry must wait until the failed attempt is confirmed to have left no instance.
 const unconfirmedMessage = "waiting to confirm that the previous attempt left no instance behind; creation will then be retried automatically"
@@ -44,9 +47,9 @@ func (ps *pass) failureOf(err error) failure {
 	case provider.ErrQuotaExceeded:
 		f.reason, f.first, f.limit = v1alpha1.ReasonQuotaExceeded, ps.r.Intervals.QuotaRetry, ps.r.Intervals.QuotaRetry
 	case provider.ErrPermanent:
-		f.reason, f.first, f.limit = v1alpha1.ReasonPermanentError, 10*time.Minute, 6*time.Hour
+		f.reason, f.first, f.limit = v1alpha1.ReasonPermanentError, 10*time.Minute, permanentRetryLimit
 	case provider.ErrConflict:
-		f.reason, f.first, f.limit = v1alpha1.ReasonConflict, 10*time.Minute, 6*time.Hour
+		f.reason, f.first, f.limit = v1alpha1.ReasonConflict, 10*time.Minute, permanentRetryLimit
 	case provider.ErrDenied:
 		f.reason, f.first, f.limit = v1alpha1.ReasonProviderUnavailable, time.Minute, 15*time.Minute
 	default:

@@ -209,6 +209,9 @@ func (ps *pass) overdue() bool {
 			return false
 		}
 		since = c.LastTransitionTime.Time
+	} else if now := ps.r.Clock.Now(); now.Sub(ps.r.memory.requestFirstSeen(ps.key, ref, now)) < ps.r.CallTimeout {
+		// The clock may have jumped forward during a restart, so the instance gets a moment to start.
+		return false
 	}
 	return ps.r.Clock.Since(since) > ps.r.Intervals.Provisioning
 }

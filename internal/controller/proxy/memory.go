@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // memory holds the per-Proxy state that is not stored in the API. Losing it in a restart can repeat
@@ -22,6 +24,8 @@ type proxyMemory struct {
 	// These two fields identify the last Create call whose result, success or error, this process knows.
 	createReturnedAttempt     int64
 	createReturnedRequestedAt time.Time
+	// requestSeen is kept only for an attempt whose instance has not run yet.
+	requestSeen requestSighting
 	// polls counts the consecutive polls that found the instance in the state lastObserved.
 	polls        int
 	lastObserved observedState
@@ -142,6 +146,14 @@ func (m *memory) createReturned(key types.NamespacedName, attempt int64, request
 		yes = e.createReturnedAttempt == attempt && e.createReturnedRequestedAt.Equal(requestedAt)
 	})
 	return yes
+}
+
+// requestFirstSeen returns when this process first saw or made the creation request of ref.
+func (m *memory) requestFirstSeen(key types.NamespacedName, ref provider.Ref, now time.Time) (at time.Time) {
+	m.with(key, func(e *proxyMemory) {
+		at = e.requestSeen.first(attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()}, now)
+	})
+	return at
 }
 
 // setDeliveredCredentials records which revision of the credentials the given attempt's instance

@@ -46,7 +46,15 @@ func (ps *pass) get(ctx context.Context, ref provider.Ref) {
 	ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 	defer cancel()
 
-	ps.inst, ps.err = ps.handle.Provider.Get(ctx, ref)
+	// A clock that has jumped forward makes a request look old while it is still under way. So the
+	// absence of an instance that has never run is confirmed only a full window after this process
+	// has learned of the request, on the monotonic clock.
+	asked := ref
+	if !ps.p.Status.Instance.Ran {
+		asked.RequestedAt = ps.r.memory.requestFirstSeen(ps.key, ref, ps.r.Clock.Now())
+	}
+
+	ps.inst, ps.err = ps.handle.Provider.Get(ctx, asked)
 	ps.observed, ps.fromList = classify(ref, ps.inst, ps.err), false
 	ps.notePostponement()
 	if ps.err == nil && ps.inst.Identity != "" && ps.inst.Marks.Attempt == ref.Attempt {

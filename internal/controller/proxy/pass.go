@@ -79,11 +79,17 @@ func (r *Reconciler) newPass(p *v1alpha1.Proxy) *pass {
 	return ps
 }
 
-// reset makes p the working copy of the reconcile, and a deep copy of p the base for patches. The
-// caller must not use p afterwards.
+// reset makes p the working copy of the reconcile, and a deep copy of p the base for patches. It
+// stages the correction of times that lie in the future. The caller must not use p afterwards.
 func (ps *pass) reset(p *v1alpha1.Proxy) {
 	p.ManagedFields = nil // managedFields are about half of the object to copy, and no patch needs them
 	ps.base, ps.p = p.DeepCopy(), p
+
+	correctTimes(&p.Status, ps.now().Time)
+	if rec := p.Status.Instance; rec != nil && !rec.RequestedAt.Equal(&ps.base.Status.Instance.RequestedAt) {
+		// The corrected time makes the request look recent, which must not get its Create repeated.
+		ps.r.memory.setCreateReturned(ps.key, rec.Attempt, rec.RequestedAt.Time)
+	}
 }
 
 // refresh replaces the cached copy of the Proxy with a fresh read from the API server. It returns a

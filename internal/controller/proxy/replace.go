@@ -83,7 +83,9 @@ func (ps *pass) replace(ctx context.Context) outcome {
 
 		ps.p.Status.DrainingSince = ptr.To(ps.now())
 		if ps.observed == observedRunning {
-			ps.noteUnhealthyReplacement(wasReplacement)
+			// An instance that was itself a replacement and never became Healthy counts as an early
+			// failure at any age, because the cause is then unlikely to be the instance.
+			ps.noteDeath(wasReplacement)
 		}
 	}
 
@@ -189,7 +191,7 @@ func (ps *pass) replaceDead(dead string) outcome {
 
 	if ps.p.Status.DrainingSince == nil {
 		if !ps.deathNoted() {
-			ps.noteDeath(ps.inst.CreatedAt)
+			ps.noteDeath(false)
 		}
 
 		// Wait out the backoff before deleting the instance. That way the Proxy holds no

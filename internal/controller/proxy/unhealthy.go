@@ -62,17 +62,6 @@ func (ps *pass) pauseReplacement() outcome {
 	return report(ps.steady)
 }
 
-// noteUnhealthyReplacement counts an Unhealthy instance towards the backoff for early failures. An
-// instance that was itself a replacement and never became Healthy counts as an early failure
-// regardless of its age, because the cause is then unlikely to be the instance.
-func (ps *pass) noteUnhealthyReplacement(wasReplacement bool) {
-	createdAt := ps.inst.CreatedAt
-	if wasReplacement {
-		createdAt = ps.r.Clock.Now()
-	}
-	ps.noteDeath(createdAt)
-}
-
 // requeueNoLaterThan makes sure that the Proxy is reconciled again within d, even if the current
 // step asks for a longer delay.
 func (ps *pass) requeueNoLaterThan(d time.Duration) {

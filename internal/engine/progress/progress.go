@@ -56,6 +56,7 @@ func StalledUnlessCured(cause *metav1.Condition, stored []metav1.Condition, gene
 		case c.ObservedGeneration != generation, c.Reason != cause.Reason:
 		case c.Type == v1alpha1.ConditionStalled:
 			return Stalled(cause)
+		case c.LastTransitionTime.After(now): // The clock has been set back, so the time counts from now.
 		case c.Type == v1alpha1.ConditionReconciling && now.Sub(c.LastTransitionTime.Time) >= Patience:
 			return Stalled(cause)
 		case c.Type == v1alpha1.ConditionReconciling:

@@ -1,0 +1,47 @@
+package crash
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/test/fakecloud"
+)
+
+// The clock of the restarted operator differs from that of the killed one. The backend keeps its own.
+func TestMatrixWithAClockThatJumps(t *testing.T) {
+	tier.Standard(t)
+	for name, jump := range map[string]time.Duration{"forward": 3 * time.Hour, "back": -3 * time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			on := groundsForJumps(t)
+			for i := range on {
+				for v := range on[i].visible {
+					on[i].visible[v].clockJump = jump
+				}
+			}
+			matrix(t, on...)
+		})
+	}
+}
+
+// groundsForJumps returns every backend in memory. The full tier adds each real provider with its
+// first kind of visibility, because the providers share the code that measures the window.
+func groundsForJumps(t *testing.T) (on []ground) {
+	for _, kind := range providertest.Kinds() {
+		on = append(on, onMemory(kind))
+	}
+	if sampled() {
+		return on[:1]
+	}
+
+	providers := []ground{onGCP(newWire(t)), onKVM()}
+	for _, kind := range fakecloud.Kinds() {
+		providers = append(providers, onCloud(t, kind))
+	}
+	for _, g := range providers {
+		g.visible = g.visible[:1]
+		on = append(on, g)
+	}
+	return on
+}
