@@ -24,6 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet/informers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/serverclock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
@@ -64,6 +65,8 @@ type Environment struct {
 
 	Metrics Metrics
 	Log     logr.Logger
+	// ServerClock converts the API server's timestamps to Clock.
+	ServerClock *serverclock.Clock
 	// Leadership says what this replica may do. It is nil if there is no leader election.
 	Leadership Leadership
 	// FleetIsStale reports whether the cached Proxies or pools may be out of date, as in
@@ -182,6 +185,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		Providers: env.Providers, Health: c.Health, AwaitsProbe: c.Health.AwaitsProbe,
 		Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
 		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
+		ServerClock:      env.ServerClock,
 		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Installation:     env.Owner.Installation,
 		Leading:          env.Leadership.MayAct, WithinTerm: env.Leadership.WithinTerm,

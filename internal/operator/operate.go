@@ -36,6 +36,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/freshness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/serverclock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/preflight"
@@ -75,6 +76,8 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 		o: o, leadership: soleReplica{}, clock: clock.RealClock{}, store: fleet.NewStore(),
 		certificates: map[string]metrics.Certificate{}, spans: spans,
 	}
+	a.serverClock = serverclock.New(a.clock, a.clock)
+	cfg.Wrap(a.serverClock.Transport)
 	if a.mgr, err = newManager(cfg, o, &a.caches); err != nil {
 		return err
 	}
@@ -164,6 +167,8 @@ type app struct {
 	store      *fleet.Store
 	core       *Core
 	providers  *registry.Registry
+	// serverClock follows the API server's clock.
+	serverClock *serverclock.Clock
 	// events records the Events of all components, which therefore share its limits.
 	events *eventlimit.Recorder
 	// certificates holds the certificates that are reloaded from files, keyed by their use, such as
@@ -214,7 +219,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 		return err
 	}
 
-	runnables := []manager.Runnable{fenced(a.leadership, monitor), reloading}
+	runnables := []manager.Runnable{fenced(a.leadership, monitor), reloading, a.clockMonitor()}
 	if o := a.o; o.podName != "" {
 		runnables = append(runnables, &leaderlabel.Labeler{
 			Reader: a.mgr.GetAPIReader(), Writer: a.mgr.GetClient(),
@@ -244,6 +249,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
 		Store: a.store, Providers: a.providers, Owner: a.owner, Clock: a.clock, Events: a.events,
 		Metrics: m, Log: a.mgr.GetLogger(), Leadership: a.leadership, WatchesBudgets: true,
+		ServerClock:  a.serverClock,
 		FleetIsStale: a.caches.fleetIsStale, SecretsAreStale: a.caches.secretsAreStale, Overlap: guard,
 	})
 	if err != nil {
@@ -254,7 +260,8 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	}
 
 	sweeper := &expiry.Sweeper{
-		Client: a.mgr.GetClient(), Events: a.events, Clock: a.clock, Log: a.mgr.GetLogger().WithName("expiry"),
+		Client: a.mgr.GetClient(), Events: a.events, Clock: a.clock, ServerClock: a.serverClock,
+		Log: a.mgr.GetLogger().WithName("expiry"),
 	}
 	if err := a.mgr.Add(fenced(a.leadership, sweeper)); err != nil {
 		return nil, err
@@ -285,7 +292,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		},
 		Ledger: a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, HasProvider: a.managed, Overlap: guard,
 		Leading:    func() bool { return a.managesInstances() && a.core.Ledger.Ready() },
-		WithinTerm: a.leadership.WithinTerm,
+		WithinTerm: a.leadership.WithinTerm, ServerClock: a.serverClock,
 	}
 
 	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{
@@ -317,6 +324,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		},
 		OnPace:     a.paced.Notify,
 		Unreadable: a.caches.unreadable,
+		ClockLead:  a.serverClock.ExcessiveLead,
 		Providers:  &preflight.Runner{Lookup: a.providers.Lookup},
 		Token:      o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth,
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"),

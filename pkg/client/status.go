@@ -23,6 +23,9 @@ type Status struct {
 	// WithoutPools reports that the installation cannot have pools or providers, as with epx serve.
 	// It is false if the server is too old.
 	WithoutPools bool `json:"withoutPools,omitzero"`
+	// ClockAheadSeconds is how far the leader's clock is ahead of the Kubernetes API server's. It is
+	// negative if the leader is behind, and 0 if the clocks differ by at most 30 seconds.
+	ClockAheadSeconds int64 `json:"clockAheadSeconds,omitzero"`
 }
 
 // UnreadableKind is a kind of object that the operator cannot read from the Kubernetes API server.

@@ -27,6 +27,7 @@ func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *
 		return err
 	}
 
+	s.ClockAheadSeconds = status.ClockAheadSeconds
 	s.Gateways = status.Gateways
 	s.withoutPools = status.WithoutPools
 	if time.Since(status.LeadingSince) < time.Hour {

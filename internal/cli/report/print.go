@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
@@ -63,6 +64,7 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	}
 
 	printCountryMismatches(in, w, s.CountryMismatches)
+	printClock(w, time.Duration(s.ClockAheadSeconds)*time.Second)
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nNeeds attention:")
 	}
@@ -78,4 +80,19 @@ func printResults(w io.Writer, r client.UsageResults) {
 			output.Counted(int(r.Requests()), "completed request", "completed requests"),
 			r.OK, r.Banned, r.RateLimited, r.BlockedTries, r.Tries)
 	}
+}
+
+// printClock notes that the operator's clock is ahead of the API server's, or behind if ahead is
+// negative. That needs no attention, because the operator allows for the difference.
+func printClock(w io.Writer, ahead time.Duration) {
+	if ahead == 0 {
+		return
+	}
+
+	direction := "ahead of"
+	if ahead < 0 {
+		direction = "behind"
+	}
+	fmt.Fprintf(w, "\nThe operator's clock is %s %s the Kubernetes API server's. Check the time synchronization of both hosts.\n",
+		ahead.Abs(), direction)
 }

@@ -51,6 +51,9 @@ type Status struct {
 	CountryMismatches []CountryMismatch `json:"countryMismatches,omitempty"`
 	// PoolsNotChecked says why the pools could not be read. It is no part of Problems.
 	PoolsNotChecked string `json:"poolsNotChecked,omitempty"`
+	// ClockAheadSeconds is how far the operator's clock is ahead of the API server's, if they differ
+	// by more than 30 seconds. It is no part of Problems.
+	ClockAheadSeconds int64 `json:"clockAheadSeconds,omitempty"`
 	// Budgets are those that the user may see.
 	Budgets []v1alpha1.Budget `json:"budgets"`
 	// Problems has the texts of Items.

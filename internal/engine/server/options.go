@@ -120,6 +120,9 @@ type Options struct {
 	Unreadable func() []UnreadableKind
 	// WithoutPools says that the installation cannot have pools or providers, as with epx serve.
 	WithoutPools bool
+	// ClockLead returns how far the operator's clock is ahead of the Kubernetes API server's, or 0
+	// if they roughly agree. It can be nil, and must not block.
+	ClockLead func() time.Duration
 	// Metrics receives the metrics of requests. It may be nil.
 	Metrics Recorder
 	Log     logr.Logger
@@ -184,6 +187,9 @@ func (o *Options) complete() error {
 	}
 	if o.Unreadable == nil {
 		o.Unreadable = func() []UnreadableKind { return nil }
+	}
+	if o.ClockLead == nil {
+		o.ClockLead = func() time.Duration { return 0 }
 	}
 	if o.CutOffSince == nil {
 		o.CutOffSince = func() time.Time { return time.Time{} }

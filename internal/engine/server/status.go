@@ -13,6 +13,7 @@ type statusView struct {
 	CutOffSince   time.Time          `json:"cutOffSince,omitzero"`
 	Unreadable    []UnreadableKind   `json:"unreadable,omitempty"`
 	WithoutPools  bool               `json:"withoutPools,omitzero"`
+	ClockAhead    int64              `json:"clockAheadSeconds,omitzero"`
 	Gateways      *gatewaysView      `json:"gateways,omitzero"`
 	LeaseStore    *leaseStoreView    `json:"leaseStore,omitzero"`
 	BlockedGroups []blockedGroupView `json:"blockedGroups,omitempty"`
@@ -50,6 +51,7 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view.CutOffSince = s.o.CutOffSince().UTC().Truncate(time.Second)
 	view.Unreadable = s.unreadableFor(&x.principal)
 	view.WithoutPools = s.o.WithoutPools
+	view.ClockAhead = int64(s.o.ClockLead() / time.Second)
 	if store := s.o.Ledger.Stats().Store; store != nil {
 		view.LeaseStore = &leaseStoreView{
 			Available:      store.Up,
