@@ -35,7 +35,7 @@ spec:
               type: RuntimeDefault
           containers:
           - name: import
-            image: registry.example.com/egress-proxies-operator:v0.1.0
+            image: registry.example.com/egress-proxies-operator:my-build
             command: [epx, import, --source=acme, --prune]
             envFrom:
             - secretRef: {name: acme-list}

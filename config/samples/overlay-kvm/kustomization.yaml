@@ -10,7 +10,7 @@ components:
 images:
 - name: egress-proxies-operator
   newName: registry.example.com/egress-proxies-operator
-  newTag: v0.1.0
+  newTag: my-build
 configMapGenerator:
 - name: egress-proxies-providers
   behavior: replace
