@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -247,6 +248,9 @@ func (r *run) read(ctx context.Context, live bool) (err error) {
 			r.strays = append(r.strays, p)
 		}
 	}
+
+	// The status names the first stray whose deletion is rejected, and must not change with each retry.
+	slices.SortFunc(r.strays, func(a, b *v1alpha1.Proxy) int { return strings.Compare(a.Name, b.Name) })
 
 	if live && len(r.strays) > 0 && r.pool == nil {
 		// A pool that was created after the first read can already have members from another leader.
