@@ -110,7 +110,7 @@ func TestAWaitFromAClockThatWasAheadKeepsItsLength(t *testing.T) {
 				x.edit(key, setPort(8080))
 				return key
 			},
-			ended:  func(p *v1alpha1.Proxy) bool { return reason(p) != v1alpha1.ReasonDraining },
+			ended:  func(p *v1alpha1.Proxy) bool { return gone(p) || reason(p) != v1alpha1.ReasonDraining },
 			length: 2 * time.Minute,
 		},
 		"replaceUnhealthyAfter": {
@@ -191,7 +191,7 @@ func TestTheDrainOfADeletedProxyKeepsItsLengthWhenTheClocksDiffer(t *testing.T) 
 			x.watch(key, time.Minute, nil)
 			x.restartWithClock(ahead)
 
-			drained := func(p *v1alpha1.Proxy) bool { return reason(p) != v1alpha1.ReasonDraining }
+			drained := func(p *v1alpha1.Proxy) bool { return gone(p) || reason(p) != v1alpha1.ReasonDraining }
 			// The Date field is precise to a second.
 			if took := time.Minute + x.takes(key, "drained", drained); (took - 2*time.Minute).Abs() > time.Second {
 				t.Errorf("the drain took %s, want 2m", took)
