@@ -35,7 +35,8 @@
 // A lease on a rotating proxy has an exit of its own instead, which gets no cooldown (vendor.go).
 //
 // The ledger's time never runs backwards: a lease that has expired stays expired when the clock is
-// set back.
+// set back. What is restored from a store lasts at most its stored length from the load, even if the
+// clock that wrote it was ahead (restore_times.go).
 //
 // The leader decides in memory. With a store, it also notes each change in a journal (journal.go),
 // which one goroutine writes in batches outside the lock (writer.go), and acknowledges a grant,

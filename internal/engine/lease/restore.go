@@ -24,25 +24,41 @@ type restorer struct {
 	departed map[fleet.LeaseKey]*account
 	// inferred marks the sessions that are known only from a lease that has expired. A session's
 	// own stored entry is more recent, and so replaces an inferred session.
-	inferred   map[*session]bool
+	inferred map[*session]bool
+	// storedStarts has the stored start of each lease whose start lay in the future. All of those
+	// leases now start at the load, so only this tells which of them is the newer.
+	storedStarts map[*record]time.Time
+	// misdated gets the keys of the entries whose times were corrected.
+	misdated   map[string]struct{}
 	unreadable int
 }
 
-func newRestorer(l *Ledger, cipher exitCipher) *restorer {
-	return &restorer{ledger: l, cipher: cipher, departed: map[fleet.LeaseKey]*account{}, inferred: map[*session]bool{}}
+func newRestorer(l *Ledger, cipher exitCipher, misdated map[string]struct{}) *restorer {
+	return &restorer{
+		ledger: l, cipher: cipher, misdated: misdated,
+		departed:     map[fleet.LeaseKey]*account{},
+		inferred:     map[*session]bool{},
+		storedStarts: map[*record]time.Time{},
+	}
+}
+
+// restoreStep applies the decoded entry with the given key.
+type restoreStep struct {
+	key   string
+	apply func(*entryTimes)
 }
 
 // restore decodes entries, and then applies them under the ledger's lock.
 func (r *restorer) restore(entries []store.Entry) {
-	steps := make([]func(now time.Time), 0, len(entries))
+	steps := make([]restoreStep, 0, len(entries))
 	for _, e := range entries {
 		var err error
 		switch kind, rest, _ := strings.Cut(e.Key, ":"); kind + ":" {
 		case leasePrefix:
 			_, id, _ := strings.Cut(rest, ":")
-			steps, err = decode(steps, e, func(v *storedLease, now time.Time) { r.lease(strings.Clone(id), v, now) })
+			steps, err = decode(steps, e, func(v *storedLease, t *entryTimes) { r.lease(strings.Clone(id), v, t) })
 		case sessionPrefix:
-			steps, err = decode(steps, e, func(v *storedSession, now time.Time) { r.dormantSession(v, false, now) })
+			steps, err = decode(steps, e, func(v *storedSession, t *entryTimes) { r.dormantSession(v, false, t) })
 		case cooldownPrefix:
 			steps, err = decode(steps, e, r.cooldown)
 		case bansPrefix:
@@ -63,17 +79,21 @@ func (r *restorer) restore(entries []store.Entry) {
 	now := l.begin()
 	l.journal.on = false
 	for _, step := range steps {
-		step(now)
+		times := entryTimes{now: now}
+		step.apply(&times)
+		if times.corrected {
+			r.misdated[step.key] = struct{}{}
+		}
 	}
 	l.journal.on = true
 }
 
-func decode[T any](steps []func(time.Time), e store.Entry, apply func(*T, time.Time)) ([]func(time.Time), error) {
+func decode[T any](steps []restoreStep, e store.Entry, apply func(*T, *entryTimes)) ([]restoreStep, error) {
 	v := new(T)
 	if err := json.Unmarshal(e.Value, v); err != nil {
 		return steps, err
 	}
-	return append(steps, func(now time.Time) { apply(v, now) }), nil
+	return append(steps, restoreStep{e.Key, func(t *entryTimes) { apply(v, t) }}), nil
 }
 
 // accountOf returns the account (the leases, cooldowns and bans) of a proxy that a stored entry
@@ -83,20 +103,21 @@ func (r *restorer) accountOf(p storedProxy, now time.Time) *account {
 	return r.ledger.roster.accountOrStray(p.key(), now)
 }
 
-func (r *restorer) lease(id string, v *storedLease, now time.Time) {
-	l := r.ledger
+func (r *restorer) lease(id string, v *storedLease, t *entryTimes) {
+	l, now := r.ledger, t.now
 	if l.leases.byID[id] != nil {
 		return
 	}
 
+	ttl := durationOf(v.TTL) // 0 for a lease that has ended early
 	rec := &record{
 		id: id, principal: v.Principal, target: v.Target,
 		proxy: types.NamespacedName{Namespace: v.Namespace, Name: v.Name},
-		start: timeOf(v.Start), expires: timeOf(v.Expires), ttl: time.Duration(v.TTL) * time.Millisecond,
+		start: t.past(v.Start), expires: t.end(v.Expires, ttl), ttl: ttl,
 		gateways: v.Gateways, direct: v.Direct, retired: v.Retired, sent: true,
 	}
 	if len(v.Gateways) > 0 {
-		rec.gatewayUntil = timeOf(cmp.Or(v.GatewayUntil, v.Expires))
+		rec.gatewayUntil = t.end(cmp.Or(v.GatewayUntil, v.Expires), ttl)
 	}
 
 	live, key := v.Ended == "" && rec.expires.After(now), v.Proxy.key()
@@ -123,7 +144,7 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 	}
 
 	if live {
-		r.liveLease(rec, v, now)
+		r.liveLease(rec, v, t)
 		return
 	}
 
@@ -143,12 +164,16 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 			Target:    v.Target,
 			LastLease: id,
 			Forget:    millis(forget),
-		}, true, now)
+		}, true, t)
 	}
 }
 
-func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
+func (r *restorer) liveLease(rec *record, v *storedLease, t *entryTimes) {
 	l := r.ledger
+	if start := timeOf(v.Start); start.After(t.now) {
+		r.storedStarts[rec] = start
+	}
+
 	if s := rec.account.seat(); s != nil {
 		rec.proxy = s.proxy.Key
 		rec.credentials = s.proxy.Credentials
@@ -157,7 +182,7 @@ func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
 	if e := v.VendorExit; e != nil {
 		rec.exit = &VendorExit{
 			Exit:    rotating.Exit{Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices},
-			Expires: timeOf(e.Expires),
+			Expires: t.end(e.Expires, durationOf(e.Expires-v.Start)),
 		}
 		rec.spent = e.Spent
 	}
@@ -172,22 +197,25 @@ func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
 		other := l.sessions.byName[name]
 		// If a session has two live leases, the newer becomes the session's lease. The older lease
 		// only keeps its slot on the proxy until it expires.
-		if other == nil || other.lease == nil || other.lease.start.Before(rec.start) {
+		if other == nil || other.lease == nil || r.storedStart(other.lease).Before(r.storedStart(rec)) {
 			l.sessions.bind(rec, name, v.Selector)
 		}
 	}
-	l.leases.add(rec, now)
+	l.leases.add(rec, t.now)
 }
 
-func (r *restorer) dormantSession(v *storedSession, inferred bool, now time.Time) {
+func (r *restorer) storedStart(rec *record) time.Time { return cmp.Or(r.storedStarts[rec], rec.start) }
+
+func (r *restorer) dormantSession(v *storedSession, inferred bool, t *entryTimes) {
+	length := v.longest(&r.ledger.o)
 	s := &session{
 		name: sessionName(v.Principal, v.ID), id: v.ID, selector: v.Selector, target: v.Target, lastID: v.LastLease,
-		lostUntil: timeOf(v.LostUntil), left: v.left(), forget: timeOf(v.Forget),
+		lostUntil: t.end(v.LostUntil, length), left: v.left(), forget: t.end(v.Forget, length),
 	}
 
 	sessions := r.ledger.sessions
 	other := sessions.byName[s.name]
-	if !s.forget.After(now) || other != nil && (!r.inferred[other] || inferred && !other.forget.Before(s.forget)) {
+	if !s.forget.After(t.now) || other != nil && (!r.inferred[other] || inferred && !other.forget.Before(s.forget)) {
 		return
 	}
 	if other != nil {
@@ -198,8 +226,9 @@ func (r *restorer) dormantSession(v *storedSession, inferred bool, now time.Time
 	sessions.addDormant(s)
 }
 
-func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
-	if !timeOf(v.Until).After(now) {
+func (r *restorer) cooldown(v *storedCooldown, t *entryTimes) {
+	now, until := t.now, t.end(v.Until, v.longest())
+	if !until.After(now) {
 		return
 	}
 
@@ -216,25 +245,23 @@ func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
 		overflow:  exceed,
 		target:    v.Target,
 		result:    v.Result,
-		until:     timeOf(v.Until),
+		until:     until,
 		liftable:  v.Liftable,
 	}
 	c := roster.startCooldown(set, req, now)
-	if timeOf(v.Since).Before(c.since) {
-		c.since = timeOf(v.Since)
-	}
+	c.since = earlier(c.since, t.past(v.Since))
 }
 
-func (r *restorer) bans(v *storedBans, now time.Time) {
-	if a := r.accountOf(v.Proxy, now); len(a.bans) == 0 {
+func (r *restorer) bans(v *storedBans, t *entryTimes) {
+	if a := r.accountOf(v.Proxy, t.now); len(a.bans) == 0 {
 		for _, b := range v.Bans[:min(len(v.Bans), maxBans)] {
-			a.bans = append(a.bans, ban{b.Lease, b.Target, timeOf(b.At)})
+			a.bans = append(a.bans, ban{b.Lease, b.Target, t.past(b.At)})
 		}
 	}
 }
 
-func (r *restorer) runningHold(v *storedHold, _ time.Time) {
-	if until := timeOf(v.Until); until.After(r.ledger.roster.hold.until) {
+func (r *restorer) runningHold(v *storedHold, t *entryTimes) {
+	if until := t.end(v.Until, v.longest(&r.ledger.o)); until.After(r.ledger.roster.hold.until) {
 		r.ledger.roster.hold.until = until
 	}
 }

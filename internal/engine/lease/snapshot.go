@@ -2,6 +2,7 @@ package lease
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -60,7 +61,7 @@ func (w *writer) snapshots(c changed, withHold bool, now time.Time) []snapshot {
 		if s := w.ledger.sessions.byName[name]; s != nil && s.lease == nil {
 			out = append(out, snapshot{key, &storedSession{
 				name.principal, s.id, s.selector, s.target, s.lastID, millis(s.lostUntil),
-				s.left.Namespace, s.left.Name, millis(s.forget),
+				s.left.Namespace, s.left.Name, millis(s.forget), lengthOf(s.forget.Sub(now)),
 			}, s.forget.Sub(now)})
 		} else {
 			out = append(out, snapshot{key: key})
@@ -75,9 +76,25 @@ func (w *writer) snapshots(c changed, withHold bool, now time.Time) []snapshot {
 	}
 
 	if until := w.ledger.roster.hold.until; withHold && until.After(now) {
-		out = append(out, snapshot{holdKey, &storedHold{millis(until)}, until.Sub(now)})
+		out = append(out, snapshot{holdKey, &storedHold{millis(until), lengthOf(until.Sub(now))}, until.Sub(now)})
 	}
 	return out
+}
+
+// withDeletions adds a deletion for each of keys that snapshots does not overwrite.
+func withDeletions(snapshots []snapshot, keys map[string]struct{}) []snapshot {
+	if len(keys) == 0 {
+		return snapshots
+	}
+
+	keys = maps.Clone(keys)
+	for _, s := range snapshots {
+		delete(keys, s.key)
+	}
+	for key := range keys {
+		snapshots = append(snapshots, snapshot{key: key})
+	}
+	return snapshots
 }
 
 func (w *writer) storedLease(r *record, end leaseEnd) *storedLease {
@@ -121,6 +138,7 @@ func (w *writer) cooldownSnapshot(c *cooldown, now time.Time) snapshot {
 		Result:    c.result,
 		Since:     millis(c.since),
 		Until:     millis(c.until),
+		Length:    lengthOf(c.until.Sub(now)),
 	}, c.owner.id
 	v.Liftable = c.liftable
 	if e := c.owner.exit; e != nil {

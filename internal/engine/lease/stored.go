@@ -16,7 +16,8 @@ import (
 
 // This file is version 1 of the stored format (store.Format). Fields and kinds of entries can be
 // added, and older operators ignore them. Any other change needs a new version and a migration.
-// Values are JSON, and times are Unix milliseconds.
+// Values are JSON, times are Unix milliseconds, and lengths are milliseconds. A field named Length
+// says how long its entry had left when it was written, which holds even if the clock was wrong.
 
 // The prefix of an entry's key says what kind of entry it is.
 const (
@@ -112,6 +113,7 @@ type storedSession struct {
 	LeftNamespace string   `json:"leftNamespace,omitzero"`
 	LeftName      string   `json:"leftName,omitzero"`
 	Forget        int64    `json:"forget"`
+	Length        int64    `json:"length,omitzero"`
 }
 
 // storedCooldown is the stored form of a cooldown. It belongs either to Proxy, or to Exit in Namespace.
@@ -124,6 +126,7 @@ type storedCooldown struct {
 	Result    Result      `json:"result"`
 	Since     int64       `json:"since"`
 	Until     int64       `json:"until"`
+	Length    int64       `json:"length,omitzero"`
 	Liftable  bool        `json:"liftable,omitzero"`
 }
 
@@ -141,7 +144,8 @@ type storedBan struct {
 // storedHold is the stored form of a startup hold that is still running: the time after a start
 // during which capped proxies are not leased.
 type storedHold struct {
-	Until int64 `json:"until"`
+	Until  int64 `json:"until"`
+	Length int64 `json:"length,omitzero"`
 }
 
 // millis converts t to Unix milliseconds. It rounds up, so that nothing ends sooner after a restart.
@@ -158,6 +162,11 @@ func timeOf(ms int64) time.Time {
 	}
 	return time.UnixMilli(ms)
 }
+
+// lengthOf converts d to milliseconds. Like millis, it rounds up.
+func lengthOf(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
+
+func durationOf(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 // exitCipher encrypts the exit IDs that are hashes of credentials before they are stored, because
 // password guesses could be tested against such a hash. Such an ID is one AES block. IDs that are
@@ -186,6 +195,6 @@ func applyToBlock(id string, apply func(dst, src []byte)) string {
 	return hex.EncodeToString(block)
 }
 
-func (s *storedSession) left() types.NamespacedName {
-	return types.NamespacedName{Namespace: s.LeftNamespace, Name: s.LeftName}
+func (v *storedSession) left() types.NamespacedName {
+	return types.NamespacedName{Namespace: v.LeftNamespace, Name: v.LeftName}
 }

@@ -64,11 +64,14 @@ type writer struct {
 	rewrite bool
 	// failing says that the last batch could not be written.
 	failing bool
+	// misdated has the keys of the stored entries whose times the load has corrected. The next batch
+	// overwrites or deletes them, because otherwise they would begin again at every restart.
+	misdated map[string]struct{}
 }
 
 func newWriter(l *Ledger, leading func() bool) (*writer, error) {
 	cipher, err := newExitCipher(l.o.StoreSecret)
-	return &writer{ledger: l, o: &l.o, leading: leading, cipher: cipher}, err
+	return &writer{ledger: l, o: &l.o, leading: leading, cipher: cipher, misdated: map[string]struct{}{}}, err
 }
 
 // run loads the store and then writes to it until ctx ends. It fails if the store has another
@@ -123,7 +126,7 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 			continue
 		}
 
-		start, r := time.Now(), newRestorer(w.ledger, w.cipher)
+		start, r := time.Now(), newRestorer(w.ledger, w.cipher, w.misdated)
 		// Loading a large store may take any time, as long as entries keep arriving.
 		progress, stop := w.watchdog(loadTimeouts * w.o.StoreTimeout)
 		found, err := w.o.Store.Load(ctx, func(entries []store.Entry) {
@@ -217,6 +220,12 @@ func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
 	}
 	log.Info("loaded the lease store", "leases", w.ledger.leases.live.Len(), "cooldowns",
 		w.ledger.cooldowns.byEnd.Len(), "newEpoch", w.rewrite, "took", took.String())
+
+	if len(w.misdated) > 0 {
+		log.Info("WARNING: the clock was ahead when the lease store was written, or is behind now; its leases, sessions and cooldowns count from now",
+			"entries", len(w.misdated))
+		w.rewrite = true
+	}
 	if !late {
 		w.enter(storeUp)
 	}
@@ -236,7 +245,7 @@ func (w *writer) write(ctx context.Context) error {
 	}
 
 	changes, snapshots, version := w.takeChanges()
-	batch := store.Batch{Entries: encode(snapshots)}
+	batch := store.Batch{Entries: encode(withDeletions(snapshots, w.misdated))}
 	if w.rewrite {
 		batch.Epoch = w.ledger.Epoch()
 	}
@@ -256,6 +265,7 @@ func (w *writer) write(ctx context.Context) error {
 		w.failed(err)
 	default:
 		w.rewrite, w.failing = false, false
+		clear(w.misdated)
 	}
 	return nil
 }
