@@ -45,6 +45,8 @@ func (s *schedule) isDue(now time.Time, noneWorks func() bool) bool {
 	switch waited := now.Sub(s.last); {
 	case now.Before(s.notBefore):
 		return false
+	case waited < 0: // the import was saved while the clock was ahead, so its age is unknown
+		return true
 	case s.fileSaved, s.lacksEntries && waited >= missingInterval, s.every > 0 && waited >= s.every:
 		return true
 	case s.usesCopy:

@@ -15,11 +15,17 @@ func TestSchedule_SaysWhenAListIsRefreshed(t *testing.T) {
 		dead  bool
 		lacks bool
 		err   error
+		// ahead is how far the clock was ahead at the last refresh.
+		ahead time.Duration
 		// want has the seconds of the refreshes within ten minutes.
 		want []int
 	}{
 		{name: "without --refresh, even if no proxy works", dead: true},
 		{name: "at the interval", from: schedule{every: 4 * time.Minute}, want: []int{240, 480}},
+		{
+			name: "at once if it was saved while the clock was ahead", from: schedule{every: 4 * time.Minute},
+			ahead: 2 * time.Hour, want: []int{1, 241, 481},
+		},
 		{
 			name: "ever more rarely while no proxy works", from: schedule{every: time.Hour},
 			dead: true, want: []int{15, 30, 60, 120, 240, 480},
@@ -48,7 +54,7 @@ func TestSchedule_SaysWhenAListIsRefreshed(t *testing.T) {
 	} {
 		start := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 		s := c.from
-		s.last = start
+		s.last = start.Add(c.ahead)
 		var got []int
 		for second := 1; second <= 600; second++ {
 			if now := start.Add(time.Duration(second) * time.Second); s.isDue(now, func() bool { return c.dead }) {
