@@ -12,9 +12,10 @@ import (
 const (
 	// keyPrefix and the ID of a Budget make the key of its account.
 	keyPrefix = "budget/"
-	// retention is how long the store keeps the record of a Budget's spending. It is longer than a
-	// Budget's longest period, a month.
-	retention = 32 * 24 * time.Hour
+	// retention is how long the store keeps the record of a Budget's spending. It is much longer
+	// than a Budget's longest period, a month, because a file expires its entries by the operator's
+	// clock. A start with the wrong month or year must not lose the record.
+	retention = 400 * 24 * time.Hour
 )
 
 // Restore loads accounts from stored entries, and ignores the entries that are not accounts. The
