@@ -3,6 +3,7 @@
 package main
 
 import (
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -22,11 +23,11 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
-	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -172,14 +173,20 @@ func awaitSavedUsage(host *user) {
 	})
 }
 
+// certificateUntil returns a user's own certificate for localhost, which is valid for a year before end.
+func certificateUntil(end time.Time) selfsigned.Certificate {
+	return selfsigned.New(x509.Certificate{
+		DNSNames: []string{"localhost"}, NotBefore: end.AddDate(-1, 0, 0), NotAfter: end,
+	})
+}
+
 func TestAWrongCertificateOrHostStopsTheStartAndIsNotSaved(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
-	key, _ := publictls.NewKey()
-	expired, _ := publictls.SelfSign("localhost", key, time.Now().AddDate(-11, 0, 0))
+	expired := certificateUntil(time.Now().AddDate(-1, 0, 0))
 	files := []string{
-		"--tls-cert-file", u.write("old.crt", string(expired)), "--tls-key-file",
-		u.write("old.key", string(key)),
+		"--tls-cert-file", u.write("old.crt", string(expired.PEM)), "--tls-key-file",
+		u.write("old.key", string(expired.KeyPEM)),
 	}
 
 	up := append([]string{"up", "--save", "--detach"}, u.listen...)
@@ -196,26 +203,25 @@ func TestAWrongCertificateOrHostStopsTheStartAndIsNotSaved(t *testing.T) {
 func TestAReplacedCertificateGivesItsOwnPinOrNeedsAttention(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
-	issue := func(at time.Time) {
-		key, _ := publictls.NewKey()
-		certificate, _ := publictls.SelfSign("localhost", key, at)
-		u.write("host.crt", string(certificate))
-		u.write("host.key", string(key))
+	issue := func(end time.Time) {
+		certificate := certificateUntil(end)
+		u.write("host.crt", string(certificate.PEM))
+		u.write("host.key", string(certificate.KeyPEM))
 	}
-	issue(time.Now())
+	issue(time.Now().AddDate(0, 1, 0))
 	u.serve("--demo", "--public-host=localhost", "--tls-cert-file=host.crt", "--tls-key-file=host.key",
 		"--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t))
 	u.epx("create", "token", "team")
-	issue(time.Now())
+	issue(time.Now().AddDate(0, 1, 0))
 
 	laptop := newUser(t)
 	for name, value := range u.variables("--as=team") {
 		laptop.env = append(laptop.env, name+"="+value)
 	}
 	laptop.awaitText(true, "@localhost:", "url")
-	issue(time.Now().AddDate(-10, 0, 0).Add(time.Hour))
+	issue(time.Now().Add(time.Hour))
 	u.expect(1, "host.crt expires within a day", "status", "--check")
-	issue(time.Now().AddDate(-11, 0, 0))
+	issue(time.Now().AddDate(-1, 0, 0))
 	u.expect(1, "the next start will fail", "status", "--check")
 }
 

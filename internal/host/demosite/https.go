@@ -15,6 +15,8 @@ import (
 	"net/http"
 	"net/netip"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
 // HTTPS is a site with a self-signed certificate, whose key exists only in memory.
@@ -59,10 +61,10 @@ func selfSigned(host netip.Addr) (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 
-	now := time.Now()
+	notBefore, notAfter := authority.Validity(time.Now())
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "demo site " + host.String()}, IPAddresses: []net.IP{host.AsSlice()},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.AddDate(1, 0, 0),
+		NotBefore: notBefore, NotAfter: notAfter,
 		BasicConstraintsValid: true, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)

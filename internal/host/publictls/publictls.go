@@ -18,6 +18,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
 // pinPrefix makes a pin the argument of curl's --pinnedpubkey.
@@ -46,8 +48,9 @@ func SelfSign(host string, keyPEM []byte, now time.Time) ([]byte, error) {
 		return nil, errors.New("it is not a key that epx has made")
 	}
 
+	notBefore, notAfter := authority.Validity(now)
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "epx"}, NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(10, 0, 0),
+		Subject: pkix.Name{CommonName: "epx"}, NotBefore: notBefore, NotAfter: notAfter,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	if ip := net.ParseIP(host); ip != nil {

@@ -38,7 +38,7 @@ func TestCheck_NamesTheFileAndWhatIsWrongWithIt(t *testing.T) {
 		at        time.Time
 	}{
 		"expired at":         {"crawl.example", keyFile, now.AddDate(11, 0, 0)},
-		"not valid before":   {"crawl.example", keyFile, now.AddDate(0, 0, -2)},
+		"not valid before":   {"crawl.example", keyFile, time.Unix(0, 0)},
 		"not other.example":  {"other.example", keyFile, now},
 		"does not match":     {"crawl.example", otherKey, now},
 		"rather than a key":  {"crawl.example", certFile, now},
@@ -47,6 +47,17 @@ func TestCheck_NamesTheFileAndWhatIsWrongWithIt(t *testing.T) {
 		if _, err := publictls.Check(c.host, certFile, c.key, c.at); err == nil ||
 			!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), certFile) {
 			t.Errorf("got %v, want %q and the file's name", err, want)
+		}
+	}
+}
+
+func TestSelfSign_StaysValidWhenTheClockIsCorrected(t *testing.T) {
+	for _, wrong := range []time.Time{time.Now().AddDate(1, 0, 0), time.Unix(0, 0)} {
+		certFile, keyFile := selfSigned(t, "crawl.example", wrong)
+		for _, now := range []time.Time{wrong, time.Now()} {
+			if _, err := publictls.Check("crawl.example", certFile, keyFile, now); err != nil {
+				t.Errorf("made at %s and used at %s: %v", wrong, now, err)
+			}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"time"
@@ -15,10 +16,10 @@ func (d Dir) caKey() string         { return d.path(keysDir, "inspect-ca.key") }
 
 // ensureCA generates the CA for inspection unless d has one. Crawlers trust it, so its key and its
 // name never change.
-func (d Dir) ensureCA() error {
+func (d Dir) ensureCA(notify func(string)) error {
 	existing, err := os.ReadFile(d.caCertificate())
 	if err == nil {
-		return d.redateCA(existing)
+		return d.redateCA(existing, notify)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -37,7 +38,7 @@ func (d Dir) ensureCA() error {
 }
 
 // redateCA repairs a CA that was generated while the clock was wrong.
-func (d Dir) redateCA(certificate []byte) error {
+func (d Dir) redateCA(certificate []byte, notify func(string)) error {
 	key, _ := os.ReadFile(d.caKey())
 	ca, err := authority.Parse(certificate, key)
 	if err != nil {
@@ -48,5 +49,11 @@ func (d Dir) redateCA(certificate []byte) error {
 	if redated == nil {
 		return err
 	}
-	return atomicfile.WriteExclusive(d.caCertificate(), redated)
+	if err := atomicfile.WriteExclusive(d.caCertificate(), redated); err != nil {
+		return err
+	}
+
+	notify(fmt.Sprintf("Warning: the CA for inspection was not valid by this host's clock, so %s has been reissued with the same name and key. "+
+		"If the clock is right, replace the copies that clients have.", d.caCertificate()))
+	return nil
 }

@@ -39,7 +39,11 @@ func TestEnsureCA_RepairsOnlyItsOwnCAFromAWrongClock(t *testing.T) {
 		check(atomicfile.WriteExclusive(d.caKey(), old.KeyPEM))
 		check(atomicfile.WriteExclusive(d.caCertificate(), old.PEM))
 
-		check(d.ensureCA())
+		warned := false
+		check(d.ensureCA(func(string) { warned = true }))
+		if warned != tc.repaired {
+			t.Errorf("%s: the user was warned: %t", tc.name, warned)
+		}
 
 		certPEM, err := os.ReadFile(d.caCertificate())
 		check(err)

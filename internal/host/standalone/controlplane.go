@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -19,11 +18,11 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
-	"k8s.io/client-go/util/cert"
 	"k8s.io/client-go/util/keyutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/config"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
@@ -81,18 +80,14 @@ func (s *supervisor) apiServer(path string, port int, api rest.Interface) progra
 	}
 }
 
-// writeCredentials writes the API server's keys unless they exist, and a kubeconfig for its port.
+// writeCredentials writes the API server's keys if necessary, and a kubeconfig for its port.
 // It returns a client.
 func (s *supervisor) writeCredentials(port int) (rest.Interface, error) {
-	key := func(name string) string { return s.dir.path(keysDir, name) }
-	certificate, err := os.ReadFile(key("server.crt"))
-	if errors.Is(err, fs.ErrNotExist) {
-		certificate, err = generateKeys(key)
-	}
+	certificate, err := s.dir.ensureAPIServerKeys(time.Now())
 	if err != nil {
 		return nil, err
 	}
-	if err := atomicfile.WriteExclusive(key("tokens.csv"),
+	if err := atomicfile.WriteExclusive(s.dir.path(keysDir, "tokens.csv"),
 		[]byte(s.state.KubeToken+",epx,epx,system:masters\n")); err != nil {
 		return nil, err
 	}
@@ -129,24 +124,46 @@ func (s *supervisor) writeCredentials(port int) (rest.Interface, error) {
 	return c.RESTClient(), nil
 }
 
-// generateKeys writes the certificate last, so that its presence shows that all keys are there.
-func generateKeys(path func(name string) string) (certificate []byte, err error) {
-	certificate, serverKey, err := cert.GenerateSelfSignedCertKeyWithOptions(cert.SelfSignedCertKeyOptions{
-		Host: "localhost", AlternateIPs: []net.IP{net.IPv4(127, 0, 0, 1)}, MaxAge: 50 * 365 * 24 * time.Hour,
-	})
-	if err != nil {
+// ensureAPIServerKeys generates the keys of the API server that are missing, and returns its
+// certificate. It replaces a certificate that is not valid now, such as one that an earlier release
+// generated while the clock was ahead. Only the kubeconfig trusts it, and each start writes that again.
+func (d Dir) ensureAPIServerKeys(now time.Time) (certificate []byte, err error) {
+	if _, err := ensureKey(d.path(keysDir, "accounts.key"), keyutil.MakeEllipticPrivateKeyPEM); err != nil {
 		return nil, err
 	}
 
-	accountsKey, err := keyutil.MakeEllipticPrivateKeyPEM()
+	const host = "127.0.0.1"
+	certFile, keyFile := d.path(keysDir, "server.crt"), d.path(keysDir, "server.key")
+	if _, err := publictls.Check(host, certFile, keyFile, now); err == nil {
+		return os.ReadFile(certFile)
+	}
+
+	key, err := publictls.NewKey()
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(atomicfile.WriteExclusive(path("server.key"), serverKey),
-		atomicfile.WriteExclusive(path("accounts.key"), accountsKey)); err != nil {
+	if certificate, err = publictls.SelfSign(host, key, now); err != nil {
 		return nil, err
 	}
-	return certificate, atomicfile.WriteExclusive(path("server.crt"), certificate)
+
+	// If only the key gets written, it does not match the certificate, and the next start repeats this.
+	if err := atomicfile.WriteExclusive(keyFile, key); err != nil {
+		return nil, err
+	}
+	return certificate, atomicfile.WriteExclusive(certFile, certificate)
+}
+
+// ensureKey returns the key in the file at path, which it generates if the file is missing.
+func ensureKey(path string, generate func() ([]byte, error)) ([]byte, error) {
+	key, err := os.ReadFile(path)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return key, err
+	}
+
+	if key, err = generate(); err != nil {
+		return nil, err
+	}
+	return key, atomicfile.WriteExclusive(path, key)
 }
 
 // applyCRDs installs or upgrades the CustomResourceDefinitions, and blocks until the API server

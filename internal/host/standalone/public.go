@@ -76,7 +76,7 @@ func (s *supervisor) configurePublic(ctx context.Context) (err error) {
 	}
 
 	if p.CertFile == "" {
-		if p.CertFile, p.KeyFile, err = s.dir.ensureSelfSigned(p.Host); err != nil {
+		if p.CertFile, p.KeyFile, err = s.dir.ensureSelfSigned(p.Host, s.notify); err != nil {
 			return err
 		}
 	}
@@ -119,19 +119,14 @@ func (s *supervisor) configurePublic(ctx context.Context) (err error) {
 
 // ensureSelfSigned keeps the key, so that the pin outlasts a new name, and keeps the certificate
 // while it fits.
-func (d Dir) ensureSelfSigned(host string) (certFile, keyFile string, _ error) {
+func (d Dir) ensureSelfSigned(host string, notify func(string)) (certFile, keyFile string, _ error) {
 	certFile, keyFile = d.path(keysDir, "self-signed.crt"), d.path(keysDir, "self-signed.key")
-	if _, err := publictls.Check(host, certFile, keyFile, time.Now()); err == nil {
+	_, unfit := publictls.Check(host, certFile, keyFile, time.Now())
+	if unfit == nil {
 		return certFile, keyFile, nil
 	}
 
-	key, err := os.ReadFile(keyFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		if key, err = publictls.NewKey(); err == nil {
-			err = atomicfile.WriteExclusive(keyFile, key)
-		}
-	}
-
+	key, err := ensureKey(keyFile, publictls.NewKey)
 	if err != nil {
 		return "", "", err
 	}
@@ -140,7 +135,15 @@ func (d Dir) ensureSelfSigned(host string) (certFile, keyFile string, _ error) {
 	if err != nil {
 		return "", "", fmt.Errorf("%s: %w; delete it to get a new key and pin", keyFile, err)
 	}
-	return certFile, keyFile, atomicfile.WriteExclusive(certFile, certificate)
+	if err := atomicfile.WriteExclusive(certFile, certificate); err != nil {
+		return "", "", err
+	}
+
+	if !errors.Is(unfit, fs.ErrNotExist) {
+		notify(fmt.Sprintf("Warning: %v. It has been reissued with the same key, so pins still work. Replace any copy of the file.",
+			unfit))
+	}
+	return certFile, keyFile, nil
 }
 
 func (d Dir) linkPublicFiles(certFile, keyFile string) error {

@@ -150,7 +150,7 @@ func (s *supervisor) open() error {
 		}
 	}
 
-	if err := s.dir.ensureCA(); err != nil {
+	if err := s.dir.ensureCA(s.notify); err != nil {
 		return fmt.Errorf("generating the CA for inspection: %w", err)
 	}
 	return s.dir.recordLoggedInstallations()

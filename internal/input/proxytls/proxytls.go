@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	mathrand "math/rand/v2"
 	"strings"
 	"time"
 
@@ -15,9 +16,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
-// NewSecret returns a labelled Secret for spec.tls, with a new self-signed certificate.
+// NewSecret returns a labelled Secret for spec.tls, with a new self-signed certificate. That stays
+// valid if the clock is corrected later, because a new certificate would replace the instances.
 func NewSecret(name string) (*corev1.Secret, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -25,11 +28,13 @@ func NewSecret(name string) (*corev1.Secret, error) {
 	}
 
 	// Anyone who reaches the port can read the certificate, so it names neither the pool nor the
-	// product.
+	// product. Its start is random, because a date that all installations share would identify it.
+	notBefore, notAfter := authority.Validity(time.Now())
+	notBefore = notBefore.Add(-mathrand.N(365 * 24 * time.Hour)) //nolint:gosec // the date is public
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "localhost"},
-		NotBefore:   time.Now().Add(-24 * time.Hour),
-		NotAfter:    time.Now().AddDate(10, 0, 0),
+		NotBefore:   notBefore,
+		NotAfter:    notAfter,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}

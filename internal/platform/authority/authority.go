@@ -37,9 +37,9 @@ const (
 // knownPast is a fixed time in the past. A clock that shows an earlier time is wrong.
 var knownPast = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// validity returns the validity period of a CA that is generated at now. Clients keep the CA, so it
-// must stay valid when a wrong clock is corrected.
-func validity(now time.Time) (notBefore, notAfter time.Time) {
+// Validity returns the validity period of a certificate that is generated at now and then kept, such
+// as a CA. It lasts at least ten more years, and still holds after a wrong clock is corrected.
+func Validity(now time.Time) (notBefore, notAfter time.Time) {
 	if now.Before(knownPast) {
 		return now.Add(-backdating), knownPast.Add(caLifetime)
 	}
@@ -73,7 +73,7 @@ func Generate(now time.Time) (certPEM, keyPEM []byte, err error) {
 		IsCA:                  true,
 		MaxPathLen:            1,
 	}
-	template.NotBefore, template.NotAfter = validity(now)
+	template.NotBefore, template.NotAfter = Validity(now)
 
 	certDER, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
@@ -152,7 +152,7 @@ func (a *Authority) Redate(now time.Time) (certPEM []byte, err error) {
 
 	template := *a.signer
 	template.SerialNumber = nil
-	template.NotBefore, template.NotAfter = validity(now)
+	template.NotBefore, template.NotAfter = Validity(now)
 	// Never shorten the validity, because the current clock may be the wrong one.
 	if a.signer.NotAfter.After(template.NotAfter) {
 		template.NotAfter = a.signer.NotAfter
