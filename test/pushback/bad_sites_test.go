@@ -11,13 +11,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-func TestASiteThatHasDiedHoldsTheCrawlerOnceAndBuysOneExit(t *testing.T) {
-	for name, r := range map[string]*rejection{"refused": refused, "502": status(502)} {
-		cases{name: func(s *setup) bounds {
+// Without the limit of an hour, the two clients would need over three hours for their URLs.
+func TestASiteThatHasDiedHoldsTheCrawlerForAnHourAndBuysOneExitInTenMinutes(t *testing.T) {
+	with := func(r *rejection, bought int) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.clients = 2
 			s.model = outage(24*time.Hour, r)
-			return bounds{lost: 170, rejected: 150, bought: 1, took: 5 * time.Minute}
-		}}.run(t, unchanged)
+			return bounds{lost: 170, rejected: 600, bought: bought, took: time.Hour + 5*time.Minute}
+		}
 	}
+
+	all := cases{"refused": with(refused, 7)}
+	if tier.All() {
+		all["502"] = with(status(502), 0)
+	}
+	all.run(t, func(s *setup) { s.crawlTime = 4 * time.Hour })
 }
 
 func TestAnExitThatKeepsFailingGetsFewRequests(t *testing.T) {

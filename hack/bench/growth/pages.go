@@ -108,36 +108,38 @@ func sitesRow() row {
 	return r
 }
 
-// statedPauseRow lets the shop ask for a pause, and then crawls other hosts. Each gets two
-// requests, because a host that has served only one page is forgotten early.
+// statedPauseRow lets two hosts ask for a pause: the shop after a page, and another from the start. It
+// then crawls other hosts. Each gets two requests, because a host that has served only one page is
+// forgotten early.
 func statedPauseRow() row {
 	const name, hosts, endTestInterval = "growth_requests_during_stated_pause", 100_000, 5 * time.Minute
+	const neverServes = "closed.test"
 	measure := func(ctx context.Context, f harness.Figures) error {
 		var reached atomic.Int64
 		u := setup{name: "growth_stated_pause", proxies: 1, respond: func(host string, _ int) string {
-			if host != shop {
+			if host != shop && host != neverServes {
 				return served
 			}
-			if reached.Add(1) == 1 { // a broad crawl ignores the pauses of a host that has never served
+			if reached.Add(1) == 1 {
 				return served
 			}
 			return pausedForLong
 		}}
 		return u.withProbed(ctx, func(g *gateway) error {
 			otherHost := func(page int) string { return fmt.Sprintf("host%d.test", page/2) }
-			// A crawler that other sites serve gets its error at once.
-			tryShop := func() error {
-				if err := g.crawlAll(ctx, 10, 1, otherHost); err != nil {
+			// A crawler that other sites serve gets its error at once. These few hosts do not make it broad.
+			tryPaused := func() error {
+				if err := g.crawlAll(ctx, 2, 1, otherHost); err != nil {
 					return err
 				}
-				_, err := g.crawl(ctx, 1, 1, onlyShop)
+				_, err := g.crawl(ctx, 2, 1, func(page int) string { return []string{shop, neverServes}[page%2] })
 				return err
 			}
 			if err := g.crawlAll(ctx, 1, 1, onlyShop); err != nil {
 				return err
 			}
 			began := time.Now()
-			if err := tryShop(); err != nil {
+			if err := tryPaused(); err != nil {
 				return err
 			}
 			if err := g.crawlAll(ctx, 2*hosts, 16, otherHost); err != nil {
@@ -148,7 +150,7 @@ func statedPauseRow() row {
 			if time.Since(began) >= endTestInterval {
 				return fmt.Errorf("the crawl has taken more than %s, after which the gateway tests a stated end", endTestInterval)
 			}
-			err := tryShop()
+			err := tryPaused()
 			f.Add(name, float64(reached.Load()-before))
 			return err
 		})

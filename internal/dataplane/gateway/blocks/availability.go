@@ -140,7 +140,7 @@ func (s *Site) Availability(e Exit, now time.Time) Availability {
 	case x.phase == quarantined && x.until.After(now):
 		a.Access = Excluded
 	case !resume.After(now) && !testedByControl:
-		a.Test = x.phase == paused || newIDTestsGroup
+		a.Test = x.phase == paused || newIDTestsGroup || !s.nextOutageTest(x, g, e).IsZero()
 	case x.rejectionRun.isLastingRefusal(), x.sharedRefusal && x.shared.After(now):
 		a.Access = Excluded
 		a.OnlyFor = x.onlyPausedFor(now)
@@ -161,7 +161,7 @@ func (s *Site) records(e Exit) (*exit, *group) {
 
 // resume returns when the next client or control request may go through e, whose records are x and g.
 func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
-	at := policy.Later(x.tested, x.shared)
+	at := policy.Later(policy.Later(x.tested, x.shared), s.nextOutageTest(x, g, e))
 	isNewID := x.phase == untried && e.Rotating
 	if x.phase != paused && !isNewID {
 		return at

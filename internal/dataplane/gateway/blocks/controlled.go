@@ -13,6 +13,10 @@ import (
 // controlled takes the result of a control request.
 func (o *observation) controlled(c *ControlResult) {
 	s, q, x := o.site, c.Check, o.exit(c.Exit)
+	if q.step.Kind == Urgent && !c.Sent.IsZero() { // The event Sending has counted any other.
+		s.history.suspectedOutage.tests.count(o.now)
+	}
+
 	usedFrontPage := c.Exit.ID != q.Exit.ID && q.Control.OwnExit // See Check.ThroughOtherExit.
 	if c.Normal() && !usedFrontPage {
 		s.controls.Worked(q.Origin.Audience, q.Control, q.step.Random, o.now)

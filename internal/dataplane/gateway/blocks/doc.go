@@ -16,6 +16,7 @@
 //
 //	rejected.go, controlled.go, served.go   the handlers of the three main events
 //	exit.go, group.go                       the phases of an exit, and a group's circuit breaker
+//	long_outage.go                          how often a site that is down is tested
 //	facts.go, history.go                    what has been learned about the whole site
 //	separate.go                             sections and owners that have their own limit
 //	replicas.go, shared_pauses.go           what gateways tell each other

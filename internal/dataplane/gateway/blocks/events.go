@@ -15,8 +15,8 @@ type Event any
 
 // Sending says that a client's request or a control request is about to test whether the site
 // accepts an exit or its group again. It is needed if the exit's Availability has Test or Trial:
-// for a paused exit, for a vendor's new ID while the group's circuit breaker is open, and for a
-// member of a blocked group.
+// for a paused exit, for a vendor's new ID while the group's circuit breaker is open, for a member
+// of a blocked group, and for any exit in a long outage.
 type Sending struct {
 	Exit Exit
 	// MayBuy says that a ban could bring a new address, and that the request has no other group

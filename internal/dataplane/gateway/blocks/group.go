@@ -183,7 +183,11 @@ type group struct {
 	refusals int
 	// frontPageRefused says that "/" was among those refusals, so that it is no use for testing an exit.
 	frontPageRefused bool
-	firstTries       firstTries
+	// wasPaused says that a member has been paused since the last normal response.
+	wasPaused bool
+	// tested is when a request last tested whether the site accepts a member again.
+	tested     time.Time
+	firstTries firstTries
 	// quarantined has the IDs of the exits that were quarantined since the last page.
 	quarantined map[string]struct{}
 	// tried says that an exit was banned to see whether a new address helps, and that the result is

@@ -76,6 +76,13 @@ type suspectedOutage struct {
 	// paused is the kind of rejection of the last exit that was paused since the site's last normal
 	// response, or zero.
 	paused site.Sign
+	tests  outageTests
+}
+
+// looksDown reports whether the last exit was paused for an error or a failed connection, and not
+// for a limit or a refusal.
+func (o *suspectedOutage) looksDown() bool {
+	return o.paused.Outcome == site.Failed || o.paused.Outcome == site.Unreachable
 }
 
 type statedEnd struct {

@@ -148,6 +148,8 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 // that other requests wait for its result.
 func (o *observation) sending(e Sending) {
 	x, g, h := o.exit(e.Exit), o.group(e.Exit.Group), &o.site.history
+	h.suspectedOutage.tests.count(o.now)
+	g.tested = o.now
 	if g.phase == blocked && x.check == nil {
 		o.beginTrial(x, g, e.MayBuy)
 		return

@@ -145,9 +145,7 @@ func (s *Site) Overview() Overview {
 	}
 
 	o := Overview{Reached: s.history.hasServed()}
-	outage := &s.history.suspectedOutage
-	looksDown := outage.paused.Outcome == site.Failed || outage.paused.Outcome == site.Unreachable
-	if looksDown && !s.lastExitWorks() {
+	if outage := &s.history.suspectedOutage; outage.looksDown() && !s.lastExitWorks() {
 		o.DownSince = outage.since
 	}
 	return o
@@ -168,6 +166,9 @@ func (s *Site) LimitsWith(sign site.Sign, now time.Time) bool {
 func (s *Site) NextStep(q *Check, now time.Time) Step {
 	step := q.step
 	if s != nil && s.exits[q.Exit.ID] != nil && q.sign(s.exits[q.Exit.ID]).NeedsGET {
+		step.Full = true
+	}
+	if s != nil && s.history.suspectedOutage.tests.haveBegun() { // A HEAD would fail, and be followed by a GET.
 		step.Full = true
 	}
 	if step.Kind != Test {

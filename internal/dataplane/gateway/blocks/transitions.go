@@ -166,6 +166,7 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	s.paused[x.ID] = x
 	s.table.troubled[s] = struct{}{}
 	s.notePause(run.sign, o.now)
+	o.group(x.Group).wasPaused = true
 	o.group(x.Group).comparison.addPause(x, o.now)
 
 	if run.confirmed && o.mayRest(x, run.sign) {
@@ -189,9 +190,16 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 
 // notePause follows a pause for that kind of rejection, which may belong to an outage.
 func (s *Site) notePause(sign site.Sign, now time.Time) {
-	if outage := &s.history.suspectedOutage; !outage.since.IsZero() || !s.lastExitWorks() {
-		outage.since = cmp.Or(outage.since, now)
-		outage.paused = sign
+	outage := &s.history.suspectedOutage
+	if outage.since.IsZero() && s.lastExitWorks() {
+		return
+	}
+
+	outage.since = cmp.Or(outage.since, now)
+	outage.paused = sign
+	// A site that has never served may accept only a few addresses, which the requests must find.
+	if s.history.hasServed() && now.Sub(outage.since) >= longOutage {
+		outage.tests.begin(now)
 	}
 }
 

@@ -42,6 +42,8 @@ type Table struct {
 	hosts  fair.LRU[hostKey, *Host]
 	crawls map[string]*crawl
 	work   map[string]work
+	// lastPages has when each site last served a principal, except for the site in its work.
+	lastPages fair.LRU[siteKey, time.Time]
 }
 
 type hostKey struct {
@@ -69,6 +71,8 @@ type Host struct {
 	crawl *crawl
 	name  string
 	urls  int
+	// isEarly says that the host was met before the crawl was broad.
+	isEarly bool
 	// tried is when the host was last requested, or a try for it last began or ended.
 	tried time.Time
 	// served is when the last page from the host arrived.
@@ -83,6 +87,8 @@ type Host struct {
 	exhausted bool
 	// connected names a proxy that probably has an idle connection to the host, or is empty.
 	connected string
+	// ends has until when the host has told each exit to wait, by the exit's ID.
+	ends map[string]statedEnd
 	// Pending counts the running tries of requests with the effort Brief. The caller updates it.
 	Pending int
 	// Rejected counts the tries that the host has rejected, among the requests with the effort
@@ -100,6 +106,7 @@ func (t *Table) Request(principal, host string, now time.Time) *Host {
 		h = &Host{crawl: t.crawlOf(principal), name: strings.Clone(host)}
 		h.crawl.met[h.crawl.next] = now
 		h.crawl.next = (h.crawl.next + 1) % manyHosts
+		h.isEarly = !h.crawl.isBroad(now)
 	}
 
 	h.urls++
@@ -130,7 +137,7 @@ func (t *Table) Sweep(now time.Time) {
 		}
 	}
 	maps.DeleteFunc(t.crawls, func(principal string, _ *crawl) bool { return t.hosts.Held(principal) == 0 })
-	maps.DeleteFunc(t.work, func(_ string, w work) bool { return now.Sub(w.last) > otherWorkTime })
+	t.sweepWork(now)
 }
 
 // Findings returns one finding for each broad crawl (a crawl of many hosts) in which the gateway
@@ -183,6 +190,9 @@ func (h *Host) Platform() *platforms.Platform {
 
 // IsNew reports whether only one URL of the host has been requested.
 func (h *Host) IsNew() bool { return h.urls == 1 }
+
+// IsEarly reports whether h was met before its crawl was broad.
+func (h *Host) IsEarly() bool { return h.isEarly }
 
 // IsSmall reports whether h is part of a broad crawl (a crawl of many hosts), and only a few of its
 // URLs have been requested.
@@ -250,6 +260,7 @@ func (h *Host) Served(now time.Time) {
 		return
 	}
 	h.served = now
+	h.ends = nil
 	if h.givenUp {
 		h.givenUp = false
 		h.crawl.givenUp--

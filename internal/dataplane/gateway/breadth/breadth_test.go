@@ -73,3 +73,50 @@ func TestHasOtherWork_NeedsARecentPageOfAnotherSite(t *testing.T) {
 		}
 	}
 }
+
+func TestIsInterrupted_NeedsAPageShortlyBeforeARecentOutage(t *testing.T) {
+	for name, c := range map[string]struct {
+		principal, site string
+		// down and now count from the pages.
+		down, now time.Duration
+		want      bool
+	}{
+		"the site that has served last":  {"team", "shop.test", time.Second, time.Hour, true},
+		"an earlier site":                {"team", "news.test", 10 * time.Minute, 69 * time.Minute, true},
+		"an outage that is an hour old":  {"team", "shop.test", time.Second, time.Hour + time.Second, false},
+		"an outage long after the page":  {"team", "shop.test", 11 * time.Minute, 12 * time.Minute, false},
+		"a site that has never served":   {"team", "dead.test", time.Second, time.Minute, false},
+		"a site that has served another": {"other", "shop.test", time.Second, time.Minute, false},
+	} {
+		var table Table
+		served := time.Now()
+		for _, site := range []string{"news.test", "blog.test", "shop.test"} {
+			table.AddWork("team", site, served)
+		}
+
+		now := served.Add(c.now)
+		table.Sweep(now)
+		if got := table.IsInterrupted(c.principal, c.site, served.Add(c.down), now); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestStatedEnd_HoldsForFiveMinutesOrUntilAPage(t *testing.T) {
+	var table Table
+	now := time.Now()
+	host := table.Request("team", "shop.test", now)
+	host.KeepEnd("a", now.Add(time.Hour), now)
+	holds := func(exit string, after time.Duration) bool {
+		_, found := host.StatedEnd(exit, now.Add(after))
+		return found
+	}
+
+	if !holds("a", 4*time.Minute) || holds("a", 5*time.Minute) || holds("b", 0) {
+		t.Error("want the end to hold for its own exit, and for five minutes")
+	}
+	host.Served(now)
+	if holds("a", 0) {
+		t.Error("the end has outlasted a page")
+	}
+}

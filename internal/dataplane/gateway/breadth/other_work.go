@@ -1,10 +1,29 @@
 package breadth
 
-import "time"
+import (
+	"maps"
+	"strings"
+	"time"
+)
 
-// otherWorkTime is how long a crawler counts as having other work after another site has served it
-// a page.
-const otherWorkTime = time.Minute
+const (
+	// otherWorkTime is how long a crawler counts as having other work after another site has served
+	// it a page.
+	otherWorkTime = time.Minute
+	// crawledBefore is how long before an outage a site must have served a principal for the outage
+	// to have interrupted its crawl.
+	crawledBefore = 10 * time.Minute
+	// longestInterruption is for how long a crawl counts as interrupted. The site may then be gone
+	// for good.
+	longestInterruption = time.Hour
+	// pageMemory is for how long the time of a site's last page can matter.
+	pageMemory = crawledBefore + longestInterruption
+)
+
+type siteKey struct {
+	principal string
+	site      string
+}
 
 // work records which sites have most recently served pages to one principal.
 type work struct {
@@ -21,9 +40,12 @@ func (t *Table) AddWork(principal, site string, now time.Time) {
 	if t.work == nil {
 		t.work = map[string]work{}
 	}
+
 	w := t.work[principal]
-	if w.site != site {
+	if w.site != site && w.site != "" {
 		w.other = w.last
+		t.lastPages.Put(principal, siteKey{principal, strings.Clone(w.site)}, w.last, 1)
+		t.lastPages.Trim(principal, maxHosts)
 	}
 	t.work[principal] = work{site: site, last: now, other: w.other}
 }
@@ -38,4 +60,24 @@ func (t *Table) HasOtherWork(principal, site string, now time.Time) bool {
 		return now.Sub(w.last) <= otherWorkTime
 	}
 	return now.Sub(w.other) <= otherWorkTime
+}
+
+// IsInterrupted reports whether an outage of site, which began at the time down, has interrupted a
+// crawl of principal, and may still end soon.
+func (t *Table) IsInterrupted(principal, site string, down, now time.Time) bool {
+	w := t.work[principal]
+	lastPage := w.last
+	if w.site != site {
+		lastPage = t.lastPages.Get(siteKey{principal, site})
+	}
+	return down.Sub(lastPage) <= crawledBefore && now.Sub(down) < longestInterruption
+}
+
+func (t *Table) sweepWork(now time.Time) {
+	maps.DeleteFunc(t.work, func(_ string, w work) bool { return now.Sub(w.last) > pageMemory })
+	for key, lastPage := range t.lastPages.All() {
+		if now.Sub(lastPage) > pageMemory {
+			t.lastPages.Delete(key)
+		}
+	}
 }

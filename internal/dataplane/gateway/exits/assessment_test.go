@@ -181,12 +181,21 @@ func TestSmallHost_GetsTheFullEffort(t *testing.T) {
 	}
 }
 
-func TestSmallHost_IsNotHeldBackByAPause(t *testing.T) {
-	story(t, "before it has served a page", func(g *gateway) {
+func TestStatedPause_OfASmallHostThatHasNeverServed(t *testing.T) {
+	story(t, "fails a request at once if it outlasts its wait, even without other work", func(g *gateway) {
 		g.set("a")
-		g.pauses("a", time.Minute)
+		g.pauses("a", 10*time.Minute)
 		g.crawlsBroadly("a")
-		g.page().gets("a")
+		g.pass(2 * time.Minute)
+		g.page().isRefused(exits.RateLimited)
+	})
+
+	story(t, "is waited out if it is shorter, and the host was met before the crawl was broad", func(g *gateway) {
+		g.set("a")
+		g.page().gets("a").ends(exits.Conclusion{})
+		g.pauses("a", wait/2)
+		g.crawlsBroadly("a")
+		g.page().getsAfter("a", wait/2)
 	})
 }
 

@@ -54,6 +54,16 @@ func (m *Manager) endBriefTry(t *Try) {
 	}
 }
 
+// keepDistantEnd keeps further URLs of a small host that has never served away from the exit of t, if
+// the host has told it to wait for longer than a request may. A shorter pause is not kept, because
+// each URL of a host that rejects everybody would then hold a connection for that long. A request for
+// robots.txt does not count, because many hosts reject only that file.
+func keepDistantEnd(t *Try, retryAfter time.Duration, now time.Time) {
+	if t.Effort != breadth.Full && retryAfter > t.client.Wait && !t.request().isRobots() {
+		t.subject.Crawled.KeepEnd(t.subject.ExitID, now.Add(retryAfter), now)
+	}
+}
+
 // GiveUpHost records that a request to a host that gets only a few quick tries (breadth.Brief) has
 // ended without a page. last is the request's last try. A request for robots.txt does not count,
 // because many hosts refuse only that file.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -78,6 +79,10 @@ type pause struct {
 	site string
 	// down is since when the site has been down (blocks.Overview.DownSince), or zero.
 	down time.Time
+	// hopeless says that the host has never served, and is a small one of a broad crawl.
+	hopeless bool
+	// namespace is that of the exit.
+	namespace string
 }
 
 // isOutage reports whether the site is down, and has not said for how long.
@@ -86,13 +91,28 @@ func (p pause) isOutage() bool { return !p.down.IsZero() && !p.stated }
 func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Availability) pause {
 	namespace := p.Spec.Namespace
 	site := cmp.Or(c.request.crawled.Platform().KeyIn(namespace), c.siteKey(namespace).Site)
-	return pause{until: s.Until, stated: s.Stated, site: site, down: c.known(namespace).Overview().DownSince}
+	overview := c.known(namespace).Overview()
+	return pause{
+		until: s.Until, stated: s.Stated, site: site, down: overview.DownSince,
+		hopeless: !overview.Reached && c.effort(namespace) != breadth.Full, namespace: namespace,
+	}
 }
 
-// forPause returns how long the request may wait for the end of the pause p. During an outage of
-// the site, the client's wait counts from the start of the outage, so that the outage delays a
-// client only once.
+// forPause returns how long the request may wait for the end of the pause p. An outage delays a
+// client only once, unless it has interrupted the crawl and so counts as any other pause.
 func (c *chooser) forPause(p pause) time.Duration {
+	if c.waitsOutPause(p) {
+		return c.request.Page.Deadline.Sub(c.now)
+	}
+	return c.forFirstWait(p)
+}
+
+// forFirstWait is forPause if the client's wait counts from the start of an outage.
+func (c *chooser) forFirstWait(p pause) time.Duration {
+	if p.hopeless && c.need.Responded { // such a request gets only quick retries
+		return 0
+	}
+
 	deadline := c.request.Page.Deadline
 	if p.isOutage() {
 		deadline = timing.Earliest(deadline, p.down.Add(c.client.Wait))
@@ -109,11 +129,27 @@ func (c *chooser) awaitPause(p pause) choice {
 		refusal.Reason = SiteDown
 	}
 
-	isWorthWaiting := left <= patience || !p.isOutage() && c.waitsOut(p.site, p.until)
+	isWorthWaiting := left <= patience || c.waitsOutPause(p)
+	if p.hopeless && !isWorthWaiting && !c.request.isRobots() { // the user is told of such hosts
+		c.request.crawled.GiveUp(p.namespace, breadth.OwnExit)
+	}
 	if c.request.Page.BestEffort || !isWorthWaiting {
 		return rejectWith(refusal)
 	}
 	return c.awaitChange(patience-c.left(), refusal)
+}
+
+// waitsOutPause is waitsOut for the pause p, which may be one of many in an outage.
+func (c *candidates) waitsOutPause(p pause) bool {
+	switch {
+	case p.hopeless:
+		// A broad crawl has other hosts, even if none of them has just served it.
+		return false
+	case p.isOutage() && !c.m.evidence.Breadth.IsInterrupted(c.client.Principal, p.site, p.down, c.now):
+		// Nothing suggests that the site will come back soon.
+		return false
+	}
+	return c.waitsOut(p.site, p.until)
 }
 
 // waitsOut reports whether the request should wait until its deadline, although its exits are held back

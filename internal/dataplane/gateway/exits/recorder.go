@@ -95,6 +95,7 @@ func (r *recorder) recordResponse() {
 	case site.Unwelcome:
 		r.m.record(r.t, blocks.Unwelcome{Sign: o.Summary.Sign}, r.now)
 	default:
+		keepDistantEnd(r.t, o.Summary.RetryAfter, r.now)
 		r.t.corroborated = r.m.evidence.PlatformRejected(&r.t.subject, r.platformResponse(), r.now)
 		r.found.Assessment = assess(r.t, o.Earlier, r.now)
 		if newRotationCheck(r.t, o.Summary.Sign, r.now) != nil {

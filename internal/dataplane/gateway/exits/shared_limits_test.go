@@ -222,29 +222,45 @@ func TestLimitOnALogin_IsTestedByOnlyOneOfThePagesThatWaitForATurn(t *testing.T)
 }
 
 // outage lets the shop fail through the only exit, after it has worked.
-func (g *gateway) outage(response site.Summary) {
+func (g *gateway) outage(response site.Summary) { g.outageFor(time.Minute, response) }
+
+// outageFor ends with a rejection, so that the exit has just been paused.
+func (g *gateway) outageFor(length time.Duration, response site.Summary) {
 	g.set("a")
 	g.serves("a")
 	g.controlsGet("a", response)
-	for began := time.Now(); time.Since(began) < time.Minute; {
+	for began := time.Now(); ; {
 		r := g.page()
 		r.acquire()
+		if r.try != nil {
+			r.isRejected(response).verdict()
+		}
+
+		isPaused := r.try != nil || response.HasRetryAfter
+		if isPaused && time.Since(began) >= length {
+			return
+		}
 		if r.try == nil {
 			g.pass(time.Second)
-			continue
 		}
-		r.isRejected(response).verdict()
 	}
 }
 
 func TestOutage_DelaysRequestsOnlyWhileWaitingCanHelp(t *testing.T) {
-	story(t, "holds its clients only once, and says that the site is down", func(g *gateway) {
+	badGateway := site.Summary{Sign: site.Sign{Outcome: site.Failed, Name: "502"}} // No exit is banned for it.
+
+	story(t, "lets each request use up its wait, and says that the site is down", func(g *gateway) {
 		g.outage(overloaded)
+		g.page().isRefusedAfter(exits.SiteDown, wait)
+	})
+
+	story(t, "holds no request after an hour", func(g *gateway) {
+		g.outageFor(time.Hour+time.Minute, badGateway)
 		g.page().isRefused(exits.SiteDown)
 	})
 
-	story(t, "is no reason to wait for a listed proxy in cooldown", func(g *gateway) {
-		g.outage(overloaded)
+	story(t, "is then no reason to wait for a listed proxy in cooldown", func(g *gateway) {
+		g.outageFor(time.Hour+time.Minute, badGateway)
 		g.set("b", listed)
 		g.ban("b")
 		g.page().isRefused(exits.SiteDown)

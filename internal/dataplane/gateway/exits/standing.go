@@ -48,6 +48,12 @@ func (c *candidates) platformStanding(e inventory.Exit) blocks.Availability {
 }
 
 func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
+	if host := c.request.crawled; host.HasStatedEnds() { // e.ID would cost every other request a cache miss
+		if end, holds := host.StatedEnd(e.ID(), c.now); holds {
+			return blocks.Availability{Access: blocks.AwaitsTest, Until: end, Stated: true}
+		}
+	}
+
 	p := e.Proxy
 	known := c.known(p.Spec.Namespace)
 	if known == nil {
@@ -82,18 +88,23 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	return standing
 }
 
-// statedPause is siteStanding for a small host of a broad crawl. A site that has served can look
-// like one once package breadth has forgotten it, and a pause that it has stated must still hold.
+// statedPause is siteStanding for a small host of a broad crawl, at which only pauses hold that the
+// host has stated. They are from a time at which it got the full effort.
 func (c *candidates) statedPause(known *blocks.Site, e inventory.Exit) blocks.Availability {
-	if !known.Overview().Reached {
-		return blocks.Availability{}
-	}
-
 	standing := known.Availability(c.m.view.Describe(e), c.now).For(c.client.Principal)
-	if standing.Access != blocks.AwaitsTest || !standing.Stated {
-		return blocks.Availability{}
+	switch {
+	case standing.Access != blocks.AwaitsTest, !standing.Stated:
+	case known.Overview().Reached:
+		// The site has served, and package breadth has forgotten that.
+		return standing
+	case standing.Until.Sub(c.now) > c.client.Wait:
+		// No request waits for such a pause, so obeying it costs no time.
+		return standing
+	case c.request.crawled.IsEarly():
+		// A crawl has few such hosts. Waiting for all that reject everybody would stall it.
+		return standing
 	}
-	return standing
+	return blocks.Availability{}
 }
 
 // needsWorkingExit reports whether the try must avoid exits that are in doubt. That holds for a control

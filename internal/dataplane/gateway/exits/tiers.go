@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
@@ -76,12 +77,20 @@ func (c *chooser) stayInTier(tier policy.Tier, proxies *inventory.TierList) (_ c
 		case s.open:
 		case s.suspected:
 			return c.awaitCheck(), true
-		case !s.pause.until.IsZero() &&
-			(s.pause.until.Sub(c.now) < c.forPause(s.pause) || c.request.Page.staysInTier()):
+		case !s.pause.until.IsZero() && c.prefersPause(s.pause):
 			return c.awaitPause(s.pause), true
 		default:
 			return choice{}, false
 		}
 	}
 	return choice{action: ask}, proxies.HasCapped() && c.m.view.IsConnected()
+}
+
+// prefersPause reports whether the request stays in a tier whose first pause to end is p.
+func (c *chooser) prefersPause(p pause) bool {
+	// Another URL of the host has had its chance in the higher tiers.
+	isExhausted := p.hopeless && c.request.crawled.Effort(c.now) == breadth.Single
+	// What looks like an outage may hit only this tier, so it keeps requests there for only one wait.
+	endsInTime := p.until.Sub(c.now) < c.forFirstWait(p)
+	return endsInTime || isExhausted || c.request.Page.staysInTier()
 }
