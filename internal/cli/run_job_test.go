@@ -170,6 +170,22 @@ func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 	}
 }
 
+// Without --give-up-after, the outage would hold this crawl for an hour.
+func TestRunJob_GivesUpWhenTheSiteDiesInMidCrawl(t *testing.T) {
+	var pages atomic.Int64
+	dying := func(r *http.Request) int {
+		if r.Host == "127.0.0.2" && pages.Add(1) > 4 {
+			return http.StatusBadGateway
+		}
+		return http.StatusOK
+	}
+
+	code, notes, d := runJob(t, dying, "--give-up-after=2s", "--wait=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
+	if code != exit.GaveUp || d.Outcome != summary.GaveUp || d.Lost.Count > 100 {
+		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
+	}
+}
+
 func TestRunJob_RefusesAClusterAndAnOlderGateway(t *testing.T) {
 	rejecting := func(statusLine string) string {
 		return "http://" + servers.TCP(t, func(c net.Conn) {

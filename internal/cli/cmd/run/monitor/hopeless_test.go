@@ -29,8 +29,8 @@ func always(p losses.Progress, row client.ActivityRow) world {
 }
 
 // follow returns what a quiet run of two hours prints, with the line "stop" where it ends its
-// command. One request is pending throughout.
-func follow(t *testing.T, giveUpAfter time.Duration, w world) string {
+// command. One request is pending throughout, after the given events.
+func follow(t *testing.T, giveUpAfter time.Duration, w world, before ...forwardproxy.Event) string {
 	var lines []string
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -52,6 +52,9 @@ func follow(t *testing.T, giveUpAfter time.Duration, w world) string {
 			},
 		})
 
+		for _, e := range before {
+			m.Observe(e)
+		}
 		m.Observe(forwardproxy.BeganRequest)
 		<-time.After(2 * time.Hour)
 		stop()
@@ -68,6 +71,7 @@ func TestMonitor_GivesUpOnlyAHopelessCrawl(t *testing.T) {
 	}{
 		"a limit without an end": {always(waits, shop("limits", 0)), gaveUp},
 		"a pause of a day":       {always(waits, shop("limits", 86400)), gaveUp},
+		"an outage":              {always(waits, shop("down", 0)), gaveUp},
 		"requests that fail at once": {func(s int64) (losses.Progress, client.ActivityRow) {
 			return losses.Progress{Failures: s}, client.ActivityRow{}
 		}, gaveUp},
@@ -130,6 +134,30 @@ func TestMonitor_CallsRefusalsABanOnceAndOnlyAfterAMinute(t *testing.T) {
 		})
 		if strings.Count(got, "probably banned") != c.want {
 			t.Errorf("%s: the lines are %q, want %d about a ban", name, got, c.want)
+		}
+	}
+}
+
+func TestMonitor_SaysOnceHowLongAnOutageCanHoldTheCrawl(t *testing.T) {
+	onePage := []forwardproxy.Event{forwardproxy.BeganRequest, forwardproxy.GotPage}
+	failsAtOnce := shop("down", 0)
+	failsAtOnce.Waiting = nil
+
+	for name, c := range map[string]struct {
+		row         client.ActivityRow
+		before      []forwardproxy.Event
+		giveUpAfter time.Duration
+		want        int
+	}{
+		"an outage in mid-crawl":     {shop("down", 0), onePage, 0, 1},
+		"a crawl without any page":   {shop("down", 0), nil, 0, 0},
+		"a run with --give-up-after": {shop("down", 0), onePage, 5 * time.Minute, 0},
+		"no waiting requests":        {failsAtOnce, onePage, 0, 0},
+		"a rate limit":               {shop("limits", 0), onePage, 0, 0},
+	} {
+		got := follow(t, c.giveUpAfter, always(losses.Progress{Waiting: 1}, c.row), c.before...)
+		if strings.Count(got, "for up to an hour. --give-up-after") != c.want {
+			t.Errorf("%s: the lines are %q, want %d about the outage", name, got, c.want)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const pollInterval = time.Second
 // Options describe a run.
 type Options struct {
 	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about
-	// mistakes, bans and giving up.
+	// mistakes, bans, outages and giving up.
 	Inspected, Forwarded, Quiet bool
 	// CountProxies is nil unless the run has checked the proxies itself.
 	CountProxies   func() (all, working, unchecked int)
@@ -55,6 +55,7 @@ type Monitor struct {
 	stall    stall
 	sessions sessionAdvice
 	bans     banAdvice
+	outage   outageAdvice
 	hopeless hopeless
 	// checking says that the user has not been told the final number of working proxies.
 	checking bool
@@ -173,6 +174,7 @@ func (m *Monitor) poll(ctx context.Context) {
 
 	if m.o.Inspected {
 		m.bans.poll(ctx, m.stall.waited, &m.o)
+		m.outage.poll(ctx, c, m.stall.waited, &m.o)
 	}
 	m.hopeless.poll(ctx, c, &m.o)
 }

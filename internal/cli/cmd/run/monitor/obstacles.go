@@ -7,12 +7,17 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // banNotice is how long a site must have refused every request before its refusals are called a
 // probable ban. Most limits are shorter.
 const banNotice = time.Minute
+
+// outageNotice is how long a crawl must have got no page before the user is told how long an outage
+// can hold it. Most restarts of a site are shorter.
+const outageNotice = time.Minute
 
 // Obstacles are the gateway's reasons for a crawl without pages.
 type Obstacles struct {
@@ -24,6 +29,8 @@ type Obstacles struct {
 	StatedPause time.Duration
 	// BanningHost is a host that seems to have banned the addresses, or "".
 	BanningHost string
+	// DownHost is a host that seems to be down while requests wait for it, or "".
+	DownHost string
 }
 
 // ObstaclesOf takes the recent activity by site.
@@ -33,6 +40,9 @@ func ObstaclesOf(sites []client.ActivityRow) (o Obstacles) {
 		o.HoldsBack = o.HoldsBack || len(row.Waiting) > 0
 		for _, f := range row.Findings {
 			o.StatedPause = max(o.StatedPause, time.Duration(math.Ceil(f.EndsInSeconds))*time.Second)
+			if o.DownHost == "" && f.Conclusion == string(gatewayapi.Down) && len(row.Waiting) > 0 {
+				o.DownHost = row.Key
+			}
 		}
 		if o.BanningHost == "" && seemsToBan(row) {
 			o.BanningHost = row.Key
@@ -84,4 +94,24 @@ func (b *banAdvice) poll(ctx context.Context, waited time.Duration, o *Options) 
 		line += ". --give-up-after ends such a run"
 	}
 	o.Say(line)
+}
+
+// outageAdvice says once in a run how long an outage of the site can hold the crawl.
+type outageAdvice struct{ given bool }
+
+// poll takes for how long requests have been pending since the last page. The gateway holds no crawl
+// that has had no page, and --give-up-after sets a limit of its own.
+func (a *outageAdvice) poll(ctx context.Context, c *counts, waited time.Duration, o *Options) {
+	if a.given || waited < outageNotice || c[forwardproxy.GotPage] == 0 || o.GiveUp.After > 0 {
+		return
+	}
+
+	host := o.Obstacles(ctx).DownHost
+	if host == "" {
+		return
+	}
+
+	a.given = true
+	o.Say(host + " seems to be down, so each request waits as long as it may instead of failing at once. " +
+		"If the site does not come back, that holds the crawl for up to an hour. --give-up-after ends such a run sooner")
 }
