@@ -162,6 +162,12 @@ func (s *Site) LimitsWith(sign site.Sign, now time.Time) bool {
 	return s != nil && s.facts.hold(meansLimit, sign, now)
 }
 
+// MayBlameURL reports whether other URLs of the principal have kept getting the kind of rejection that
+// r has got, through exits that work.
+func (s *Site) MayBlameURL(r *RejectedTry, now time.Time) bool {
+	return s != nil && s.facts[factKey{meansBadURL, r.Sign, r.Origin.Principal}].After(now)
+}
+
 // NextStep says which control request q needs next.
 func (s *Site) NextStep(q *Check, now time.Time) Step {
 	step := q.step

@@ -49,7 +49,11 @@ func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
 	switch {
 	case t.request().keepsExit(), len(t.earlier.rejections) >= site.DefaultMaxTries-1:
 		return false
-	case !isLate && (!isQueued || now.Sub(since) < longInQueue):
+	case isLate:
+	case !isQueued, now.Sub(since) < longInQueue:
+		return false
+	case isURLTheLikelierCause(t, now):
+		// Each further exit would cost one turn for the request, and another for its control request.
 		return false
 	}
 
@@ -61,4 +65,11 @@ func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
 		}
 	}
 	return false
+}
+
+// isURLTheLikelierCause reports whether t has got the kind of rejection that bad URLs get, through an
+// exit that the site has served. Any other exit may have been banned all along, as on many lists.
+func isURLTheLikelierCause(t *Try, now time.Time) bool {
+	known := t.known()
+	return known.HasServed(t.subject.ExitID) && known.MayBlameURL(t.suspicion.rejection, now)
 }
