@@ -165,6 +165,7 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Clock = e.clock
 	o.Gateway.Probe = e.Health.ProbeSoon
 	o.Gateway.Doubt = e.Health.Doubt
+	o.Gateway.Confirm = e.Health.Confirm
 	o.Gateway.Working = e.Health.Working
 	o.Gateway.SiteSupport = &e.SiteSupport
 	return server.New(o)

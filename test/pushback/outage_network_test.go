@@ -33,6 +33,8 @@ type proxyOutage struct {
 	hasDeadEntry bool
 	// only, unless it is empty, is the one host and port for which the proxies fail.
 	only string
+	// staysConnected, unless it is empty, is a host and port whose open connections keep working.
+	staysConnected string
 
 	// from and until are set once the crawl begins.
 	from, until time.Time
@@ -74,6 +76,14 @@ func (o *proxyOutage) probe(ctx context.Context, w *world, names []string) {
 	}
 }
 
+// confirm stands in for an early probe, which takes a second. The probe URL is on a host of its own.
+func (o *proxyOutage) confirm(_ types.NamespacedName, within time.Duration) bool {
+	if o == nil || within < time.Second {
+		return false
+	}
+	return o.only != "" || time.Since(o.until) >= time.Second
+}
+
 func (w *world) proxyNames() (names []string) {
 	for n := range w.members {
 		names = append(names, member(n))
@@ -105,6 +115,9 @@ func (n *throughOutage) RoundTrip(ctx context.Context, req *message.Request, a *
 	address := addressOf(a)
 	isReused := a.Reuse && n.takeIdle(address)
 	isAffected := n.only == "" || n.only == req.Address
+	if a.Reuse && req.Address == n.staysConnected {
+		isAffected = false
+	}
 	if now := time.Now(); isAffected && !now.Before(n.from) && now.Before(n.until) {
 		if fault := n.fail(ctx, a, isReused); fault != nil {
 			n.sites.log.ConnectionFailed(address)

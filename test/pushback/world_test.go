@@ -254,6 +254,7 @@ func (w *world) startOperator() http.RoundTripper {
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 			Probe: func(types.NamespacedName) {}, Working: func(types.NamespacedName) {},
+			Confirm: w.outage.confirm,
 		},
 	}
 	api, err := server.New(options)

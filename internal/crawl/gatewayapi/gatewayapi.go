@@ -293,7 +293,10 @@ type Report struct {
 	// Doubted names proxies that have failed to reach some sites, although those sites may be down
 	// themselves. An older operator ignores this field.
 	Doubted []string `json:"doubted,omitempty"`
-	Usage   []Usage  `json:"usage,omitempty"`
+	// Refusing names proxies that have refused a tunnel to a host that they had reached, with the time
+	// since then. It asks whether they have passed a later probe. An older operator ignores this field.
+	Refusing map[string]Millis `json:"refusing,omitempty"`
+	Usage    []Usage           `json:"usage,omitempty"`
 	// FirstUsage is the sequence number of the first row of Usage. A gateway numbers its rows from
 	// 1, and repeats them until it gets a response. Older gateways leave it out.
 	FirstUsage uint64 `json:"firstUsage,omitzero"`
@@ -436,6 +439,8 @@ type ReportResponse struct {
 	Gateways int `json:"gateways,omitzero"`
 	// Allowances respond to Report.Spending, by the ID of the Budget.
 	Allowances map[string]budget.Allowance `json:"allowances,omitempty"`
+	// Probed names the proxies of Report.Refusing that have passed a probe since their refusal.
+	Probed []string `json:"probed,omitempty"`
 	// Pauses lists the exits that other gateways have paused for a site. Every response has the
 	// complete list.
 	Pauses []Pause `json:"pauses,omitempty"`

@@ -30,6 +30,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
@@ -62,6 +63,7 @@ type rig struct {
 	slow            chan struct{}
 	probed, working sync.Map
 	doubted         sync.Map
+	health          atomic.Pointer[health.Engine]
 	ca              atomic.Pointer[authority.Authority]
 	trusted         *x509.CertPool
 	sites           site.Holder
@@ -167,6 +169,10 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 			Probe:         func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
 			Doubt:         func(key types.NamespacedName) { r.doubted.Store(key.Name, true) },
 			Working:       func(key types.NamespacedName) { r.working.Store(key.Name, true) },
+			Confirm: func(key types.NamespacedName, within time.Duration) bool {
+				probes := r.health.Load()
+				return probes != nil && probes.Confirm(key, within)
+			},
 		},
 	})
 

@@ -51,6 +51,9 @@ func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool
 				st.targetChanged = false
 				told = append(told, j.proxy.Key)
 			}
+			if r.OK {
+				st.confirmation.passed = j.began
+			}
 			e.settleDoubt(st, r)
 			e.scheduleNext(st)
 		} else {

@@ -16,8 +16,8 @@
 //
 // Vendors bill the traffic of probes, so the entries of a list that nobody uses are probed rarely
 // (idle.go). Probes are brought forward while requests wait and no proxy works (awaited.go), when a
-// gateway cannot tell whether a proxy or a site fails (doubt.go), and when one of several proxies
-// that have failed together recovers (recovery.go).
+// gateway cannot tell whether a proxy or a site fails (doubt.go) or whether a proxy refuses every
+// host (confirm.go), and when one of several proxies that have failed together recovers (recovery.go).
 //
 // # Guarantees
 //

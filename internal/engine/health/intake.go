@@ -26,6 +26,8 @@ type state struct {
 	// traffic is what real requests show about the proxy.
 	traffic traffic
 	doubt   doubt
+	// confirmation tells gateways whether the proxy has passed a recent probe.
+	confirmation confirmation
 	// next is when the next probe is due. It is never while a probe runs, and after the state has
 	// been dropped.
 	next time.Duration
@@ -120,12 +122,13 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 		e.retire(st)
 	}
 	st = &state{
-		proxy:     p,
-		judge:     newJudge(p.Subject()),
-		traffic:   newTraffic(),
-		began:     never,
-		fellAt:    never,
-		rotatedAt: e.now(),
+		proxy:        p,
+		judge:        newJudge(p.Subject()),
+		traffic:      newTraffic(),
+		began:        never,
+		confirmation: confirmation{passed: never},
+		fellAt:       never,
+		rotatedAt:    e.now(),
 
 		bootDeadline: e.bootDeadline(p, st),
 	}

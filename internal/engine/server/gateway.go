@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 	"sync/atomic"
 
 	"github.com/go-json-experiment/json"
@@ -40,6 +41,9 @@ type GatewayOptions struct {
 	Probe func(types.NamespacedName)
 	// Doubt is like Probe, for a proxy whose failures may only mean that the requested sites are down.
 	Doubt func(types.NamespacedName)
+	// Confirm reports whether a proxy has passed a probe that began within the given time, and otherwise
+	// asks for an early probe. It must not block, and can be nil.
+	Confirm func(key types.NamespacedName, within time.Duration) bool
 	// Working is called for a proxy through which a site has just sent data, according to a gateway
 	// or to the holder of a lease. It must not block, and can be nil.
 	Working func(types.NamespacedName)

@@ -71,6 +71,7 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 	}
 	g.findings.record(gateway, &in, g.o.Clock.Now())
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}, Gateways: int(g.watchers.Load())}
+	out.Probed = g.confirm(in.Refusing)
 	out.Pauses = g.pauses.exchange(gateway, &in, g.o.Clock.Now())
 	g.relays.exchange(gateway, &in, &out, g.o.Clock.Now())
 	out.Allowances = g.o.Budgets.Settle(gateway, in.Spending, in.Leaving, g.o.Clock.Now())
@@ -78,4 +79,18 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 		out.Extended[id] = gatewayapi.MillisOf(ttl)
 	}
 	x.json(http.StatusOK, out)
+}
+
+// confirm returns the names of the proxies in refusing that have passed a probe since their refusal.
+func (g *gatewayProtocol) confirm(refusing map[string]gatewayapi.Millis) (probed []string) {
+	if g.o.Gateway.Confirm == nil {
+		return nil
+	}
+
+	for name, age := range refusing {
+		if key, ok := parseObjectKey(name); ok && g.o.Gateway.Confirm(key, age.Duration()) {
+			probed = append(probed, name)
+		}
+	}
+	return probed
 }

@@ -40,6 +40,8 @@ type Outcome struct {
 	// MayBeUnknownName says that a normal response may be how the proxy reports a name that it
 	// cannot resolve.
 	MayBeUnknownName bool
+	// RefusedTunnel says that the proxy has declined to open a tunnel, without blaming the site.
+	RefusedTunnel bool
 	// NeedsHTTP2 says that the site has refused the request because it was sent with HTTP/1.1.
 	NeedsHTTP2 bool
 	// Vendor is set for Failed if the vendor has responded with an error of its own.
@@ -82,6 +84,9 @@ type Findings struct {
 	// ServesOthers says that sites have recently responded through the proxy's group. It is set
 	// only for a try whose host may be down (Outcome.MayBeDeadLink).
 	ServesOthers bool
+	// ForbidsHost says that the proxy's group has begun to forbid the request's host and port, while
+	// it opens tunnels to others. It is set only after Outcome.RefusedTunnel.
+	ForbidsHost bool
 	// Unconfirmed says that the response may be the proxy's own page for an unknown host name
 	// (Outcome.MayBeUnknownName), and that the host has never worked. The response then does not
 	// count as proof that the host works.

@@ -82,7 +82,7 @@ func (r *recorder) recordResponse() {
 	if !o.MayBeErrorPage {
 		r.settleSetbacks()
 		r.recordSpeed()
-		r.m.evidence.Destinations.Reached(&r.t.subject, r.t.request().Page.Address, r.now)
+		r.recordReached()
 	}
 
 	r.recordVersion()
@@ -101,6 +101,18 @@ func (r *recorder) recordResponse() {
 		if newRotationCheck(r.t, o.Summary.Sign, r.now) != nil {
 			r.found.Pool = transport.RejectedPool
 		}
+	}
+}
+
+// recordReached records that the request's host and port have responded through the try's proxy.
+func (r *recorder) recordReached() {
+	t, store, page := r.t, r.m.evidence, &r.t.request().Page
+	store.Destinations.Reached(&t.subject, page.Address, r.now)
+	store.Refusals.Reached(&t.subject, page.Address)
+
+	// Without TLS, the response may be the proxy's own refusal, or come from a captive portal.
+	if page.ServerName != "" && !r.outcome.Timing.Reused {
+		store.Refusals.OpenedTunnel(&t.subject, t.sent, r.now)
 	}
 }
 
@@ -178,6 +190,9 @@ func (r *recorder) recordFailure() {
 	r.found.Assessment = assess(r.t, r.outcome.Earlier, r.now)
 	if r.outcome.MayBeChance {
 		r.recordSetback()
+	}
+	if t := r.t; r.outcome.RefusedTunnel && r.found.JustReached {
+		r.found.ForbidsHost = r.m.evidence.Refusals.Refused(&t.subject, t.request().Page.Address, t.sent, r.now)
 	}
 	r.recordVersion()
 }

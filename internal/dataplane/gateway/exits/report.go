@@ -76,6 +76,7 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	if kind != Prompt {
 		r.Extend = leases.Due(now)
 		m.evidence.Health.Report(r)
+		m.evidence.Refusals.Report(r, now)
 	}
 
 	m.evidence.Bans.Report(r, now)
@@ -95,6 +96,7 @@ func (m *Manager) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportRespons
 		m.acks.countDue = true
 	}
 	m.notify(effects)
+	m.evidence.Refusals.Delivered(resp, now)
 	m.inventory.Leases.Extend(r.Extend, resp.Extended, sent, now)
 }
 

@@ -163,6 +163,7 @@ func (r *run) failed(ctx context.Context) Event {
 		Step: t.Step, Sign: event.Sign,
 		NeedsHTTP2:    t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned,
 		MayBeDeadLink: mayBeDeadLink(&event),
+		RefusedTunnel: refusesTunnel(t.Fault),
 		Vendor:        t.Fault.Vendor,
 	})
 

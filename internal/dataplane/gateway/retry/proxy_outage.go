@@ -18,6 +18,7 @@ import (
 //
 //	noOutage ── a proxy that should work fails ──> roundFailed ── the rules give up ──> roundBegun
 //	roundBegun ── another proxy fails ──> roundFailed
+//	roundBegun ── a proxy turns out to forbid only this host ──> noOutage
 //	any state ── the site responds or is suspected ──> noOutage
 type proxyOutage struct {
 	state outageState
@@ -29,6 +30,9 @@ type proxyOutage struct {
 	// those tiers, because the page would otherwise be fetched through a higher, more expensive
 	// tier once the outage is over.
 	tiers tiers
+	// hostIsForbidden says that the last try was refused by a group that forbids the request's host.
+	// Each request learns that anew, so that its first try still makes room at a proxy that is only full.
+	hostIsForbidden bool
 }
 
 type outageState uint8
@@ -55,12 +59,14 @@ func (o *proxyOutage) waitCause() gatewayapi.WaitCause {
 // involved. A server error, a timeout or a reset behind the proxy does not count, because a site's
 // firewall looks like that.
 func (t *failedTry) stoppedAtProxy() bool {
-	f := &t.Fault
-	isRefusal := f.Status >= http.StatusMultipleChoices && f.Status < http.StatusInternalServerError
-	refusesTunnel := f.Cause == transport.TunnelRefused && isRefusal && !t.sent
 	lostProxy := t.LostProxy && t.Aborted == nil
+	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel(&t.Fault) || lostProxy)
+}
 
-	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel || lostProxy)
+// refusesTunnel reports whether the proxy has declined to open a tunnel, without blaming the site.
+func refusesTunnel(f *transport.Fault) bool {
+	isRefusal := f.Status >= http.StatusMultipleChoices && f.Status < http.StatusInternalServerError
+	return f.Cause == transport.TunnelRefused && isRefusal && f.Progress < transport.Sent
 }
 
 // shouldHaveWorked reports whether a failure at the proxy is likely to be temporary. If a proxy
@@ -89,9 +95,17 @@ func (s *State) afterViaFailure(e *Event) Action {
 
 // noteOutage updates the state of the request's proxy outage with e, before the other rules see e.
 func (s *State) noteOutage(e *Event) {
-	switch e.Kind {
-	case NoExit:
-	case Failed:
+	s.outage.hostIsForbidden = e.ForbidsHost
+
+	switch {
+	case e.Kind == NoExit:
+	case e.ForbidsHost:
+		// Waiting would not help, and would occupy a connection that the client needs for other hosts.
+		// The request still waits if another proxy has failed in this round.
+		if s.outage.state == roundBegun {
+			s.outage.state = noOutage
+		}
+	case e.Kind == Failed:
 		t := s.assess(e)
 		if e.failedAtVia() || t.stoppedAtProxy() && (t.shouldHaveWorked() || s.outage.state != noOutage) {
 			s.failRound()

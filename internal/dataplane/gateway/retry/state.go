@@ -229,6 +229,7 @@ func (s *State) attempt(now time.Time) transport.Attempt {
 		ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout),
 		Reuse:          !f.stale,
 		Spare:          first,
+		ExpectsRefusal: s.outage.hostIsForbidden,
 	}
 }
 

@@ -196,6 +196,9 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 	if a.refusals.count == len(refusalPauses) || !mayBeFull(req, f) || a.User.WasCut() || ctx.Err() != nil {
 		return false
 	}
+	if a.ExpectsRefusal && f.Cause == TunnelRefused {
+		return false
+	}
 	if socketClock.Since(a.opened) > a.ConnectTimeout/3 { // there is no time for further tries
 		r.free(a.ProxyID, a.Stock, closedPerRefusal)
 		return false

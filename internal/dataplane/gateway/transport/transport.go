@@ -227,6 +227,9 @@ type Attempt struct {
 	// request for lack of room.
 	MadeRoom    bool
 	Persistence Persistence
+	// ExpectsRefusal says that the proxy probably forbids the destination, so that a refused tunnel
+	// is no reason to close unused connections and to connect again.
+	ExpectsRefusal bool
 
 	idle *idleConnections
 	key  idleKey

@@ -8,7 +8,7 @@ import (
 const (
 	// reachedTime is for how long a response shows that a group of proxies is willing to connect to
 	// a destination. It outlasts the longest wait of a request, and bounds how long requests are held
-	// after a vendor has begun to forbid a site for good.
+	// after a vendor has begun to forbid a site for good, if Refusals cannot confirm that.
 	reachedTime = 10 * time.Minute
 	// maxDestinations bounds each of the two maps in Destinations.
 	maxDestinations = 1 << 14

@@ -11,7 +11,7 @@
 //     vendor should be renewed (vendor_ids.go).
 //   - Health (reputation.go) has the proxies to avoid and to probe.
 //   - Destinations (destinations.go) has the hosts and ports that each group of proxies has just
-//     reached.
+//     reached, and Refusals (refusals.go) those of them that it has begun to forbid.
 //   - Breadth is the table of package breadth, and Platforms that of package platforms (platforms.go).
 //
 // What is known about one proxy is in a Proxy (proxy.go), which its caller keeps beside the proxy
@@ -48,6 +48,7 @@ type Store struct {
 	Performance  Performance
 	Health       Health
 	Destinations Destinations
+	Refusals     Refusals
 	Breadth      breadth.Table
 	Platforms    platforms.Table
 
@@ -61,6 +62,7 @@ func New(o Options) *Store {
 	return &Store{
 		o: o, Sites: Sites{known: known}, Bans: Bans{known: known},
 		Performance: Performance{noticed: map[*Proxy]*gatewayapi.Proxy{}},
+		Refusals:    Refusals{byDestination: map[uint64]*refusedDestination{}, awaitingProbe: map[string]*refusal{}},
 		Health: Health{
 			failing: map[string]struct{}{},
 			working: map[string]struct{}{},
