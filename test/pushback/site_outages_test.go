@@ -126,11 +126,11 @@ func TestAnOutageOfTheSiteCostsOnlyItsOwnTime(t *testing.T) {
 
 func TestAnOutageOfTheSiteCostsOnlyItsOwnTime_WhateverItsStatusAndLength(t *testing.T) {
 	tier.Full(t, "it has 72 long crawls")
-	for _, minutes := range []time.Duration{4, 7, 30} {
+	for _, lasts := range []time.Duration{4 * time.Minute, 7 * time.Minute, 30 * time.Minute} {
 		for _, code := range []int{500, 502, 503, 504} {
 			for _, statesEnd := range []bool{false, true} {
 				for _, members := range []int{1, 4, 400} {
-					m := maintenance{lasts: minutes * time.Minute, rejection: status(code), statesEnd: statesEnd}
+					m := maintenance{lasts: lasts, rejection: status(code), statesEnd: statesEnd}
 					name := fmt.Sprintf("%v of %d, end %t, list of %d", m.lasts, code, statesEnd, members)
 					t.Run(name, func(t *testing.T) { crawlThrough(t, m, onListOf(members)) })
 				}
