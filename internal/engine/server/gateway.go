@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"k8s.io/apimachinery/pkg/types"
