@@ -33,7 +33,7 @@ func TestTheWaysToInstall(t *testing.T) {
 	root := onTheNode(t)
 	for name, image := range map[string]string{
 		"registry.example.com/egress-proxies-operator:my-build": "E2E_OPERATOR_IMAGE",
-		"docker.io/ubuntu/squid:6.6-24.04_beta":               "E2E_SQUID_IMAGE",
+		"docker.io/ubuntu/squid:6.6-24.04_beta":                 "E2E_SQUID_IMAGE",
 	} {
 		output(t, root, "ctr", "--namespace", "k8s.io", "images", "tag", "--force", "docker.io/library/"+os.Getenv(image), name)
 	}
