@@ -1,5 +1,7 @@
 package pace
 
+import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+
 // scaling finds out whether more exits raise the rate of all exits together. Only the operator sees
 // that total rate, and the result decides whether a pool grows.
 type scaling struct {
@@ -39,6 +41,28 @@ type reach struct {
 	all bool
 	// limited holds the IDs of the exits and rotating proxies that have hit the site's rate limit.
 	limited map[string]bool
+	// lagging says that these exits get clearly fewer pages than the others, so that their rate
+	// must not be extended to those.
+	lagging bool
+}
+
+// hasFasterExitsThan reports whether l is the limit of a lagging exit, and the rate also applies to
+// exits that get more.
+func (r *reach) hasFasterExitsThan(l gatewayapi.Limit) bool {
+	hasOthers := r.all || len(r.limited) > 1 || len(r.limited) == 1 && !r.limited[l.Exit]
+	return l.Lagging && hasOthers && !r.lagging
+}
+
+// hasOnlySlowerExitsThan reports whether the rate is that of lagging exits, and l shows a limit of
+// exits that get more.
+func (r *reach) hasOnlySlowerExitsThan(l gatewayapi.Limit) bool {
+	return r.lagging && !l.Lagging && !l.Isolated && !r.covers(l.Exit, "")
+}
+
+// addLimit extends the rate to the exits that have met l.
+func (r *reach) addLimit(l gatewayapi.Limit) {
+	r.lagging = r.lagging || l.Lagging
+	r.add(l.Exit)
 }
 
 // add extends the rate to the exit that gatewayapi.Limit.Exit names. An empty name extends it to

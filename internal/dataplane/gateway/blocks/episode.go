@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/urls"
@@ -26,6 +25,9 @@ type episode struct {
 	reopened time.Time
 	// end is the last end that the site has stated.
 	end time.Time
+	// waited is the statedClosure of an exit that was paused, and otherwise 0. A single server error
+	// pauses no exit, so its stated end can pass merely because the crawl is slow.
+	waited time.Duration
 
 	// rejections counts the rejected client requests and control requests.
 	rejections int
@@ -55,6 +57,8 @@ type episode struct {
 	unserved bool
 	// together says that the circuit breaker of the exit's group was open when the exit worked again.
 	together bool
+	// lagging is as in gatewayapi.Limit.
+	lagging bool
 	// servedBefore is rates.served when the episode began.
 	servedBefore int
 	// rate is the learned request rate that applied when the first rejected request was sent, or 0.
@@ -103,11 +107,13 @@ func (i *episode) showsSomething() bool {
 	return !i.used && !i.isExcused() && i.proven != i.marked && !i.reopened.IsZero()
 }
 
-// hadLongStatedEnd reports whether the exit has stayed closed until a distant end that the site had
-// stated. The rejected requests have usually been given up by then, so that none of them can show that
-// its URL works.
-func (i *episode) hadLongStatedEnd() bool {
-	return i.end.Sub(i.began) >= pace.LongClosure && !i.end.After(i.reopened)
+// statedClosure returns for how long the site has said that the exit is closed, given that it worked
+// again at the time reopened. It is 0 if the site has stated no end, or a false one.
+func (i *episode) statedClosure(reopened time.Time) time.Duration {
+	if !i.end.After(i.began) || i.end.After(reopened) {
+		return 0
+	}
+	return i.end.Sub(i.began)
 }
 
 // limit describes i as a limit that the site has applied after it had accepted those pages.
@@ -121,11 +127,12 @@ func (i *episode) limit(accepted model.PageRun) gatewayapi.Limit {
 		Span:     gatewayapi.MillisOf(max(i.began.Sub(cmp.Or(accepted.Since, i.began)), 0)),
 		Rejected: i.proven,
 		Rate:     i.rate,
+		Lagging:  i.lagging,
 		Pause:    gatewayapi.MillisOf(rejectedFor),
 		Closed:   gatewayapi.MillisOf(max(closed, 0)),
 	}
-	if i.end.After(i.began) && !i.end.After(i.reopened) {
-		closed = i.end.Sub(i.began)
+	if stated := i.statedClosure(i.reopened); stated > 0 {
+		closed = stated
 		l.Pause = gatewayapi.MillisOf(closed)
 		l.Announced = true
 	}

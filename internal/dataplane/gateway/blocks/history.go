@@ -45,6 +45,8 @@ type history struct {
 	lastUptime uptime
 	// bestUptime is the time between two outages that had the most responses.
 	bestUptime uptime
+	// maintenance has the last long outage that no limit is likely to have caused.
+	maintenance maintenance
 
 	// rejections has the first rejection of each recent request.
 	rejections model.Window

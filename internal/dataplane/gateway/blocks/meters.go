@@ -14,6 +14,8 @@ type exitMeter struct {
 	run model.PageRun
 	// life counts the pages since the exit's last ban. A limit does not restart it.
 	life model.PageRun
+	// share compares the exit's pages with those of the other exits.
+	share quotaShare
 	// recent has the exit's recent rejections of URLs that work.
 	recent model.Window
 	// latest is when the last request was sent that was served.
@@ -48,8 +50,12 @@ func (m *exitMeter) punishment(run rejectionRun, now time.Time) (_ Limit, punish
 
 // rates measures what a site accepts through all exits together.
 type rates struct {
-	// run counts the pages since the site last applied a rate limit to all exits together.
+	// run counts the pages since the site last applied a rate limit to all exits together. It
+	// leaves out the exits that lag, whose smaller quota would lower the mean.
 	run model.PageRun
+	// afterClosure counts the same pages since a limit that applies to all exits has last closed one
+	// of them for long. Its AfterLimit is false if there is no such closure in run.
+	afterClosure model.PageRun
 	// recent records which of the latest tries were rejected. Only rejections of URLs that are
 	// known to work count.
 	recent model.Window
@@ -57,13 +63,27 @@ type rates struct {
 	sign site.Sign
 	// served counts all normal responses of the site.
 	served int
-	// activeSince is when requests resumed after the site last had none for idleGap.
+	// activeSince is when requests resumed after the site last had none for idleGap, or was down
+	// for maintenance.
 	activeSince time.Time
+}
+
+// skipClosureBefore lets run begin after the last long closure of an exit, if that had ended when a
+// later limit began. The time without pages would lower the rate that is measured for that limit.
+func (r *rates) skipClosureBefore(began time.Time) {
+	if r.afterClosure.AfterLimit && began.After(r.afterClosure.Since) {
+		r.run = r.afterClosure
+		r.afterClosure = model.PageRun{}
+	}
 }
 
 // count takes a normal response through the exit that has the meter m.
 func (r *rates) count(m *exitMeter, sent time.Time) {
-	r.run.Add(sent, r.activeSince)
+	if !m.share.lags(sent) {
+		r.run.Add(sent, r.activeSince)
+		r.afterClosure.Add(sent, r.activeSince)
+	}
+	m.share.addPage(r.served, sent)
 	r.served++
 	r.recent.AddPage()
 

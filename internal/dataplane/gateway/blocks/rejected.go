@@ -153,6 +153,7 @@ func (o *observation) addToEpisode(r *RejectedTry, x *exit, before exitState) {
 		if before.rejectionRun.elsewhere { // Otherwise an old block would count against the present rate.
 			x.episode.began = before.rejectionRun.since
 		}
+		x.meter.share.wait = cmp.Or(r.RetryAfter, x.meter.share.wait)
 	}
 	r.episode = x.episode
 	x.episode.add(r.Sign, r.RetryAfter, o.now)

@@ -131,14 +131,14 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 	}
 
 	if before.episode != nil && e.kind != exonerated {
-		o.endEpisode(x, before.episode, run.sign, e.sent)
+		o.endEpisode(x, before.episode, run, e.sent)
 	}
 	o.emit(Wake{})
 }
 
-// endEpisode follows the first page of x after the episode i, whose last rejection was of that
-// kind. The page was requested at the time sent.
-func (o *observation) endEpisode(x *exit, i *episode, sign site.Sign, sent time.Time) {
+// endEpisode follows the first page of x after the episode i, which had that run of
+// rejections. The page was requested at the time sent.
+func (o *observation) endEpisode(x *exit, i *episode, run *rejectionRun, sent time.Time) {
 	// A request that was under way may have reached the site before the refusals began.
 	if i.lacksControl && sent.After(i.last) {
 		o.site.urls.Doubt(i.urls)
@@ -150,8 +150,17 @@ func (o *observation) endEpisode(x *exit, i *episode, sign site.Sign, sent time.
 	i.reopened = sent
 	i.together = o.group(x.Group).phase == open
 	i.accepted = x.meter.run
-	if !i.isProven() && i.hadLongStatedEnd() && model.AnnouncesLimit(sign) {
-		i.prove(sign)
+	if run.pauses > 0 {
+		i.waited = i.statedClosure(sent)
+	}
+	if i.waited >= model.OutageTime {
+		i.lagging = o.site.endPeriod(i)
+	}
+
+	// After so long, the rejected requests have usually been given up, so that none of them can show
+	// that its URL works.
+	if !i.isProven() && i.waited >= pace.LongClosure {
+		i.prove(run.sign)
 	}
 	o.learnFrom(i)
 
