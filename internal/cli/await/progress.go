@@ -52,6 +52,13 @@ func retriedFailure(pool *v1alpha1.ProxyPool) *v1alpha1.PlacementFailure {
 // DeletionProgress describes the proxies that a deletion has left so far.
 func DeletionProgress(done bool, left []v1alpha1.Proxy) Progress {
 	p := Progress{Done: done, Text: output.Counted(len(left), "proxy is", "proxies are") + " left"}
+	for i := range left {
+		if why := objects.RejectedDeletion(&left[i]); why != "" {
+			p.Text += fmt.Sprintf(" (%s: %s)", left[i].Name, why)
+			return p
+		}
+	}
+
 	if len(left) > 0 && left[0].Status.Phase == v1alpha1.PhaseDeleting {
 		p.Text += fmt.Sprintf(" (%s: %s)", left[0].Name, objects.WhyNotReady(&left[0]))
 	}

@@ -61,8 +61,8 @@ func ObjectProblems(ctx context.Context, in *factory.Installation, onlyPool stri
 	return pools, textsOf(problems)
 }
 
-// readPools adds the problems of providers and pools, or notes why the pools cannot be read. used
-// has the number of proxies by provider.
+// readPools adds the problems of providers and pools, or notes why the pools cannot be read. It then
+// adds the rejected writes that those do not explain. used has the number of proxies by provider.
 func (s *Status) readPools(ctx context.Context, in *factory.Installation, used map[string]int) {
 	if s.installation.Kind == diagnosis.Remote && !s.withoutPools {
 		s.PoolsNotChecked = factory.ErrNoCluster.Error()
@@ -79,6 +79,7 @@ func (s *Status) readPools(ctx context.Context, in *factory.Installation, used m
 	s.pools = pools
 	s.add(problems...)
 	s.add(unownedProxies(pools, in.DisplayName)...)
+	s.readRejections(ctx, in)
 }
 
 // objectProblems also takes the number of proxies by provider, and names the providers that are missing.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 )
 
 // target is what one argument of epx delete stands for.
@@ -43,6 +44,13 @@ func (d target) poll(ctx context.Context, c kube.Client, namespace kube.InNamesp
 	}
 	if p, ok := o.(*v1alpha1.Proxy); ok {
 		return await.DeletionProgress(false, []v1alpha1.Proxy{*p}), nil
+	}
+	if pool, ok := o.(*v1alpha1.ProxyPool); ok {
+		// Any other fault dates from before the deletion, and does not hold it back.
+		if fault := objects.PoolFault(pool); fault != nil &&
+			(fault.Reason == v1alpha1.PoolReasonMemberRejected || fault.Reason == v1alpha1.ReasonWriteRejected) {
+			return await.Progress{Text: fault.Reason + ": " + fault.Message}, nil
+		}
 	}
 	return await.Progress{Text: "waiting for the operator"}, nil
 }

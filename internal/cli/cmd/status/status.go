@@ -36,7 +36,8 @@ The list also has unhealthy or unowned proxies, exhausted vendor accounts, and
 budgets that are 80% spent, miss traffic or name no principal with a token. It
 says when no uncordoned proxy has become healthy yet, all gateways are silent
 for 20 seconds, the operator cannot read from Kubernetes, or the disk is full.
-It names a failing lease store, file reload, list refresh or --notify-url.
+It names a failing lease store, file reload, list refresh or --notify-url, and
+a write of the operator that Kubernetes has rejected in the last 35 minutes.
 
 The rest needs no attention: paced sites, other conclusions about sites, hosts of
 a broad crawl that have served no page, unusual proxies, and settings of a Site
