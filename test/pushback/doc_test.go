@@ -24,6 +24,7 @@
 //   - Controls has sites at which control requests can cost more than they decide, in a fifth as many worlds: long lists that are partly
 //     banned, an allowance for each address, a quota for guests, runs of missing files, and a method that never works.
 //   - Replicas spreads the requests over up to six gateways.
+//   - Neighbours is a fixed table of 160 crawls, which differ in the story, the status, Retry-After and the length of the list.
 //
 // # Reading the output
 //
