@@ -130,7 +130,7 @@ func (w *disruptedWorld) unexcusedLosses(r *result) int {
 }
 
 func TestWorlds_DisruptionsCostOnlyWhatTheyAffect(t *testing.T) {
-	inEveryWorld(t, max(min(*worlds*6/5, 36), *worlds/5), func(t *testing.T, seed int) outcome {
+	all := inEveryWorld(t, max(min(*worlds*6/5, 36), *worlds/5), func(t *testing.T, seed int) outcome {
 		w := generateDisrupted(seed)
 		r := crawlWithGateway(t, w.setup)
 
@@ -141,4 +141,6 @@ func TestWorlds_DisruptionsCostOnlyWhatTheyAffect(t *testing.T) {
 			seed, o.Percent, o.Lost, r.rejected, w.members, w.clients, w.wait, story)
 		return o
 	})
+	all.shareAtMost(t, "disruption_worlds_share_that_falls_short", fallsShort, 0.07, 0.05)
+	all.shareAtMost(t, "disruption_worlds_share_with_missing_page", missesAPage, 0.03, 0.02)
 }
