@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -44,6 +45,26 @@ func TestSummary_CountsBrokenBodiesAsFailed(t *testing.T) {
 	if got := total.String(); got != "0 pages, 0 blocked, 8 failed; 0 of 32 tries were blocked; "+
 		output.Volume(800)+"B" {
 		t.Error(got)
+	}
+}
+
+func TestSummary_NamesTheShareOfProbesAboveATenthOfTheBytes(t *testing.T) {
+	for probeBytes, want := range map[int64]string{
+		0:    "9MB at a cost of 1",
+		1e6:  "10MB at a cost of 1",
+		2e6:  "11MB at a cost of 1; health checks took 18% of the bytes",
+		41e6: "50MB at a cost of 1; health checks took 82% of the bytes",
+	} {
+		pages := client.UsageCost{Usage: client.Usage{Connections: 2, BytesDown: 9e6}, Cost: "1"}
+		probes := client.UsageCost{Usage: client.Usage{BytesUp: probeBytes / 4, BytesDown: probeBytes * 3 / 4}}
+		probes.Key = usage.Probes
+
+		var total Totals
+		total.Add(pages)
+		total.Add(probes)
+		if got := total.String(); got != "2 connections, 0 failed; "+want {
+			t.Errorf("%d bytes of probes give %q, want it to end with %q", probeBytes, got, want)
+		}
 	}
 }
 

@@ -10,12 +10,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // The cache is worth a line of advice if it would have saved a megabyte, and a fifth of the cost.
 const leastAvoidableBytes, avoidableParts = 1_000_000, 5
+
+// The probes' share is named once it exceeds one in probeParts of all bytes.
+const probeParts = 10
 
 // Totals is the usage of a run, with its probes.
 type Totals struct {
@@ -26,6 +30,8 @@ type Totals struct {
 	ClientErrors int64
 	cost         money.Amount
 	cache        gatewayapi.CacheUse
+	// probeBytes is the part of BytesUp and BytesDown that probes have caused.
+	probeBytes int64
 }
 
 // NewTotals returns the pages of a run without any usage.
@@ -53,7 +59,7 @@ func TotalsOfRun(u gatewayapi.Usage, l *losses.Ledger) Totals {
 	return t
 }
 
-// Add counts one row of a usage report.
+// Add counts one row of a usage report by principal.
 func (t *Totals) Add(u client.UsageCost) {
 	t.Connections += u.Connections
 	t.Failures += u.Failures
@@ -61,6 +67,9 @@ func (t *Totals) Add(u client.UsageCost) {
 	t.BytesDown += u.BytesDown
 	t.BytesUp += u.BytesUp
 	diagnosis.AddResults(&t.Results, u.Results)
+	if u.Key == usage.Probes {
+		t.probeBytes += u.BytesUp + u.BytesDown
+	}
 
 	cost, _ := money.Parse(cmp.Or(u.Cost, "0")) // it is the number that the engine has just written
 	t.cost += cost
@@ -89,9 +98,14 @@ func (t *Totals) String() string {
 	if t.Refused > 0 {
 		text += fmt.Sprintf("; %d refused by a Site", t.Refused)
 	}
-	text += "; " + output.Volume(t.BytesUp+t.BytesDown) + "B"
+
+	bytes := t.BytesUp + t.BytesDown
+	text += "; " + output.Volume(bytes) + "B"
 	if t.cost > 0 {
 		text += " at a cost of " + t.cost.Brief()
+	}
+	if t.probeBytes > bytes/probeParts {
+		text += fmt.Sprintf("; health checks took %.0f%% of the bytes", 100*float64(t.probeBytes)/float64(bytes))
 	}
 	return text
 }
