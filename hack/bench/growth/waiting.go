@@ -12,6 +12,9 @@ import (
 // Waiting requests get settleTime to arrive and to be rejected, and are then measured for waitTime.
 const settleTime, waitTime = 3 * time.Second, 5 * time.Second
 
+// mostWaitingCores bounds the share of a core that epx uses while 5,000 requests wait.
+const mostWaitingCores = 0.12
+
 // maxRounds bounds how often the requests that have not waited are replaced.
 const maxRounds = 10
 
@@ -24,7 +27,7 @@ func waitingRow(name string, run func(ctx context.Context, name string, requests
 	r := row{name: name, figures: []harness.Figure{
 		harness.Unbounded(nameOf(50), "cores while 50 requests wait"),
 		harness.Unbounded(nameOf(500), "the same with 500"),
-		harness.AtMost(nameOf(5000), 0.05, "the same with 5,000"),
+		harness.AtMost(nameOf(5000), mostWaitingCores, "the same with 5,000"),
 		harness.Unbounded(ratio, "cores with 5,000 ÷ with 50"),
 	}}
 

@@ -83,7 +83,7 @@ func compareInTurn(ctx context.Context, pairs []frameworkPair) (results []compar
 			r := pair.alone.row
 			result := comparison{
 				name: name, alone: pair.alone.result, behind: pair.behind.result,
-				leastSeconds: r.LeastSeconds, mocked: r.Mocks != nil,
+				rowPages: r.Pages, leastSeconds: r.LeastSeconds, mocked: r.Mocks != nil,
 			}
 			results = append(results, result)
 			return result.checkRow(r)

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// mostFrameworkTime bounds a framework's time behind the gateway over all rows without mock
-	// proxies, as a multiple of its time alone.
+	// mostFrameworkTime bounds a framework's time behind the gateway over the timed rows without
+	// mock proxies, as a multiple of its time alone.
 	mostFrameworkTime = 1.25
 	// frameworkSpeedGoal is the share of its pages a second that a framework should keep behind the gateway in each row. It fails nothing.
 	frameworkSpeedGoal = 0.8
@@ -41,11 +41,17 @@ func (r frameworkResult) beats(of row) bool {
 type comparison struct {
 	name          string
 	alone, behind frameworkResult
+	// rowPages is how many pages the row has.
+	rowPages int
 	// leastSeconds is the least possible time, or 0 if that is not known.
 	leastSeconds float64
 	// mocked says that the row has mock proxies.
 	mocked bool
 }
+
+// isTimed reports whether the two times can be compared. A framework that drops pages alone ends
+// sooner only because it has done less.
+func (c comparison) isTimed() bool { return c.alone.pages >= c.rowPages }
 
 // speed is the pages a second behind the gateway, divided by those alone.
 func (c comparison) speed() float64 {
@@ -66,9 +72,13 @@ func (c comparison) checkRow(r row) error {
 		return nil
 	}
 
+	mostSeconds := math.Inf(1)
+	if c.isTimed() {
+		mostSeconds = r.Mocks.MostTime * c.alone.seconds
+	}
 	return boundsError(c.name, outOfBounds([]figure{
 		{"pages", float64(c.behind.pages), float64(r.Pages), math.Inf(1)},
-		{"seconds", c.behind.seconds, 0, r.Mocks.MostTime * c.alone.seconds},
+		{"seconds", c.behind.seconds, 0, mostSeconds},
 	}))
 }
 
@@ -92,32 +102,50 @@ func (c comparison) figures() []figure {
 	}
 }
 
-// missed describes each bound that the sum of a framework's rows has missed.
-func (c comparison) missed() []string {
-	return outOfBounds([]figure{
-		{"pages", float64(c.behind.pages), float64(c.alone.pages), math.Inf(1)},
-		{"seconds", c.behind.seconds, 0, mostFrameworkTime * c.alone.seconds},
-	})
+func (c *comparison) add(other comparison) {
+	c.alone = c.alone.plus(other.alone)
+	c.behind = c.behind.plus(other.behind)
 }
 
-// sumOf adds up the rows without mock proxies. A large gain in one of the others would hide a loss
-// in these.
-func sumOf(name string, rows []comparison) comparison {
-	sum := comparison{name: name}
+// frameworkSums add up a framework's rows without mock proxies. A large gain in one of the others
+// would hide a loss in these.
+type frameworkSums struct {
+	// total has all of those rows.
+	total comparison
+	// timed has only the rows whose times can be compared.
+	timed comparison
+}
+
+func sumsOf(name string, rows []comparison) frameworkSums {
+	sums := frameworkSums{total: comparison{name: name + "_total"}, timed: comparison{name: name + "_timed"}}
 	for _, r := range rows {
-		if !r.mocked {
-			sum.alone = sum.alone.plus(r.alone)
-			sum.behind = sum.behind.plus(r.behind)
+		if r.mocked {
+			continue
+		}
+
+		sums.total.add(r)
+		if r.isTimed() {
+			sums.timed.add(r)
 		}
 	}
-	return sum
+	return sums
+}
+
+// missed describes each bound that the sums have missed.
+func (s frameworkSums) missed() []string {
+	return outOfBounds([]figure{
+		{"total_pages", float64(s.total.behind.pages), float64(s.total.alone.pages), math.Inf(1)},
+		{"timed_seconds", s.timed.behind.seconds, 0, mostFrameworkTime * s.timed.alone.seconds},
+	})
 }
 
 // reportFramework prints the figures and a table of them. It returns an error if their sum has missed a bound.
 func reportFramework(name string, rows []comparison) error {
-	sum := sumOf(name+"_total", rows)
-	if sum.alone.seconds > 0 {
-		rows = slices.Concat(rows, []comparison{sum})
+	sums := sumsOf(name, rows)
+	for _, sum := range []comparison{sums.total, sums.timed} {
+		if sum.alone.seconds > 0 {
+			rows = slices.Concat(rows, []comparison{sum})
+		}
 	}
 
 	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
@@ -130,7 +158,7 @@ func reportFramework(name string, rows []comparison) error {
 		fmt.Fprintln(table, c.tableLine())
 	}
 
-	return errors.Join(table.Flush(), boundsError(sum.name, sum.missed()))
+	return errors.Join(table.Flush(), boundsError(name, sums.missed()))
 }
 
 func (c comparison) tableLine() string {

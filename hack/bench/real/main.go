@@ -45,6 +45,9 @@
 // the same time behind epx run --inspect. Their scripts have the settings. Summed over the selected rows, each framework must get no fewer
 // pages behind the gateway, in at most 1.25 times the time. The goal for each row is 0.8 times the framework's own pages a second.
 //
+// Times are compared only in the rows where the framework gets every page alone, because dropping
+// pages shortens a crawl. The line "timed" has the sum of those rows.
+//
 // A row with mocks uses a profile of package flakyproxy, and stays out of that sum. Behind the gateway, each framework must get all of
 // its pages within mostTime times its time alone. REALFLAGS='-seed N' draws other proxies.
 //

@@ -134,15 +134,42 @@ func TestEachBoundOfAProxyCanBeMissed(t *testing.T) {
 
 func TestTheBoundsOfAFrameworkApplyToTheSumOfItsRows(t *testing.T) {
 	for want, second := range map[string]frameworkResult{
-		"":                {pages: 110, seconds: 10},
-		"pages 199 < 200": {pages: 109, seconds: 10},
-		"seconds 26 > 25": {pages: 110, seconds: 11},
+		"":                      {pages: 110, seconds: 10},
+		"total_pages 199 < 200": {pages: 109, seconds: 10},
+		"timed_seconds 26 > 25": {pages: 110, seconds: 11},
 	} {
 		alone := frameworkResult{pages: 100, seconds: 10}
-		sum := sumOf("total", []comparison{{alone: alone, behind: frameworkResult{pages: 90, seconds: 15}}, {alone: alone, behind: second}})
+		sum := sumsOf("a", []comparison{{alone: alone, behind: frameworkResult{pages: 90, seconds: 15}}, {alone: alone, behind: second}})
 		if missed := strings.Join(sum.missed(), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)
 		}
+	}
+}
+
+func TestAFrameworksTimeCountsOnlyInRowsWhereItGetsEveryPageAlone(t *testing.T) {
+	whole := frameworkResult{pages: 100, seconds: 10}
+	partial := frameworkResult{pages: 60, seconds: 10}
+	slow := frameworkResult{pages: 100, seconds: 20}
+	for name, c := range map[string]struct {
+		alone, behind frameworkResult
+		want          string
+	}{
+		"slower than a whole crawl":        {whole, slow, "timed_seconds 30 > 25"},
+		"slower than a partial crawl":      {partial, slow, ""},
+		"fewer pages than a partial crawl": {partial, frameworkResult{pages: 59}, "total_pages 159 < 160"},
+	} {
+		sums := sumsOf("a", []comparison{
+			{rowPages: 100, alone: whole, behind: whole},
+			{rowPages: 100, alone: c.alone, behind: c.behind},
+		})
+		if got := strings.Join(sums.missed(), "; "); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+
+	mocked := row{Pages: 100, Nginx: &nginxLines{}, Mocks: &mocks{MostTime: 0.8}}
+	if err := (comparison{rowPages: 100, alone: partial, behind: slow}).checkRow(mocked); err != nil {
+		t.Errorf("slower than a partial crawl through mock proxies: %v", err)
 	}
 }
 
@@ -167,13 +194,13 @@ func TestAFrameworksRowFailsIfItComparesNothing(t *testing.T) {
 
 func TestARowWithMockProxiesHasItsOwnBounds(t *testing.T) {
 	r := row{Pages: 100, Nginx: &nginxLines{}, Mocks: &mocks{MostTime: 0.8}}
-	alone := frameworkResult{pages: 90, seconds: 10}
+	alone := frameworkResult{pages: 100, seconds: 10}
 	for want, behind := range map[string]frameworkResult{
 		"<nil>":                            {pages: 100, seconds: 8},
 		"a misses a bound: pages 99 < 100": {pages: 99, seconds: 8},
 		"a misses a bound: seconds 9 > 8":  {pages: 100, seconds: 9},
 	} {
-		if got := fmt.Sprint(comparison{name: "a", alone: alone, behind: behind}.checkRow(r)); got != want {
+		if got := fmt.Sprint(comparison{name: "a", rowPages: 100, alone: alone, behind: behind}.checkRow(r)); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -183,8 +210,8 @@ func TestAGainThroughMockProxiesHidesNoLossInTheSum(t *testing.T) {
 	quick := frameworkResult{pages: 100, seconds: 10}
 	slow := frameworkResult{pages: 100, seconds: 20}
 
-	sum := sumOf("total", []comparison{{alone: quick, behind: slow}, {alone: slow, behind: quick, mocked: true}})
-	if got, want := strings.Join(sum.missed(), "; "), "seconds 20 > 12.5"; got != want {
+	sum := sumsOf("a", []comparison{{alone: quick, behind: slow}, {alone: slow, behind: quick, mocked: true}})
+	if got, want := strings.Join(sum.missed(), "; "), "timed_seconds 20 > 12.5"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
