@@ -298,8 +298,8 @@ type HealthCheck struct {
 	// +kubebuilder:validation:Maximum=599
 	// +optional
 	ExpectedStatus *int32 `json:"expectedStatus,omitempty"`
-	// interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy. Without this field, an imported
-	// list is probed every 30m while it is not used, and a proxy with a price per request once a day while it works.
+	// interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy or a working list entry with a price per GB and no observeExit.
+	// Without this field, an imported list is probed every 30m while it is not used, and a proxy with a price per request once a day while it works.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))",message="interval must be between 1s and 24h"
 	// +optional
 	Interval *Duration `json:"interval,omitempty"`

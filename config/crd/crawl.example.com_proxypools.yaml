@@ -419,8 +419,8 @@ spec:
                             type: integer
                           interval:
                             description: |-
-                              interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy. Without this field, an imported
-                              list is probed every 30m while it is not used, and a proxy with a price per request once a day while it works.
+                              interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy or a working list entry with a price per GB and no observeExit.
+                              Without this field, an imported list is probed every 30m while it is not used, and a proxy with a price per request once a day while it works.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:

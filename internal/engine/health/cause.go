@@ -28,7 +28,7 @@ type causeKey struct {
 	interval time.Duration
 }
 
-func causeOf(p *fleet.Proxy) causeKey { return causeKey{p.Probe.URL, interval(p)} }
+func causeOf(p *fleet.Proxy) causeKey { return causeKey{p.Probe.URL, workingInterval(p)} }
 
 // cause tracks whether the probes of one URL fail for a shared reason, such as an outage of that
 // URL or of the operator's network.
@@ -214,7 +214,7 @@ func (e *Engine) each(c *cause, f func(*state) bool) (told []types.NamespacedNam
 // it Unhealthy, the earlier verdict is restored.
 func (e *Engine) hold(st *state) bool {
 	by := e.rulesFor(st.proxy)
-	run := st.cause.since - time.Duration(by.failureThreshold)*interval(st.proxy)
+	run := st.cause.since - time.Duration(by.failureThreshold)*workingInterval(st.proxy)
 	fell := st.fellAt != never && st.fellAt >= max(run, e.control.lastWorked)
 	return st.judge.hold(by, e.opts.Clock.Now(), fell) && e.publish(st)
 }

@@ -15,9 +15,10 @@
 // proxies have their own pool of probe workers.
 //
 // Vendors bill the traffic of probes, so the entries of a list that nobody uses are probed rarely
-// (idle.go). Probes are brought forward while requests wait and no proxy works (awaited.go), when a
-// gateway cannot tell whether a proxy or a site fails (doubt.go) or whether a proxy refuses every
-// host (confirm.go), and when one of several proxies that have failed together recovers (recovery.go).
+// (idle.go), and so are the working entries of a list with a price per GB (per_gb.go). Probes are
+// brought forward while requests wait and no proxy works (awaited.go), when a gateway cannot tell
+// whether a proxy or a site fails (doubt.go) or whether a proxy refuses every host (confirm.go),
+// and when one of several proxies that have failed together recovers (recovery.go).
 //
 // # Guarantees
 //

@@ -91,7 +91,7 @@ func (e *Engine) restoreSome(postponed entrySet, n int) {
 }
 
 func (e *Engine) restoreInterval(st *state, spread time.Duration) {
-	regular := interval(st.proxy)
+	regular := st.currentInterval()
 	at := max(st.began+regular, e.now()+e.fraction(min(spread, regular)))
 	if st.running == nil && at < st.next {
 		e.schedule(st, at)

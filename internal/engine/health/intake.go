@@ -231,7 +231,8 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 }
 
 func sameSchedule(a, b *fleet.Proxy) bool {
-	return interval(a) == interval(b) && isProbedRarely(a) == isProbedRarely(b)
+	return interval(a) == interval(b) && workingInterval(a) == workingInterval(b) &&
+		isProbedRarely(a) == isProbedRarely(b)
 }
 
 // setProxy replaces the snapshot of st, and moves st to the list of p.

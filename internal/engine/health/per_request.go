@@ -20,14 +20,9 @@ func billsRequests(p *fleet.Proxy) bool { return p.Price.PerRequest > 0 }
 
 func isProbedRarely(p *fleet.Proxy) bool { return billsRequests(p) && p.DefaultInterval }
 
-// hasPassedBilledProbe reports whether the proxy has a price per request, is Healthy and has passed
-// its last probe. It returns false if another probe is needed, because the verdict is held during a
-// shared outage or new credentials await a test.
-func (st *state) hasPassedBilledProbe() bool {
-	j := &st.judge
-	return billsRequests(st.proxy) && j.verdict.Health == fleet.Healthy &&
-		!j.verdict.Held && j.oks > 0 && st.proxy.Next == nil
-}
+// hasPassedBilledProbe reports whether the proxy has a price per request, and needs no further probe
+// to settle its Healthy verdict.
+func (st *state) hasPassedBilledProbe() bool { return billsRequests(st.proxy) && st.isSettledHealthy() }
 
 // keepsFailingBilledProbes reports whether the proxy has a price per request, and is Unhealthy
 // because of probes that fail after the proxy has accepted the connection and the credentials.

@@ -21,7 +21,7 @@ const (
 	runsPerTick = 20
 )
 
-// interval returns the time between two probes of p.
+// interval returns the time between two probes of p that its spec states or implies.
 func interval(p *fleet.Proxy) time.Duration {
 	if p.Probe.Interval <= 0 {
 		return v1alpha1.DefaultProbeInterval
@@ -36,7 +36,7 @@ func (e *Engine) fraction(d time.Duration) time.Duration {
 
 // delay returns the time from the beginning of the last probe of st to the beginning of its next probe.
 func (e *Engine) delay(st *state) time.Duration {
-	whole := interval(st.proxy)
+	whole := st.currentInterval()
 	d := whole
 	if !st.mayBeBooting(e.now()) {
 		d *= time.Duration(st.judge.backoff(e.rulesFor(st.proxy)))
