@@ -209,9 +209,13 @@ func (ps *pass) overdue() bool {
 			return false
 		}
 		since = c.LastTransitionTime.Time
-	} else if now := ps.r.Clock.Now(); now.Sub(ps.r.memory.requestFirstSeen(ps.key, ref, now)) < ps.r.CallTimeout {
-		// The clock may have jumped forward during a restart, so the instance gets a moment to start.
-		return false
+	} else {
+		// The clock may have jumped forward during a restart, so this process allows a third of the
+		// timeout itself. With all of it, an operator that keeps restarting would never give up.
+		now := ps.r.Clock.Now()
+		if now.Sub(ps.r.memory.requestFirstSeen(ps.key, ref, now)) < ps.r.Intervals.Provisioning/3 {
+			return false
+		}
 	}
 	return ps.r.Clock.Since(since) > ps.r.Intervals.Provisioning
 }
