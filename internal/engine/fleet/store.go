@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/google/btree"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
@@ -18,7 +18,7 @@ import (
 type Store struct {
 	mu      sync.RWMutex
 	proxies map[types.NamespacedName]*Proxy
-	sorted  *btree.BTreeG[types.NamespacedName] // the keys of proxies, by namespace and name
+	sorted  *btree.BTree[types.NamespacedName] // the keys of proxies, by namespace and name
 	byAttr  map[attribute]map[types.NamespacedName]struct{}
 	// choosing has the rotating proxies that let a request choose values (spec.rotating.choices).
 	// They can match selectors that their attributes do not match, and are not in byAttr.
@@ -37,7 +37,7 @@ type attribute struct{ key, value string }
 func NewStore() *Store {
 	return &Store{
 		proxies:  map[types.NamespacedName]*Proxy{},
-		sorted:   btree.NewG(degree, func(a, b types.NamespacedName) bool { return compareKeys(a, b) < 0 }),
+		sorted:   btree.New(degree, func(a, b types.NamespacedName) bool { return compareKeys(a, b) < 0 }),
 		byAttr:   map[attribute]map[types.NamespacedName]struct{}{},
 		choosing: map[types.NamespacedName]struct{}{},
 		byAddr:   map[socket][]types.NamespacedName{},

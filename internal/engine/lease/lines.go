@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/btree"
+	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
@@ -33,7 +33,7 @@ type group struct {
 	under pair
 	lines map[policy.Target]*line
 	// order sorts the group's queues (lines) of waiting requests by the arrival of their first request.
-	order *btree.BTreeG[*line]
+	order *btree.BTree[*line]
 }
 
 type line struct {
@@ -60,7 +60,7 @@ func (ls *lines) push(w *waiter, name string, proxies func(map[string]string) in
 	if g == nil {
 		class := w.claim.class()
 		g = &group{name: name, class: class.Clone(), lines: map[policy.Target]*line{},
-			order: btree.NewG(degree, func(a, b *line) bool {
+			order: btree.New(degree, func(a, b *line) bool {
 				return a.first < b.first
 			})}
 
