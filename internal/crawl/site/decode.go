@@ -2,6 +2,7 @@ package site
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 	"math/bits"
@@ -26,6 +27,11 @@ const (
 	// zstdLaterWindow is the largest window that a zstd frame after the first may ask for, unless
 	// the limit on the decoded size needs a larger window.
 	zstdLaterWindow = 2 << 20
+	// deflateWindow is the size of the window of a deflate stream, which gzip contains.
+	deflateWindow = 32 << 10
+	// brotliStep is how many bytes the Brotli decoder gets at a time. It decodes all the input that
+	// it has before it returns a byte.
+	brotliStep = 512
 )
 
 // opaqueCodings are valid content codings that this package cannot decode. Most of them need a
@@ -129,10 +135,48 @@ var gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 func decodeGzip(encoded []byte, limit int) ([]byte, bool) {
 	r, _ := gzipReaders.Get().(*gzip.Reader)
 	defer gzipReaders.Put(r)
-	if r.Reset(bytes.NewReader(encoded)) != nil {
+	stream := bytes.NewReader(encoded)
+	if r.Reset(stream) != nil {
 		return nil, false
 	}
+
+	// A complete stream ends with the size of its content. A wrong size only costs time.
+	size := binary.LittleEndian.Uint32(encoded[len(encoded)-4:])
+	if limit < deflateWindow && int64(size) > int64(limit) {
+		afterHeader := encoded[len(encoded)-stream.Len():]
+		if start, ok := inflateStart(afterHeader, limit); ok {
+			return start, false
+		}
+	}
 	return readPrefix(r, limit)
+}
+
+// paddingByte occurs in no UTF-8 text.
+const paddingByte = 0xff
+
+var (
+	padding   = bytes.Repeat([]byte{paddingByte}, deflateWindow)
+	inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
+)
+
+// inflateStart decodes the first limit bytes of a deflate stream and no more, where limit is less
+// than deflateWindow. The decoder returns nothing until its window is full, so the rest of the
+// window is filled with padding beforehand.
+//
+// It reports false if the content is shorter, or has a paddingByte. An invalid stream may have
+// copied that byte from the padding, where an ordinary decoder would have stopped.
+func inflateStart(deflated []byte, limit int) ([]byte, bool) {
+	r, _ := inflaters.Get().(interface {
+		io.Reader
+		flate.Resetter
+	})
+	defer inflaters.Put(r)
+	if r.Reset(bytes.NewReader(deflated), padding[limit:]) != nil {
+		return nil, false
+	}
+
+	start, _ := readPrefix(r, limit)
+	return start, len(start) == limit && bytes.IndexByte(start, paddingByte) < 0
 }
 
 // decodeDeflate also accepts a stream without the zlib wrapper, which some servers send.
@@ -142,6 +186,14 @@ func decodeDeflate(encoded []byte, limit int) ([]byte, bool) {
 	}
 	return readPrefix(flate.NewReader(bytes.NewReader(encoded)), limit)
 }
+
+// brotliReaders pools Brotli readers, each of which has a window and an input buffer.
+var brotliReaders = sync.Pool{New: func() any { return brotli.NewReader(nil) }}
+
+// steppedReader returns at most brotliStep bytes from each Read.
+type steppedReader struct{ io.Reader }
+
+func (r steppedReader) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(len(p), brotliStep)]) }
 
 // decodeBrotli decodes a Brotli stream. It reduces the window that the stream declares, because the
 // decoder fills up to 16 MiB of the window before it returns a byte. The window's size has no
@@ -155,8 +207,15 @@ func decodeBrotli(encoded []byte, limit int) ([]byte, bool) {
 	if first&1 == 1 && first&sizeBits > needed {
 		first = first&^sizeBits | needed
 	}
-	return readPrefix(brotli.NewReader(io.MultiReader(bytes.NewReader([]byte{first}), bytes.NewReader(encoded[1:]))),
-		limit)
+
+	r, _ := brotliReaders.Get().(*brotli.Reader)
+	stream := io.MultiReader(bytes.NewReader([]byte{first}), bytes.NewReader(encoded[1:]))
+	if r.Reset(steppedReader{stream}) != nil {
+		return nil, false
+	}
+	decoded, whole := readPrefix(r, limit)
+	brotliReaders.Put(r) // It is not deferred, so that a reader that has panicked is not used again.
+	return decoded, whole
 }
 
 // decodeZstd decodes a zstd stream. It reduces the window of the first frame, because the decoder
