@@ -44,6 +44,7 @@ type world struct {
 	// copiedHellos counts the site's handshakes with the hello of a visitor, and otherHellos the rest.
 	copiedHellos, otherHellos *atomic.Int64
 	slow                      *slowSite
+	html                      compressedPage
 }
 
 func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
@@ -92,10 +93,13 @@ func (w *world) countHello(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	return nil, nil //nolint:nilnil // it keeps the listener's configuration
 }
 
-// startSite serves /N with N bytes, over HTTP and HTTPS.
+// startSite serves /N with N bytes and a compressed page at htmlPath, over HTTP and HTTPS.
 func (w *world) startSite() error {
 	certificate, ca, err := harness.Issue("127.0.0.1")
 	if err != nil {
+		return err
+	}
+	if w.html, err = newCompressedPage(); err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -105,7 +109,7 @@ func (w *world) startSite() error {
 	if err := errors.Join(err, secureErr); err != nil {
 		return err
 	}
-	block, slow := make([]byte, 1<<20), w.slow
+	block, slow, html := make([]byte, 1<<20), w.slow, w.html
 	// Like nginx, the site lets a client upload at any speed.
 	windows := &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 20, MaxReceiveBufferPerConnection: 16 << 20}
 	s := &http.Server{HTTP2: windows, ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -118,6 +122,10 @@ func (w *world) startSite() error {
 		}
 		if strings.Contains(r.URL.RawQuery, closeOption) {
 			w.Header().Set("Connection", "close")
+		}
+		if r.URL.Path == htmlPath {
+			html.send(w, r)
+			return
 		}
 		n, _ := strconv.Atoi(r.URL.Path[1:])
 		if strings.Contains(r.URL.RawQuery, slowOption) {
