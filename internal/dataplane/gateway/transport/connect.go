@@ -76,7 +76,7 @@ func (t *Transport) open(
 	ctx context.Context, a *Attempt, address string, tunnel bool,
 ) (conn *wire.Conn, deadline time.Time, err error) {
 	var stock *Stock
-	if tunnel && a.Spare && a.Stock != nil {
+	if tunnel && a.Spare && a.Stock != nil && t.room.via.allowsSpares(a) {
 		stock = a.Stock
 		conn = t.spares.take(stock, a.account, a.Failing)
 	}
@@ -89,7 +89,9 @@ func (t *Transport) open(
 	}
 
 	deadline = wire.Deadline(a.ConnectTimeout)
+	dial := t.room.via.begin(a)
 	conn, err = t.spares.dial(ctx, a.Proxy, stock, a.account)
+	t.room.via.end(dial, err == nil)
 	if err == nil {
 		err = a.attach(conn)
 	}

@@ -35,6 +35,8 @@ type idleKey struct {
 	// list identifies the proxy list to which the proxy belongs, as Route.List does.
 	list string
 	pool Pool
+	// behindVia says that the proxy is reached through the --via proxy.
+	behindVia bool
 	// The remaining fields are empty for a connection to an HTTP proxy that carries the plain
 	// requests of all clients.
 	address    string
@@ -97,6 +99,8 @@ type idleConnections struct {
 	// that proxy.
 	proxyOfExit map[string]string
 	weight      int
+	// behindVia counts the connections that lead through the --via proxy.
+	behindVia int
 	// timer is nil while no sweep is due.
 	timer  clock.Timer
 	closed bool
@@ -161,6 +165,9 @@ func (c *idleConnections) put(key *idleKey, conn idler, usedOnce bool) {
 	})
 
 	c.weight += key.weight()
+	if key.behindVia {
+		c.behindVia++
+	}
 	if usedOnce {
 		list.usedOnce++
 	}
@@ -208,6 +215,9 @@ func (c *idleConnections) removeLocked(list *idleList, i int) idler {
 	idle := list.conns[i]
 	list.conns = slices.Delete(list.conns, i, i+1)
 	c.weight -= idle.key.weight()
+	if idle.key.behindVia {
+		c.behindVia--
+	}
 	if idle.usedOnce {
 		list.usedOnce--
 	}
@@ -250,14 +260,20 @@ func (c *idleConnections) hasInList(name string) bool {
 	return c.oldListLocked(inList(name)) != nil
 }
 
-// closeInList closes up to n old connections through the entries of a list of proxies, and returns their
+func (c *idleConnections) countBehindVia() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.behindVia
+}
+
+// closeOld closes up to n old connections through the proxies that which selects, and returns their
 // number. Connections that their proxy has closed already do not count, because they free nothing.
-func (c *idleConnections) closeInList(name string, n int) (closed int) {
+func (c *idleConnections) closeOld(which func(*idleConn) bool, n int) (closed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	for closed < n {
-		old := c.oldListLocked(inList(name))
+		old := c.oldListLocked(which)
 		if old == nil {
 			break
 		}

@@ -49,7 +49,7 @@ func (l *listRoom) closeUnused(a *Attempt, n int) int {
 		return 0
 	}
 	closed := l.spares.closeInAccount(a.account, n)
-	return closed + l.idle.closeInList(a.List, n-closed)
+	return closed + l.idle.closeOld(inList(a.List), n-closed)
 }
 
 // refused notes that an entry of a proxy list has refused a connection, after which the attempt can

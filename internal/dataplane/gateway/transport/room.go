@@ -78,6 +78,9 @@ type room struct {
 	idle   *idleConnections
 	spares *spares
 	lists  *listRoom
+	via    *viaRoom
+	// patience is how long a new connection may wait before unused connections are closed for it.
+	patience time.Duration
 
 	// mu is taken before the mutexes of idle and spares.
 	mu      sync.Mutex
@@ -96,8 +99,15 @@ type occupancy struct {
 	wanted time.Time
 }
 
-func newRoom(idle *idleConnections, spares *spares) *room {
-	return &room{idle: idle, spares: spares, lists: newListRoom(idle, spares), byProxy: map[string]occupancy{}}
+func newRoom(idle *idleConnections, spares *spares, patience time.Duration) *room {
+	return &room{
+		idle:     idle,
+		spares:   spares,
+		lists:    newListRoom(idle, spares),
+		via:      &viaRoom{idle: idle, spares: spares, patience: patience},
+		patience: patience,
+		byProxy:  map[string]occupancy{},
+	}
 }
 
 func (r *room) occupancy(proxyID string) occupancy {
@@ -164,8 +174,8 @@ type opening struct {
 
 // begin is called before a new connection is opened. Some full proxies leave a connection waiting
 // instead of refusing it, so unused connections are also closed if the new connection is not open
-// after patience.
-func (r *room) begin(a *Attempt, patience time.Duration) opening {
+// after r.patience.
+func (r *room) begin(a *Attempt) opening {
 	proxyID, stock := a.ProxyID, a.Stock
 	// Other requests would otherwise take the proxy's connection slots that were freed for a
 	// refused connection.
@@ -177,8 +187,8 @@ func (r *room) begin(a *Attempt, patience time.Duration) opening {
 	if !a.key.private() && !r.idle.has(proxyID) { // a gateway that carries only tunnels needs no timers
 		return opening{}
 	}
-	stalled := socketClock.AfterFunc(patience, func() { r.free(proxyID, stock, 1) })
-	return opening{room: r, proxyID: proxyID, stalled: stalled, due: a.opened.Add(patience)}
+	stalled := socketClock.AfterFunc(r.patience, func() { r.free(proxyID, stock, 1) })
+	return opening{room: r, proxyID: proxyID, stalled: stalled, due: a.opened.Add(r.patience)}
 }
 
 func (o opening) end(opened bool) {

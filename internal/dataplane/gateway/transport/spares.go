@@ -262,6 +262,20 @@ func (s *spares) closeInAccount(c *account, n int) (closed int) {
 	return closed
 }
 
+// closeBehindVia closes the spares that lead through the --via proxy, and returns their number.
+func (s *spares) closeBehindVia() (closed int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for unused := range s.all {
+		if s.o.isBehindVia(unused.stock.proxy) {
+			s.discardLocked(unused)
+			closed++
+		}
+	}
+	return closed
+}
+
 func (s *spares) expire(old *spare) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -94,7 +94,7 @@ func New(o Options) *Transport {
 	t.shared = newSharedConnections(t.idle)
 	t.browsers = &browserLimits{byKey: map[browserKey]*browserLimit{}}
 	t.spares = newSpares(o, &t.dialer)
-	t.room = newRoom(t.idle, t.spares)
+	t.room = newRoom(t.idle, t.spares, o.ConnectTimeout/2)
 	t.AllowExternal(nil)
 	return t
 }
@@ -258,6 +258,7 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 	a.idle = t.idle
 	a.key = keyOf(req, &a.Route, viaTunnel)
 	a.key.pool = a.TakeFrom
+	a.key.behindVia = t.o.isBehindVia(a.Proxy)
 	if a.Mirrors && req.Mirror != nil {
 		a.mirror = req.Mirror
 		a.key.mirror = req.Mirror.ID
@@ -309,7 +310,7 @@ func (t *Transport) acquireNew(
 	ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool,
 ) (connection, error) {
 	a.opened = socketClock.Now()
-	opening := t.room.begin(a, t.o.ConnectTimeout/2)
+	opening := t.room.begin(a)
 	conn, err := t.connect(ctx, req, a, viaTunnel)
 	opening.end(err == nil)
 	if err == nil && !req.IsTunnel() && a.mayMultiplex() && conn.Protocol() == http2.Protocol {
