@@ -68,3 +68,17 @@ func TestAnAllowListThatFailsBesideOpenConnectionsLosesNoPage(t *testing.T) {
 		})
 	}
 }
+
+// Waiting holds up no other host here, and failing at once would use up the crawl's URLs in seconds.
+func TestARefusalOfTheOnlyHostIsWaitedOutAlthoughProbesPass(t *testing.T) {
+	refusal := proxyOutage{kind: offAllowList, begins: 4 * time.Second, lasts: 25 * time.Second, only: mainHost + ":80"}
+	for name, use := range proxyKinds {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				*s = *newOutageCrawl(s.seed, refusal)
+				use(s)
+				return bounds{}.check
+			})
+		})
+	}
+}

@@ -55,11 +55,22 @@ func (t *Table) AddWork(principal, site string, now time.Time) {
 // whether the crawl is broad: two sites are enough to have other work, and both are still worth the
 // full effort.
 func (t *Table) HasOtherWork(principal, site string, now time.Time) bool {
+	return now.Sub(t.lastPageElsewhere(principal, site)) <= otherWorkTime
+}
+
+// CrawlsOtherSites is HasOtherWork with a longer memory, for a crawler whose connections may all
+// have been waiting for the given site since.
+func (t *Table) CrawlsOtherSites(principal, site string, now time.Time) bool {
+	return now.Sub(t.lastPageElsewhere(principal, site)) <= crawledBefore
+}
+
+// lastPageElsewhere returns when a site other than the given site last served principal, or zero.
+func (t *Table) lastPageElsewhere(principal, site string) time.Time {
 	w := t.work[principal]
 	if w.site != site {
-		return now.Sub(w.last) <= otherWorkTime
+		return w.last
 	}
-	return now.Sub(w.other) <= otherWorkTime
+	return w.other
 }
 
 // IsInterrupted reports whether an outage of site, which began at the time down, has interrupted a

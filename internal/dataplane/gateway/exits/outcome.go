@@ -85,7 +85,8 @@ type Findings struct {
 	// only for a try whose host may be down (Outcome.MayBeDeadLink).
 	ServesOthers bool
 	// ForbidsHost says that the proxy's group has begun to forbid the request's host and port, while
-	// it opens tunnels to others. It is set only after Outcome.RefusedTunnel.
+	// it opens tunnels to others. It is set only after Outcome.RefusedTunnel, and only for a crawler
+	// of several sites.
 	ForbidsHost bool
 	// Unconfirmed says that the response may be the proxy's own page for an unknown host name
 	// (Outcome.MayBeUnknownName), and that the host has never worked. The response then does not

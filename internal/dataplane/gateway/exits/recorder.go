@@ -191,10 +191,21 @@ func (r *recorder) recordFailure() {
 	if r.outcome.MayBeChance {
 		r.recordSetback()
 	}
-	if t := r.t; r.outcome.RefusedTunnel && r.found.JustReached {
-		r.found.ForbidsHost = r.m.evidence.Refusals.Refused(&t.subject, t.request().Page.Address, t.sent, r.now)
+	if r.outcome.RefusedTunnel && r.found.JustReached {
+		r.recordRefusal()
 	}
 	r.recordVersion()
+}
+
+// recordRefusal finds out whether the proxy's group has begun to forbid the request's host. That
+// matters only to a crawler of several sites. Any other is better off waiting, because the refusal
+// may be brief, and errors without a delay would use up its URLs in seconds.
+func (r *recorder) recordRefusal() {
+	t, store := r.t, r.m.evidence
+	site := cmp.Or(t.subject.PlatformKey().Site, t.Site().Key)
+	if store.Breadth.CrawlsOtherSites(t.client.Principal, site, r.now) {
+		r.found.ForbidsHost = store.Refusals.Refused(&t.subject, t.request().Page.Address, t.sent, r.now)
+	}
 }
 
 // recordSetback counts the failure of an inspected try. It reports whether that failure is within
