@@ -6,8 +6,8 @@
 // inspected, and use plain HTTP so that handshakes do not hide the cost of choosing an exit.
 //
 // With 10,000 proxies, a page costs more because it needs a new connection. The rows with 5,000
-// waiting requests may take 12% of a core. They have measured 5.9 to 8.6%, and polling the
-// connections of their clients alone takes 3%.
+// waiting requests may take 12% of a core. They have measured 5.9% at a paced site and 8.6% with
+// paused proxies. Polling the connections of their clients alone takes 3%.
 package main
 
 import (
