@@ -317,7 +317,7 @@ type HealthCheck struct {
 	// +kubebuilder:validation:Maximum=100
 	// +optional
 	FailureThreshold *int32 `json:"failureThreshold,omitempty"`
-	// observeExit says that url returns the caller's address: as plain text, as the JSON field ip or origin, or as a line
+	// observeExit says that url returns the caller's address: as plain text, in a JSON field such as ip, or as a line
 	// ip=ADDRESS. That address becomes status.exitAddress if the provider reports none. A country on that page becomes
 	// status.observedCountry, which a client's selector matches unless the Proxy has the attribute country.
 	// +optional

@@ -262,7 +262,7 @@ spec:
                       rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
                   observeExit:
                     description: |-
-                      observeExit says that url returns the caller's address: as plain text, as the JSON field ip or origin, or as a line
+                      observeExit says that url returns the caller's address: as plain text, in a JSON field such as ip, or as a line
                       ip=ADDRESS. That address becomes status.exitAddress if the provider reports none. A country on that page becomes
                       status.observedCountry, which a client's selector matches unless the Proxy has the attribute country.
                     type: boolean

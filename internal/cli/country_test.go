@@ -23,9 +23,14 @@ import (
 
 // exitIn starts a proxy through which every site returns the trace of an exit, and returns its address.
 func exitIn(t *testing.T, country string, number int) string {
-	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "ip=192.0.2.%d\nloc=%s\n", number, country)
-	}))
+	})
+}
+
+// exitWith starts a proxy through which handler responds for every site, and returns its address.
+func exitWith(t *testing.T, handler http.HandlerFunc) string {
+	page := httptest.NewServer(handler)
 	t.Cleanup(page.Close)
 
 	proxy := servers.Listen(t, servers.AnyPort)
@@ -45,6 +50,18 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 		fmt.Sprintf("proxy,country\n%s,us\n%s,Germany\n", exitIn(t, "DE", 5), exitIn(t, "DE", 6)))
 	single := writeFile(t, r.dir, "single.csv", fmt.Sprintf("proxy,country\n%s,us\n", exitIn(t, "DE", 7)))
 	unnamed := writeFile(t, r.dir, "unnamed.txt", exitIn(t, "", 8))
+	british := writeFile(t, r.dir, "british.txt", exitIn(t, "GB", 9))
+	owned := writeFile(t, r.dir, "owned.txt", exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"data":{"ip":"192.0.2.10","asn":{"country":"DE"},"location":{"country_code":"FR"}}}`)
+	}))
+	var requests atomic.Int32
+	limited := writeFile(t, r.dir, "limited.txt", exitWith(t, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) > 1 {
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		fmt.Fprint(w, "ip=192.0.2.11\nloc=DE\n")
+	}))
 	const probe, observe = "--probe-url=http://probe.test/", "--observe-exit"
 	run := func(list, script string, flags ...string) []string {
 		return slices.Concat([]string{"run", "--proxies", list, probe}, flags, []string{"--", "sh", "-c", script})
@@ -65,7 +82,12 @@ func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
 		"another country": {run(plain, "true", observe, "--attr=country=fr"), 2, `the known countries are de, nl\n`},
 		"not observed":    {run(plain, "true", "--attr=country=de"), 2, `use --observe-exit`},
 		"upper case": {
-			run(plain, "true", observe, "--attr=country=DE"), 2, `de, nl; write the country in lower case\n`,
+			run(plain, "true", observe, "--attr=country=DE"), 2, `de, nl; use country=de instead\n`,
+		},
+		"uk":                          {run(british, "true", observe, "--attr=country=uk"), 2, `are gb; use country=gb instead\n`},
+		"the network owner's country": {run(owned, "true", observe, "--attr=country=de"), 2, `countries are fr\n`},
+		"repeats are rejected": {
+			run(limited, "true", observe, "--attr=country=de"), 2, `repeats of the probe got the status 429;`,
 		},
 		"a page without a country": {
 			run(unnamed, "true", observe, "--attr=country=de"), 2,

@@ -46,8 +46,34 @@ func CountryHint(selected string, countries []string) string {
 	if more := len(countries) - shownCountries; more > 0 {
 		hint += fmt.Sprintf(" and %d more", more)
 	}
-	if lower := strings.ToLower(selected); lower != selected && slices.Contains(countries, lower) {
-		hint += "; write the country in lower case"
+	if meant := meantCountry(selected, countries); meant != selected {
+		hint += "; use " + Country + "=" + meant + " instead"
 	}
 	return hint
+}
+
+// meantCountry returns the spelling that selected has among the known countries. If it has none, the
+// result is selected itself, or gb for uk.
+func meantCountry(selected string, known []string) string {
+	if slices.Contains(known, selected) {
+		return selected
+	}
+
+	for _, country := range known {
+		if isoSpelling(country) == isoSpelling(selected) {
+			return country
+		}
+	}
+	if strings.EqualFold(selected, "uk") {
+		return isoSpelling(selected)
+	}
+	return selected
+}
+
+// isoSpelling returns a country's code as probes report it. ISO 3166 has gb for the United Kingdom.
+func isoSpelling(code string) string {
+	if strings.EqualFold(code, "uk") {
+		return "gb"
+	}
+	return strings.ToLower(code)
 }

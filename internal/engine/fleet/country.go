@@ -1,10 +1,20 @@
 package fleet
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
+
+// UnconfirmedCountry describes a country that does not count yet, because the connections that were to
+// confirm its address have failed.
+type UnconfirmedCountry struct {
+	// Seen says that there is such a country.
+	Seen bool
+	// Status is the HTTP status with which those connections were rejected, or 0.
+	Status int
+}
 
 // ObservesCountry reports whether the probes of p read its country. One probe says nothing about
 // the other exits of a rotating proxy.
@@ -45,9 +55,38 @@ func (s *Store) CountryHint(f policy.Filter) string {
 	for _, p := range others {
 		countries = append(countries, policy.Countries(p.Attributes, p.Rotating.Selectable(), p.ObservedCountry())...)
 	}
-	if len(countries) == 0 && slices.ContainsFunc(others, (*Proxy).ObservesCountry) {
+
+	hint, unconfirmed := policy.CountryHint(f.Selector[policy.Country], countries), unconfirmedHint(others)
+	switch {
+	case unconfirmed != "" && len(countries) == 0:
+		return unconfirmed
+	case unconfirmed != "":
+		return hint + "; " + unconfirmed
+	case len(countries) == 0 && slices.ContainsFunc(others, (*Proxy).ObservesCountry):
 		return "no probe has observed a country; the probe URL must return the caller's address and country, " +
 			"and an endpoint that rotates gets none"
 	}
-	return policy.CountryHint(f.Selector[policy.Country], countries)
+	return hint
+}
+
+// unconfirmedHint says why some of the proxies have no country although a probe has seen one, or
+// returns "". It quotes no probe's message, because that can name an endpoint.
+func unconfirmedHint(proxies []*Proxy) string {
+	seen, status := false, 0
+	for _, p := range proxies {
+		if _, stated := p.Attributes[policy.Country]; !stated && p.ObservesCountry() {
+			seen = seen || p.Verdict.Unconfirmed.Seen
+			status = max(status, p.Verdict.Unconfirmed.Status)
+		}
+	}
+	if !seen {
+		return ""
+	}
+
+	cause := "failed"
+	if status != 0 {
+		cause = fmt.Sprintf("got the status %d", status)
+	}
+	return "an observed country is not confirmed yet, because immediate repeats of the probe " + cause +
+		"; use a probe URL that allows three requests in a row"
 }

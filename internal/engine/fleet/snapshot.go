@@ -112,6 +112,8 @@ type Verdict struct {
 	Exit string
 	// Country is the code of the country that probes have observed, or "".
 	Country string
+	// Unconfirmed says why Country is empty although the last probe has seen one. It is not stored.
+	Unconfirmed UnconfirmedCountry
 }
 
 // Withheld is the reason why a proxy is not available to any client.

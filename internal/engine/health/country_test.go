@@ -1,54 +1,17 @@
 package health
 
 import (
-	"regexp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
-
-var countryPages = map[string]string{
-	"ip=192.0.2.1\r\nloc=DE\r\n":                          "de",
-	`{"ip":"192.0.2.1","country":"Germany"}`:              "de",
-	`{"ip":"192.0.2.1","country":"?","country_iso":"NL"}`: "nl",
-	`{"ip":"192.0.2.1","countryCode":"UK"}`:               "gb",
-	`{"ip":"192.0.2.1"}`:                                  "",
-	`{"country":"DE"}`:                                    "",
-	"ip=192.0.2.1\nloc=XX\n":                              "",
-	"ip=192.0.2.1\nloc=T1\n":                              "",
-	"ip=192.0.2.1\nloc=EU\n":                              "",
-	"ip=192.0.2.1\nloc=\u017f\n":                          "",
-	"ip=192.0.2.1\nloc=de,pool=other\n":                   "",
-	`{"ip":"192.0.2.1","country":"<script>de"}`:           "",
-}
-
-func countryOf(page string) string {
-	var got answer
-	got.observe(&Target{ObserveCountry: true}, []byte(page))
-	return got.country
-}
-
-func TestCountry_IsReadOnlyFromAPageThatNamesARealOneAndAnAddress(t *testing.T) {
-	for page, want := range countryPages {
-		if got := countryOf(page); got != want {
-			t.Errorf("%q has the country %q, want %q", page, got, want)
-		}
-	}
-}
-
-func FuzzCountry(f *testing.F) {
-	for page := range countryPages {
-		f.Add(page)
-	}
-	code := regexp.MustCompile(`^([a-z]{2})?$`)
-	f.Fuzz(func(t *testing.T, page string) {
-		if got := countryOf(page); !code.MatchString(got) {
-			t.Errorf("%q has the country %q", page, got)
-		}
-	})
-}
 
 func pageOf(exit, country string) Result {
 	r := good(50 * time.Millisecond)
@@ -58,6 +21,7 @@ func pageOf(exit, country string) Result {
 
 func TestCountry_CountsOnceAnotherConnectionShowsTheSameAddress(t *testing.T) {
 	german, american := pageOf("192.0.2.1", "de"), pageOf("192.0.2.2", "us")
+	moved, ipv6 := pageOf("192.0.2.3", "de"), pageOf("2001:db8::1", "de")
 	failed := bad(v1alpha1.ReasonTimeout)
 	for name, c := range map[string]struct {
 		// rounds has the results of the connections that each regular probe must make.
@@ -73,7 +37,14 @@ func TestCountry_CountsOnceAnotherConnectionShowsTheSameAddress(t *testing.T) {
 		"no confirmation":    {rounds: [][]Result{{german, failed, failed}}},
 		"a later one":        {rounds: [][]Result{{german, failed, failed}, {german}}, want: "de"},
 		"no country":         {rounds: [][]Result{{pageOf("192.0.2.1", "")}}},
-		"a stored verdict":   {rounds: [][]Result{{german}}, restarts: true, want: "de"},
+		"a new address":      {rounds: [][]Result{{german, german, german}, {moved, moved, moved}, {moved}}, want: "de"},
+		"each family once": {
+			rounds: [][]Result{{german, german, german}, {ipv6, ipv6, ipv6}, {german}, {ipv6}, {german}}, want: "de",
+		},
+		"it begins to rotate":    {rounds: [][]Result{{german, german, german}, {moved, german}}},
+		"an unconfirmed address": {rounds: [][]Result{{german, german, german}, {moved, failed, failed}}, want: "de"},
+		"an unconfirmed move":    {rounds: [][]Result{{german, german, german}, {american, failed, failed}}},
+		"a stored verdict":       {rounds: [][]Result{{german}}, restarts: true, want: "de"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			underTest(t, nil, func(r *rig) {
@@ -104,7 +75,7 @@ func TestCountry_CountsOnceAnotherConnectionShowsTheSameAddress(t *testing.T) {
 	}
 }
 
-func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testing.T) {
+func TestCountry_OutlastsFailuresAndIsDroppedIfItKeepsChanging(t *testing.T) {
 	german := pageOf("192.0.2.1", "de")
 	for name, c := range map[string]struct {
 		// The probes after the first, which is german, repeat these results.
@@ -112,11 +83,12 @@ func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testi
 		want        string
 		mostChanges int
 	}{
-		"probes fail":        {[]Result{bad(v1alpha1.ReasonTimeout)}, "de", 0},
-		"the page has none":  {[]Result{pageOf("192.0.2.1", "")}, "de", 0},
-		"the exit moves":     {[]Result{pageOf("192.0.2.2", "nl")}, "nl", 1},
-		"the country flips":  {[]Result{pageOf("192.0.2.1", "nl"), german}, "", 3},
-		"the exit is varied": {[]Result{pageOf("192.0.2.2", "de"), german}, "", 1},
+		"probes fail":         {[]Result{bad(v1alpha1.ReasonTimeout)}, "de", 0},
+		"the page has none":   {[]Result{pageOf("192.0.2.1", "")}, "de", 0},
+		"the exit moves":      {[]Result{pageOf("192.0.2.2", "nl")}, "nl", 1},
+		"the country flips":   {[]Result{pageOf("192.0.2.1", "nl"), german}, "", 3},
+		"the exit is varied":  {[]Result{pageOf("192.0.2.2", "de"), german}, "de", 0},
+		"new exits have none": {[]Result{pageOf("192.0.2.2", ""), pageOf("192.0.2.3", "")}, "", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			underTest(t, func(*Options) {}, func(r *rig) {
@@ -146,6 +118,85 @@ func TestCountry_OutlastsFailuresAndIsDroppedIfItOrTheExitKeepsChanging(t *testi
 						country, changes, c.want, c.mostChanges)
 				}
 			})
+		})
+	}
+}
+
+// observing makes a proxy observe its exit at an endpoint that responds to the probe itself.
+func observing(endpoint fleet.Endpoint) func(*fleet.Proxy) {
+	return func(p *fleet.Proxy) {
+		p.Endpoint = endpoint
+		p.Probe = v1alpha1.Probe{
+			URL: "http://probe.test/", ObserveExit: true,
+			Interval: time.Millisecond, Timeout: enough, SuccessThreshold: 1, FailureThreshold: 3,
+		}
+	}
+}
+
+func TestObservedCountry_FollowsAnExitOverRealConnections(t *testing.T) {
+	const connections = 60
+	trace := func(host int, country string) string { return fmt.Sprintf("ip=192.0.2.%d\nloc=%s\n", host, country) }
+	// A sticky address lasts for a probe, its two confirmations and one more probe.
+	sticky := func(connection int) int { return 1 + connection/4 }
+
+	for name, c := range map[string]struct {
+		page func(connection int) string
+		// want lists the countries that the proxy has in turn, beginning before its first probe.
+		want []string
+	}{
+		"a timer": {func(n int) string { return trace(sticky(n), "DE") }, []string{"", "de"}},
+		"IPv4 and IPv6": {
+			func(n int) string { return []string{trace(1, "DE"), "ip=2001:db8::1\nloc=DE\n"}[n%2] },
+			[]string{"", "de"},
+		},
+		"a timer, and then another country": {
+			func(n int) string { return trace(sticky(n), []string{"DE", "NL"}[min(n/32, 1)]) },
+			[]string{"", "de", "nl"},
+		},
+		"a timer with changing countries": {
+			func(n int) string { return trace(sticky(n), []string{"DE", "NL"}[n/4%2]) },
+			[]string{"", "de", "nl", "de", ""},
+		},
+		"a timer that runs out during the first check": {
+			func(n int) string { return trace(sticky(n+3), "DE") }, []string{"", "de"},
+		},
+		"a rotating endpoint":              {func(n int) string { return trace(1+n, "DE") }, []string{""}},
+		"a rotation between two addresses": {func(n int) string { return trace(1+n%2, "DE") }, []string{""}},
+		"a timer, and then a rotation": {
+			func(n int) string { return trace(max(sticky(n), n/32*n), "DE") }, []string{"", "de", ""},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := fleet.NewStore()
+			e, err := New(Options{Store: store, Prober: NewProber(ProberOptions{}), Tick: time.Millisecond})
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+
+			var mu sync.Mutex
+			var countries []string
+			store.Apply(proxy("a", observing(serve(t, func(conn net.Conn) {
+				mu.Lock()
+				n := len(countries)
+				countries = append(countries, store.Get(keyOf("a")).ObservedCountry())
+				mu.Unlock()
+
+				if n == connections {
+					cancel()
+				}
+				says("HTTP/1.1 200 OK\r\n\r\n" + c.page(n))(conn)
+			}))))
+			if err := e.Start(ctx); err != nil {
+				t.Fatal(err)
+			}
+
+			mu.Lock()
+			defer mu.Unlock()
+			if got := slices.Compact(slices.Clone(countries[:connections])); !slices.Equal(got, c.want) {
+				t.Errorf("the proxy has had the countries %q, want %q", got, c.want)
+			}
 		})
 	}
 }

@@ -13,8 +13,7 @@ import (
 // startProbe starts the due probe of st, or returns false if its worker pool is full. No probe is
 // dropped: a probe without a slot stays due, and the most overdue starts first.
 func (e *Engine) startProbe(ctx context.Context, st *state, pool poolID, now time.Duration) bool {
-	j := &job{st: st, proxy: st.proxy, due: st.next, began: now, pool: pool}
-	j.exit, j.exitVaries = st.judge.verdict.Exit, st.judge.verdict.ExitVaries
+	j := &job{st: st, proxy: st.proxy, due: st.next, began: now, pool: pool, exits: st.country.exits}
 	if !e.workers.enter(j) {
 		return false
 	}

@@ -174,15 +174,12 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 
 // observe reads the exit address and the country from the probe's page, as far as t asks for them.
 func (a *answer) observe(t *Target, page []byte) {
-	exit := ExitIn(page)
+	exit, country := readPage(page)
 	if t.Probe.ObserveExit {
 		a.exit = exit
 	}
-
-	// A page without an IP address does not describe its caller, so a country on it may be
-	// unrelated to the proxy.
-	if t.ObserveCountry && exit != "" {
-		a.country = countryIn(page)
+	if t.ObserveCountry {
+		a.country = country
 	}
 }
 

@@ -1,10 +1,6 @@
 package health
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
-	"net/netip"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -21,33 +17,6 @@ const (
 	// exitSamples is over how many connections CompareExits compares a proxy's exit.
 	exitSamples = 3
 )
-
-// ExitIn returns the caller's address from the body of a "what is my IP" service in canonical form,
-// or "".
-func ExitIn(body []byte) string {
-	body = bytes.TrimPrefix(body, []byte("\ufeff"))
-	var fields struct{ IP, Origin string }
-	if json.Unmarshal(body, &fields) == nil {
-		// In the field origin, httpbin lists the X-Forwarded-For addresses before the address that
-		// connected to it, so the last address is used.
-		return cmp.Or(address(fields.IP), address(fields.Origin[strings.LastIndexByte(fields.Origin, ',')+1:]))
-	}
-
-	for line := range bytes.Lines(body) {
-		if value, ok := bytes.CutPrefix(line, []byte("ip=")); ok {
-			return address(string(value))
-		}
-	}
-	return address(string(body))
-}
-
-func address(text string) string {
-	a, err := netip.ParseAddr(strings.TrimSpace(text))
-	if a = a.Unmap(); err != nil || a.Zone() != "" || a.IsUnspecified() {
-		return ""
-	}
-	return a.String()
-}
 
 // CompareExits reports whether further connections show an exit again, and whether they show another
 // one. probe returns the exit of a new connection, or "". A fixed proxy can have one IPv4 and one
@@ -134,10 +103,10 @@ func (e *Engine) followExit(st *state, r Result) (changed bool) {
 		v.Message, v.At, changed = r.Message, e.opts.Clock.Now(), true
 	}
 
-	if r.rotates {
+	if r.check == exitRotates {
 		st.exit.changes = maxExitChanges
 	}
 	exitChanged := r.Exit != "" && st.exit.observe(v, r.Exit)
-	countryChanged := st.country.observe(v, r.Country)
+	countryChanged := st.country.observe(v, &r)
 	return changed || exitChanged || countryChanged
 }

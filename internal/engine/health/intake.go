@@ -170,6 +170,7 @@ func (e *Engine) seed(st *state, v fleet.Verdict) {
 		e.control.worked = e.opts.JudgeURL != "" // a verdict is held only if the control URL has worked
 	}
 	st.judge = seededJudge(v)
+	st.country.restore(&v)
 	st.seededAt = e.now()
 	e.scheduleLapse(st)
 	e.publish(st)

@@ -115,8 +115,12 @@ type Result struct {
 	// descriptors. Such a result says nothing about the proxy.
 	Inconclusive bool
 
-	// rotates says that the connections that were to confirm Country have shown another exit.
-	rotates bool
+	// unexpectedStatus is the status of the probe URL's response if that is why the probe has failed.
+	unexpectedStatus int
+	// check is what the connections that were to confirm Country have shown.
+	check exitCheck
+	// checkStatus is the first unexpectedStatus of those connections.
+	checkStatus int
 }
 
 // MayBeProbeURL reports whether another probe URL is worth suggesting after the failure r.
@@ -190,6 +194,8 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			AtVia:         failed.atVia,
 			Unpaid:        failed.unpaid,
 			Inconclusive:  failed.inconclusive,
+
+			unexpectedStatus: failed.unexpectedStatus,
 		}
 		if !t.External {
 			r.addSymptom(failed)

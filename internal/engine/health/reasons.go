@@ -46,6 +46,8 @@ type failure struct {
 	unpaid bool
 	// dialErr is the error of connecting to the proxy, or nil.
 	dialErr error
+	// unexpectedStatus is the status of the response, if that is the failure.
+	unexpectedStatus int
 }
 
 // stage is the step of a probe that failed. It determines the reason in the Healthy condition,
@@ -296,6 +298,8 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 	f := &failure{
 		reason:  v1alpha1.ReasonUnexpectedStatus,
 		message: fmt.Sprintf("%s, expected %s", answered(status), wanted),
+
+		unexpectedStatus: status,
 	}
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:

@@ -30,9 +30,8 @@ type job struct {
 	st *state
 	// proxy is the snapshot that is probed. The state may have a later snapshot when the result arrives.
 	proxy *fleet.Proxy
-	// exit and exitVaries are those of the verdict when the probe began.
-	exit       string
-	exitVaries bool
+	// exits is a copy of the state's history when the probe began.
+	exits exitHistory
 
 	due   time.Duration
 	began time.Duration

@@ -140,7 +140,7 @@ func (c *vendorCheck) fetch(ctx context.Context, parameters []string) (address, 
 
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxAddressPage))
 	if address = health.ExitIn(body); err == nil && (address == "" || res.StatusCode != http.StatusOK) {
-		err = fmt.Errorf("the response has the status %d, but must have 200 and the address as plain text, as the JSON field ip or origin, or as a line ip=ADDRESS",
+		err = fmt.Errorf("the response has the status %d, but must have 200 and the address as plain text, in a JSON field such as ip, or as a line ip=ADDRESS",
 			res.StatusCode)
 	}
 	return address, answer.Exit, err
