@@ -15,9 +15,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// repeatLimit is for how many call timeouts after its request a Create may be repeated.
-const repeatLimit = 2
-
 // createNext starts the next attempt to create an instance. The caller must have confirmed that no
 // previous attempt left an instance.
 func (ps *pass) createNext(ctx context.Context) outcome {
@@ -57,12 +54,20 @@ func (ps *pass) repeatCreate(ctx context.Context) outcome {
 	if ps.blocked != nil || ps.r.memory.createReturned(ps.key, rec.Attempt, rec.RequestedAt.Time) {
 		return ps.wait()
 	}
-	if ps.r.Clock.Since(rec.RequestedAt.Time) > repeatLimit*ps.r.CallTimeout {
-		// After a restart, even an attempt that failed long ago is not visible "yet". Repeating it
-		// would bypass its backoff.
+	if ps.r.Clock.Since(rec.RequestedAt.Time) > ps.repeatableFor() {
 		return ps.wait()
 	}
 	return ps.create(ctx, rec.Attempt, ps.p.Status.ProviderID)
+}
+
+// repeatableFor returns for how long after its request a Create may be repeated. After a restart, even
+// a very old attempt counts as not visible yet.
+func (ps *pass) repeatableFor() time.Duration {
+	if ps.noFailureRecorded() {
+		return ps.r.Intervals.Provisioning
+	}
+	// A call that has just timed out may have been lost. Later, a repetition would bypass the backoff.
+	return 2 * ps.r.CallTimeout
 }
 
 // create asks the provider to plan the instance's ID, writes {ID, attempt, requestedAt} to the
