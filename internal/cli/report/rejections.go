@@ -45,7 +45,7 @@ func (s *Status) readRejections(ctx context.Context, in *factory.Installation) {
 	latest := slices.MaxFunc(recent, func(a, b corev1.Event) int { return lastObserved(&a).Compare(lastObserved(&b)) })
 	object := latest.InvolvedObject
 	name := strings.TrimPrefix(in.DisplayName(object.Namespace, object.Name), "/") // A ProviderHealth has no namespace.
-	text := fmt.Sprintf("Kubernetes has rejected writes of the operator; the latest on record was at %s, for the %s %s: %s",
+	text := fmt.Sprintf("Kubernetes has rejected writes of the operator; the latest recorded rejection was at %s, for the %s %s: %s",
 		lastObserved(&latest).Local().Format(time.DateTime), object.Kind, name, latest.Message)
 	s.add(about("the operator's rejected writes", output.Printable(text, "")))
 }

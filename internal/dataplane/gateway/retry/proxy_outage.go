@@ -31,7 +31,7 @@ type proxyOutage struct {
 	// tier once the outage is over.
 	tiers tiers
 	// hostIsForbidden says that the last try was refused by a group that forbids the request's host.
-	// Each request learns that anew, so that its first try still makes room at a proxy that is only full.
+	// It is kept for each request, so that a first try still makes room at a proxy that is only full.
 	hostIsForbidden bool
 }
 
