@@ -30,6 +30,10 @@ type Options struct {
 	AccountLimit int64
 	// Dial connects an exit to a host:port. By default, the connection comes from the address of the exit, which needs Linux.
 	Dial func(ctx context.Context, exit net.IP, address string) (net.Conn, error)
+	// SharePort gives the entries different addresses in 127.97.0.0/16 and one socket, because a
+	// long list would need too many file descriptors. That socket listens on every address, so the
+	// process must have a network namespace of its own.
+	SharePort bool
 	// Observer can be nil.
 	Observer Observer
 }
@@ -78,18 +82,17 @@ func Start(ctx context.Context, o Options) (*Pool, error) {
 		o.Dial = dialFrom
 	}
 	p := &Pool{o: o, byID: map[string]*boundExit{}, names: map[string]string{}}
+	var entries []entry
 	for _, rank := range rand.New(rand.NewPCG(o.Seed, 0)).Perm(o.Entries) {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		context.AfterFunc(ctx, func() { _ = listener.Close() })
-		e := p.newEntry(rank)
-		p.All = append(p.All, listener.Addr().String())
-		if !e.dead {
-			p.Living = append(p.Living, listener.Addr().String())
-		}
-		go p.accept(ctx, listener, e)
+		entries = append(entries, p.newEntry(rank))
+	}
+
+	listen := p.listenOnOwnPorts
+	if o.SharePort {
+		listen = p.listenOnSharedPort
+	}
+	if err := listen(ctx, entries); err != nil {
+		return nil, err
 	}
 	return p, nil
 }
@@ -160,14 +163,4 @@ func (p *Pool) exitFor(e entry, username string) *boundExit {
 		p.names[p.byID[id].address.String()] = cmp.Or(p.names[last.address.String()], last.address.String())
 	}
 	return p.byID[id]
-}
-
-func (p *Pool) accept(ctx context.Context, listener net.Listener, e entry) {
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return
-		}
-		go p.serve(ctx, conn, e)
-	}
 }

@@ -60,6 +60,12 @@ func Continents() Profile {
 	}
 }
 
+// Long returns a long list of distant proxies that never fail. A crawl uses each of them rarely, so
+// it finds no idle connection.
+func Long() Profile {
+	return Profile{Name: "long", Entries: 10_000, RoundTripMillis: LogNormal{150, 0.3}, Silence: time.Minute}
+}
+
 // Shared returns a list of proxies of which some are overloaded by other customers.
 func Shared() Profile {
 	return Profile{

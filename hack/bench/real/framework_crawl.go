@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
 // frameworkConcurrency is the number of concurrent requests that docs/guides/scrapy.md recommends.
@@ -52,7 +54,9 @@ type frameworkCrawl struct {
 	gateway []string
 	// proxies has the URL of each entry of the crawl's list.
 	proxies []string
-	result  frameworkResult
+	// mockPool is nil unless the row has mocks.
+	mockPool *flakyproxy.Pool
+	result   frameworkResult
 }
 
 // prepare starts the site and its proxies. probe is the host:port of the health checks.
@@ -79,6 +83,8 @@ func (c *frameworkCrawl) startProxies(ctx context.Context, proxyProgram, probe s
 	if err != nil {
 		return nil, err
 	}
+	c.mockPool = pool
+
 	if len(c.gateway) == 0 {
 		return pool.Living, nil
 	}
@@ -108,6 +114,9 @@ func (c *frameworkCrawl) run(ctx context.Context) error {
 	c.result.pages = len(arrived)
 	_, rejected, _ := countRequests(c.readLog(accessLog))
 	c.result.rejected = rejected.total()
+	if c.mockPool != nil {
+		c.result.tunnels = int(c.mockPool.SiteConnections())
+	}
 	return errors.Join(c.alive(ctx), os.WriteFile(filepath.Join(c.Logs, "client.log"), log, 0o644))
 }
 

@@ -13,25 +13,30 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
+// mostOwnPorts is the longest list whose mock proxies each get a socket.
+const mostOwnPorts = 1000
+
 var mockSeed = flag.Uint64("seed", 1, "the `seed` of the mock proxies in the rows with Scrapy and Crawlee")
 
 // mocks describes the mock proxies of a row, and what the frameworks must achieve through them.
 type mocks struct {
-	// Profile is shared or free, as in package flakyproxy.
+	// Profile is shared, free or long, as in package flakyproxy.
 	Profile string
 	// Timeout is the time for each try of a framework that crawls alone.
 	Timeout time.Duration
 	// MostTime bounds a framework's time behind the gateway, as a multiple of its time alone.
 	MostTime float64 `yaml:"mostTime"`
+	// MostTunnels bounds the tunnels that the gateway opens for each page, unless it is 0.
+	MostTunnels float64 `yaml:"mostTunnels"`
 }
 
 func (m mocks) profile() (flakyproxy.Profile, error) {
-	for _, p := range []flakyproxy.Profile{flakyproxy.Shared(), flakyproxy.Free()} {
+	for _, p := range []flakyproxy.Profile{flakyproxy.Shared(), flakyproxy.Free(), flakyproxy.Long()} {
 		if p.Name == m.Profile {
 			return p, nil
 		}
 	}
-	return flakyproxy.Profile{}, errors.New("mocks.profile must be shared or free")
+	return flakyproxy.Profile{}, errors.New("mocks.profile must be shared, free or long")
 }
 
 func (m mocks) validate() error {
@@ -59,7 +64,7 @@ func (s *site) startMocks(ctx context.Context, probe string) (*flakyproxy.Pool, 
 	return flakyproxy.Start(ctx, flakyproxy.Options{
 		Profile: profile, Seed: *mockSeed,
 		Site: net.JoinHostPort(s.Host, "443"), Probe: probe, Impostor: impostor.Host,
-		Dial: s.dialFromExit,
+		Dial: s.dialFromExit, SharePort: profile.Entries > mostOwnPorts,
 	})
 }
 

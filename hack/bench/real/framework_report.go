@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -26,10 +27,12 @@ const (
 type frameworkResult struct {
 	pages, rejected int
 	seconds         float64
+	// tunnels is how many the proxies were asked for. Only mock proxies count them.
+	tunnels int
 }
 
 func (r frameworkResult) plus(other frameworkResult) frameworkResult {
-	return frameworkResult{r.pages + other.pages, r.rejected + other.rejected, r.seconds + other.seconds}
+	return frameworkResult{pages: r.pages + other.pages, rejected: r.rejected + other.rejected, seconds: r.seconds + other.seconds}
 }
 
 // beats reports whether the crawl has got all pages of a row in less than the row's least time.
@@ -76,9 +79,11 @@ func (c comparison) checkRow(r row) error {
 	if c.isTimed() {
 		mostSeconds = r.Mocks.MostTime * c.alone.seconds
 	}
+	mostTunnels := cmp.Or(r.Mocks.MostTunnels*float64(r.Pages), math.Inf(1))
 	return boundsError(c.name, outOfBounds([]figure{
 		{"pages", float64(c.behind.pages), float64(r.Pages), math.Inf(1)},
 		{"seconds", c.behind.seconds, 0, mostSeconds},
+		{"tunnels", float64(c.behind.tunnels), 0, mostTunnels},
 	}))
 }
 
@@ -91,7 +96,7 @@ func boundsError(name string, missed []string) error {
 
 func (c comparison) figures() []figure {
 	none := math.Inf(1)
-	return []figure{
+	figures := []figure{
 		{"alone_pages", float64(c.alone.pages), 0, none},
 		{"alone_rejected", float64(c.alone.rejected), 0, none},
 		{"alone_seconds", c.alone.seconds, 0, none},
@@ -100,6 +105,10 @@ func (c comparison) figures() []figure {
 		{"seconds", c.behind.seconds, 0, none},
 		{"speed", c.speed(), 0, none},
 	}
+	if c.mocked {
+		figures = append(figures, figure{"tunnels", float64(c.behind.tunnels), 0, none})
+	}
+	return figures
 }
 
 func (c *comparison) add(other comparison) {

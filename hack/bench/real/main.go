@@ -71,7 +71,8 @@
 // proxyUrls and ten retries. Scrapy has no rotation, so it gets the middleware in
 // framework_scrapy.py, with ten retries and growing cooldowns. In a row with mocks, the site is
 // healthy. A framework alone then gets only the living entries and a timeout of ten seconds, while
-// epx gets the whole list.
+// epx gets the whole list. The row long_list has 4,000 pages of 200 ms, and 10,000 mock proxies that
+// never fail. Their round trips vary around 150 ms, and a new connection costs 2.5 more of them.
 //
 // # The crawls through real proxies
 //

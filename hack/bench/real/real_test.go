@@ -193,12 +193,13 @@ func TestAFrameworksRowFailsIfItComparesNothing(t *testing.T) {
 }
 
 func TestARowWithMockProxiesHasItsOwnBounds(t *testing.T) {
-	r := row{Pages: 100, Nginx: &nginxLines{}, Mocks: &mocks{MostTime: 0.8}}
+	r := row{Pages: 100, Nginx: &nginxLines{}, Mocks: &mocks{MostTime: 0.8, MostTunnels: 1.5}}
 	alone := frameworkResult{pages: 100, seconds: 10}
 	for want, behind := range map[string]frameworkResult{
-		"<nil>":                            {pages: 100, seconds: 8},
-		"a misses a bound: pages 99 < 100": {pages: 99, seconds: 8},
-		"a misses a bound: seconds 9 > 8":  {pages: 100, seconds: 9},
+		"<nil>":                               {pages: 100, seconds: 8},
+		"a misses a bound: pages 99 < 100":    {pages: 99, seconds: 8},
+		"a misses a bound: seconds 9 > 8":     {pages: 100, seconds: 9},
+		"a misses a bound: tunnels 151 > 150": {pages: 100, seconds: 8, tunnels: 151},
 	} {
 		if got := fmt.Sprint(comparison{name: "a", rowPages: 100, alone: alone, behind: behind}.checkRow(r)); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -468,3 +468,12 @@ mocks: {profile: free, timeout: 10s, mostTime: 0.9}
 pages: 300
 pageTime: 1s
 nginx: {}
+---
+# Each page takes another proxy. A framework alone therefore opens a tunnel and TLS for every page,
+# which the gateway does ahead of the request. The goal is 0.45 of the time alone.
+name: long_list
+frameworks: true
+mocks: {profile: long, timeout: 10s, mostTime: 0.65, mostTunnels: 1.1}
+pages: 4000
+pageTime: 200ms
+nginx: {}
