@@ -75,7 +75,7 @@ func execute(ctx context.Context, f *factory.Factory) int {
 
 	code, message := exit.Explain(ctx, err)
 	if message != "" {
-		fmt.Fprintln(f.Notes, "epx:", message)
+		fmt.Fprintln(f.Notes, "epx:", cmdline.HideLogins(message, f.Program.Args))
 	}
 	return code
 }
@@ -123,6 +123,9 @@ gateway running for all your crawlers. These need no cluster.`,
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
 		completion.Args, completion.RunE = cobra.ArbitraryArgs, cmdline.NeedsChild
+		for _, shell := range completion.Commands() {
+			shell.Args = cmdline.NoArguments
+		}
 	}
 	return root
 }

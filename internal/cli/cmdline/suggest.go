@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 )
 
-// SuggestFlag adds the most similar flags of cmd to the error about an unknown flag. It returns
-// other errors unchanged.
+// SuggestFlag adds to the error about an unknown flag that cmd takes this value as an argument, or
+// else its most similar flags. It returns other errors unchanged.
 func SuggestFlag(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
@@ -26,7 +26,12 @@ func SuggestFlag(cmd *cobra.Command, err error) error {
 		err = fmt.Errorf("unknown flag: -%s", shorthands)
 	}
 
-	similar := similarFlags(cmd.Flags(), strings.ToLower(cmp.Or(shorthands, unknown.GetSpecifiedName())))
+	typed := strings.ToLower(cmp.Or(shorthands, unknown.GetSpecifiedName()))
+	if takesAsArgument(cmd, typed) {
+		return fmt.Errorf("%w; give that value without a flag; %s", err, form(cmd))
+	}
+
+	similar := similarFlags(cmd.Flags(), typed)
 	if len(similar) == 0 {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -30,9 +29,8 @@ var ErrNoProxies = errors.New("no proxy matches")
 // NoneWorksError says that no proxy has passed a probe in time.
 type NoneWorksError struct {
 	Failures
-	// InheritsProxy says that this process has https_proxy, so its host may reach the internet only
-	// through that proxy.
-	InheritsProxy bool
+	// viaHint is a result of ViaHint.
+	viaHint string
 }
 
 func (e *NoneWorksError) Error() string {
@@ -40,10 +38,7 @@ func (e *NoneWorksError) Error() string {
 	if e.Failing > 0 {
 		text += fmt.Sprintf("; %d of %d failed like this: %s", e.Alike, e.Proxies, e.Message)
 	}
-	if e.InheritsProxy {
-		text += "\nhttps_proxy is set, but epx does not use that variable to reach its proxies, so this host needs a direct route to them; to go through that proxy, name it with --via"
-	}
-	return text
+	return text + e.viaHint
 }
 
 // AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin.
@@ -86,8 +81,12 @@ func (in *Instance) noneWorks(proxies []*fleet.Proxy) error {
 	if failure := in.o.Via.Failure(); failure != nil {
 		return failure
 	}
-	inherits := in.o.Via == nil && os.Getenv("https_proxy")+os.Getenv("HTTPS_PROXY") != ""
-	return &NoneWorksError{Failures: in.probes.failuresOf(proxies), InheritsProxy: inherits}
+
+	err := &NoneWorksError{Failures: in.probes.failuresOf(proxies)}
+	if err.Reason != v1alpha1.ReasonProxyAuthFailed { // A proxy that asks for a login has been reached.
+		err.viaHint = ViaHint(in.o.Via)
+	}
+	return err
 }
 
 // Failures describes the proxies that match selector and have failed their last probe. It needs

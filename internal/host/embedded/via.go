@@ -6,11 +6,21 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )
+
+// ViaHint returns a line to append to the error that no proxy works. It is empty unless via is nil
+// although this process has https_proxy, through which alone its host may reach the internet.
+func ViaHint(via *upstream.Via) string {
+	if via != nil || os.Getenv("https_proxy")+os.Getenv("HTTPS_PROXY") == "" {
+		return ""
+	}
+	return "\nhttps_proxy is set, but epx does not use that variable to reach its proxies, so this host needs a direct route to them; to go through that proxy, name it with --via"
+}
 
 // refuseLoop returns an error if Inputs.Via is a listener of the gateway, which would then ask itself
 // for each tunnel. bound is the address of the plain listener.

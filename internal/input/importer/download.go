@@ -25,8 +25,6 @@ const (
 	maxRedirects = 10
 	// maxPages admits the largest list at 25 entries a page.
 	maxPages = proxylist.MaxEntries / 25
-
-	proxyAdvice = "if this URL is a proxy and not a list of proxies, write it into a file and give that file, or pass it to --proxy of epx run or epx serve"
 )
 
 var (
@@ -62,7 +60,7 @@ func (o *options) download(
 ) ([]proxylist.Entry, error) {
 	origin, err := url.Parse(o.url)
 	if err == nil && !isHTTP(origin) && mayBeProxy(origin) {
-		return nil, invalidf("the list's URL must start with https:// or http://; %s", proxyAdvice)
+		return nil, invalidf("the list's URL must start with https:// or http://; %s", o.proxyAdvice())
 	}
 	if err != nil || !isHTTP(origin) {
 		return nil, invalidf("the list's URL is not a valid https:// or http:// URL; special characters in its user name and password must be percent-encoded")
@@ -75,7 +73,7 @@ func (o *options) download(
 
 	entries, err := d.all(ctx, parser, newProgress(stderr, "Downloading pages", 0))
 	if err != nil && mayBeProxy(origin) {
-		err = fmt.Errorf("%w; %s", err, proxyAdvice)
+		err = fmt.Errorf("%w; %s", err, o.proxyAdvice())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the list at %s: %w", origin.Host, err)

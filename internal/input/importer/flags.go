@@ -41,6 +41,7 @@ type Flags struct {
 // Register adds the flags to set. --refresh is only for a command that stays up.
 func (f *Flags) Register(set *pflag.FlagSet, staysUp bool) {
 	f.staysUp = staysUp
+	f.o.hasProxyFlag = true
 	set.StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies: a file, a URL, or env for $"+EnvURL)
 	set.StringArrayVar(&f.proxies, ProxyFlag, nil,
 		"`URL` of one proxy, such as http://user:pass@host:port, or env for $"+EnvProxy)

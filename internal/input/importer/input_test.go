@@ -246,7 +246,7 @@ func TestDownload_RedirectToAnotherOriginCarriesNoToken(t *testing.T) {
 }
 
 func TestDownload_SaysWhatToDoWithTheURLOfAProxy(t *testing.T) {
-	const advice = "if this URL is a proxy"
+	const advice = "if this is a proxy"
 	list := serve(t, raw("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n"))
 	proxy, _, _ := strings.Cut(list, "/zzzpath")
 	offline(t, "", "", proxy, "--source=acme").wantFailure(t, 1, advice)

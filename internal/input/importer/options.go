@@ -45,6 +45,8 @@ type options struct {
 	file, url, authorization string
 	// proxy, unless it is nil, takes the place of the list.
 	proxy *proxylist.Entry
+	// hasProxyFlag says that the command has ProxyFlag.
+	hasProxyFlag bool
 	// lastList is nil unless the last good download is kept.
 	lastList LastList
 	// spares, unless it is nil, reports whether a Proxy that is not in the list stays despite prune.

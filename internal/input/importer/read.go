@@ -37,6 +37,15 @@ func (o *options) locate(args []string) error {
 	return nil
 }
 
+// proxyAdvice is for a list that cannot be read, and whose location has the form of a proxy.
+func (o *options) proxyAdvice() string {
+	const mistake = "if this is a proxy and not a list of proxies, "
+	if o.hasProxyFlag {
+		return mistake + "pass it to --" + ProxyFlag
+	}
+	return mistake + "write it into a file and give that file"
+}
+
 // isRepeatable reports whether the list can be read again, unlike a pipe.
 func (o *options) isRepeatable() bool {
 	if o.proxy != nil || o.url != "" {
@@ -84,6 +93,9 @@ func (o *options) readLocal(ctx context.Context, parser *proxylist.Parser, stdin
 
 	data, err := interruptible(ctx, load)
 	if errors.Is(err, fs.ErrNotExist) && label != name {
+		if _, notProxy := proxylist.ParseProxy(name); notProxy == nil {
+			return nil, errors.New("the file does not exist; " + o.proxyAdvice())
+		}
 		return nil, errors.New("the file does not exist; give a file with one proxy on each line, or the list's URL, which must start with https:// or http://")
 	}
 	if err != nil {

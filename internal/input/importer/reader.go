@@ -12,8 +12,11 @@ import (
 // Reader reads a list once, and makes no objects of it.
 type Reader struct{ o options }
 
-// Register adds the flags that say how the list is parsed.
-func (r *Reader) Register(set *pflag.FlagSet) { r.o.registerParsing(set) }
+// Register adds the flags that say how the list is parsed. The caller adds ProxyFlag.
+func (r *Reader) Register(set *pflag.FlagSet) {
+	r.o.hasProxyFlag = true
+	r.o.registerParsing(set)
+}
 
 // Read returns the valid and the invalid entries of the list at location, which is like a value of
 // ProxiesFlag. Its errors are like those of Import.Run.

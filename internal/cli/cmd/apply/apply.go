@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
@@ -46,7 +47,7 @@ Prices, costs, sizes and rates can be written as in flags, such as 12.5, 50 GB
 or 9 / s. kubectl takes only the stored forms, such as "12.5", 50G and 9/s.`,
 		Example: `  epx create pool de --provider cloud --dry-run > de.yaml
   epx apply -f de.yaml`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
 

@@ -43,7 +43,7 @@ func NewEdit(f *factory.Factory) *cobra.Command {
 			Short: "Change a " + kind + " in your editor",
 			Long: `Change the object in the editor that VISUAL or EDITOR names, and print each changed
 setting. If the result is rejected, your file is kept.`,
-			Args:              cobra.ExactArgs(1),
+			Args:              cmdline.OneName,
 			ValidArgsFunction: f.CompleteNames(list),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return runEdit(cmd.Context(), &EditOptions{

@@ -50,7 +50,7 @@ Name it with --exit, because all of its exits have the same proxy.`,
 		Example: `  epx ban --session cart
   epx ban --session cart default/de-x7k2p
   epx ban 203.0.113.9 --target shop.example --for 1h`,
-		Args:              cobra.MaximumNArgs(1),
+		Args:              cmdline.AtMostOneArgument,
 		ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyList{}),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.given = cmd.Flags().Changed

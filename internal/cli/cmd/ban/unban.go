@@ -37,7 +37,7 @@ and lists that the site has blocked. With --target, the rate that was learned
 for the site is forgotten, and the warning of an unknown block page ends.`,
 		Example: `  epx unban 203.0.113.9
   epx unban --target shop.example`,
-		Args:              cobra.MaximumNArgs(1),
+		Args:              cmdline.AtMostOneArgument,
 		ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyList{}),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if o.args, err = withoutCredentials(args); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/advice"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
@@ -52,7 +53,7 @@ Running the command again changes the limit and keeps what has been spent. The
 selector and the principals stay unless you give new ones.`,
 		Example: `  epx create budget acme --attr source=acme --limit 20/day
   epx create budget shop-team --principal shop-team --limit 50G/month`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cmdline.OneName,
 		ValidArgsFunction: f.CompleteNames(&v1alpha1.BudgetList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.name = args[0]

@@ -176,7 +176,7 @@ func run(ctx context.Context, o *Options) error {
 		return err
 	}
 	if len(r.working) == 0 {
-		return noneWorks(entries)
+		return fmt.Errorf("%w%s", noneWorks(entries), viaHint(entries, inputs.Via))
 	}
 	if o.workingFile == "" {
 		return nil

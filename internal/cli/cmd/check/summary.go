@@ -11,6 +11,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 )
 
 // summarize prints the totals, because the table of a long list scrolls away.
@@ -80,4 +82,13 @@ func noneWorks(entries []*entry) error {
 		return errors.New("no entry works; if the proxies cannot reach the probe URL, pass another with --probe-url")
 	}
 	return errors.New("no entry works")
+}
+
+// viaHint returns embedded.ViaHint, unless an entry has shown that this host reaches it.
+func viaHint(entries []*entry, via *upstream.Via) string {
+	wasReached := func(e *entry) bool { return e.probe.OK || e.probe.Reason == v1alpha1.ReasonProxyAuthFailed }
+	if slices.ContainsFunc(entries, wasReached) {
+		return ""
+	}
+	return embedded.ViaHint(via)
 }

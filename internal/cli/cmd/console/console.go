@@ -36,7 +36,7 @@ epx up and epx serve have a console. For another host or a cluster, or with
 permissions until you stop it.`,
 		Example: `  epx console
   epx console --context production --read-only`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/billing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
@@ -42,7 +43,7 @@ func newCommand(f *factory.Factory, k kind) *cobra.Command {
 		Use:               k.name + " NAME...",
 		Short:             k.short,
 		Long:              k.short + ". " + k.details,
-		Args:              cobra.MinimumNArgs(1),
+		Args:              cmdline.Names,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.names = args

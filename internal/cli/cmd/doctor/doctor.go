@@ -61,7 +61,7 @@ IDs or addresses. It exits with 1 if a check fails.`,
 		Example: `  epx doctor --attr country=de https://shop.example/
   epx doctor --compare --header 'User-Agent: shop-crawler' https://shop.example/item/7
   epx doctor --provider hetzner --region fsn1 --create > report.txt`,
-		Args:              cobra.MaximumNArgs(1),
+		Args:              cmdline.AtMostOneArgument,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.given = cmd.Flags().Changed

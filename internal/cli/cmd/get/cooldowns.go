@@ -23,7 +23,7 @@ func NewCooldowns(f *factory.Factory) *cobra.Command {
 	o := &CooldownsOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use: "cooldowns", Aliases: []string{"cooldown", "bans"},
-		Short: "List the exits that are in cooldown, and for which sites", Args: cobra.NoArgs,
+		Short: "List the exits that are in cooldown, and for which sites", Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCooldowns(cmd.Context(), o) },
 	}
 	cmd.Flags().StringVar(&o.target, "target", "", "list only the cooldowns that apply to this `HOST`")

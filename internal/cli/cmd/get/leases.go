@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 )
@@ -21,7 +22,7 @@ func NewLeases(f *factory.Factory) *cobra.Command {
 	o := &LeasesOptions{Factory: f}
 	return &cobra.Command{
 		Use: "leases", Aliases: []string{"lease", "sessions"},
-		Short: "List the leases and sessions of your token", Args: cobra.NoArgs,
+		Short: "List the leases and sessions of your token", Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runLeases(cmd.Context(), o) },
 	}
 }

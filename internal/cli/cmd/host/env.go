@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
@@ -38,7 +39,7 @@ principal's DISCOVERY_TOKEN, and ` + factory.EnvPin + ` unless the certificate o
 --public-host is from a public authority.`,
 		Example: `  eval "$(epx env)"
   epx env --as alice`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runEnv(cmd.Context(), o) },
 	}
 

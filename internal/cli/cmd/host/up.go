@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host/savedflags"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
@@ -35,7 +36,7 @@ to this run, unless you add --save.`,
 		Example: `  epx up --detach
   epx up --demo --data-dir /tmp/epx-demo
   epx up --public-host crawl.example --operator-arg=--cooldown-window=30m --save`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.savable = savedflags.Of(cmd)
 			return runUp(cmd.Context(), o)

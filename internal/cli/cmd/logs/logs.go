@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/logs"
@@ -48,7 +49,7 @@ In a cluster, each line begins with the name of its Pod. You need permission to
 list Pods and get pods/log in --operator-namespace.`,
 		Example: `  epx logs --follow
   epx logs operator --tail -1 | grep -i error`,
-		Args:      cobra.MaximumNArgs(1),
+		Args:      cmdline.AtMostOneArgument,
 		ValidArgs: standalonePrograms,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.args = args

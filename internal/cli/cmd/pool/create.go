@@ -55,7 +55,7 @@ the pool with --dry-run, edit it and use epx apply. A dry run leaves out the
 Secrets that exist.`,
 		Example: `  epx create pool de --provider hetzner --region fsn1 --replicas 3 --attr country=de --rotate-after-bans 1
   epx create pool burst --min 0 --max 50`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cmdline.OneName,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.given = cmd.Flags().Changed

@@ -34,7 +34,7 @@ func NewRotate(f *factory.Factory) *cobra.Command {
 		Use:   "pool NAME",
 		Short: "Replace every proxy of a pool",
 		Long:  "Replace every proxy of a pool. Each old proxy is drained after a new one is ready.",
-		Args:  cobra.ExactArgs(1), ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyPoolList{}),
+		Args:  cmdline.OneName, ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyPoolList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.name = args[0]
 			return runRotatePool(cmd.Context(), o)
@@ -45,7 +45,7 @@ func NewRotate(f *factory.Factory) *cobra.Command {
 		Use:   "proxy NAME",
 		Short: "Replace one Managed proxy",
 		Long:  "Replace one Managed proxy. A pool gets a new member first; any other proxy is drained and gets a new instance.",
-		Args:  cobra.ExactArgs(1), ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyList{}),
+		Args:  cmdline.OneName, ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.name = args[0]
 			return runRotateProxy(cmd.Context(), o)

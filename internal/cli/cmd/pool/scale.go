@@ -35,7 +35,7 @@ func NewScale(f *factory.Factory) *cobra.Command {
 		Long:  "Change the size of a pool. --replicas turns autoscaling off, and --max turns it on.",
 		Example: `  epx scale pool de --replicas 30
   epx scale pool de --min 5 --max 50`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cmdline.OneName,
 		ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyPoolList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.given = cmd.Flags().Changed

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 )
 
@@ -37,7 +38,7 @@ Moving it to another account, project, region or endpoint needs --type.`,
 
   # After your address has changed
   epx create provider hetzner --source-range "$MY_ADDRESS"`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cmdline.OneName,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.flags = cmd.Flags()

@@ -60,7 +60,7 @@ header fields and bodies are never kept. A gateway that restarts forgets its
 requests. With --follow, -o json prints one object per line.`,
 		Example: `  epx requests --site shop.example --result banned
   epx requests --follow -o json | jq -r .path`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.given = cmd.Flags().Changed
 			return run(cmd.Context(), o)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 )
@@ -27,7 +28,7 @@ them only to crawlers, and never add them to a system's trust store: the
 operator and its gateways can impersonate any site to a client that trusts them.`,
 		Example: `  epx ca > ca.pem
   curl --cacert ca.pem -x "$(epx url --inspect)" https://shop.example/`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCA(cmd.Context(), o) },
 	}
 

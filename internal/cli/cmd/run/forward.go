@@ -48,7 +48,7 @@ outlive a script that has started it with a pipe. When it stops, it ends its
 session, which frees the session's slot on a capped proxy.`,
 		Example: `  epx forward --listen 127.0.0.1:8118 --session cart &
   chromium --proxy-server=http://127.0.0.1:8118`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runForward(cmd.Context(), o) },
 	}
 

@@ -4,7 +4,6 @@ package run
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -74,12 +73,7 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
   epx run --inspect --max-lost 1% --give-up-after 5m -- scrapy crawl shop
   epx run --attr country=de -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return errors.New("the command to run is missing; put it last, as in -- scrapy crawl shop")
-			}
-			return nil
-		},
+		Args: checkCommand,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.given = cmd.Flags().Changed
 			o.command = args

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
@@ -27,7 +28,7 @@ func NewURL(f *factory.Factory) *cobra.Command {
 		Long:  "Print the gateway's URL with credentials. Without --session, each connection gets the next exit.",
 		Example: `  curl -x "$(epx url --attr country=de)" https://shop.example/
   epx url --pool de --session cart -o json`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runURL(cmd.Context(), o) },
 	}
 	o.route.Register(f, cmd)

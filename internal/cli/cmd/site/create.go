@@ -63,7 +63,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
   epx create site everywhere --host '*' --robots examplebot --refuse image,font,media
   epx create site storefronts --hosts-with-header 'X-Powered-By:Storefront'
   epx create site shop --host shop.example --host shop-cdn.example --forbidden-path /account/ --cooldown 30m`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cmdline.OneName,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.given = cmd.Flags().Changed

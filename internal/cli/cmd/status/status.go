@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
@@ -46,7 +47,7 @@ that cannot apply without inspection.
 Pools and providers are read from Kubernetes. With --api or EGRESS_API, also pass
 --context or --kubeconfig. Otherwise a line says that the pools were not checked,
 and --check can pass although a pool is stalled.`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
 

@@ -44,7 +44,7 @@ an IP address only if --allow-host names it. --namespace limits it to the proxie
 of one namespace.`,
 		Example: `  epx create token agent --allow-host shop.example --deny-host ads.shop.example
   epx run --as agent -- python agent.py`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Args: cmdline.OneName, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.name = args[0]
 			return runCreate(cmd.Context(), o)

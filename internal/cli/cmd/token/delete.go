@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
@@ -24,7 +25,7 @@ func NewDelete(f *factory.Factory) *cobra.Command {
 	return &cobra.Command{
 		Use: "token NAME...", Short: "Revoke tokens of epx up",
 		Long: "Revoke tokens of epx up, which closes their connections.",
-		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Args: cmdline.Names, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.names = args
 			return runDelete(cmd.Context(), o)

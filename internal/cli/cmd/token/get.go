@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
@@ -22,7 +23,7 @@ func NewGet(f *factory.Factory) *cobra.Command {
 	o := &GetOptions{Factory: f}
 	return &cobra.Command{
 		Use: "tokens", Aliases: []string{"token"},
-		Short: "List the principals of epx up and their limits, without their tokens", Args: cobra.NoArgs,
+		Short: "List the principals of epx up and their limits, without their tokens", Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runGet(cmd.Context(), o) },
 	}
 }

@@ -70,7 +70,7 @@ last sample stays on the screen with its age.`,
 		Example: `  epx top
   epx top --by exit --site shop.example
   epx top -o json | jq '.activity[0]'`,
-		Args: cobra.NoArgs,
+		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.given = cmd.Flags().Changed
 			return run(cmd.Context(), o)

@@ -66,7 +66,7 @@ amounts.`,
 		Example: `  epx usage --since 7d --by site --limit 5
   epx usage --by hour --site shop.example
   epx usage --since 2030-01-01 --until 2030-02-01 --by principal -o csv`,
-		Args:        cobra.NoArgs,
+		Args:        cmdline.NoArguments,
 		Annotations: map[string]string{factory.PrintsCSV: "true"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.given = cmd.Flags().Changed

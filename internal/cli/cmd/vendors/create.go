@@ -69,7 +69,7 @@ Without --endpoint, the command replaces only the credentials.`,
   epx create vendor other --endpoint socks5://gate.other.example:1080 --credentials-file other.txt \
     --username-template '{username}[-country-{country}]-session-{id}' --choice country=de,us \
     --exhausted '407 X-Error: traffic limit'`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cmdline.OneName,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.given = cmd.Flags().Changed

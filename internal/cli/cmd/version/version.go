@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
@@ -15,7 +16,7 @@ func New(f *factory.Factory) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version of epx",
-		Args:  cobra.NoArgs,
+		Args:  cmdline.NoArguments,
 		RunE:  func(*cobra.Command, []string) error { return run(f) },
 	}
 }
