@@ -13,22 +13,27 @@ const (
 	// maxQuoted bounds the bytes of a vendor's text in a message, before they are escaped.
 	maxQuoted = 200
 	hidden    = "(hidden)"
+	// maxDecodings is how many layers of percent-encoding are undone in search of a secret.
+	maxDecodings = 3
 )
 
 // escapeSequence matches how URLs, JSON and HTML write a character that is not a letter or digit. A
 // URL inside another URL is escaped more than once.
 var escapeSequence = regexp.MustCompile(`%(?:25)*[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\x[[:xdigit:]]{2}|&#?\w+;`)
 
+var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+
 // quote returns a text of the proxy's response as printable ASCII in quotes. It shortens the text,
 // and hides each word that repeats a credential, because vendors name the login that they reject.
-func (p *Proxy) quote(text string) string {
-	secrets := p.secretForms()
+// It hides otherSecrets likewise.
+func (p *Proxy) quote(text string, otherSecrets ...string) string {
+	secrets := p.secretForms(otherSecrets)
 	var shown strings.Builder
 	for word := range strings.FieldsSeq(text) {
 		if shown.Len() > maxQuoted {
 			break
 		}
-		if containsAny(word, secrets) || containsAny(escapeSequence.ReplaceAllString(word, ""), secrets) {
+		if repeatsAny(word, secrets) {
 			word = hidden
 		}
 		shown.WriteString(" " + word)
@@ -41,14 +46,14 @@ func (p *Proxy) quote(text string) string {
 	return strconv.QuoteToASCII(text)
 }
 
-// secretForms returns each credential and its encodings, reduced by lettersAndDigits, so that they
-// can be found in a vendor's text.
-func (p *Proxy) secretForms() (forms []string) {
+// secretForms returns the credentials, the other secrets and their encodings, reduced by
+// lettersAndDigits, so that they can be found in a vendor's text.
+func (p *Proxy) secretForms(others []string) (forms []string) {
 	a := &p.Account
-	for _, secret := range []string{
+	for _, secret := range append([]string{
 		p.Username, p.Password, p.Username + ":" + p.Password, a.Username,
 		a.Password, a.Username + ":" + a.Password, a.ExitID,
-	} {
+	}, others...) {
 		if secret == "" || secret == ":" {
 			continue
 		}
@@ -76,6 +81,25 @@ func base64Inside(secret string) (forms []string) {
 		forms = append(forms, base64.StdEncoding.EncodeToString(text)[first:len(text)*8/6])
 	}
 	return forms
+}
+
+// repeatsAny reports whether word has one of the forms, with or without escaping. Removing the
+// escape sequences is not enough, because a password can itself contain what looks like one.
+func repeatsAny(word string, forms []string) bool {
+	if containsAny(word, forms) || containsAny(escapeSequence.ReplaceAllString(word, ""), forms) {
+		return true
+	}
+
+	for range maxDecodings {
+		word = percentEscape.ReplaceAllStringFunc(word, func(escape string) string {
+			decoded, _ := hex.DecodeString(escape[1:]) // The pattern admits only hexadecimal digits.
+			return string(decoded)
+		})
+		if containsAny(word, forms) {
+			return true
+		}
+	}
+	return false
 }
 
 func containsAny(word string, forms []string) bool {

@@ -52,6 +52,24 @@ func (e *RefusedError) Vague() bool {
 		*e == socksReplies[replyGeneralFailure]
 }
 
+// responseError keeps the response to CONNECT with the error that it has caused.
+type responseError struct {
+	error
+	// response is a pointer, so that no format of package fmt prints its fields.
+	response *message.Head
+}
+
+func (e *responseError) Unwrap() error { return e.error }
+
+// ResponseOf returns the HTTP response behind an ErrAuth or a *RefusedError of Tunnel, and otherwise
+// nil. It can repeat the proxy's credentials.
+func ResponseOf(err error) *message.Head {
+	if e, ok := errors.AsType[*responseError](err); ok {
+		return e.response
+	}
+	return nil
+}
+
 // Tunnel asks the proxy on c for a tunnel to address, which is host:port. It blocks until the proxy
 // responds or c's deadline passes. Afterwards, c is the tunnel. fields are further header fields
 // for CONNECT, each with its line break.
@@ -91,10 +109,10 @@ func refusal(c *wire.Conn, p *proxyspec.Proxy, h *message.Head) error {
 		return err
 	}
 	if h.Status == http.StatusProxyAuthRequired {
-		return ErrAuth
+		return &responseError{ErrAuth, h}
 	}
 	busy := h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests || SaysFull(h)
-	return &RefusedError{Status: h.Status, Busy: busy, Unroutable: SaysUnroutable(h)}
+	return &responseError{&RefusedError{Status: h.Status, Busy: busy, Unroutable: SaysUnroutable(h)}, h}
 }
 
 // SaysFull reports whether a proxy has marked an error response as its own, because it has too many

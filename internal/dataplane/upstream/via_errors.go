@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
@@ -42,11 +43,17 @@ func viaFailed(via *proxyspec.Proxy, err error) error {
 func describeViaFailure(via *proxyspec.Proxy, err error) string {
 	const sources = EnvViaCredentials + " or --via-credentials-file"
 	refused, isRefused := errors.AsType[*RefusedError](err)
+	// Tinyproxy sends 401 in place of 407.
+	wantsLogin := errors.Is(err, ErrAuth) || isRefused && refused.Status == http.StatusUnauthorized
+	schemes := schemesInsteadOfBasic(ResponseOf(err))
 
 	switch {
-	case errors.Is(err, ErrAuth) && via.Username == "":
+	case wantsLogin && len(schemes) > 0:
+		return "offers only " + strings.Join(schemes, " and ") +
+			" for its login, but only Basic is supported; give --via a local relay that logs in, such as Cntlm or Px"
+	case wantsLogin && via.Username == "":
 		return "requires a login; put user:pass into " + sources
-	case errors.Is(err, ErrAuth):
+	case wantsLogin:
 		return "rejects the login; check " + sources
 	case isRefused:
 		return fmt.Sprintf("takes no more connections (status %d)", refused.Status)
@@ -70,9 +77,7 @@ func tunnelFailed(via, p *proxyspec.Proxy, err error) error {
 
 	var cause string
 	switch {
-	case isRefused && refused.Status == http.StatusUnauthorized: // Tinyproxy sends 401 in place of 407.
-		return viaFailed(via, ErrAuth)
-	case isRefused && refused.Busy:
+	case isRefused && (refused.Status == http.StatusUnauthorized || refused.Busy):
 		return viaFailed(via, err)
 	case isRefused && refused.Reply != "":
 		cause = refused.Reply

@@ -1,13 +1,25 @@
 package fleet
 
 import (
+	"cmp"
+
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 )
 
 // Failure is why a probe has failed. Reason and Message are as in a Verdict. The zero value stands
 // for no failure.
-type Failure struct{ Reason, Message string }
+type Failure struct {
+	Reason, Message string
+	// Unquoted is Message without the proxy's own words, which can change with each probe. It can be
+	// empty if there are none.
+	Unquoted string
+}
+
+// isLike reports whether two failures differ at most in the proxy's own words.
+func (f Failure) isLike(other Failure) bool {
+	return f.Reason == other.Reason && cmp.Or(f.Unquoted, f.Message) == cmp.Or(other.Unquoted, other.Message)
+}
 
 // Failure returns the cause of an Unhealthy verdict, and otherwise why the last probe has failed,
 // if it has.
@@ -22,13 +34,14 @@ func (p *Proxy) Failure() Failure {
 }
 
 // SetFailure records why the last probe of the Proxy under key has failed, where a zero f means success.
-// It changes nothing if subject no longer matches the Proxy's instance, endpoint and credentials.
+// It changes nothing if subject no longer matches the Proxy's instance, endpoint and credentials,
+// or if only the proxy's own words are new.
 func (s *Store) SetFailure(key types.NamespacedName, subject Subject, f Failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	old := s.proxies[key]
-	if old == nil || old.Subject() != subject || ptr.Deref(old.lastFailure, Failure{}) == f {
+	if old == nil || old.Subject() != subject || ptr.Deref(old.lastFailure, Failure{}).isLike(f) {
 		return
 	}
 

@@ -139,7 +139,7 @@ func (r *Result) failure() fleet.Failure {
 	if r.OK {
 		return fleet.Failure{}
 	}
-	return fleet.Failure{Reason: r.Reason, Message: r.Message}
+	return fleet.Failure{Reason: r.Reason, Message: r.Text(), Unquoted: r.Message}
 }
 
 func (e *Engine) logChange(st *state) {

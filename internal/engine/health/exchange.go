@@ -39,6 +39,8 @@ type exchange struct {
 	target Target
 	roots  *upstream.Roots
 	now    func() time.Time
+	// quotesRefusals is as in ProberOptions.
+	quotesRefusals bool
 	// requests is 1 once the request has been sent, unless the vendor does not bill it. Otherwise
 	// it is 0.
 	requests int64
@@ -65,7 +67,7 @@ func (x *exchange) run() (got answer, failed *failure) {
 		return x.get(x.conn, x.url.absolute, x.via.Authorization())
 	}
 	if err := upstream.Tunnel(x.conn, x.via, x.url.authority, "User-Agent: "+userAgent+"\r\n"); err != nil {
-		return answer{}, tunnelFailure(x.via, err)
+		return answer{}, x.withWords(tunnelFailure(x.via, err), upstream.ResponseOf(err))
 	}
 	if !x.url.https {
 		return x.get(x.conn, x.url.path, "")
@@ -137,7 +139,8 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	}
 
 	limited.left = maxBodyBytes
-	if !inTunnel || x.target.ReadsTunnels {
+	mayBeFromProxy := !inTunnel || x.target.ReadsTunnels
+	if mayBeFromProxy {
 		if failed := explainResponse(x.via, resp); failed != nil {
 			if x.target.Rotating.HasFreeErrors() {
 				x.requests = 0
@@ -149,10 +152,15 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	x.showResponse(resp)
 	switch {
 	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
-		return answer{}, proxyAuthFailure(x.via)
+		failed = proxyAuthFailure(x.via)
 	case !expected(resp.StatusCode, x.target.Probe.ExpectedStatus):
 		failed = statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
 		failed.proxyForbids = !inTunnel && resp.StatusCode == http.StatusForbidden && isFromProxy(resp.Header)
+	}
+	if failed != nil && mayBeFromProxy {
+		failed = x.withWords(failed, new(headOf(resp, resp.ContentLength)))
+	}
+	if failed != nil {
 		return answer{}, failed
 	}
 

@@ -144,7 +144,7 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	case r.Reason == v1alpha1.ReasonProxyAuthFailed && j.verdict.Message == messageNotProbed:
 		// A wrong password will not start to work, so the user is told at once and need not wait
 		// for the verdict.
-		j.verdict.Message = messageFirstFailure + r.Message
+		j.verdict.Message = messageFirstFailure + r.Text()
 		return true
 	case r.OK && j.verdict.Reason == v1alpha1.ReasonTrafficSucceeded:
 	case !j.refreshes(r, tookBefore, at, by):
@@ -158,7 +158,7 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	}
 
 	j.seeded, j.verdict.Held = false, false
-	j.verdict.Health, j.verdict.Reason, j.verdict.Message, j.verdict.At = health, r.Reason, r.Message, at
+	j.verdict.Health, j.verdict.Reason, j.verdict.Message, j.verdict.At = health, r.Reason, r.Text(), at
 	j.verdict.Symptom = r.Symptom
 	j.moved, j.latencyStable = 0, false
 	if r.OK {

@@ -115,6 +115,8 @@ type Result struct {
 	// descriptors. Such a result says nothing about the proxy.
 	Inconclusive bool
 
+	// quoted is like Message, but has the words of the proxy's error response. It can be empty.
+	quoted string
 	// unexpectedStatus is the status of the probe URL's response if that is why the probe has failed.
 	unexpectedStatus int
 	// check is what the connections that were to confirm Country have shown.
@@ -135,6 +137,9 @@ type ProberOptions struct {
 	Resolver *net.Resolver
 	// Via is the proxy through which all other proxies are reached, as in upstream.Dialer.
 	Via *upstream.Via
+	// QuotesRefusals adds to Result.Text the words with which a proxy refuses a probe. It must not be
+	// set where tenants choose the endpoints, because they could read the words of a private service.
+	QuotesRefusals bool
 	// Clock measures latencies. nil selects the real clock, which timeouts always use.
 	Clock clock.PassiveClock
 }
@@ -147,6 +152,8 @@ type TunnelProber struct {
 	roots   upstream.Roots
 	lastURL atomic.Pointer[probeURL]
 	readers sync.Pool // holds *bufio.Reader, which would be half of a plain probe's allocations
+	// quotesRefusals is as in ProberOptions.
+	quotesRefusals bool
 }
 
 var _ Prober = (*TunnelProber)(nil)
@@ -159,6 +166,8 @@ func NewProber(o ProberOptions) *TunnelProber {
 	return &TunnelProber{
 		dialer: upstream.Dialer{Policy: o.DialPolicy, Resolver: o.Resolver, Now: o.Clock.Now, Via: o.Via},
 		clock:  o.Clock,
+
+		quotesRefusals: o.QuotesRefusals,
 	}
 }
 
@@ -202,6 +211,9 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 		}
 		if t.Listed {
 			r.Message = withoutObjectAdvice.Replace(r.Message)
+		}
+		if failed.words != "" {
+			r.quoted = clean(addWords(r.Message, failed.words))
 		}
 	}
 
@@ -274,7 +286,10 @@ func (p *TunnelProber) try(
 		reader = bufio.NewReader(nil)
 	}
 	defer func() { reader.Reset(nil); p.readers.Put(reader) }()
-	x := &exchange{conn: conn, via: &via, answer: reader, url: parsed, target: *t, roots: &p.roots, now: p.clock.Now}
+	x := &exchange{
+		conn: conn, via: &via, answer: reader, url: parsed, target: *t, roots: &p.roots, now: p.clock.Now,
+		quotesRefusals: p.quotesRefusals,
+	}
 	got, failed = x.run()
 	if failed != nil && parent.Err() != nil {
 		failed = interrupted()

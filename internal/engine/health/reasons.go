@@ -26,6 +26,9 @@ import (
 // MaxMessageBytes bounds the message of a Result.
 const MaxMessageBytes = 512
 
+// credentialsRejected begins the message for a 407 to a login. The advice follows it.
+const credentialsRejected = "the proxy rejected the credentials (407); "
+
 // failure is why a probe failed. Its message uses only fixed texts and values from the spec. It never
 // quotes an error or a proxy's response, because their socket addresses, times and request IDs change
 // with each probe. The exception is a vendor's own error, whose text says what the user must change.
@@ -35,6 +38,8 @@ type failure struct {
 	targetRefused bool
 	atProxy       bool
 	inconclusive  bool
+	// words quotes the proxy's error response. It is empty unless ProberOptions.QuotesRefusals is set.
+	words string
 	// atVia says that ProberOptions.Via, the proxy through which all other proxies are reached, has
 	// failed.
 	atVia bool
@@ -284,7 +289,7 @@ func proxyAuthFailure(via *proxyspec.Proxy) *failure {
 	case via.Username == "":
 		f.message = "the proxy requires credentials (407); add them to its entry in the list, or set spec.auth"
 	default:
-		f.message = "the proxy rejected the credentials (407); check its entry in the list, or the spec.auth Secret"
+		f.message = credentialsRejected + "check its entry in the list, or the spec.auth Secret"
 	}
 	return f
 }

@@ -188,7 +188,7 @@ func (j *judge) keepAvailable(r Result, at time.Time) (report bool) {
 	}
 	j.before = nil
 	j.verdict.Health, j.verdict.Held = fleet.Healthy, false
-	j.verdict.Reason, j.verdict.Message = v1alpha1.ReasonTrafficSucceeded, fmt.Sprintf(messageTraffic, r.Message)
+	j.verdict.Reason, j.verdict.Message = v1alpha1.ReasonTrafficSucceeded, fmt.Sprintf(messageTraffic, r.Text())
 	j.verdict.At = at
 	return true
 }

@@ -179,8 +179,9 @@ func (in *Instance) start(ctx context.Context) (err error) {
 func (in *Instance) startEngine(ctx context.Context) (err error) {
 	o := &in.o
 	in.probes = newProbeLog(health.NewProber(health.ProberOptions{
-		DialPolicy: upstream.RefuseInternal(loopback),
-		Via:        o.Via,
+		DialPolicy:     upstream.RefuseInternal(loopback),
+		Via:            o.Via,
+		QuotesRefusals: true,
 	}))
 	if in.recorder, err = in.newRecorder(in.fleet); err != nil {
 		return err

@@ -92,9 +92,9 @@ func (l *probeLog) failuresOf(proxies []*fleet.Proxy) Failures {
 		found.Alike = counts[result.Reason]
 		found.Reason = result.Reason
 		found.MayBeProbeURL = result.MayBeProbeURL()
-		found.Message = result.Message
+		found.Message = result.Text()
 		if address := p.Endpoint.Address(); !strings.Contains(result.Message, address) {
-			found.Message = address + ": " + result.Message
+			found.Message = address + ": " + result.Text()
 		}
 	}
 	return found

@@ -69,7 +69,9 @@ type checker struct {
 
 func newChecker(o *Options, via *upstream.Via) *checker {
 	return &checker{
-		prober:      health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback), Via: via}),
+		prober: health.NewProber(health.ProberOptions{
+			DialPolicy: upstream.RefuseInternal(loopback), Via: via, QuotesRefusals: true,
+		}),
 		settings:    o.probe,
 		concurrency: max(1, min(o.concurrency, maxOpenFiles()-reservedFiles)),
 		notes:       o.Notes,

@@ -109,7 +109,7 @@ func (r *report) itemOf(e *entry) Item {
 
 // causeOf does not speak of the operator, because epx check runs the prober itself.
 func causeOf(r health.Result) string {
-	return strings.ReplaceAll(r.Message, "the operator has", "epx has")
+	return strings.ReplaceAll(r.Text(), "the operator has", "epx has")
 }
 
 // millis is at least 1, because 0 stands for an unknown latency.

@@ -1,0 +1,120 @@
+//go:build unix
+
+package cli
+
+import (
+	"bufio"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+// vendorPassword has characters that percent-encoding changes.
+const vendorPassword = "zzz%41/zzz+9"
+
+// vendorRefusals follow the documented formats of DataImpulse, Oxylabs and Bright Data. Each mock
+// adds an echo of the login in another encoding.
+var vendorRefusals = []struct{ name, head, want string }{
+	{
+		"a reason phrase", "407 TRAFFIC_EXHAUSTED {plain}",
+		`the proxy responded with 407 and says "TRAFFIC_EXHAUSTED (hidden)"`,
+	},
+	{
+		"a description", "407 Proxy Authentication Required\r\nX-Error-Description: traffic limit reached for {percent}",
+		`the proxy responded with 407 and says "X-Error-Description: traffic limit reached for (hidden)"`,
+	},
+	{
+		"a code and a message",
+		"502 Bad Gateway\r\nX-Brd-Err-Code: client_10100\r\nX-Brd-Err-Msg: Zone has reached usage limit, {header}",
+		`; the response says "X-Brd-Err-Msg: Zone has reached usage limit, Basic (hidden)"`,
+	},
+}
+
+// refusingVendor responds to each request with head, whose placeholders it fills from the request.
+// It returns the line of a list, and counts the requests.
+func refusingVendor(t *testing.T, head string) (entry string, requests *atomic.Int32) {
+	requests = new(atomic.Int32)
+	l := servers.TCP(t, func(c net.Conn) {
+		r, err := http.ReadRequest(bufio.NewReader(c))
+		if err != nil {
+			return
+		}
+
+		header := r.Header.Get("Proxy-Authorization")
+		login, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(header, "Basic "))
+		_, password, _ := strings.Cut(string(login), ":")
+		filled := strings.NewReplacer("{plain}", password, "{percent}", url.QueryEscape(password),
+			"{header}", header, "{number}", fmt.Sprint(requests.Add(1))).Replace(head)
+		io.WriteString(c, "HTTP/1.1 "+filled+"\r\nContent-Length: 0\r\n\r\n")
+	})
+	return l.Addr().String() + ":customer-acme:" + vendorPassword + "\n", requests
+}
+
+func wantQuoted(t *testing.T, output, want string) {
+	t.Helper()
+	if !strings.Contains(output, want) || strings.Contains(output, "rejected the credentials") {
+		t.Errorf("want %s in place of a guess, but got\n%s", want, output)
+	}
+	if strings.Contains(output, "zzz") || strings.Contains(output, base64.StdEncoding.EncodeToString([]byte("customer-acm"))) {
+		t.Errorf("the login shows in\n%s", output)
+	}
+}
+
+func TestRefusal_CheckQuotesTheVendorWithoutThePassword(t *testing.T) {
+	for _, c := range vendorRefusals {
+		entry, _ := refusingVendor(t, c.head)
+		for _, probeURL := range []string{"https://probe.test/", "http://probe.test/"} {
+			code, out, notes := offline(t, entry, "check", "-", "--timeout=5m", "--probe-url", probeURL)
+			wantQuoted(t, out+notes, c.want)
+			if code != exit.Failed {
+				t.Errorf("%s: got the exit code %d", c.name, code)
+			}
+		}
+	}
+}
+
+func TestRefusal_RunQuotesTheVendorWithoutThePassword(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	rig := newJobRig(t, nil)
+	working := strings.TrimPrefix(servers.Site(t, servers.AnyPort, func(http.ResponseWriter, *http.Request) {}), "http://")
+	// The command ends once the API, which epx serve has too, shows the failure. Without a request,
+	// there would be no summary.
+	const awaitFailure = `curl -s http://shop.test/; until epx get proxies -o json | grep '"failure"'; do sleep 0.1; done`
+
+	for _, c := range vendorRefusals {
+		entry, _ := refusingVendor(t, c.head)
+		list := writeFile(t, t.TempDir(), "list.txt", entry+working+":other:password\n")
+		out, err := rig.epx(t.Context(), "run", "--proxies", list, "--probe-url=http://probe.test/",
+			"--", "sh", "-c", awaitFailure).CombinedOutput()
+		if err != nil {
+			t.Errorf("%s: %v", c.name, err)
+		}
+		wantQuoted(t, string(out), c.want)
+		wantQuoted(t, string(out), strings.ReplaceAll(c.want, `"`, `\"`))
+	}
+}
+
+func TestRefusal_CheckGroupsFailuresWhoseWordsDiffer(t *testing.T) {
+	const entries, confirmations = 20, 4
+	entry, requests := refusingVendor(t, "407 Refused request {number}")
+	var list strings.Builder
+	for n := range entries {
+		list.WriteString(strings.Replace(entry, "acme", fmt.Sprint("acme", n), 1))
+	}
+
+	_, _, notes := offline(t, list.String(), "check", "-", "--timeout=5m", "--probe-url=https://probe.test/")
+	if got := requests.Load(); got != entries+confirmations || !strings.Contains(notes, "Failures: 20 ProxyAuthFailed.") {
+		t.Errorf("the vendor got %d requests, want one batch more than the entries; the totals are\n%s", got, notes)
+	}
+}
