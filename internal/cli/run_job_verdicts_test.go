@@ -269,6 +269,10 @@ func checkTwoJobs(t *testing.T, r *jobRig) {
 		for _, loss := range j.Lost.URLs {
 			got = append(got, loss.URL+" "+loss.Error)
 		}
+		if len(want) > 0 && !strings.Contains(j.notes, "the Budget default/capped is spent; it refills at 2") {
+			t.Errorf("job %d does not name the Budget: %v", i, j)
+		}
+
 		countsOwn := j.Counts.Requests == 8 && j.Cost == fmt.Sprint(j.Counts.Pages) &&
 			j.Counts.BytesDown > 0 && len(j.Findings) == 0
 		if !slices.Equal(got, want) || !countsOwn || (j.ExitCode == exit.TooManyLost) != (len(want) > 0) {

@@ -16,6 +16,8 @@ const (
 	// second for --give-up-after.
 	TooManyLost = 5
 	GaveUp      = 6
+	// BudgetSpent is for the --budget of epx run.
+	BudgetSpent = 7
 	Interrupted = 130
 )
 

@@ -35,6 +35,8 @@ const maxSiteCABytes = 8 << 20
 type Flags struct {
 	List  importer.Flags
 	Files []string
+	// Limits are zero unless the command has registered them.
+	Limits Limits
 
 	destinations, siteCAFile string
 	gatewayArgs              []string
@@ -81,6 +83,9 @@ func (in *Flags) CheckUnused() error {
 	if err := in.List.CheckUnused(); err != nil {
 		return err
 	}
+	if err := in.Limits.checkUnused(); err != nil && !in.Given() {
+		return err
+	}
 	if !in.Given() && in.destinations+in.siteCAFile != "" {
 		return exit.Usagef("--allow-destinations and --site-ca-file need --proxies, --proxy or -f; otherwise they are flags of the running gateway")
 	}
@@ -103,6 +108,9 @@ func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace str
 		return read, err
 	}
 	read, err = in.ReadWithoutList(ctx, streams, namespace)
+	if err == nil {
+		err = in.Limits.addTo(&read, &in.List, streams.Notes)
+	}
 	if err == nil && in.List.Given() {
 		read.List, err = in.List.Open(ctx, streams.In, streams.Notes, read.Namespace)
 	}

@@ -32,8 +32,9 @@ func budgetCells(in *factory.Installation, b v1alpha1.Budget) []any {
 	spent, share, refills := "", "", ""
 	if start := b.Status.PeriodStart; start != nil {
 		spent, share = Spending(&b)
-		_, end := budget.Period(b.Spec.Period).Around(start.Time)
-		refills = output.Remaining(end)
+		if end, ok := budget.Period(b.Spec.Period).Refill(start.Time); ok {
+			refills = output.Remaining(end)
+		}
 	}
 
 	state := "Pending"

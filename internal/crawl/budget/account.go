@@ -41,6 +41,8 @@ type account struct {
 	// LeftMonths holds the spending of the months that were current most recently, in case a wrong
 	// clock returns to one of them.
 	LeftMonths []tally `json:"leftMonths,omitempty"`
+	// run is the spending of the period Run.
+	run tally
 }
 
 // tally is what has been spent in the period that began at Start.
@@ -72,6 +74,13 @@ type share struct {
 // keeps what was spent in it, so no period is funded twice. A clock that is set back, or that jumps
 // forward to such a period, does not refill the Budget.
 func (a *account) current(p Period, now time.Time) *tally {
+	if p == Run {
+		if a.run.Start.IsZero() {
+			a.run.Start = now
+		}
+		return &a.run
+	}
+
 	t, left := &a.Day, &a.LeftDays
 	if p == Month {
 		t, left = &a.Month, &a.LeftMonths
@@ -100,16 +109,17 @@ func (a *account) current(p Period, now time.Time) *tally {
 }
 
 func (a *account) charge(s Spend, now time.Time) {
-	for _, p := range []Period{Day, Month} {
+	for _, p := range []Period{Day, Month, Run} {
 		t := a.current(p, now)
 		t.Spent = t.Spent.plus(s)
 	}
 }
 
 // refundPending subtracts the price of possibly billed requests in a gateway's previous report
-// (Pending) from the spending of the day and the month. It skips a period that began after that
+// (Pending) from the spending of each period. It skips a day or a month that began after that
 // report, because the amount was never added to it.
 func (a *account) refundPending(previous share, now time.Time) {
+	a.run.Spent = a.run.Spent.beyond(Spend{Cost: previous.Pending})
 	for _, p := range []Period{Day, Month} {
 		t := a.current(p, now)
 		if start, _ := p.Around(previous.Seen); start.Equal(t.Start) {

@@ -187,3 +187,17 @@ func (b *Book) Status(spec *Spec, now time.Time) (_ Status, known bool) {
 		Reserved:    newcomer.Withheld && newcomer.Left == 0,
 	}, b.loaded
 }
+
+// IsSpentForGood reports whether a Budget with the period Run is spent even without the requests
+// that may still turn out to be free, so that it will never allow traffic again.
+func (b *Book) IsSpentForGood(spec *Spec) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	a := b.accountLocked(spec.ID)
+	billed := a.run.Spent
+	for _, sh := range a.Gateways {
+		billed = billed.beyond(Spend{Cost: sh.Pending})
+	}
+	return spec.Measure.Of(billed) >= spec.Limit
+}

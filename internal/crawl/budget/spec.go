@@ -34,7 +34,20 @@ const (
 	Month Period = "Month"
 )
 
-// Around returns the period that includes now.
+// Run is the period of the Budget that epx run makes of its flag --budget. It lasts as long as the
+// Book, and its spending is never stored. The API server admits no Budget with this period.
+const Run Period = "Run"
+
+// Refill returns the end of the period that includes now. ok is false for Run, which has none.
+func (p Period) Refill(now time.Time) (end time.Time, ok bool) {
+	if p == Run {
+		return time.Time{}, false
+	}
+	_, end = p.Around(now)
+	return end, true
+}
+
+// Around returns the day or the month that includes now.
 func (p Period) Around(now time.Time) (start, end time.Time) {
 	year, month, day := now.UTC().Date()
 	if p == Month {

@@ -14,12 +14,15 @@ import (
 // optional number from 1 to 999 before it.
 const RatePattern = `^([1-9][0-9]{0,5})/([1-9][0-9]{0,2})?([smh])$`
 
+// The largest count and the largest number of units that RatePattern allows.
+const maxRateCount, maxRateUnits = 999_999, 999
+
 var (
 	ratePattern = regexp.MustCompile(RatePattern)
 	rateUnits   = map[string]int64{"s": 1, "m": 60, "h": 3600}
 
 	// ErrRate is the error of ParseRate. It is meant to follow the name of a field.
-	ErrRate = errors.New("must be a rate above zero, such as 20/s, 30/m, 100/h or 7/2s, in whole numbers")
+	ErrRate = errors.New("must be a rate above zero, such as 20/s, 30/m, 100/h or 7/2s")
 )
 
 // Rate is a limit of Count requests in Seconds seconds. The zero value means no limit.
@@ -50,6 +53,25 @@ func RateOf(perSecond float64) Rate {
 		seconds *= 60
 	}
 	return Rate{Count: max(int64(math.Round(perSecond*float64(seconds))), 1), Seconds: seconds}
+}
+
+// ExactRate returns the Rate that equals perSecond, unless RatePattern allows none. It prefers a
+// single second, minute or hour, so 1.4 a second is 84/m, and not 7/5s.
+func ExactRate(perSecond *big.Rat) (_ Rate, ok bool) {
+	if perSecond.Sign() <= 0 {
+		return Rate{}, false
+	}
+
+	for _, mostUnits := range []int64{1, maxRateUnits} {
+		for _, unit := range []string{"s", "m", "h"} {
+			perUnit := new(big.Rat).Mul(perSecond, big.NewRat(rateUnits[unit], 1))
+			count, units := perUnit.Num(), perUnit.Denom()
+			if count.Cmp(big.NewInt(maxRateCount)) <= 0 && units.Cmp(big.NewInt(mostUnits)) <= 0 {
+				return Rate{Count: count.Int64(), Seconds: units.Int64() * rateUnits[unit]}, true
+			}
+		}
+	}
+	return Rate{}, false
 }
 
 // RateOfDelay returns the rate of one request per delay. The delay is rounded up to milliseconds,

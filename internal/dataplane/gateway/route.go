@@ -117,6 +117,9 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 		tracked.Respond(record.Ending)
 	default:
 		tracked.Fail()
+		if failed.Code == failure.CodeBudgetExhausted {
+			tracked.RefusedByBudget(failed.Text)
+		}
 	}
 	return resp, failed
 }

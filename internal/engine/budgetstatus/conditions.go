@@ -20,7 +20,7 @@ func exhausted(b *v1alpha1.Budget, f Facts, l level) metav1.Condition {
 		field, limit = "maxBytes", string(b.Spec.MaxBytes)
 	}
 
-	_, end := f.Spec.Period.Around(f.Account.PeriodStart)
+	end, refills := f.Spec.Period.Refill(f.Account.PeriodStart)
 	refill := end.Format(time.RFC3339)
 	c := metav1.Condition{Type: v1alpha1.BudgetConditionExhausted, Status: metav1.ConditionFalse}
 	switch l {
@@ -37,7 +37,19 @@ func exhausted(b *v1alpha1.Budget, f Facts, l level) metav1.Condition {
 		c.Message = fmt.Sprintf("all of %s is spent, so the traffic that the Budget covers is stopped until %s; raise spec.%s to resume it sooner",
 			limit, refill, field)
 	}
+
+	if !refills {
+		c.Message = fmt.Sprintf(runMessages[l], limit)
+	}
 	return c
+}
+
+// runMessages are those of the Exhausted condition for the --budget of epx run, which neither
+// refills nor can be raised.
+var runMessages = map[level]string{
+	available:   "less than 80%% of %s is spent",
+	nearlySpent: "at least 80%% of %s is spent; the run stops once all of it is",
+	spent:       "all of %s is spent, so the run stops",
 }
 
 func reserved() metav1.Condition {
@@ -58,7 +70,7 @@ func effective(f Facts) metav1.Condition {
 		c.Message = "no proxy of the namespace has all attributes of spec.selector; compare it with spec.attributes of the proxies"
 	case f.Spec.Measure == budget.Cost && f.Coverage.unpriced != nil:
 		c.Reason = v1alpha1.BudgetReasonNoPrice
-		c.Message = noPriceMessage(f.Coverage)
+		c.Message = noPriceMessage(f.Coverage, f.Spec.Period)
 	default:
 		c.Status = metav1.ConditionTrue
 		c.Reason = v1alpha1.BudgetReasonInUse
@@ -72,7 +84,7 @@ const unnamedList = "list"
 
 // noPriceMessage says which proxy has no price per GB, and how to set one. For a member of a pool
 // or a list it names the pool or the list, because they would undo an edit of the member.
-func noPriceMessage(c Coverage) string {
+func noPriceMessage(c Coverage, period budget.Period) string {
 	subject, remedy := "the proxy "+c.unpriced.Key.Name, "set its spec.price.perGB"
 	switch {
 	case c.unpriced.Pool != "":
@@ -83,6 +95,9 @@ func noPriceMessage(c Coverage) string {
 		subject, remedy = "the list "+c.unpriced.Source, "pass --price-per-gb with the list"
 	}
 
+	if period == budget.Run {
+		return fmt.Sprintf("%s has no price per GB, so its traffic does not count; if it is not free, %s", subject, remedy)
+	}
 	return fmt.Sprintf("%s has no price per GB, so its traffic does not count towards maxCost; %s, narrow spec.selector, or use maxBytes",
 		subject, remedy)
 }

@@ -44,7 +44,10 @@ func Decide(b *v1alpha1.Budget, f Facts) *Plan {
 
 	p := &Plan{Status: *b.Status.DeepCopy()}
 	p.Status.ObservedGeneration = b.Generation
-	conditions := []metav1.Condition{effective(f), durable(f)}
+	conditions := []metav1.Condition{effective(f)}
+	if f.Spec.Period != budget.Run { // That period is meant to end with the process.
+		conditions = append(conditions, durable(f))
+	}
 	if f.Account != nil {
 		p.Status.PeriodStart = new(metav1.NewTime(f.Account.PeriodStart))
 		p.Warnings = warnings(b, f)

@@ -104,9 +104,9 @@ func (b budgetRow) Problems() []metav1.Condition {
 	})
 }
 
-// Refill is the end of the current period.
+// Refill is the end of the current period. It is zero for the Budget of a run.
 func (b budgetRow) Refill() time.Time {
-	_, end := budget.Period(b.Spec.Period).Around(time.Now())
+	end, _ := budget.Period(b.Spec.Period).Refill(time.Now())
 	return end
 }
 

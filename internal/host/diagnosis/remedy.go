@@ -84,6 +84,10 @@ func (in Installation) createSite(condition, namespace, name, flags string) Reme
 	}
 }
 
+// SiteOfRateFlags names the Site for * that epx run makes of --rate and --rate-per-exit. No object of
+// a file can have this name.
+const SiteOfRateFlags = "--rate"
+
 var notInName = regexp.MustCompile(`[^a-z0-9.-]`)
 
 // changeSite completes the sentence that condition begins. It makes change in the Site of f, or
@@ -102,6 +106,7 @@ func changeSite(f client.SiteFinding, in Installation, condition, change, flags 
 	// robots.txt.
 	switch {
 	case f.AnyHostSite == "":
+	case f.AnyHostSite == SiteOfRateFlags: // The flags apply to the new Site too.
 	case in.Kind == Run: // The run has ended by then, so no command can read its Sites.
 		condition = "A new Site replaces the Site " + f.AnyHostSite +
 			" for * at this host, so copy that one's settings. " + condition
@@ -114,7 +119,8 @@ func changeSite(f client.SiteFinding, in Installation, condition, change, flags 
 // editSite completes the sentence that change begins, for the Site whose rules apply to the target of f.
 func editSite(f client.SiteFinding, in Installation, change string) Remedy {
 	name := cmp.Or(f.Site, f.AnyHostSite)
-	if name == "" { // The Site has just been deleted, or the operator is too old to name it.
+	// Without a name, the Site has just been deleted, or the operator is too old to name it.
+	if name == "" || name == SiteOfRateFlags {
 		return Remedy{Text: change + " in the Site that applies to " + f.Target + "."}
 	}
 	return in.Edit(change, v1alpha1.KindSite, f.Namespace, name)

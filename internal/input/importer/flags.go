@@ -64,6 +64,9 @@ func (f *Flags) Given() bool { return len(f.locations)+len(f.proxies) > 0 }
 // Rotating reports whether the proxies are declared to give each connection a new address.
 func (f *Flags) Rotating() bool { return f.o.settings.Rotating }
 
+// Metered reports whether the proxies have a price per GB or per request.
+func (f *Flags) Metered() bool { return f.o.settings.Pricing.Metered() }
+
 // CheckUnused rejects a flag that describes a list or a proxy although there is none.
 func (f *Flags) CheckUnused() (err error) {
 	f.reading.VisitAll(func(flag *pflag.Flag) {

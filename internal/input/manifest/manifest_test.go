@@ -136,6 +136,7 @@ func TestParse_TakesValuesAsFlagsDo(t *testing.T) {
 		{"Budget", "{maxBytes: 1.5 gb}", "{maxBytes: 1.5G}"},
 		{"Budget", "{maxBytes: 5000000000}", "{maxBytes: '5000000000'}"},
 		{"Site", "{rateLimit: {total: 9 / s, perExit: 7/2 Minutes}}", "{rateLimit: {total: 9/s, perExit: 7/2m}}"},
+		{"Site", "{rateLimit: {total: 1.4/s, perExit: 0.0/s}}", "{rateLimit: {total: 84/m, perExit: 0.0/s}}"},
 		{"Site", "{rateLimit: {total: 9/M, perExit: 30 / m}}", "{rateLimit: {total: 9/M, perExit: 30/m}}"},
 		{"Proxy", "{price: {perGB: 4, perHour: 0.000000006}}", "{price: {perGB: '4', perHour: '0.000000006'}}"},
 		{

@@ -1,25 +1,11 @@
 package manifest
 
 import (
-	"regexp"
 	"strconv"
-	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
-
-// typedRate matches a rate as people write it, such as "10 / s" or "7/2 Seconds". A lone M is left
-// out, because it may mean a month.
-var typedRate = regexp.MustCompile(`^\s*(\d+)\s*/\s*(\d*)\s*(?:(m)|(?i:(s)(?:ec|econds?)?|(m)(?:in|inutes?)|(h)(?:ours?)?))\s*$`)
-
-// NormalizeRate returns a rate in the form that the API takes, and any other text as it is.
-func NormalizeRate(text string) string {
-	if !typedRate.MatchString(text) {
-		return text
-	}
-	return strings.ToLower(typedRate.ReplaceAllString(text, "$1/$2$3$4$5$6"))
-}
 
 // normalize lets a file spell amounts, sizes, periods and rates as flags can. It leaves other
 // values for the validation to reject.
@@ -32,10 +18,11 @@ func normalize(o Object) {
 		rewrite(spec, "period", pricing.ParsePeriod)
 	case v1alpha1.KindSite:
 		rates := child(spec, "rateLimit")
-		for field, value := range rates {
-			if text, ok := value.(string); ok {
-				rates[field] = NormalizeRate(text)
-			}
+		for field := range rates {
+			rewrite(rates, field, func(text string) (v1alpha1.Rate, bool) {
+				rate, err := ParseRate(text)
+				return rate, err == nil
+			})
 		}
 	case kindProxy:
 		quoteNumbers(child(spec, "price"), "perGB", "perHour", "perRequest")

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
@@ -81,22 +82,45 @@ func (l *Limit) Within(other Limit) bool {
 // Set implements pflag.Value.
 func (l *Limit) Set(text string) error {
 	quantity, unit, _ := strings.Cut(text, "/")
-	quantity = strings.TrimSpace(quantity)
 	period, known := ParsePeriod(unit)
 	if !known {
 		return errors.New("must end with /day or /month, as in 20/day or 50G/month")
 	}
-	if bytes, ok := ParseSize(quantity); ok {
-		*l = Limit{Period: period, MaxBytes: bytes}
-		return nil
+
+	limit, ok := parseQuantity(quantity, period)
+	if !ok {
+		return errors.New("must begin with " + quantityForms)
+	}
+	*l = limit
+	return nil
+}
+
+// SetForRun is like Set for the flag --budget of epx run, such as 5 or 2G, which has no period.
+func (l *Limit) SetForRun(text string) error {
+	limit, ok := parseQuantity(text, v1alpha1.BudgetPeriod(budget.Run))
+	switch {
+	case strings.Contains(text, "/"):
+		return errors.New("must have no period, because it is for this whole run; for a day or a month, use epx create budget")
+	case !ok:
+		return errors.New("must be " + quantityForms)
+	case !isPositive(limit.MaxCost) && limit.Bytes() == 0:
+		return errors.New("must be above zero; leave it out for a run without a limit")
+	}
+	*l = limit
+	return nil
+}
+
+const quantityForms = "a cost without currency, such as 20 or 0.5, or a size with k, M, G, T, Ki, Mi, Gi or Ti, such as 50G"
+
+// parseQuantity reads a cost or a size.
+func parseQuantity(text string, period v1alpha1.BudgetPeriod) (_ Limit, ok bool) {
+	text = strings.TrimSpace(text)
+	if bytes, ok := ParseSize(text); ok {
+		return Limit{Period: period, MaxBytes: bytes}, true
 	}
 
-	cost, err := parseAmount(quantity)
-	if err != nil {
-		return errors.New("must begin with a cost without currency, such as 20 or 0.5, or a size with k, M, G, T, Ki, Mi, Gi or Ti, such as 50G")
-	}
-	*l = Limit{Period: period, MaxCost: cost}
-	return nil
+	cost, err := parseAmount(text)
+	return Limit{Period: period, MaxCost: cost}, err == nil
 }
 
 // String implements pflag.Value.

@@ -49,6 +49,22 @@ func TestLimit_SaysWhichPartIsWrong(t *testing.T) {
 	}
 }
 
+func TestLimit_ForARunIsAPositiveCostOrSizeWithoutAPeriod(t *testing.T) {
+	for text, want := range map[string]string{
+		"5": "5/run", "0.010": "0.01/run", "2G": "2G/run", "2g": "2G/run", "2GB": "2G/run",
+		"5M": "5M/run", "5m": "5M/run", "1.5 GiB": "1.5Gi/run",
+		"0": "above zero", "0.0": "above zero", "0G": "above zero",
+		"": "must be a cost", "-1": "must be a cost", "-2G": "must be a cost", "$5": "must be a cost",
+		"5B": "must be a cost", "2Gbit": "must be a cost", "0.0000000001": "must be a cost",
+		"5/day": "epx create budget", "5/run": "epx create budget",
+	} {
+		var limit Limit
+		if err := limit.SetForRun(text); limit.String() != want && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%q gives %q and %v, want %q", text, &limit, err, want)
+		}
+	}
+}
+
 func TestLimit_Within(t *testing.T) {
 	for pair, want := range map[[2]string]bool{
 		{"5/day", "20/day"}: true, {"5/day", "5/day"}: true, {"20/day", "5/day"}: false,

@@ -54,6 +54,11 @@ func (f Flags) Or(earlier Flags) Flags {
 	}
 }
 
+// IsMetered reports whether traffic costs anything at a price, which can be nil.
+func IsMetered(price *v1alpha1.Price) bool {
+	return price != nil && (isPositive(price.PerGB) || isPositive(price.PerRequest))
+}
+
 // Metered reports whether traffic costs anything.
 func (f Flags) Metered() bool { return isPositive(f.PerGB) || f.BillsRequests() }
 

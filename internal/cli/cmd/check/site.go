@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/manifest"
 )
 
 const (
@@ -78,10 +79,12 @@ func newSitePage(address, statedRate string, probe v1alpha1.Probe, inputs embedd
 		InsecureSkipVerify: p.rules.SkipsVerification(host),
 	}
 
-	if p.rate, err = site.ParseRate(cmp.Or(statedRate, p.rules.RateLimit().Total.String(), defaultRate)); err != nil {
+	chosen, err := manifest.ParseRate(cmp.Or(statedRate, p.rules.RateLimit().Total.String(), defaultRate))
+	if err != nil {
 		return nil, exit.Usagef("--rate %w", err)
 	}
-	return p, nil
+	p.rate, err = site.ParseRate(string(chosen))
+	return p, err
 }
 
 // visitAll requests the page through each entry that has passed its probe.

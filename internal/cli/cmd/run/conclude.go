@@ -17,6 +17,7 @@ import (
 func (o *Options) conclude(
 	ctx context.Context, notes *strings.Builder, d *summary.Document, w *watch, from source, commandErr error,
 ) {
+	describeBudgetRefusals(notes, from.scope.State().BudgetRefusals)
 	turnedAway := w.monitor.TurnedAway()
 	w.losses.AddUnlisted(turnedAway.AtLogin + turnedAway.Unserved)
 	d.Lost = w.losses.Report()
@@ -49,6 +50,8 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	switch {
 	case w.gaveUp.Load():
 		d.Outcome = summary.GaveUp
+	case w.budgetSpent:
+		d.Outcome = summary.BudgetSpent
 	case w.signaled.Load() != nil:
 		d.Outcome = summary.Interrupted
 	case d.ExitCode != 0:
@@ -66,6 +69,9 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	case d.Outcome == summary.GaveUp:
 		d.ExitCode = exit.GaveUp
 		fmt.Fprintln(notes, "epx: the command was stopped by --give-up-after, so the crawl is incomplete")
+	case d.Outcome == summary.BudgetSpent:
+		d.ExitCode = exit.BudgetSpent
+		fmt.Fprintf(notes, "epx: the run has reached its --budget, %s, so the crawl may be incomplete\n", o.describeBudget())
 	case d.ExitCode == 0 && shortfall != "":
 		d.ExitCode = exit.TooManyLost
 		fmt.Fprintln(notes, "epx: the run has failed, because", reason)

@@ -76,7 +76,12 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 
 	stopVia := instance.ReportVia(ctx)
 	defer stopVia()
-	if err := explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route); err != nil {
+	o.announceLimits()
+	err = explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route)
+	if instance.HasSpentRunBudget() {
+		return errSpentByProbes
+	}
+	if err != nil {
 		return err
 	}
 
@@ -95,7 +100,9 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	}
 	stopWatching := w.start(ctx, o, in, from)
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
+	stopEnforcing := o.enforceBudget(ctx, instance, w)
 	err = l.start(ctx, in)
+	stopEnforcing()
 	stopVia()
 	stopOutages()
 	stopWatching()
@@ -107,6 +114,8 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if failure := o.summarize(context.WithoutCancel(ctx), &notes, d, in, instance, w); failure != nil {
 		fmt.Fprintln(&notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
 	}
+	// A command can end on the gateway's refusals before the next report shows that all is spent.
+	w.budgetSpent = instance.HasSpentRunBudget()
 	o.conclude(ctx, &notes, d, w, from, err)
 	return nil
 }

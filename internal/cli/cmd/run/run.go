@@ -35,7 +35,7 @@ type Options struct {
 var flagGroups = []cmdline.FlagGroup{
 	{Title: "Common flags", Flags: []string{
 		"proxies", "proxy", "inspect", "filename", "attr", "session", "forward",
-		"max-lost", "min-pages", "give-up-after",
+		"rate", "budget", "max-lost", "min-pages", "give-up-after",
 	}},
 	{Title: "Proxies for this run", Flags: []string{"format", "columns", "skip-invalid"}, TakesRest: true},
 	{Title: "Retries and browsers", Flags: []string{"mirror", "cache", "no-learning", "wait"}},
@@ -43,7 +43,9 @@ var flagGroups = []cmdline.FlagGroup{
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
 	{
 		Title: "Prices and limits",
-		Flags: []string{"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases"},
+		Flags: []string{
+			"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases", "rate-per-exit",
+		},
 	},
 	{Title: "Gateway and access", Flags: []string{
 		"via", "via-credentials-file", "allow-destinations", "site-ca-file",
@@ -85,6 +87,7 @@ For the variables, the CA bundle, exit codes and signals, see docs/reference/epx
 	o.route.Register(f, cmd)
 	o.source.Register(cmd)
 	o.inputs.Register(cmd, false)
+	o.inputs.Limits.Register(cmd.Flags())
 	cmd.Flags().BoolVar(&o.forward, "forward", false, "use a local port that needs no password, for browsers and Java")
 	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "print no progress, only warnings and the summary")
 	cmd.Flags().Var(&o.metricsListen, "metrics-listen", "address for /metrics, without authentication")

@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
@@ -185,9 +186,13 @@ func summarizeBudgets(ctx context.Context, in *factory.Installation, c *client.C
 		b := &budgets[i]
 		spent, share := report.Spending(b)
 		limit := pricing.LimitOf(&b.Spec)
-		fmt.Fprintf(w,
-			"epx: the budget %s has spent %s of %s (%s). It covers only this run; epx serve keeps the spending.\n",
-			in.DisplayName(b.Namespace, b.Name), spent, &limit, share)
+		if b.Name == listflags.BudgetName {
+			fmt.Fprintf(w, "epx: the run has spent %s of its --budget\n", share)
+		} else {
+			fmt.Fprintf(w,
+				"epx: the budget %s has spent %s of %s (%s). It covers only this run; epx serve keeps the spending.\n",
+				in.DisplayName(b.Namespace, b.Name), spent, &limit, share)
+		}
 		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionEffective); c != nil &&
 			c.Status == metav1.ConditionFalse {
 			fmt.Fprintf(w, "epx: budget %s: %s\n", in.DisplayName(b.Namespace, b.Name), output.Printable(c.Message, ""))

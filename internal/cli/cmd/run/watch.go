@@ -26,9 +26,11 @@ type watch struct {
 	// signaled is when the command was last told to stop, or nil.
 	signaled atomic.Pointer[time.Time]
 	losses   *losses.Ledger
-	// orders has the signals with which the command is given up.
+	// orders has the signals with which the command is stopped.
 	orders chan os.Signal
 	gaveUp atomic.Bool
+	// budgetSpent says that --budget is spent. It is set once the command has ended.
+	budgetSpent bool
 	// rejected has a value if a shared gateway has rejected some credentials since the last check.
 	rejected chan struct{}
 	// revoked says that the gateway no longer accepts the run's own credentials.
@@ -121,11 +123,15 @@ func countWorking(ctx context.Context, c *client.Client, selector map[string]str
 	return working
 }
 
-// giveUp ends the command with SIGTERM, and kills it if it has not ended after runs.StoppingTime.
-// It returns early when ctx ends.
 func (w *watch) giveUp(ctx context.Context) {
+	w.stopCommand(ctx, func() { w.gaveUp.Store(true) })
+}
+
+// stopCommand ends the command with SIGTERM, and kills it if it has not ended after
+// runs.StoppingTime. It calls sending before each signal, and returns early when ctx ends.
+func (w *watch) stopCommand(ctx context.Context, sending func()) {
 	send := func(s os.Signal) {
-		w.gaveUp.Store(true)
+		sending()
 		select {
 		case <-ctx.Done():
 		case w.orders <- s:
@@ -133,8 +139,9 @@ func (w *watch) giveUp(ctx context.Context) {
 	}
 
 	// Many crawlers lose their output on a second signal.
-	if signaled := w.signaled.Load(); signaled == nil || time.Since(*signaled) >= runs.StoppingTime {
-		w.signaled.Store(new(time.Now()))
+	signaled := w.signaled.Load()
+	isStopping := signaled != nil && time.Since(*signaled) < runs.StoppingTime
+	if !isStopping && w.signaled.CompareAndSwap(signaled, new(time.Now())) {
 		send(syscall.SIGTERM)
 	}
 

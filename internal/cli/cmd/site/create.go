@@ -23,6 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/served"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/manifest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
@@ -125,9 +126,10 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	flags.BoolVar(&o.spec.InsecureSkipVerify, "insecure-skip-verify", false,
 		"accept any certificate of the site under inspection, if the operator allows that")
 	flags.Func("rate",
-		"highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s",
-		setRate(&o.spec.RateLimit.Total))
-	flags.Func("rate-per-exit", "highest `RATE` of requests through each exit", setRate(&o.spec.RateLimit.PerExit))
+		"highest `RATE` of requests through all exits together, such as 20/s, 0.5/s, 30/m, 100/h or 7/2s",
+		manifest.SetRate(&o.spec.RateLimit.Total))
+	flags.Func("rate-per-exit", "highest `RATE` of requests through each exit",
+		manifest.SetRate(&o.spec.RateLimit.PerExit))
 	flags.BoolVar(&o.noLearning, "no-learning", false,
 		"learn no rate, and pause or ban no exit on suspicion; retries, stated rates and Retry-After still apply")
 	flags.Func("max-tier",

@@ -14,7 +14,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/manifest"
 )
 
 // site leaves the validation of most values to the API server, whose messages name the field.
@@ -109,15 +108,6 @@ func (o *CreateOptions) expectedTexts() (all []v1alpha1.ExpectedText, _ error) {
 		all = append(all, v1alpha1.ExpectedText{Text: text, PathPrefix: prefix})
 	}
 	return all, nil
-}
-
-func setRate(rate *v1alpha1.Rate) func(string) error {
-	return func(text string) error {
-		text = manifest.NormalizeRate(text)
-		*rate = v1alpha1.Rate(text)
-		_, err := site.ParseRate(text)
-		return err
-	}
 }
 
 func siteHost(given string) (v1alpha1.SiteHost, error) {

@@ -210,9 +210,11 @@ func budgetExhausted(b accounting.BudgetStatus) *message.Failure {
 		return retryLater(CodeBudgetExhausted, "the rest of the Budget "+name+
 			" is reserved for a gateway that has stopped reporting, for at most five minutes")
 	case budget.Spent:
-		_, end := b.Spec.Period.Around(b.At)
-		text := "the Budget " + name + " is spent; it refills at " +
-			end.Format(time.RFC3339) + ", or when its limit is raised"
+		text := "the --budget of epx run is spent; it does not refill"
+		if end, refills := b.Spec.Period.Refill(b.At); refills {
+			text = "the Budget " + name + " is spent; it refills at " +
+				end.Format(time.RFC3339) + ", or when its limit is raised"
+		}
 		return &message.Failure{
 			Status:     http.StatusServiceUnavailable,
 			Code:       CodeBudgetExhausted,

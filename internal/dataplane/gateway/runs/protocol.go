@@ -79,6 +79,15 @@ type State struct {
 	// Findings names the conclusions that the gateway has reported about the principal of this epx
 	// run, as opposed to those about a site.
 	Findings []FindingKey `json:"findings,omitempty"`
+	// BudgetRefusals has the first reasons for which Budgets have refused requests of this epx run.
+	BudgetRefusals []BudgetRefusal `json:"budgetRefusals,omitempty"`
+}
+
+// BudgetRefusal counts the requests that a Budget has refused for the same reason.
+type BudgetRefusal struct {
+	// Reason is the text that the clients have got. It names the Budget, and says when it refills.
+	Reason   string `json:"reason"`
+	Requests int64  `json:"requests"`
 }
 
 // FindingKey identifies a finding, which is a conclusion that the gateway reports to the operator

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -125,6 +126,20 @@ func (r *Request) Respond(e gatewayapi.Ending) {
 func (r *Request) Fail() {
 	if r.body != nil {
 		r.body.hashUnsent()
+	}
+}
+
+// RefusedByBudget notes the reason for which a Budget has refused the request.
+func (r *Request) RefusedByBudget(reason string) {
+	r.run.mu.Lock()
+	defer r.run.mu.Unlock()
+
+	all := &r.run.state.BudgetRefusals
+	switch i := slices.IndexFunc(*all, func(b BudgetRefusal) bool { return b.Reason == reason }); {
+	case i >= 0:
+		(*all)[i].Requests++
+	case len(*all) < maxNamed:
+		*all = append(*all, BudgetRefusal{Reason: reason, Requests: 1})
 	}
 }
 

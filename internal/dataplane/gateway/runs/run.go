@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
-// maxNamed bounds the lengths of State.WaitingFor and State.Findings.
+// maxNamed bounds the lengths of State.WaitingFor, State.Findings and State.BudgetRefusals.
 const maxNamed = 100
 
 // Listener is told the outcome of each request of an epx run. It is safe for concurrent use, and
@@ -57,6 +57,7 @@ func (r *Run) State() State {
 
 	s := r.state
 	s.Findings = slices.Clone(s.Findings)
+	s.BudgetRefusals = slices.Clone(s.BudgetRefusals)
 	for host := range r.waitingFor {
 		if len(s.WaitingFor) == maxNamed {
 			break

@@ -22,6 +22,7 @@ type Outcome string
 const (
 	NotStarted  Outcome = "not_started"
 	GaveUp      Outcome = "gave_up"
+	BudgetSpent Outcome = "budget_spent"
 	Interrupted Outcome = "interrupted"
 	Failed      Outcome = "failed"
 	TooManyLost Outcome = "too_many_lost"

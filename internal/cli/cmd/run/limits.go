@@ -1,0 +1,77 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+)
+
+// budgetPoll is short, because a crawler uses up its URLs on the gateway's refusals until it is stopped.
+const budgetPoll = 50 * time.Millisecond
+
+var errSpentByProbes = exit.WithCode(exit.BudgetSpent,
+	errors.New("the health checks have spent all of --budget, so the command was not started"))
+
+// announceLimits says what --rate and --budget mean where a user may expect something else.
+func (o *Options) announceLimits() {
+	limits := &o.inputs.Limits
+	if limits.HasRate() && !o.route.Inspected() {
+		output.Warn(o.Notes, "without --inspect, a rate limits new HTTPS connections, but not the requests inside them")
+	}
+	if limits.HasBudget() && !o.quiet && !o.printsDocument() {
+		fmt.Fprintln(o.Notes, "epx: the run stops at", o.describeBudget())
+	}
+}
+
+// describeBudget says whether --budget is a cost or a volume.
+func (o *Options) describeBudget() string {
+	limit := &o.inputs.Limits.Budget
+	if limit.MaxCost != "" {
+		return "a cost of " + string(limit.MaxCost)
+	}
+	return "a volume of " + string(limit.MaxBytes) + "B"
+}
+
+// enforceBudget stops the command once --budget is spent. It does so until stop is called, whatever
+// becomes of ctx. The gateway stops the traffic by itself.
+func (o *Options) enforceBudget(ctx context.Context, instance *embedded.Instance, w *watch) (stop func()) {
+	if !o.inputs.Limits.HasBudget() {
+		return func() {}
+	}
+
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var running sync.WaitGroup
+	running.Go(func() {
+		for tick := time.Tick(budgetPoll); !instance.HasSpentRunBudget(); {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick:
+			}
+		}
+
+		fmt.Fprintln(o.Notes, "epx: stopping the command, because --budget is spent")
+		w.stopCommand(ctx, func() {})
+	})
+
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// describeBudgetRefusals names each Budget that has refused requests, with the time of its refill.
+func describeBudgetRefusals(notes io.Writer, refusals []runs.BudgetRefusal) {
+	for _, r := range refusals {
+		fmt.Fprintf(notes, "epx: %s refused, because %s\n",
+			output.Counted(int(r.Requests), "request was", "requests were"), output.Printable(r.Reason, ""))
+	}
+}
