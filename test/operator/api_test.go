@@ -18,7 +18,7 @@ import (
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// crawler asks an operator's API under a token.
+// crawler sends requests with a token to an operator's API.
 type crawler struct {
 	t     *testing.T
 	at    *operatorProcess
@@ -27,7 +27,8 @@ type crawler struct {
 
 func (p *operatorProcess) crawler(t *testing.T, token string) crawler { return crawler{t, p, token} }
 
-// reply is what is looked at of an answer; its status is 0 when there was none.
+// reply has the fields of an API response that the tests check. Its status is 0 if there was no
+// response.
 type reply struct {
 	status                int
 	Error, LeaseID, Epoch string
@@ -42,7 +43,7 @@ type named struct{ Namespace, Name string }
 
 func (c crawler) get(path string) reply { return c.send(http.MethodGet, path, "", "") }
 
-// lease asks for one under an idempotency key, if there is one.
+// lease requests a lease. A key that is not empty is sent as the idempotency key.
 func (c crawler) lease(key, body string) reply {
 	return c.send(http.MethodPost, "/v1/leases", key, body)
 }
@@ -53,10 +54,12 @@ func (c crawler) send(method, path, key, body string) (out reply) {
 	if key != "" {
 		header.Set("Idempotency-Key", key)
 	}
+
 	res, text := c.at.request(method, path, header, body)
 	if text != "" {
 		fatal(c.t, json.Unmarshal([]byte(text), &out))
 	}
+
 	out.status = res.StatusCode
 	return out
 }
@@ -77,11 +80,13 @@ func (p *operatorProcess) request(method, path string, header http.Header, body 
 		panic(err)
 	}
 	req.Header = header
+
 	res, err := cmp.Or(p.https, http.DefaultClient).Do(req)
 	if err != nil {
 		return &http.Response{}, ""
 	}
 	defer res.Body.Close()
+
 	data, err := io.ReadAll(res.Body)
 	if err != nil {
 		return &http.Response{}, ""
@@ -111,8 +116,9 @@ func (p *operatorProcess) client(t *testing.T) *api.Client {
 	return c
 }
 
-// wakeDeposed continues a stopped leader whose successor has taken over, and checks that it exits with an error. Each request, such
-// as "GET /v1/proxies", is waiting for it by then, and must get no response other than 503.
+// wakeDeposed resumes a suspended leader whose successor has taken over, and checks that it exits
+// with an error. The requests, such as "GET /v1/proxies", are sent before it resumes, and must get
+// no response other than 503.
 func (p *operatorProcess) wakeDeposed(t *testing.T, requests map[string]string) {
 	t.Helper()
 	var asking sync.WaitGroup
@@ -121,12 +127,14 @@ func (p *operatorProcess) wakeDeposed(t *testing.T, requests map[string]string) 
 		fatal(t, err)
 		defer conn.Close()
 		fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: api\r\nAuthorization: Bearer %s\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", line, testToken, len(body), body)
+
 		asking.Go(func() {
 			if response, _ := io.ReadAll(conn); len(response) > 0 && !strings.HasPrefix(string(response), "HTTP/1.1 503") {
 				t.Errorf("the former leader responded to %s with %s", line, response)
 			}
 		})
 	}
+
 	fatal(t, p.Process.Signal(syscall.SIGCONT))
 	if p.wait(t) == nil {
 		t.Error("the former leader ended as if nothing had happened")
@@ -142,7 +150,7 @@ func page(address, path string) string {
 
 func scrape(address string) string { return page(address, "/metrics") }
 
-// sample returns the value of a series as it is written, "" where there is none.
+// sample returns the text of a series' value, or "" if the series is missing.
 func sample(metrics, series string) string {
 	for line := range strings.Lines(metrics) {
 		if value, ok := strings.CutPrefix(line, series+" "); ok {
@@ -152,7 +160,8 @@ func sample(metrics, series string) string {
 	return ""
 }
 
-// sweeps returns a condition that holds whenever the collector has ended a sweep since it was last looked at, or made.
+// sweeps returns a function that reports whether the garbage collector has finished another sweep
+// since the function was created or last called.
 func sweeps(metrics string) func() bool {
 	last := func() string { return sample(scrape(metrics), "proxy_operator_gc_last_sweep_timestamp_seconds") }
 	swept := last()

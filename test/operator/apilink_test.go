@@ -33,13 +33,15 @@ type apiFault string
 const (
 	apiWorks   apiFault = "works"
 	apiRefuses apiFault = "refuses"
-	// apiIsSilent responds to no request. The watches that are open stay silent for good, as they do
-	// when their connection has died unnoticed.
+	// apiIsSilent responds to no request. The open watches stay silent permanently, as they do when
+	// their connection has died unnoticed.
 	apiIsSilent apiFault = "is silent"
-	// apiIsSlow passes each request on after slowness, even if its client has given up.
+	// apiIsSlow forwards each request after the delay slowness. It forwards a write even if its
+	// client has given up.
 	apiIsSlow       apiFault = "is slow"
 	apiDeniesWrites apiFault = "denies writes"
-	// apiDeniesTheLease leaves an operator everything that it needs to do damage, except its term.
+	// apiDeniesTheLease denies only the requests for Leases. An operator loses its term as leader,
+	// but could still change everything else.
 	apiDeniesTheLease apiFault = "denies the Lease"
 	// apiDeniesEverything is an API server that has started, but has not read its roles yet.
 	apiDeniesEverything apiFault = "denies everything"
@@ -50,7 +52,8 @@ const slowness = 6 * time.Second
 // undecryptable is why the API server cannot list a resource after breakLists.
 const undecryptable = "unable to transform key"
 
-// apiLink is the way of some operators to the real API server, with TLS and HTTP/2. It can fail.
+// apiLink is a reverse proxy with TLS and HTTP/2 between some operators and the real API server.
+// Tests inject faults into it.
 type apiLink struct {
 	t       *testing.T
 	address string
@@ -61,7 +64,7 @@ type apiLink struct {
 	mu     sync.Mutex
 	fault  apiFault
 	server *httptest.Server
-	// untilSilence ends when the API server falls silent.
+	// untilSilence is cancelled when the API server stops responding.
 	untilSilence context.Context
 	silence      context.CancelFunc
 	// unlistable are the resources whose lists and watches fail.
@@ -128,10 +131,12 @@ func newAPILink(t *testing.T) *apiLink {
 	fatal(t, err)
 	transport, err := rest.TransportFor(apiConfig)
 	fatal(t, err)
+
 	l := &apiLink{t: t, address: ports.Address(t), denied: map[string]int{}, next: &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(behind) }, Transport: transport, FlushInterval: -1,
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}}
+
 	l.set(apiWorks)
 	l.env = []string{"KUBECONFIG=" + kubeconfigOf(t, l.server, "")}
 	t.Cleanup(func() { l.set(apiRefuses) })
@@ -147,6 +152,7 @@ func (l *apiLink) set(fault apiFault) {
 	} else if l.untilSilence == nil || l.untilSilence.Err() != nil {
 		l.untilSilence, l.silence = context.WithCancel(context.Background())
 	}
+
 	switch {
 	case fault == apiRefuses && l.server != nil:
 		l.server.Config.Close()
@@ -166,7 +172,7 @@ func (l *apiLink) breakLists(resources ...string) {
 	l.unlistable = resources
 }
 
-// muteWatches makes the open watches silent for good, while every other request works.
+// muteWatches silences the open watches permanently, while every other request works.
 func (l *apiLink) muteWatches() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -203,6 +209,7 @@ func (l *apiLink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fault, untilSilence, unlistable := l.fault, l.untilSilence, l.unlistable
 	l.mu.Unlock()
 	isWrite, resource := r.Method != http.MethodGet, path.Base(r.URL.Path)
+
 	switch {
 	case fault == apiDeniesEverything, fault == apiDeniesWrites && isWrite, fault == apiDeniesTheLease && strings.Contains(r.URL.Path, "/leases"):
 		l.deny(w, resource)
@@ -219,6 +226,7 @@ func (l *apiLink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case fault == apiIsSlow:
 		idle(r.Context(), slowness)
 	}
+
 	forwarded, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(untilSilence, cancel)()
@@ -227,6 +235,7 @@ func (l *apiLink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			<-r.Context().Done()
 		}
 	}()
+
 	if untilSilence.Err() == nil {
 		l.next.ServeHTTP(w, r.WithContext(forwarded))
 	}

@@ -34,31 +34,34 @@ func providersOf(entries ...string) string {
 	return "providers:\n" + strings.Join(entries, "")
 }
 
-// named returns a provider's name that is unique to the world, because ProviderHealth objects have no namespace.
+// named returns a provider's name that is unique to the world, because ProviderHealth objects have
+// no namespace.
 func (w *world) named(name string) string { return w.ns + "-" + name }
 
 // file is the path of the providers file.
-func (w *world) file() string { return filepath.Join(w.folder, "providers.yaml") }
+func (w *world) file() string { return filepath.Join(w.configDir, "providers.yaml") }
 
-// publish replaces the providers file as the kubelet does for a ConfigMap: with another directory behind a symlink.
+// publish replaces the providers file as the kubelet does for a ConfigMap: with another directory
+// behind a symlink.
 func (w *world) publish(text string) {
 	w.Helper()
 	before := fmt.Sprintf("..v%d", w.version)
 	w.version++
 	now := fmt.Sprintf("..v%d", w.version)
 	fatal(w.T, errors.Join(
-		os.Mkdir(filepath.Join(w.folder, now), 0o700),
-		os.WriteFile(filepath.Join(w.folder, now, "providers.yaml"), []byte(text), 0o600),
-		os.Symlink(now, filepath.Join(w.folder, "..data_tmp")),
-		os.Rename(filepath.Join(w.folder, "..data_tmp"), filepath.Join(w.folder, "..data")),
-		os.RemoveAll(filepath.Join(w.folder, before)),
+		os.Mkdir(filepath.Join(w.configDir, now), 0o700),
+		os.WriteFile(filepath.Join(w.configDir, now, "providers.yaml"), []byte(text), 0o600),
+		os.Symlink(now, filepath.Join(w.configDir, "..data_tmp")),
+		os.Rename(filepath.Join(w.configDir, "..data_tmp"), filepath.Join(w.configDir, "..data")),
+		os.RemoveAll(filepath.Join(w.configDir, before)),
 	))
 	if w.version == 1 {
 		fatal(w.T, os.Symlink("..data/providers.yaml", w.file()))
 	}
 }
 
-// local returns the entry of a local provider with so many slots in 127.0.<subnet>.0/24. Each test has a subnet of its own.
+// local returns the configuration of a local provider with the given number of slots in
+// 127.0.<subnet>.0/24. Each test has its own subnet.
 func (w *world) local(subnet, slots int) string {
 	text := fmt.Sprintf("- name: %s\n  type: local\n  local:\n    stateDir: %s\n    allowDestinations: [127.0.0.0/8]\n    pool:\n", w.ns, w.dir)
 	for i := range slots {
@@ -83,8 +86,9 @@ func (w *world) processes() (pids []int) {
 // noContent passes probes, as a proxy and as a target.
 func noContent(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }
 
-// watched returns h, and fails the test if a request reveals the operator's traces.
-func watched(t *testing.T, h http.HandlerFunc) http.HandlerFunc {
+// withoutTraceHeaders wraps h, and fails the test if a request has a header that reveals the
+// operator's traces.
+func withoutTraceHeaders(t *testing.T, h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		for _, name := range []string{"Traceparent", "Tracestate", "Baggage", "B3", "X-B3-Traceid", "Uber-Trace-Id"} {
 			if r.Header.Get(name) != "" {
@@ -96,7 +100,7 @@ func watched(t *testing.T, h http.HandlerFunc) http.HandlerFunc {
 }
 
 func serve(t *testing.T, h http.HandlerFunc) *httptest.Server {
-	s := httptest.NewServer(watched(t, h))
+	s := httptest.NewServer(withoutTraceHeaders(t, h))
 	t.Cleanup(s.Close)
 	return s
 }
@@ -110,12 +114,13 @@ func listen(t *testing.T, address string, serve func(net.Listener) error) string
 }
 
 func handling(t *testing.T, h http.HandlerFunc) func(net.Listener) error {
-	s := &http.Server{Handler: watched(t, h)}
+	s := &http.Server{Handler: withoutTraceHeaders(t, h)}
 	t.Cleanup(func() { s.Close() })
 	return s.Serve
 }
 
-// machines serves the world's port at n addresses of 127.0.<subnet>.0/24, which an emulated cloud can give to its VMs.
+// machines serves the world's port at n addresses of 127.0.<subnet>.0/24, which an emulated cloud
+// can give to its VMs.
 func (w *world) machines(subnet, n int, serve func(net.Listener) error) (addresses []string) {
 	w.Helper()
 	for i := range n {
@@ -125,13 +130,13 @@ func (w *world) machines(subnet, n int, serve func(net.Listener) error) (address
 	return addresses
 }
 
-// earlier is a clock that is behind, so that new VMs are old enough for the garbage collector.
-type earlier struct{ clock.RealClock }
+// laggingClock runs behind the real time, so that new VMs are old enough for the garbage collector.
+type laggingClock struct{ clock.RealClock }
 
-const head = 2 * time.Minute
+const clockLag = 2 * time.Minute
 
-func (earlier) Now() time.Time                  { return time.Now().Add(-head) }
-func (earlier) Since(t time.Time) time.Duration { return time.Since(t.Add(head)) }
+func (laggingClock) Now() time.Time                  { return time.Now().Add(-clockLag) }
+func (laggingClock) Since(t time.Time) time.Duration { return time.Since(t.Add(clockLag)) }
 
 // cloudOnHost is a world with an emulated Compute Engine.
 type cloudOnHost struct {
@@ -141,7 +146,7 @@ type cloudOnHost struct {
 
 func (w *world) withCloud(o gcpemulator.Options) *cloudOnHost {
 	w.Helper()
-	o.Clock = earlier{}
+	o.Clock = laggingClock{}
 	emulator, err := gcpemulator.New(o).Listen(w.Context(), "127.0.0.1:0")
 	fatal(w.T, err)
 	w.Cleanup(func() { fatal(w.T, emulator.Close()) })
@@ -157,7 +162,7 @@ func newCloudOnHost(t *testing.T, subnet int) *cloudOnHost {
 	return x
 }
 
-// entry returns a provider of the emulated cloud. more is further lines of the entry.
+// entry returns the configuration of a provider of the emulated cloud, with the lines in more appended.
 func (x *cloudOnHost) entry(name, project, more string) string {
 	return x.gcp(name, project, x.emulator.URL, "anonymous: true") + more
 }
@@ -172,14 +177,16 @@ func (x *cloudOnHost) calls() int {
 	return x.emulator.Calls("instances.insert") + x.emulator.Calls("instances.delete") + x.emulator.Calls("disks.delete")
 }
 
-// through returns the variable that makes an operator reach the control plane through a server, which calls before for each request
-// and after, if it is not nil, when the request has ended.
-func through(t *testing.T, before func(*http.Request) (after func())) (env []string) {
+// interceptAPI returns the environment variable that makes an operator reach the control plane
+// through a reverse proxy. The proxy calls before for each request. It calls after, if that is not
+// nil, when the request has ended.
+func interceptAPI(t *testing.T, before func(*http.Request) (after func())) (env []string) {
 	t.Helper()
 	behind, err := url.Parse(apiConfig.Host)
 	fatal(t, err)
 	transport, err := rest.TransportFor(apiConfig)
 	fatal(t, err)
+
 	next := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(behind) }, Transport: transport, FlushInterval: -1}
 	s := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if after := before(r); after != nil {
@@ -201,6 +208,7 @@ func kubeconfigOf(t *testing.T, s *httptest.Server, token string) (path string) 
 	c.AuthInfos["u"] = &clientcmdapi.AuthInfo{Token: token}
 	c.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
 	c.CurrentContext = "x"
+
 	path = filepath.Join(t.TempDir(), "kubeconfig")
 	fatal(t, clientcmd.WriteToFile(*c, path))
 	return path

@@ -41,16 +41,19 @@ func TestBudget_CountsTheBytesThatTheVendorCounts(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			x := newMeteredCrawl(t)
+
 			vendors, budgets := map[string]*demovendor.Vendor{}, map[string]*v1alpha1.Budget{}
 			for _, scheme := range vendorSchemes {
 				vendors[scheme] = x.addPricedVendor(scheme)
 				budgets[scheme] = x.addBudget(scheme, `{selector: {name: `+scheme+`}, period: Month, maxCost: "100"}`)
 			}
+
 			// The first probes were sent before the Budgets existed.
 			probed := map[string]int64{}
 			for scheme, v := range vendors {
 				probed[scheme] = v.Bytes()
 			}
+
 			g := x.startGateway()
 			for _, scheme := range vendorSchemes {
 				x.sendSmallRequests(x.newClient(g, kind, "name="+scheme))

@@ -33,7 +33,8 @@ func newLimitedCrawl(t *testing.T) *limitedCrawl {
 	return x
 }
 
-// startCrawling sends each kind of request through each gateway. wait returns when all clients have been rejected for that reason.
+// startCrawling sends each kind of request through each gateway. wait returns when every client has
+// been rejected with the error until.
 func (x *limitedCrawl) startCrawling(until error) (wait func()) {
 	var clients sync.WaitGroup
 	for _, g := range x.gateways {
@@ -54,7 +55,8 @@ func (x *limitedCrawl) awaitTraffic() {
 	eventually.True(x.T, "a fifth of the Budget is used", func() bool { return x.vendor.Bytes() > budgetBytes/5 })
 }
 
-// wantBilled checks that the vendor has counted at least that percentage of the Budget, and at most two seconds of traffic beyond it.
+// wantBilled checks that the vendor has counted at least the given percentage of the Budget, and at
+// most two seconds of traffic beyond the Budget.
 func (x *limitedCrawl) wantBilled(when string, percent int64) {
 	x.Helper()
 	billed := x.vendor.Bytes()
@@ -99,18 +101,22 @@ func TestBudget_HoldsWhileTheOperatorIsAway(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newLimitedCrawl(t)
+
 			wait := x.startCrawling(errShareUsed)
 			x.awaitTraffic()
 			end := begin(x)
+
 			wait()
 			x.wantBilled("without the operator", 50)
+
 			end()
 			x.spendTheRest()
 		})
 	}
 }
 
-// startDownload asks for a page of a hundred times the Budget. wait returns when that has been cut off.
+// startDownload requests a page that is a hundred times as large as the Budget. wait returns when
+// the download has been cut off.
 func (x *limitedCrawl) startDownload(kind string) (wait func()) {
 	c, ended := x.newClient(x.gateways[0], kind), make(chan error, 1)
 	go func() { ended <- c.download(100 * budgetBytes) }()
@@ -136,11 +142,14 @@ func TestBudget_CutsOffOneLargeDownload(t *testing.T) {
 	t.Run("without the operator", func(t *testing.T) {
 		t.Parallel()
 		x := newLimitedCrawl(t)
+
 		wait := x.startDownload(viaTunnel)
 		x.awaitTraffic()
 		end := operatorOutages["suspended"](x)
+
 		wait()
 		x.wantBilled("after the download", 33)
+
 		end()
 		x.spendTheRest()
 	})

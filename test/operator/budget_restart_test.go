@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// crashForgets is how much of the latest spending a crash may lose.
+// crashForgets is the period of recent spending that a crash may lose.
 const crashForgets = 10 * time.Second
 
 func (x *meteredCrawl) wantSpent(when string, g *gatewayProcess) {
@@ -42,13 +42,16 @@ func TestBudget_StaysSpentAfterAKillAndIsNeverLeased(t *testing.T) {
 			x := newMeteredCrawl(t, "--lease-store", newStore(t, kind))
 			vendor := x.addPricedVendor("http")
 			direct := crawler{t, &operatorProcess{api: x.address}, testToken}
+
 			eventually.True(t, "a lease without a Budget", func() bool { return direct.lease("", "{}").status == http.StatusCreated })
+
 			wantNoLease := func(when string) {
 				t.Helper()
 				if r := direct.lease("", "{}"); r.status != http.StatusConflict {
 					t.Fatalf("%s, a request for a lease got %+v", when, r)
 				}
 			}
+
 			b := x.addBudget("vendor", `{period: Month, maxBytes: 1M}`)
 			wantNoLease("before any traffic")
 
@@ -61,11 +64,13 @@ func TestBudget_StaysSpentAfterAKillAndIsNeverLeased(t *testing.T) {
 				}
 				return time.Since(spentAt) > crashForgets
 			})
+
 			billed := vendor.Bytes()
 
 			spender.kill(t) // Now only the store can tell the next operator what was spent.
 			x.operator.kill(t)
 			x.wantSpent("without the operator", survivor)
+
 			stop := keepBusy(1, func(int) {
 				if r := direct.lease("", "{}"); r.status == http.StatusCreated {
 					t.Errorf("the starting operator granted %+v", r)
@@ -75,6 +80,7 @@ func TestBudget_StaysSpentAfterAKillAndIsNeverLeased(t *testing.T) {
 			x.restart()
 			stop()
 			wantNoLease("after the restart")
+
 			fresh := x.startGateway()
 			x.wantSpent("at a new gateway", fresh)
 			x.wantSpent("at a gateway that has kept running", survivor)
@@ -88,11 +94,13 @@ func TestBudget_StaysSpentAfterAKillAndIsNeverLeased(t *testing.T) {
 	}
 }
 
-// backdateDay edits the usage store of a stopped operator, so that today's spending of its one Budget is yesterday's.
+// backdateDay edits the usage store of a stopped operator, so that today's spending of its one
+// Budget is yesterday's.
 func backdateDay(t *testing.T, path string, today time.Time) {
 	day := func(start time.Time) []byte { return []byte(`"day":{"start":"` + start.Format(time.RFC3339)) }
 	s := file.New(path)
 	var changed []store.Entry
+
 	_, err := s.Load(t.Context(), func(entries []store.Entry) {
 		for _, e := range entries {
 			if strings.HasPrefix(e.Key, "budget/") && bytes.Contains(e.Value, day(today)) {
@@ -101,6 +109,7 @@ func backdateDay(t *testing.T, path string, today time.Time) {
 		}
 	})
 	fatal(t, errors.Join(err, s.Write(t.Context(), store.Batch{Entries: changed}), s.Close()))
+
 	if len(changed) != 1 {
 		t.Fatalf("the store has %d accounts for today, want one", len(changed))
 	}

@@ -28,9 +28,10 @@ import (
 )
 
 const (
-	// siteRate is the most bytes a second that the metered site sends to all clients together, so that a bound in seconds is one in bytes.
+	// siteRate is the maximum number of bytes per second that the metered site sends to all clients
+	// together. It converts a limit in seconds into a limit in bytes.
 	siteRate = 1_000_000
-	// siteChunk is how much it sends at a time.
+	// siteChunk is how many bytes the site sends at a time.
 	siteChunk = 20_000
 	// vendorPrice is each vendor's price per GB.
 	vendorPrice = 4
@@ -41,7 +42,7 @@ const viaTunnel, viaPlainRequest, viaInspection = "tunnel", "plain", "inspected"
 
 var requestKinds = []string{viaTunnel, viaPlainRequest, viaInspection}
 
-// meteredCrawl is a crawl through vendors with a price, of a site whose page /N has N bytes.
+// meteredCrawl is a crawl through vendors that have a price. The page /N of its site has N bytes.
 type meteredCrawl struct {
 	*vendorCrawl
 	plain, secure *httptest.Server
@@ -50,25 +51,26 @@ type meteredCrawl struct {
 func newMeteredCrawl(t *testing.T, operatorArgs ...string) *meteredCrawl {
 	args := append(writeCA(t, t.TempDir()).flags(), operatorArgs...)
 	x := &meteredCrawl{vendorCrawl: newVendorCrawl(t, demovendor.Username, demovendor.Password, args...)}
-	turns := time.NewTicker(time.Second * siteChunk / siteRate)
-	t.Cleanup(turns.Stop)
-	site := pagesAtRate(turns.C)
+	ticks := time.NewTicker(time.Second * siteChunk / siteRate)
+	t.Cleanup(ticks.Stop)
+	site := pagesAtRate(ticks.C)
 	x.plain = serve(t, site)
 	x.secure = httptest.NewTLSServer(site)
 	t.Cleanup(x.secure.Close)
 	return x
 }
 
-// pagesAtRate sends one chunk of one page for each turn.
-func pagesAtRate(turns <-chan time.Time) http.HandlerFunc {
+// pagesAtRate sends one chunk of one page for each tick.
+func pagesAtRate(ticks <-chan time.Time) http.HandlerFunc {
 	chunk := make([]byte, siteChunk)
 	return func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		size, _ := strconv.Atoi(strings.TrimPrefix(r.URL.Path, "/"))
 		w.Header().Set("Content-Length", strconv.Itoa(size))
+
 		for ; size > 0; size -= siteChunk {
 			select {
-			case <-turns:
+			case <-ticks:
 			case <-r.Context().Done():
 				return
 			}
@@ -86,7 +88,8 @@ func (x *meteredCrawl) addPricedVendor(scheme string) *demovendor.Vendor {
 	return v
 }
 
-// addBudget creates a Budget, and waits until it is active. It skips the test if the Budget is about to refill.
+// addBudget creates a Budget, and waits until it is active. It skips the test if the Budget is
+// about to refill.
 func (x *meteredCrawl) addBudget(name, spec string) *v1alpha1.Budget {
 	x.Helper()
 	b := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name}}
@@ -94,15 +97,18 @@ func (x *meteredCrawl) addBudget(name, spec string) *v1alpha1.Budget {
 	if _, end := budget.Period(b.Spec.Period).Around(time.Now()); time.Until(end) < 3*time.Minute {
 		x.Skip("the Budget's period would end during the test")
 	}
+
 	fatal(x.T, x.c.Create(x.Context(), b))
 	x.Cleanup(func() { x.c.Delete(context.Background(), b) })
+
 	x.awaitBudget(b, "is active", func() bool {
-		return strings.HasPrefix(said(b.Status.Conditions, v1alpha1.BudgetConditionEffective), "True")
+		return strings.HasPrefix(conditionText(b.Status.Conditions, v1alpha1.BudgetConditionEffective), "True")
 	})
 	return b
 }
 
-// awaitBudget waits for a current status that meets a condition, and leaves the Budget's last state in b.
+// awaitBudget waits for a current status that meets a condition, and leaves the Budget's last state
+// in b.
 func (x *meteredCrawl) awaitBudget(b *v1alpha1.Budget, what string, met func() bool) {
 	x.Helper()
 	eventually.Succeeds(x.T, "the Budget "+b.Name+" "+what, func() error {
@@ -117,7 +123,7 @@ func (x *meteredCrawl) awaitBudget(b *v1alpha1.Budget, what string, met func() b
 }
 
 func saysExhausted(b *v1alpha1.Budget) bool {
-	return strings.HasPrefix(said(b.Status.Conditions, v1alpha1.BudgetConditionExhausted), "True")
+	return strings.HasPrefix(conditionText(b.Status.Conditions, v1alpha1.BudgetConditionExhausted), "True")
 }
 
 func within2Percent(got, want int64) bool { return 50*max(got-want, want-got) <= want }
@@ -143,6 +149,7 @@ func (x *meteredCrawl) newClient(g *gatewayProcess, kind string, parameters ...s
 	roots, err := x.access.RootCAs()
 	fatal(x.T, err)
 	roots.AddCert(x.secure.Certificate())
+
 	site := x.secure.URL
 	switch kind {
 	case viaPlainRequest:
@@ -150,6 +157,7 @@ func (x *meteredCrawl) newClient(g *gatewayProcess, kind string, parameters ...s
 	case viaInspection:
 		parameters = append(parameters, api.Inspect)
 	}
+
 	transport := &http.Transport{
 		Proxy: http.ProxyURL(g.url(parameters...)), TLSClientConfig: &tls.Config{RootCAs: roots},
 		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, r *http.Response) error { return rejectionIn(r) },
@@ -163,6 +171,7 @@ func rejectionIn(r *http.Response) error {
 	if r.StatusCode == http.StatusOK {
 		return nil
 	}
+
 	text, _ := io.ReadAll(r.Body)
 	switch {
 	case r.StatusCode != http.StatusServiceUnavailable || !strings.Contains(r.Header.Get("Proxy-Status"), "budget_exhausted"):
@@ -181,11 +190,13 @@ func (c siteClient) exchange(method, body string, size int) error {
 	if err != nil {
 		return err
 	}
+
 	response, err := c.Do(request)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
+
 	if err := rejectionIn(response); err != nil {
 		return err
 	}
@@ -193,7 +204,8 @@ func (c siteClient) exchange(method, body string, size int) error {
 	return err
 }
 
-// crawlUntil asks for pages until the gateway rejects one for that reason. Pages that are cut off are expected on the way.
+// crawlUntil requests pages until the gateway rejects one for the given reason. Before that, some
+// pages are expected to be cut off.
 func (c siteClient) crawlUntil(reason error) error {
 	return eventually.Within(2 * eventually.DefaultLimit).Poll(func() error {
 		err := c.download(2 * siteChunk)

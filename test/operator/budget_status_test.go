@@ -27,11 +27,13 @@ func (w *world) createBudget(name, spec string) *v1alpha1.Budget {
 	return b
 }
 
-// awaitBudgetReasons updates b until Exhausted, Effective, Durable and, if it is present, Stalled have these reasons.
+// awaitBudgetReasons updates b until Exhausted, Effective, Durable and, if it is present, Stalled
+// have these reasons.
 func (w *world) awaitBudgetReasons(b *v1alpha1.Budget, want ...string) {
 	w.Helper()
 	eventually.Succeeds(w.T, "the status of the Budget", func() error {
 		fatal(w.T, w.c.Get(w.Context(), client.ObjectKeyFromObject(b), b))
+
 		var got []string
 		for _, c := range b.Status.Conditions {
 			got = append(got, c.Reason)
@@ -50,10 +52,13 @@ func TestBudget_IsSpentByProbesAndPausesThem(t *testing.T) {
 	var probes atomic.Int32
 	proxy := w.external(func(http.ResponseWriter, *http.Request) { probes.Add(1) })
 	b := w.createBudget("acme", `{selector: {source: acme}, period: Month, maxCost: "0.5"}`)
+
 	operator := w.start("--lease-store=file://" + filepath.Join(t.TempDir(), "leases"))
 	w.awaitBudgetReasons(b, "Available", "NoProxies", "Stored")
+
 	first := w.add("first", proxy, attribute("source", "acme"))
 	w.awaitBudgetReasons(b, "Available", "NoPrice", "Stored", "NoPrice")
+
 	fatal(t, w.c.Patch(t.Context(), first, mergePatch(`{"spec":{"price":{"perGB":"1000000"}}}`)))
 	w.awaitBudgetReasons(b, "Spent", "InUse", "Stored")
 	if b.Status.SpentBytes < 500 || b.Status.PeriodStart.UTC().Day() != 1 {
@@ -62,6 +67,7 @@ func TestBudget_IsSpentByProbesAndPausesThem(t *testing.T) {
 	if !strings.Contains(scrape(operator.metrics), `proxy_operator_budget_spent_ratio{budget="acme",namespace="`+w.ns+`"} 1`) {
 		t.Error("the metric does not show that the Budget is spent")
 	}
+
 	eventually.Succeeds(t, "one Event for each level", func() error {
 		var events eventsv1.EventList
 		fatal(t, w.c.List(t.Context(), &events, client.InNamespace(w.ns)))
@@ -81,11 +87,12 @@ func TestBudget_IsSpentByProbesAndPausesThem(t *testing.T) {
 	proxy.Price = first.Spec.Price
 	w.add("second", proxy, attribute("source", "acme"))
 	eventually.True(t, "the new proxy says that its probes are paused", func() bool {
-		return strings.HasPrefix(said(w.get("second").Status.Conditions, v1alpha1.ConditionReady), "False ProbesPaused")
+		return strings.HasPrefix(conditionText(w.get("second").Status.Conditions, v1alpha1.ConditionReady), "False ProbesPaused")
 	})
 	if !w.ready("first") || probes.Load() != before {
 		t.Errorf("%d probes were made, and the first proxy has %+v", probes.Load()-before, w.get("first").Status)
 	}
+
 	fatal(t, w.c.Patch(t.Context(), b, mergePatch(`{"spec":{"maxCost":"1000"}}`)))
 	w.awaitBudgetReasons(b, "Available", "InUse", "Stored")
 	w.allReady()
@@ -94,8 +101,9 @@ func TestBudget_IsSpentByProbesAndPausesThem(t *testing.T) {
 func TestBudget_TheOperatorIsNotReadyBeforeItKnowsAll(t *testing.T) {
 	t.Parallel()
 	w, answer := newWorld(t), make(chan struct{})
-	env := through(t, func(r *http.Request) func() {
-		if strings.HasSuffix(r.URL.Path, "/budgets") && r.URL.Query().Get("limit") != "1" { // a request of the cache
+	env := interceptAPI(t, func(r *http.Request) func() {
+		// This matches the requests of the informer cache.
+		if strings.HasSuffix(r.URL.Path, "/budgets") && r.URL.Query().Get("limit") != "1" {
 			select {
 			case <-answer:
 			case <-r.Context().Done():
@@ -104,9 +112,11 @@ func TestBudget_TheOperatorIsNotReadyBeforeItKnowsAll(t *testing.T) {
 		return nil
 	})
 	b := w.createBudget("all", `{period: Day, maxBytes: 1G}`)
+
 	operator := w.startWith(env)
 	eventually.True(t, "the operator waits only for Budgets", func() bool { return strings.Contains(page(operator.probes, "/readyz"), "Budgets have not been read") })
 	operator.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
+
 	close(answer)
 	operator.eventually(t, "/v1/proxies", http.StatusOK)
 	w.awaitBudgetReasons(b, "Available", "NoProxies", "NoLeaseStore")
@@ -115,19 +125,20 @@ func TestBudget_TheOperatorIsNotReadyBeforeItKnowsAll(t *testing.T) {
 func TestBudget_AnOperatorThatCannotWatchBudgetsServesAndRecovers(t *testing.T) {
 	tier.Full(t, "it waits for the operator to try again")
 	t.Parallel()
-	for name, spoil := range map[string]func(*http.Request){
+	for name, breakRequest := range map[string]func(*http.Request){
 		"no CRD":        func(r *http.Request) { r.URL.Path += "-absent" },
 		"no permission": func(r *http.Request) { r.Header.Set("Impersonate-User", "nobody") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w, repaired := newWorld(t), atomic.Bool{}
-			env := through(t, func(r *http.Request) func() {
+			env := interceptAPI(t, func(r *http.Request) func() {
 				if strings.HasSuffix(r.URL.Path, "/budgets") && !repaired.Load() {
-					spoil(r)
+					breakRequest(r)
 				}
 				return nil
 			})
+
 			b := w.createBudget("all", `{period: Day, maxBytes: 1G}`)
 			operator := w.startWith(env)
 			operator.eventually(t, "/v1/proxies", http.StatusOK)
@@ -135,6 +146,7 @@ func TestBudget_AnOperatorThatCannotWatchBudgetsServesAndRecovers(t *testing.T) 
 			if shown := operator.cannotRead("Budget"); shown != (name == "no permission") {
 				t.Errorf("the metric says that Budgets cannot be read: %t", shown)
 			}
+
 			repaired.Store(true)
 			w.awaitBudgetReasons(b, "Available", "NoProxies", "NoLeaseStore")
 			if operator.cannotRead("Budget") {

@@ -39,18 +39,21 @@ func (ca caFiles) flags() []string {
 	return []string{"--inspect-ca-cert-file", ca.certificateFile, "--inspect-ca-key-file", ca.keyFile}
 }
 
-// TestCA_ChangesWithoutFailingARequest has the gateway use the HTTPS port of the API, and the crawler its plain port.
+// TestCA_ChangesWithoutFailingARequest has the gateway use the HTTPS port of the API, and the
+// crawler its plain port.
 func TestCA_ChangesWithoutFailingARequest(t *testing.T) {
 	x := newCrawl(t, 197, 1, nil)
 	old, next := writeCA(t, t.TempDir()), writeCA(t, t.TempDir())
 	dir, address := t.TempDir(), ports.Address(t)
 	served := writeCertificate(t, dir)
+
 	fatal(t, x.operator.stop(t))
 	plain := x.startOperator(append(old.flags(), "--gateway-api-bind-address", address, "--gateway-api-cert-dir", dir)...)
 	secure := *plain
 	secure.api, secure.https = address, trusting(served)
 	plain.eventually(t, "/v1/proxies", http.StatusOK)
 	x.use(&secure)
+
 	site := httptest.NewTLSServer(http.NotFoundHandler())
 	defer site.Close()
 	siteCA := tempFile(t, "site.crt", string(authority.Encode([]*x509.Certificate{site.Certificate()})))
@@ -63,11 +66,13 @@ func TestCA_ChangesWithoutFailingARequest(t *testing.T) {
 		access, _ = plain.client(t).Access(t.Context())
 		return access.CACertificate == string(both)
 	})
+
 	roots, err := access.RootCAs()
 	fatal(t, err)
 	crawler := &http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyURL(g.url(api.Inspect)), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true,
 	}}
+
 	fetchIsSignedBy := func(ca caFiles) bool {
 		response, err := crawler.Get(site.URL)
 		fatal(t, err)
@@ -85,6 +90,7 @@ func TestCA_ChangesWithoutFailingARequest(t *testing.T) {
 		}
 		return strings.Contains(plain.log.String(), "has no PEM private key")
 	})
+
 	fatal(t, os.WriteFile(old.keyFile, next.key, 0o600))
 	eventually.True(t, "the new CA signing", func() bool { return fetchIsSignedBy(next) })
 }

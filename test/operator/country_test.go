@@ -53,6 +53,7 @@ func TestObservedCountry_ServesSelectorsButNoToken(t *testing.T) {
 		for _, p := range who.get("/v1/proxies" + query).Proxies {
 			listed[p.Name] = true
 		}
+
 		rounds := 0
 		eventually.True(t, "each proxy has had its turn", func() bool {
 			leased[who.lease("", `{"prefer":"rotation","selector":`+selector+`}`).Proxy.Name] = true
@@ -63,6 +64,7 @@ func TestObservedCountry_ServesSelectorsButNoToken(t *testing.T) {
 			rounds++
 			return rounds >= 10 && len(leased) >= len(want) && len(tunnelled) >= len(want)
 		})
+
 		for way, names := range map[string]map[string]bool{"the list": listed, "leases": leased, "the gateway": tunnelled} {
 			if got := slices.Sorted(maps.Keys(names)); !slices.Equal(got, want) {
 				t.Errorf("with the selector %s, %s gave %v, want %v", selector, way, got, want)
@@ -79,6 +81,7 @@ func TestObservedCountry_ServesSelectorsButNoToken(t *testing.T) {
 	if !errors.Is(err, api.ErrNoMatch) || !strings.Contains(err.Error(), hint) {
 		t.Errorf("a lease for another country: %v", err)
 	}
+
 	french := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(g.url("country=fr")), DisableKeepAlives: true}}
 	eventually.True(t, "the gateway names the countries", func() bool {
 		resp, err := french.Get(x.origin)

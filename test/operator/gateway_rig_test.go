@@ -20,7 +20,8 @@ import (
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// crawl is a real operator with proxies of the local provider, each with its own exit, and a site that returns the caller's address.
+// crawl is a real operator with proxies of the local provider, each with its own exit, and a site
+// that returns the caller's address.
 type crawl struct {
 	*world
 	providers string
@@ -29,7 +30,8 @@ type crawl struct {
 	operator *operatorProcess
 	api      *api.Client
 	access   api.Access
-	// site and otherSite are one server under two addresses. /held responds in two parts, the second once release is closed.
+	// site and otherSite are the same server at two addresses. /held sends its headers at once, and
+	// its body when release is closed.
 	site, otherSite string
 	release         chan struct{}
 }
@@ -45,12 +47,14 @@ func startCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySp
 	x.site, x.otherSite = x.startSite("127.0.0.1:0"), x.startSite(fmt.Sprintf("127.0.%d.200:0", subnet))
 	x.providers = providersOf(x.local(subnet, 12))
 	x.operator = x.startOperator()
+
 	if change == nil {
 		change = func(*v1alpha1.ProxySpec) {}
 	}
 	for i := range proxies {
 		x.add(fmt.Sprint("p", i), x.localProxy(), rarelyProbed, change)
 	}
+
 	x.operator.eventually(t, "/v1/proxies", http.StatusOK)
 	x.allReady()
 	x.use(x.operator)
@@ -103,6 +107,7 @@ func (x *crawl) startGatewayAt(address string, args ...string) *gatewayProcess {
 			x.Error("the gateway logged a secret")
 		}
 	})
+
 	eventually.True(x.T, "the gateway is ready", func() bool { return g.get("/readyz") == "ok\n" })
 	return g
 }
@@ -126,7 +131,7 @@ func (g *gatewayProcess) authorization(parameters ...string) string {
 type tunnel struct {
 	net.Conn
 	in *bufio.Reader
-	// proxy is namespace/name.
+	// proxy is the namespace/name of the Proxy that carries the tunnel.
 	proxy string
 }
 
@@ -136,8 +141,10 @@ func (g *gatewayProcess) connect(site string, parameters ...string) (*tunnel, er
 	if err != nil {
 		return nil, err
 	}
+
 	c.SetDeadline(time.Now().Add(2 * eventually.DefaultLimit))
 	fmt.Fprintf(c, "CONNECT %s HTTP/1.1\r\nProxy-Authorization: %s\r\n\r\n", site, g.authorization(parameters...))
+
 	t := &tunnel{Conn: c, in: bufio.NewReader(c)}
 	resp, err := http.ReadResponse(t.in, nil)
 	if err == nil && resp.StatusCode != http.StatusOK {
@@ -147,6 +154,7 @@ func (g *gatewayProcess) connect(site string, parameters ...string) (*tunnel, er
 		c.Close()
 		return t, err
 	}
+
 	t.proxy = resp.Header.Get("X-Egress-Proxy")
 	return t, nil
 }

@@ -26,6 +26,7 @@ import (
 func TestGateway_SpreadsKeepsSessionsAndFollowsBans(t *testing.T) {
 	x := newCrawl(t, 172, 10, nil)
 	g, other := x.startGateway(), x.startGateway()
+
 	used := map[string]int{}
 	for range 1000 {
 		used[g.exit(x.site)]++
@@ -50,6 +51,7 @@ func TestGateway_SpreadsKeepsSessionsAndFollowsBans(t *testing.T) {
 		defer tunnel.Close()
 		open = append(open, tunnel)
 	}
+
 	fatal(t, x.api.ReportSession(t.Context(), "s", api.Report{Result: api.ResultBanned}))
 	reported := time.Now()
 	for _, tunnel := range open {
@@ -58,6 +60,7 @@ func TestGateway_SpreadsKeepsSessionsAndFollowsBans(t *testing.T) {
 		}
 	}
 	timing.AtMost(t, "gateway_ban_closes_tunnels", time.Since(reported), time.Second)
+
 	clear(used)
 	for range 100 {
 		if g.exit(x.site) == exit || other.exit(x.site, "session=s") == exit {
@@ -73,6 +76,7 @@ func TestGateway_SpreadsKeepsSessionsAndFollowsBans(t *testing.T) {
 func TestGateway_TwoReplicasNeverExceedACap(t *testing.T) {
 	x := newCrawl(t, 173, 2, func(s *v1alpha1.ProxySpec) { s.MaxConcurrentLeases = ptr.To[int32](1) })
 	replicas := []*gatewayProcess{x.startGateway(), x.startGateway()}
+
 	var holders sync.Map
 	var done atomic.Int32
 	defer keepBusy(8, func(worker int) {
@@ -80,12 +84,14 @@ func TestGateway_TwoReplicasNeverExceedACap(t *testing.T) {
 		if worker < 4 {
 			parameters = append(parameters, "session="+session)
 		}
+
 		tunnel, err := replicas[(worker+int(done.Load()))%2].connect(x.site, parameters...)
 		if err != nil {
 			t.Error(err)
 			return
 		}
 		defer tunnel.Close()
+
 		exit, err := tunnel.begin("/")()
 		if holder, taken := holders.LoadOrStore(exit, worker); taken || err != nil {
 			t.Errorf("worker %d uses %s together with worker %v (%v)", worker, exit, holder, err)
@@ -93,6 +99,7 @@ func TestGateway_TwoReplicasNeverExceedACap(t *testing.T) {
 		if _, err := tunnel.begin("/")(); err != nil {
 			t.Error(err)
 		}
+
 		holders.Delete(exit)
 		fatal(t, x.api.EndSession(t.Context(), session))
 		done.Add(1)
@@ -103,6 +110,7 @@ func TestGateway_TwoReplicasNeverExceedACap(t *testing.T) {
 func TestGateway_KilledProxyFailsNoNewConnection(t *testing.T) {
 	x := newCrawl(t, 174, 5, nil)
 	g := x.startGateway()
+
 	var done atomic.Int32
 	var cut sync.Map
 	stop := keepBusy(10, func(worker int) {
@@ -115,8 +123,10 @@ func TestGateway_KilledProxyFailsNoNewConnection(t *testing.T) {
 			t.Error(err)
 			return
 		}
+
 		defer tunnel.Close()
-		// Only a tunnel that was open at the time of the kill may break, and a worker has one at a time.
+		// Only a tunnel that was open at the time of the kill may break, and a worker has one at a
+		// time.
 		if _, err := tunnel.begin("/")(); err != nil {
 			if _, before := cut.LoadOrStore(worker, true); before {
 				t.Errorf("a second tunnel of worker %d broke: %v", worker, err)
@@ -125,7 +135,9 @@ func TestGateway_KilledProxyFailsNoNewConnection(t *testing.T) {
 		done.Add(1)
 	})
 	defer stop()
+
 	eventually.True(t, "load", func() bool { return done.Load() > 200 || t.Failed() })
+
 	fatal(t, syscall.Kill(x.processes()[0], syscall.SIGKILL))
 	before := done.Load()
 	eventually.True(t, "more load", func() bool { return done.Load() > before+500 || t.Failed() })
@@ -136,6 +148,7 @@ func TestGateway_ServesWhileTheOperatorIsStopped(t *testing.T) {
 	x := newCrawl(t, 175, 3, nil)
 	g := x.startGateway()
 	exit := g.exit(x.site, "session=s", "ttl=20")
+
 	fatal(t, x.operator.Process.Signal(syscall.SIGSTOP))
 	use := func() {
 		if g.exit(x.site); g.exit(x.site, "session=s", "ttl=20") != exit {
@@ -149,6 +162,7 @@ func TestGateway_ServesWhileTheOperatorIsStopped(t *testing.T) {
 		fmt.Sscan(rest, &age)
 		return age > 60
 	})
+
 	fatal(t, x.operator.Process.Signal(syscall.SIGCONT))
 	eventually.True(t, "the ledger has the session again", func() bool {
 		use()
@@ -167,6 +181,7 @@ func TestGateway_RollingReplacementCutsNoDownload(t *testing.T) {
 	})
 	g := x.startGateway()
 	g.exit(x.site, "session=idle")
+
 	var downloads []func() (string, error)
 	for _, parameters := range [][]string{nil, nil, {"capped=yes"}} {
 		tunnel, err := g.connect(x.site, parameters...)
@@ -175,22 +190,26 @@ func TestGateway_RollingReplacementCutsNoDownload(t *testing.T) {
 		finish := tunnel.begin("/held")
 		downloads = append(downloads, func() (string, error) { defer tunnel.Close(); return finish() })
 	}
+
 	for _, p := range x.all("exists", func(*v1alpha1.Proxy) bool { return true }) {
 		x.annotate(p.Name, v1alpha1.AnnotationReplace, "1")
 	}
-	// By then the grace for reconnecting has passed, so only the downloads hold up the drains.
+	// After seven seconds the grace period for reconnecting has passed, so only the downloads delay
+	// the drains.
 	x.all("has drained for a while", func(p *v1alpha1.Proxy) bool {
 		if p.Status.Instance.Attempt > 1 {
 			t.Fatalf("%s was replaced during a download", p.Name)
 		}
 		return p.Status.DrainingSince != nil && time.Since(p.Status.DrainingSince.Time) > 7*time.Second
 	})
+
 	close(x.release)
 	for _, finish := range downloads {
 		if exit, err := finish(); err != nil || exit == "" {
 			t.Errorf("a download was cut: %q, %v", exit, err)
 		}
 	}
+
 	x.all("is replaced", func(p *v1alpha1.Proxy) bool {
 		return p.Status.Instance.Attempt == 2 && p.Status.Phase == v1alpha1.PhaseReady
 	})
@@ -202,6 +221,7 @@ func TestGateway_ServesTLSAndSOCKS5AndDrainsOnSIGTERM(t *testing.T) {
 	dir, secure := t.TempDir(), ports.Address(t)
 	trusted := trusting(writeCertificate(t, dir))
 	g := x.startGateway("--tls-listen", secure, "--tls-cert-file", dir+"/tls.crt", "--tls-key-file", dir+"/tls.key")
+
 	var bodies []io.Reader
 	for scheme, address := range map[string]string{"http": g.address, "socks5": g.address, "https": secure} {
 		via, transport := g.url(), trusted.Transport.(*http.Transport).Clone()
@@ -210,6 +230,7 @@ func TestGateway_ServesTLSAndSOCKS5AndDrainsOnSIGTERM(t *testing.T) {
 		fatal(t, err)
 		bodies = append(bodies, resp.Body)
 	}
+
 	fatal(t, g.Process.Signal(syscall.SIGTERM))
 	eventually.True(t, "the gateway is not ready and accepts nothing", func() bool {
 		c, err := net.Dial("tcp", g.address)
@@ -218,6 +239,7 @@ func TestGateway_ServesTLSAndSOCKS5AndDrainsOnSIGTERM(t *testing.T) {
 		}
 		return err != nil && strings.Contains(g.get("/readyz"), "stopping")
 	})
+
 	close(x.release)
 	for _, body := range bodies {
 		if exit, err := io.ReadAll(body); err != nil || !strings.HasPrefix(string(exit), "127.0.177.") {
@@ -232,6 +254,7 @@ func TestGateway_AnswersAWaitingRequestBeyondItsDrain(t *testing.T) {
 	fatal(t, x.operator.stop(t))
 	x.use(x.startOperator(writeCA(t, t.TempDir()).flags()...))
 	x.operator.eventually(t, "/v1/proxies", http.StatusOK)
+
 	arrived := make(chan struct{}, 1)
 	site := listen(t, "127.0.0.1:0", handling(t, func(_ http.ResponseWriter, r *http.Request) {
 		select {
@@ -244,6 +267,7 @@ func TestGateway_AnswersAWaitingRequestBeyondItsDrain(t *testing.T) {
 		}
 	}))
 	g := x.startGateway("--drain-timeout=0s")
+
 	answered := make(chan error, 1)
 	go func() {
 		crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(g.url(api.Inspect)), DisableKeepAlives: true}}
@@ -254,8 +278,10 @@ func TestGateway_AnswersAWaitingRequestBeyondItsDrain(t *testing.T) {
 		answered <- err
 	}()
 	<-arrived
+
 	fatal(t, g.Process.Signal(syscall.SIGTERM))
 	eventually.True(t, "the gateway is stopping", func() bool { return strings.Contains(g.get("/readyz"), "stopping") })
+
 	close(x.release)
 	fatal(t, <-answered)
 	fatal(t, g.wait(t))

@@ -17,12 +17,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// wrong says what is not yet as it must be: one process and one record for each living Proxy, and nothing else.
-func (w *world) wrong() error {
+// checkConverged returns an error unless every Proxy has settled and has one process and one state
+// file, and no other process or state file exists.
+func (w *world) checkConverged() error {
 	var list v1alpha1.ProxyList
 	if err := w.c.List(w.Context(), &list, client.InNamespace(w.ns)); err != nil {
 		return err
 	}
+
 	for _, p := range list.Items {
 		c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
 		if !p.DeletionTimestamp.IsZero() || c == nil || c.Reason != v1alpha1.ReasonCreated || c.ObservedGeneration != p.Generation {
@@ -35,6 +37,7 @@ func (w *world) wrong() error {
 			return err
 		}
 	}
+
 	files, err := filepath.Glob(filepath.Join(w.dir, "*.json"))
 	if err != nil {
 		return err
@@ -45,8 +48,8 @@ func (w *world) wrong() error {
 	return nil
 }
 
-// TestKilledAtAnyInstantItConverges kills the real operator with SIGKILL at random instants while Proxies are created,
-// replaced and deleted. KILL_SEED replays it.
+// TestKilledAtAnyInstantItConverges kills the real operator with SIGKILL at random instants while
+// Proxies are created, replaced and deleted. Set KILL_SEED to repeat a run.
 //
 //nolint:paralleltest // the instants are chosen for an operator that starts within a second
 func TestKilledAtAnyInstantItConverges(t *testing.T) {
@@ -58,8 +61,10 @@ func TestKilledAtAnyInstantItConverges(t *testing.T) {
 	}
 	t.Logf("KILL_SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
+
 	f := newWorld(t)
 	f.publish(providersOf(f.local(84, 8)))
+
 	for i := range 8 {
 		p := f.start()
 		switch i % 4 {
@@ -71,7 +76,8 @@ func TestKilledAtAnyInstantItConverges(t *testing.T) {
 		case 2:
 			f.remove(fmt.Sprintf("kill-%d-b", i/4*4))
 		}
-		// The start takes about a second and the first pass some milliseconds more.
+
+		// The operator takes about a second to start, and its first reconcile a few milliseconds more.
 		select {
 		case <-time.After(time.Duration(1000+random.IntN(600)) * time.Millisecond):
 		case err := <-p.ended:
@@ -79,10 +85,12 @@ func TestKilledAtAnyInstantItConverges(t *testing.T) {
 		}
 		p.kill(t)
 	}
+
 	last := f.start()
-	eventually.Within(90*time.Second).Succeeds(t, "convergence", f.wrong)
+	eventually.Within(90*time.Second).Succeeds(t, "convergence", f.checkConverged)
+
 	f.remove("kill-0-a", "kill-4-a")
-	eventually.Within(time.Minute).Succeeds(t, "convergence", f.wrong)
+	eventually.Within(time.Minute).Succeeds(t, "convergence", f.checkConverged)
 	if n := len(f.processes()); n != 0 {
 		t.Fatalf("%d processes are left", n)
 	}

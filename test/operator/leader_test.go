@@ -24,7 +24,8 @@ func (w *world) createPod(name, label string) {
 	fatal(w.T, w.c.Create(w.Context(), pod))
 }
 
-// labelled returns what a Service would select.
+// labelled returns the names of the Pods that have the leader label with this ID. A Service would
+// select them.
 func (w *world) labelled(id string) (names []string) {
 	w.Helper()
 	var list corev1.PodList
@@ -43,34 +44,39 @@ func (w *world) only(id, name string) bool {
 	return len(names) == 1 && names[0] == name
 }
 
-// TestTheServiceFindsTheLeader follows the label of the leader's Pod through a handover and a clean stop. The election is
-// in another namespace than the Pods.
+// TestTheServiceFindsTheLeader checks the label of the leader's Pod during a handover and a clean
+// stop. The election Lease is in a different namespace from the Pods.
 func TestTheServiceFindsTheLeader(t *testing.T) {
 	t.Parallel()
 	own, elections := newWorld(t), newWorld(t)
 	own.createPod("first", "")
 	own.createPod("second", "")
-	own.createPod("stale", "mine")                 // led once and died, or was paused
+	own.createPod("stale", "mine")                 // a former leader that died or was paused
 	own.createPod("neighbour", "someone-elses")    // another installation
-	elections.createPod("first", "")               // a namesake
-	elections.createPod("stale-elsewhere", "mine") // none of this operator's business
+	elections.createPod("first", "")               // the same name in another namespace
+	elections.createPod("stale-elsewhere", "mine") // outside this operator's Pod namespace
 	start := func(pod string) *operatorProcess {
 		return own.start("--leader-elect", shortElection, "--leader-election-id=mine", "--leader-election-namespace", elections.ns, "--pod-name", pod, "--pod-namespace", own.ns)
 	}
+
 	first := start("first")
 	eventually.True(t, "the first alone labelled", func() bool { return own.only("mine", "first") })
+
 	second := start("second")
 	second.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
 	if !own.only("mine", "first") || first.status("/v1/proxies") != http.StatusOK {
 		t.Errorf("with a standby labelled are %v", own.labelled("mine"))
 	}
+
 	fatal(t, first.stop(t))
 	eventually.True(t, "the second alone labelled", func() bool { return own.only("mine", "second") })
 	second.eventually(t, "/v1/proxies", http.StatusOK)
+
 	fatal(t, second.stop(t))
 	if got := own.labelled("mine"); len(got) > 0 {
 		t.Errorf("labelled after a clean stop with nobody to follow: %v", got)
 	}
+
 	if !own.only("someone-elses", "neighbour") {
 		t.Errorf("labelled for the other installation are %v", own.labelled("someone-elses"))
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
 
-// lines returns what the operator has logged so far, and what is wrong with it. A process that cannot work says so at last in
-// plain text, which is for the terminal.
+// lines returns the lines that the operator has logged so far, and the problems found in them. It
+// skips the plain-text message for the terminal that an operator prints last if it cannot run.
 func (p *operatorProcess) lines() ([]logtest.Line, []error) {
 	text := p.log.String()
 	if strings.HasPrefix(text, "operator: ") {
@@ -21,7 +21,8 @@ func (p *operatorProcess) lines() ([]logtest.Line, []error) {
 	return logtest.ParseAll(text)
 }
 
-// checkLog fails the test when a line of the log is not what it has to be. It is called at the end of each process.
+// checkLog fails the test if logtest finds a problem in a line of the log. It is called for each
+// operator when the test ends.
 func (p *operatorProcess) checkLog(t *testing.T) {
 	t.Helper()
 	_, problems := p.lines()
@@ -30,8 +31,8 @@ func (p *operatorProcess) checkLog(t *testing.T) {
 	}
 }
 
-// TestAFleetAtRestLogsNothing watches a healthy fleet through dozens of rounds of everything that is done again and again: lists,
-// checks, probes, sweeps, elections and requests, good and bad ones.
+// TestAFleetAtRestLogsNothing watches a healthy fleet during dozens of rounds of its recurring
+// work: lists, checks, probes, sweeps, elections, and valid and invalid requests.
 func TestAFleetAtRestLogsNothing(t *testing.T) {
 	t.Parallel()
 	x := newCloudOnHost(t, 88)
@@ -42,11 +43,13 @@ func TestAFleetAtRestLogsNothing(t *testing.T) {
 	}
 	x.add("external", x.external(noContent))
 	x.allReady()
+
 	sweep := sweeps(p.metrics)
 	eventually.True(t, "a sweep", sweep)
 	eventually.True(t, "the last word about it", func() bool {
 		return strings.Contains(p.log.String(), "backends are ready") || strings.Contains(p.log.String(), "backend is ready")
 	})
+
 	before, lists, instance := p.log.String(), x.emulator.Calls("instances.aggregatedList"), x.get("one").Status.ProviderID
 	crawler := p.crawler(t, testToken)
 	for range 2 {
@@ -60,6 +63,7 @@ func TestAFleetAtRestLogsNothing(t *testing.T) {
 			return sweep()
 		})
 	}
+
 	if said, _ := strings.CutPrefix(p.log.String(), before); said != "" {
 		t.Errorf("at rest it says\n%s", said)
 	}
@@ -69,7 +73,7 @@ func TestAFleetAtRestLogsNothing(t *testing.T) {
 	fatal(t, p.stop(t))
 }
 
-// says reports whether a message that begins so is in the log.
-func (p *operatorProcess) says(message string) bool {
+// hasLogged reports whether the log has a message with this prefix.
+func (p *operatorProcess) hasLogged(message string) bool {
 	return strings.Contains(p.log.String(), `"msg":"`+message)
 }

@@ -30,21 +30,24 @@ const (
 	gatewayJob  = "egress-proxies-system/egress-proxies-gateway"
 )
 
-// TestMonitoring lets a real Prometheus with the shipped rules scrape two operators and a gateway while things go right and wrong.
-// Every query of the dashboards must then have data, every rule must have been evaluated, and every metric that is named anywhere
-// must be exposed.
+// TestMonitoring lets a real Prometheus with the shipped rules scrape two operators and a gateway
+// during normal operation and faults. Every query of the dashboards must then have data, every rule
+// must have been evaluated, and every metric that is named anywhere must be exposed.
 func TestMonitoring(t *testing.T) {
 	if !*monitoring {
 		t.Skip("make monitoring runs it")
 	}
 	rules, err := sources.ReadRules("../../" + sources.RulesDir)
 	fatal(t, err)
-	s := newScene(t)
+
+	s := newScenario(t)
 	p := startPrometheus(t, rules, s)
+
 	p.shows(fmt.Sprintf("count(up{job=%q} == 1) == 2", operatorJob))
 	p.run.Start = time.Now()
 	s.play(p.shows)
-	// A series that the last event created needs two samples for a rate, and one evaluation of the rules.
+	// A series that the last event created needs two samples for a rate, and one evaluation of the
+	// rules.
 	p.shows(fmt.Sprintf("min(timestamp(up)) * 1000 >= %d", time.Now().Add(2*time.Second).UnixMilli()))
 	p.run.End = time.Now()
 
@@ -62,7 +65,7 @@ type prometheus struct {
 	run promv1.Range
 }
 
-func startPrometheus(t *testing.T, rules sources.Rules, s *scene) *prometheus {
+func startPrometheus(t *testing.T, rules sources.Rules, s *scenario) *prometheus {
 	groups, err := rules.File()
 	fatal(t, err)
 	config, address := fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
@@ -75,10 +78,12 @@ scrape_configs:
   - {targets: [%q], labels: {namespace: egress-proxies-system, pod: operator-1, instance: operator-1}}
   - {targets: [%q], labels: {job: %s}}
 `, tempFile(t, "rules.yml", string(groups)), operatorJob, s.leader.metrics, s.standby.metrics, s.gateway.status, gatewayJob), ports.Address(t)
+
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Fatalf("%v; hack/install monitoring installs it", err)
 	}
 	launch(t, "prometheus", nil, "--config.file", tempFile(t, "prometheus.yml", config), "--storage.tsdb.path", t.TempDir(), "--web.listen-address", address, "--log.level=warn")
+
 	c, err := promapi.NewClient(promapi.Config{Address: "http://" + address})
 	fatal(t, err)
 	return &prometheus{T: t, api: promv1.NewAPI(c), run: promv1.Range{Step: time.Second}}
@@ -108,7 +113,7 @@ func (p *prometheus) wantData(what, expr string) {
 	}
 }
 
-// dashboardQueries returns the expressions of all panels and annotations, by a description.
+// dashboardQueries returns the expressions of all panels and annotations, keyed by a description.
 func dashboardQueries(t *testing.T) map[string]string {
 	queries := map[string]string{}
 	for _, b := range dashboard.Boards() {
@@ -127,8 +132,10 @@ func dashboardQueries(t *testing.T) map[string]string {
 }
 
 func (p *prometheus) checkQueries(queries map[string]string) {
-	// These select everything, and have the intervals that Grafana chooses for a short time range.
+	// These values select all series, and use the intervals that Grafana chooses for a short time
+	// range.
 	variables := map[string]string{"job": operatorJob, "gateway": gatewayJob, "namespace": ".*", "provider": ".*", "__rate_interval": "8s", "__interval": "1s"}
+
 	for what, expr := range queries {
 		filled, unknown := dashboard.Substitute(expr, variables)
 		if unknown != nil {
@@ -142,6 +149,7 @@ func (p *prometheus) checkQueries(queries map[string]string) {
 func (p *prometheus) checkRules(want int) {
 	loaded, err := p.api.Rules(p.Context(), nil)
 	fatal(p.T, err)
+
 	healthy := 0
 	for _, group := range loaded.Groups {
 		for _, rule := range group.Rules {
@@ -153,12 +161,14 @@ func (p *prometheus) checkRules(want int) {
 			healthy++
 		}
 	}
+
 	if p.Logf("checked %d rules", healthy); healthy != want {
 		p.Errorf("%d rules are loaded, want %d", healthy, want)
 	}
 }
 
-// checkExposed checks that one of the scrapes has each metric that an expression or a page of the docs names.
+// checkExposed checks that one of the scrapes has each metric that an expression or a page of the
+// docs names.
 func checkExposed(t *testing.T, expressions map[string]string, scrapes ...string) {
 	named, err := sources.NamesInPages("../../docs")
 	fatal(t, err)
@@ -167,7 +177,9 @@ func checkExposed(t *testing.T, expressions map[string]string, scrapes ...string
 			named[name] = append(named[name], what)
 		}
 	}
+
 	t.Logf("checked %d metric names", len(named))
+
 	for _, text := range scrapes {
 		exposed, err := sources.Exposed(strings.NewReader(text))
 		fatal(t, err)

@@ -47,9 +47,11 @@ func newOutage(t *testing.T, subnet, replicas int, args ...string) *outage {
 		x.add(name, x.localProxy(), attribute("kind", kind))
 	}
 	x.add("capped", x.localProxy(), attribute("kind", "capped"), func(s *v1alpha1.ProxySpec) { s.MaxConcurrentLeases = new(int32(2)) })
+
 	if replicas == 2 {
 		args = append(args, "--lease-store", newStore(t, "valkey"))
 	}
+
 	x.service = newService(x.world)
 	x.leader = x.service.replica(x.startOperator, args...)
 	x.allReady()
@@ -57,9 +59,11 @@ func newOutage(t *testing.T, subnet, replicas int, args ...string) *outage {
 	if replicas == 2 {
 		x.standby = x.service.replica(x.startOperator, args...)
 	}
+
 	x.use(x.service.front)
 	x.crawler = x.service.front.crawler(t, testToken)
 	(&meteredCrawl{vendorCrawl: &vendorCrawl{crawl: x.crawl}}).addBudget("paid", `{selector: {kind: paid}, period: Month, maxBytes: "1000"}`)
+
 	x.gateway = x.startGateway()
 	x.fillLedger()
 	return x
@@ -97,19 +101,23 @@ func (x *outage) wantLedger(when string) {
 	}
 }
 
-// serve asks for everything that a leader serves while it is cut off.
+// serve makes one request of each kind that a leader must serve while it is cut off from the API
+// server.
 func (x *outage) serve(session string) error {
 	list, l := x.crawler.get("/v1/proxies?healthy=true"), x.crawler.lease("", open)
 	renewed := x.crawler.send(http.MethodPost, "/v1/leases/"+x.openLease.LeaseID+"/renew", "", `{"ttlSeconds":3600}`)
 	x.crawler.send(http.MethodDelete, "/v1/leases/"+l.LeaseID, "", "")
+
 	_, _, err := fetch(x.gateway.url("kind=open", "session="+session, "wait=0"), nil, "http://"+x.site)
+
 	if len(list.Proxies) < 4 || l.status != http.StatusCreated || renewed.status != http.StatusOK {
 		return errors.Join(err, fmt.Errorf("the list is %+v, the lease %+v and the renewal %+v", list, l, renewed))
 	}
 	return err
 }
 
-// crawlFor uses the operator for that long, and returns the longest time in which it did not serve.
+// crawlFor sends requests for the given time, and returns the longest period in which the operator
+// did not serve them.
 func (x *outage) crawlFor(length time.Duration) (longestGap time.Duration) {
 	began := time.Now()
 	served := began
@@ -128,14 +136,17 @@ func (x *outage) wantCutOff() {
 	x.Helper()
 	eventually.True(x.T, "the leader is cut off", x.leader.isCutOff)
 	eventually.Succeeds(x.T, "the leader serves", func() error { return x.serve("while-cut-off") })
-	eventually.True(x.T, "the log says so", func() bool { return x.leader.says("cut off from the API server") })
+	eventually.True(x.T, "the log says so", func() bool { return x.leader.hasLogged("cut off from the API server") })
+
 	status, err := x.api.Status(x.Context())
 	if err != nil || status.CutOffSince.IsZero() || x.leader.leads() {
 		x.Errorf("the status is %+v and %v", status, err)
 	}
+
 	if ready := page(x.leader.probes, "/readyz"); ready != "ok" {
 		x.Errorf("/readyz says %q", ready)
 	}
+
 	response, text := x.leader.request(http.MethodPost, "/v1/leases", http.Header{"Authorization": {"Bearer " + testToken}}, capped)
 	want, wantText := http.StatusCreated, "leaseID"
 	if x.standby != nil { // The replicas share Valkey.
@@ -155,8 +166,8 @@ func (x *outage) releaseLeaseIn(response string) {
 	}
 }
 
-// outlast runs an outage of at least that length. It returns the longest gap in the service, and how
-// long after its end the leader has acted again.
+// outlast runs an outage of at least the given length. It returns the longest gap in the service,
+// and the time from the end of the outage until the leader acts again.
 func (x *outage) outlast(fault apiFault, length time.Duration) (gap, recovery time.Duration) {
 	instances := x.processes()
 	x.link.set(fault)
@@ -165,6 +176,7 @@ func (x *outage) outlast(fault apiFault, length time.Duration) (gap, recovery ti
 	if length > 0 && gap == 0 && strings.Contains(x.gateway.log.String(), "not connected") {
 		x.Error("the gateway has lost its watch")
 	}
+
 	x.gateway.kill(x.T)
 	x.gateway = x.startGatewayAt(x.gateway.address)
 	x.wantLedger("with a gateway that has restarted during the outage")
@@ -175,6 +187,7 @@ func (x *outage) outlast(fault apiFault, length time.Duration) (gap, recovery ti
 	eventually.Within(2*time.Minute).True(x.T, "the late Proxy has an instance", func() bool { return len(x.processes()) > len(instances) })
 	recovery = time.Since(ended)
 	x.allReady()
+
 	x.wantLedger("after the outage")
 	if r := x.crawler.lease("", capped); r.status != http.StatusCreated || !x.leader.leads() || x.leader.isCutOff() {
 		x.Errorf("after the outage, a request for a capped proxy got %+v, and the same replica leads: %t", r, x.leader.leads())
@@ -184,6 +197,7 @@ func (x *outage) outlast(fault apiFault, length time.Duration) (gap, recovery ti
 			x.Errorf("%s is at its attempt %d", p.Name, attempt)
 		}
 	}
+
 	x.Logf("the longest gap was %s, and the leader acted %s after the outage", gap, recovery)
 	if x.standby != nil {
 		fatal(x.T, x.standby.stop(x.T))
@@ -225,12 +239,14 @@ func TestOutage_AnAPIServerThatComesAndGoesCostsNothing(t *testing.T) {
 	tier.Full(t, "it lasts for over a minute")
 	t.Parallel()
 	x := newOutage(t, 69, 2)
+
 	for i := range 10 {
 		x.link.set([]apiFault{apiRefuses, apiIsSilent}[i%2])
 		x.crawlFor(time.Duration(2+i) * time.Second)
 		x.link.set(apiWorks)
 		x.crawlFor(2 * time.Second)
 	}
+
 	_, recovery := x.outlast(apiRefuses, 0)
 	timing.AtMost(t, "recovery_after_flapping", recovery, 30*time.Second)
 }
@@ -240,11 +256,14 @@ func TestOutage_AStandbyWhoseWatchesHaveDiedServesNoStaleList(t *testing.T) {
 	t.Parallel()
 	x := newOutage(t, 59, 2)
 	eventually.True(t, "the standby has read its objects", func() bool { return page(x.standby.probes, "/readyz") == "ok" })
+
 	x.link.set(apiIsSilent)
-	eventually.True(t, "the standby notices the outage", func() bool { return x.standby.says("the election Lease cannot be read") })
+	eventually.True(t, "the standby notices the outage", func() bool { return x.standby.hasLogged("the election Lease cannot be read") })
+
 	x.link.set(apiWorks)
 	x.add("late", x.localProxy())
 	x.leader.kill(t)
+
 	var list string
 	eventually.Within(2*time.Minute).True(t, "the standby serves", func() bool {
 		response, text := x.standby.request(http.MethodGet, "/v1/proxies", http.Header{"Authorization": {"Bearer " + testToken}}, "")
@@ -260,20 +279,24 @@ func TestOutage_AnOperatorWaitsForItsAPIServerAndSaysWhy(t *testing.T) {
 	t.Parallel()
 	w, link := newWorld(t), newAPILink(t)
 	link.set(apiRefuses)
+
 	for flag, want := range map[string]string{"--token-file=/nonexistent": "--token-file", "--health-workers=0": "--health-workers"} {
 		if p := w.startWith(link.env, flag); p.wait(t) == nil || !strings.Contains(p.log.String(), want) {
 			t.Errorf("with %s, it has ended with %s", flag, p.log)
 		}
 	}
+
 	stopped, p := w.startWith(link.env), w.startWith(link.env)
 	for _, waiting := range []*operatorProcess{stopped, p} {
-		eventually.True(t, "it says why it waits", func() bool { return waiting.says("waiting for the API server") })
+		eventually.True(t, "it says why it waits", func() bool { return waiting.hasLogged("waiting for the API server") })
 	}
 	fatal(t, stopped.stop(t))
+
 	live, ready := page(p.probes, "/healthz"), page(p.probes, "/readyz")
 	if live != "ok" || !strings.Contains(ready, "waiting for the API server") || !strings.Contains(p.log.String(), "connection refused") {
 		t.Errorf("/healthz says %q, and /readyz says %q", live, ready)
 	}
+
 	link.set(apiWorks)
 	p.eventually(t, "/v1/proxies", http.StatusOK)
 	eventually.True(t, "it is ready", func() bool { return page(p.probes, "/readyz") == "ok" })

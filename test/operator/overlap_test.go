@@ -24,14 +24,14 @@ const overlapWarning = "WARNING: another installation may be watching this names
 // neighbour is a second installation that watches a crawl's namespace.
 type neighbour struct {
 	*operatorProcess
-	// writes counts its changes of Proxies, pools, Sites and Budgets, and otherThanStatus those that are
-	// not about a status.
+	// writes counts its changes to Proxies, pools, Sites and Budgets. otherThanStatus counts those
+	// among them that are not status updates.
 	writes, otherThanStatus atomic.Int32
 }
 
 func (x *crawl) startNeighbour(providers string, args ...string) *neighbour {
 	n := &neighbour{}
-	env := through(x.T, func(r *http.Request) func() {
+	env := interceptAPI(x.T, func(r *http.Request) func() {
 		if r.Method != http.MethodGet && strings.HasPrefix(r.URL.Path, "/apis/"+v1alpha1.Group+"/v1alpha1/namespaces/"+x.ns+"/") {
 			n.writes.Add(1)
 			if !strings.HasSuffix(r.URL.Path, "/status") {
@@ -40,6 +40,7 @@ func (x *crawl) startNeighbour(providers string, args ...string) *neighbour {
 		}
 		return nil
 	})
+
 	n.operatorProcess = startOperatorWith(x.T, env, providers, append(args, "--installation-id", "neighbour-"+x.ns)...)
 	n.eventually(x.T, "/v1/proxies", http.StatusOK)
 	return n
@@ -51,6 +52,7 @@ func (x *crawl) awaitQuiet(n *neighbour) {
 	x.Helper()
 	crawler := x.operator.crawler(x.T, testToken)
 	writes, changed := n.writes.Load(), time.Now()
+
 	eventually.Within(time.Minute).True(x.T, "the neighbour's writes end", func() bool {
 		lease := crawler.lease("", `{"selector":{"pool":"de"}}`)
 		if lease.status != http.StatusCreated {
@@ -71,9 +73,11 @@ func TestOverlap_ADefaultInstallationLeavesTheObjectsOfANamespacedOneAlone(t *te
 	x := &crawl{world: newWorld(t)}
 	x.providers = providersOf(x.local(48, 8))
 	x.use(x.startOperatorAndWait(loopbackAllowed))
+
 	pool := x.createPool(`replicas: 2`)
 	x.add("single", x.localProxy())
-	// The neighbour may not reach the External proxy, and ignores the Site's trust, so they disagree.
+	// The neighbour may not reach the External proxy, and ignores the Site's TLS trust settings, so
+	// the two installations disagree about the status.
 	x.add("external", x.external(noContent), attribute("kind", "paid"))
 	x.addSite("shop", `{hosts: [shop.example], insecureSkipVerify: true}`)
 	x.allReady()
@@ -86,7 +90,7 @@ func TestOverlap_ADefaultInstallationLeavesTheObjectsOfANamespacedOneAlone(t *te
 	x.awaitPool(pool, "has not changed", func([]v1alpha1.Proxy) bool { return pool.ResourceVersion == poolVersion })
 	x.allReady()
 	x.awaitBudgetReasons(budget, "Available", "InUse", "NoLeaseStore")
-	if warnings := strings.Count(n.log.String(), overlapWarning); warnings != 1 || n.writes.Load() > 30 || x.operator.says(overlapWarning) {
+	if warnings := strings.Count(n.log.String(), overlapWarning); warnings != 1 || n.writes.Load() > 30 || x.operator.hasLogged(overlapWarning) {
 		t.Errorf("the neighbour has warned %d times, and written %d times", warnings, n.writes.Load())
 	}
 
@@ -123,7 +127,7 @@ func TestOverlap_AnInstallationWithTheSameProviderRemovesNoFinalizer(t *testing.
 	tier.Full(t, "it waits for writes that must not happen")
 	x := newCrawl(t, 50, 1, nil)
 	n := x.startNeighbour(x.providers, "--namespace", x.ns)
-	eventually.True(t, "the neighbour notices the overlap", func() bool { return n.says(overlapWarning) })
+	eventually.True(t, "the neighbour notices the overlap", func() bool { return n.hasLogged(overlapWarning) })
 	x.allReady()
 
 	crawler := x.operator.crawler(t, testToken)
@@ -149,7 +153,8 @@ func (x *crawl) startOperatorAndWait(args ...string) *operatorProcess {
 	return p
 }
 
-// removeSitesAndBudgets keeps them from the operators of later tests that watch all namespaces.
+// removeSitesAndBudgets deletes these objects, so that the operators of later tests that watch all
+// namespaces do not see them.
 func (x *crawl) removeSitesAndBudgets() {
 	for _, kind := range []client.Object{&v1alpha1.Site{}, &v1alpha1.Budget{}} {
 		fatal(x.T, x.c.DeleteAllOf(context.Background(), kind, client.InNamespace(x.ns)))
@@ -165,7 +170,7 @@ func (x *crawl) wantMistypedProviderReported() {
 
 	eventually.Succeeds(x.T, "the mistyped provider is reported", func() error {
 		fatal(x.T, x.c.Get(x.Context(), client.ObjectKeyFromObject(pool), pool))
-		messages := []string{x.provisioned("mistyped"), said(pool.Status.Conditions, v1alpha1.ConditionReady)}
+		messages := []string{x.provisioned("mistyped"), conditionText(pool.Status.Conditions, v1alpha1.ConditionReady)}
 		lacksName := func(message string) bool { return !strings.Contains(message, `provider "typo" is not configured`) }
 		if slices.ContainsFunc(messages, lacksName) || !meta.IsStatusConditionTrue(pool.Status.Conditions, v1alpha1.ConditionStalled) {
 			return fmt.Errorf("the Proxy and the pool say %q", messages)

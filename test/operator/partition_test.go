@@ -45,6 +45,7 @@ func TestPartition_TheStandbyFollowsALeaderThatIsCutOffAndNoCapIsExceeded(t *tes
 	link.set(apiIsSilent)
 	began := time.Now()
 	eventually.True(t, "the term of the first ends", func() bool { return !first.leads() })
+
 	granted := 0
 	eventually.True(t, "the second finds the proxy full", func() bool {
 		old, successor := first.crawler(t, testToken).lease("", forAnHour), second.crawler(t, testToken).lease("", forAnHour)
@@ -56,10 +57,12 @@ func TestPartition_TheStandbyFollowsALeaderThatIsCutOffAndNoCapIsExceeded(t *tes
 		}
 		return successor.status == http.StatusConflict
 	})
+
 	timing.AtMost(t, "takeover_after_partition", r.electionLease().Spec.AcquireTime.Sub(began), electionLease)
 	if kept := second.crawler(t, testToken).get("/v1/leases/" + held.LeaseID); granted != 1 || kept.status != http.StatusOK {
 		t.Errorf("the second has granted %d leases, and the earlier one is %+v", granted, kept)
 	}
+
 	if first.wait(t) == nil || !strings.Contains(first.log.String(), "taken over the lease store") {
 		t.Error("the first has not ended for its successor")
 	}
@@ -88,7 +91,7 @@ func TestPartition_ALeaderWhoseConnectionDiesKeepsItsTermAndItsWatches(t *testin
 		return r.electionLease().Spec.RenewTime.Sub(before.Spec.RenewTime.Time) > electionLease
 	})
 
-	if holder := *r.electionLease().Spec.HolderIdentity; holder != *before.Spec.HolderIdentity || leader.says("cut off") {
+	if holder := *r.electionLease().Spec.HolderIdentity; holder != *before.Spec.HolderIdentity || leader.hasLogged("cut off") {
 		t.Errorf("the holder is %s, and was %s", holder, *before.Spec.HolderIdentity)
 	}
 	// A ping would have revealed the dead connection only after 45 seconds.
@@ -102,33 +105,38 @@ func TestPartition_GatewaysLeaveALeaderThatIsCutOffForItsSuccessor(t *testing.T)
 	x := newOutage(t, 71, 1)
 	x.env = nil
 	successor := x.service.replica(x.startOperator)
+
 	x.link.set(apiRefuses)
 	eventually.True(t, "the successor leads", successor.leads)
 	eventually.True(t, "the gateway follows the successor", func() bool {
 		return sample(scrape(successor.metrics), "proxy_operator_gateways_connected") == "1"
 	})
+
 	eventually.True(t, "the crawler follows the successor", func() bool {
 		r := x.crawler.lease("", open)
 		return r.status == http.StatusCreated && r.Epoch != x.openLease.Epoch
 	})
+
 	x.link.set(apiWorks)
 	if x.leader.wait(t) == nil || !strings.Contains(x.leader.log.String(), "another replica has taken the Lease") {
 		t.Error("the first has not ended for its successor")
 	}
 }
 
-// The leader can reach everything except its Lease, and each of its parts has something to do.
+// The leader can reach everything except its Lease, and each of its components has work waiting.
 func TestPartition_ALeaderChangesNothingAfterItsTerm(t *testing.T) {
 	tier.Full(t, "it waits for sweeps that must not happen")
 	t.Parallel()
 	r, link := newReplicas(t, 72), newAPILink(t)
 	p := r.replicaBehind(link, shortElection, "--gc-interval=10s", "--gc-min-age=1m", "--gc-allow-namespaced", "--provider-check-interval=1s",
 		"--provider-call-timeout=10m", "--deletion-poll=1s")
+
 	r.add("orphan", r.vm("cloud"))
 	r.add("deleted", r.vm("cloud"))
 	r.add("expired", r.external(noContent))
 	r.allReady()
-	// This deletion has asked for its instance when the term ends, and would go on once the cloud responds.
+	// When the term ends, this deletion is waiting for the lookup of its instance. It would
+	// continue once the cloud responds.
 	asked, respond := r.emulator.HoldAnswer(gcpemulator.Match{Call: "instances.get"})
 	r.remove("deleted")
 	eventually.Receive(t, "the deletion begins", asked)
@@ -142,8 +150,10 @@ func TestPartition_ALeaderChangesNothingAfterItsTerm(t *testing.T) {
 	r.remove("orphan")
 	fatal(t, r.c.Patch(t.Context(), r.proxy("expired"), mergePatch(`{"metadata":{"labels":{"`+v1alpha1.LabelLifetime+`":"1s"}}}`)))
 	fatal(t, r.c.Delete(t.Context(), &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: r.named("cloud")}}))
+
 	hasHealth := func() bool { return strings.HasPrefix(r.health("cloud", v1alpha1.ConditionReady), "True") }
-	// The observer goes on listing once a second, which counts off three sweeps of the collector and one for lifetimes.
+	// The observer keeps listing instances once a second, so 35 lists span three sweeps of the
+	// garbage collector and one sweep for expired lifetimes.
 	lists := r.emulator.Calls("instances.aggregatedList")
 	eventually.Within(2*time.Minute).True(t, "35 lists", func() bool { return r.emulator.Calls("instances.aggregatedList") > lists+35 })
 	if r.calls() != calls || r.get("new").Status.Phase != "" || r.get("expired").DeletionTimestamp != nil || r.gone("expired") || hasHealth() {
@@ -153,7 +163,8 @@ func TestPartition_ALeaderChangesNothingAfterItsTerm(t *testing.T) {
 
 	link.set(apiWorks)
 	eventually.Within(2*time.Minute).True(t, "it catches up on everything", func() bool {
-		return r.ready("new") && r.gone("deleted") && r.gone("expired") && hasHealth() && len(r.emulator.Leftovers()) == 2 // a VM and its disk
+		// The two leftovers are a VM and its disk.
+		return r.ready("new") && r.gone("deleted") && r.gone("expired") && hasHealth() && len(r.emulator.Leftovers()) == 2
 	})
 	fatal(t, p.stop(t))
 }
@@ -162,13 +173,16 @@ func TestPartition_ARestoreWithoutTheLeaseLeavesOneLeaderAndEveryInstance(t *tes
 	tier.Full(t, "it waits for two terms")
 	t.Parallel()
 	x := newOutage(t, 73, 2)
+
 	x.link.set(apiRefuses)
 	x.wantCutOff()
+
 	fatal(t, x.c.Delete(t.Context(), x.electionLease()))
 	x.link.set(apiWorks)
 	if x.leader.wait(t) == nil || !strings.Contains(x.leader.log.String(), "the Lease is gone") {
 		t.Error("the first has not ended for the missing Lease")
 	}
+
 	x.operator.eventually(t, "/v1/proxies", http.StatusOK)
 	x.add("late", x.localProxy())
 	x.allReady()

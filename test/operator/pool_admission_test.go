@@ -29,6 +29,7 @@ func overrideFields(_ context.Context, r admission.Request) admission.Response {
 	p.Spec.HealthCheck = cmp.Or(p.Spec.HealthCheck, &v1alpha1.HealthCheck{})
 	p.Spec.HealthCheck.FailureThreshold = new(int32(5))
 	p.Spec.MaxConcurrentLeases = new(int32(7))
+
 	changed, err := json.Marshal(&p)
 	if err != nil {
 		return admission.Errored(http.StatusInternalServerError, err)
@@ -36,11 +37,13 @@ func overrideFields(_ context.Context, r admission.Request) admission.Response {
 	return admission.PatchResponseFromRaw(r.Object.Raw, changed)
 }
 
-// registerWebhook has the API server send the world's Proxies through overrideFields, and waits until it does.
+// registerWebhook has the API server send the world's Proxies through overrideFields, and waits
+// until it does.
 func (w *world) registerWebhook() {
 	w.Helper()
 	server := httptest.NewTLSServer(&admission.Webhook{Handler: admission.HandlerFunc(overrideFields)})
 	w.Cleanup(server.Close)
+
 	configuration := &registrationv1.MutatingWebhookConfiguration{
 		ObjectMeta: metav1.ObjectMeta{Name: w.ns},
 		Webhooks: []registrationv1.MutatingWebhook{{
@@ -58,8 +61,10 @@ func (w *world) registerWebhook() {
 			AdmissionReviewVersions: []string{"v1"},
 		}},
 	}
+
 	fatal(w.T, w.c.Create(w.Context(), configuration))
 	w.Cleanup(func() { fatal(w.T, w.c.Delete(context.Background(), configuration)) })
+
 	eventually.True(w.T, "the webhook is active", func() bool {
 		p := w.proxy("dry-run")
 		p.Spec = w.localProxy()
@@ -72,8 +77,9 @@ func TestPool_ReplacesNoMemberForWhatAdmissionChanges(t *testing.T) {
 	x := newCrawl(t, 185, 0, nil)
 	x.registerWebhook()
 	pool := x.createPool(`{replicas: 3, rotation: {maxPerHour: 1}}`)
-	// await waits until every member has been changed by admission and meets a condition, and checks how
-	// many members the pool has ever created.
+
+	// await waits until every member has been changed by admission and meets a condition, and
+	// checks how many members the pool has ever created.
 	await := func(what string, created int64, met func(*v1alpha1.Proxy) bool) {
 		t.Helper()
 		x.awaitPool(pool, what, func(members []v1alpha1.Proxy) bool {
@@ -83,7 +89,9 @@ func TestPool_ReplacesNoMemberForWhatAdmissionChanges(t *testing.T) {
 			t.Fatalf("when the pool %s, it has created %d members, want %d", what, pool.Status.LastOrdinal, created)
 		}
 	}
-	// stopEarlierRelease stops the operator, and removes the hashes that earlier releases did not record.
+
+	// stopEarlierRelease stops the operator, and removes the hashes that earlier releases did not
+	// record.
 	stopEarlierRelease := func() {
 		t.Helper()
 		x.operator.kill(t)
@@ -91,6 +99,7 @@ func TestPool_ReplacesNoMemberForWhatAdmissionChanges(t *testing.T) {
 			fatal(t, x.c.Patch(t.Context(), &p, mergePatch(`{"metadata":{"annotations":{"crawl.example.com/pool-check-hash":null,"crawl.example.com/pool-fields-hash":null}}}`)))
 		}
 	}
+
 	recorded := func(p *v1alpha1.Proxy) bool { return p.Annotations[v1alpha1.AnnotationPoolCheckHash] != "" }
 	await("has started", 3, recorded)
 

@@ -20,6 +20,7 @@ func TestPool_OverThreeCloudsSurvivesAStockOutAndRevokedCredentials(t *testing.T
 	t.Parallel()
 	x := &crawl{world: newWorld(t)}
 	addresses := x.machines(231, 12, handling(t, noContent))
+
 	clouds, providers, placements := map[fakecloud.Kind]*fakecloud.Cloud{}, "providers:\n", ""
 	for i, kind := range fakecloud.Kinds() {
 		clouds[kind] = fakecloud.New(kind, fakecloud.Options{Addresses: addresses[4*i : 4*i+4]})
@@ -30,9 +31,11 @@ func TestPool_OverThreeCloudsSurvivesAStockOutAndRevokedCredentials(t *testing.T
 		where := map[bool]string{true: "zone: " + at.Zone, false: "region: " + at.Region}[at.Zone != ""]
 		placements += fmt.Sprintf("{name: %s, provider: %s-%[1]s, placement: {%[3]s, machineType: %s}}, ", kind, x.ns, where, at.MachineType)
 	}
+
 	machines := func() string {
 		return fmt.Sprint(len(clouds[fakecloud.Hetzner].Machines()), len(clouds[fakecloud.AWS].Machines()), len(clouds[fakecloud.DigitalOcean].Machines()))
 	}
+
 	x.operator = startOperator(t, providers, "--namespace", x.ns, "--installation-id", x.ns, "--provider-check-interval=1s", "--drift-poll=1s")
 	pool := x.createPool("{replicas: 3, placements: [" + placements + "]}")
 	if got := machines(); got != "1 1 1" {
@@ -46,6 +49,7 @@ func TestPool_OverThreeCloudsSurvivesAStockOutAndRevokedCredentials(t *testing.T
 		return f
 	})
 	clouds[fakecloud.DigitalOcean].OnRequest(func(fakecloud.Op) fakecloud.Fault { return fakecloud.Fault{Refuse: fakecloud.Unauthorized} })
+
 	fatal(t, x.c.Patch(t.Context(), pool, mergePatch(`{"spec":{"replicas":6}}`)))
 	x.awaitPool(pool, "has six members", func(members []v1alpha1.Proxy) bool { return len(members) == 6 && pool.Status.ReadyReplicas == 6 })
 	if got := machines(); got != "4 1 1" {
@@ -79,6 +83,7 @@ func TestPool_HetznerSampleFallsBackWhileItsTypeIsSoldOut(t *testing.T) {
 	fatal(t, err)
 	x.createPool(fmt.Sprintf("{replicas: %d, template: {spec: {placement: {machineType: %s}}}, placements: %s}",
 		*sample.Spec.Replicas, sample.Spec.Template.Spec.Placement.MachineType, placements))
+
 	machines := cloud.Machines()
 	if len(machines) != 4 || slices.ContainsFunc(machines, func(m fakecloud.Machine) bool { return m.Type != "cpx12" }) {
 		t.Errorf("the machines are %+v, want four of type cpx12", machines)

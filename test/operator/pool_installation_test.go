@@ -21,13 +21,14 @@ func TestPool_KeepsItsMembersAfterAReinstallationWithAnotherID(t *testing.T) {
 	fatal(t, x.c.Patch(t.Context(), pool, mergePatch(`{"spec":{"replicas":1,"template":{"metadata":{"annotations":{"crawl.example.com/replace":"1"}}}}}`)))
 	second := startOperator(t, x.providers, "--namespace", x.ns, "--installation-id", "second")
 	x.all("reports a conflict", func(p *v1alpha1.Proxy) bool {
-		return strings.HasPrefix(said(p.Status.Conditions, v1alpha1.ConditionProvisioned), "False Conflict")
+		return strings.HasPrefix(conditionText(p.Status.Conditions, v1alpha1.ConditionProvisioned), "False Conflict")
 	})
 	eventually.True(t, "the pool has seen the conflicts", func() bool {
 		fatal(t, x.c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool))
 		return pool.Status.ObservedGeneration == pool.Generation && pool.Status.ReadyReplicas == 0
 	})
-	ready := said(pool.Status.Conditions, v1alpha1.ConditionReady)
+
+	ready := conditionText(pool.Status.Conditions, v1alpha1.ConditionReady)
 	for _, part := range []string{"False OtherInstallation", "--installation-id=" + x.ns, "delete the members"} {
 		if !strings.Contains(ready, part) {
 			t.Errorf("Ready is %q, want it to contain %q", ready, part)

@@ -43,7 +43,8 @@ func (x *crawl) members() []v1alpha1.Proxy {
 	return slices.DeleteFunc(list.Items, func(p v1alpha1.Proxy) bool { return p.DeletionTimestamp != nil })
 }
 
-// awaitPool waits until the pool is Ready and up to date without extra members, and its members meet a condition.
+// awaitPool waits until the pool is Ready and up to date without extra members, and its members
+// meet a condition.
 func (x *crawl) awaitPool(pool *v1alpha1.ProxyPool, what string, met func([]v1alpha1.Proxy) bool) {
 	x.Helper()
 	eventually.Succeeds(x.T, "the pool "+what, func() error {
@@ -97,6 +98,7 @@ func TestPool_ScalesAndReplacesMembersWithoutFailingARequest(t *testing.T) {
 	x.awaitPool(pool, "has only new members", func(members []v1alpha1.Proxy) bool {
 		return !slices.ContainsFunc(members, func(p v1alpha1.Proxy) bool { return p.UID == old[0].UID || p.UID == old[1].UID })
 	})
+
 	stop()
 	x.deletePool(pool)
 }
@@ -120,6 +122,7 @@ func TestPool_ScalesFromZeroAndBack(t *testing.T) {
 		tunnels = append(tunnels, more)
 	}
 	x.awaitPool(pool, "has grown for three connections", func(members []v1alpha1.Proxy) bool { return len(members) == 2 })
+
 	for _, c := range tunnels {
 		c.Close()
 	}
@@ -132,9 +135,11 @@ func TestPool_LeavesNoInstanceWhenTheOperatorIsKilled(t *testing.T) {
 	x := newCrawl(t, 180, 0, nil)
 	pool := x.createPool(`{replicas: 3, strategy: {maxSurge: 1}}`)
 	random := rand.New(rand.NewPCG(1, 2))
+
 	for round := range 12 {
 		fatal(t, x.c.Patch(t.Context(), pool, mergePatch(fmt.Sprintf(`{"spec":{"template":{"metadata":{"annotations":{"crawl.example.com/replace":"%d"}}}}}`, round/3))))
-		// The operator is killed after a random number of changes to the members, or once it has finished.
+		// The operator is killed after a random number of changes to the members, or once it has
+		// finished.
 		changes, last := 1+random.IntN(6), ""
 		eventually.True(t, "the rollout proceeds", func() bool {
 			members, versions, ready, done := x.members(), "", 0, 0
@@ -154,9 +159,11 @@ func TestPool_LeavesNoInstanceWhenTheOperatorIsKilled(t *testing.T) {
 			}
 			return changes < 0 || done == 3
 		})
+
 		x.operator.kill(t)
 		x.operator = x.startOperator()
 	}
+
 	x.awaitPool(pool, "has settled", func([]v1alpha1.Proxy) bool { return true })
 	x.deletePool(pool)
 }
@@ -164,7 +171,7 @@ func TestPool_LeavesNoInstanceWhenTheOperatorIsKilled(t *testing.T) {
 func TestPool_AnOperatorThatCannotWatchPoolsSaysSoOnceAndRecovers(t *testing.T) {
 	tier.Full(t, "it waits for the operator to try three times")
 	t.Parallel()
-	for name, spoil := range map[string]func(*http.Request){
+	for name, breakRequest := range map[string]func(*http.Request){
 		"no CRD":        func(r *http.Request) { r.URL.Path += "-absent" },
 		"no permission": func(r *http.Request) { r.Header.Set("Impersonate-User", "nobody") },
 		"no permission to watch": func(r *http.Request) {
@@ -176,23 +183,28 @@ func TestPool_AnOperatorThatCannotWatchPoolsSaysSoOnceAndRecovers(t *testing.T) 
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w, tries := newWorld(t), atomic.Int32{}
-			c, env := w.c, through(t, func(r *http.Request) func() {
-				if strings.HasSuffix(r.URL.Path, "/proxypools") && tries.Add(1) <= 4 { // A refusal is confirmed with a second request.
-					spoil(r)
+			c, env := w.c, interceptAPI(t, func(r *http.Request) func() {
+				// The operator confirms a rejection with a second request.
+				if strings.HasSuffix(r.URL.Path, "/proxypools") && tries.Add(1) <= 4 {
+					breakRequest(r)
 				}
 				return nil
 			})
+
 			pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "de"}}
 			pool.Spec.Replicas, pool.Spec.Template.Spec.Provider = ptr.To[int32](0), "none"
 			fatal(t, c.Create(t.Context(), pool))
+
 			operator := w.startWith(env)
 			operator.eventually(t, "/v1/proxies", http.StatusOK)
 			eventually.True(t, "the pool is managed", func() bool {
 				return c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool) == nil && pool.Status.ObservedGeneration > 0
 			})
+
 			if log := operator.log.String(); strings.Count(log, "ProxyPools are ignored") != 1 || strings.Contains(log, `"level":"error"`) {
 				t.Error("the operator did not log exactly one warning and no error")
 			}
+
 			fatal(t, c.Delete(t.Context(), pool))
 			eventually.True(t, "the pool is gone", func() bool { return apierrors.IsNotFound(c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool)) })
 		})

@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// resident is what the process has in memory, in KiB.
+// resident returns the resident memory of the process in KiB.
 func (p *operatorProcess) resident(t *testing.T) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Process.Pid))
@@ -39,7 +39,8 @@ func (p *operatorProcess) files(t *testing.T) int {
 // portConnections is the documented limit on connections to the metrics and probe ports.
 const portConnections = 128
 
-// TestStrangersAtMetricsAndProbes neither take the operator's memory nor its descriptors, nor keep the kubelet out.
+// TestStrangersAtMetricsAndProbes checks that misbehaving clients of the metrics and probe ports
+// cannot exhaust the operator's memory or file descriptors, or lock out the kubelet.
 func TestStrangersAtMetricsAndProbes(t *testing.T) {
 	p := newWorld(t).start()
 	healthy := func() error {
@@ -54,6 +55,7 @@ func TestStrangersAtMetricsAndProbes(t *testing.T) {
 		}
 		return nil
 	}
+
 	eventually.True(t, "healthy", func() bool { return healthy() == nil })
 	eventually.True(t, "metrics", func() bool { return strings.Contains(scrape(p.metrics), "proxy_operator_leader 1") })
 
@@ -63,21 +65,24 @@ func TestStrangersAtMetricsAndProbes(t *testing.T) {
 			fatal(t, err)
 			t.Cleanup(func() { _ = conn.Close() })
 			fatal(t, conn.SetDeadline(time.Now().Add(30*time.Second)))
-			_, _ = io.WriteString(conn, text) // it may be cut off on the way
+			_, _ = io.WriteString(conn, text) // The server may close the connection during the write.
 			return conn, bufio.NewReader(conn)
 		}
-		// A header that is too large has its own answer.
+
+		// A header that is too large gets the status 431.
 		_, r := send("GET / HTTP/1.1\r\nHost: x\r\nA: " + strings.Repeat("a", 64<<10) + "\r\n\r\n")
 		if line, err := r.ReadString('\n'); err != nil || !strings.Contains(line, " 431 ") {
 			t.Errorf("%s: 64 KiB of header: %q, %v", port, line, err)
 		}
-		// One that does not come to its end is cut off.
+
+		// The server closes a connection whose header never ends.
 		began := time.Now()
 		_, r = send("GET / HTTP/1.1\r\nHost:")
 		if _, err := r.ReadByte(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%s: half a header: %v", port, err)
 		}
 		timing.AtMost(t, port+"_port_header_timeout", time.Since(began), 15*time.Second)
+
 		before, files := p.resident(t), p.files(t)
 		for range 600 {
 			send("GET / HTTP/1.1\r\nHost: x\r\nA: " + strings.Repeat("a", 15<<10))
@@ -85,11 +90,13 @@ func TestStrangersAtMetricsAndProbes(t *testing.T) {
 		if err := healthy(); err != nil {
 			t.Errorf("%s: the kubelet has no answer: %v", port, err)
 		}
+
 		grown, more := p.resident(t)-before, p.files(t)-files
 		t.Logf("%s: 600 strangers with 15 KiB of header each: %d KiB and %d descriptors more", port, grown, more)
 		if grown > 24<<10 || more > portConnections {
 			t.Errorf("%s: %d KiB and %d descriptors more, want at most 24 MiB and %d", port, grown, more, portConnections)
 		}
 	}
+
 	fatal(t, p.stop(t))
 }

@@ -45,17 +45,19 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// withBinaries builds what is shipped and starts a control plane for it.
+// withBinaries builds the shipped programs, starts a control plane for them, and runs the tests.
 func withBinaries(m *testing.M) (code int, err error) {
 	dir, err := os.MkdirTemp("", "operator-test-")
 	if err != nil {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	binaries, kubeconfig = dir, filepath.Join(dir, "kubeconfig")
 	if err := programs.Install(context.Background(), dir, "operator", "egress-proxy", "egress-gateway"); err != nil {
 		return 1, err
 	}
+
 	env, err := controlplane.New(context.Background())
 	if err != nil {
 		return 1, err
@@ -69,6 +71,7 @@ func withBinaries(m *testing.M) (code int, err error) {
 	if err := os.WriteFile(kubeconfig, env.KubeConfig, 0o600); err != nil {
 		return 1, err
 	}
+
 	return m.Run(), nil
 }
 
@@ -96,12 +99,14 @@ type process struct {
 	ended chan error
 }
 
-// launch starts a program with further variables, and without those of OpenTelemetry in the test's own environment.
+// launch starts a program with additional environment variables. It does not pass on the
+// OpenTelemetry variables of the test's own environment.
 func launch(t *testing.T, program string, env []string, args ...string) *process {
 	t.Helper()
 	p := &process{Cmd: exec.Command(program, args...), log: &lockedBuffer{}, ended: make(chan error, 1)}
 	p.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OTEL_") }), env...)
 	p.Stdout, p.Stderr = p.log, p.log
+
 	fatal(t, p.Start())
 	go func() { p.ended <- p.Wait() }()
 	t.Cleanup(func() {
@@ -139,7 +144,8 @@ const (
 	gatewayURL = "--gateway-url=http://gateway.test:3128"
 	// loopbackAllowed lets an operator probe the External proxies of tests.
 	loopbackAllowed = "--external-allow-cidrs=127.0.0.0/8"
-	// shortElection saves waiting for a takeover. A leader stops acting when the machine stands still for four fifths of it.
+	// shortElection shortens the wait for a takeover. A leader stops acting if the machine stalls
+	// for four fifths of this duration.
 	shortElection = "--leader-election-lease-duration=10s"
 )
 
@@ -151,7 +157,8 @@ type operatorProcess struct {
 	https *http.Client
 }
 
-// startOperator runs an operator with these providers on free ports. Unless args say otherwise, it watches all namespaces.
+// startOperator runs an operator with these providers on free ports. Unless args say otherwise, it
+// watches all namespaces.
 func startOperator(t *testing.T, providers string, args ...string) *operatorProcess {
 	t.Helper()
 	return startOperatorWith(t, nil, providers, args...)
@@ -160,10 +167,12 @@ func startOperator(t *testing.T, providers string, args ...string) *operatorProc
 func startOperatorWith(t *testing.T, env []string, providers string, args ...string) *operatorProcess {
 	t.Helper()
 	p := &operatorProcess{api: ports.Address(t), probes: ports.Address(t), metrics: ports.Address(t)}
-	env = append([]string{"KUBECONFIG=" + kubeconfig, "DISCOVERY_TOKEN=" + testToken, "GOGC=100"}, env...) // Its memory is measured.
+	// GOGC is set because a test measures the operator's memory.
+	env = append([]string{"KUBECONFIG=" + kubeconfig, "DISCOVERY_TOKEN=" + testToken, "GOGC=100"}, env...)
 	if slices.Contains(args, gatewayURL) {
 		env = append(env, gatewayToken)
 	}
+
 	p.process = launch(t, filepath.Join(binaries, "operator"), env, append([]string{
 		"--providers-config", tempFile(t, "providers.yaml", providers), "--discovery-bind-address", p.api, "--health-probe-bind-address", p.probes,
 		"--metrics-bind-address", p.metrics, "--metrics-secure=false",

@@ -19,8 +19,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// TestPython_PackagePassesItsTestsFromAWheel runs clients/python/tests with each interpreter of TEST_PYTHON. The first one builds
-// the wheel. TEST_PYTHON_ARGS is passed to unittest, as in "-k robots". The fleet is described in tests/rig.py.
+// TestPython_PackagePassesItsTestsFromAWheel runs clients/python/tests with each interpreter of
+// TEST_PYTHON. The first one builds the wheel. TEST_PYTHON_ARGS is passed to unittest, as in "-k
+// robots". The fleet is described in tests/rig.py.
 func TestPython_PackagePassesItsTestsFromAWheel(t *testing.T) {
 	t.Parallel()
 	pythons := strings.Fields(os.Getenv("TEST_PYTHON"))
@@ -28,6 +29,7 @@ func TestPython_PackagePassesItsTestsFromAWheel(t *testing.T) {
 		t.Skip("runs in make test-python")
 	}
 	installed := installWheel(t, pythons[0])
+
 	for i, python := range pythons {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
@@ -36,6 +38,7 @@ func TestPython_PackagePassesItsTestsFromAWheel(t *testing.T) {
 			x.providers = providersOf(x.local(subnet, 80))
 			fatal(t, x.operator.stop(t))
 			x.operator = x.startOperator(append(writeCA(t, t.TempDir()).flags(), loopbackAllowed)...)
+
 			x.createPool(`{replicas: 5, rotation: {afterBans: 1, maxPerHour: 1000}, strategy: {maxSurge: 100%}}`)
 			for n := range 5 {
 				x.add(fmt.Sprint("fixed", n), x.localProxy(), rarelyProbed, attribute("kind", "fixed"))
@@ -43,6 +46,7 @@ func TestPython_PackagePassesItsTestsFromAWheel(t *testing.T) {
 			x.createVendorProxy()
 			x.createRotatingProxy()
 			x.allReady()
+
 			g := x.startGateway()
 			site := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				io.WriteString(w, r.Header.Get("Proxy-Authorization"))
@@ -61,7 +65,8 @@ func TestPython_PackagePassesItsTestsFromAWheel(t *testing.T) {
 	}
 }
 
-// installWheel builds the wheel from a copy of the sources, and returns the directory into which it is installed.
+// installWheel builds the wheel from a copy of the sources, and returns the directory into which it
+// is installed.
 func installWheel(t *testing.T, python string) string {
 	dir := t.TempDir()
 	install := exec.CommandContext(t.Context(), "bash", "-ec", `cp -RL ../../clients/python "$1/source"; cd "$1"; rm -rf source/build
@@ -73,7 +78,8 @@ func installWheel(t *testing.T, python string) string {
 	return filepath.Join(dir, "installed")
 }
 
-// createVendorProxy adds an External proxy whose credentials are not ASCII, and which refuses the host refused.test.
+// createVendorProxy adds an External proxy whose credentials are not ASCII, and which refuses the
+// host refused.test.
 func (x *crawl) createVendorProxy() {
 	const username, password = "jürgen", "pä€ss:w/rd@#"
 	l := servers.Listen(x.T, servers.AnyPort)
@@ -86,6 +92,7 @@ func (x *crawl) createVendorProxy() {
 			return new(net.Dialer).DialContext(ctx, network, address)
 		},
 	})
+
 	fatal(x.T, x.c.Create(x.Context(), x.credentials(username, password)))
 	spec := v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: servers.Port(l)}, MaxConcurrentLeases: new(int32(1))}
 	x.add("vendor", spec, rarelyProbed, authenticated, attribute("kind", "vendor"))
@@ -96,6 +103,7 @@ func (x *crawl) createRotatingProxy() {
 	vendor, err := demovendor.Start(x.Context(), demovendor.Options{})
 	fatal(x.T, err)
 	x.Cleanup(vendor.Close)
+
 	secret := x.credentials(demovendor.Username, demovendor.Password)
 	secret.Name = "rotating"
 	fatal(x.T, x.c.Create(x.Context(), secret))

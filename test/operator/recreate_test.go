@@ -9,7 +9,8 @@ import (
 )
 
 func TestRecreate_AnObjectThatReusesANameGetsItsStatus(t *testing.T) {
-	// An installation that is restricted to a namespace gives way after six overwritten statuses.
+	// An installation that is restricted to a namespace stops writing an object's status after it
+	// has been overwritten six times.
 	const rounds = 8
 
 	t.Parallel()
@@ -38,7 +39,7 @@ func TestRecreate_AnObjectThatReusesANameGetsItsStatus(t *testing.T) {
 			for range rounds {
 				fatal(t, w.c.Delete(t.Context(), createAndAwaitStatus(w)))
 			}
-			if operator.says(overlapWarning) {
+			if operator.hasLogged(overlapWarning) {
 				t.Error("the log blames another installation")
 			}
 		})

@@ -27,8 +27,8 @@ func (w *world) deny(operation registrationv1.OperationType, resources ...string
 	return admissionpolicy.Deny(w.T, w.c, w.ns, operation, resources...)
 }
 
-// awaitRejection waits until a condition, in the form of said, begins with prefix and has the policy's
-// reason.
+// awaitRejection waits until a condition, as conditionText formats it, begins with prefix and
+// contains the policy's message.
 func (w *world) awaitRejection(prefix string, condition func() string) {
 	w.Helper()
 	afterRetries.Succeeds(w.T, "the condition "+prefix, func() error {
@@ -39,7 +39,7 @@ func (w *world) awaitRejection(prefix string, condition func() string) {
 	})
 }
 
-// rejectionEvents returns the Events about o that have the policy's reason.
+// rejectionEvents returns the Events about o that contain the policy's message.
 func (w *world) rejectionEvents(o client.Object) []eventsv1.Event {
 	var events eventsv1.EventList
 	fatal(w.T, w.c.List(w.Context(), &events, client.InNamespace(w.ns)))
@@ -53,7 +53,7 @@ func (w *world) poolCondition(pool *v1alpha1.ProxyPool, kind string) func() stri
 	return func() string {
 		var now v1alpha1.ProxyPool
 		fatal(w.T, w.c.Get(w.Context(), client.ObjectKeyFromObject(pool), &now))
-		return said(now.Status.Conditions, kind)
+		return conditionText(now.Status.Conditions, kind)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestRejection_APoolSaysWhyAMemberCannotBeWritten(t *testing.T) {
 		subnet    int
 		operation registrationv1.OperationType
 		spec      string
-		// condition is the one that must begin with want.
+		// condition is the type of the condition whose text must begin with want.
 		condition, want string
 	}{
 		"creation": {54, registrationv1.Create, `{"replicas":3}`, v1alpha1.ConditionReady, "False MemberRejected"},

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// TestTheProvidersFileIsFollowed edits it under a running operator.
+// TestTheProvidersFileIsFollowed edits the providers file while an operator is running.
 func TestTheProvidersFileIsFollowed(t *testing.T) {
 	t.Parallel()
 	x := newCloudOnHost(t, 91)
@@ -28,6 +28,7 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	eventually.True(t, "the entries shown", func() bool {
 		return strings.HasPrefix(x.accepted("cloud"), "True ") && strings.HasPrefix(x.accepted("spare"), "True ")
 	})
+
 	used, calls := x.get("used").Status.ProviderID, x.calls()
 	serves := func(when string) {
 		t.Helper()
@@ -36,7 +37,7 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 		}
 	}
 
-	// An edited project that is in use is refused, one that is not is taken.
+	// A changed project is rejected for a provider that is in use, and accepted for an unused one.
 	x.publish(providersOf(x.entry("cloud", "project-b", ""), x.entry("spare", "project-a", "  maxInstances: 7\n")))
 	eventually.True(t, "the refusal shown", func() bool { return strings.HasPrefix(x.accepted("cloud"), "False InUse: ") })
 	if got := x.accepted("cloud"); !strings.Contains(got, used+" is in use") || !strings.Contains(got, `"project-b"`) {
@@ -54,8 +55,8 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	}
 	serves("refused")
 
-	// What cannot be used leaves everything as it is.
-	for _, spoiled := range []struct {
+	// A file that cannot be used changes nothing.
+	for _, invalid := range []struct {
 		what, want string
 		publish    func()
 	}{
@@ -65,17 +66,17 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 			fatal(t, os.Remove(x.file()))
 		}},
 	} {
-		spoiled.publish()
+		invalid.publish()
 		for _, entry := range []string{"cloud", "spare"} {
-			eventually.True(t, spoiled.what+" shown at "+entry, func() bool {
-				return strings.HasPrefix(x.accepted(entry), "False ") && strings.Contains(x.accepted(entry), spoiled.want)
+			eventually.True(t, invalid.what+" shown at "+entry, func() bool {
+				return strings.HasPrefix(x.accepted(entry), "False ") && strings.Contains(x.accepted(entry), invalid.want)
 			})
 		}
-		serves(spoiled.what)
+		serves(invalid.what)
 	}
 	fatal(t, os.Symlink("..data/providers.yaml", x.file()))
 
-	// An added entry releases who waited for it.
+	// When a provider is added, the Proxy that was waiting for it gets its instance.
 	x.publish(providersOf(cloud, x.entry("spare", "project-a", ""), x.entry("late", "project-a", "")))
 	eventually.True(t, "everything accepted again", func() bool {
 		return strings.HasPrefix(x.accepted("cloud"), "True ") && strings.HasPrefix(x.accepted("late"), "True ")
@@ -87,15 +88,16 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	}
 	serves("all accepted")
 
-	// A removed entry leaves its Proxy as it is: served, probed, and untouched by the collector of its neighbour, which sees
-	// the same project.
+	// When a provider is removed, its Proxy is still served and probed. The garbage collector of
+	// another provider, which sees the same project, leaves the instance alone.
 	x.publish(providersOf(x.entry("spare", "project-a", ""), x.entry("late", "project-a", "")))
-	// Words alone are told once a minute.
+	// A change to only the message of a condition is written at most once a minute.
 	eventually.Within(80*time.Second).True(t, "the Proxy shown as unmanaged", func() bool { return strings.Contains(x.provisioned("used"), "unmanaged") })
 	eventually.True(t, "the entry's health gone", func() bool {
 		err := x.c.Get(t.Context(), client.ObjectKey{Name: x.named("cloud")}, &v1alpha1.ProviderHealth{})
 		return client.IgnoreNotFound(err) == nil && err != nil
 	})
+
 	sweep := sweeps(p.metrics)
 	for range 2 {
 		eventually.True(t, "another sweep", sweep)
@@ -105,14 +107,17 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 		t.Errorf("%d calls that change something, want %d", got, calls)
 	}
 
-	// Back with another project it would disown what is there; as it was, it goes on.
+	// The provider is rejected if it returns with another project, because it would lose its
+	// existing instance. With its old configuration, it manages the Proxy again.
 	said := len(p.log.String())
 	x.publish(providersOf(x.entry("cloud", "project-b", ""), x.entry("spare", "project-a", "")))
 	eventually.True(t, "the refusal in the log", func() bool {
 		return strings.Contains(p.log.String()[said:], `"provider":"`+x.named("cloud")+`","reason":"InUse"`) && strings.Contains(x.provisioned("used"), "unmanaged")
 	})
+
 	x.publish(providersOf(cloud, x.entry("spare", "project-a", ""), x.entry("late", "project-a", "")))
 	eventually.Within(80*time.Second).True(t, "the Proxy managed again", func() bool { return !strings.Contains(x.provisioned("used"), "unmanaged") })
+
 	x.remove("used", "waiting")
 	eventually.True(t, "everything gone", func() bool {
 		return len(x.emulator.Leftovers()) == 0 && x.gone("used") && x.gone("waiting")
@@ -120,7 +125,8 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	fatal(t, p.stop(t))
 }
 
-// TestKilledDuringAReloadItLeaksNothing kills the operator with SIGKILL while a reload waits for a Create in flight.
+// TestKilledDuringAReloadItLeaksNothing kills the operator with SIGKILL while a reload waits for a
+// Create in flight.
 func TestKilledDuringAReloadItLeaksNothing(t *testing.T) {
 	t.Parallel()
 	x := newCloudOnHost(t, 92)
@@ -129,7 +135,8 @@ func TestKilledDuringAReloadItLeaksNothing(t *testing.T) {
 	for i, c := range []struct {
 		what, change string
 		hold         func() (<-chan struct{}, func())
-		// keeps: the changed file is good for what is on record, so the next process gets it.
+		// keeps is true if the changed file fits the instance in the status. The next operator then
+		// starts with that file.
 		keeps bool
 	}{
 		{"capped, before the effect", providersOf(x.entry("cloud", "project-a", "  maxInstances: 5\n")), func() (<-chan struct{}, func()) { return x.emulator.Hold(gcpemulator.On(insert)) }, true},
@@ -143,8 +150,9 @@ func TestKilledDuringAReloadItLeaksNothing(t *testing.T) {
 		name := fmt.Sprintf("killed-%d", i)
 		x.add(name, x.vm("cloud"))
 		eventually.Receive(t, c.what+": a Create", reached)
+
 		x.publish(c.change)
-		// Once the entry is on its way out its instances are listed no more.
+		// Once the reload has begun to retire the provider, its instances are no longer listed.
 		lists, since := -1, time.Now()
 		eventually.True(t, c.what+": the reload under way", func() bool {
 			if n := x.emulator.Calls("instances.aggregatedList"); n != lists {
@@ -153,16 +161,19 @@ func TestKilledDuringAReloadItLeaksNothing(t *testing.T) {
 			log := p.log.String()
 			return strings.Contains(log, "its change is tried again") || strings.Contains(log, "reloaded the providers file") || time.Since(since) > 3*time.Second
 		})
+
 		p.kill(t)
 		release()
 		if !c.keeps {
 			x.publish(before)
 		}
+
 		next := x.start("--gc-interval=10s", "--gc-min-age=1m", "--gc-allow-namespaced")
 		eventually.True(t, c.what+": Ready", func() bool { return x.ready(name) })
 		if got := x.emulator.Leftovers(); len(got) != 2 { // a VM and its disk
 			t.Errorf("%s: there are %v", c.what, got)
 		}
+
 		x.remove(name)
 		eventually.True(t, c.what+": gone", func() bool { return x.gone(name) && len(x.emulator.Leftovers()) == 0 })
 		fatal(t, next.stop(t))

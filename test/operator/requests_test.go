@@ -12,15 +12,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// TestTheElectionsTimeoutIsItsOwn: the election's requests are cut short, so that one that hangs does not lose it. No other
-// request is, least of all a watch.
+// TestTheElectionsTimeoutIsItsOwn checks that the election's requests have a timeout, so that one
+// hanging request does not lose the election. No other request may have that timeout, least of all
+// a watch.
 func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 	t.Parallel()
 	const duration = 9 * time.Second // The election's requests may take a third of it.
 	var elections atomic.Int32
 	var stopping atomic.Bool
-	var watches sync.Map // when each resource's last watch began
-	p := newWorld(t).startWith(through(t, func(r *http.Request) func() {
+	var watches sync.Map // the start time of each resource's latest watch
+	p := newWorld(t).startWith(interceptAPI(t, func(r *http.Request) func() {
 		election, query, began := strings.Contains(r.URL.Path, "/leases"), r.URL.Query(), time.Now()
 		if election {
 			elections.Add(1)
@@ -28,17 +29,19 @@ func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 		if strings.HasSuffix(r.UserAgent(), "/leader-election") != election || query.Has("timeout") != election {
 			t.Errorf("%s has the user agent %q", r.URL, r.UserAgent())
 		}
+
 		if !query.Has("watch") {
 			return nil
 		}
 		watches.Store(path.Base(r.URL.Path), began)
 		return func() {
-			// The API server ends some right at their beginning, while it gets to know a definition.
+			// The API server ends some watches right after they start, while it is loading a CRD.
 			if lasted := time.Since(began); lasted > time.Second && !stopping.Load() {
 				t.Errorf("%s: a watch ended after %s", r.URL.Path, lasted)
 			}
 		}
 	}), "--leader-elect", "--leader-election-lease-duration="+duration.String())
+
 	p.eventually(t, "/v1/proxies", http.StatusOK)
 	for _, resource := range []string{"proxies", "secrets"} {
 		eventually.True(t, "a watch of "+resource+" that is older than three timeouts", func() bool {
@@ -49,6 +52,7 @@ func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 	if elections.Load() < 3 {
 		t.Errorf("%d requests of the election", elections.Load())
 	}
+
 	stopping.Store(true)
 	fatal(t, p.stop(t))
 }

@@ -10,22 +10,25 @@ import (
 
 const leaseRequest = `{"target":"shop.example"}`
 
-// TestLeasesAndKeysEndWithTheirLedger restarts the operator, with and without another to take over: clients learn by the
-// epoch that nothing of before holds any more.
+// TestLeasesAndKeysEndWithTheirLedger restarts the operator, with and without a standby to take
+// over. The new epoch tells clients that earlier leases and idempotency keys are no longer valid.
 func TestLeasesAndKeysEndWithTheirLedger(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.add("one", w.external(noContent))
+
 	start := func(more ...string) (*operatorProcess, crawler) {
 		p := w.start(append(more, "--leader-elect", shortElection)...)
 		return p, p.crawler(t, testToken)
 	}
-	offered := func(who crawler) {
+	awaitAvailable := func(who crawler) {
 		t.Helper()
 		eventually.True(t, "the proxy offered", func() bool { return len(who.get("/v1/proxies?healthy=true").Proxies) == 1 })
 	}
+
 	var epochs []string
-	// leases expects the one place of the proxy to be had, and the key to stand for the lease that was got.
+	// leases checks that the proxy's only slot can be leased, and that the idempotency key then
+	// refers to that lease.
 	leases := func(who crawler) reply {
 		t.Helper()
 		got := who.lease("the-key", leaseRequest)
@@ -44,7 +47,8 @@ func TestLeasesAndKeysEndWithTheirLedger(t *testing.T) {
 		}
 		return got
 	}
-	forgotten := func(who crawler, old reply) {
+
+	wantForgotten := func(who crawler, old reply) {
 		t.Helper()
 		if got := who.get("/v1/leases/" + old.LeaseID); got.status != http.StatusNotFound || got.Error != "unknown_lease" {
 			t.Errorf("a lease of before: %+v", got)
@@ -58,26 +62,30 @@ func TestLeasesAndKeysEndWithTheirLedger(t *testing.T) {
 	}
 
 	first, atFirst := start()
-	offered(atFirst)
+	awaitAvailable(atFirst)
 	before := leases(atFirst)
+
 	second, atSecond := start()
 	second.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
 	if got := atSecond.lease("the-key", leaseRequest); got.status != http.StatusServiceUnavailable || got.Error != "not_leader" {
 		t.Errorf("a standby: %+v", got)
 	}
+
 	fatal(t, first.stop(t))
-	// Another replica leads.
-	offered(atSecond)
-	forgotten(atSecond, before)
+	// The second replica takes over.
+	awaitAvailable(atSecond)
+	wantForgotten(atSecond, before)
 	after := leases(atSecond)
 	if after.LeaseID == before.LeaseID {
 		t.Error("the key yields a lease of the leader before")
 	}
+
 	fatal(t, second.stop(t))
-	// Restarted, and told to keep back what may still be held.
+	// After a restart, the startup hold withholds a capped proxy, because earlier leases may still
+	// be in use.
 	third, atThird := start("--lease-startup-hold=1h")
-	offered(atThird)
-	forgotten(atThird, after)
+	awaitAvailable(atThird)
+	wantForgotten(atThird, after)
 	if got := atThird.lease("the-key", leaseRequest); got.status != http.StatusConflict || got.Considered != 1 || got.Unhealthy != 1 {
 		t.Errorf("a proxy with a cap during the hold: %+v", got)
 	}

@@ -10,11 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// A restart takes a verdict over for the credentials that it is about, and for no others.
+// After a restart, the operator reuses a health verdict only for the credentials that were probed.
 func TestARestartOffersNoPasswordThatHasNotWorked(t *testing.T) {
 	t.Parallel()
 	x := newWorld(t)
-	var takes atomic.Value // "" is a proxy that does not answer, so that nothing but the status can say how it is
+	// takes holds the password that the proxy accepts. With "", the proxy does not respond, so that
+	// the operator can learn its health only from the status.
+	var takes atomic.Value
 	takes.Store("first")
 	spec := x.external(func(w http.ResponseWriter, r *http.Request) {
 		switch password, _ := takes.Load().(string); {
@@ -24,6 +26,7 @@ func TestARestartOffersNoPasswordThatHasNotWorked(t *testing.T) {
 			w.WriteHeader(http.StatusProxyAuthRequired)
 		}
 	})
+
 	fatal(t, x.c.Create(t.Context(), x.credentials("u", "first")))
 	rotate := func(password string) { fatal(t, x.c.Update(t.Context(), x.credentials("u", password))) }
 	p := x.add("one", spec, authenticated, rarelyProbed)
@@ -31,6 +34,7 @@ func TestARestartOffersNoPasswordThatHasNotWorked(t *testing.T) {
 		until(t, x.c, p, "is Ready with other credentials", func() bool { return p.Status.Phase == v1alpha1.PhaseReady && p.Status.CredentialRevision != before })
 		return p.Status.CredentialRevision
 	}
+
 	firstAnswer := func() (got reply) {
 		o := x.start()
 		who := o.crawler(t, testToken)
@@ -53,6 +57,7 @@ func TestARestartOffersNoPasswordThatHasNotWorked(t *testing.T) {
 	if got := firstAnswer(); got.status != http.StatusCreated {
 		t.Errorf("after a rotation that is complete: %+v", got)
 	}
+
 	rotate("third")
 	if got := firstAnswer(); got.status != http.StatusConflict {
 		t.Errorf("after a rotation that no probe has seen: %+v", got)

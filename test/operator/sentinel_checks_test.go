@@ -1,15 +1,17 @@
 package operator
 
-// judge searches all that was shown, and sees that there was something to be found.
-func (x *planted) judge(leader, standby *operatorProcess) {
+// checkOutput searches the logs, statuses, Events and spans for secrets. It also checks that the
+// scenario has exercised the paths on which they could leak.
+func (x *secretsWorld) checkOutput(leader, standby *operatorProcess) {
 	t := x.T
 	x.s.absent(t, "the leader's log", leader.log.String())
 	x.s.absent(t, "the standby's log", standby.log.String())
-	x.s.absent(t, "a status or an Event", x.witness.all())
+	x.s.absent(t, "a status or an Event", x.recorder.all())
 	for _, payload := range x.spans.Payloads() {
 		x.s.absent(t, "an export of spans", string(payload))
 	}
-	// Secrets that came to whom they are for, and were repeated by them.
+
+	// These secrets must have reached the servers that they are meant for, which echo them.
 	for _, place := range []string{
 		"a user", "a password", "a cloud-init", "the access token of operator", "the token of a kubeconfig",
 		"the user of an image", "the password of an image", "the signature of an image", "a probe's URL", "a judge's URL",
@@ -18,16 +20,18 @@ func (x *planted) judge(leader, standby *operatorProcess) {
 			t.Errorf("nobody has got %s", place)
 		}
 	}
+
 	for _, reason := range []string{"Created", "Ready", "NotReady", "PermanentError", "ProviderUnavailable", "SharedCauseSuspected", "ProxyAuthFailed", "ConfigurationRefused", "OrphanBreakerOpen", "Draining"} {
-		if !x.witness.has(reason) {
+		if !x.recorder.has(reason) {
 			t.Errorf("no Event and no condition with reason %s was seen", reason)
 		}
 	}
-	x.levels(leader, standby)
+	x.checkLogLevels(leader, standby)
 }
 
-// levels sees that the logs were those of a whole life.
-func (x *planted) levels(leader, standby *operatorProcess) {
+// checkLogLevels checks that the leader has logged at each verbosity, and that only the traced
+// leader has logged trace IDs.
+func (x *secretsWorld) checkLogLevels(leader, standby *operatorProcess) {
 	t := x.T
 	lines, _ := leader.lines()
 	verbosities, traced := map[int]int{}, 0
@@ -37,6 +41,7 @@ func (x *planted) levels(leader, standby *operatorProcess) {
 			traced++
 		}
 	}
+
 	for _, v := range []int{0, 1, 2, 5} {
 		if verbosities[v] == 0 {
 			t.Errorf("no line of V(%d) among %v", v, verbosities)
@@ -45,6 +50,7 @@ func (x *planted) levels(leader, standby *operatorProcess) {
 	if traced == 0 {
 		t.Error("no line has a trace")
 	}
+
 	lines, _ = standby.lines()
 	for _, l := range lines {
 		if l.Values["traceID"] != nil || l.Values["spanID"] != nil {

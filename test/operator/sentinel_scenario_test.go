@@ -13,38 +13,42 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// fleetOf are the Proxies of the story by entry, those that come up first.
-var fleetOf = []struct{ name, entry string }{
+// scenarioProxies lists the Proxies of the scenario with their providers. Those that become Ready
+// come first.
+var scenarioProxies = []struct{ name, entry string }{
 	{"one", "cloud"}, {"orphan", "cloud"}, {"spare-1", "spare"}, {"spare-2", "spare"}, {"spare-3", "spare"},
 	{"quoted", "quoting"}, {"refused", "denied"}, {"pod", "pods"}, {"guest-a", "hypervisors"}, {"guest-b", "hypervisors"}, {"guest-c", "hypervisors"},
 }
 
-// patience is for machines that do much else.
+// patience is a time limit that is long enough for a busy machine.
 const patience = 2 * time.Minute
 
-// TestNoSecretIsShown takes an operator through a whole life at the highest level of its log. What it is to keep to itself is in
-// no line, Event, condition, metric, span, list and error, and each line and span has the form that it must have.
+// TestNoSecretIsShown takes an operator through its whole lifecycle at the highest log level. No
+// log line, Event, condition, metric, span, list or error may contain a secret, and each log line
+// and span must have the required format.
 func TestNoSecretIsShown(t *testing.T) {
-	x := newPlanted(t)
-	entries := x.entries(x.machines(89, 8, handling(t, x.noting(x.playProxy))))
+	x := newSecretsWorld(t)
+	entries := x.entries(x.machines(89, 8, handling(t, x.recordingSecrets(x.serveAsProxy))))
 	x.publish(entries)
 	leader := x.run(true)
 	leader.eventually(t, "/v1/proxies", http.StatusOK)
 	standby := x.run(false)
 	standby.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
 
-	x.born()
-	x.lent(leader)
-	x.misread(leader, entries)
-	x.ill()
-	// Orphans: one among the living, and all that one entry has. Between two sweeps, for the breaker holds only if one sees them all.
+	x.createFleet()
+	x.exerciseAPI(leader)
+	x.loadInvalidFiles(leader, entries)
+	x.failProbes()
+
+	// Orphan one of a provider's instances, and all instances of another provider. This happens
+	// between two sweeps, because the breaker opens only if one sweep sees all of those orphans.
 	eventually.Within(patience).True(t, "a sweep", sweeps(leader.metrics))
 	x.orphan("orphan", "spare-1", "spare-2", "spare-3")
 	x.annotate("one", v1alpha1.AnnotationReplace, x.s.at("a replace annotation"))
 	eventually.Within(patience).True(t, "the replacement", func() bool { p := x.get("one"); return x.ready("one") && p.Status.Instance.Attempt == 2 })
-	eventually.Within(patience).True(t, "the orphan found", func() bool { return leader.says("WARNING: deleting an orphan") })
+	eventually.Within(patience).True(t, "the orphan found", func() bool { return leader.hasLogged("WARNING: deleting an orphan") })
 	eventually.Within(patience).True(t, "the breaker", func() bool {
-		return leader.says("WARNING: the orphan breaker holds") && x.witness.has("OrphanBreakerOpen")
+		return leader.hasLogged("WARNING: the orphan breaker holds") && x.recorder.has("OrphanBreakerOpen")
 	})
 
 	numbers := scrape(leader.metrics)
@@ -52,24 +56,27 @@ func TestNoSecretIsShown(t *testing.T) {
 		t.Error("there are no metrics")
 	}
 	x.s.absent(t, "the metrics", numbers)
-	for _, p := range fleetOf {
+
+	for _, p := range scenarioProxies {
 		x.remove(p.name)
 	}
 	eventually.Within(patience).True(t, "a VM deleted by the traced leader", func() bool { return x.gone("one") })
 	fatal(t, leader.stop(t))
 	standby.eventually(t, "/v1/proxies", http.StatusOK)
-	eventually.Within(patience).True(t, "a reconcile by the standby", func() bool { return standby.says("pass") })
+	eventually.Within(patience).True(t, "a reconcile by the standby", func() bool { return standby.hasLogged("pass") })
 	x.remove("ext")
 	eventually.Within(patience).True(t, "the end", func() bool { return x.gone("ext") })
 	fatal(t, standby.stop(t))
-	x.judge(leader, standby)
+
+	x.checkOutput(leader, standby)
 	x.checkTraces()
 }
 
-// born waits until the fleet is what it is going to be: up, or refused in the words of the request.
-func (x *planted) born() {
+// createFleet creates the Proxies, and waits until each is Ready or has failed with an error that
+// echoes the request.
+func (x *secretsWorld) createFleet() {
 	t := x.T
-	for _, p := range fleetOf {
+	for _, p := range scenarioProxies {
 		spec := x.vm(p.entry)
 		switch p.entry {
 		case "hypervisors":
@@ -80,13 +87,15 @@ func (x *planted) born() {
 		x.plant(p.name, spec)
 	}
 	x.plant("ext", x.external(noContent))
-	// A secret in an endpoint does not get as far as an operator.
+
+	// The API server rejects an endpoint that contains a secret, so no operator sees it.
 	bad := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: "bad"}, Spec: v1alpha1.ProxySpec{
 		Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "user:" + x.s.at("an endpoint") + "@192.0.2.1", Port: 3128},
 	}}
 	if err := x.c.Create(t.Context(), bad); err == nil {
 		t.Error("an endpoint with a password is accepted")
 	}
+
 	for _, name := range []string{"one", "orphan", "spare-1", "spare-2", "spare-3", "ext"} {
 		eventually.Within(patience).True(t, name+" Ready", func() bool { return x.ready(name) })
 	}
@@ -101,8 +110,9 @@ func (x *planted) born() {
 	eventually.Within(patience).True(t, "the image refused", func() bool { return strings.Contains(x.provisioned("guest-a"), "403") })
 }
 
-// lent uses the API, well and badly. A lease is the one answer that has credentials in it, for whoever has a token.
-func (x *planted) lent(p *operatorProcess) {
+// exerciseAPI sends valid and invalid requests to the API. Only a response with a lease may contain
+// credentials, and only for a client with a token.
+func (x *secretsWorld) exerciseAPI(p *operatorProcess) {
 	t := x.T
 	bearer := "Bearer " + x.s.at("a token of the file")
 	status, lease := x.ask(p, http.MethodPost, "/v1/leases", bearer, x.s.at("an Idempotency-Key"), `{"target":"shop.example"}`)
@@ -110,13 +120,15 @@ func (x *planted) lent(p *operatorProcess) {
 		t.Errorf("a lease: %d %s", status, lease)
 	}
 	x.s.absent(t, "a lease", lease, "a user", "a password")
+
 	_, after, _ := strings.Cut(lease, `"leaseID":"`)
 	id, _, _ := strings.Cut(after, `"`)
-	x.s.is("a lease's ID", id)
+	x.s.register("a lease's ID", id)
 	// A traceparent that is not valid starts a new trace.
 	if res, _ := p.request(http.MethodGet, "/v1/leases/"+id, http.Header{"Authorization": {bearer}, "Traceparent": {"not one"}}, ""); res.StatusCode != http.StatusOK {
 		t.Errorf("reading the lease: %d", res.StatusCode)
 	}
+
 	for _, r := range []struct {
 		method, path, token, key, body string
 		want                           int
@@ -148,7 +160,9 @@ func (x *planted) lent(p *operatorProcess) {
 		if status != r.want {
 			t.Errorf("%s %s %s: %d, want %d: %s", r.method, r.path, r.body, status, r.want, answer)
 		}
-		// Who is let in may be told what is wrong in their own words. Headers are nobody's business.
+
+		// An error for an authenticated client may quote its method, path or body. No response may
+		// quote a header.
 		var own []string
 		if r.want != http.StatusUnauthorized {
 			own = x.s.in(r.method + r.path + r.body)
@@ -160,8 +174,9 @@ func (x *planted) lent(p *operatorProcess) {
 	}
 }
 
-// misread has the operator read files in which secrets are where they do not belong.
-func (x *planted) misread(p *operatorProcess, entries string) {
+// loadInvalidFiles makes the operator read providers files and token files that have secrets in the
+// wrong places.
+func (x *secretsWorld) loadInvalidFiles(p *operatorProcess, entries string) {
 	t := x.T
 	gcp := "- name: " + x.named("worse") + "\n  type: gcp\n  gcp:\n    project: project-a\n    firewall: {existingSourceRanges: [10.0.0.0/8]}\n"
 	for i, text := range []string{
@@ -179,8 +194,10 @@ func (x *planted) misread(p *operatorProcess, entries string) {
 		x.publish(text)
 		eventually.Within(patience).True(t, fmt.Sprintf("complaint %d about the entries", i), func() bool { return strings.Count(p.log.String(), `"level":"error"`) > before })
 	}
+
 	x.publish(entries)
 	eventually.Within(patience).True(t, "the entries accepted", func() bool { return strings.HasPrefix(x.accepted("cloud"), "True ") })
+
 	for i, text := range []string{
 		"tokens: [" + x.s.at("half a file of tokens") + "\n",
 		"tokens:\n- {name: b, tokn: " + x.s.at("a mistyped member") + "}\n",
@@ -188,37 +205,44 @@ func (x *planted) misread(p *operatorProcess, entries string) {
 		"tokens:\n- {name: " + x.s.at("a token as a name") + "!, token: aaaaaaaaaaaaaaaaaaaa}\n",
 	} {
 		before := strings.Count(p.log.String(), "stay in force")
-		x.spoil(text)
+		x.writeTokens(text)
 		eventually.Within(patience).True(t, fmt.Sprintf("complaint %d about the tokens", i), func() bool { return strings.Count(p.log.String(), "stay in force") > before })
 	}
-	x.spoil(x.tokenFile("another token of the file"))
+
+	x.writeTokens(x.tokenFile("another token of the file"))
 	eventually.Within(patience).True(t, "the new token", func() bool {
 		return p.crawler(t, x.s.at("another token of the file")).get("/v1/proxies").status == http.StatusOK
 	})
 }
 
-// ill has all proxies refuse the credentials, and then, together with what judges them, fail.
-func (x *planted) ill() {
+// failProbes first makes all proxies reject the credentials. It then makes them fail together with
+// the probe URL and the control URL.
+func (x *secretsWorld) failProbes() {
 	t := x.T
-	// A shared cause needs five proxies that start to fail together, so none may still be failing from the step before.
+	// A shared cause needs five proxies that start to fail together, so none may still be failing
+	// from the step before.
 	all := func(what string, met func(name string) bool) {
 		for _, name := range []string{"one", "orphan", "spare-1", "spare-2", "spare-3"} {
 			eventually.Within(patience).True(t, name+": "+what, func() bool { return met(name) })
 		}
 	}
-	x.mood.Store(refusing)
+
+	x.proxyMode.Store(refusing)
 	all("the credentials refused", func(name string) bool { return x.healthy(name, v1alpha1.ReasonProxyAuthFailed) })
-	x.mood.Store(serving)
+	x.proxyMode.Store(serving)
 	all("healthy again", x.ready)
+
 	x.broken.Store(true)
-	x.mood.Store(failing)
+	x.proxyMode.Store(failing)
 	eventually.Within(patience).True(t, "a suspicion", func() bool {
 		return x.healthy("one", v1alpha1.ReasonSharedCauseSuspected) || x.healthy("spare-1", v1alpha1.ReasonSharedCauseSuspected)
 	})
+
 	x.broken.Store(false)
 	eventually.Within(patience).True(t, "the proxies alone are at fault", func() bool {
 		return x.healthy("one", v1alpha1.ReasonBadResponse) || x.healthy("one", v1alpha1.ReasonProxyRefused) || x.healthy("one", v1alpha1.ReasonUnexpectedStatus)
 	})
-	x.mood.Store(serving)
+
+	x.proxyMode.Store(serving)
 	eventually.Within(patience).True(t, "healthy once more", func() bool { return x.ready("one") })
 }

@@ -14,18 +14,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// witness keeps what the operator has ever shown in objects: the status of Proxies and ProviderHealths, and Events.
-type witness struct {
+// objectRecorder records everything that the operator has written to Events and to the status of
+// Proxies and ProviderHealth objects.
+type objectRecorder struct {
 	mu   sync.Mutex
 	said map[string]bool
-	// reasons are those of Events and conditions.
+	// reasons holds the reasons of the Events and conditions.
 	reasons map[string]bool
 }
 
-// watchAll begins to watch what the world's operators write. It ends with the test.
-func (x *planted) watchAll() *witness {
+// watchAll records what the world's operators write until the test ends.
+func (x *secretsWorld) watchAll() *objectRecorder {
 	x.Helper()
-	w := &witness{said: map[string]bool{}, reasons: map[string]bool{}}
+	w := &objectRecorder{said: map[string]bool{}, reasons: map[string]bool{}}
 	for _, list := range []client.ObjectList{&v1alpha1.ProxyList{}, &v1alpha1.ProviderHealthList{}, &eventsv1.EventList{}} {
 		events, err := x.c.Watch(x.Context(), list, controlplane.FromCache())
 		fatal(x.T, err)
@@ -38,14 +39,14 @@ func (x *planted) watchAll() *witness {
 	return w
 }
 
-func (w *witness) take(e watch.Event, namespace string) {
+func (w *objectRecorder) take(e watch.Event, namespace string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch o := e.Object.(type) {
 	case *v1alpha1.Proxy:
 		if o.Namespace == namespace {
 			status := o.Status.DeepCopy()
-			status.Replaced = "" // what somebody has annotated the Proxy with
+			status.Replaced = "" // This field copies the user's own annotation.
 			w.keep(status)
 			for _, c := range status.Conditions {
 				w.reasons[c.Reason] = true
@@ -66,7 +67,7 @@ func (w *witness) take(e watch.Event, namespace string) {
 	}
 }
 
-func (w *witness) keep(v any) {
+func (w *objectRecorder) keep(v any) {
 	data, err := json.Marshal(v)
 	if err != nil {
 		data = []byte(fmt.Sprint(v))
@@ -74,8 +75,8 @@ func (w *witness) keep(v any) {
 	w.said[string(data)] = true
 }
 
-// all is everything that was shown.
-func (w *witness) all() string {
+// all returns everything that was recorded.
+func (w *objectRecorder) all() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var b strings.Builder
@@ -85,7 +86,7 @@ func (w *witness) all() string {
 	return b.String()
 }
 
-func (w *witness) has(reason string) bool {
+func (w *objectRecorder) has(reason string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.reasons[reason]

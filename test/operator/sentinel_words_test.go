@@ -9,11 +9,12 @@ import (
 	"testing"
 )
 
-// sentinels are secrets by the place where they are planted. It is safe for concurrent use.
+// sentinels holds fake secrets, keyed by the place where they are planted. It is safe for
+// concurrent use.
 type sentinels struct {
 	mu    sync.Mutex
 	words map[string]string
-	// seen are those that came to where they belong.
+	// seen holds the places whose secret has reached its intended recipient.
 	seen map[string]bool
 }
 
@@ -21,7 +22,8 @@ func newSentinels() *sentinels {
 	return &sentinels{words: map[string]string{}, seen: map[string]bool{}}
 }
 
-// at returns the word for a place. Its letters are in no ID and no hash, its first eight tell it from all others.
+// at returns the sentinel for a place. Its letters occur in no ID or hash, and the first eight
+// distinguish it from all other sentinels.
 func (s *sentinels) at(place string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,15 +37,15 @@ func (s *sentinels) at(place string) string {
 	return s.words[place]
 }
 
-// is plants a word that others have made.
-func (s *sentinels) is(place, word string) string {
+// register records a secret that was generated elsewhere as the sentinel for a place.
+func (s *sentinels) register(place, word string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.words[place] = word
 	return word
 }
 
-// arrived notes which of them are in what a party got that is to have them.
+// arrived records the sentinels in a text that their intended recipient has received.
 func (s *sentinels) arrived(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,14 +56,15 @@ func (s *sentinels) arrived(text string) {
 	}
 }
 
-// in returns the places whose word a text shows: its beginning, or all of it in base64, wherever in a longer text it stood.
+// in returns the places whose sentinel occurs in a text. It looks for the first eight letters, and
+// for the whole sentinel in base64 at any offset within a longer encoded text.
 func (s *sentinels) in(text string) (places []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for place, word := range s.words {
 		shown := strings.Contains(text, word[:min(8, len(word))])
 		for shift := range 3 {
-			// The digits at either end depend on the neighbours.
+			// The base64 digits at either end depend on the surrounding bytes, so they are dropped.
 			form := base64.RawStdEncoding.EncodeToString([]byte(strings.Repeat("x", shift) + word))
 			form = form[4*min(shift, 1) : len(form)-3]
 			shown = shown || strings.Contains(text, form) || strings.Contains(text, strings.NewReplacer("+", "-", "/", "_").Replace(form))
@@ -73,7 +76,7 @@ func (s *sentinels) in(text string) (places []string) {
 	return places
 }
 
-// absent fails the test where a text shows any but the allowed ones.
+// absent fails the test if a text contains any sentinel other than those of the allowed places.
 func (s *sentinels) absent(t *testing.T, where, text string, allowed ...string) {
 	t.Helper()
 	for _, place := range s.in(text) {
@@ -83,7 +86,7 @@ func (s *sentinels) absent(t *testing.T, where, text string, allowed ...string) 
 	}
 }
 
-// around returns the neighbourhood of a word in a text.
+// around returns the part of a text that surrounds a place's sentinel.
 func (s *sentinels) around(text, place string) string {
 	i := max(0, strings.Index(text, s.words[place][:8]))
 	return text[max(0, i-300):min(len(text), i+200)]
@@ -102,9 +105,11 @@ func TestSentinelsAreFound(t *testing.T) {
 			t.Errorf("in %q there is %v", text, got)
 		}
 	}
+
 	if got := s.in("nothing " + base64.StdEncoding.EncodeToString([]byte("user:password")) + word[9:]); len(got) > 0 {
 		t.Errorf("there is %v where nothing is", got)
 	}
+
 	if s.arrived("x" + other); !s.seen["there"] || s.seen["here"] {
 		t.Errorf("arrived: %v", s.seen)
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// service is what the Service of the manifests is in a cluster: it passes each new connection on to the Pod with the leader's
-// label, and refuses it while there is none.
+// service emulates the Service in the manifests. It forwards each new connection to the Pod with
+// the leader label, and rejects the connection if there is no such Pod.
 type service struct {
 	*world
-	// front has only the Service's address.
+	// front is not a process. It holds only the Service's address, for sending requests.
 	front *operatorProcess
 	pods  int
 	// apis has the address of each Pod's API, by the Pod's name.
@@ -44,7 +44,7 @@ func (s *service) replica(start func(args ...string) *operatorProcess, args ...s
 	return p
 }
 
-// leader is the address of the Pod that the Service selects, empty for none.
+// leader returns the address of the Pod that the Service selects, or "" if there is none.
 func (s *service) leader() string {
 	var list corev1.PodList
 	if err := s.c.List(context.Background(), &list, client.InNamespace(s.ns), client.HasLabels{leaderlabel.Label}); err != nil || len(list.Items) != 1 {

@@ -50,9 +50,11 @@ func sitesForGateways(t *testing.T, p *operatorProcess) string {
 	res, err := http.DefaultClient.Do(req)
 	fatal(t, err)
 	defer res.Body.Close()
+
 	if res.StatusCode != http.StatusOK {
 		t.Fatalf("the watch got %s", res.Status)
 	}
+
 	var snapshot struct{ Sites json.RawMessage }
 	fatal(t, json.NewDecoder(res.Body).Decode(&snapshot))
 	return string(snapshot.Sites)
@@ -71,8 +73,9 @@ func (w *world) awaitSitesForGateways(p *operatorProcess, want string) {
 func TestSite_NobodyIsServedBeforeAllAreKnownAndEachSaysWhetherItIsShadowed(t *testing.T) {
 	t.Parallel()
 	w, answer := newWorld(t), make(chan struct{})
-	env := through(t, func(r *http.Request) func() {
-		if strings.HasSuffix(r.URL.Path, "/sites") && r.URL.Query().Get("limit") != "1" { // a request of the cache
+	env := interceptAPI(t, func(r *http.Request) func() {
+		// This matches the requests of the informer cache.
+		if strings.HasSuffix(r.URL.Path, "/sites") && r.URL.Query().Get("limit") != "1" {
 			select {
 			case <-answer:
 			case <-r.Context().Done():
@@ -80,12 +83,15 @@ func TestSite_NobodyIsServedBeforeAllAreKnownAndEachSaysWhetherItIsShadowed(t *t
 		}
 		return nil
 	})
+
 	shop := w.addSite("shop", `{hosts: [shop.example, "*"], cooldown: 30m, maxTries: 2, controlPath: /c, passthrough: true,
 		rateLimit: {total: 20/s, perExit: 7/2m},
 		rules: [{match: {status: [200], pathPrefix: /p, header: {name: h, contains: v}, bodyContains: b}, result: rate_limited}]}`)
+
 	operator := w.startWith(env, gatewayURL)
 	eventually.True(t, "the operator waits only for Sites", func() bool { return strings.Contains(page(operator.probes, "/readyz"), "Sites have not been read") })
 	operator.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
+
 	close(answer)
 	operator.eventually(t, "/v1/proxies", http.StatusOK)
 	w.awaitSitesForGateways(operator, `{"namespace":"ns","name":"shop","hosts":["shop.example","*"],"rules":[{"match":{"status":[200],"pathPrefix":"/p",`+
@@ -98,6 +104,7 @@ func TestSite_NobodyIsServedBeforeAllAreKnownAndEachSaysWhetherItIsShadowed(t *t
 	fatal(t, w.c.Patch(t.Context(), earlier, mergePatch(`{"spec":{"hosts":["*","shop.example"]}}`)))
 	w.awaitSite(shop, "False Shadowed [{* earlier} {shop.example earlier}]")
 	w.awaitSite(earlier, "True InUse []")
+
 	fatal(t, w.c.Delete(t.Context(), earlier))
 	w.awaitSite(shop, "True InUse []")
 	fatal(t, w.c.Delete(t.Context(), shop))
@@ -107,23 +114,26 @@ func TestSite_NobodyIsServedBeforeAllAreKnownAndEachSaysWhetherItIsShadowed(t *t
 func TestSite_AnOperatorThatCannotWatchSitesSaysSoOnceAndRecovers(t *testing.T) {
 	tier.Full(t, "it waits for the operator to try three times")
 	t.Parallel()
-	for name, spoil := range map[string]func(*http.Request){
+	for name, breakRequest := range map[string]func(*http.Request){
 		"no CRD":        func(r *http.Request) { r.URL.Path += "-absent" },
 		"no permission": func(r *http.Request) { r.Header.Set("Impersonate-User", "nobody") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w, tries := newWorld(t), atomic.Int32{}
-			env := through(t, func(r *http.Request) func() {
-				if strings.HasSuffix(r.URL.Path, "/sites") && tries.Add(1) <= 4 { // A refusal is confirmed with a second request.
-					spoil(r)
+			env := interceptAPI(t, func(r *http.Request) func() {
+				// The operator confirms a rejection with a second request.
+				if strings.HasSuffix(r.URL.Path, "/sites") && tries.Add(1) <= 4 {
+					breakRequest(r)
 				}
 				return nil
 			})
+
 			shop := w.addSite("shop", `{hosts: [shop.example]}`)
 			operator := w.startWith(env)
 			operator.eventually(t, "/v1/proxies", http.StatusOK)
 			w.awaitSite(shop, "True InUse []")
+
 			if log := operator.log.String(); strings.Count(log, "Sites are ignored") != 1 || strings.Contains(log, `"level":"error"`) {
 				t.Error("the operator did not log exactly one warning and no error")
 			}
@@ -139,17 +149,19 @@ func TestSite_ShowsItsRatesAndQueueInTheStatus(t *testing.T) {
 	operator := w.startWith(nil, gatewayURL)
 	operator.eventually(t, "/v1/proxies", http.StatusOK)
 	w.awaitSite(shop, "True InUse []")
+
 	demand := `{"sites":[{"namespace":"` + w.ns + `","site":"` + w.ns + `/shop","host":"shop.example","lines":[{"principal":"a","waiting":5,"waited":2000}]`
 	limit := `,"limits":[{"accepted":10,"span":1000,"pause":9000,"announced":true}]`
 	want := v1alpha1.SitePacing{SiteRateLimit: shop.Spec.RateLimit, LearnedPerExit: "52/m", Waiting: 5, WaitSeconds: 2}
 	eventually.Succeeds(t, "the pacing in the status", func() error {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, operator.url()+gatewayapi.PacePath+"?id=g", strings.NewReader(demand+limit+"}]}"))
 		fatal(t, err)
-		limit = "" // each further one would lower the rate
+		limit = "" // Reporting the limit again would lower the rate further.
 		req.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(gatewayToken, "GATEWAY_TOKEN="))
 		res, err := http.DefaultClient.Do(req)
 		fatal(t, err)
 		res.Body.Close()
+
 		fatal(t, w.c.Get(t.Context(), client.ObjectKeyFromObject(shop), shop))
 		if got := shop.Status.Pacing; got == nil || *got != want {
 			return fmt.Errorf("got %+v", got)

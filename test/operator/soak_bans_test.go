@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// banEvery is after how many pages a site bans the exit that asks for the next one.
+// banEvery is the number of pages after which a site bans the exit that sends the next request.
 const banEvery = 100
 
-// soakSite bans exits, and records the requests that reach it through an exit whose ban the operator has acknowledged.
+// soakSite bans exits, and records the requests that reach it through an exit whose ban the
+// operator has acknowledged.
 type soakSite struct {
 	address string
 
@@ -73,6 +74,7 @@ func (s *soakSite) admit(exit string, r *http.Request) bool {
 	if i := slices.IndexFunc(s.bans[exit], func(b soakBan) bool { return b.contains(now) }); i >= 0 {
 		s.afterBan = append(s.afterBan, requestAfterBan{s.bans[exit][i], exit, r.URL.Path, r.Context().Value(connectedKey{}).(time.Time), now})
 	}
+
 	if now.Before(s.bannedUntil[exit]) {
 		return false
 	}
@@ -89,7 +91,8 @@ func (s *soakSite) acknowledged(exit string, b soakBan) {
 	s.bans[exit] = append(s.bans[exit], b)
 }
 
-// checkBans counts the requests that came more than a second after a ban. A ban also closes open connections, so those count too.
+// checkBans counts the requests that arrived more than a second after a ban. A ban also closes open
+// connections, so requests on those count too.
 func (s *soak) checkBans(sites []*soakSite) {
 	var onNew, onOpen, inOutage float64
 	var worst time.Duration
@@ -116,6 +119,7 @@ func (s *soak) checkBans(sites []*soakSite) {
 			}
 		}
 	}
+
 	s.atMost("late_requests_on_new_connections", onNew, 0)
 	s.atMost("late_requests_on_open_connections", onOpen, 0)
 	s.print("late_requests_without_leader", inOutage)

@@ -18,7 +18,7 @@ const (
 	soakLeaseTTL = 40 * time.Second
 )
 
-// soakHolds are the periods in which a client was sure to have a slot of a capped proxy.
+// soakHolds are the periods in which a client certainly held a slot of a capped proxy.
 type soakHolds struct {
 	mu  sync.Mutex
 	all []soakHold
@@ -35,6 +35,7 @@ func (s *soak) holdCapped(ctx context.Context, worker int, holds *soakHolds) {
 	if worker < 2 {
 		hold, name = s.holdTunnel, "capped_tunnels"
 	}
+
 	s.work(ctx, func() {
 		if !idle(ctx, 250*time.Millisecond) {
 			return
@@ -48,11 +49,11 @@ func (s *soak) holdCapped(ctx context.Context, worker int, holds *soakHolds) {
 	})
 }
 
-// holdLease keeps a lease until it has renewed it three times, and therefore across any outage. It ignores the epoch, so that a
-// leader that has forgotten the lease exceeds the cap.
+// holdLease keeps a lease until it has renewed it three times, and therefore across any outage. It
+// ignores the epoch, so that the test sees an exceeded cap if a new leader has forgotten the lease.
 func (s *soak) holdLease(ctx context.Context) soakHold {
 	api, ttl := s.operator.crawler(s.T, testToken), fmt.Sprintf(`"ttlSeconds":%.0f`, soakLeaseTTL.Seconds())
-	insist := func(method, path, key, body string) reply {
+	sendUntilServed := func(method, path, key, body string) reply {
 		for {
 			r := api.send(method, path, key, body)
 			if r.status != 0 && r.status != http.StatusServiceUnavailable || !idle(ctx, 250*time.Millisecond) {
@@ -60,25 +61,28 @@ func (s *soak) holdLease(ctx context.Context) soakHold {
 			}
 		}
 	}
+
 	sent := time.Now()
-	l := insist(http.MethodPost, "/v1/leases", rand.Text(), `{"selector":{"kind":"capped"},"waitSeconds":3,`+ttl+`}`)
+	l := sendUntilServed(http.MethodPost, "/v1/leases", rand.Text(), `{"selector":{"kind":"capped"},"waitSeconds":3,`+ttl+`}`)
 	if l.status != http.StatusCreated {
 		return soakHold{}
 	}
+
 	h, expires := soakHold{period{from: time.Now()}, s.ns + "/" + l.Proxy.Name}, sent.Add(soakLeaseTTL)
 	for renewals := 0; renewals < 3 && idle(ctx, time.Second); renewals++ {
 		sent = time.Now()
-		if r := insist(http.MethodPost, "/v1/leases/"+l.LeaseID+"/renew", "", "{"+ttl+"}"); r.status == http.StatusOK {
+		if r := sendUntilServed(http.MethodPost, "/v1/leases/"+l.LeaseID+"/renew", "", "{"+ttl+"}"); r.status == http.StatusOK {
 			expires = sent.Add(soakLeaseTTL)
 		} else if ctx.Err() == nil && time.Now().Before(expires) {
 			s.count("leases_lost", 1)
 			s.note("the lease %s was lost: %+v", l.LeaseID, r)
 		}
 	}
+
 	if h.to = time.Now(); expires.Before(h.to) {
 		h.to = expires
 	}
-	insist(http.MethodDelete, "/v1/leases/"+l.LeaseID, "", "")
+	sendUntilServed(http.MethodDelete, "/v1/leases/"+l.LeaseID, "", "")
 	return h
 }
 
@@ -89,6 +93,7 @@ func (s *soak) holdTunnel(ctx context.Context) soakHold {
 		return soakHold{}
 	}
 	defer t.Close()
+
 	h := soakHold{period{from: time.Now()}, t.proxy}
 	for i := 0; i < 12 && idle(ctx, 250*time.Millisecond); i++ {
 		sent := time.Now()
@@ -121,6 +126,7 @@ func (s *soak) checkCaps(holds *soakHolds) {
 			s.count("holds_across_takeovers", 1)
 		}
 	}
+
 	s.wantSome("capped_leases", "capped_tunnels", "caps_reached", "holds_across_takeovers")
 	s.atMost("caps_exceeded", exceeded, 0)
 	s.atMost("leases_lost", s.counts["leases_lost"], 0)

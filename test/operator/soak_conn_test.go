@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// clientConn is one connection of an inspected client. Unlike http.Transport, it never repeats a request.
+// clientConn is one connection of an inspected client. Unlike http.Transport, it never repeats a
+// request.
 type clientConn interface {
 	http.RoundTripper
 	Close() error
@@ -23,20 +24,23 @@ func (c *inspectedClient) open(socket net.Conn, config *tls.Config) (clientConn,
 		return nil, err
 	}
 	conn.SetDeadline(time.Time{})
+
 	if c.streams == 0 {
 		return &http1Conn{conn, bufio.NewReader(conn)}, nil
 	}
+
 	transport := &http.Transport{
 		DialTLSContext:     func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 		ForceAttemptHTTP2:  true,
 		DisableCompression: true,
-		// No library has these windows by default.
+		// No library uses these window sizes by default, so they identify this client.
 		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerConnection: 3_000_017, MaxReceiveBufferPerStream: 1_000_003},
 	}
 	return transport.NewClientConn(c.Context(), "https", socket.RemoteAddr().String())
 }
 
-// http1Conn is used instead of http.ClientConn, which closes a connection if a busy machine delays its writing goroutine by 50 ms.
+// http1Conn is used instead of http.ClientConn, which closes a connection if a busy machine delays
+// its writing goroutine by 50 ms.
 type http1Conn struct {
 	net.Conn
 	in *bufio.Reader

@@ -14,13 +14,15 @@ import (
 )
 
 const (
-	// vendorPercent bounds the vendor's share of the pages whose site does not block the pool.
+	// vendorPercent is the largest share of pages that the vendor may carry for the sites that do
+	// not block the pool.
 	vendorPercent = 1
-	// The two clients of a small Budget get at most meteredRate bytes of pages a second, so that a bound in seconds is one in bytes.
+	// The two clients of a small Budget together fetch at most meteredRate bytes of pages per
+	// second. That converts a limit in seconds into a limit in bytes.
 	meteredPeriod = 250 * time.Millisecond
 	meteredPage   = int64(1000 * len("/i0-0/0000000\n"))
 	meteredRate   = 2 * meteredPage * int64(time.Second/meteredPeriod)
-	// budgetSeconds is the documented traffic by which a Budget may be exceeded.
+	// budgetSeconds is the documented number of seconds of traffic by which a Budget may be exceeded.
 	budgetSeconds = 2
 )
 
@@ -32,17 +34,19 @@ type soakBudget struct {
 	vendor         *demovendor.Vendor
 	object         *v1alpha1.Budget
 
-	// spentAt is when a client was first told that it is spent, and lastRejected when that last happened. timesMu guards both.
+	// spentAt is when a client was first told that the Budget is spent, and lastRejected is when
+	// that last happened. timesMu guards both.
 	timesMu               sync.Mutex
 	spentAt, lastRejected time.Time
 }
 
-// addVendors adds the vendor behind the pool, whose Budget is never spent, and two with small Budgets. The early one is spent before the
-// first takeover, and the late one after it.
+// addVendors adds the vendor in the tier after the pool, whose Budget is never spent, and two vendors
+// with small Budgets. The early Budget is spent before the first takeover, and the late one after it.
 func (s *soak) addVendors() {
 	if _, end := budget.Month.Around(time.Now()); time.Until(end) < s.length+10*time.Minute {
 		s.Fatal("the month would end during the run and refill the Budgets; start it after midnight UTC")
 	}
+
 	s.vendors = &meteredCrawl{vendorCrawl: &vendorCrawl{crawl: s.crawl}}
 	x, dir := s.vendors, s.TempDir()
 	writeCertificate(s.T, dir)
@@ -56,6 +60,7 @@ func (s *soak) addVendors() {
 	x.addPricedVendor("http")
 	fatal(s.T, s.c.Patch(s.Context(), s.proxy("http"), mergePatch(`{"spec":{"attributes":{"crawl":"mixed"}}}`)))
 	x.addBudget("large", `{selector: {name: http}, period: Month, maxBytes: 1000T}`)
+
 	small := func(name, scheme string, seconds int64) *soakBudget {
 		b := &soakBudget{soak: s, name: name + "_budget", selector: "name=" + scheme, limit: seconds * meteredRate, vendor: x.addPricedVendor(scheme)}
 		b.object = x.addBudget(name, fmt.Sprintf(`{selector: {name: %s}, period: Month, maxCost: "0.%09d"}`, scheme, b.limit*vendorPrice))
@@ -82,16 +87,19 @@ func (s *soak) checkTiers() {
 	s.atMost("needless_vendor_percent", 100*needless/(needless+s.counts["cheap_pages"]), vendorPercent)
 }
 
-// expects reports whether r has got a rejection for a Budget that the vendor's own count shows to be spent.
+// expects reports whether r was rejected for a spent Budget, and the vendor's own count confirms
+// that the Budget is spent.
 func (b *soakBudget) expects(r *inspectedRequest) bool {
 	b.timesMu.Lock()
 	defer b.timesMu.Unlock()
 	if r.err == nil && !b.spentAt.IsZero() && r.sent.Sub(b.spentAt) > budgetSeconds*time.Second {
 		b.count(b.name+"_pages_after_the_end", 1)
 	}
+
 	if !errors.Is(r.err, errBudgetSpent) || b.vendor.Bytes() < b.limit*98/100 {
 		return false
 	}
+
 	b.lastRejected = time.Now()
 	if b.spentAt.IsZero() {
 		b.spentAt = b.lastRejected
@@ -115,6 +123,7 @@ func (s *soak) checkBudgets() {
 		s.atMost(b.name+"_excess_seconds", float64(b.vendor.Bytes()-b.limit)/float64(meteredRate), budgetSeconds)
 		s.atMost(b.name+"_pages_after_the_end", s.counts[b.name+"_pages_after_the_end"], 0)
 	}
+
 	s.wantSome("takeovers_while_spending", "takeovers_after_spending")
 	for _, b := range s.budgets {
 		s.vendors.awaitBudget(b.object, "is still spent", func() bool { return saysExhausted(b.object) })

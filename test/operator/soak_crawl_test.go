@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// All of soakCrawlers work during the first two fifths of a wave, and quietCrawlers during the rest. The first fastCrawlers
-	// make most of the requests.
+	// All soakCrawlers work during the first two fifths of a wave, and only quietCrawlers during
+	// the remainder. The first fastCrawlers of them make most of the requests.
 	soakCrawlers, fastCrawlers, quietCrawlers = 34, 10, 3
-	// A page is lost after soakTries. The pauses between them add up to 31 s, which is twice the time that a takeover may take.
+	// A page counts as lost after soakTries tries. The pauses between the tries add up to 31 s,
+	// which is twice the time that a takeover may take.
 	soakTries = 12
 )
 
-// visit is a series of pages from one site, over one connection to a gateway for as long as that lasts.
+// visit is a series of pages from one site. It keeps one connection to a gateway until that fails.
 type visit struct {
 	*soak
 	site    *soakSite
@@ -35,10 +36,12 @@ type visit struct {
 func (s *soak) crawlSites(ctx context.Context, worker int, sites []*soakSite) {
 	pace, pages := 200*time.Millisecond, 20
 	if worker >= fastCrawlers {
-		// These are slow enough to use a tunnel more than a second after a ban, unless the gateway has closed it.
+		// These are slow enough to use a tunnel more than a second after a ban, unless the gateway
+		// has closed it.
 		pace, pages = 2*time.Second, 4
 	}
 	working := func() bool { return worker < quietCrawlers || time.Since(s.began)%soakWave < soakWave*2/5 }
+
 	n := 0
 	s.work(ctx, func() {
 		n++
@@ -47,6 +50,7 @@ func (s *soak) crawlSites(ctx context.Context, worker int, sites []*soakSite) {
 		if worker%3 == 1 {
 			v.session = fmt.Sprintf("s%d-%d", worker, n)
 		}
+
 		for page := 0; page < pages && working() && !s.resting.Load() && ctx.Err() == nil; page++ {
 			v.fetch(fmt.Sprintf("/%d/%d/%d", worker, n, page))
 			idle(ctx, pace)
@@ -64,6 +68,7 @@ func (v *visit) fetch(path string) {
 			v.count("retries", 1)
 			idle(v.Context(), min(50*time.Millisecond<<try, 5*time.Second))
 		}
+
 		err := v.try(path)
 		if err == nil {
 			v.count("pages", 1)
@@ -73,10 +78,12 @@ func (v *visit) fetch(path string) {
 			v.counts["most_tries"] = max(v.counts["most_tries"], float64(try+1))
 			return
 		}
+
 		failures = append(failures, clockOf(time.Now())+" "+err.Error())
 		v.disconnect()
 		v.gateway = 1 - v.gateway
 	}
+
 	v.count("pages_lost", 1)
 	v.note("lost %s%s (session %q):\n%s", v.site.address, path, v.session, strings.Join(failures, "\n"))
 }
@@ -86,12 +93,14 @@ func (v *visit) try(path string) error {
 	if err := v.connect(g); err != nil {
 		return err
 	}
+
 	v.conn.SetDeadline(time.Now().Add(15 * time.Second))
 	if v.plain {
 		fmt.Fprintf(v.conn, "GET http://%s%s HTTP/1.1\r\nHost: %[1]s\r\nProxy-Authorization: %[3]s\r\n\r\n", v.site.address, path, g.authorization("pool=de"))
 	} else {
 		fmt.Fprintf(v.conn, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, v.site.address)
 	}
+
 	resp, err := http.ReadResponse(v.conn.in, nil)
 	if err != nil {
 		return err
@@ -138,12 +147,14 @@ func (v *visit) disconnect() {
 	}
 }
 
-// report reports a ban once, and returns the status. If that fails, the next request through the exit leads to another report.
+// report reports a ban once, and returns the status. If that fails, the next request through the
+// exit leads to another report.
 func (v *visit) report(exit, proxy string) int {
 	path, body := "/v1/sessions/"+v.session+"/report", `{"result":"banned"}`
 	if host, _, _ := net.SplitHostPort(v.site.address); v.session == "" {
 		path, body = "/v1/cooldowns", fmt.Sprintf(`{"result":"banned","proxy":%q,"target":%q}`, proxy, host)
 	}
+
 	sent := time.Now()
 	status := v.operator.crawler(v.T, testToken).send(http.MethodPost, path, "", body).status
 	if status == http.StatusNoContent {

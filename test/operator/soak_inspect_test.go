@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	// poolOnly selects the pool, and poolOrVendor also the vendor in the next tier.
+	// poolOnly selects the pool. poolOrVendor also selects the vendor in the next tier.
 	poolOnly, poolOrVendor = "pool=de", "crawl=mixed"
-	// inspectedVisit bounds how long a client keeps a connection and a session. It varies, so that a restarted gateway meets some
-	// takeovers with traffic for a site, and others without.
+	// inspectedVisit is the longest time for which a client keeps a connection and a session. The
+	// time is random, so that a restarted gateway has traffic for a site during some takeovers, and
+	// none during others.
 	inspectedVisit = 20 * time.Second
 	// inspectedPatience is longer than the default wait of an inspected request.
 	inspectedPatience = 3 * time.Minute
@@ -27,7 +28,7 @@ const (
 
 var (
 	errWrongPage = errors.New("the page has the wrong content")
-	// errConnection marks the failures in which the client has got no whole response.
+	// errConnection marks the failures in which the client did not get a complete response.
 	errConnection = errors.New("the connection has failed")
 )
 
@@ -36,9 +37,9 @@ type inspectedClient struct {
 	*soak
 	site     *inspectedSite
 	selector string
-	// figure, if set, names the figures that count its pages apart from the others.
+	// figure, if set, is the prefix of the reported figures that count this client's pages separately.
 	figure string
-	// home is the index of its gateway, and period the least time between two rounds of requests.
+	// home is the index of its gateway. period is the minimum time between two rounds of requests.
 	home             int
 	period           time.Duration
 	sessions, mirror bool
@@ -46,7 +47,8 @@ type inspectedClient struct {
 	streams int
 	// posts, if set, makes it send POSTs below that path.
 	posts string
-	// expects, if set, sees the outcome of each request, and reports whether a failure is as it should be.
+	// expects, if set, is called with the outcome of each request, and reports whether a failure
+	// was expected.
 	expects func(*inspectedRequest) bool
 
 	fingerprint, session string
@@ -60,7 +62,8 @@ type inspectedRequest struct {
 	sent   time.Time
 	header http.Header
 	err    error
-	// closes says that the response has ended the connection, and lostGateway that the gateway was killed before it had responded.
+	// closes is true if the response ended the connection. lostGateway is true if the gateway was
+	// killed before it responded.
 	closes, lostGateway bool
 }
 
@@ -72,10 +75,11 @@ func (s *soak) startInspectedClients(ctx context.Context, running *sync.WaitGrou
 	}
 	web := s.web
 	var kinds []kind
-	// These come first, because meteredPage depends on the length of their names.
+	// These clients come first, because meteredPage depends on the length of their names.
 	for _, b := range s.budgets {
 		kinds = append(kinds, kind{inspectedClient{site: web.metered, selector: b.selector, period: meteredPeriod, expects: b.expects}, 1})
 	}
+
 	kinds = append(kinds, []kind{
 		{inspectedClient{site: web.banning, selector: poolOnly, period: 400 * time.Millisecond}, 1},
 		{inspectedClient{site: web.banning, selector: poolOnly, period: 400 * time.Millisecond, sessions: true}, 1},
@@ -85,6 +89,7 @@ func (s *soak) startInspectedClients(ctx context.Context, running *sync.WaitGrou
 		{inspectedClient{site: web.closed, selector: poolOrVendor, period: 500 * time.Millisecond}, 1},
 		{inspectedClient{site: web.closed, selector: poolOrVendor, period: time.Second, sessions: true}, 1},
 	}...)
+
 	for _, c := range []inspectedClient{
 		{figure: "mirror", site: web.banning, period: time.Second, mirror: true},
 		{figure: "mirror", site: web.banning, period: 2 * time.Second, mirror: true, streams: 3},
@@ -95,12 +100,13 @@ func (s *soak) startInspectedClients(ctx context.Context, running *sync.WaitGrou
 		{figure: "firewall", site: web.firewalling, period: time.Second, mirror: true, streams: 2},
 		{figure: "repeatable_post", site: web.posted, period: time.Second, posts: repeatablePosts},
 		{figure: "repeatable_post", site: web.posted, period: time.Second, posts: repeatablePosts, mirror: true, streams: 2},
-		{figure: "single_post", site: web.posted, period: time.Second, posts: singlePosts, expects: web.posts.excuses},
-		{figure: "single_post", site: web.posted, period: time.Second, posts: singlePosts, expects: web.posts.excuses, mirror: true, streams: 2},
+		{figure: "single_post", site: web.posted, period: time.Second, posts: singlePosts, expects: web.posts.expects},
+		{figure: "single_post", site: web.posted, period: time.Second, posts: singlePosts, expects: web.posts.expects, mirror: true, streams: 2},
 	} {
 		c.selector = poolOnly
 		kinds = append(kinds, kind{c, 1})
 	}
+
 	for i, k := range kinds {
 		k.soak = s
 		k.fingerprint = k.directFingerprint()
@@ -122,6 +128,7 @@ func (c *inspectedClient) crawl(ctx context.Context, name string) {
 		defer c.disconnect()
 		c.session = fmt.Sprint(name, "-", n)
 		visitEnds := time.Now().Add(rand.N(inspectedVisit))
+
 		for idle(ctx, c.period-time.Since(sent)) && time.Now().Before(visitEnds) && !c.resting.Load() {
 			sent = time.Now()
 			round := make([]*inspectedRequest, max(c.streams, 1))
@@ -134,9 +141,11 @@ func (c *inspectedClient) crawl(ctx context.Context, name string) {
 	})
 }
 
-// fetch gets a round of pages. It sends a request again only if the client's gateway was killed, and a single POST not even then.
+// fetch gets a round of pages. It repeats a request only if the client's gateway was killed, and
+// never repeats a POST that is not repeatable.
 func (c *inspectedClient) fetch(round []*inspectedRequest) {
 	c.send(round)
+
 	var again []*inspectedRequest
 	for _, r := range round {
 		r.lostGateway = errors.Is(r.err, errConnection) && c.wasKilled(c.gateway)
@@ -148,6 +157,7 @@ func (c *inspectedClient) fetch(round []*inspectedRequest) {
 		c.count("inspected_gateway_changes", 1)
 		c.send(again)
 	}
+
 	lost := false
 	for _, r := range round {
 		cutOff := c.site.wasCutOff(r.path)
@@ -199,11 +209,13 @@ func (c *inspectedClient) send(requests []*inspectedRequest) {
 		}
 		return
 	}
+
 	var streams sync.WaitGroup
 	for _, r := range requests {
 		streams.Go(func() { r.header, r.err = c.exchange(r) })
 	}
 	streams.Wait()
+
 	if slices.ContainsFunc(requests, func(r *inspectedRequest) bool { return r.closes || errors.Is(r.err, errConnection) }) {
 		c.disconnect()
 	}
@@ -212,6 +224,7 @@ func (c *inspectedClient) send(requests []*inspectedRequest) {
 func (c *inspectedClient) exchange(r *inspectedRequest) (http.Header, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), inspectedPatience)
 	defer cancel()
+
 	method, content := http.MethodGet, ""
 	if c.posts != "" {
 		method, content = http.MethodPost, bodyOf(r.path)
@@ -220,15 +233,18 @@ func (c *inspectedClient) exchange(r *inspectedRequest) (http.Header, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := c.conn.RoundTrip(req)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errConnection, err)
 	}
 	defer resp.Body.Close()
 	r.closes = resp.Close
+
 	if err := rejectionIn(resp); err != nil {
 		return nil, fmt.Errorf("%w: %v", err, resp.Header)
 	}
+
 	body, err := io.ReadAll(resp.Body)
 	switch {
 	case err != nil:
@@ -243,9 +259,11 @@ func (c *inspectedClient) connect() error {
 	if c.conn != nil {
 		return nil
 	}
+
 	if c.gateway = c.gateways[c.home].Load(); c.wasKilled(c.gateway) {
 		c.gateway = c.gateways[0].Load()
 	}
+
 	parameters := []string{api.Inspect, c.selector}
 	if c.mirror {
 		parameters[0] = api.Mirror
@@ -253,10 +271,12 @@ func (c *inspectedClient) connect() error {
 	if c.sessions {
 		parameters = append(parameters, "session="+c.session, "ttl=5")
 	}
+
 	t, err := c.gateway.connect(c.site.address, parameters...)
 	if err != nil {
 		return err
 	}
+
 	conn, err := c.open(t.Conn, clientTLS(c.roots, c.site.host, c.streams > 0))
 	if err == nil {
 		c.conn = conn

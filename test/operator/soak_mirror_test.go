@@ -19,7 +19,8 @@ import (
 // openingBytes is enough for the preface of HTTP/2 and the frames that configure a connection.
 const openingBytes = 256
 
-// clientTLS has other ciphers and curves than Go's defaults, which the gateway uses.
+// clientTLS returns a configuration whose ciphers and curves differ from Go's defaults, which the
+// gateway uses.
 func clientTLS(roots *x509.CertPool, host string, useHTTP2 bool) *tls.Config {
 	config := &tls.Config{
 		RootCAs: roots, ServerName: host, NextProtos: []string{"http/1.1"},
@@ -32,8 +33,8 @@ func clientTLS(roots *x509.CertPool, host string, useHTTP2 bool) *tls.Config {
 	return config
 }
 
-// siteConn is a site's end of a TLS connection, and knows by what the site can tell its client from others. It hides the TLS from
-// http.Server, which would otherwise read HTTP/2 from the socket itself.
+// siteConn is a site's end of a TLS connection, and records the client's fingerprint. It hides the
+// TLS from http.Server, which would otherwise read HTTP/2 from the socket itself.
 type siteConn struct {
 	net.Conn
 	// streams counts the requests in progress.
@@ -80,6 +81,7 @@ func (c *siteConn) fingerprint() string {
 	if !isHTTP2 {
 		return c.hello + " HTTP/1.1"
 	}
+
 	text := c.hello + " HTTP/2"
 	framer := http2.NewFramer(io.Discard, bytes.NewReader(frames))
 	for {
@@ -97,7 +99,7 @@ func (c *siteConn) fingerprint() string {
 	}
 }
 
-// directFingerprint returns what a site sees of the client without any proxy.
+// directFingerprint returns the fingerprint that a site sees when the client uses no proxy.
 func (c *inspectedClient) directFingerprint() string {
 	site := c.web.metered
 	socket, err := net.Dial("tcp", site.address)
@@ -105,6 +107,7 @@ func (c *inspectedClient) directFingerprint() string {
 	conn, err := c.open(socket, clientTLS(c.web.roots, site.host, c.streams > 0))
 	fatal(c.T, err)
 	defer conn.Close()
+
 	req, err := http.NewRequestWithContext(c.Context(), http.MethodGet, "https://"+site.address, nil)
 	fatal(c.T, err)
 	resp, err := conn.RoundTrip(req)
@@ -113,8 +116,8 @@ func (c *inspectedClient) directFingerprint() string {
 	return resp.Header.Get("X-Fingerprint")
 }
 
-// countFingerprint compares what the site has seen with the client's own fingerprint. The two must differ without mirror, or the
-// comparison would prove nothing.
+// countFingerprint compares what the site has seen with the client's own fingerprint. The two must
+// differ without mirror, or the comparison would prove nothing.
 func (c *inspectedClient) countFingerprint(path string, header http.Header) {
 	seen := header.Get("X-Fingerprint")
 	switch {

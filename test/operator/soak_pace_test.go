@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// make bench-pace allows 22 requests in the time of 20 turns. The rate here is a tenth of its rate, so that a busy machine has to hold
-// up a request for a second, and not for a tenth of one, to exceed that.
+// make bench-pace allows 22 requests in a window that is meant for 20. The rate here is a tenth of
+// that benchmark's, so a busy machine exceeds the bound only if it delays a request by a second,
+// rather than by a tenth of a second.
 const (
-	pacedTurns, pacedBound = 20, 22
-	pacedWindow            = 10 * time.Second
+	pacedRequests, pacedBound = 20, 22
+	pacedWindow               = 10 * time.Second
 )
 
 // soakArrivals are the times at which requests have reached the paced site, in order.
@@ -33,11 +34,12 @@ func (a *soakArrivals) times() []time.Time {
 }
 
 func (s *soak) addPacedSite() {
-	site := s.addSite("paced", fmt.Sprintf(`{hosts: [%s], rateLimit: {total: %d/%s}}`, s.web.paced.host, pacedTurns, pacedWindow))
+	site := s.addSite("paced", fmt.Sprintf(`{hosts: [%s], rateLimit: {total: %d/%s}}`, s.web.paced.host, pacedRequests, pacedWindow))
 	s.awaitSite(site, "True InUse []")
 }
 
-// gapsOf tells a rate that is too high from requests that a busy machine has held up, which come after a long gap.
+// gapsOf returns the intervals between the times. They distinguish a rate that is too high from
+// requests that a busy machine has delayed, which arrive after a long gap.
 func gapsOf(times []time.Time) (gaps []time.Duration) {
 	for i := 1; i < len(times); i++ {
 		gaps = append(gaps, times[i].Sub(times[i-1]).Round(time.Millisecond))
@@ -45,7 +47,7 @@ func gapsOf(times []time.Time) (gaps []time.Duration) {
 	return gaps
 }
 
-// checkPace counts the requests in the window that begins with each one.
+// checkPace counts the requests in the window that begins at each request.
 func (s *soak) checkPace() {
 	arrivals := s.web.arrivals.times()
 	most, over := 0, 0
@@ -53,7 +55,7 @@ func (s *soak) checkPace() {
 		end, _ := slices.BinarySearchFunc(arrivals, first.Add(pacedWindow), time.Time.Compare)
 		requests := end - i
 		most = max(most, requests)
-		if requests >= pacedTurns*9/10 {
+		if requests >= pacedRequests*9/10 {
 			s.count("paced_windows_at_the_rate", 1)
 		}
 		if slices.ContainsFunc(s.outages, func(p period) bool { return p.contains(first) }) {
@@ -65,6 +67,7 @@ func (s *soak) checkPace() {
 				requests, pacedWindow, clockOf(first), gapsOf(arrivals[max(i-5, 0):end]))
 		}
 	}
+
 	s.print("paced_requests", float64(len(arrivals)))
 	s.wantSome("paced_windows_at_the_rate", "paced_requests_without_leader")
 	s.atMost("paced_most_requests_in_20_turns", float64(most), pacedBound)

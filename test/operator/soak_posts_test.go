@@ -11,11 +11,13 @@ import (
 )
 
 const (
-	// The Site lists repeatablePosts, and does not list singlePosts.
+	// The Site lists the path repeatablePosts as repeatable, but not the path singlePosts.
 	repeatablePosts, singlePosts = "/search", "/order"
-	// abortEvery is for one in how many POSTs the site reads the body and sends no response, which tempts a gateway to repeat it.
+	// For one in abortEvery POSTs, the site reads the body and sends no response. A faulty gateway
+	// would then repeat a POST that is not repeatable.
 	abortEvery = 25
-	// killNotice is how long after the kill of a proxy a gateway may still send a request into a connection through it.
+	// killNotice is how long after the kill of a proxy a gateway may still send a request into a
+	// connection through it.
 	killNotice = time.Second
 )
 
@@ -23,12 +25,13 @@ const (
 type soakPosts struct {
 	*soak
 	bans *soakSite
-	// arrived has the path of each POST, of which there are a dozen a second. rejected has the single ones that have got no page, until
-	// their client has looked.
+	// arrived has the path of each POST, of which there are a dozen a second. rejected has the
+	// paths of the non-repeatable POSTs that got no page, until their client checks them.
 	arrived, rejected sync.Map
 }
 
-// bodyOf returns up to 130 kB, so that some bodies exceed the buffers of the gateway and the first window of HTTP/2.
+// bodyOf returns up to 130 kB, so that some bodies exceed the buffers of the gateway and the first
+// window of HTTP/2.
 func bodyOf(path string) string {
 	return strings.Repeat(path, 10<<(crc32.ChecksumIEEE([]byte(path))%10))
 }
@@ -37,6 +40,7 @@ func (p *soakPosts) admit(exit string, r *http.Request) bool {
 	if r.Method != http.MethodPost {
 		return p.bans.admit(exit, r)
 	}
+
 	path := r.URL.Path
 	single := strings.HasPrefix(path, singlePosts)
 	_, again := p.arrived.LoadOrStore(path, true)
@@ -47,14 +51,16 @@ func (p *soakPosts) admit(exit string, r *http.Request) bool {
 	case again:
 		p.count("repeatable_posts_repeated", 1)
 	}
+
 	body, err := io.ReadAll(r.Body)
-	if err != nil { // a kill has cut it off
+	if err != nil { // A killed process has cut off the body.
 		panic(http.ErrAbortHandler)
 	}
 	if string(body) != bodyOf(path) {
 		p.count("wrong_post_bodies", 1)
 		p.note("%s has arrived with the wrong body, of %d bytes instead of %d", path, len(body), len(bodyOf(path)))
 	}
+
 	aborts := !again && crc32.ChecksumIEEE(body)%abortEvery == 0
 	admitted := !aborts && p.bans.admit(exit, r)
 	if single && !admitted {
@@ -66,8 +72,9 @@ func (p *soakPosts) admit(exit string, r *http.Request) bool {
 	return admitted
 }
 
-// excuses reports whether a single POST had to fail, because the site has rejected it or a kill has met it on its way.
-func (p *soakPosts) excuses(r *inspectedRequest) bool {
+// expects reports whether a non-repeatable POST was bound to fail, because the site rejected it or
+// a process on its path was killed.
+func (p *soakPosts) expects(r *inspectedRequest) bool {
 	_, rejected := p.rejected.LoadAndDelete(r.path)
 	killed := p.lastProxyKill.Load()
 	switch {

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// limitRate and limitBurst are the requests a second that the limiting site accepts from each address.
+	// The limiting site accepts limitRate requests per second from each address, with bursts of
+	// limitBurst.
 	limitRate, limitBurst = 2, 4
 	// firewallAfter is how many requests the firewall allows an address.
 	firewallAfter = 10
@@ -31,8 +32,9 @@ func (l *soakLimit) admit(exit string, _ *http.Request) bool {
 	return allowed
 }
 
-// soakFirewall blocks an address that has sent too many requests, like fail2ban. It resets the connections of one, and drops the
-// traffic of the next. It blocks one address at a time, because a restarted gateway does not wait for a site that it has never reached.
+// soakFirewall blocks an address that has sent too many requests, like fail2ban. Its blocks
+// alternate between resetting connections and dropping traffic. It blocks one address at a time,
+// because a restarted gateway does not wait for a site that it has never reached.
 type soakFirewall struct {
 	*soak
 
@@ -47,7 +49,8 @@ type firewallBlock struct {
 	drops bool
 }
 
-// admit only counts. The response to the request that causes a block is the first thing to be blocked.
+// admit counts the requests, and rejects none. A block begins with the response to the request that
+// caused it.
 func (f *soakFirewall) admit(exit string, _ *http.Request) bool {
 	f.blockMu.Lock()
 	defer f.blockMu.Unlock()
@@ -87,7 +90,8 @@ func (c *firewalledConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// passes applies a block. Dropped bytes arrive when it ends, because TCP would send them again.
+// passes reports whether the firewall lets the connection's bytes through. Dropped bytes arrive
+// when the block ends, because TCP would retransmit them.
 func (c *firewalledConn) passes() bool {
 	exit, _, _ := net.SplitHostPort(c.RemoteAddr().String())
 	block := c.firewall.lastBlock()

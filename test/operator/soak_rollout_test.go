@@ -12,16 +12,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// queuedRequests are sent together to a site that takes one in a second, so that the last ones wait for longer than a drain lasts.
+// queuedRequests is how many requests are sent at once to a site that is paced at one per second,
+// so that the last ones wait longer than a drain lasts.
 const queuedRequests = 90
 
 // podTimes say how Kubernetes stops a gateway.
 type podTimes struct{ preStop, drain, grace time.Duration }
 
-// chartTimes reads the manifests, whose times test/manifests compares with those of the chart.
+// chartTimes reads the times from the kustomize manifest. test/manifests checks that the chart has
+// the same ones.
 func (s *soak) chartTimes() podTimes {
 	manifest, err := os.ReadFile("../../config/components/gateway/deployment.yaml")
 	fatal(s.T, err)
+
 	seconds := func(before string) time.Duration {
 		found := regexp.MustCompile(before + `(\d+)`).FindSubmatch(manifest)
 		if found == nil {
@@ -31,18 +34,22 @@ func (s *soak) chartTimes() podTimes {
 		fatal(s.T, err)
 		return time.Duration(n) * time.Second
 	}
+
 	return podTimes{preStop: seconds(`\bseconds: `), drain: seconds(`--drain-timeout=`), grace: seconds(`terminationGracePeriodSeconds: `)}
 }
 
-// rollGateways queues requests at every gateway, and then replaces each as a Deployment would. The old gateways drain in running.
+// rollGateways queues requests at every gateway, and then replaces each gateway as a Deployment
+// would. The old gateways drain in goroutines of the group running.
 func (s *soak) rollGateways(running *sync.WaitGroup) {
 	s.awaitSite(s.addSite("queued", fmt.Sprintf(`{hosts: [%s], rateLimit: {total: 1/s}}`, s.web.queued.host)), "True InUse []")
 	times := s.chartTimes()
+
 	for n := range queuedRequests {
 		c := &inspectedClient{soak: s, site: s.web.queued, selector: poolOnly, home: n % len(s.gateways)}
 		fatal(s.T, c.connect())
 		running.Go(func() { c.fetchQueued(fmt.Sprint("/queued/", n), times) })
 	}
+
 	s.note("rolling the gateways")
 	for i := range s.gateways {
 		old := s.gateways[i].Swap(s.startChartGateway(ports.Address(s.T)))
@@ -59,8 +66,10 @@ func (c *inspectedClient) fetchQueued(path string, times podTimes) {
 	c.working.RLock()
 	defer c.working.RUnlock()
 	defer c.disconnect()
+
 	r := &inspectedRequest{path: path, sent: time.Now()}
 	c.send([]*inspectedRequest{r})
+
 	switch signalled, isDraining := c.killedGateways.Load(c.gateway); {
 	case r.err != nil:
 		c.count("queued_pages_lost", 1)
@@ -74,6 +83,7 @@ func (c *inspectedClient) fetchQueued(path string, times podTimes) {
 func (s *soak) terminate(g *gatewayProcess, times podTimes) {
 	graceEnds := time.After(times.grace)
 	idle(s.Context(), times.preStop)
+
 	s.killedGateways.Store(g, time.Now())
 	g.Process.Signal(syscall.SIGTERM)
 	select {

@@ -29,13 +29,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
-// soakFor is a string because go test answers a value that it cannot parse with all of its usage text.
+// soakFor is a string because go test prints its whole usage text if it cannot parse a flag's value.
 var soakFor = flag.String("soak", "", "how long TestSoak crawls, at least 4m; make soak sets it")
 
 const (
 	// soakWave is one period of high and then low load.
 	soakWave = 40 * time.Second
-	// soakCooldown is how long a site's ban and the operator's cooldown last. It is short so that the ledger soon stops growing.
+	// soakCooldown is how long a site's ban and the operator's cooldown last. It is short so that
+	// the ledger soon stops growing.
 	soakCooldown = 30 * time.Second
 	// soakCap is the lease limit of each of the two Proxies outside the pool.
 	soakCap = 2
@@ -48,7 +49,7 @@ type soak struct {
 	length  time.Duration
 	service *service
 	valkey  *valkeytest.Server
-	// apiServer is the way of all replicas to the API server.
+	// apiServer is the link through which all replicas reach the API server.
 	apiServer *apiLink
 	// gateways[0] is replaced only at the start, so that a leak in it can show.
 	gateways [2]atomic.Pointer[gatewayProcess]
@@ -56,12 +57,13 @@ type soak struct {
 	replicas [2]atomic.Pointer[operatorProcess]
 	// outages last from the kill or freeze of a leader until its successor responds.
 	outages []period
-	// leaderless is true during one.
+	// leaderless is true during an outage.
 	leaderless atomic.Bool
-	// resting asks the clients to end their visits, and each visit holds working for reading.
+	// resting asks the clients to end their visits. Each visit holds a read lock on working.
 	resting atomic.Bool
 	working sync.RWMutex
-	// killedGateways has each *gatewayProcess from just before its SIGKILL or SIGTERM, with that time.
+	// killedGateways maps each *gatewayProcess to the time of its SIGKILL or SIGTERM. The entry is
+	// added just before the signal.
 	killedGateways sync.Map
 	// lastProxyKill is set just before the kill.
 	lastProxyKill atomic.Pointer[time.Time]
@@ -72,7 +74,7 @@ type soak struct {
 	web     *soakWeb
 	vendors *meteredCrawl
 	budgets [2]*soakBudget
-	// figures are those of the inspected clients.
+	// figures holds the prefixes of the inspected clients' figures.
 	figures []string
 
 	mu     sync.Mutex
@@ -83,17 +85,24 @@ type period struct{ from, to time.Time }
 
 func (p period) contains(at time.Time) bool { return !at.Before(p.from) && at.Before(p.to) }
 
-// TestSoak, which is make soak, crawls three sites for 30 minutes through two gateways, two operator replicas, Valkey and an autoscaling local
-// pool. Each site bans an exit every 100 pages, and a page gets 12 tries. The gateways are rolled with the chart's times while requests are
-// queued. A proxy, a gateway, Valkey and the leader are then killed in turn, and the next leader is frozen. The API
-// server is then away for longer than a term. The test fails if a leader does not outlast that, if a page is lost, a cap is exceeded, an instance is leaked, a request uses an exit more than a second after its ban while there is a
-// leader, or a process's heap, goroutines or descriptors grow between two pauses of the crawl.
+// TestSoak, which make soak runs, crawls three sites for 30 minutes through two gateways, two
+// operator replicas, Valkey and an autoscaling local pool. Each site bans an exit every 100 pages,
+// and a page gets 12 tries. The gateways are rolled with the chart's times while requests are
+// queued. A proxy, a gateway, Valkey and the leader are then killed one after another, and the next
+// leader is frozen. The API server is then unavailable for longer than a leader's term.
 //
-// Another 46 clients crawl HTTPS sites with inspection, through the encrypted pool and three rotating vendors. They report nothing, and repeat a
-// request only if their own gateway was killed. Some use mirror or send POSTs, and some crawl a site that limits with 503 or firewalls. The test
-// also fails in these cases:
+// The test fails if the leader does not survive that outage, a page is lost, a cap is exceeded, or
+// an instance is leaked. It fails if a request uses an exit more than a second after its ban while
+// there is a leader. It also fails if a process's heap, goroutines or descriptors grow between two
+// pauses of the crawl.
 //
-//   - One of them misses a page, a site sees the gateway's handshake under mirror, or a POST that is not repeatable arrives twice.
+// Another 46 clients crawl HTTPS sites with inspection, through the encrypted pool and three
+// rotating vendors. They report nothing, and repeat a request only if their own gateway was killed.
+// Some use mirror or send POSTs, and some crawl a site that limits them with 503 or blocks them
+// with a firewall. The test also fails in these cases:
+//
+//   - One of them misses a page, a site sees the gateway's handshake under mirror, or a POST that is
+//     not repeatable arrives twice.
 //   - A site that is paced at two requests a second sees more than 22 in ten seconds.
 //   - A vendor carries more than 1% of the pages that the pool could serve.
 //   - A Budget is exceeded by more than two seconds of traffic, or does not stay spent.
@@ -105,6 +114,7 @@ func TestSoak(t *testing.T) {
 	if err != nil || length < 4*time.Minute {
 		t.Fatalf("-soak (SOAK) is %q, and must be a duration of at least 4m", *soakFor)
 	}
+
 	t.Setenv("REQUIRE_VALKEY", "1")
 	s, pool := startSoak(t, length)
 	defer s.checkAlive()
@@ -119,10 +129,12 @@ func TestSoak(t *testing.T) {
 	for worker := range soakHolders {
 		running.Go(func() { s.holdCapped(ctx, worker, holds) })
 	}
+
 	s.startInspectedClients(ctx, &running)
 	running.Go(func() { s.watch(ctx) })
+
 	s.rollGateways(&running)
-	early := s.killInTurn(ctx)
+	early := s.killOneByOne(ctx)
 	running.Wait()
 	late := s.rest()
 
@@ -149,10 +161,12 @@ func startSoak(t *testing.T, length time.Duration) (*soak, *v1alpha1.ProxyPool) 
 	s.crawl = startCrawl(t, 212, 2, func(spec *v1alpha1.ProxySpec) {
 		spec.MaxConcurrentLeases, spec.Attributes = ptr.To[int32](soakCap), map[string]v1alpha1.AttributeValue{"kind": "capped"}
 	})
+
 	certificate, err := proxytls.NewSecret("pool-tls")
 	fatal(t, err)
 	certificate.Namespace = s.ns
 	fatal(t, s.c.Create(t.Context(), certificate))
+
 	pool := s.createPool(`{
 		autoscaling: {minReplicas: 2, maxReplicas: 8, loadPerProxy: 6, scaleDownDelay: 5s}, rotation: {afterBans: 2, maxPerHour: 100000},
 		template: {spec: {tls: {secretRef: {name: pool-tls}}, attributes: {crawl: mixed}}}}`)
@@ -167,6 +181,7 @@ func startSoak(t *testing.T, length time.Duration) (*soak, *v1alpha1.ProxyPool) 
 	s.operator.eventually(t, "/v1/proxies", http.StatusOK)
 	s.replicas[1].Store(s.startReplica())
 	s.use(s.operator)
+
 	s.roots, err = s.access.RootCAs()
 	fatal(t, err)
 	s.web = s.startWeb()
@@ -175,6 +190,7 @@ func startSoak(t *testing.T, length time.Duration) (*soak, *v1alpha1.ProxyPool) 
 	for i := range s.gateways {
 		s.gateways[i].Store(s.startChartGateway(ports.Address(t)))
 	}
+
 	s.began = time.Now()
 	return s, pool
 }
@@ -184,9 +200,10 @@ func (s *soak) startReplica() *operatorProcess {
 	return s.service.replica(s.startOperator, args...)
 }
 
-// killInTurn kills one process at a time until ctx ends. The last leader lives through the second half of the run, so that a leak in it
-// can show. Once that leader has warmed up, the crawl has one rest, whose usage is returned.
-func (s *soak) killInTurn(ctx context.Context) (early soakUsage) {
+// killOneByOne kills one process at a time until ctx ends. The last leader survives the second half
+// of the run, so that a leak in it can show. Once that leader has warmed up, the crawl pauses once,
+// and killOneByOne returns the resource usage during that pause.
+func (s *soak) killOneByOne(ctx context.Context) (early soakUsage) {
 	kinds := []struct {
 		victim, figure string
 		kill           func()
@@ -199,10 +216,12 @@ func (s *soak) killInTurn(ctx context.Context) (early soakUsage) {
 		if early == nil && time.Since(s.began) > s.length*5/8 {
 			early = s.rest()
 		}
+
 		kind := kinds[turn%len(kinds)]
 		if kind.victim == "leader" && time.Since(s.began)+electionLease > s.length/2 {
 			continue
 		}
+
 		s.note("adding to the %s", kind.figure)
 		kind.kill()
 		s.count(kind.figure, 1)
@@ -210,8 +229,8 @@ func (s *soak) killInTurn(ctx context.Context) (early soakUsage) {
 	return early
 }
 
-// killProxy kills a Ready member of the pool. The operator has to replace it. The first kills wait for a member that is in the middle
-// of a page, so that a short run has that case too.
+// killProxy kills a Ready member of the pool. The operator has to replace it. The first kills wait
+// for a member that is in the middle of a page, so that a short run has that case too.
 func (s *soak) killProxy() {
 	aimed := time.Since(s.began) < 3*time.Minute
 	eventually.True(s.T, "a member to kill", func() bool {
@@ -229,7 +248,8 @@ func (s *soak) killProxy() {
 	})
 }
 
-// killGateway starts the successor on the same address. Otherwise a part of each Budget would be withheld for five minutes.
+// killGateway starts the successor on the same address. Otherwise a part of each Budget would be
+// withheld for five minutes.
 func (s *soak) killGateway() {
 	g := s.gateways[1].Load()
 	s.killedGateways.Store(g, time.Now())
@@ -240,16 +260,19 @@ func (s *soak) killGateway() {
 	s.gateways[1].Store(s.startChartGateway(g.address))
 }
 
-// killValkey restarts Valkey empty the first time, and later with the content that it had after the previous restart.
+// killValkey restarts Valkey empty the first time, and later with the content that it had after the
+// previous restart.
 func (s *soak) killValkey() {
 	awaitStore := func(up string) {
 		eventually.True(s.T, "lease_store_up is "+up, func() bool {
 			return sample(scrape(s.replicas[0].Load().metrics), "proxy_operator_lease_store_up") == up
 		})
 	}
+
 	s.valkey.Kill()
 	awaitStore("0")
 	idle(s.Context(), 3*time.Second)
+
 	fatal(s.T, s.valkey.Restart())
 	awaitStore("1")
 	s.valkey.Do(s.T, "SAVE")
@@ -261,15 +284,17 @@ func (s *soak) killLeader() {
 	s.awaitTakeover(killed)
 }
 
-// freezeLeader leaves the leader's connections open and silent for the rest of the run, as the loss of its node would.
+// freezeLeader leaves the leader's connections open and silent for the rest of the run, as the loss
+// of its node would.
 func (s *soak) freezeLeader() {
 	frozen := time.Now()
 	s.freezeOutsideLock(s.replicas[0].Load())
 	s.awaitTakeover(frozen)
 }
 
-// cutOffAPIServer takes the API server from both replicas until the leader has been cut off for a while. The same replica must lead
-// afterwards, and it must serve throughout, so this is none of the outages.
+// cutOffAPIServer makes the API server unavailable to both replicas until the leader has been cut
+// off for a while. The same replica must lead afterwards, and must serve throughout, so this period
+// is not added to s.outages.
 func (s *soak) cutOffAPIServer() {
 	leader := s.replicas[0].Load()
 	s.apiServer.set([]apiFault{apiRefuses, apiIsSilent, apiDeniesWrites}[rand.N(3)])
@@ -279,12 +304,13 @@ func (s *soak) cutOffAPIServer() {
 	eventually.True(s.T, "the same replica leads again", leader.leads)
 }
 
-// freezeOutsideLock keeps a frozen operator from holding the lock of the provider's state directory for good. Replicas on different
-// nodes share no such lock.
+// freezeOutsideLock suspends an operator while it does not hold the lock on the provider's state
+// directory, which it would never release. Replicas on different nodes share no such lock.
 func (s *soak) freezeOutsideLock(operator *operatorProcess) {
 	dir, err := os.Open(s.dir)
 	fatal(s.T, err)
 	defer dir.Close()
+
 	fatal(s.T, syscall.Flock(int(dir.Fd()), syscall.LOCK_EX))
 	fatal(s.T, operator.Process.Signal(syscall.SIGSTOP))
 	var stopped unix.Siginfo
@@ -301,7 +327,7 @@ func (s *soak) awaitTakeover(since time.Time) {
 	s.replicas[1].Store(s.startReplica())
 }
 
-// checkAlive fails if a process has exited by itself, which also explains the failures that follow from that.
+// checkAlive fails the test if a process has exited by itself, which would explain other failures.
 func (s *soak) checkAlive() {
 	if s.gateways[0].Load().get("/healthz") == "" {
 		s.Error("the first gateway does not respond")
@@ -313,7 +339,8 @@ func (s *soak) checkAlive() {
 	}
 }
 
-// checkLeaks deletes the capped Proxies, the vendors and the pool, and counts the processes and state files that are left.
+// checkLeaks deletes the capped Proxies, the vendors and the pool, and counts the processes and
+// state files that are left.
 func (s *soak) checkLeaks(pool *v1alpha1.ProxyPool) {
 	fatal(s.T, s.c.Delete(s.Context(), pool))
 	s.remove("p0", "p1")
@@ -326,6 +353,7 @@ func (s *soak) checkLeaks(pool *v1alpha1.ProxyPool) {
 		fatal(s.T, s.c.List(s.Context(), &pools, client.InNamespace(s.ns)))
 		return len(proxies.Items)+len(pools.Items) == 0
 	})
+
 	files, err := filepath.Glob(filepath.Join(s.dir, "*"))
 	fatal(s.T, err)
 	s.atMost("processes_leaked", float64(len(s.processes())), 0)
@@ -341,7 +369,7 @@ func idle(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// note logs with the time in the form of the programs' logs.
+// note logs a message with a timestamp in the format of the programs' logs.
 func (s *soak) note(format string, args ...any) {
 	s.Helper()
 	s.Logf("%s %s", clockOf(time.Now()), fmt.Sprintf(format, args...))

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// soakResources must stay flat. A resource may grow by a share of its earlier value plus a constant.
+// soakResources lists the resources whose usage must stay flat. Each may grow by a share of its
+// earlier value plus a constant.
 var soakResources = [...]struct {
 	name, series       string
 	unit, share, slack float64
@@ -21,7 +22,7 @@ var soakResources = [...]struct {
 // soakRest outlasts the minute for which a gateway keeps idle connections to the operator.
 const soakRest = 65 * time.Second
 
-// soakUsage has the lowest value of each resource, by the names of the process and the resource.
+// soakUsage has the lowest value of each resource, keyed by the names of the process and the resource.
 type soakUsage map[[2]string]float64
 
 // work repeats visit until ctx ends, except during a rest. A visit must close its connections.
@@ -35,17 +36,19 @@ func (s *soak) work(ctx context.Context, visit func()) {
 	}
 }
 
-// rest stops all clients, and returns the lowest readings of the long-lived processes. Those leave out the load, the idle connections
-// and the garbage, which all vary from minute to minute, but not a leak.
+// rest pauses all clients, and returns the lowest readings of the long-lived processes. The lowest
+// readings exclude the load, the idle connections and the garbage, which all vary from minute to
+// minute. They do include a leak.
 func (s *soak) rest() soakUsage {
 	s.resting.Store(true)
 	s.working.Lock()
 	defer s.working.Unlock()
 	defer s.resting.Store(false)
+
 	s.note("resting")
 	addresses := map[string]string{"gateway": s.gateways[0].Load().status, "leader": s.replicas[0].Load().metrics, "standby": s.replicas[1].Load().metrics}
 	usage := soakUsage{}
-	// Frequent readings also cause garbage collections, and come soon after them.
+	// Frequent scrapes also trigger garbage collections, and ensure a reading soon after each one.
 	for began := time.Now(); time.Since(began) < soakRest; idle(s.Context(), 200*time.Millisecond) {
 		for process, address := range addresses {
 			metrics := scrape(address)
@@ -64,7 +67,7 @@ func (s *soak) rest() soakUsage {
 	return usage
 }
 
-// watch counts every second what the leaders say that the pool does.
+// watch counts the pool's rotations and changes of size from the replicas' metrics, once a second.
 func (s *soak) watch(ctx context.Context) {
 	desired, rotations := 0.0, map[string]float64{}
 	for idle(ctx, time.Second) {
@@ -87,7 +90,8 @@ func (s *soak) watch(ctx context.Context) {
 	}
 }
 
-// checkFlat compares the usage in the rest after the crawl with that in the earlier one.
+// checkFlat compares the resource usage during the pause after the crawl with that during the
+// earlier pause.
 func (s *soak) checkFlat(early, late soakUsage) {
 	for _, process := range []string{"gateway", "leader", "standby"} {
 		for _, resource := range soakResources {

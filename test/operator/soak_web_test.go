@@ -16,16 +16,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 )
 
-// slowPause is how long the slow site stops in the middle of each page, so that a killed proxy cuts some off.
+// slowPause is how long the slow site stops in the middle of each page, so that a killed proxy cuts
+// some off.
 const slowPause = 400 * time.Millisecond
 
 // soakWeb has the HTTPS sites of the inspected clients.
 type soakWeb struct {
 	// banning bans exits as a soakSite does. closed does so too, and also blocks the whole pool.
 	banning, closed *inspectedSite
-	// These block nobody.
+	// These sites block no exit.
 	slow, paced, metered, queued *inspectedSite
-	// The gateway has no Site for limiting and firewalling.
+	// No Site object describes the limiting and firewalling sites.
 	limiting, firewalling, posted *inspectedSite
 	// caFile and roots verify all of them.
 	caFile   string
@@ -36,7 +37,8 @@ type soakWeb struct {
 
 type inspectedSite struct {
 	name, host, address string
-	// admit, if set, decides about each request. The others get the status rejection, or else 403.
+	// admit, if set, decides whether to serve each request. A rejected request gets the status in
+	// rejection, or 403 by default.
 	admit     func(exit string, r *http.Request) bool
 	rejection int
 	// guard, if set, wraps each socket.
@@ -46,7 +48,7 @@ type inspectedSite struct {
 
 	// cutOff has the paths whose response has lost its connection.
 	cutOff sync.Map
-	// began has the time at which each exit has last got the first half of a page.
+	// began has the time at which each exit last got the first half of a page.
 	began sync.Map
 }
 
@@ -62,6 +64,7 @@ func (s *soak) startWeb() *soakWeb {
 		s.serve(site, certificate)
 		return site
 	}
+
 	vendorBans, limit, firewall := newBans(), &soakLimit{soak: s}, &soakFirewall{soak: s, requests: map[string]int{}}
 	web.banning = start(&inspectedSite{name: "banning", admit: newBans().admit})
 	web.closed = start(&inspectedSite{name: "closed", admit: func(exit string, r *http.Request) bool {
@@ -77,11 +80,14 @@ func (s *soak) startWeb() *soakWeb {
 	web.firewalling = start(&inspectedSite{name: "firewalling", admit: firewall.admit, guard: firewall.guard})
 	web.posted = start(&inspectedSite{name: "posted", admit: web.posts.admit})
 	web.queued = start(&inspectedSite{name: "queued"})
+
 	s.awaitSite(s.addSite("posted", fmt.Sprintf(`{hosts: [%s], repeatablePosts: [%s]}`, web.posted.host, repeatablePosts)), "True InUse []")
-	// A new gateway has no control for its first request, and a session without one gets the blocked response.
+	// A new gateway has no control page for its first request, and without one a session gets the
+	// blocked response. So these Sites name one.
 	for _, site := range []*inspectedSite{web.banning, web.closed} {
 		s.awaitSite(s.addSite(site.name, fmt.Sprintf(`{hosts: [%s], controlPath: /}`, site.host)), "True InUse []")
 	}
+
 	web.caFile = tempFile(s.T, "sites.crt", string(authority.Encode(certificates)))
 	return web
 }
@@ -90,7 +96,7 @@ func (s *soak) startWeb() *soakWeb {
 func (s *soak) serve(site *inspectedSite, certificate tls.Certificate) {
 	server := &http.Server{Handler: s.pages(site), ConnContext: withSiteConn, Protocols: &http.Protocols{}, ErrorLog: log.New(io.Discard, "", 0)}
 	server.Protocols.SetHTTP1(true)
-	server.Protocols.SetUnencryptedHTTP2(true) // a siteConn has decrypted it
+	server.Protocols.SetUnencryptedHTTP2(true) // A siteConn has already decrypted the bytes.
 	s.Cleanup(func() { server.Close() })
 	site.address = listen(s.T, site.host+":0", func(l net.Listener) error { return server.Serve(siteListener{l, site, certificate}) })
 }
@@ -123,16 +129,19 @@ func (s *soak) pages(site *inspectedSite) http.HandlerFunc {
 			s.count("concurrent_streams_at_sites", 1)
 		}
 		defer conn.streams.Add(-1)
+
 		if site.admit != nil && !site.admit(exit, r) {
 			w.WriteHeader(cmp.Or(site.rejection, http.StatusForbidden))
 			return
 		}
+
 		page := pageOf(r.URL.Path)
 		io.WriteString(w, page[:len(page)/2])
 		http.NewResponseController(w).Flush()
 		if site.pause > 0 {
 			site.began.Store(exit, time.Now())
 		}
+
 		if !idle(r.Context(), site.pause) {
 			site.cutOff.Store(r.URL.Path, true)
 			panic(http.ErrAbortHandler)

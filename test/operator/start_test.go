@@ -8,7 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// TestAnOperatorThatDoesNotKnowTheFleetSaysSo: no_match is final for a crawler, and a ready Pod ends the one before it in a roll-out.
+// TestAnOperatorThatDoesNotKnowTheFleetSaysSo checks that an operator responds with 503 and is not
+// ready until it knows the fleet. A crawler treats no_match as final, and a rollout ends the old
+// Pod as soon as the new one is ready.
 func TestAnOperatorThatDoesNotKnowTheFleetSaysSo(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -18,7 +20,7 @@ func TestAnOperatorThatDoesNotKnowTheFleetSaysSo(t *testing.T) {
 	fatal(t, first.stop(t))
 
 	open := make(chan struct{})
-	second := w.startWith(through(t, func(r *http.Request) func() {
+	second := w.startWith(interceptAPI(t, func(r *http.Request) func() {
 		if strings.HasSuffix(r.URL.Path, "/secrets") {
 			select {
 			case <-open:
@@ -27,6 +29,7 @@ func TestAnOperatorThatDoesNotKnowTheFleetSaysSo(t *testing.T) {
 		}
 		return nil
 	}))
+
 	kubelet, who := &operatorProcess{api: second.probes}, second.crawler(t, testToken)
 	second.eventually(t, "/healthz", http.StatusOK)
 	eventually.True(t, "it leads", func() bool { return strings.Contains(second.log.String(), "Starting EventSource") })
@@ -36,6 +39,7 @@ func TestAnOperatorThatDoesNotKnowTheFleetSaysSo(t *testing.T) {
 	if live, ready := kubelet.status("/healthz"), kubelet.status("/readyz"); live != http.StatusOK || ready != http.StatusServiceUnavailable {
 		t.Errorf("/healthz %d and /readyz %d before the fleet is known", live, ready)
 	}
+
 	close(open)
 	var got reply
 	eventually.True(t, "another answer", func() bool { got = who.lease("", leaseRequest); return got.status != http.StatusServiceUnavailable })
@@ -51,6 +55,7 @@ func TestBadConfigurationEndsTheStartWithOneClearMessage(t *testing.T) {
 	writeCertificate(t, dir)
 	const local = "providers:\n- name: a\n  type: local\n  local:\n    stateDir: /nonexistent/x\n"
 	key, certFlag := "--discovery-tls-key-file="+dir+"/tls.key", "--discovery-tls-cert-file="+dir
+
 	for name, c := range map[string]struct {
 		providers       string
 		env, args, want []string
@@ -70,6 +75,7 @@ func TestBadConfigurationEndsTheStartWithOneClearMessage(t *testing.T) {
 			if p.wait(t) == nil {
 				t.Fatal("it started")
 			}
+
 			for _, want := range c.want {
 				if !strings.Contains(p.log.String(), want) {
 					t.Errorf("%q is not in %q", want, p.log)

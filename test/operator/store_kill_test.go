@@ -19,7 +19,7 @@ import (
 
 var killCaps = map[string]int32{"one": 1, "two": 2, "open-1": 0, "open-2": 0}
 
-// leaseOp is a call on the capped proxies. An acquisition without an ID was refused.
+// leaseOp is a call on the capped proxies. An acquisition without an ID was rejected.
 type leaseOp struct{ verb, id, proxy string }
 
 // leaseModel has the proxy of each live lease as its state.
@@ -46,20 +46,21 @@ var leaseModel = porcupine.Model{
 // killHistory is what clients have seen across the kills.
 type killHistory struct {
 	*stored
-	// clock orders the calls. life changes with each kill.
+	// clock orders the calls. life counts the kills.
 	clock, life, rounds atomic.Int64
 
 	mu  sync.Mutex
 	ops []porcupine.Operation
-	// doubts are the acquisitions that were repeated. A try that the store never got can still have made the ledger refuse another.
+	// doubts holds the periods of the acquisitions that were repeated. A try that never reached the
+	// store can still have made the ledger reject another acquisition.
 	doubts    [][2]int64
 	sessions  map[int]string
 	cooldowns []string
 	epochs    map[string]bool
 }
 
-// insist repeats a request until the operator has answered it.
-func (h *killHistory) insist(method, path, key, body string) (r reply, tries int) {
+// sendUntilServed repeats a request until it gets a response other than 503.
+func (h *killHistory) sendUntilServed(method, path, key, body string) (r reply, tries int) {
 	if !eventually.Holds(func() bool {
 		tries++
 		r = h.api.send(method, path, key, body)
@@ -67,6 +68,7 @@ func (h *killHistory) insist(method, path, key, body string) (r reply, tries int
 	}) {
 		h.Errorf("%s %s is not answered: %+v", method, path, r)
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if r.Epoch != "" {
@@ -81,36 +83,41 @@ func (h *killHistory) record(call int64, op leaseOp) {
 	h.ops = append(h.ops, porcupine.Operation{Input: op, Call: call, Return: h.clock.Add(1)})
 }
 
-// round takes, renews and releases a capped lease. It also uses the worker's session, and sometimes reports a ban.
+// round takes, renews and releases a capped lease. It also uses the worker's session, and sometimes
+// reports a ban.
 func (h *killHistory) round(worker int) {
 	n, call := h.rounds.Add(1), h.clock.Add(1)
-	l, tries := h.insist(http.MethodPost, "/v1/leases", fmt.Sprint("key-", n), `{"selector":{"kind":"capped"},"ttlSeconds":3600}`)
+	l, tries := h.sendUntilServed(http.MethodPost, "/v1/leases", fmt.Sprint("key-", n), `{"selector":{"kind":"capped"},"ttlSeconds":3600}`)
 	if tries > 1 {
 		h.mu.Lock()
 		h.doubts = append(h.doubts, [2]int64{call, h.clock.Add(1)})
 		h.mu.Unlock()
 	}
+
 	if h.record(call, leaseOp{"acquire", l.LeaseID, l.Proxy.Name}); l.status != http.StatusCreated {
 		h.useSession(worker)
 		return
 	}
+
 	call = h.clock.Add(1)
-	if r, _ := h.insist(http.MethodPost, "/v1/leases/"+l.LeaseID+"/renew", "", `{"ttlSeconds":3600}`); r.status != http.StatusOK {
+	if r, _ := h.sendUntilServed(http.MethodPost, "/v1/leases/"+l.LeaseID+"/renew", "", `{"ttlSeconds":3600}`); r.status != http.StatusOK {
 		h.Errorf("the lease %s was lost: %+v", l.LeaseID, r)
 	}
 	h.record(call, leaseOp{verb: "renew", id: l.LeaseID})
 
-	// A trailing release may be lost, so it is complete only once the same process has acknowledged a later write.
+	// A release that is the last write before a kill may be lost. So it is complete only once the
+	// same process has acknowledged a later write.
 	call = h.clock.Add(1)
 	for life := int64(-1); life != h.life.Load() && !h.Failed(); {
 		life = h.life.Load()
-		h.insist(http.MethodDelete, "/v1/leases/"+l.LeaseID, "", "")
+		h.sendUntilServed(http.MethodDelete, "/v1/leases/"+l.LeaseID, "", "")
 		h.useSession(worker)
 	}
 	h.record(call, leaseOp{verb: "release", id: l.LeaseID})
 
-	if target := fmt.Sprintf("site-%d.example", n); n%10 == 0 && n < 9000 { // a proxy has room for 1,024 targets
-		if r, _ := h.insist(http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", "", `{"result":"banned","target":"`+target+`"}`); r.status != http.StatusNoContent {
+	// A proxy can have cooldowns for at most 1,024 targets.
+	if target := fmt.Sprintf("site-%d.example", n); n%10 == 0 && n < 9000 {
+		if r, _ := h.sendUntilServed(http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", "", `{"result":"banned","target":"`+target+`"}`); r.status != http.StatusNoContent {
 			h.Errorf("the late report on %s: %+v", l.LeaseID, r)
 		}
 		h.mu.Lock()
@@ -120,7 +127,8 @@ func (h *killHistory) round(worker int) {
 }
 
 func (h *killHistory) useSession(worker int) {
-	r, _ := h.insist(http.MethodPost, "/v1/leases", "", fmt.Sprintf(`{"selector":{"kind":"open"},"session":"s%d","ttlSeconds":3600}`, worker))
+	r, _ := h.sendUntilServed(http.MethodPost, "/v1/leases", "", fmt.Sprintf(`{"selector":{"kind":"open"},"session":"s%d","ttlSeconds":3600}`, worker))
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if known := h.sessions[worker]; r.LeaseID == "" || known != "" && known != r.LeaseID {
@@ -135,6 +143,7 @@ func TestStore_KillsUnderLoadLoseNothingThatWasAcknowledged(t *testing.T) {
 	if tier.All() {
 		kills = 55
 	}
+
 	for i, kind := range storeKinds {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -142,6 +151,7 @@ func TestStore_KillsUnderLoadLoseNothingThatWasAcknowledged(t *testing.T) {
 			h.args = append(h.args, "--cooldown-window=1h")
 			stop := keepBusy(5, h.round)
 			defer stop()
+
 			random := rand.New(rand.NewPCG(uint64(i), 1))
 			for range kills {
 				goal := h.clock.Load() + 10 + random.Int64N(200)
@@ -157,6 +167,7 @@ func TestStore_KillsUnderLoadLoseNothingThatWasAcknowledged(t *testing.T) {
 					t.Errorf("%s has %d cooldowns", target, len(page.Cooldowns))
 				}
 			}
+
 			ops := slices.DeleteFunc(h.ops, func(op porcupine.Operation) bool {
 				return op.Input.(leaseOp).id == "" && slices.ContainsFunc(h.doubts, func(d [2]int64) bool { return d[0] <= op.Return && op.Call <= d[1] })
 			})

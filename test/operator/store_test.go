@@ -26,7 +26,8 @@ func newStore(t *testing.T, kind string) string {
 	return "valkey://" + valkeytest.New(t, "").Address
 }
 
-// stored is an operator with a store that can be restarted on one address. Its External proxies have the attribute name.
+// stored is an operator with a lease store, and can be restarted on the same address. Its External
+// proxies have the attribute "kind", which is "capped" or "open".
 type stored struct {
 	*world
 	api      crawler
@@ -44,6 +45,7 @@ func newStored(t *testing.T, url string, caps map[string]int32) *stored {
 		}
 		x.add(name, spec, rarelyProbed, attribute("kind", kind))
 	}
+
 	x.restart()
 	x.allReady()
 	return x
@@ -76,26 +78,30 @@ func TestStore_OutagesOfValkeyWithholdOnlyCappedProxies(t *testing.T) {
 	server := valkeytest.New(t, "")
 	x := newStored(t, "valkey://"+server.Address, map[string]int32{"capped": 100, "open": 0})
 	leases := []reply{x.wantLease(capped, http.StatusCreated)}
+
 	for i, c := range []struct {
 		logged        string
 		start, repair func()
 	}{
 		{"OOM command not allowed", func() { server.Do(t, "CONFIG", "SET", "maxmemory", "1") }, func() { server.Do(t, "CONFIG", "SET", "maxmemory", "0") }},
 		{"", func() { fatal(t, server.Process.Signal(syscall.SIGSTOP)) }, func() { fatal(t, server.Process.Signal(syscall.SIGCONT)) }},
-		{"", server.Kill, func() { fatal(t, server.Restart()) }}, // it comes back empty
+		{"", server.Kill, func() { fatal(t, server.Restart()) }}, // Valkey restarts empty.
 	} {
 		c.start()
 		x.awaitLog("the lease store is unavailable", i+1)
 		x.awaitLog(c.logged, 1)
 		x.wantLease(capped, http.StatusServiceUnavailable)
 		leases = append(leases, x.wantLease(open, http.StatusCreated))
+
 		c.repair()
 		x.awaitLog("the lease store is available again", i+1)
 		leases = append(leases, x.wantLease(capped, http.StatusCreated))
 	}
+
 	server.Do(t, "FLUSHALL")
 	leases = append(leases, x.wantLease(capped, http.StatusCreated))
 	x.awaitLog("is being rewritten from memory", 2)
+
 	x.operator.kill(t)
 	x.restart()
 	for _, l := range leases {
@@ -126,9 +132,11 @@ func TestStore_ATruncatedFileIsSetAsideAndStartsANewEpoch(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases.db")
 	x := newStored(t, "file://"+path, map[string]int32{"capped": 1})
 	before := x.wantLease(capped, http.StatusCreated)
+
 	x.operator.kill(t)
 	fatal(t, os.Truncate(path, 9000))
 	x.restart()
+
 	x.awaitLog("the lease store was damaged and has been set aside", 1)
 	if aside, _ := filepath.Glob(path + ".damaged-*"); len(aside) != 1 || x.wantLease(capped, http.StatusCreated).Epoch == before.Epoch {
 		t.Errorf("the files set aside are %v, or the epoch is the same", aside)
@@ -146,6 +154,7 @@ func TestStore_APausedLeaderGrantsAndWritesNothingAfterATakeover(t *testing.T) {
 		before = first.crawler(t, testToken).lease("", "{}")
 		return before.status == http.StatusCreated
 	})
+
 	r.add("second", r.external(noContent))
 	eventually.True(t, "a free proxy", func() bool { return len(first.crawler(t, testToken).get("/v1/proxies?healthy=true").Proxies) == 2 })
 	second := r.replica("--lease-store=valkey://"+server.Address).crawler(t, testToken)
@@ -156,6 +165,7 @@ func TestStore_APausedLeaderGrantsAndWritesNothingAfterATakeover(t *testing.T) {
 	if after.Proxy.Name != "second" || after.Epoch != before.Epoch {
 		t.Fatalf("the successor granted %+v after %+v", after, before)
 	}
+
 	// The successor keeps writing to the usage store, so only the keys of the lease store count.
 	count := func() int { return len(server.Client.Keys(t.Context(), "egress-proxies:"+r.ns+":entry:*").Val()) }
 	keys := count()
@@ -180,6 +190,7 @@ func TestStore_ARollingRestartMovesNoSessionAndShortensNoDrain(t *testing.T) {
 				s.Attributes = map[string]v1alpha1.AttributeValue{"use": []v1alpha1.AttributeValue{"drain", "idle", "crawl", "crawl", "crawl"}[n]}
 				n++
 			})
+
 			fatal(t, x.operator.stop(t))
 			service := newService(x.world)
 			replica := func() *operatorProcess { return service.replica(x.startOperator, "--lease-store", url) }
@@ -192,6 +203,7 @@ func TestStore_ARollingRestartMovesNoSessionAndShortensNoDrain(t *testing.T) {
 			for i := range exits {
 				exits[i], leases[i] = g.exit(x.site, session(i)...), api.get(fmt.Sprint("/v1/sessions/s", i)).LeaseID
 			}
+
 			stop := keepBusy(2, func(worker int) {
 				for i, exit := range exits[:3] { // the other three stay idle
 					if g.exit(x.site, "use=crawl"); g.exit(x.site, session(i)...) != exit {
@@ -215,11 +227,13 @@ func TestStore_ARollingRestartMovesNoSessionAndShortensNoDrain(t *testing.T) {
 			if r := api.get("/v1/leases/" + held.LeaseID); r.status != http.StatusOK || len(x.processes()) != 4 {
 				t.Errorf("the draining proxy's lease is %+v, and %d proxies are running", r, len(x.processes()))
 			}
+
 			for i, id := range leases {
 				if now := api.get(fmt.Sprint("/v1/sessions/s", i)).LeaseID; id == "" || now != id || g.exit(x.site, session(i)...) != exits[i] {
 					t.Errorf("session %d had the lease %q and has %q, or has moved", i, id, now)
 				}
 			}
+
 			api.send(http.MethodDelete, "/v1/leases/"+held.LeaseID, "", "")
 			eventually.True(t, "the drained proxy is gone", func() bool { return x.gone("p0") })
 		})

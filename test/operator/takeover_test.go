@@ -20,7 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// electionLease is that of the replicas of these tests, the default.
+// electionLease is the default duration of the election Lease, which these tests' replicas use.
 const electionLease = 15 * time.Second
 
 // replicas are operators of one installation behind a Service, with a cloud.
@@ -40,8 +40,9 @@ func (r *replicas) replica(args ...string) *operatorProcess {
 	return r.service.replica(r.start, append([]string{"--provider-call-timeout=5s", "--clock-skew-allowance=0s", "--drain-timeout=1s"}, args...)...)
 }
 
-// fresh asks for a lease on a connection of its own, and returns the status; 0 when there was no answer within a second.
-func (r *replicas) fresh(body string) int {
+// leaseOnNewConnection requests a lease over a new connection. It returns the status, or 0 if there
+// was no response within a second.
+func (r *replicas) leaseOnNewConnection(body string) int {
 	req, err := http.NewRequest(http.MethodPost, r.service.front.url()+"/v1/leases", strings.NewReader(body))
 	fatal(r.T, err)
 	req.Header.Set("Authorization", "Bearer "+testToken)
@@ -53,8 +54,9 @@ func (r *replicas) fresh(body string) int {
 	return res.StatusCode
 }
 
-// TestTheStandbyTakesOverWithinTheElectionLease: the leader is killed, or stopped, while it creates instances. Another one
-// leads within the election lease and then grants leases, and each Proxy gets exactly one instance, of its first attempt.
+// TestTheStandbyTakesOverWithinTheElectionLease kills or suspends the leader while it creates
+// instances. The standby must lead within the duration of the election Lease and then grant leases.
+// Each Proxy must get exactly one instance, in its first attempt.
 func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 	t.Parallel()
 	for i, c := range []struct {
@@ -72,7 +74,8 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			before, err := crawler.Acquire(t.Context(), client.Request{Wait: 20 * time.Second, TTL: 10 * time.Second})
 			fatal(t, err)
 
-			// One creation has had its effect and is not answered, one is on its way, one has not begun.
+			// At the signal, one creation has taken effect but has no response, one is in flight,
+			// and one has not begun.
 			answered, _ := r.emulator.HoldAnswer(gcpemulator.Match{Call: "instances.insert"})
 			r.add("answer-held", r.vm("cloud"))
 			<-answered
@@ -84,7 +87,7 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			r.add("not-begun", r.vm("cloud"))
 			release()
 
-			eventually.True(t, "a lease of the second", func() bool { return r.fresh(leaseRequest) == http.StatusCreated })
+			eventually.True(t, "a lease of the second", func() bool { return r.leaseOnNewConnection(leaseRequest) == http.StatusCreated })
 			took := time.Since(began)
 			var lock coordinationv1.Lease
 			fatal(t, r.c.Get(t.Context(), types.NamespacedName{Namespace: r.ns, Name: "egress-proxies-operator"}, &lock))
@@ -95,6 +98,7 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			timing.AtMost(t, "takeover_after_"+c.name, led, electionLease)
 			// Before its first lease the new leader has to start its components and label its Pod.
 			timing.AtMost(t, "first_lease_after_"+c.name, took, electionLease+3*time.Second)
+
 			<-before.Done()
 			if err := before.Err(); !errors.Is(err, client.ErrExpired) && !errors.Is(err, client.ErrEpochChanged) && !errors.Is(err, client.ErrUnknownLease) {
 				t.Errorf("the lease of before ended with %v", err)
@@ -102,9 +106,10 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 
 			names := []string{"answer-held", "call-held", "not-begun"}
 			if c.signal == syscall.SIGSTOP {
-				// It awakes in the midst of its calls, while another one leads.
+				// The old leader resumes in the middle of its calls, while the other replica leads.
 				first.wakeDeposed(t, map[string]string{"GET /v1/proxies": "", "POST /v1/leases": "{}"})
 			}
+
 			for _, name := range names {
 				eventually.Within(2*time.Minute).True(t, name+" Ready", func() bool { return r.ready(name) })
 				if a := r.get(name).Status.Instance.Attempt; a != 1 {
@@ -114,6 +119,7 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			if left := r.emulator.Leftovers(); len(left) != 2*len(names) { // a VM and its disk each
 				t.Errorf("there are %v", left)
 			}
+
 			r.remove(names...)
 			eventually.Within(time.Minute).True(t, "nothing left", func() bool { return len(r.emulator.Leftovers()) == 0 })
 			fatal(t, second.stop(t))
@@ -121,8 +127,8 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 	}
 }
 
-// TestAFormerLeaderCutsNoDrainShort: one that was stopped awakes to a Proxy that is being deleted, and finds no lease on it, for that
-// is in its successor's ledger.
+// TestAFormerLeaderCutsNoDrainShort resumes a suspended leader while a Proxy is being deleted. That
+// leader sees no lease on the Proxy, because the lease is in its successor's ledger.
 func TestAFormerLeaderCutsNoDrainShort(t *testing.T) {
 	t.Parallel()
 	r := newReplicas(t, 119)
@@ -130,8 +136,9 @@ func TestAFormerLeaderCutsNoDrainShort(t *testing.T) {
 	r.add("leased", r.vm("cloud"))
 	eventually.Within(2*time.Minute).True(t, "Ready", func() bool { return r.ready("leased") })
 	second := r.replica("--drain-timeout=10m")
+
 	fatal(t, first.Process.Signal(syscall.SIGSTOP))
-	eventually.Within(time.Minute).True(t, "a lease of the second", func() bool { return r.fresh(`{"ttlSeconds":600}`) == http.StatusCreated })
+	eventually.Within(time.Minute).True(t, "a lease of the second", func() bool { return r.leaseOnNewConnection(`{"ttlSeconds":600}`) == http.StatusCreated })
 	r.remove("leased")
 	eventually.True(t, "it drains", func() bool { return strings.Contains(r.provisioned("leased"), "for active leases to end") })
 
@@ -142,8 +149,9 @@ func TestAFormerLeaderCutsNoDrainShort(t *testing.T) {
 	fatal(t, second.stop(t))
 }
 
-// TestARollOutLosesNoAcquire exchanges the replicas one by one, as a Deployment does, while crawlers lease all the time: each
-// of their requests is granted, if later. A lease that is held meanwhile ends as documented.
+// TestARollOutLosesNoAcquire replaces the replicas one by one, as a Deployment does, while crawlers
+// keep requesting leases. Every request must be granted, although it may be delayed. A lease that
+// is held during the rollout must end as documented.
 func TestARollOutLosesNoAcquire(t *testing.T) {
 	t.Parallel()
 	r := newReplicas(t, 98)
@@ -154,10 +162,12 @@ func TestARollOutLosesNoAcquire(t *testing.T) {
 	eventually.True(t, "six proxies on offer", func() bool {
 		return len(leader.crawler(t, testToken).get("/v1/proxies?healthy=true").Proxies) == 6
 	})
+
 	standby := r.replica()
 	crawler := r.service.front.client(t)
 	held, err := crawler.Acquire(t.Context(), client.Request{TTL: time.Minute})
 	fatal(t, err)
+
 	var granted atomic.Int64
 	stop := keepBusy(4, func(int) {
 		lease, err := crawler.Acquire(context.Background(), client.Request{TTL: time.Minute, Wait: 20 * time.Second})
@@ -169,18 +179,21 @@ func TestARollOutLosesNoAcquire(t *testing.T) {
 		lease.Release(context.Background()) // The lease may have ended with its ledger.
 	})
 	defer stop()
+
 	traffic := func(when string) {
 		at := granted.Load()
 		eventually.True(t, "traffic "+when, func() bool { return granted.Load() > at+50 || t.Failed() })
 	}
+
 	for range 3 {
-		next := r.replica() // the surge
+		next := r.replica() // the surge Pod of the rollout
 		traffic("before")
 		fatal(t, leader.stop(t))
 		traffic("after")
 		leader, standby = standby, next
 	}
 	stop()
+
 	eventually.Within(time.Minute).True(t, "the end of the lease whose ledger is gone", func() bool { return held.Err() != nil })
 	if err := held.Err(); !errors.Is(err, client.ErrEpochChanged) && !errors.Is(err, client.ErrUnknownLease) {
 		t.Errorf("the lease that was held ended with %v", err)

@@ -27,6 +27,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 	nsA, nsB := wA.ns, wB.ns
 	wA.add("one", wA.external(noContent), attribute("country", "de"))
 	wB.add("two", wB.external(noContent), attribute("country", "fr"))
+
 	path := filepath.Join(t.TempDir(), "tokens.yaml")
 	write := func(text string) { fatal(t, os.WriteFile(path, []byte(text), 0o600)) }
 	file := func(ofB string) string {
@@ -34,6 +35,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 			tokenOfA, nsA, ofB, nsB, tokenOfDE)
 	}
 	write(file(tokenOfB))
+
 	p := startOperator(t, noProviders, "--require-auth", "--token-file", path, loopbackAllowed)
 	a, b, newB, everything := p.crawler(t, tokenOfA), p.crawler(t, tokenOfB), p.crawler(t, newTokenOfB), p.crawler(t, testToken)
 
@@ -46,6 +48,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 		}
 		return got.status == http.StatusOK && len(got.Proxies) == len(want)
 	}
+
 	one, two := named{nsA, "one"}, named{nsB, "two"}
 	eventually.True(t, "both proxies offered to DISCOVERY_TOKEN, which sees all", func() bool { return sees(everything, one, two) })
 	if !sees(a, one) || !sees(b, two) {
@@ -57,10 +60,12 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 	if got := b.lease("", `{"namespace":"`+nsA+`"}`); got.status != http.StatusConflict || got.Considered != 0 {
 		t.Errorf("b leases in the namespace of a: %+v", got)
 	}
+
 	de := p.crawler(t, tokenOfDE)
 	if got := de.lease("", `{"selector":{"country":"fr"}}`); !sees(de, one) || got.status != http.StatusConflict || got.Considered != 0 {
 		t.Errorf("a token with a selector sees %v, and asks for another country: %+v", de.get("/v1/proxies").Proxies, got)
 	}
+
 	held := a.lease("", `{}`)
 	if held.status != http.StatusCreated || held.Proxy != one {
 		t.Fatalf("a leases: %+v", held)
@@ -81,20 +86,21 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 			t.Errorf("%s: the lease of a, whose token stayed: %+v", when, got)
 		}
 	}
+
 	write(file(newTokenOfB))
 	eventually.True(t, "the new token works", func() bool { return newB.get("/v1/proxies").status == http.StatusOK })
 	rotated("rotated")
 
-	for _, spoiled := range []struct{ what, text, complaint string }{
+	for _, invalid := range []struct{ what, text, complaint string }{
 		{"broken", "tokens: [" + tokenOfB + "\n", "not valid YAML"},
 		{"an unknown member", "tokens:\n- {name: b, tokn: " + tokenOfB + "}\n", "/tokens/0/?"},
 		{"empty", "", "0 entries"},
 		{"no narrower than DISCOVERY_TOKEN", file(testToken), "tokens[1].token: must differ from DISCOVERY_TOKEN"},
 	} {
-		before := p.complaints(spoiled.complaint)
-		write(spoiled.text)
-		eventually.True(t, "a complaint about a file that is "+spoiled.what, func() bool { return p.complaints(spoiled.complaint) > before })
-		rotated(spoiled.what)
+		before := p.complaints(invalid.complaint)
+		write(invalid.text)
+		eventually.True(t, "a complaint about a file that is "+invalid.what, func() bool { return p.complaints(invalid.complaint) > before })
+		rotated(invalid.what)
 	}
 
 	write(file(tokenOfB))
@@ -102,6 +108,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 	if got := newB.get("/v1/proxies"); got.status != http.StatusUnauthorized {
 		t.Errorf("the token taken out again: %d", got.status)
 	}
+
 	fatal(t, p.stop(t))
 	for _, token := range []string{tokenOfA, tokenOfB, newTokenOfB, testToken} {
 		if strings.Contains(p.log.String(), token) {
@@ -110,7 +117,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 	}
 }
 
-// complaints counts the log's errors about the token file that say what.
+// complaints counts the logged errors about the token file that contain the text what.
 func (p *operatorProcess) complaints(what string) (n int) {
 	for _, line := range strings.Split(p.log.String(), "\n") {
 		if strings.Contains(line, `"level":"error"`) && strings.Contains(line, "stay in force") && strings.Contains(line, what) {

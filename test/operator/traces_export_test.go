@@ -15,14 +15,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// connections starts a collector that accepts connections and never responds, and counts them. It returns nil if the address is in use.
-func connections(t *testing.T, address string) *atomic.Int32 {
+// silentCollector starts a collector that accepts connections and never responds. It returns a
+// counter of the connections, or nil if the address is in use.
+func silentCollector(t *testing.T, address string) *atomic.Int32 {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		t.Logf("not watched: %v", err)
 		return nil
 	}
 	t.Cleanup(func() { l.Close() })
+
 	n := &atomic.Int32{}
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
@@ -33,11 +35,12 @@ func connections(t *testing.T, address string) *atomic.Int32 {
 	return n
 }
 
-// TestTraces_AreSentOnlyWhenAskedFor also watches the default ports of collectors. TestNoSecretIsShown sends traces over HTTP.
+// TestTraces_AreSentOnlyWhenAskedFor also watches the default ports of collectors.
+// TestNoSecretIsShown sends traces over HTTP.
 func TestTraces_AreSentOnlyWhenAskedFor(t *testing.T) {
 	t.Parallel()
 	for _, address := range []string{"127.0.0.1:4317", "127.0.0.1:4318"} {
-		if n := connections(t, address); n != nil {
+		if n := silentCollector(t, address); n != nil {
 			t.Cleanup(func() {
 				if n.Load() > 0 {
 					t.Errorf("%d connections to %s", n.Load(), address)
@@ -45,6 +48,7 @@ func TestTraces_AreSentOnlyWhenAskedFor(t *testing.T) {
 			})
 		}
 	}
+
 	for i, c := range []struct {
 		name, env string
 		sent      bool
@@ -59,10 +63,12 @@ func TestTraces_AreSentOnlyWhenAskedFor(t *testing.T) {
 			t.Parallel()
 			x, collector := newCloudOnHost(t, 140+i), otlptest.New(t)
 			p := x.startWith(strings.Fields(strings.ReplaceAll(c.env, "$URL", "http://"+collector.GRPC)), "--trace-health-probes", "--log-level=2")
+
 			x.add("one", x.vm("cloud"))
 			eventually.True(t, "a lease", func() bool { return p.crawler(t, testToken).lease("", "{}").status == http.StatusCreated })
 			fatal(t, p.stop(t))
-			if !p.says("pass") || !p.says("request") {
+
+			if !p.hasLogged("pass") || !p.hasLogged("request") {
 				t.Error("the log lacks what it should have at this level")
 			}
 			key := regexp.MustCompile(`(?i)"\w*(trace|span)\w*":`).FindString(p.log.String())
@@ -73,11 +79,13 @@ func TestTraces_AreSentOnlyWhenAskedFor(t *testing.T) {
 	}
 }
 
-// TestACollectorDoesNotHoldUpTheEnd: after SIGTERM, a collector that does not respond or does not exist delays the end by 5 s at most.
+// TestACollectorDoesNotHoldUpTheEnd checks that a collector that is silent or absent delays the
+// exit after SIGTERM by at most 5 s.
 func TestACollectorDoesNotHoldUpTheEnd(t *testing.T) {
 	t.Parallel()
 	const limit, slack = 5 * time.Second, 2 * time.Second
 	w := newWorld(t)
+
 	stop := func(p *operatorProcess) time.Duration {
 		p.eventually(t, "/v1/proxies", http.StatusOK) // This leaves a span to send.
 		began := time.Now()
@@ -87,19 +95,21 @@ func TestACollectorDoesNotHoldUpTheEnd(t *testing.T) {
 		}
 		return time.Since(began)
 	}
+
 	without := stop(w.start())
 	for name, protocol := range map[string]string{"HTTP": "http/protobuf", "gRPC": "grpc"} {
 		for _, state := range []string{"nobody_listens", "no_answer"} {
 			address := ports.Address(t)
 			var heard *atomic.Int32
 			if state == "no_answer" {
-				heard = connections(t, address)
+				heard = silentCollector(t, address)
 			}
 			p := w.startWith([]string{
 				"OTEL_EXPORTER_OTLP_ENDPOINT=http://user:sentinel@" + address, "OTEL_EXPORTER_OTLP_PROTOCOL=" + protocol, "OTEL_BSP_SCHEDULE_DELAY=100",
 				// An operator that waited for these would not stop within the test's limit.
 				"OTEL_EXPORTER_OTLP_TIMEOUT=600000", "OTEL_BSP_EXPORT_TIMEOUT=600000",
 			})
+
 			p.eventually(t, "/v1/proxies", http.StatusOK)
 			eventually.True(t, "an export", func() bool { return heard == nil || heard.Load() > 0 })
 			timing.AtMost(t, "stop_"+state+"_"+name, stop(p), without+limit+slack)
@@ -107,8 +117,9 @@ func TestACollectorDoesNotHoldUpTheEnd(t *testing.T) {
 	}
 }
 
-// TestMistypedVariablesOfTraces: each is named, none is quoted, and the operator keeps running. The SDK would report them itself,
-// with their values, on lines that are not part of the log.
+// TestMistypedVariablesOfTraces checks that the log names each invalid variable without its value,
+// and that the operator keeps running. The SDK would otherwise print the variables with their
+// values, outside the structured log.
 func TestMistypedVariablesOfTraces(t *testing.T) {
 	t.Parallel()
 	wrong := []string{
@@ -120,6 +131,7 @@ func TestMistypedVariablesOfTraces(t *testing.T) {
 		p := newWorld(t).startWith(append(wrong, "OTEL_EXPORTER_OTLP_PROTOCOL="+protocol))
 		p.eventually(t, "/v1/proxies", http.StatusOK)
 		fatal(t, p.stop(t))
+
 		for _, variable := range wrong {
 			if name, _, _ := strings.Cut(variable, "="); !strings.Contains(p.log.String(), `"reason":"`+name+": ") {
 				t.Errorf("%s: %s is not named", protocol, name)

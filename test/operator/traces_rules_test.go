@@ -16,8 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 )
 
-// standing matches where spans may stand, each as a whole path.
-func standing() *regexp.Regexp {
+// allowedPaths matches each whole path that a span may have in its trace.
+func allowedPaths() *regexp.Regexp {
 	const (
 		below   = `(\[(gcp|kubernetes)\]( > HTTP (GET|POST|PUT|PATCH|DELETE))?|\[kvm\]( > kvm\.[A-Za-z]+( > kvm\.dial)?)?)`
 		anyCall = `provider\.(plan|create|get|delete|list|update_credentials)` + below
@@ -30,39 +30,40 @@ func standing() *regexp.Regexp {
 		`(provider\.list|providerhealth\.check)` + below,
 		`kvm\.download( > HTTP GET| > kvm\.[A-Za-z]+)?`,
 		`(client > )?(GET|POST|DELETE) /v1/(proxies|proxies/\{namespace\}/\{name\}|leases|leases/\{id\}|leases/\{id\}/(renew|report))`,
-		`(client > )?(GET|other /v1/proxies)`, // a request without a route, and one with an unknown method
+		// These are a request without a route, and one with an unknown method.
+		`(client > )?(GET|other /v1/proxies)`,
 		`health\.probe`,
 	}, "|") + `)$`)
 }
 
-// rule is what holds of the spans of some names.
+// rule describes what is required of a group of spans.
 type rule struct {
 	kind traces.Span_SpanKind
-	// needs are the attributes that each has, may those that some have; there are no others.
+	// needs lists the required attributes, and may lists the optional ones. No others are allowed.
 	needs, may []string
-	// statuses are the ones that may be, each as a code and the beginning of a description.
+	// statuses lists the allowed statuses, each as a code and the beginning of a description.
 	statuses []string
 }
 
 const (
-	internal = traces.Span_SPAN_KIND_INTERNAL
-	asked    = traces.Span_SPAN_KIND_CLIENT
-	served   = traces.Span_SPAN_KIND_SERVER
+	internalKind = traces.Span_SPAN_KIND_INTERNAL
+	clientKind   = traces.Span_SPAN_KIND_CLIENT
+	serverKind   = traces.Span_SPAN_KIND_SERVER
 )
 
 func ruleOf(s otlptest.Span) rule {
 	name, _, _ := strings.Cut(s.GetName(), " ")
 	switch {
 	case s.GetName() == "Reconcile Proxy":
-		return rule{internal, []string{"proxy.name", "proxy.namespace"}, nil, []string{"Unset", "Error the pass failed"}}
+		return rule{internalKind, []string{"proxy.name", "proxy.namespace"}, nil, []string{"Unset", "Error the pass failed"}}
 	case strings.HasPrefix(name, "reconcile."), name == "status.patch":
-		return rule{internal, nil, nil, []string{"Unset", "Error " + name + " failed"}}
+		return rule{internalKind, nil, nil, []string{"Unset", "Error " + name + " failed"}}
 	case name == "gc.sweep":
-		return rule{internal, nil, nil, []string{"Unset"}}
+		return rule{internalKind, nil, nil, []string{"Unset"}}
 	case name == "providerhealth.check":
-		return rule{internal, []string{"provider.name", "provider.type"}, []string{"provider.targets", "provider.targets.ready"}, []string{"Unset", "Error "}}
+		return rule{internalKind, []string{"provider.name", "provider.type"}, []string{"provider.targets", "provider.targets.ready"}, []string{"Unset", "Error "}}
 	case strings.HasPrefix(name, "provider."):
-		r := rule{asked, []string{"provider.name", "provider.result"}, nil, []string{"Error " + value(s, "provider.result") + ": "}}
+		r := rule{clientKind, []string{"provider.name", "provider.result"}, nil, []string{"Error " + value(s, "provider.result") + ": "}}
 		if result := value(s, "provider.result"); result == "ok" || result == "not_found" {
 			r.statuses = []string{"Ok"}
 		}
@@ -71,13 +72,13 @@ func ruleOf(s otlptest.Span) rule {
 		}
 		return r
 	case name == "kvm.download":
-		return rule{internal, []string{"kvm.bytes", "kvm.host", "kvm.image"}, nil, []string{"Unset", "Error "}}
+		return rule{internalKind, []string{"kvm.bytes", "kvm.host", "kvm.image"}, nil, []string{"Unset", "Error "}}
 	case strings.HasPrefix(name, "kvm."):
-		return rule{internal, []string{"kvm.host"}, []string{"libvirt.code"}, []string{"Unset", "Error "}}
+		return rule{internalKind, []string{"kvm.host"}, []string{"libvirt.code"}, []string{"Unset", "Error "}}
 	case name == "health.probe":
-		return rule{internal, []string{"health.inconclusive", "health.reason", "proxy.name", "proxy.namespace"}, nil, []string{"Unset", "Error "}}
+		return rule{internalKind, []string{"health.inconclusive", "health.reason", "proxy.name", "proxy.namespace"}, nil, []string{"Unset", "Error "}}
 	case name == "HTTP":
-		return rule{asked, []string{"http.request.method", "server.address", "server.port", "url.full"},
+		return rule{clientKind, []string{"http.request.method", "server.address", "server.port", "url.full"},
 			[]string{"error.type", "http.request.body.size", "http.response.body.size", "http.response.status_code", "network.protocol.version"},
 			httpStatus(s)}
 	default:
@@ -86,14 +87,15 @@ func ruleOf(s otlptest.Span) rule {
 			status = []string{"Error"}
 		}
 		if s.GetName() == http.MethodGet { // It has no route.
-			return rule{served, []string{"http.request.method", "http.response.status_code"}, nil, status}
+			return rule{serverKind, []string{"http.request.method", "http.response.status_code"}, nil, status}
 		}
-		return rule{served, []string{"http.request.method", "http.response.status_code", "http.route"}, nil, status}
+		return rule{serverKind, []string{"http.request.method", "http.response.status_code", "http.route"}, nil, status}
 	}
 }
 
-// httpStatus returns the status that the semantic conventions give a client's span. No response, a status from 400 on and a body that
-// was cut off are errors. The operator cuts off a body when it stops between a response's header and its end.
+// httpStatus returns the status that the semantic conventions give a client span. It is an error if
+// there was no response, the status is 400 or higher, or the body was cut off. The operator cuts
+// off a body if it stops between a response's header and its end.
 func httpStatus(s otlptest.Span) []string {
 	switch code := value(s, "http.response.status_code"); {
 	case code == "" || code >= "400":
@@ -105,19 +107,20 @@ func httpStatus(s otlptest.Span) []string {
 	}
 }
 
-// ids are what IDs of instances look like.
+// ids has the format of instance IDs for each provider type.
 var ids = map[string]*regexp.Regexp{
 	"kubernetes": regexp.MustCompile(`^pods/proxy-[a-z2-7]{16}$`),
 	"gcp":        regexp.MustCompile(`^projects/project-[abq]/zones/us-central1-a/instances/proxy-[a-z2-7]{16}$`),
 	"kvm":        regexp.MustCompile(`^hosts/hv-[abc]/domains/proxy-[a-z2-7]{16}$`),
 }
 
-// check holds a span against its rule.
+// check returns the ways in which a span violates its rule.
 func (t *tree) check(s otlptest.Span) (wrong []string) {
 	r := ruleOf(s)
 	if s.GetKind() != r.kind {
 		wrong = append(wrong, fmt.Sprint("its kind is ", s.GetKind()))
 	}
+
 	has := keys(s)
 	for _, key := range r.needs {
 		if !slices.Contains(has, key) {
@@ -129,18 +132,21 @@ func (t *tree) check(s otlptest.Span) (wrong []string) {
 			wrong = append(wrong, "it has "+key+" "+value(s, key))
 		}
 	}
+
 	status := strings.TrimSpace(codeOf(s) + " " + s.GetStatus().GetMessage())
 	if !slices.ContainsFunc(r.statuses, func(want string) bool {
 		return status == want || strings.HasPrefix(want, "Error") && strings.HasPrefix(status, want)
 	}) {
 		wrong = append(wrong, fmt.Sprintf("its status is %q, want one of %q", status, r.statuses))
 	}
+
 	if len(s.GetEvents()) > 0 {
 		wrong = append(wrong, fmt.Sprint("it has events ", s.GetEvents()))
 	}
 	if strings.HasPrefix(s.GetName(), "HTTP ") {
 		wrong = append(wrong, t.checkHTTP(s)...)
 	}
+
 	if entry := value(s, "provider.name"); entry != "" {
 		kind := t.types[entry]
 		if id := value(s, "provider.id"); kind == "" || id != "" && !ids[kind].MatchString(id) {
@@ -160,29 +166,32 @@ func (t *tree) checkHTTP(s otlptest.Span) (wrong []string) {
 	if answered, failed := value(s, "http.response.status_code") != "", value(s, "error.type") != ""; !answered && !failed {
 		wrong = append(wrong, "it has neither a status code nor a type of error")
 	}
-	// What outlives the work that it is for is no request of that work. An end is the span's own start by the wall clock plus its
-	// duration by the monotonic one, and a busy machine reads the two milliseconds apart.
-	const blur = uint64(100 * time.Millisecond)
-	if above := t.byID[string(s.GetParentSpanId())]; above.Span != nil && s.GetEndTimeUnixNano() > above.GetEndTimeUnixNano()+blur {
+
+	// A request must not end after its parent span. A span's end is its wall-clock start plus its
+	// monotonic duration. A busy machine can read the two clocks milliseconds apart, so the
+	// comparison has a tolerance.
+	const tolerance = uint64(100 * time.Millisecond)
+	if above := t.byID[string(s.GetParentSpanId())]; above.Span != nil && s.GetEndTimeUnixNano() > above.GetEndTimeUnixNano()+tolerance {
 		wrong = append(wrong, "it ends after the span above it")
 	}
 	return wrong
 }
 
-// checkAll holds every span against the rules, and every trace: it is one unit of work.
+// checkAll checks every span against the rules, and that every trace is one unit of work.
 func (t *tree) checkAll(test *testing.T) {
 	test.Helper()
-	stands := standing()
+	allowed := allowedPaths()
 	roots, passes := map[string]int{}, map[string]int{}
-	wrong := map[string]bool{} // each once
+	wrong := map[string]bool{} // a set, so that each problem is reported once
 	for _, s := range t.all {
 		path := t.path(s)
-		if !stands.MatchString(path) {
+		if !allowed.MatchString(path) {
 			wrong["a span stands at "+path] = true
 		}
 		for _, w := range t.check(s) {
 			wrong[path+": "+w] = true
 		}
+
 		above, known := t.byID[string(s.GetParentSpanId())]
 		if known && string(above.GetTraceId()) != string(s.GetTraceId()) {
 			wrong[path+" is of another trace than what is above it"] = true
@@ -194,6 +203,7 @@ func (t *tree) checkAll(test *testing.T) {
 			passes[string(s.GetTraceId())]++
 		}
 	}
+
 	for _, n := range roots {
 		if n != 1 {
 			wrong[fmt.Sprintf("a trace has %d roots", n)] = true
@@ -204,6 +214,7 @@ func (t *tree) checkAll(test *testing.T) {
 			wrong[fmt.Sprintf("a trace has %d passes", n)] = true
 		}
 	}
+
 	for w := range wrong {
 		test.Error(w)
 	}

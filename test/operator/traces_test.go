@@ -8,19 +8,21 @@ import (
 	"strings"
 )
 
-// clientTraceparent is what a client of the API that has a trace of its own sends.
+// clientTraceparent is the header that an API client with its own trace sends.
 const (
 	clientSpan        = "00f067aa0ba902b7"
 	clientTraceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-" + clientSpan + "-01"
 )
 
-// checkTraces holds every span of the story against the rules, and checks that each part of the story has left its spans.
-func (x *planted) checkTraces() {
+// checkTraces checks every span of the scenario against the rules, and that each step of the
+// scenario has produced its spans.
+func (x *secretsWorld) checkTraces() {
 	all := treeOf(x.spans.Spans(), map[string]string{
 		x.named("cloud"): "gcp", x.named("spare"): "gcp", x.named("quoting"): "gcp", x.named("denied"): "gcp", x.named("broken"): "gcp", x.named("refusing"): "gcp",
 		x.named("pods"): "kubernetes", x.named("hypervisors"): "kvm",
 	})
 	all.checkAll(x.T)
+
 	there, collected := map[string]bool{}, map[string]bool{}
 	for _, s := range all.all {
 		path, entry := all.path(s), strings.TrimPrefix(all.entry(s), x.ns+"-")
@@ -37,9 +39,11 @@ func (x *planted) checkTraces() {
 			x.Errorf("%s has the links %v; only a download has one, to the plan that began it", path, links)
 		}
 	}
+
 	if len(collected) != 1 {
 		x.Errorf("the garbage collector deleted %v, want the one orphan", collected)
 	}
+
 	const managed, deletion = "Reconcile Proxy > reconcile.managed > ", "Reconcile Proxy > reconcile.delete > "
 	const replace = managed + "reconcile.replaceInstance > "
 	for _, want := range []string{
@@ -62,6 +66,7 @@ func (x *planted) checkTraces() {
 			x.Errorf("there is no span %q", want)
 		}
 	}
+
 	if x.Failed() {
 		x.Log(strings.Join(slices.Sorted(maps.Keys(there)), "\n"))
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 )
 
-// tree finds spans by where they stand.
+// tree indexes spans, so that their parents can be found.
 type tree struct {
 	all  []otlptest.Span
 	byID map[string]otlptest.Span
-	// types are those of the provider entries, by their names.
+	// types maps the name of each provider to its type.
 	types map[string]string
 }
 
@@ -27,7 +27,8 @@ func treeOf(spans []otlptest.Span, types map[string]string) *tree {
 	return t
 }
 
-// path is the names from the root of a span's trace down to it; those of spans that name a provider have its type.
+// path returns the span names from the root of the trace down to s. A span that names a provider
+// has the provider's type appended.
 func (t *tree) path(s otlptest.Span) string {
 	name := s.GetName()
 	if entry := value(s, "provider.name"); entry != "" {
@@ -44,7 +45,7 @@ func (t *tree) path(s otlptest.Span) string {
 	return name
 }
 
-// entry is the provider of a span or of the nearest one above, "" for none.
+// entry returns the provider that a span or its nearest ancestor names, or "" if none does.
 func (t *tree) entry(s otlptest.Span) string {
 	for s.Span != nil {
 		if entry := value(s, "provider.name"); entry != "" {
@@ -55,7 +56,7 @@ func (t *tree) entry(s otlptest.Span) string {
 	return ""
 }
 
-// codeOf is a span's status: Unset, Ok or Error.
+// codeOf returns a span's status code: Unset, Ok or Error.
 func codeOf(s otlptest.Span) string {
 	switch s.GetStatus().GetCode() {
 	case traces.Status_STATUS_CODE_OK:
@@ -67,7 +68,7 @@ func codeOf(s otlptest.Span) string {
 	}
 }
 
-// value is a span's attribute as text, "" where it has none.
+// value returns a span's attribute as text, or "" if the span lacks it.
 func value(s otlptest.Span, key string) string {
 	for _, kv := range s.GetAttributes() {
 		if kv.GetKey() == key {
@@ -90,7 +91,7 @@ func textOf(v *common.AnyValue) string {
 	}
 }
 
-// keys are the names of a span's attributes, sorted.
+// keys returns the sorted names of a span's attributes.
 func keys(s otlptest.Span) (out []string) {
 	for _, kv := range s.GetAttributes() {
 		out = append(out, kv.GetKey())

@@ -19,7 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
-// addSigningVendor adds a Proxy behind which every site has a certificate of the vendor's own CA, and returns that CA.
+// addSigningVendor adds a Proxy behind which every site has a certificate of the vendor's own CA,
+// and returns that CA.
 func (w *world) addSigningVendor(name string, change ...func(*v1alpha1.ProxySpec)) string {
 	signed := httptest.NewTLSServer(http.HandlerFunc(noContent))
 	w.Cleanup(signed.Close)
@@ -30,7 +31,8 @@ func (w *world) addSigningVendor(name string, change ...func(*v1alpha1.ProxySpec
 	return ca
 }
 
-// watchAsGateway returns the snapshot for a gateway that applies the given fields of Sites. It stays connected until disconnect is called.
+// watchAsGateway returns the snapshot for a gateway that applies the given fields of Sites. It
+// stays connected until disconnect is called.
 func (w *world) watchAsGateway(p *operatorProcess, id string, fields []string) (snapshot gatewayapi.Update, disconnect func() error) {
 	query := url.Values{"id": {id}, gatewayapi.SiteFieldParameter: fields}
 	req, err := http.NewRequestWithContext(w.Context(), http.MethodGet, p.url()+gatewayapi.WatchPath+"?"+query.Encode(), nil)
@@ -38,6 +40,7 @@ func (w *world) watchAsGateway(p *operatorProcess, id string, fields []string) (
 	req.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(gatewayToken, "GATEWAY_TOKEN="))
 	res, err := http.DefaultClient.Do(req)
 	fatal(w.T, err)
+
 	var used struct {
 		Sites   *gatewayapi.Sites
 		Proxies []gatewayapi.Proxy
@@ -46,7 +49,8 @@ func (w *world) watchAsGateway(p *operatorProcess, id string, fields []string) (
 	return gatewayapi.Update{Sites: used.Sites, Proxies: used.Proxies}, res.Body.Close
 }
 
-// awaitCondition waits until a condition of a Site or a Proxy contains want, or is absent if want is empty.
+// awaitCondition waits until a condition of a Site or a Proxy contains want, or is absent if want
+// is empty.
 func (w *world) awaitCondition(object client.Object, kind, want string) {
 	w.Helper()
 	eventually.Succeeds(w.T, "the condition "+kind, func() error {
@@ -54,9 +58,9 @@ func (w *world) awaitCondition(object client.Object, kind, want string) {
 		var got string
 		switch o := object.(type) {
 		case *v1alpha1.Site:
-			got = said(o.Status.Conditions, kind)
+			got = conditionText(o.Status.Conditions, kind)
 		case *v1alpha1.Proxy:
-			got = said(o.Status.Conditions, kind)
+			got = conditionText(o.Status.Conditions, kind)
 		}
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			return fmt.Errorf("got %q, want %q", got, want)
@@ -72,9 +76,11 @@ func TestTenantTrust_HasNoEffectWithoutTheFlag(t *testing.T) {
 	w.addSigningVendor("vendor")
 	operator := w.start(gatewayURL)
 	operator.eventually(t, "/v1/proxies", http.StatusOK)
+
 	w.awaitCondition(shop, v1alpha1.ConditionApplied, "False TenantTrustNotAllowed")
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionApplied, "False TenantTrustNotAllowed")
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionHealthy, v1alpha1.ReasonTLSFailed)
+
 	snapshot, _ := w.watchAsGateway(operator, "current", site.NewerFields())
 	if hosts, ca := snapshot.Sites.All[0].UnverifiedHosts, snapshot.Proxies[0].SiteCA; hosts != nil || ca != "" {
 		t.Errorf("a gateway got the unverified hosts %v and the CA %q", hosts, ca)
@@ -89,9 +95,11 @@ func TestTenantTrust_TakesEffectWithTheFlagAndTheStatusNamesWhatDoesNot(t *testi
 	ca := w.addSigningVendor("vendor")
 	operator := w.start(gatewayURL, "--inspect-allow-tenant-trust")
 	operator.eventually(t, "/v1/proxies", http.StatusOK)
+
 	w.awaitCondition(shop, v1alpha1.ConditionApplied, "instead of *, com, co.uk, github.io, kawasaki.jp")
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionReady, "True")
 	w.awaitCondition(w.proxy("vendor"), v1alpha1.ConditionApplied, "")
+
 	snapshot, _ := w.watchAsGateway(operator, "current", site.NewerFields())
 	if hosts, got := fmt.Sprint(snapshot.Sites.All[0].UnverifiedHosts), snapshot.Proxies[0].SiteCA; hosts != "[shop.co.uk 192.0.2.1]" || got != ca {
 		t.Errorf("a gateway got the unverified hosts %v and the CA %q", hosts, got)

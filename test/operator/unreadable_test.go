@@ -34,8 +34,8 @@ func (x *linkedCrawl) startReplica() *operatorProcess {
 	return x.startOperator("--leader-elect", "--leader-election-namespace", x.ns, shortElection)
 }
 
-// interrupt takes the API server away until the leader is cut off. The API server returns without
-// being able to list the resources.
+// interrupt makes the API server unavailable until the leader is cut off. When the API server
+// returns, it cannot list the given resources.
 func (x *linkedCrawl) interrupt(unlistable ...string) {
 	x.link.set(apiRefuses)
 	eventually.True(x.T, "the leader is cut off", x.operator.isCutOff)
@@ -43,7 +43,8 @@ func (x *linkedCrawl) interrupt(unlistable ...string) {
 	x.link.set(apiWorks)
 }
 
-// awaitUnreadable waits until the status, the metric and the log say that only this kind cannot be read.
+// awaitUnreadable waits until the status, the metric and the log say that only this kind cannot be
+// read.
 func (x *linkedCrawl) awaitUnreadable(kind, reason string) (found api.UnreadableKind) {
 	x.Helper()
 	eventually.Succeeds(x.T, "the status names the kind and the reason", func() error {
@@ -101,6 +102,7 @@ func TestOutage_UnreadableSecretsStopOnlyWhatDependsOnThem(t *testing.T) {
 	timing.AtMost(t, "management_with_unreadable_secrets", time.Since(ended), 90*time.Second)
 	eventually.True(t, "a Proxy without Secrets is replaced", func() bool { return x.get("plain").Status.Instance.Attempt == 2 })
 	x.awaitUnreadable("Secret", undecryptable)
+
 	drifted := x.get("drifted")
 	if said := x.provisioned("drifted"); drifted.Status.Instance.Attempt != 1 || !strings.Contains(said, "cannot read Secrets") || !x.operator.managesInstances() {
 		t.Errorf("the drifted Proxy is at its attempt %d, and says %q", drifted.Status.Instance.Attempt, said)

@@ -25,6 +25,7 @@ func TestUsage_CostsSurviveARestart(t *testing.T) {
 			x.allReady()
 			price := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"price":{"perGB":"4","perHour":"1"}}}`))
 			fatal(t, x.c.Patch(t.Context(), x.proxy("http"), price))
+
 			sites := func() map[string]api.UsageCost {
 				report, err := x.api.UsageReport(t.Context(), api.UsageBySite, time.Time{}, time.Time{})
 				fatal(t, err)
@@ -34,17 +35,21 @@ func TestUsage_CostsSurviveARestart(t *testing.T) {
 				}
 				return byKey
 			}
+
 			eventually.True(t, "the idle proxy has a cost", func() bool { return sites()[usage.Idle].Cost != "" })
+
 			g := x.startGateway()
 			for range 3 {
 				g.exit(x.site)
 			}
 			fatal(t, g.stop(t))
+
 			before := sites()["127.0.0.1"]
 			cost := money.Amount(4 * (before.BytesUp + before.BytesDown))
 			if before.Connections != 3 || cost == 0 || before.TrafficCost != cost.String() {
 				t.Fatalf("the site has %+v", before)
 			}
+
 			fatal(t, x.operator.stop(t))
 			x.restart()
 			after := sites()

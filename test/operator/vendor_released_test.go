@@ -28,6 +28,7 @@ func TestVendor_TheReleasedGoClientLeases(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "../upgrade/build", releaseWithoutVendors, dir, "crawler").CombinedOutput(); err != nil {
 		t.Fatalf("building the crawler: %v\n%s", err, out)
 	}
+
 	x := newVendorCrawl(t, demovendor.Username, demovendor.Password)
 	vendor := x.addVendor("http")
 	x.allReady()
@@ -45,6 +46,7 @@ func TestVendor_TheReleasedGoClientLeases(t *testing.T) {
 	stdout, err := crawler.StdoutPipe()
 	fatal(t, err)
 	fatal(t, crawler.Start())
+
 	var mu sync.Mutex
 	counts := map[string]int{}
 	var reading sync.WaitGroup
@@ -61,11 +63,13 @@ func TestVendor_TheReleasedGoClientLeases(t *testing.T) {
 			mu.Unlock()
 		}
 	})
+
 	eventually.True(t, "a renewal and ten leases", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return t.Failed() || counts["hold/http renew"] > 0 && counts["cycle/http fetch"] >= 10
 	})
+
 	stdin.Close()
 	reading.Wait()
 	fatal(t, crawler.Wait())
@@ -74,7 +78,8 @@ func TestVendor_TheReleasedGoClientLeases(t *testing.T) {
 	}
 }
 
-// pythonCrawler prints the exits of a lease, of the same lease after a renewal, of a second lease, and of one after a ban.
+// pythonCrawler prints the exits of a lease, of the same lease after a renewal, of a second lease,
+// and of one after a ban.
 const pythonCrawler = `
 import sys
 import urllib.request
@@ -108,6 +113,7 @@ func TestVendor_TheReleasedPythonClientLeases(t *testing.T) {
 	if out, err := extract.CombinedOutput(); err != nil {
 		t.Fatalf("extracting the release, which a shallow clone lacks: %v\n%s", err, out)
 	}
+
 	x := newVendorCrawl(t, demovendor.Username, demovendor.Password)
 	vendor := x.addVendor("http")
 	x.allReady()
@@ -119,6 +125,7 @@ func TestVendor_TheReleasedPythonClientLeases(t *testing.T) {
 	if err != nil || len(exits) != 4 {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	first, renewed, second, next := exits[0], exits[1], exits[2], exits[3]
 	if !isVendorExit(first) || renewed != first || second == first || next == first {
 		t.Errorf("a lease had %s and then %s, another had %s, and one after the ban had %s", first, renewed, second, next)

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// vendorGrammar is the spec.rotating that fits the mock vendor. Its IDs are too long to occur in a text by chance.
+// vendorGrammar is the spec.rotating for the mock vendor. Its IDs are too long to occur in a text
+// by chance.
 const vendorGrammar = `
 username: "customer-{username}[-cc-{country:upper}]-sessid-{id}"
 id: {length: 12, alphabet: Alphanumeric}
@@ -31,7 +32,8 @@ errors:
 
 var vendorSchemes = []string{"http", "https", "socks5"}
 
-// vendorCrawl is a crawl whose proxies are rotating vendors, and whose operator can be restarted on one address.
+// vendorCrawl is a crawl whose proxies are rotating vendors, and whose operator can be restarted on
+// one address.
 type vendorCrawl struct {
 	*crawl
 	// account is in the Secret of every vendor.
@@ -49,6 +51,7 @@ func newVendorCrawl(t *testing.T, username, password string, operatorArgs ...str
 		address: ports.Address(t), args: operatorArgs,
 	}
 	x.site = x.startSite("127.0.0.1:0")
+
 	dir := t.TempDir()
 	writeCertificate(t, dir)
 	var err error
@@ -56,6 +59,7 @@ func newVendorCrawl(t *testing.T, username, password string, operatorArgs ...str
 	fatal(t, err)
 	x.key, err = os.ReadFile(filepath.Join(dir, "tls.key"))
 	fatal(t, err)
+
 	fatal(t, x.c.Create(t.Context(), x.credentials(username, password)))
 	x.restart()
 	return x
@@ -68,7 +72,8 @@ func (x *vendorCrawl) restart() {
 	x.use(p)
 }
 
-// addVendor starts a vendor, and creates a Proxy for it. The scheme is also the Proxy's name and its attribute "name".
+// addVendor starts a vendor, and creates a Proxy for it. The scheme is also the Proxy's name and
+// its attribute "name".
 func (x *vendorCrawl) addVendor(scheme string) *demovendor.Vendor {
 	options, endpoint := x.account, &v1alpha1.Endpoint{Host: "127.0.0.1", Scheme: scheme}
 	if scheme == "https" {
@@ -77,17 +82,19 @@ func (x *vendorCrawl) addVendor(scheme string) *demovendor.Vendor {
 		options.Certificate = &pair
 		endpoint.TLS = &v1alpha1.EndpointTLS{CABundle: x.certificate}
 	}
+
 	v, err := demovendor.Start(x.Context(), options)
 	fatal(x.T, err)
 	x.Cleanup(v.Close)
 	endpoint.Port = int32(v.Address.Port())
+
 	spec := v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: endpoint}
 	fatal(x.T, yaml.UnmarshalStrict([]byte(vendorGrammar), &spec.Rotating))
 	x.add(scheme, spec, rarelyProbed, authenticated, attribute("name", scheme))
 	return v
 }
 
-// idsAt returns the different IDs that a vendor has seen, which include those of probes.
+// idsAt returns the distinct IDs that a vendor has seen, including those of probes.
 func idsAt(v *demovendor.Vendor) map[string]bool {
 	ids := map[string]bool{}
 	for _, username := range v.Usernames() {
@@ -96,10 +103,11 @@ func idsAt(v *demovendor.Vendor) map[string]bool {
 	return ids
 }
 
-// isVendorExit reports whether the site has seen an address of a mock vendor.
+// isVendorExit reports whether an address that a site has seen belongs to a mock vendor.
 func isVendorExit(address string) bool { return strings.HasPrefix(address, "127.128.") }
 
-// fetch gets a page over a new connection. Any status but 200 is an error, which has the header and the body.
+// fetch gets a page over a new connection. Any status but 200 is an error, whose message includes
+// the header and the body.
 func fetch(proxy *url.URL, trust *tls.Config, page string) (body string, header http.Header, err error) {
 	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: trust, DisableKeepAlives: true}
 	response, err := (&http.Client{Transport: transport}).Get(page)

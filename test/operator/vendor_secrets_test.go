@@ -15,7 +15,8 @@ import (
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// Finished credentials contain the Secret's user name and an ID, so the test looks for those and for the password.
+// The credentials that are sent to the vendor contain the Secret's user name and an ID, so the test
+// looks for those and for the password.
 func TestVendor_CredentialsAreShownNowhere(t *testing.T) {
 	tier.Full(t, "it takes a vendor through each of its errors, over each protocol")
 	t.Parallel()
@@ -24,7 +25,7 @@ func TestVendor_CredentialsAreShownNowhere(t *testing.T) {
 			t.Parallel()
 			s := newSentinels()
 			x := newVendorCrawl(t, s.at("the user name"), s.at("the password"), append(writeCA(t, t.TempDir()).flags(), "--log-level=5")...)
-			objects := (&planted{world: x.world}).watchAll()
+			objects := (&secretsWorld{world: x.world}).watchAll()
 			vendor := x.addVendor(scheme)
 			x.allReady()
 			responses, g := x.provokeVendor(vendor, scheme)
@@ -34,8 +35,9 @@ func TestVendor_CredentialsAreShownNowhere(t *testing.T) {
 				t.Error("the access log or the conditions say nothing of the Proxy")
 			}
 			for id := range idsAt(vendor) {
-				s.is("the ID "+id, id)
+				s.register("the ID "+id, id)
 			}
+
 			shown := map[string]string{
 				"the operator's log": x.operator.log.String(), "the gateway's log": g.log.String(), "a condition or an Event": objects.all(),
 				"the operator's metrics": scrape(x.operator.metrics), "the gateway's metrics": g.get("/metrics"), "a response of the gateway": responses,
@@ -50,8 +52,9 @@ func TestVendor_CredentialsAreShownNowhere(t *testing.T) {
 	}
 }
 
-// provokeVendor has leases, tunnels, plain and inspected requests succeed, be banned, and meet each error of the vendor. It returns what
-// the gateway's clients have seen, and leaves the account exhausted.
+// provokeVendor sends leases, tunnels, and plain and inspected requests through success, a ban and
+// each of the vendor's errors. It returns what the gateway's clients have seen, and leaves the
+// account exhausted.
 func (x *vendorCrawl) provokeVendor(vendor *demovendor.Vendor, scheme string) (string, *gatewayProcess) {
 	site, err := demosite.ServeHTTPS(x.Context(), netip.MustParseAddr("127.0.0.2"), demosite.NewPages())
 	fatal(x.T, err)
@@ -61,8 +64,9 @@ func (x *vendorCrawl) provokeVendor(vendor *demovendor.Vendor, scheme string) (s
 	fatal(x.T, err)
 	roots.AppendCertsFromPEM(site.Certificate)
 	roots.AppendCertsFromPEM(x.certificate)
+
 	var seen strings.Builder
-	// request asks in every way, and returns how many requests have failed.
+	// request fetches the path in each supported way, and returns how many requests have failed.
 	request := func(session, path string) (failed int) {
 		for _, page := range []string{"http://" + x.site + path, site.URL + path} {
 			for _, parameters := range [][]string{{"country=de"}, {"session=" + session}, {api.Inspect, "wait=1"}} {
@@ -75,11 +79,14 @@ func (x *vendorCrawl) provokeVendor(vendor *demovendor.Vendor, scheme string) (s
 		}
 		return failed
 	}
+
 	if request("good", "/") > 0 {
 		x.Fatalf("requests fail without a fault:\n%s", &seen)
 	}
+
 	request("refused", demosite.Archive+"7")
 	fatal(x.T, x.api.ReportSession(x.Context(), "good", api.Report{Result: api.ResultBanned}))
+
 	lease, err := x.api.Acquire(x.Context(), api.Request{Target: "shop.example", Schemes: []string{scheme}})
 	fatal(x.T, err)
 	leased, err := lease.HTTPProxy(nil)

@@ -21,7 +21,8 @@ import (
 
 const sessionCount, sessionPrefix = 1000, "basket"
 
-// exitsOfSessions uses every session once. The sessions alternate between the gateways, beginning with the first.
+// exitsOfSessions uses every session once. The sessions alternate between the gateways, beginning
+// with the first.
 func exitsOfSessions(gateways ...*gatewayProcess) []string {
 	const workers = 8
 	exits := make([]string, sessionCount)
@@ -48,11 +49,12 @@ func TestVendor_SessionsKeepDifferentIDsAndABanMovesOne(t *testing.T) {
 			vendor := x.addVendor("http")
 			x.allReady()
 			a, b := x.startGateway(), x.startGateway()
-			// The vendor gives each ID an address of its own.
+			// The vendor gives each ID its own address.
 			want := exitsOfSessions(a, b)
 			if n := len(slices.Compact(slices.Sorted(slices.Values(want)))); n != sessionCount {
 				t.Fatalf("%d sessions have %d different exits", sessionCount, n)
 			}
+
 			check := func(when string, gateways ...*gatewayProcess) {
 				t.Helper()
 				for i, exit := range exitsOfSessions(gateways...) {
@@ -86,8 +88,9 @@ func TestVendor_SessionsKeepDifferentIDsAndABanMovesOne(t *testing.T) {
 	}
 }
 
-// banEightTimes reports the session's exit from eight workers at once, each of which then uses the session, and once more afterwards. It
-// returns the one exit that the session has moved to.
+// banEightTimes reports a ban of the session's exit from eight workers at once, each of which then
+// uses the session. It repeats the report once more afterwards, and returns the one exit that the
+// session has moved to.
 func (x *vendorCrawl) banEightTimes(session string, gateways ...*gatewayProcess) string {
 	banned, header, err := fetch(gateways[0].url("session="+session), nil, "http://"+x.site)
 	fatal(x.T, err)
@@ -95,12 +98,14 @@ func (x *vendorCrawl) banEightTimes(session string, gateways ...*gatewayProcess)
 	if report.Exit == "" {
 		x.Fatalf("the response names no exit: %v", header)
 	}
+
 	var moved sync.Map
 	reportAndUse := func(g *gatewayProcess) {
 		if err := x.api.ReportSession(x.Context(), session, report); err != nil {
 			x.Error(err)
 		}
-		// Until the gateway has learned of the ban, it uses the old exit, and may then cut that request.
+		// Until the gateway has learned of the ban, it uses the old exit, and may then cut that
+		// request.
 		if !eventually.Holds(func() bool {
 			exit, _, err := fetch(g.url("session="+session), nil, "http://"+x.site)
 			if err != nil || exit == banned {
@@ -112,17 +117,20 @@ func (x *vendorCrawl) banEightTimes(session string, gateways ...*gatewayProcess)
 			x.Errorf("the session does not leave the banned exit %s", banned)
 		}
 	}
+
 	var workers sync.WaitGroup
 	for i := range 8 {
 		workers.Go(func() { reportAndUse(gateways[i%len(gateways)]) })
 	}
 	workers.Wait()
+
 	before, err := x.api.Session(x.Context(), session)
 	fatal(x.T, err)
 	reportAndUse(gateways[0])
 	if after, err := x.api.Session(x.Context(), session); err != nil || after.Exit != before.Exit {
 		x.Errorf("a late report moved the session from %s to %q (%v)", before.Exit, after.Exit, err)
 	}
+
 	exits := slices.Collect(maps.Keys(maps.Collect(moved.Range)))
 	if len(exits) != 1 {
 		x.Fatalf("the session has moved to %v, want one exit", exits)
@@ -138,7 +146,8 @@ func (x *vendorCrawl) addOrdinaryProxy() {
 	x.add("ordinary", v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: servers.Port(l)}}, rarelyProbed)
 }
 
-// The vendor is probed every five minutes, so the operator learns of the exhausted account from the gateway.
+// The vendor is probed every five minutes, so the operator learns of the exhausted account from the
+// gateway.
 func TestVendor_AnExhaustedAccountFailsOverAndReturns(t *testing.T) {
 	tier.Full(t, "it waits for the probe that finds the account usable again")
 	t.Parallel()
@@ -146,11 +155,13 @@ func TestVendor_AnExhaustedAccountFailsOverAndReturns(t *testing.T) {
 	vendor := x.addVendor("http")
 	x.allReady()
 	g := x.startGateway()
+
 	for _, session := range []string{"session=2", "session=3"} {
 		if exit := g.exit(x.site, session); !isVendorExit(exit) {
 			t.Fatalf("the only Proxy is the vendor, but the exit is %q", exit)
 		}
 	}
+
 	x.addOrdinaryProxy()
 	eventually.True(t, "the gateway uses the other Proxy", func() bool { return g.exit(x.site) == "127.0.0.1" })
 
@@ -169,6 +180,7 @@ func TestVendor_AnExhaustedAccountFailsOverAndReturns(t *testing.T) {
 		pages[worker].Add(1)
 	})
 	defer stop()
+
 	await := func(what string, condition func() bool) {
 		t.Helper()
 		eventually.Within(2*eventually.DefaultLimit).True(t, what, func() bool { return t.Failed() || condition() })
@@ -180,22 +192,26 @@ func TestVendor_AnExhaustedAccountFailsOverAndReturns(t *testing.T) {
 			await("more pages", func() bool { return pages[i].Load() > before+pagesEach })
 		}
 	}
+
 	awaitPages()
 
 	vendor.SetFaults(demovendor.Faults{Exhausted: true})
 	before := vendor.Connections()
 	awaitPages()
-	// Each worker can meet the error once. The rest allows for probes, and for the gateway's trials of a Proxy that it avoids.
+	// Each worker can get the error once. The remainder of the limit allows for probes, and for the
+	// gateway's trials of a Proxy that it avoids.
 	if tries := vendor.Connections() - before; tries > pagesEach/4 {
 		t.Errorf("the exhausted vendor got %d connections while each worker fetched at least %d pages", tries, pagesEach)
 	}
+
 	await("the reason of the condition", func() bool {
-		healthy := said(x.get("http").Status.Conditions, v1alpha1.ConditionHealthy)
+		healthy := conditionText(x.get("http").Status.Conditions, v1alpha1.ConditionHealthy)
 		return strings.HasPrefix(healthy, "False "+v1alpha1.ReasonAccountExhausted) && strings.Contains(healthy, "traffic limit")
 	})
 	if p, err := x.api.Proxy(t.Context(), x.ns, "http"); err != nil || !strings.Contains(p.Exhausted, "traffic limit") {
 		t.Errorf("the API shows %+v, %v", p, err)
 	}
+
 	awaitPages()
 	stop()
 

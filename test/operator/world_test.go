@@ -24,29 +24,34 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// world is a namespace of the control plane, and the installation of the same name. Its objects and local proxies end with the test.
+// world is a namespace of the control plane, and an installation with the same name. Its objects
+// and local proxies are removed when the test ends.
 type world struct {
 	*testing.T
 	c  client.WithWatch
 	ns string
-	// port is that of every Managed proxy, and origin is a URL that passes probes.
+	// port is the port of every Managed proxy, and origin is a URL that passes probes.
 	port   int
 	origin string
 	// dir is the state directory of the local provider.
 	dir string
-	// folder holds the providers file, which publish has written version times.
-	folder  string
-	version int
+	// configDir holds the providers file. version counts how often publish has written that file.
+	configDir string
+	version   int
 }
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	w := &world{T: t, c: cluster(t), port: ports.Reserve(t), origin: serve(t, noContent).URL, dir: filepath.Join(t.TempDir(), "state"), folder: t.TempDir()}
+	w := &world{T: t, c: cluster(t), port: ports.Reserve(t), origin: serve(t, noContent).URL, dir: filepath.Join(t.TempDir(), "state"), configDir: t.TempDir()}
 	w.ns = newNamespace(t, w.c)
-	t.Cleanup(func() { // The operators have been killed by then, and other tests run operators that watch every namespace.
+
+	// The operators have been killed by the time this runs. It removes the objects because other
+	// tests run operators that watch every namespace.
+	t.Cleanup(func() {
 		for _, pid := range w.processes() {
 			syscall.Kill(pid, syscall.SIGKILL)
 		}
+
 		ctx := context.Background()
 		for _, list := range []client.ObjectList{&v1alpha1.ProxyPoolList{}, &v1alpha1.ProxyList{}} {
 			fatal(t, w.c.List(ctx, list, client.InNamespace(w.ns)))
@@ -104,7 +109,7 @@ func (w *world) proxy(name string) *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: name}}
 }
 
-// add creates a Proxy that is probed every second, unless a change says otherwise.
+// add creates a Proxy that is probed every second, unless one of the changes overrides that.
 func (w *world) add(name string, spec v1alpha1.ProxySpec, changes ...func(*v1alpha1.ProxySpec)) *v1alpha1.Proxy {
 	w.Helper()
 	p := w.proxy(name)
@@ -117,7 +122,7 @@ func (w *world) add(name string, spec v1alpha1.ProxySpec, changes ...func(*v1alp
 	return p
 }
 
-// localProxy is the spec of a proxy of the provider that local describes.
+// localProxy returns the spec of a proxy of the local provider that w.local configures.
 func (w *world) localProxy() v1alpha1.ProxySpec {
 	return v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: w.ns, Port: new(int32(w.port))}
 }
@@ -130,7 +135,8 @@ func (w *world) vm(entry string) v1alpha1.ProxySpec {
 	}
 }
 
-// external is the spec of an External proxy that h plays, and that one crawler may lease at a time.
+// external returns the spec of an External proxy that the handler h emulates. One crawler at a time
+// may lease it.
 func (w *world) external(h http.HandlerFunc) v1alpha1.ProxySpec {
 	endpoint := &v1alpha1.Endpoint{Host: "127.0.0.1", Port: int32(serve(w.T, h).Listener.Addr().(*net.TCPAddr).Port)}
 	return v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: endpoint, MaxConcurrentLeases: new(int32(1))}
@@ -171,25 +177,25 @@ func (w *world) ready(name string) bool {
 	return meta.IsStatusConditionTrue(w.get(name).Status.Conditions, v1alpha1.ConditionReady)
 }
 
-// provisioned returns that condition of a Proxy as "Status Reason: message".
+// provisioned returns the Provisioned condition of a Proxy as "Status Reason: message".
 func (w *world) provisioned(name string) string {
-	return said(w.get(name).Status.Conditions, v1alpha1.ConditionProvisioned)
+	return conditionText(w.get(name).Status.Conditions, v1alpha1.ConditionProvisioned)
 }
 
-// health returns a condition of a provider's ProviderHealth in the same form.
+// health returns a condition of a provider's ProviderHealth as "Status Reason: message".
 func (w *world) health(entry, condition string) string {
 	h := &v1alpha1.ProviderHealth{}
 	if err := w.c.Get(w.Context(), client.ObjectKey{Name: w.named(entry)}, h); err != nil {
 		return err.Error()
 	}
-	return said(h.Status.Conditions, condition)
+	return conditionText(h.Status.Conditions, condition)
 }
 
 func (w *world) accepted(entry string) string {
 	return w.health(entry, v1alpha1.ConditionConfigurationAccepted)
 }
 
-func said(conditions []metav1.Condition, kind string) string {
+func conditionText(conditions []metav1.Condition, kind string) string {
 	if c := meta.FindStatusCondition(conditions, kind); c != nil {
 		return string(c.Status) + " " + c.Reason + ": " + c.Message
 	}
