@@ -13,8 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// proxyScheme knows Proxies alone: the fake client works through the whole scheme. To make one takes longer than most
-// schedules.
+// proxyScheme has only this project's types, because the fake client iterates over the whole
+// scheme. It is built once, because that takes longer than most schedules.
 var proxyScheme = sync.OnceValue(func() *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	if err := v1alpha1.AddToScheme(scheme); err != nil {
@@ -23,8 +23,8 @@ var proxyScheme = sync.OnceValue(func() *runtime.Scheme {
 	return scheme
 })
 
-// readOnce is an API server that holds one Proxy. It decodes what it stores once per write, not once per read: most of
-// what happens here is reading, and the fake client is slow at it.
+// readOnce is a fake API server that holds one Proxy. It decodes the stored object once per write
+// instead of once per read, because most calls here are reads, and the fake client is slow at those.
 type readOnce struct {
 	client.Client
 	latest *v1alpha1.Proxy
@@ -42,6 +42,7 @@ func (c *readOnce) Get(ctx context.Context, k client.ObjectKey, obj client.Objec
 	if !ok {
 		return c.Client.Get(ctx, k, obj, opts...)
 	}
+
 	if c.latest == nil {
 		read := &v1alpha1.Proxy{}
 		if err := c.Client.Get(ctx, k, read, opts...); err != nil {

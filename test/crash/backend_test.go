@@ -6,28 +6,31 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// backend is where a world's instances stand. It outlives the operators.
+// backend holds a world's instances. It outlives the operators.
 type backend interface {
-	// provider returns one as an operator that starts now would make it. What it does to the backend are effects of w.
+	// provider returns the provider that an operator would build if it started now. The provider's
+	// changes to the backend are effects of w.
 	provider(w *world) provider.Provider
-	// OnCall installs the hook that decides what befalls each call.
+	// OnCall installs the hook that chooses the fault for each call.
 	OnCall(hook func(op string, ref provider.Ref) providertest.Fault)
-	// Instances is the leak probe: everything left of creations, visible or not.
+	// Instances returns everything that creations have left, whether visible or not. The tests use
+	// it to find leaks.
 	Instances() []providertest.Leftover
-	// others is what is left besides instances.
+	// others returns the remaining resources that are not instances.
 	others() []string
-	// InFlight returns how many calls have left their callers and not arrived yet.
+	// InFlight returns how many calls have been sent and have not arrived yet.
 	InFlight() int
-	// history tells what has reached the backend, as far as it can be told.
+	// history describes the calls that have reached the backend, if the backend records them.
 	history() []string
-	// Serving returns the identity of the instance that serves at an address, "" for none.
+	// Serving returns the identity of the instance that serves at an address, or "" if none does.
 	Serving(ip string, port int32) (identity string)
 
-	// id and placement translate the zones of flows, "" being the zone of who asks for none.
+	// id and placement translate the zone names of flows into the backend's own. The zone "" is the
+	// one for a Proxy that asks for none.
 	id(zone, name string) string
 	placement(zone string) *v1alpha1.Placement
 
-	// What happens to an instance without the operator's doing.
+	// These methods change an instance without the operator's involvement.
 	Stop(id, why string) bool
 	Terminate(id string) bool
 	Confuse(id string) bool
@@ -41,19 +44,19 @@ type backend interface {
 
 var owner = provider.Owner{Installation: "mine", Cluster: "here"}
 
-// ground is a kind of backend that worlds can stand on.
-type ground struct {
+// backendKind is a kind of backend for worlds.
+type backendKind struct {
 	name string
-	// visible are the ways in which its effects come about.
+	// visible lists the visibilities with which it is tested.
 	visible []visibility
 	build   func(w *world) backend
 }
 
-// memory is a cloud in memory. Whole calls of its provider are effects.
+// memory is an in-memory cloud. Each whole Create or Delete of its provider is one effect.
 type memory struct{ *providertest.Backend }
 
-func onMemory(kind providertest.Kind) ground {
-	return ground{string(kind), visibilities(), func(w *world) backend {
+func onMemory(kind providertest.Kind) backendKind {
+	return backendKind{string(kind), visibilities(), func(w *world) backend {
 		return memory{providertest.NewBackend(kind, w.clock, w.vis.inMemory())}
 	}}
 }
@@ -65,7 +68,7 @@ func (v visibility) inMemory() providertest.BackendOptions {
 }
 
 func (m memory) provider(w *world) provider.Provider {
-	return &mortalProvider{Provider: m.Provider(entry, owner, w.window()), w: w}
+	return &killableProvider{Provider: m.Provider(entry, owner, w.window()), w: w}
 }
 
 func (memory) others() []string { return nil }

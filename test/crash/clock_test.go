@@ -14,7 +14,7 @@ func TestMatrixWithAClockThatJumps(t *testing.T) {
 	tier.Standard(t)
 	for name, jump := range map[string]time.Duration{"forward": 3 * time.Hour, "back": -3 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
-			on := groundsForJumps(t)
+			on := backendsForJumps(t)
 			for i := range on {
 				for v := range on[i].visible {
 					on[i].visible[v].clockJump = jump
@@ -25,9 +25,10 @@ func TestMatrixWithAClockThatJumps(t *testing.T) {
 	}
 }
 
-// groundsForJumps returns every backend in memory. The full tier adds each real provider with its
-// first kind of visibility, because the providers share the code that measures the window.
-func groundsForJumps(t *testing.T) (on []ground) {
+// backendsForJumps returns the in-memory backends, or only the first in a sampled run. The full
+// tier adds each real provider with only its first visibility, because the providers share the code
+// that measures the window.
+func backendsForJumps(t *testing.T) (on []backendKind) {
 	for _, kind := range providertest.Kinds() {
 		on = append(on, onMemory(kind))
 	}
@@ -35,7 +36,7 @@ func groundsForJumps(t *testing.T) (on []ground) {
 		return on[:1]
 	}
 
-	providers := []ground{onGCP(newWire(t)), onKVM()}
+	providers := []backendKind{onGCP(newGCPServer(t)), onKVM()}
 	for _, kind := range fakecloud.Kinds() {
 		providers = append(providers, onCloud(t, kind))
 	}

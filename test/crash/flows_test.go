@@ -9,22 +9,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// flow is a story told to one Proxy: each step is taken as soon as its condition holds, at the edge of a pass.
+// flow is a series of changes to one Proxy. Each step is taken between two reconciles, as soon as
+// its condition holds.
 type flow struct {
 	name  string
-	steps []storyStep
-	// least is how many effects a normal run must have: fewer would mean that the flow shows less than it says.
+	steps []flowStep
+	// least is the minimum number of effects in a normal run. With fewer, the flow would test less
+	// than its name says.
 	least int
-	// restored: the record was falsified, so a second instance may appear for a while.
+	// restored means that an outdated status is restored, so a second instance may appear for a while.
 	restored bool
 }
 
-type storyStep struct {
+type flowStep struct {
 	when func(*world) bool
 	do   func(*world)
 }
 
-func at(when func(*world) bool, do func(*world)) storyStep { return storyStep{when, do} }
+func at(when func(*world) bool, do func(*world)) flowStep { return flowStep{when, do} }
 
 // Conditions.
 
@@ -37,7 +39,8 @@ func running(attempt int64) func(*world) bool {
 	}
 }
 
-// recreated: settled again after a second creation. It may be of the same attempt where a death hid the first one's end.
+// recreated reports whether the Proxy has settled after a second creation. That creation may belong
+// to the same attempt if a crash hid the result of the first.
 func recreated(w *world) bool { return sent("create", 2)(w) && settled(w) }
 
 // sent reports whether the n-th effect of that name has been tried.
@@ -59,8 +62,8 @@ func both(a, b func(*world) bool) func(*world) bool {
 	return func(w *world) bool { return a(w) && b(w) }
 }
 
-// asDesired: the instance is made from what the spec says now, and nothing is on its way that could change that. A death may
-// have come before anything had to be made again.
+// asDesired reports whether the instance matches the current spec, and no call in flight could change
+// that. It does not require a second creation, because after a crash none may have been needed.
 func asDesired(w *world) bool {
 	if w.converged() != nil || w.backend.InFlight() > 0 {
 		return false
@@ -69,7 +72,7 @@ func asDesired(w *world) bool {
 	return !i.Deleting && provider.SameSpec(i.Marks.Spec, inputOf(w.get(), ""))
 }
 
-// asSecretSays: the instance that runs was made from what the Secret holds now.
+// asSecretSays reports whether the running instance was created from the Secret's current content.
 func asSecretSays(w *world) bool {
 	if w.converged() != nil {
 		return false
@@ -79,7 +82,7 @@ func asSecretSays(w *world) bool {
 	return provider.SameSpec(w.backend.Instances()[0].Marks.Spec, inputOf(p, string(template)))
 }
 
-// inputOf is what the instance of p is to be made from.
+// inputOf returns the input from which the instance of p must be created.
 func inputOf(p *v1alpha1.Proxy, template string) provider.SpecInput {
 	at := ptr.Deref(p.Spec.Placement, v1alpha1.Placement{})
 	return provider.SpecInput{
@@ -88,7 +91,7 @@ func inputOf(p *v1alpha1.Proxy, template string) provider.SpecInput {
 	}
 }
 
-// Deeds.
+// Actions.
 
 func toZone(zone string) func(*world) {
 	return func(w *world) {
@@ -137,21 +140,21 @@ func remove(w *world) { w.delete() }
 
 func flows() []flow {
 	return []flow{
-		{name: "create", least: 7, steps: []storyStep{at(running(1), remove)}},
-		{name: "replace", least: 12, steps: []storyStep{at(running(1), toPort(8080)), at(recreated, remove)}},
-		{name: "zone edit during create", least: 9, steps: []storyStep{at(sent("create", 1), toZone("zone-b")), at(inZone("zone-b"), remove)}},
-		{name: "zone edit during delete", least: 12, steps: []storyStep{
+		{name: "create", least: 7, steps: []flowStep{at(running(1), remove)}},
+		{name: "replace", least: 12, steps: []flowStep{at(running(1), toPort(8080)), at(recreated, remove)}},
+		{name: "zone edit during create", least: 9, steps: []flowStep{at(sent("create", 1), toZone("zone-b")), at(inZone("zone-b"), remove)}},
+		{name: "zone edit during delete", least: 12, steps: []flowStep{
 			at(running(1), toPort(8080)), at(sent("delete", 1), toZone("zone-b")), at(inZone("zone-b"), remove),
 		}},
-		{name: "a to b to a", least: 7, steps: []storyStep{
+		{name: "a to b to a", least: 7, steps: []flowStep{
 			at(running(1), toZone("zone-b")), at(sent("delete", 1), toZone("zone-a")), at(asDesired, remove),
 		}},
-		{name: "delete during create", least: 4, steps: []storyStep{at(sent("create", 1), remove)}},
-		{name: "delete before the first pass", least: 0, steps: []storyStep{at(always, remove)}},
-		{name: "user-data changed before the create is visible", least: 7, steps: []storyStep{
+		{name: "delete during create", least: 4, steps: []flowStep{at(sent("create", 1), remove)}},
+		{name: "delete before the first pass", least: 0, steps: []flowStep{at(always, remove)}},
+		{name: "user-data changed before the create is visible", least: 7, steps: []flowStep{
 			at(sent("create", 1), userData("#cloud-config new")), at(settled, remove),
 		}},
-		{name: "Secret rotation before the create is visible", least: 9, steps: []storyStep{
+		{name: "Secret rotation before the create is visible", least: 9, steps: []flowStep{
 			at(always, func(w *world) {
 				w.keep("user-data", "#cloud-config old")
 				w.edit(func(p *v1alpha1.Proxy) {
@@ -161,22 +164,22 @@ func flows() []flow {
 			at(sent("create", 1), func(w *world) { w.keep("user-data", "#cloud-config new") }),
 			at(asSecretSays, remove),
 		}},
-		{name: "loss of leadership in the middle of a create", least: 6, steps: []storyStep{
+		{name: "loss of leadership in the middle of a create", least: 6, steps: []flowStep{
 			at(always, func(w *world) { w.depose = "create" }), at(both(deposed, settled), remove),
 		}},
-		{name: "loss of leadership in the middle of a delete", least: 12, steps: []storyStep{
+		{name: "loss of leadership in the middle of a delete", least: 12, steps: []flowStep{
 			at(running(1), func(w *world) { w.depose = "delete"; toPort(8080)(w) }), at(both(deposed, recreated), remove),
 		}},
-		{name: "replace asked twice", least: 12, steps: []storyStep{
+		{name: "replace asked twice", least: 12, steps: []flowStep{
 			at(running(1), ask("1")), at(sent("delete", 1), ask("2")), at(recreated, remove),
 		}},
-		{name: "the instance stops by itself", least: 12, steps: []storyStep{at(running(1), stopInstance), at(recreated, remove)}},
-		{name: "restore of an empty status", least: 8, restored: true, steps: []storyStep{
+		{name: "the instance stops by itself", least: 12, steps: []flowStep{at(running(1), stopInstance), at(recreated, remove)}},
+		{name: "restore of an empty status", least: 8, restored: true, steps: []flowStep{
 			at(running(1), restoreStatus(v1alpha1.ProxyStatus{})), at(settled, remove),
 		}},
-		{name: "restore of an older status", least: 12, restored: true, steps: func() []storyStep {
+		{name: "restore of an older status", least: 12, restored: true, steps: func() []flowStep {
 			var old v1alpha1.ProxyStatus
-			return []storyStep{
+			return []flowStep{
 				at(running(1), func(w *world) { old = *w.get().Status.DeepCopy(); toPort(8080)(w) }),
 				at(recreated, func(w *world) { restoreStatus(old)(w) }),
 				at(settled, remove),
@@ -185,7 +188,8 @@ func flows() []flow {
 	}
 }
 
-// settled: the instance runs and is the one on record, as the spec wants it.
+// settled reports whether a creation was sent, and the only instance is the one in the status and
+// is provisioned.
 func settled(w *world) bool { return w.converged() == nil && slices.Contains(w.effects, "create") }
 
 func inZone(zone string) func(*world) bool {

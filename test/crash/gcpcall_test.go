@@ -14,33 +14,37 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// opRule is a step that the backend in memory does not have.
+// opRule is the operation on firewall rules, which the in-memory backend does not have.
 const opRule = "rule"
 
-// carry takes a request to the emulator, a mutating one as an effect. It returns nil where nobody hears the answer.
-func (e *end) carry(r *http.Request) (answer *httptest.ResponseRecorder) {
+// deliver passes a request to the emulator, as an effect if it is a mutating one. It returns nil if
+// the response is lost.
+func (e *processConn) deliver(r *http.Request) (answer *httptest.ResponseRecorder) {
 	e.mu.Lock()
-	lost := e.over != nil || e.c.current != e
+	lost := e.panicked != nil || e.c.current != e
 	e.mu.Unlock()
 	if lost {
 		return nil
 	}
+
 	defer func() {
-		over := recover()
-		if over != nil {
+		panicked := recover()
+		if panicked != nil {
 			answer = nil
-			if _, ok := over.(died); !ok {
-				over = fmt.Sprintf("%v\n%s", over, debug.Stack())
+			if _, ok := panicked.(died); !ok {
+				panicked = fmt.Sprintf("%v\n%s", panicked, debug.Stack())
 			}
 		}
 		e.mu.Lock()
-		e.over = over
+		e.panicked = panicked
 		e.mu.Unlock()
 	}()
-	name, op := meaningOf(r)
+
+	name, op := classify(r)
 	if name == "" {
 		return e.send(r, op)
 	}
+
 	if e.w.effect(name, func() error {
 		if answer = e.send(r, op); answer == nil {
 			return errors.New("lost")
@@ -52,38 +56,41 @@ func (e *end) carry(r *http.Request) (answer *httptest.ResponseRecorder) {
 	return answer
 }
 
-// send lets a request arrive, with what befalls it.
-func (e *end) send(r *http.Request, op string) (answer *httptest.ResponseRecorder) {
+// send lets the emulator serve a request, with the fault that the hook chooses.
+func (e *processConn) send(r *http.Request, op string) (answer *httptest.ResponseRecorder) {
 	if f := faultOf(r, op, e.c.hook(op, provider.Ref{})); f != nil {
 		if op == providertest.OpCreate && f.Late != nil {
 			e.c.failing = e.w.clock.Now().Add(e.w.vis.delay + insertDelay)
 		}
 		defer e.c.InjectOnce(gcpemulator.Match{}, *f)()
 	}
+
 	defer func() {
 		broken := recover()
 		if broken != nil && broken != http.ErrAbortHandler {
 			panic(broken)
 		}
-		told := "no answer"
+		outcome := "no answer"
 		if broken != nil {
 			answer = nil
 		} else {
-			told = fmt.Sprint(answer.Code)
+			outcome = fmt.Sprint(answer.Code)
 		}
-		e.c.seen = append(e.c.seen, fmt.Sprintf("%s %s %s: %s", e.w.clock.Now().Format("15:04:05.000"), r.Method, r.URL.RequestURI(), told))
+		e.c.seen = append(e.c.seen, fmt.Sprintf("%s %s %s: %s", e.w.clock.Now().Format("15:04:05.000"), r.Method, r.URL.RequestURI(), outcome))
 	}()
+
 	answer = httptest.NewRecorder()
 	e.c.ServeHTTP(answer, r)
 	return answer
 }
 
-// meaningOf returns the name of the effect that a request is, "" for one that only reads, and the step that it is.
-func meaningOf(r *http.Request) (effect, op string) {
+// classify returns the name of a request's effect, which is "" for a read, and its operation.
+func classify(r *http.Request) (effect, op string) {
 	collection := path.Base(r.URL.Path)
 	if r.Method == http.MethodDelete {
 		collection = path.Base(path.Dir(r.URL.Path))
 	}
+
 	switch {
 	case strings.Contains(r.URL.Path, "/global/firewalls"), strings.Contains(r.URL.Path, "/global/operations/"):
 		return map[string]string{

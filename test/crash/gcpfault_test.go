@@ -9,11 +9,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// faultOf is how Compute Engine does what a fault says; nil for nothing.
+// faultOf translates a fault into the behaviour of Compute Engine. It returns nil for no fault.
 func faultOf(r *http.Request, op string, f providertest.Fault) *gcpemulator.Fault {
 	if f == (providertest.Fault{}) {
 		return nil
 	}
+
 	out := &gcpemulator.Fault{Applied: f.Applied, ArriveAfter: f.ArriveAfter, ShowAfter: f.VisibleAfter}
 	if f.Err != nil {
 		out.Status, out.Reason = http.StatusServiceUnavailable, "backendError"
@@ -29,9 +30,11 @@ func faultOf(r *http.Request, op string, f providertest.Fault) *gcpemulator.Faul
 	if f.Applied || f.ArriveAfter > 0 {
 		out.Status, out.Reset = 0, true
 		if r.Method == http.MethodGet {
-			out.Status, out.Reset = http.StatusServiceUnavailable, false // a broken connection makes net/http repeat it
+			// A broken connection would make net/http repeat the request.
+			out.Status, out.Reset = http.StatusServiceUnavailable, false
 		}
 	}
+
 	leaves := gcpemulator.LeavesNothing
 	if f.LeaveParts {
 		leaves = gcpemulator.LeavesDisk

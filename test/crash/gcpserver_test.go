@@ -12,63 +12,69 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// wire is a server under whose address each operator process reaches its world's emulator: /<process>/compute/v1/….
-type wire struct {
+// gcpServer is the HTTP server through which each operator process reaches its world's emulator, at
+// /<process>/compute/v1/….
+type gcpServer struct {
 	url string
 
-	mu   sync.Mutex
-	next int
-	ends map[string]*end
+	mu    sync.Mutex
+	next  int
+	conns map[string]*processConn
 }
 
-// end is one operator process's end of the wire. What one sends that is dead or deposed gets lost.
-type end struct {
+// processConn connects one operator process to the gcpServer. The requests of a dead or deposed
+// process are lost.
+type processConn struct {
 	c    *compute
 	w    *world
 	name string
-	mu   sync.Mutex // makes what the server has done known to the process, for the race detector knows nothing of sockets
-	over any        // the panic that ended the process
+	// mu orders the server's writes before the process's reads, because the race detector does not
+	// see synchronization through sockets.
+	mu       sync.Mutex
+	panicked any // the panic that ended the process
 }
 
-func newWire(t *testing.T) *wire {
+func newGCPServer(t *testing.T) *gcpServer {
 	t.Helper()
-	x := &wire{ends: map[string]*end{}}
+	x := &gcpServer{conns: map[string]*processConn{}}
 	s := httptest.NewServer(x)
 	t.Cleanup(s.Close)
 	x.url = s.URL
 	return x
 }
 
-// connect makes an end for a process that starts now.
-func (x *wire) connect(c *compute, w *world) *end {
+// connect returns the connection for a process that starts now.
+func (x *gcpServer) connect(c *compute, w *world) *processConn {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.next++
-	e := &end{c: c, w: w, name: fmt.Sprint(x.next)}
-	x.ends[e.name] = e
+	e := &processConn{c: c, w: w, name: fmt.Sprint(x.next)}
+	x.conns[e.name] = e
 	return e
 }
 
-func (x *wire) disconnect(e *end) {
+func (x *gcpServer) disconnect(e *processConn) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	delete(x.ends, e.name)
+	delete(x.conns, e.name)
 }
 
-// ServeHTTP answers a request, or breaks the connection where the answer gets lost.
-func (x *wire) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
+// ServeHTTP responds to a request, or breaks the connection if the response is to be lost.
+func (x *gcpServer) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	x.mu.Lock()
-	e := x.ends[name]
+	e := x.conns[name]
 	x.mu.Unlock()
 	if e == nil {
 		panic(http.ErrAbortHandler)
 	}
+
 	var answer *httptest.ResponseRecorder
-	http.StripPrefix("/"+name, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { answer = e.carry(r) })).ServeHTTP(rw, r)
+	http.StripPrefix("/"+name, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { answer = e.deliver(r) })).ServeHTTP(rw, r)
 	if answer == nil {
 		panic(http.ErrAbortHandler)
 	}
+
 	for key, values := range answer.Header() {
 		rw.Header()[key] = values
 	}
@@ -76,38 +82,38 @@ func (x *wire) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	_, _ = rw.Write(answer.Body.Bytes())
 }
 
-// remote is a provider in a process that can be killed while it waits for an answer.
+// remote is a provider in a process that can be killed while it waits for a response.
 type remote struct {
 	provider.Provider
-	e *end
+	e *processConn
 }
 
-// mourn ends the process where the wire has.
-func (p *remote) mourn() {
+// propagatePanic kills the calling process if it was killed while the server handled its request.
+func (p *remote) propagatePanic() {
 	p.e.mu.Lock()
-	over := p.e.over
+	panicked := p.e.panicked
 	p.e.mu.Unlock()
-	if over != nil {
-		panic(over)
+	if panicked != nil {
+		panic(panicked)
 	}
 }
 
 func (p *remote) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
-	defer p.mourn()
+	defer p.propagatePanic()
 	return p.Provider.Create(ctx, req, ref)
 }
 
 func (p *remote) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
-	defer p.mourn()
+	defer p.propagatePanic()
 	return p.Provider.Get(ctx, ref)
 }
 
 func (p *remote) Delete(ctx context.Context, ref provider.Ref) error {
-	defer p.mourn()
+	defer p.propagatePanic()
 	return p.Provider.Delete(ctx, ref)
 }
 
 func (p *remote) ListByTag(ctx context.Context) (provider.Listing, error) {
-	defer p.mourn()
+	defer p.propagatePanic()
 	return p.Provider.ListByTag(ctx)
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// Instances puts VMs and the disks of their names together. A disk that is left goes by its VM's number.
+// Instances combines each VM with the disk of the same name. A leftover disk has its VM's number as
+// its identity.
 func (c *compute) Instances() []providertest.Leftover {
 	all, disks := map[string]providertest.Leftover{}, map[string]string{}
 	for _, l := range c.Leftovers() { // disks come before instances
@@ -32,6 +33,7 @@ func (c *compute) Instances() []providertest.Leftover {
 		in.Parts = append(all[in.ID].Parts, part)
 		all[in.ID] = in
 	}
+
 	return slices.SortedFunc(maps.Values(all), func(a, b providertest.Leftover) int { return cmp.Compare(a.ID, b.ID) })
 }
 
@@ -74,7 +76,7 @@ func (c *compute) Terminate(id string) bool { return c.Preempt(id) }
 
 func (c *compute) Confuse(id string) bool { return c.SetStatus(id, "CONTEMPLATING") }
 
-// Start restarts the VM, where it is to be seen and not on its way out.
+// Start restarts the VM if it is visible and is not being deleted.
 func (c *compute) Start(id string) bool {
 	return c.shown(id) && c.SetStatus(id, "TERMINATED") && c.Emulator.Start(id)
 }

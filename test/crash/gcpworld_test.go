@@ -21,37 +21,38 @@ const (
 	insertDelay = time.Second
 )
 
-// compute is Compute Engine, which operators reach with Google's SDK over HTTP. Mutating calls are effects.
+// compute is Compute Engine, which operators reach with Google's SDK over HTTP. Mutating calls are
+// effects.
 type compute struct {
 	*gcpemulator.Emulator
-	x       *wire
+	x       *gcpServer
 	clock   clock.PassiveClock
 	rule    bool
-	current *end
-	ends    []*end
+	current *processConn
+	conns   []*processConn
 	seen    []string
 	closers []io.Closer
 	hook    func(op string, ref provider.Ref) providertest.Fault
 
-	makers map[string]string // the VM's number by that of its disk
-	// failing is until when an insert may be on its way to fail: the emulator would never end its operation if a hand removed
-	// the VM meanwhile.
+	makers map[string]string // maps a disk's number to its VM's number
+	// failing is the time until which an insert that will fail may still be in progress. If the
+	// test removed the VM before then, the emulator would never end the operation.
 	failing time.Time
 
 	mu sync.Mutex
 	up map[string]serving // by external address
 }
 
-// serving is a VM that runs.
+// serving is a running VM.
 type serving struct{ identity, port string }
 
-// onGCP is the provider gcp in front of an emulator.
-func onGCP(x *wire) ground {
-	return ground{"compute", []visibility{
+// onGCP returns the backend that runs the gcp provider against an emulator.
+func onGCP(x *gcpServer) backendKind {
+	return backendKind{"compute", []visibility{
 		{name: "at once"},
-		// Longer than the provider waits for what no operation announces.
+		// This is longer than the provider waits for an instance that no operation announces.
 		{name: "after 90 s", delay: 90 * time.Second},
-		// Calls outlive a deletion and the creation after it.
+		// A late call can arrive after a deletion and the creation that follows it.
 		{name: "after 20 s, nothing is remembered", delay: 20 * time.Second, late: callTimeout - time.Second, forget: true},
 		{name: "failing late", fail: true},
 		{name: "failing late with parts left", fail: true, leaveParts: true},
@@ -63,6 +64,7 @@ func onGCP(x *wire) ground {
 		if w.vis.forget {
 			removal = 0
 		}
+
 		opts := gcpemulator.Options{
 			Clock: w.clock, Projects: []string{project}, ListLag: w.vis.lag, OnRunning: c.runs, OnGone: c.gone,
 			Delays: gcpemulator.Delays{
@@ -72,6 +74,7 @@ func onGCP(x *wire) ground {
 		if w.vis.forget {
 			opts.OperationMemory, opts.RequestMemory = -1, -1
 		}
+
 		c.Emulator = gcpemulator.New(opts)
 		return c
 	}}
@@ -80,13 +83,15 @@ func onGCP(x *wire) ground {
 func (c *compute) provider(w *world) provider.Provider {
 	e := c.x.connect(c, w)
 	c.current = e
-	c.ends = append(c.ends, e)
+	c.conns = append(c.conns, e)
+
 	config := fmt.Sprintf("project: %s\nendpoint: %s/%s/compute/v1/\nanonymous: true\n", project, c.x.url, e.name)
 	if c.rule {
 		config += "firewall: {manage: true, sourceRanges: [192.0.2.0/24]}\n"
 	} else {
 		config += "firewall: {existingSourceRanges: [192.0.2.0/24]}\n"
 	}
+
 	block, err := registry.ParseBlock(gcp.Type, []byte(config))
 	w.must(err)
 	p, err := gcp.New(w.ctx(), provider.Options{Name: entry, Block: block, Owner: owner, Window: w.window()})
@@ -106,7 +111,7 @@ func (*compute) placement(zone string) *v1alpha1.Placement {
 }
 
 func (c *compute) close() {
-	for i, e := range c.ends {
+	for i, e := range c.conns {
 		c.x.disconnect(e)
 		_ = c.closers[i].Close()
 	}

@@ -13,44 +13,45 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// cell is a plot on a kind of backend, and how far its schedules are explored.
+// cell is a scenario on one kind of backend, with the depth to which its schedules are explored.
 type cell struct {
-	plot    plot
-	kind    providertest.Kind
-	vis     visibility
-	allowed allowance
+	scenario scenario
+	kind     providertest.Kind
+	vis      visibility
+	allowed  allowance
 }
 
 func (c cell) String() string {
-	return fmt.Sprintf("%s/%s/%s/%d+%d", c.plot.name, c.kind, c.vis.name, c.allowed.switches, c.allowed.oddities)
+	return fmt.Sprintf("%s/%s/%s/%d+%d", c.scenario.name, c.kind, c.vis.name, c.allowed.switches, c.allowed.disruptions)
 }
 
 func delays() []visibility {
 	return []visibility{{name: "at once"}, {name: "after 20 s", delay: 20 * time.Second}}
 }
 
-func (c cell) new() *duo {
-	d := newDuo(c.kind, c.vis, c.plot)
+func (c cell) new() *operatorPair {
+	d := newOperatorPair(c.kind, c.vis, c.scenario)
 	d.left = c.allowed
 	return d
 }
 
-// explore plays all schedules of c; one that comes to a state from which all is known is cut short there.
+// explore plays all schedules of c. It ends a schedule early at a state that has already been explored.
 func (c cell) explore(t *testing.T, known seen) (runs, most int) {
 	t.Helper()
 	s := &script{}
 	for more := true; more; runs++ {
 		d := c.new()
-		err := d.play(s, func() bool { return len(s.taken) >= len(s.told) && known.before(d.state(), d.left) })
+		err := d.play(s, func() bool { return len(s.taken) >= len(s.planned) && known.before(d.state(), d.left) })
 		d.close()
 		if err != nil {
 			c.report(t, s.taken, err)
 			return runs, most
 		}
+
 		most = max(most, d.maxVisible)
 		var next decisions
 		next, more = s.following()
-		s = &script{told: next}
+		s = &script{planned: next}
 	}
 	return runs, most
 }
@@ -60,10 +61,10 @@ func (c cell) replay(ds decisions, log func(string, ...any)) error {
 	d := c.new()
 	defer d.close()
 	d.log = log
-	return d.play(&script{told: ds}, func() bool { return false })
+	return d.play(&script{planned: ds}, func() bool { return false })
 }
 
-// report tells a failed schedule, with as few decisions as it takes.
+// report logs a failed schedule, after removing the decisions that the failure does not need.
 func (c cell) report(t *testing.T, ds decisions, err error) {
 	t.Helper()
 	silent := func(string, ...any) {}
@@ -72,12 +73,13 @@ func (c cell) report(t *testing.T, ds decisions, err error) {
 	t.Errorf("%v\nas shortened: %v\nto replay: CRASH_SCHEDULE='%s:%s' go test -run TestSchedule$ ./test/crash", err, last, c, ds)
 }
 
-// TestInterleavings lets two operators loose on one Proxy and plays every order of their accesses, up to a bound.
+// TestInterleavings runs two operators on one Proxy, and plays every order of their accesses up to
+// a bound.
 func TestInterleavings(t *testing.T) {
 	t.Parallel()
 	var total atomic.Int64
 	t.Cleanup(func() { t.Logf("interleavings total runs=%d", total.Load()) })
-	for _, p := range plots() {
+	for _, p := range scenarios() {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
 			n, most := p.explore(t)
@@ -95,40 +97,45 @@ func TestInterleavings(t *testing.T) {
 	}
 }
 
-// explore plays all cells of p and returns how many schedules there were and how many instances at most at one time.
-func (p plot) explore(t *testing.T) (runs, most int) {
+// explore plays all cells of p. It returns the number of schedules, and the largest number of
+// instances that existed at once.
+func (p scenario) explore(t *testing.T) (runs, most int) {
 	t.Helper()
 	known, at := seen{}, ""
 	for _, c := range p.cells() {
 		if sampled() && (c.kind != providertest.KindGCP || c.vis.delay > 0 || c.allowed != allowance{1, 0}) {
-			continue // one at a time there is no race to be found: a sample is enough
+			// Only one operator runs at a time, so there is no data race to find, and a sample is
+			// enough.
+			continue
 		}
 		if where := string(c.kind) + c.vis.name; where != at {
 			known, at = seen{}, where
 		}
 		n, m := c.explore(t, known)
 		t.Logf("interleavings flow=%q kind=%s visible=%q switches=%d oddities=%d runs=%d",
-			p.name, c.kind, c.vis.name, c.allowed.switches, c.allowed.oddities, n)
+			p.name, c.kind, c.vis.name, c.allowed.switches, c.allowed.disruptions, n)
 		runs, most = runs+n, max(most, m)
 	}
 	return runs, most
 }
 
-// TestRandomSchedules goes past the bound: longer plots, many switches and oddities, at random. CRASH_SEED changes them.
+// TestRandomSchedules plays random schedules beyond the bound of TestInterleavings, with longer
+// scenarios and many switches and disruptions. CRASH_SEED selects other schedules.
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
 	seed, each := crashSeed(t), 8
 	if sampled() {
 		each = 1
 	}
-	for _, p := range append(plots(), longPlots()...) {
+
+	for _, p := range append(scenarios(), longScenarios()...) {
 		for _, kind := range providertest.Kinds() {
 			for _, vis := range delays() {
-				c := cell{p, kind, vis, allowance{switches: 8, oddities: 4}}
+				c := cell{p, kind, vis, allowance{switches: 8, disruptions: 4}}
 				t.Run(c.String(), func(t *testing.T) {
 					t.Parallel()
 					for i := range uint64(each) {
-						c.gamble(t, seed, i)
+						c.playRandom(t, seed, i)
 					}
 				})
 			}
@@ -136,44 +143,46 @@ func TestRandomSchedules(t *testing.T) {
 	}
 }
 
-func (c cell) gamble(t *testing.T, seed, i uint64) {
+func (c cell) playRandom(t *testing.T, seed, i uint64) {
 	t.Helper()
 	d := c.new()
 	defer d.close()
-	by := &dice{Rand: rand.New(rand.NewPCG(seed, i))}
+	by := &randomDecider{Rand: rand.New(rand.NewPCG(seed, i))}
 	if err := d.play(by, func() bool { return false }); err != nil {
 		c.report(t, by.taken, fmt.Errorf("seed %d, run %d: %w", seed, i, err))
 	}
 }
 
-// TestSameDecisionsSameRun: without this, no schedule could be replayed and no state be known again.
+// TestSameDecisionsSameRun checks that runs are deterministic. Otherwise no schedule could be
+// replayed, and no state could be recognized as already explored.
 func TestSameDecisionsSameRun(t *testing.T) {
 	t.Parallel()
-	for i, p := range longPlots() {
-		var told [2]string
-		for j := range told {
-			c := cell{p, providertest.KindGCP, delays()[1], allowance{switches: 8, oddities: 4}}
+	for i, p := range longScenarios() {
+		var traces [2]string
+		for j := range traces {
+			c := cell{p, providertest.KindGCP, delays()[1], allowance{switches: 8, disruptions: 4}}
 			d := c.new()
-			err := d.play(&dice{Rand: rand.New(rand.NewPCG(1, uint64(i)))}, func() bool {
-				told[j] += fmt.Sprintln(d.state())
+			err := d.play(&randomDecider{Rand: rand.New(rand.NewPCG(1, uint64(i)))}, func() bool {
+				traces[j] += fmt.Sprintln(d.state())
 				return false
 			})
 			d.close()
-			told[j] += fmt.Sprint(err, d.backend.Instances())
+			traces[j] += fmt.Sprint(err, d.backend.Instances())
 		}
-		if told[0] != told[1] {
+		if traces[0] != traces[1] {
 			t.Errorf("%s: two runs with the same decisions differ", p.name)
 		}
 	}
 }
 
-// TestSchedule replays what CRASH_SCHEDULE names, as a failure prints it.
+// TestSchedule replays the schedule in CRASH_SCHEDULE, in the format that a failure prints.
 func TestSchedule(t *testing.T) {
 	t.Parallel()
 	text := os.Getenv("CRASH_SCHEDULE")
 	if text == "" {
 		t.Skip("CRASH_SCHEDULE is not set")
 	}
+
 	c, ds, err := parseSchedule(text)
 	if err != nil {
 		t.Fatal(err)
@@ -189,19 +198,21 @@ func parseSchedule(text string) (c cell, ds decisions, err error) {
 	if len(parts) != 4 {
 		return c, nil, fmt.Errorf("CRASH_SCHEDULE=%q: want plot/kind/visibility/switches+oddities:decisions", text)
 	}
-	if _, err := fmt.Sscanf(parts[3], "%d+%d", &c.allowed.switches, &c.allowed.oddities); err != nil {
+	if _, err := fmt.Sscanf(parts[3], "%d+%d", &c.allowed.switches, &c.allowed.disruptions); err != nil {
 		return c, nil, fmt.Errorf("CRASH_SCHEDULE=%q: %w", text, err)
 	}
-	for _, p := range append(plots(), longPlots()...) {
+
+	for _, p := range append(scenarios(), longScenarios()...) {
 		for _, kind := range providertest.Kinds() {
 			for _, vis := range delays() {
-				if c.plot, c.kind, c.vis = p, kind, vis; c.String() == name {
+				if c.scenario, c.kind, c.vis = p, kind, vis; c.String() == name {
 					ds, err = parseDecisions(list)
 					return c, ds, err
 				}
 			}
 		}
 	}
+
 	return c, nil, fmt.Errorf("CRASH_SCHEDULE=%q: there is no %q", text, name)
 }
 

@@ -10,32 +10,34 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// mortalClient makes every write an effect.
-type mortalClient struct {
+// killableClient makes every write an effect.
+type killableClient struct {
 	client.Client
 	w *world
 }
 
-func (c *mortalClient) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error {
+func (c *killableClient) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error {
 	return c.w.write("write finalizer", func() error {
-		if bound(patch, obj) {
+		if pinsVersion(patch, obj) {
 			return c.Client.Update(ctx, obj)
 		}
 		return c.Client.Patch(ctx, obj, patch, opts...)
 	})
 }
 
-func (c *mortalClient) Status() client.SubResourceWriter {
-	return &mortalStatus{c.Client.Status(), c.w}
+func (c *killableClient) Status() client.SubResourceWriter {
+	return &killableStatus{c.Client.Status(), c.w}
 }
 
-// write is an effect beside which somebody else may write.
+// write runs an effect that writes to the API server. If interfere is set, another client writes
+// just before or after it.
 func (w *world) write(name string, do func() error) error {
 	when := w.interfere
 	w.interfere = never
 	if when == before {
 		w.touch()
 	}
+
 	err := w.effect(name, do)
 	if when == answered {
 		w.touch()
@@ -43,37 +45,37 @@ func (w *world) write(name string, do func() error) error {
 	return err
 }
 
-// touch is a foreign write that changes nothing of what the operator reads.
+// touch is a write by another client that changes no field that the operator reads.
 func (w *world) touch() {
 	w.edit(func(p *v1alpha1.Proxy) {
 		metav1.SetMetaDataAnnotation(&p.ObjectMeta, "example.com/touched", w.clock.Now().String())
 	})
 }
 
-type mortalStatus struct {
+type killableStatus struct {
 	client.SubResourceWriter
 	w *world
 }
 
-func (c *mortalStatus) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
+func (c *killableStatus) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
 	return c.w.write("write status", func() error {
-		if bound(patch, obj) {
+		if pinsVersion(patch, obj) {
 			return c.SubResourceWriter.Update(ctx, obj)
 		}
 		return c.SubResourceWriter.Patch(ctx, obj, patch, opts...)
 	})
 }
 
-// mortalProvider makes every creation and deletion an effect.
-type mortalProvider struct {
+// killableProvider makes every creation and deletion an effect.
+type killableProvider struct {
 	provider.Provider
 	w *world
 }
 
-func (p *mortalProvider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
+func (p *killableProvider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	return p.w.effect("create", func() error { return p.Provider.Create(ctx, req, ref) })
 }
 
-func (p *mortalProvider) Delete(ctx context.Context, ref provider.Ref) error {
+func (p *killableProvider) Delete(ctx context.Context, ref provider.Ref) error {
 	return p.w.effect("delete", func() error { return p.Provider.Delete(ctx, ref) })
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestMatrixOnKVM is TestMatrix with the provider kvm in front of libvirt daemons in memory.
+// TestMatrixOnKVM is TestMatrix with the kvm provider and in-memory libvirt daemons.
 func TestMatrixOnKVM(t *testing.T) {
 	tier.Standard(t)
 	points, whole := matrix(t, onKVM())
@@ -24,35 +24,37 @@ func TestMatrixOnKVM(t *testing.T) {
 	}
 }
 
-// TestAnythingOnKVM is TestAnything with the provider kvm. Restarts of hosts are among what happens.
+// TestAnythingOnKVM is TestAnything with the kvm provider. Its random actions include restarts of
+// hosts.
 func TestAnythingOnKVM(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		happen(t, onKVM(), visibility{name: "at once", chance: true, bySteps: true})
+		runRandomActions(t, onKVM(), visibility{name: "at once", chance: true, bySteps: true})
 	})
 }
 
-// TestSameSeedSameRunOnKVM: without this, no failure could be replayed.
+// TestSameSeedSameRunOnKVM checks that runs are deterministic. Otherwise no failure could be replayed.
 func TestSameSeedSameRunOnKVM(t *testing.T) {
 	t.Parallel()
 	on := onKVM()
+
 	for _, vis := range on.visible {
-		var told [2]string
-		for i := range told {
+		var traces [2]string
+		for i := range traces {
 			w := newWorld(on, vis, 3)
 			w.killAt, w.when = 4, unanswered
-			err := w.tell(again("zone edit during delete"))
-			told[i] = fmt.Sprint(err, w.effects, strings.Join(w.backend.history(), "\n"))
+			err := w.runFlow(flowNamed("zone edit during delete"))
+			traces[i] = fmt.Sprint(err, w.effects, strings.Join(w.backend.history(), "\n"))
 			w.close()
 		}
-		if told[0] != told[1] {
-			t.Errorf("%s: two runs differ:\n%s\n%s", vis.name, told[0], told[1])
+		if traces[0] != traces[1] {
+			t.Errorf("%s: two runs differ:\n%s\n%s", vis.name, traces[0], traces[1])
 		}
 	}
 }
 
-// newKVM returns a world at whose hypervisors more may happen.
+// newKVM returns a world with hypervisors, to which arrange can add further faults.
 func newKVM(t *testing.T, arrange func(*world, *hypervisors)) *world {
 	t.Helper()
 	on := onKVM()
@@ -61,7 +63,8 @@ func newKVM(t *testing.T, arrange func(*world, *hypervisors)) *world {
 	return w
 }
 
-// sampleOf says that one in n is run, which ones depends on the seed; fewer in a sampled run.
+// sampleOf returns the m for which one in m cases is run. That is n, or nine times n in a sampled
+// run. The seed selects the cases.
 func sampleOf(n uint64) uint64 {
 	if sampled() {
 		return 9 * n
@@ -69,8 +72,8 @@ func sampleOf(n uint64) uint64 {
 	return n
 }
 
-// TestCallsArriveAmidOthersOnKVM: a call whose sender has died arrives in the midst of what another operator does, between two
-// of its calls.
+// TestCallsArriveAmidOthersOnKVM lets a call whose sender has died arrive between two calls of the
+// next operator.
 func TestCallsArriveAmidOthersOnKVM(t *testing.T) {
 	t.Parallel()
 	seed, sample := crashSeed(t), sampleOf(2)
@@ -79,9 +82,10 @@ func TestCallsArriveAmidOthersOnKVM(t *testing.T) {
 			t.Parallel()
 			normal := newKVM(t, func(*world, *hypervisors) {})
 			defer normal.close()
-			if err := normal.tell(again(f.name)); err != nil {
+			if err := normal.runFlow(flowNamed(f.name)); err != nil {
 				t.Fatal(err)
 			}
+
 			for i, name := range normal.effects {
 				if strings.HasPrefix(name, "write") {
 					continue
@@ -91,7 +95,7 @@ func TestCallsArriveAmidOthersOnKVM(t *testing.T) {
 						continue
 					}
 					w := newKVM(t, func(w *world, c *hypervisors) { w.killAt, w.when, c.amid = i, unanswered, amid })
-					err := w.tell(again(f.name))
+					err := w.runFlow(flowNamed(f.name))
 					if err != nil {
 						t.Errorf("death at effect %d (%s), which arrives before the %dth effect after it: %v\neffects: %q\n%s",
 							i, name, amid, err, w.effects, strings.Join(w.backend.history(), "\n"))
@@ -105,11 +109,12 @@ func TestCallsArriveAmidOthersOnKVM(t *testing.T) {
 	}
 }
 
-// TestPausesOnKVM: a process is paused between two calls while another one takes over. Then it awakes and goes on with what it
-// believes.
+// TestPausesOnKVM pauses a process between two calls while another one takes over. The process then
+// resumes, and continues with its outdated state.
 func TestPausesOnKVM(t *testing.T) {
 	t.Parallel()
 	seed, sample := crashSeed(t), sampleOf(2)
+
 	pauses := []struct {
 		name  string
 		until func(w *world, begin time.Time, attempt int64) bool
@@ -125,25 +130,28 @@ func TestPausesOnKVM(t *testing.T) {
 		}},
 		{"until all is over", func(*world, time.Time, int64) bool { return false }},
 	}
+
 	for _, f := range flows() {
 		if f.restored || strings.HasPrefix(f.name, "loss of leadership") {
-			continue // an attempt may come twice there, or a call outlive its deadline
+			// In these flows, an attempt may occur twice, or a call may outlive its deadline.
+			continue
 		}
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			count := &stall{at: -1}
 			normal := newKVM(t, func(_ *world, c *hypervisors) { c.stall = count })
 			defer normal.close()
-			if err := normal.tell(again(f.name)); err != nil {
+			if err := normal.runFlow(flowNamed(f.name)); err != nil {
 				t.Fatal(err)
 			}
+
 			for i := range count.calls {
 				for j, p := range pauses {
 					if (uint64(i+j)+seed)%sample > 0 {
 						continue
 					}
 					w := newKVM(t, func(_ *world, c *hypervisors) { c.stall = &stall{at: i, until: p.until} })
-					err := w.tell(again(f.name))
+					err := w.runFlow(flowNamed(f.name))
 					if err != nil {
 						t.Errorf("pause after call %d, %s: %v\neffects: %q\n%s", i, p.name, err, w.effects, strings.Join(w.backend.history(), "\n"))
 					}

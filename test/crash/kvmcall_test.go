@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// mutating are the calls that are effects. Flows know the first of a creation and of a deletion as those.
+// mutating lists the calls that are effects. The first call of a creation is named "create", and
+// the first of a deletion "delete", because flows wait for those names.
 var mutating = map[string]struct {
 	name, op string
 	makes    bool
@@ -33,90 +34,97 @@ var mutating = map[string]struct {
 
 var errLost = errors.New("the answer is lost")
 
-// process is an operator process with its provider. What one sends that is dead or deposed gets lost.
+// process is an operator process with its provider. The calls of a dead or deposed process are lost.
 type process struct {
 	provider.Provider
 	kvm *kvm.Provider
 	c   *hypervisors
 
-	// Under c.mu:
-	over  any  // the panic that ended it
-	awake bool // it goes on although another one has followed
-	op    string
-	ref   provider.Ref
-	fails int // the call, counted from 1, of which the hook is asked, or that fails
+	// These fields are guarded by c.mu.
+	panicked any  // the panic that ended it
+	awake    bool // it continues although another process has taken over
+	op       string
+	ref      provider.Ref
+	// fails counts down to the call that gets the fault. The hook is asked about a mutating call,
+	// and a read fails.
+	fails int
 	fault providertest.Fault
 }
 
-// speak leads to a host's daemon.
+// speak returns the function that opens a session with a host's daemon.
 func (e *process) speak(host string) func(net.Conn) (session.API, error) {
 	d := e.c.daemons[host]
 	wire := &libvirttest.Wire{}
-	wire.Add(libvirttest.All, func(call string, do func() error) error { return e.carry(host, call, do) })
+	wire.Add(libvirttest.All, func(call string, do func() error) error { return e.deliver(host, call, do) })
 	speak := wire.Speak(func(c net.Conn) (session.API, error) {
 		api, err := d.Speak(c)
 		if d.real {
 			return api, err
 		}
-		return &lower{api, d}, err
+		return &daemonSide{api, d}, err
 	})
+
 	return func(c net.Conn) (session.API, error) {
 		api, err := speak(c)
-		return &upper{api, d}, err
+		return &clientSide{api, d}, err
 	}
 }
 
-// carry takes a call to the daemon, a mutating one as an effect.
-func (e *process) carry(host, call string, do func() error) (err error) {
+// deliver passes a call to the daemon, as an effect if it is a mutating one.
+func (e *process) deliver(host, call string, do func() error) (err error) {
 	defer func() {
-		if over := recover(); over != nil {
-			if _, ok := over.(died); !ok {
-				over = fmt.Sprintf("%v\n%s", over, debug.Stack())
+		if panicked := recover(); panicked != nil {
+			if _, ok := panicked.(died); !ok {
+				panicked = fmt.Sprintf("%v\n%s", panicked, debug.Stack())
 			}
 			e.c.mu.Lock()
-			e.over = over
+			e.panicked = panicked
 			e.c.mu.Unlock()
 			err = errLost
 		}
 	}()
+
 	if e.lost(host) {
 		return errLost
 	}
+
 	if m, ok := mutating[call]; ok {
 		err = e.c.w.effect(m.name, func() error { return e.send(host, call, do) })
-		e.c.judge()
+		e.c.checkInstances()
 	} else if err = e.failing(host); err == nil {
 		e.c.settle()
 		err = do()
 	}
+
 	e.pause()
 	return err
 }
 
-// judge looks behind each effect for what must never be: two instances, and, as long as nothing has come in between, volumes
-// without the domain that says whose they are.
-func (c *hypervisors) judge() {
+// checkInstances runs after each effect. There must never be two instances. Unless the hosts have
+// been disturbed, there must also be no volumes without the domain that names their owner.
+func (c *hypervisors) checkInstances() {
 	all := c.Instances()
 	c.w.maxVisible = max(c.w.maxVisible, len(all))
 	for _, i := range all {
-		if i.Parts[0] != partDomain && !c.rough && c.w.lied == nil {
-			c.w.lied = fmt.Errorf("volumes without a domain: %v", i)
+		if i.Parts[0] != partDomain && !c.disturbed && c.w.falseClaim == nil {
+			c.w.falseClaim = fmt.Errorf("volumes without a domain: %v", i)
 		}
 	}
 }
 
-// unharmed finds fault with a call for one attempt that does something to another one.
-func (c *hypervisors) unharmed(ref provider.Ref) (check func()) {
-	before := c.beside(ref)
+// guardOtherAttempts returns a function that checks that a call for ref's attempt has changed no
+// other attempt.
+func (c *hypervisors) guardOtherAttempts(ref provider.Ref) (check func()) {
+	before := c.otherAttempts(ref)
 	return func() {
-		if after := c.beside(ref); after != before && c.w.lied == nil {
-			c.w.lied = fmt.Errorf("a call for attempt %d made of %s\n%s", ref.Attempt, before, after)
+		if after := c.otherAttempts(ref); after != before && c.w.falseClaim == nil {
+			c.w.falseClaim = fmt.Errorf("a call for attempt %d made of %s\n%s", ref.Attempt, before, after)
 		}
 	}
 }
 
-// beside tells of all domains and volumes that are not of the attempt.
-func (c *hypervisors) beside(ref provider.Ref) (all string) {
+// otherAttempts describes all domains and volumes that do not belong to ref's attempt.
+func (c *hypervisors) otherAttempts(ref provider.Ref) (all string) {
 	for _, host := range []string{hostA, hostB} {
 		for _, dom := range c.daemons[host].Domains() {
 			if r := recordIn(dom); r.Attempt != fmt.Sprint(ref.Attempt) {
@@ -135,10 +143,11 @@ func (c *hypervisors) beside(ref provider.Ref) (all string) {
 func (e *process) lost(host string) bool {
 	e.c.mu.Lock()
 	defer e.c.mu.Unlock()
-	return e.over != nil || e.c.current != e && !e.awake || e.c.dark[host]
+	return e.panicked != nil || e.c.current != e && !e.awake || e.c.unreachable[host]
 }
 
-// failing is the error of a call that only reads, nil for most. A list reads hosts at one time; it is one of them that fails.
+// failing returns the error for a read-only call, which is usually nil. A list reads the hosts
+// concurrently, so only hostA fails in it.
 func (e *process) failing(host string) error {
 	e.c.mu.Lock()
 	defer e.c.mu.Unlock()
@@ -153,15 +162,17 @@ func (e *process) failing(host string) error {
 
 func mutates(op string) bool { return op == providertest.OpCreate || op == providertest.OpDelete }
 
-// send lets a mutating call arrive, with what befalls it.
+// send passes a mutating call to the daemon, with its fault.
 func (e *process) send(host, call string, do func() error) error {
 	c, m := e.c, mutating[call]
 	c.settle()
-	c.follow()
-	f, d, now := e.befalls(), c.daemons[host], c.w.clock.Now()
+	c.deliverBeforeEffect()
+
+	f, d, now := e.nextFault(), c.daemons[host], c.w.clock.Now()
 	what := fmt.Sprintf("%s %s attempt %d", host, call, e.ref.Attempt)
 	err := errLost
-	defer c.unharmed(e.ref)()
+	defer c.guardOtherAttempts(e.ref)()
+
 	switch {
 	case f.ArriveAfter > 0:
 		c.mu.Lock()
@@ -180,18 +191,19 @@ func (e *process) send(host, call string, do func() error) error {
 		d.failStart, d.torn = false, false
 		d.mu.Unlock()
 	}
+
 	c.settle()
-	c.tell(now, what, err)
+	c.logCall(now, what, err)
 	return err
 }
 
-// befalls asks what befalls a mutating call.
-func (e *process) befalls() providertest.Fault {
+// nextFault returns the fault for a mutating call.
+func (e *process) nextFault() providertest.Fault {
 	w := e.c.w
 	if w.dyingUnanswered() {
 		return w.fault(e.op, e.ref)
 	}
-	if !e.c.picky {
+	if !e.c.randomCall {
 		return providertest.Fault{}
 	}
 	if e.fails--; e.fails != 0 {
@@ -200,16 +212,17 @@ func (e *process) befalls() providertest.Fault {
 	return e.c.hook(e.op, e.ref)
 }
 
-// stall lets a process be paused and wake up again.
+// stall says when a process is paused, and when it resumes.
 type stall struct {
-	calls int // of creations and deletions so far, their beginnings counted, too
-	at    int // behind which of them it happens
+	// calls counts the calls of creations and deletions so far. The start of each also counts as one.
+	calls int
+	at    int // the index of the call after which it pauses
 	until func(w *world, begin time.Time, attempt int64) bool
 	done  bool
 }
 
-// pause lets another process take over, before a creation or deletion or behind the answer to one of its calls, and the story
-// go on. Then this one awakes, and knows nothing of it.
+// pause lets another process take over and the flow continue, either before a creation or deletion
+// or after the response to one of its calls. This process then resumes, unaware of the takeover.
 func (e *process) pause() {
 	c := e.c
 	if c.stall == nil || !mutates(e.op) {
@@ -218,21 +231,23 @@ func (e *process) pause() {
 	if c.stall.calls++; c.stall.done || c.stall.calls-1 != c.stall.at {
 		return
 	}
-	c.stall.done, c.rough, e.awake = true, true, true
-	c.told = append(c.told, "paused")
+
+	c.stall.done, c.disturbed, e.awake = true, true, true
+	c.callLog = append(c.callLog, "paused")
 	c.w.restart()
-	for begin, n := c.w.clock.Now(), 0; n < maxPasses && !c.w.told() && !c.stall.until(c.w, begin, e.ref.Attempt); n++ {
-		c.w.turn()
+	for begin, n := c.w.clock.Now(), 0; n < maxPasses && !c.w.flowDone() && !c.stall.until(c.w, begin, e.ref.Attempt); n++ {
+		c.w.advance()
 	}
-	c.told = append(c.told, "awake")
+	c.callLog = append(c.callLog, "awake")
 }
 
-// begin notes what the process is about to do, and returns how to forget it.
+// begin records the operation that the process starts. The returned function clears it, and panics
+// if the process was killed during it.
 func (e *process) begin(op string, ref provider.Ref) func() {
 	c := e.c
 	var f providertest.Fault
 	fails := 0
-	if c.picky {
+	if c.randomCall {
 		fails = 1 + c.w.random.IntN(5)
 		if !mutates(op) {
 			f = c.hook(op, ref)
@@ -241,16 +256,18 @@ func (e *process) begin(op string, ref provider.Ref) func() {
 	if !mutates(op) && f.Err == nil {
 		fails = 0
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.op, e.ref, e.fault, e.fails = op, ref, f, fails
+
 	return func() {
 		c.mu.Lock()
-		over := e.over
+		panicked := e.panicked
 		e.op = ""
 		c.mu.Unlock()
-		if over != nil {
-			panic(over)
+		if panicked != nil {
+			panic(panicked)
 		}
 	}
 }
@@ -261,15 +278,17 @@ func (e *process) Create(ctx context.Context, req provider.CreateRequest, ref pr
 	return e.Provider.Create(ctx, req, ref)
 }
 
-// Delete finds fault with one that says all is gone while the domain is there. A volume may have come late.
+// Delete checks that the provider does not report a complete deletion while the domain exists.
+// Volumes are not checked, because one may have been created by a late call.
 func (e *process) Delete(ctx context.Context, ref provider.Ref) error {
 	defer e.begin(providertest.OpDelete, ref)()
 	e.pause()
+
 	err := e.Provider.Delete(ctx, ref)
-	if c := e.c; err == nil && !e.awake && c.w.lied == nil {
+	if c := e.c; err == nil && !e.awake && c.w.falseClaim == nil {
 		for _, i := range c.Instances() {
 			if i.ID == ref.ID && i.Marks.Attempt == ref.Attempt && i.Parts[0] == partDomain {
-				c.w.lied = fmt.Errorf("%s attempt %d is said to be gone, but there is %v", ref.ID, ref.Attempt, i)
+				c.w.falseClaim = fmt.Errorf("%s attempt %d is said to be gone, but there is %v", ref.ID, ref.Attempt, i)
 			}
 		}
 	}
@@ -281,25 +300,28 @@ func (e *process) ListByTag(ctx context.Context) (provider.Listing, error) {
 	return e.Provider.ListByTag(ctx)
 }
 
-// Get finds fault with a proof of absence for what is there, or can still come into being.
+// Get checks that the provider does not confirm the absence of an instance that exists or can still
+// be created.
 func (e *process) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	defer e.begin(providertest.OpGet, ref)()
 	inst, err := e.Provider.Get(ctx, ref)
-	if w := e.c.w; errors.Is(err, provider.ErrNotFound) && w.lied == nil {
-		if there := e.c.coming(ref); there != "" {
-			w.lied = fmt.Errorf("%s attempt %d is said not to be there, but there is %s", ref.ID, ref.Attempt, there)
+	if w := e.c.w; errors.Is(err, provider.ErrNotFound) && w.falseClaim == nil {
+		if there := e.c.existingOrInFlight(ref); there != "" {
+			w.falseClaim = fmt.Errorf("%s attempt %d is said not to be there, but there is %s", ref.ID, ref.Attempt, there)
 		}
 	}
 	return inst, err
 }
 
-// coming is what there is of an attempt, or on its way; "" for nothing.
-func (c *hypervisors) coming(ref provider.Ref) string {
+// existingOrInFlight describes what exists of an attempt, or a call in flight that would create
+// some of it. It returns "" if there is neither.
+func (c *hypervisors) existingOrInFlight(ref provider.Ref) string {
 	for _, i := range c.Instances() {
 		if i.ID == ref.ID && i.Marks.Attempt == ref.Attempt {
 			return i.String()
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if i := slices.IndexFunc(c.late, func(a *arrival) bool { return a.makes && a.ref.ID == ref.ID && a.ref.Attempt == ref.Attempt }); i >= 0 {

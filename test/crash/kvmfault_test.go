@@ -13,11 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// refusalOf is how a daemon answers where a fault says so.
+// refusalOf returns the error with which a daemon responds for a fault.
 func refusalOf(f providertest.Fault) error {
 	if f.Applied || f.ArriveAfter > 0 {
 		return errLost
 	}
+
 	code := libvirt.ErrInternalError
 	switch {
 	case errors.Is(f.Err, provider.ErrPermanent):
@@ -30,34 +31,38 @@ func refusalOf(f providertest.Fault) error {
 	return libvirt.Error{Code: uint32(code), Message: f.Err.Error()}
 }
 
-// upper is before the wire. It takes what is uploaded along with the call, as buffers do: it may arrive when the caller is dead.
-type upper struct {
+// clientSide wraps the caller's side of a session. It buffers an upload with its call, as a socket
+// does, so that the data can arrive after the caller has died.
+type clientSide struct {
 	session.API
 	d *daemon
 }
 
-func (u *upper) StorageVolUpload(v libvirt.StorageVol, from io.Reader, offset, length uint64, flags libvirt.StorageVolUploadFlags) error {
+func (u *clientSide) StorageVolUpload(v libvirt.StorageVol, from io.Reader, offset, length uint64, flags libvirt.StorageVolUploadFlags) error {
 	content, err := io.ReadAll(from)
 	if err != nil {
 		return err
 	}
+
 	u.d.mu.Lock()
 	u.d.sizes[v.Name] = length
 	u.d.mu.Unlock()
 	return u.API.StorageVolUpload(v, bytes.NewReader(content), offset, length, flags)
 }
 
-// lower is behind the wire: what the daemon in memory does otherwise than libvirt.
-type lower struct {
+// daemonSide wraps the daemon's side of a session, and adds the behaviour of libvirt that the
+// in-memory daemon lacks.
+type daemonSide struct {
 	session.API
 	d *daemon
 }
 
-// StorageVolUpload breaks off in the midst where it is to.
-func (l *lower) StorageVolUpload(v libvirt.StorageVol, from io.Reader, offset, length uint64, flags libvirt.StorageVolUploadFlags) error {
+// StorageVolUpload aborts halfway if torn is set.
+func (l *daemonSide) StorageVolUpload(v libvirt.StorageVol, from io.Reader, offset, length uint64, flags libvirt.StorageVolUploadFlags) error {
 	l.d.mu.Lock()
 	torn := l.d.torn
 	l.d.mu.Unlock()
+
 	if !torn {
 		return l.API.StorageVolUpload(v, from, offset, length, flags)
 	}
@@ -67,11 +72,12 @@ func (l *lower) StorageVolUpload(v libvirt.StorageVol, from io.Reader, offset, l
 	return errLost
 }
 
-// DomainCreateWithFlags fails where it is to, after the daemon has tried.
-func (l *lower) DomainCreateWithFlags(d libvirt.Domain, flags uint32) (libvirt.Domain, error) {
+// DomainCreateWithFlags fails after the daemon has started the domain, if failStart is set.
+func (l *daemonSide) DomainCreateWithFlags(d libvirt.Domain, flags uint32) (libvirt.Domain, error) {
 	l.d.mu.Lock()
 	fails := l.d.failStart
 	l.d.mu.Unlock()
+
 	got, err := l.API.DomainCreateWithFlags(d, flags)
 	if fails && err == nil {
 		l.d.Set(d.Name, libvirt.DomainShutoff, int32(libvirt.DomainShutoffFailed))
@@ -80,8 +86,8 @@ func (l *lower) DomainCreateWithFlags(d libvirt.Domain, flags uint32) (libvirt.D
 	return got, err
 }
 
-// DomainUndefineFlags lets a domain that runs live on until it is switched off.
-func (l *lower) DomainUndefineFlags(d libvirt.Domain, flags libvirt.DomainUndefineFlagsValues) error {
+// DomainUndefineFlags makes a running domain transient, so that it exists until it is switched off.
+func (l *daemonSide) DomainUndefineFlags(d libvirt.Domain, flags libvirt.DomainUndefineFlagsValues) error {
 	for _, dom := range l.d.Domains() {
 		if dom.UUID == uuid.UUID(d.UUID).String() && active(dom) {
 			l.d.mu.Lock()
@@ -96,13 +102,13 @@ func (l *lower) DomainUndefineFlags(d libvirt.Domain, flags libvirt.DomainUndefi
 	return l.API.DomainUndefineFlags(d, flags)
 }
 
-func (l *lower) DomainDestroyFlags(d libvirt.Domain, flags libvirt.DomainDestroyFlagsValues) error {
+func (l *daemonSide) DomainDestroyFlags(d libvirt.Domain, flags libvirt.DomainDestroyFlagsValues) error {
 	err := l.API.DomainDestroyFlags(d, flags)
 	l.d.sweep()
 	return err
 }
 
-func (l *lower) DomainDefineXMLFlags(xml string, flags libvirt.DomainDefineFlags) (libvirt.Domain, error) {
+func (l *daemonSide) DomainDefineXMLFlags(xml string, flags libvirt.DomainDefineFlags) (libvirt.Domain, error) {
 	d, err := l.API.DomainDefineXMLFlags(xml, flags)
 	if err == nil {
 		l.d.mu.Lock()
@@ -117,6 +123,7 @@ func (d *daemon) sweep() {
 	if d.real {
 		return
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, dom := range d.Domains() {

@@ -25,17 +25,17 @@ import (
 type realHost struct {
 	target dial.Target
 	pool   string
-	hand   *libvirt.Libvirt
+	admin  *libvirt.Libvirt
 
 	mu     sync.Mutex
 	leases []libvirt.NetworkDhcpLease
-	// domains and volumes are read once after each change: the world looks hundreds of times in a run, and a domain without a
-	// guest does nothing by itself.
+	// domains and volumes are read once after each change. The world checks them hundreds of times
+	// in a run, and a domain without a guest never changes by itself.
 	domains func() []libvirttest.Entry
 	volumes func() (libvirt.StoragePool, []libvirt.StorageVol)
 }
 
-// changed has libvirt asked again at the next look.
+// changed clears the cache, so that the next read asks libvirt.
 func (h *realHost) changed() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -60,22 +60,23 @@ func newRealHost(t *testing.T, suffix string) *realHost {
 		Address: os.Getenv("E2E_KVM_ADDRESS" + suffix), User: os.Getenv("E2E_KVM_USER" + suffix), KeyFile: os.Getenv("E2E_KVM_KEY_FILE" + suffix),
 		KnownHostsFile: os.Getenv("E2E_KVM_KNOWN_HOSTS_FILE" + suffix), Socket: os.Getenv("E2E_KVM_SOCKET" + suffix),
 	}}
-	// The test looks behind every call of the operator's, so by the shortest way.
+
+	// The test checks the host after every call of the operator, so it uses the faster local socket.
 	_, socket, _ := strings.Cut(os.Getenv("E2E_KVM_URI"+suffix), "?socket=")
 	conn, err := new(net.Dialer).DialContext(t.Context(), "unix", socket)
 	h.must(err)
 	t.Cleanup(func() { _ = conn.Close() })
-	h.hand = libvirt.NewWithDialer(already{conn})
-	h.must(h.hand.Connect())
+	h.admin = libvirt.NewWithDialer(existingConn{conn})
+	h.must(h.admin.Connect())
 	t.Cleanup(h.sweep)
 	return h
 }
 
-type already struct{ net.Conn }
+type existingConn struct{ net.Conn }
 
-func (a already) Dial() (net.Conn, error) { return a.Conn, nil }
+func (a existingConn) Dial() (net.Conn, error) { return a.Conn, nil }
 
-// must panics, for it is not the test's goroutine alone that asks.
+// must panics, because goroutines other than the test's call it too.
 func (h *realHost) must(err error) {
 	if err != nil {
 		panic(err)
@@ -88,16 +89,18 @@ func (h *realHost) Dial() (net.Conn, error) {
 	return h.target.Dial(ctx)
 }
 
-// Speak adds what nobody but a guest that boots would ask the DHCP server for, and gives this host's pool and network the
-// names that the world knows them by.
+// Speak opens a session that adds fake DHCP leases, because only a guest that boots would request a
+// real one. It also maps the world's names for the pool and the network to this host's.
 func (h *realHost) Speak(c net.Conn) (session.API, error) {
 	wire := &libvirttest.Wire{}
+
 	wire.Add(libvirttest.All, func(call string, do func() error) error {
 		if !strings.Contains(call, "Get") && !strings.Contains(call, "List") && !strings.Contains(call, "Lookup") {
 			defer h.changed()
 		}
 		return do()
 	})
+
 	api, err := wire.Speak(session.Client)(c)
 	return &leasing{api, h}, err
 }
@@ -136,17 +139,18 @@ func (h *realHost) Lease(l libvirt.NetworkDhcpLease) {
 }
 
 func (h *realHost) readDomains() (out []libvirttest.Entry) {
-	all, _, err := h.hand.ConnectListAllDomains(1, 0)
+	all, _, err := h.admin.ConnectListAllDomains(1, 0)
 	h.must(err)
 	for _, d := range all {
-		text, err := h.hand.DomainGetXMLDesc(d, 0)
+		text, err := h.admin.DomainGetXMLDesc(d, 0)
 		if err != nil {
-			continue // it has gone meanwhile
+			continue // the domain was removed in the meantime
 		}
-		state, _, err := h.hand.DomainGetState(d, 0)
+		state, _, err := h.admin.DomainGetState(d, 0)
 		if err != nil {
 			continue
 		}
+
 		var desc libvirtxml.Domain
 		h.must(desc.Unmarshal(text))
 		e := libvirttest.Entry{Name: d.Name, UUID: uuid.UUID(d.UUID).String(), XML: text, State: libvirt.DomainState(state)}
@@ -155,14 +159,15 @@ func (h *realHost) readDomains() (out []libvirttest.Entry) {
 		}
 		out = append(out, e)
 	}
+
 	slices.SortFunc(out, func(a, b libvirttest.Entry) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
 func (h *realHost) readVolumes() (libvirt.StoragePool, []libvirt.StorageVol) {
-	p, err := h.hand.StoragePoolLookupByName(h.pool)
+	p, err := h.admin.StoragePoolLookupByName(h.pool)
 	h.must(err)
-	all, _, err := h.hand.StoragePoolListAllVolumes(p, 1, 0)
+	all, _, err := h.admin.StoragePoolListAllVolumes(p, 1, 0)
 	h.must(err)
 	return p, all
 }
@@ -176,14 +181,15 @@ func (h *realHost) Volumes() (names []string) {
 	return names
 }
 
-// Volume returns as many bytes as the volume has. What is in it is not read: the client library's downloads may hang.
+// Volume returns as many zero bytes as an ISO volume has, and none for another volume. It does not
+// read the content, because the client library's downloads may hang.
 func (h *realHost) Volume(name string) (content []byte, ok bool) {
 	_, all := h.all()
 	for _, v := range all {
 		if v.Name != name {
 			continue
 		}
-		_, capacity, _, err := h.hand.StorageVolGetInfo(v)
+		_, capacity, _, err := h.admin.StorageVolGetInfo(v)
 		h.must(err)
 		if strings.HasSuffix(name, ".iso") {
 			content = make([]byte, capacity)
@@ -194,24 +200,24 @@ func (h *realHost) Volume(name string) (content []byte, ok bool) {
 }
 
 func (h *realHost) lookup(name string) (libvirt.Domain, bool) {
-	d, err := h.hand.DomainLookupByName(name)
+	d, err := h.admin.DomainLookupByName(name)
 	return d, err == nil
 }
 
-// Set switches off; nothing else is asked for in these flows.
+// Set can only switch a domain off. These flows need no other state.
 func (h *realHost) Set(name string, state libvirt.DomainState, _ int32) bool {
 	defer h.changed()
 	d, ok := h.lookup(name)
 	if !ok || state != libvirt.DomainShutoff {
 		return false
 	}
-	return h.hand.DomainDestroy(d) == nil
+	return h.admin.DomainDestroy(d) == nil
 }
 
 func (h *realHost) Undefine(name string) bool {
 	defer h.changed()
 	d, ok := h.lookup(name)
-	return ok && h.hand.DomainUndefine(d) == nil
+	return ok && h.admin.DomainUndefine(d) == nil
 }
 
 func (h *realHost) Restart() {
@@ -226,13 +232,14 @@ func (h *realHost) AddVolume(name string, capacity uint64) {
 	if slices.Contains(h.Volumes(), name) {
 		return
 	}
+
 	desc := libvirtxml.StorageVolume{
 		Name: name, Capacity: &libvirtxml.StorageVolumeSize{Value: capacity}, Allocation: &libvirtxml.StorageVolumeSize{},
 		Target: &libvirtxml.StorageVolumeTarget{Format: &libvirtxml.StorageVolumeTargetFormat{Type: "raw"}},
 	}
 	text, err := desc.Marshal()
 	h.must(err)
-	_, err = h.hand.StorageVolCreateXML(p, text, 0)
+	_, err = h.admin.StorageVolCreateXML(p, text, 0)
 	h.must(err)
 }
 
@@ -241,7 +248,7 @@ func (h *realHost) RemoveVolume(name string) {
 	_, all := h.all()
 	for _, v := range all {
 		if v.Name == name {
-			h.must(h.hand.StorageVolDelete(v, 0))
+			h.must(h.admin.StorageVolDelete(v, 0))
 		}
 	}
 }

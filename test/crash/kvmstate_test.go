@@ -17,10 +17,10 @@ import (
 
 const partDomain = "domain"
 
-// confused is a state that nobody knows.
+// confused is a domain state that libvirt does not define.
 const confused = libvirt.DomainState(42)
 
-// record is what a domain says of itself.
+// record is the metadata that the provider stores in a domain.
 type record struct {
 	Managed      string `xml:"managed,attr"`
 	UID          string `xml:"uid,attr"`
@@ -47,7 +47,7 @@ func (r record) marks() provider.Marks {
 	return m
 }
 
-// volumePrefix is what the names of a domain's volumes begin with: name, UID and attempt.
+// volumePrefix returns the common prefix of a domain's volumes, which has its name, UID and attempt.
 func (r record) volumePrefix(name string) string { return name + "." + r.UID + "." + r.Attempt + "." }
 
 func active(dom libvirttest.Entry) bool { return dom.State == libvirt.DomainRunning }
@@ -60,6 +60,7 @@ func leaseOf(mac, ip string, n int) libvirt.NetworkDhcpLease {
 func (d *daemon) whole(dom libvirttest.Entry) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	disk, seed := false, false
 	for _, v := range d.Volumes() {
 		if !strings.HasPrefix(v, recordIn(dom).volumePrefix(dom.Name)) {
@@ -72,11 +73,12 @@ func (d *daemon) whole(dom libvirttest.Entry) bool {
 	return disk && seed
 }
 
-// Instances puts domains and volumes together, each attempt by itself.
+// Instances groups the domains and volumes by attempt.
 func (c *hypervisors) Instances() []providertest.Leftover {
 	c.settle()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	all := map[string]providertest.Leftover{}
 	for _, host := range []string{hostA, hostB} {
 		for _, dom := range c.daemons[host].Domains() {
@@ -86,6 +88,7 @@ func (c *hypervisors) Instances() []providertest.Leftover {
 				ID: "hosts/" + host + "/domains/" + dom.Name, Identity: dom.UUID, Marks: recordIn(dom).marks(), Parts: []string{partDomain},
 			}
 		}
+
 		for _, v := range c.daemons[host].Volumes() {
 			part := strings.SplitN(v, ".", 5)
 			if len(part) < 5 || part[0] != provider.NameFromUID(part[1]) {
@@ -102,12 +105,14 @@ func (c *hypervisors) Instances() []providertest.Leftover {
 			all[host+" "+prefix] = in
 		}
 	}
+
 	return slices.SortedFunc(maps.Values(all), func(a, b providertest.Leftover) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Marks.Attempt, b.Marks.Attempt))
 	})
 }
 
-// others are volumes that are no instance's and no base image's, and base images that are gone.
+// others returns the volumes that belong to no instance and no base image, and the base images that
+// are missing.
 func (c *hypervisors) others() (all []string) {
 	for _, host := range []string{hostA, hostB} {
 		base := map[string]bool{baseVolume: true, baseMarker: true}
@@ -137,12 +142,13 @@ func (c *hypervisors) at(id string) (d *daemon, dom libvirttest.Entry, ok bool) 
 	return d, libvirttest.Entry{Name: part[3]}, false
 }
 
-// set changes the state of a domain that is on.
+// set changes the state of a domain that is running or in the state confused.
 func (c *hypervisors) set(id string, state libvirt.DomainState, reason int32) bool {
 	d, dom, ok := c.at(id)
 	if !ok || !active(dom) && dom.State != confused {
 		return false
 	}
+
 	d.Set(dom.Name, state, reason)
 	d.sweep()
 	c.settle()
@@ -155,7 +161,7 @@ func (c *hypervisors) Stop(id, _ string) bool {
 
 func (c *hypervisors) Confuse(id string) bool { return c.set(id, confused, 0) }
 
-// Terminate restarts the host: all domains are off, and nobody knows why.
+// Terminate restarts the host, which shuts off all domains with an unknown reason.
 func (c *hypervisors) Terminate(id string) bool {
 	d, _, _ := c.at(id)
 	d.Restart()
@@ -164,12 +170,13 @@ func (c *hypervisors) Terminate(id string) bool {
 	return true
 }
 
-// Start starts the domain anew, as soon as it has all it needs.
+// Start restarts the domain, if it has its disk and its cloud-init data.
 func (c *hypervisors) Start(id string) bool {
 	d, dom, ok := c.at(id)
 	if !ok || !d.whole(dom) {
 		return false
 	}
+
 	d.Set(dom.Name, libvirt.DomainShutoff, int32(libvirt.DomainShutoffUnknown))
 	c.settle()
 	d.Set(dom.Name, libvirt.DomainRunning, int32(libvirt.DomainRunningBooted))
@@ -181,7 +188,7 @@ func (c *hypervisors) Start(id string) bool {
 func (c *hypervisors) LoseMain(id string) bool {
 	d, dom, _ := c.at(id)
 	defer c.settle()
-	c.rough = true
+	c.disturbed = true
 	return d.Undefine(dom.Name)
 }
 

@@ -24,12 +24,13 @@ import (
 const (
 	hostA = "hv-a"
 	hostB = "hv-b"
-	// lockWait is for how long a daemon may go on with a call whose caller has hung up.
+	// lockWait is how long a daemon may continue with a call whose caller has disconnected.
 	lockWait = 30 * time.Second
 )
 
 var (
-	// The image that both hosts have, with the marker beside it that says how large a disk of it is.
+	// Both hosts have this base image, and next to it the marker that gives the size of a disk made
+	// from it.
 	imageSum   = strings.Repeat("0f", 32)
 	baseVolume = "epx-base-" + imageSum + ".001772366400.00000001.raw"
 	baseMarker = baseVolume + ".ready"
@@ -44,25 +45,29 @@ type hypervisors struct {
 	current *process
 	all     []*process
 	hook    func(op string, ref provider.Ref) providertest.Fault
-	picky   bool // the hook is asked about one call of a creation or deletion, by chance, not about all
-	stall   *stall
-	amid    int // before which later effect a call arrives that is on its way; 0 for when its time has come
+	// randomCall limits the hook to one random call of each creation or deletion.
+	randomCall bool
+	stall      *stall
+	// amid makes a call in flight arrive before the nth later effect. With 0, the call arrives when
+	// it is due.
+	amid int
 
-	// rough: a call has come late, a process has slept, or somebody has undefined a domain.
-	rough bool
+	// disturbed is set once a call has arrived late, a process has been paused, or the test has
+	// undefined a domain.
+	disturbed bool
 
-	mu     sync.Mutex
-	late   []*arrival
-	on     map[guestKey]*guest
-	up     map[string]guestKey // by address
-	leases int
-	dark   map[string]bool   // hosts that cannot be reached
-	makers map[string]string // a domain's UUID by what the names of its volumes begin with
-	told   []string
+	mu          sync.Mutex
+	late        []*arrival
+	on          map[guestKey]*guest
+	up          map[string]guestKey // by address
+	leases      int
+	unreachable map[string]bool   // hosts that cannot be reached
+	makers      map[string]string // maps a volume prefix to its domain's UUID
+	callLog     []string
 }
 
-// hypervisor is what a host's daemon has to offer to a world: what operators reach, what is there, and what hands do. It is
-// libvirttest.Daemon, or a real one.
+// hypervisor is what a world needs from a host's daemon: connections for operators, the current domains
+// and volumes, and ways for the test to change them. It is a libvirttest.Daemon or a realHost.
 type hypervisor interface {
 	Dial() (net.Conn, error)
 	Speak(net.Conn) (session.API, error)
@@ -77,51 +82,51 @@ type hypervisor interface {
 	Lease(libvirt.NetworkDhcpLease)
 }
 
-// daemon is a host's, with what is known besides of it.
+// daemon is a host's libvirt daemon, with the additional state that the test keeps about it.
 type daemon struct {
 	hypervisor
-	real      bool // it does itself what lower does for one in memory
+	real      bool // a real libvirt, which needs no daemonSide
 	mu        sync.Mutex
 	transient map[string]bool   // by UUID: domains that end when they are switched off
-	sizes     map[string]uint64 // of volumes that have been filled
+	sizes     map[string]uint64 // the sizes of the uploaded volumes
 	failStart bool
-	torn      bool // the next upload breaks off in its midst
+	torn      bool // the next upload aborts halfway
 }
 
 type guestKey struct{ host, uuid string }
 
-// guest is a domain that runs.
+// guest is a running domain.
 type guest struct {
 	since time.Time
 	ip    string
 }
 
-// arrival is a call on its way whose caller waits no longer.
+// arrival is a call in flight whose caller no longer waits for it.
 type arrival struct {
 	due    time.Time
-	before int // the effects that come before it, where it is not for its time that it waits
+	before int // if positive, counts down the effects until it arrives
 	what   string
 	op     string
 	ref    provider.Ref
-	makes  bool // it brings something into being
+	makes  bool // it creates a domain or a volume
 	do     func() error
 }
 
-// onKVM is the provider kvm in front of daemons in memory.
-func onKVM() ground {
+// onKVM returns the backend that runs the kvm provider against in-memory daemons.
+func onKVM() backendKind {
 	return onHosts("hypervisors", func(string) *daemon { return &daemon{hypervisor: libvirttest.NewDaemon()} })
 }
 
-// onHosts is the provider kvm in front of any daemons.
-func onHosts(name string, of func(host string) *daemon) ground {
-	return ground{name, []visibility{
+// onHosts returns the backend that runs the kvm provider against the given daemons.
+func onHosts(name string, of func(host string) *daemon) backendKind {
+	return backendKind{name, []visibility{
 		{name: "at once", bySteps: true},
 		{name: "calls arrive late", late: callTimeout - time.Second, bySteps: true},
 		{name: "calls arrive as late as they can", late: callTimeout + lockWait - time.Second, bySteps: true},
 	}, func(w *world) backend {
 		c := &hypervisors{
-			w: w, daemons: map[string]*daemon{}, on: map[guestKey]*guest{}, up: map[string]guestKey{}, dark: map[string]bool{},
-			makers: map[string]string{}, picky: w.vis.chance,
+			w: w, daemons: map[string]*daemon{}, on: map[guestKey]*guest{}, up: map[string]guestKey{}, unreachable: map[string]bool{},
+			makers: map[string]string{}, randomCall: w.vis.chance,
 		}
 		for _, host := range []string{hostA, hostB} {
 			d := of(host)
@@ -134,8 +139,8 @@ func onHosts(name string, of func(host string) *daemon) ground {
 	}}
 }
 
-// passive keeps the clock from what runs beside the calls: whether a connection is alive is asked in real time, or it would be
-// found dead whenever the clock jumps.
+// passive hides the fake clock's timers from the provider's background work. Connections are then
+// checked in real time. Otherwise they would be declared dead whenever the fake clock jumps.
 type passive struct{ clock.PassiveClock }
 
 func (c *hypervisors) provider(w *world) provider.Provider {
@@ -145,6 +150,7 @@ func (c *hypervisors) provider(w *world) provider.Provider {
 		"clients: [192.0.2.0/24]\naddressSources: [lease]\n"
 	block, err := registry.ParseBlock(kvm.Type, []byte(config))
 	w.must(err)
+
 	window := w.window()
 	window.Clock = passive{window.Clock}
 	e := &process{c: c}
@@ -156,7 +162,9 @@ func (c *hypervisors) provider(w *world) provider.Provider {
 	})
 	w.must(err)
 	e.Provider = e.kvm
-	c.mu.Lock() // the connections of earlier processes still check in real time whether they are alive
+
+	// The connections of earlier processes still check in real time whether they are alive.
+	c.mu.Lock()
 	c.current = e
 	c.mu.Unlock()
 	c.all = append(c.all, e)
@@ -184,7 +192,7 @@ func (c *hypervisors) close() {
 func (c *hypervisors) unread(zone string, unread bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dark[zoneHosts[zone]] = unread
+	c.unreachable[zoneHosts[zone]] = unread
 }
 
 func (c *hypervisors) InFlight() int {
@@ -194,9 +202,9 @@ func (c *hypervisors) InFlight() int {
 	return len(c.late)
 }
 
-func (c *hypervisors) history() []string { return c.told }
+func (c *hypervisors) history() []string { return c.callLog }
 
-// settle lets happen what the time has come for.
+// settle delivers the late calls that are due, and boots the guests.
 func (c *hypervisors) settle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -215,17 +223,17 @@ func (c *hypervisors) settle() {
 	c.boot(c.w.clock.Now())
 }
 
-// arrive lets a call on its way reach its daemon. It needs mu.
+// arrive delivers a call in flight to its daemon. The caller must hold mu.
 func (c *hypervisors) arrive(i int, now time.Time) {
 	a := c.late[i]
-	c.late, c.rough = slices.Delete(c.late, i, i+1), true
+	c.late, c.disturbed = slices.Delete(c.late, i, i+1), true
 	c.boot(now)
-	c.tell(now, "late: "+a.what, a.do())
+	c.logCall(now, "late: "+a.what, a.do())
 	c.boot(now)
 }
 
-// follow lets the calls arrive whose turn it is before an effect.
-func (c *hypervisors) follow() {
+// deliverBeforeEffect delivers the calls in flight that must arrive before the next effect.
+func (c *hypervisors) deliverBeforeEffect() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := 0; i < len(c.late); {
@@ -240,11 +248,11 @@ func (c *hypervisors) follow() {
 	}
 }
 
-func (c *hypervisors) tell(now time.Time, what string, err error) {
-	c.told = append(c.told, fmt.Sprintf("%s %s: %v", now.Format("15:04:05.000"), what, err))
+func (c *hypervisors) logCall(now time.Time, what string, err error) {
+	c.callLog = append(c.callLog, fmt.Sprintf("%s %s: %v", now.Format("15:04:05.000"), what, err))
 }
 
-// boot gives an address to each guest that has run for long enough. It needs mu.
+// boot gives an address to each guest that has run for long enough. The caller must hold mu.
 func (c *hypervisors) boot(now time.Time) {
 	running := map[guestKey]bool{}
 	for _, host := range []string{hostA, hostB} {
@@ -257,6 +265,7 @@ func (c *hypervisors) boot(now time.Time) {
 			if c.on[k] == nil {
 				c.on[k] = &guest{since: now}
 			}
+
 			if g := c.on[k]; g.ip == "" && !now.Before(g.since.Add(bootDelay)) {
 				c.leases++
 				g.ip = fmt.Sprintf("10.0.%d.%d", c.leases/250, 1+c.leases%250)
@@ -265,6 +274,7 @@ func (c *hypervisors) boot(now time.Time) {
 			}
 		}
 	}
+
 	for k := range c.on {
 		if !running[k] {
 			delete(c.on, k)
@@ -272,7 +282,7 @@ func (c *hypervisors) boot(now time.Time) {
 	}
 }
 
-// Serving needs a guest that has found its cloud-init data.
+// Serving counts only a guest that has its cloud-init data.
 func (c *hypervisors) Serving(ip string, port int32) string {
 	c.settle()
 	c.mu.Lock()
@@ -281,6 +291,7 @@ func (c *hypervisors) Serving(ip string, port int32) string {
 	if !ok || c.on[k] == nil || c.on[k].ip != ip {
 		return ""
 	}
+
 	for _, dom := range c.daemons[k.host].Domains() {
 		if dom.UUID == k.uuid && recordIn(dom).Port == fmt.Sprint(port) && c.daemons[k.host].whole(dom) {
 			return k.uuid

@@ -18,36 +18,39 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// maxPasses bounds a run; a normal one takes well under a hundred.
+// maxPasses limits the reconciles in a run. A normal run takes well under a hundred.
 const maxPasses = 600
 
 func (w *world) ctx() context.Context { return ctrl.LoggerInto(context.Background(), logr.Discard()) }
 
 func instanceName(p *v1alpha1.Proxy) string { return provider.NameFromUID(string(p.UID)) }
 
-// tell runs f to its end and returns what is wrong.
-func (w *world) tell(f flow) error {
+// runFlow runs f to its end, and returns the violations that it found.
+func (w *world) runFlow(f flow) error {
 	w.create()
-	w.story = f.steps
-	for n := 0; n < maxPasses && !w.told(); n++ {
-		w.turn()
+	w.remaining = f.steps
+	for n := 0; n < maxPasses && !w.flowDone(); n++ {
+		w.advance()
 	}
-	if len(w.story) > 0 {
-		return fmt.Errorf("the story did not get on, %d steps are left: %w", len(w.story), w.converged())
+
+	if len(w.remaining) > 0 {
+		return fmt.Errorf("the story did not get on, %d steps are left: %w", len(w.remaining), w.converged())
 	}
 	if p := w.get(); p != nil {
 		return fmt.Errorf("the Proxy was not released: %+v", p.Status)
 	}
-	for range 20 { // nothing comes late
+
+	for range 20 { // Check that nothing appears late.
 		w.clock.Step(provisioningWindow)
 		if len(w.backend.others()) > 0 {
 			w.poll()
 		}
-		w.look()
+		w.checkInvariants()
 	}
+
 	errs := []error{w.empty(), w.removed}
 	if !f.restored {
-		errs = append(errs, w.released, w.lied)
+		errs = append(errs, w.released, w.falseClaim)
 		if w.maxVisible > 1 {
 			errs = append(errs, fmt.Errorf("%d instances were there at one time", w.maxVisible))
 		}
@@ -55,24 +58,24 @@ func (w *world) tell(f flow) error {
 	return errors.Join(errs...)
 }
 
-// told reports whether the story has come to its end.
-func (w *world) told() bool { return len(w.story) == 0 && w.get() == nil }
+// flowDone reports whether all steps have been taken and the Proxy is gone.
+func (w *world) flowDone() bool { return len(w.remaining) == 0 && w.get() == nil }
 
-// turn takes the next step of the story, if it is time for it, and lets the operator make a pass.
-func (w *world) turn() {
-	if len(w.story) > 0 && w.story[0].when(w) && (w.when != overtaken || w.backend.InFlight() == 0) {
-		w.spare(true)
-		do := w.story[0].do
-		w.story = w.story[1:]
+// advance takes the next step of the flow if its condition holds, and then runs one reconcile.
+func (w *world) advance() {
+	if len(w.remaining) > 0 && w.remaining[0].when(w) && (w.when != overtaken || w.backend.InFlight() == 0) {
+		w.checkWantedInstance(true)
+		do := w.remaining[0].do
+		w.remaining = w.remaining[1:]
 		do(w)
 	}
 	w.pass()
-	w.spare(false)
+	w.checkWantedInstance(false)
 }
 
 const provisioningWindow = callTimeout + 90*1e9 + skew
 
-// empty returns what is left at the backend.
+// empty returns an error if anything is left at the backend.
 func (w *world) empty() error {
 	left, others := w.backend.Instances(), w.backend.others()
 	if len(left) == 0 && len(others) == 0 {
@@ -81,20 +84,24 @@ func (w *world) empty() error {
 	return fmt.Errorf("left behind: %v %v", left, others)
 }
 
-// converged reports what is missing for a living Proxy to be right.
+// converged returns an error unless the Proxy exists, is provisioned, and has exactly the one
+// instance that its status names.
 func (w *world) converged() error {
 	p := w.get()
 	if p == nil {
 		return errors.New("the Proxy is gone")
 	}
+
 	left := w.backend.Instances()
 	if len(left) != 1 {
 		return fmt.Errorf("%d instances for a living Proxy: %v; status %+v", len(left), left, p.Status)
 	}
+
 	rec := p.Status.Instance
 	if rec == nil || left[0].ID != p.Status.ProviderID || left[0].Marks.Attempt != rec.Attempt {
 		return fmt.Errorf("the record %q %+v is not the instance %v", p.Status.ProviderID, rec, left[0])
 	}
+
 	c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if c == nil || c.Reason != v1alpha1.ReasonCreated {
 		return fmt.Errorf("the condition is %+v", c)
@@ -102,13 +109,13 @@ func (w *world) converged() error {
 	return nil
 }
 
-// sampled reports whether only a sample of the cases runs. make test-full runs every case, but not under the race detector: it makes
-// a run ten times slower, and only one operator acts at a time.
+// sampled reports whether only a sample of the cases runs. make test-full runs every case, but not
+// under the race detector: it makes a run ten times slower, and only one operator acts at a time.
 func sampled() bool { return tier.Race || !tier.All() }
 
 // TestMatrix kills the operator around every effect of every flow. CRASH_SEED changes the jitter.
 func TestMatrix(t *testing.T) {
-	var on []ground
+	var on []backendKind
 	for _, kind := range providertest.Kinds() {
 		on = append(on, onMemory(kind))
 	}
@@ -118,13 +125,15 @@ func TestMatrix(t *testing.T) {
 	matrix(t, on...)
 }
 
-// matrix returns how often each effect was one to die around, and whether everything was run.
-func matrix(t *testing.T, on ...ground) (points map[string]int, whole bool) {
+// matrix runs the flows on the backends. It returns how often each effect was a crash point, and
+// whether all cases were run.
+func matrix(t *testing.T, on ...backendKind) (points map[string]int, whole bool) {
 	t.Helper()
-	seed, visible, told := crashSeed(t), 0, 0
+	seed, visible, flowsRun := crashSeed(t), 0, 0
 	var mu sync.Mutex
 	points = map[string]int{}
 	runs, total := 0, 0
+
 	t.Run("flows", func(t *testing.T) {
 		for _, g := range on {
 			if sampled() {
@@ -144,40 +153,42 @@ func matrix(t *testing.T, on ...ground) (points map[string]int, whole bool) {
 						for _, name := range effects {
 							points[name]++
 						}
-						runs, total, told = runs+n, total+len(effects), told+1
+						runs, total, flowsRun = runs+n, total+len(effects), flowsRun+1
 					})
 				}
 			}
 		}
 	})
+
 	t.Logf("points %d, flows %d, kinds %d, visibilities %d, runs %d, %v", total, len(flows()), len(on), visible/len(on), runs, points)
 	if runs < 3*total {
 		t.Errorf("%d runs for %d points", runs, total)
 	}
-	return points, told == visible*len(flows()) && !sampled()
+	return points, flowsRun == visible*len(flows()) && !sampled()
 }
 
-// around runs f once as it is and then with a death around each of its effects.
-func around(t *testing.T, f flow, on ground, vis visibility, seed uint64) (effects []string, runs int) {
+// around runs f once normally, and then with a crash around each of its effects.
+func around(t *testing.T, f flow, on backendKind, vis visibility, seed uint64) (effects []string, runs int) {
 	t.Helper()
 	normal := newWorld(on, vis, seed)
 	defer normal.close()
-	if err := normal.tell(f); err != nil {
+	if err := normal.runFlow(f); err != nil {
 		t.Fatalf("without a death: %v\neffects: %q", err, normal.effects)
 	}
 	if len(normal.effects) < f.least {
 		t.Fatalf("%d effects, at least %d belong to this flow: %q", len(normal.effects), f.least, normal.effects)
 	}
+
 	for i := range normal.effects {
 		moments := []moment{before, unanswered, answered}
-		if !strings.HasPrefix(normal.effects[i], "write") { // the API server answers at once
+		if !strings.HasPrefix(normal.effects[i], "write") { // the API server responds at once
 			moments = append(moments, overtaken)
 		}
 		for _, m := range moments {
 			w := newWorld(on, vis, seed)
 			w.killAt, w.when = i, m
-			// Flows keep state in their steps, so each run tells a new one.
-			err := w.tell(again(f.name))
+			// Flows keep state in their steps, so each run gets a new copy.
+			err := w.runFlow(flowNamed(f.name))
 			w.close()
 			if err != nil {
 				t.Errorf("death at effect %d (%s), %s (seed %d): %v\neffects: %q\n%s", i, normal.effects[i], m, seed, err, w.effects, strings.Join(w.backend.history(), "\n"))
@@ -189,7 +200,7 @@ func around(t *testing.T, f flow, on ground, vis visibility, seed uint64) (effec
 	return normal.effects, runs
 }
 
-func again(name string) flow {
+func flowNamed(name string) flow {
 	for _, f := range flows() {
 		if f.name == name {
 			return f

@@ -15,8 +15,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// Where an operator is parked: before each access to what it shares with the other one. A place behind an access would
-// add nothing: what an operator does until its next one is its own affair.
+// An operator is parked at these places, which come before each access to state that it shares with
+// the other operator. A place after an access would add nothing, because the other operator cannot
+// observe what happens until the next access.
 const (
 	atIdle      = "idle"
 	atCached    = "read from the cache"
@@ -28,12 +29,13 @@ const (
 	atList      = "ListByTag"
 	atCreate    = "Create"
 	atDelete    = "Delete"
-	// Create and Delete look before they send, so others may come in between there too.
+	// Create and Delete check the backend before they send, so the other operator may also act
+	// between the check and the call.
 	atSendCreate = "send the creation"
 	atSendDelete = "send the deletion"
 )
 
-// fingerprint stands for a history. Equal histories lead to equal states.
+// fingerprint is a hash of a history. Equal histories lead to equal states.
 type fingerprint uint64
 
 func (f fingerprint) with(what ...any) fingerprint {
@@ -42,8 +44,9 @@ func (f fingerprint) with(what ...any) fingerprint {
 	return fingerprint(h.Sum64())
 }
 
-// evidence that another instance than the recorded one is surplus: it was listed, then the record was read live, then the
-// recorded instance was seen.
+// evidence tracks the reads that confirm that an instance other than the one in the status is
+// surplus. They must come in this order: the instance is listed, the status is read live, and the
+// instance in the status is seen.
 type evidence int
 
 const (
@@ -52,7 +55,7 @@ const (
 	sawRecorded
 )
 
-// after returns next if it follows on e.
+// after returns next if ok is true and next directly follows e. Otherwise it returns e.
 func (e evidence) after(next evidence, ok bool) evidence {
 	if ok && e == next-1 {
 		return next
@@ -62,36 +65,39 @@ func (e evidence) after(next evidence, ok bool) evidence {
 
 // operator is one of two processes of one installation that reconcile the same Proxy.
 type operator struct {
-	d    *duo
+	d    *operatorPair
 	name string
 	task *task
 	r    *proxy.Reconciler
 	park func(place string)
 
-	// past is everything that it has learned since it started, which is all that it can act upon.
+	// past summarizes everything that it has learned since it started, which determines its actions.
 	past fingerprint
-	// wait is how long it would sleep now that its pass has ended.
+	// wait is how long it would sleep after its last reconcile.
 	wait  time.Duration
 	wrote bool
-	// cache is the old copy that its cache shows during this pass; nil while the cache is up to date.
+	// cache is the stale copy that its cache serves during this reconcile, or nil if the cache is
+	// up to date.
 	cache *v1alpha1.Proxy
-	// read is the version of the object that the pass began with; proven tells that it was the newest one at some time
-	// since: by a write that went through, or by a live read that showed the same.
+	// read is the object's version at the start of the reconcile. proven is true once a successful
+	// write, or a live read of the same version, has confirmed that this version was the latest.
 	read   string
 	proven bool
-	// evidence is how far the pass is in the order that allows the removal of a stray.
+	// evidence says which of the reads that allow the deletion of a stray instance the reconcile
+	// has made.
 	evidence evidence
-	// asked is the ID that it asked for last, which is the recorded one as the pass knows it.
+	// asked is the ID of its last Get, which is the ID in the status as this reconcile knows it.
 	asked string
-	// fault befalls what it sends next.
+	// fault is applied to the next call that it sends.
 	fault providertest.Fault
 }
 
-// start gives the operator a new life, without memory.
+// start restarts the operator without any memory.
 func (op *operator) start() {
 	op.stop()
 	op.past, op.wait, op.cache = fingerprint(0).with(op.name), 0, nil
 	op.r = op.reconciler()
+
 	op.task = newTask(func(park func(string)) {
 		op.park = park
 		for {
@@ -102,7 +108,7 @@ func (op *operator) start() {
 	})
 }
 
-// stop kills it where it stands.
+// stop kills the operator at its current parking place.
 func (op *operator) stop() {
 	if op.task != nil {
 		op.task.stop()
@@ -115,11 +121,13 @@ func (op *operator) pass() {
 	op.wrote = false
 	ctx := ctrl.LoggerInto(context.Background(), logr.Discard())
 	res, err := op.r.Reconcile(ctx, ctrl.Request{NamespacedName: key})
+
 	switch {
 	case err != nil:
 		op.wait = time.Second
 	case op.wrote:
-		op.wait = time.Second // its own write wakes it; sooner would only cost more rounds
+		// Its own write triggers the next reconcile. A shorter wait would only cost more rounds.
+		op.wait = time.Second
 	case res.RequeueAfter == 0 || res.RequeueAfter > 30*time.Second:
 		op.wait = 30 * time.Second
 	default:
@@ -127,7 +135,7 @@ func (op *operator) pass() {
 	}
 }
 
-// learn adds an answer to what the operator knows, and when it knew.
+// learn adds a response and the current time to the operator's history.
 func (op *operator) learn(answer ...any) {
 	op.past = op.past.with(op.task.at, op.d.clock.Now().UnixNano(), answer)
 }
@@ -136,7 +144,7 @@ func (op *operator) reconciler() *proxy.Reconciler {
 	c, p := &parkingClient{op.d.api, op}, &parkingProvider{op.d.cloud.Provider(entry, owner, op.d.window()), op}
 	return op.d.wire(p, noHealth{}, wiring.Environment{
 		Client: c, Live: liveReader{op.d.api, op}, CloudInit: c, Auth: c,
-		// No jitter: waits must not depend on how often somebody asked for a random number.
+		// There is no jitter, because waits must not depend on how many random numbers have been drawn.
 		Random: func() float64 { return 0.5 },
 	})
 }

@@ -28,13 +28,14 @@ func (c *parkingClient) Get(ctx context.Context, k client.ObjectKey, obj client.
 		}
 		c.op.learn(c.op.d.written)
 	}
+
 	c.op.read, c.op.proven, c.op.evidence = obj.GetResourceVersion(), false, 0
 	return nil
 }
 
 func (c *parkingClient) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error {
 	return c.op.write(atFinalizer, func() error {
-		if bound(patch, obj) {
+		if pinsVersion(patch, obj) {
 			return c.Client.Update(ctx, obj)
 		}
 		return c.Client.Patch(ctx, obj, patch, opts...)
@@ -52,16 +53,16 @@ type parkingStatus struct {
 
 func (c *parkingStatus) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
 	return c.op.write(atStatus, func() error {
-		if bound(patch, obj) {
+		if pinsVersion(patch, obj) {
 			return c.SubResourceWriter.Update(ctx, obj)
 		}
 		return c.SubResourceWriter.Patch(ctx, obj, patch, opts...)
 	})
 }
 
-// bound reports whether the patch applies to nothing but the version of obj that was read. Then an update with obj is the
-// same, and the fake client does it several times faster.
-func bound(patch client.Patch, obj client.Object) bool {
+// pinsVersion reports whether the patch applies only to the version of obj that was read. An update
+// with obj is then equivalent, and the fake client does that several times faster.
+func pinsVersion(patch client.Patch, obj client.Object) bool {
 	data, err := patch.Data(obj)
 	return err == nil && bytes.Contains(data, []byte(`"resourceVersion":"`+obj.GetResourceVersion()+`"`))
 }
@@ -92,7 +93,8 @@ func (r liveReader) Get(ctx context.Context, k client.ObjectKey, obj client.Obje
 	return err
 }
 
-// parkingProvider parks its operator before every call; what is sent is parked once more by duo.fault.
+// parkingProvider parks its operator before every call. operatorPair.fault parks a creation or
+// deletion once more before it is sent.
 type parkingProvider struct {
 	provider.Provider
 	op *operator

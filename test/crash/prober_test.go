@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// prober stands for the health engine: it knows one subject at a time, as the engine does, and forgets its verdict when
-// the status describes another one or none.
+// prober replaces the health engine. Like the engine, it knows one subject at a time, and forgets
+// its verdict when the status describes another subject or none.
 type prober struct{ verdict fleet.Verdict }
 
 // Verdict implements proxy.Health.
@@ -29,7 +29,7 @@ func (h *prober) Replaceable(_ types.NamespacedName, subject fleet.Subject) (rep
 	return h.verdict.Health == fleet.Unhealthy && h.verdict.Subject == subject, false
 }
 
-// follow takes in what the object now says.
+// follow updates the subject from the Proxy's current status.
 func (h *prober) follow(p *v1alpha1.Proxy) {
 	if p == nil || p.Status.IP == "" || !meta.IsStatusConditionTrue(p.Status.Conditions, v1alpha1.ConditionProvisioned) {
 		*h = prober{}
@@ -40,12 +40,13 @@ func (h *prober) follow(p *v1alpha1.Proxy) {
 	}
 }
 
-// probe sends traffic to the address that the status names: it passes when an instance of this Proxy runs there.
+// probe checks the address in the status. It passes if an instance of this Proxy serves there.
 func (w *world) probe(p *v1alpha1.Proxy) {
 	w.health.follow(p)
 	if p == nil || w.health.verdict.Subject == (fleet.Subject{}) {
 		return
 	}
+
 	v := &w.health.verdict
 	v.Health, v.Reason = fleet.Unhealthy, v1alpha1.ReasonDialFailed
 	if identity := w.backend.Serving(p.Status.IP, p.Status.Port); identity != "" {
@@ -54,12 +55,14 @@ func (w *world) probe(p *v1alpha1.Proxy) {
 	}
 }
 
-// lying returns what is wrong with a Ready in the status: it needs a verdict about exactly what the status describes, got
-// through the very instance that stands there, if one does.
-func (w *world) lying(p *v1alpha1.Proxy) error {
+// checkReady returns an error if the Ready condition is unjustified. Ready needs a successful probe
+// of exactly the subject in the status. If an instance exists for that subject, the probe must have
+// gone through that same instance.
+func (w *world) checkReady(p *v1alpha1.Proxy) error {
 	if p == nil || !meta.IsStatusConditionTrue(p.Status.Conditions, v1alpha1.ConditionReady) {
 		return nil
 	}
+
 	s := fleet.FromObject(p, nil).Subject()
 	if w.proved[s] == "" {
 		return fmt.Errorf("Ready without a verdict about %+v", s)
@@ -72,7 +75,7 @@ func (w *world) lying(p *v1alpha1.Proxy) error {
 	return nil
 }
 
-// secrets stands for the cache of cloud-init Secrets.
+// secrets replaces the cache of cloud-init Secrets.
 type secrets struct {
 	client.Reader
 	held map[string]*corev1.Secret
@@ -87,7 +90,7 @@ func (s *secrets) Get(_ context.Context, k client.ObjectKey, obj client.Object, 
 	return nil
 }
 
-// keep stores a Secret with cloud-init.
+// keep stores a Secret with cloud-init user data.
 func (w *world) keep(name, userData string) {
 	w.secrets.held[name] = &corev1.Secret{Data: map[string][]byte{v1alpha1.DefaultCloudInitKey: []byte(userData)}}
 	w.secrets.held[name].Name = name

@@ -9,36 +9,39 @@ import (
 	"strings"
 )
 
-// task is work that goes on only when it is let, from one parking place to the next. It runs as a coroutine: never at the
-// same time as its scheduler or as another task, so a run is a function of the order in which tasks are let go.
+// task is work that runs only when its scheduler lets it, from one parking place to the next. It is
+// a coroutine, and never runs at the same time as its scheduler or another task. So the order in
+// which tasks are resumed determines a run.
 type task struct {
 	next func() (string, bool)
 	stop func()
-	at   string // where it is parked; "" before its first step
+	at   string // where it is parked, or "" before its first step
 }
 
-// newTask returns a task that does body, which has to call park, from its own goroutine, wherever others may come in
-// between.
+// newTask returns a task that runs body. body must call park, from its own goroutine, wherever
+// other tasks may run.
 func newTask(body func(park func(place string))) *task {
 	t := &task{}
 	t.next, t.stop = iter.Pull(func(yield func(string) bool) {
 		defer func() {
 			if r := recover(); r != nil {
 				if _, ok := r.(died); !ok {
-					panic(fmt.Sprintf("%v\n%s", r, debug.Stack())) // on its way out the stack gets lost
+					// The original stack would be lost when the panic leaves the coroutine.
+					panic(fmt.Sprintf("%v\n%s", r, debug.Stack()))
 				}
 			}
 		}()
 		body(func(place string) {
 			if !yield(place) {
-				panic(died{}) // killed where it was parked: nothing behind this line happens any more
+				// The task was killed while it was parked, so none of its later code runs.
+				panic(died{})
 			}
 		})
 	})
 	return t
 }
 
-// step lets the task go on to its next parking place.
+// step runs the task to its next parking place.
 func (t *task) step() {
 	place, ok := t.next()
 	if !ok {
@@ -47,13 +50,13 @@ func (t *task) step() {
 	t.at = place
 }
 
-// decider takes the decisions of a run; at each of them 0 is to go on as before.
+// decider makes the decisions of a run. The choice 0 always means to continue as before.
 type decider interface {
-	// decide picks one of n.
+	// decide picks one of n choices.
 	decide(n int) int
 }
 
-// decisions are those of one run, as a person can give them back.
+// decisions are the choices of one run. Their text form can be pasted into CRASH_SCHEDULE.
 type decisions []int
 
 func (ds decisions) String() string {
@@ -61,6 +64,7 @@ func (ds decisions) String() string {
 	for end > 0 && ds[end-1] == 0 {
 		end--
 	}
+
 	text := make([]string, end)
 	for i, d := range ds[:end] {
 		text[i] = strconv.Itoa(d)
@@ -82,23 +86,25 @@ func parseDecisions(text string) (ds decisions, err error) {
 	return ds, nil
 }
 
-// script decides as it is told, then goes on as before. It notes how many ways there were.
+// script makes the planned decisions, and then always chooses 0. It records how many choices each
+// decision had.
 type script struct {
-	told  decisions
-	taken decisions
-	ways  []int
+	planned decisions
+	taken   decisions
+	ways    []int
 }
 
 func (s *script) decide(n int) int {
 	d := 0
-	if i := len(s.taken); i < len(s.told) {
-		d = min(s.told[i], n-1)
+	if i := len(s.taken); i < len(s.planned) {
+		d = min(s.planned[i], n-1)
 	}
 	s.taken, s.ways = append(s.taken, d), append(s.ways, n)
 	return d
 }
 
-// following returns the decisions of the next run of a depth-first search; ok is false when this was the last one.
+// following returns the decisions for the next run of a depth-first search. ok is false after the
+// last run.
 func (s *script) following() (next decisions, ok bool) {
 	for i := len(s.taken) - 1; i >= 0; i-- {
 		if s.taken[i]+1 < s.ways[i] {
@@ -108,13 +114,13 @@ func (s *script) following() (next decisions, ok bool) {
 	return nil, false
 }
 
-// dice decides at random, mostly for going on.
-type dice struct {
+// randomDecider decides at random, and usually chooses 0.
+type randomDecider struct {
 	*rand.Rand
 	taken decisions
 }
 
-func (d *dice) decide(n int) int {
+func (d *randomDecider) decide(n int) int {
 	way := 0
 	if n > 1 && d.IntN(6) == 0 {
 		way = 1 + d.IntN(n-1)
@@ -123,24 +129,26 @@ func (d *dice) decide(n int) int {
 	return way
 }
 
-// allowance is how often a run may do what costs something.
+// allowance limits the switches and disruptions in a run. The test's messages call disruptions
+// oddities.
 type allowance struct {
-	switches int // away from an operator that could go on
-	oddities int // clock jumps in the middle of a pass, stale caches, lost answers, deaths
+	switches    int // changes to the other operator while the current one could continue
+	disruptions int // clock jumps during a reconcile, stale caches, lost responses, crashes
 }
 
 func (a allowance) covers(b allowance) bool {
-	return a.switches >= b.switches && a.oddities >= b.oddities
+	return a.switches >= b.switches && a.disruptions >= b.disruptions
 }
 
 func (a allowance) less(b allowance) allowance {
-	return allowance{a.switches - b.switches, a.oddities - b.oddities}
+	return allowance{a.switches - b.switches, a.disruptions - b.disruptions}
 }
 
-// seen remembers states together with what was still allowed in them.
+// seen holds the explored states, each with the allowances that remained in it.
 type seen map[fingerprint][]allowance
 
-// before reports whether everything that can follow from state has been or is being explored already, and notes it.
+// before reports whether everything that can follow from state has been or is being explored. If
+// not, it records the state.
 func (s seen) before(state fingerprint, left allowance) bool {
 	for _, a := range s[state] {
 		if a.covers(left) {
@@ -151,7 +159,7 @@ func (s seen) before(state fingerprint, left allowance) bool {
 	return false
 }
 
-// shorten returns fewer decisions that fail too.
+// shorten sets as many decisions as possible to 0 while the run still fails.
 func shorten(ds decisions, fails func(decisions) bool) decisions {
 	for again := true; again; {
 		again = false

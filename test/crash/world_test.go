@@ -37,22 +37,25 @@ const (
 
 var key = types.NamespacedName{Namespace: "default", Name: "a"}
 
-// visibility is how the backend's effects come about.
+// visibility says when and how the backend's changes take effect.
 type visibility struct {
 	name  string
 	delay time.Duration
-	// late is how late a call arrives whose sender has died, 10 s when zero.
+	// late is the delay with which a call arrives after its sender has died. Zero means 10 s.
 	late time.Duration
-	// lag is how far lists are behind.
+	// lag is how far the backend's lists are out of date.
 	lag time.Duration
-	// fail and failDelete make the first accepted creation and deletion fail after it was accepted.
+	// fail and failDelete make the first creation and the first deletion, respectively, fail after
+	// the backend has accepted them.
 	fail, failDelete bool
 	leaveParts       bool
-	// forget makes the backend forget creations as soon as they have ended; rule makes the operator keep a firewall rule.
+	// forget makes the backend forget creations as soon as they have ended. rule makes the operator
+	// manage a firewall rule.
 	forget, rule bool
-	// bySteps: creations take several calls, so an instance may be there long before it is what it is to be.
+	// bySteps means that a creation takes several calls, so an instance may exist long before it is
+	// complete.
 	bySteps bool
-	// chance: faults befall one call of those that a creation or deletion consists of, by chance.
+	// chance applies a fault to one random call among those that make up a creation or deletion.
 	chance bool
 	// clockJump is how far the operator's clock jumps forward when it is killed.
 	clockJump time.Duration
@@ -67,22 +70,26 @@ func visibilities() []visibility {
 	}
 }
 
-// moment is when, around an effect, the operator dies.
+// moment is the point, relative to an effect, at which the operator dies.
 type moment int
 
 const (
 	never moment = iota
 	before
-	unanswered // sent; it takes effect late, and nobody hears of it
+	// unanswered means that the request was sent. It takes effect late, and no operator sees its
+	// response.
+	unanswered
 	answered
-	overtaken // as unanswered; the story goes on only when it has taken effect, so that the successor is there by then
+	// overtaken is like unanswered, but the flow continues only once the request has taken effect,
+	// so that the next operator is running by then.
+	overtaken
 )
 
 func (m moment) String() string {
 	return [...]string{"never", "before", "sent, no answer", "after its answer", "sent, no answer, and overtaken"}[m]
 }
 
-// died is what a killed operator panics with.
+// died is the value with which a killed operator panics.
 type died struct{}
 
 // world is one Proxy, one backend and one operator that can be killed.
@@ -95,43 +102,46 @@ type world struct {
 	vis     visibility
 	random  *rand.Rand
 	r       *proxy.Reconciler
-	p       provider.Provider // of the operator
+	p       provider.Provider // the running operator's provider
 	health  *prober
 	secrets *secrets
 
 	effects []string
-	killAt  int // index of the effect, -1 for none
+	killAt  int // the index of the effect, or -1 for none
 	when    moment
-	dying   bool // what is sent now, nobody hears the answer of
+	dying   bool // the response to the current call will be lost
 	failed  bool // the late failure has happened
 
-	// doomed are the instances that were there at the last step of the story; wanted is the one that nobody may remove, ""
-	// for none, and removed what was wrong about that.
-	doomed  map[string]bool
-	wanted  string
-	removed error
-	// maxVisible is the most instances that were to be seen at one time.
+	// preexisting holds the instances that existed at the flow's last step. wanted is the instance
+	// that must not be removed, or "" if there is none. removed is set if it was removed anyway.
+	preexisting map[string]bool
+	wanted      string
+	removed     error
+	// maxVisible is the largest number of instances that were visible at once.
 	maxVisible int
-	released   error  // what was wrong when the finalizer was released
-	version    string // of the object after the last pass
-	// proved tells for each subject through which instance traffic flowed last; lied is what was wrong with a Ready.
-	proved map[fleet.Subject]string
-	lied   error
-	// depose is the effect in the middle of which the operator is followed by another one, "" for none.
+	released   error  // set if the finalizer was removed while an instance existed
+	version    string // the object's resourceVersion after the last reconcile
+	// proved maps each subject to the instance that last passed a probe for it. falseClaim is the
+	// first false statement that was seen, such as an unjustified Ready condition.
+	proved     map[fleet.Subject]string
+	falseClaim error
+	// depose names the effect during which another operator takes over, or is "" for none.
 	depose string
-	// story is what is still to be told.
-	story []storyStep
-	// interfere lets somebody else write to the object right before or after the operator's next write.
+	// remaining holds the steps of the flow that have not been taken yet.
+	remaining []flowStep
+	// interfere makes another client write to the object right before or after the operator's next
+	// write.
 	interfere moment
 }
 
-func newWorld(on ground, vis visibility, seed uint64) *world {
+func newWorld(on backendKind, vis visibility, seed uint64) *world {
 	clk := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
 	w := &world{
 		api:   newAPI(),
 		clock: clk, vis: vis, killAt: -1, random: rand.New(rand.NewPCG(seed, seed)),
-		health: &prober{}, secrets: &secrets{held: map[string]*corev1.Secret{}}, proved: map[fleet.Subject]string{}, doomed: map[string]bool{},
+		health: &prober{}, secrets: &secrets{held: map[string]*corev1.Secret{}}, proved: map[fleet.Subject]string{}, preexisting: map[string]bool{},
 	}
+
 	w.backend = on.build(w)
 	w.backend.OnCall(w.fault)
 	w.restart()
@@ -148,7 +158,7 @@ func (w *world) window() provider.Window {
 	return provider.Window{Clock: w.operatorClock(), CallTimeout: callTimeout, Visibility: w.vis.delay, Skew: skew}
 }
 
-// fault injects the visibility's late failure and holds back calls whose sender has died.
+// fault injects the visibility's late failure, and delays calls whose sender has died.
 func (w *world) fault(op string, _ provider.Ref) (f providertest.Fault) {
 	if (op == providertest.OpCreate && w.vis.fail || op == providertest.OpDelete && w.vis.failDelete) && !w.failed {
 		w.failed = true
@@ -160,34 +170,38 @@ func (w *world) fault(op string, _ provider.Ref) (f providertest.Fault) {
 	return f
 }
 
-// dyingUnanswered reports whether the effect under way is the one whose answer is lost.
+// dyingUnanswered reports whether the current effect is the one whose response is lost.
 func (w *world) dyingUnanswered() bool { return w.dying }
 
-// effect runs do as one effect of the operator and kills it where that is asked for.
+// effect runs do as one effect of the operator, and kills the operator if killAt selects this effect.
 func (w *world) effect(name string, do func() error) error {
 	w.effects = append(w.effects, name)
 	mine := len(w.effects)-1 == w.killAt
 	if mine && w.when == before {
 		panic(died{})
 	}
+
 	if w.depose == name {
 		w.depose = ""
-		w.follow()
-		_ = do() // the deposed operator's context has ended, so it never sees the answer
+		w.takeOver()
+		// The deposed operator's context has ended, so it never sees the response.
+		_ = do()
 		return context.Canceled
 	}
+
 	w.dying = mine && (w.when == unanswered || w.when == overtaken)
 	err := do()
 	w.dying = false
+
 	if mine && w.when != never {
 		panic(died{})
 	}
 	return err
 }
 
-// restart replaces the operator by one that knows nothing but what is on record.
+// restart replaces the operator with one that knows only the persisted state.
 func (w *world) restart() {
-	c := &mortalClient{Client: w.api, w: w}
+	c := &killableClient{Client: w.api, w: w}
 	p := w.backend.provider(w)
 	w.p = p
 	w.r = w.wire(p, w.health, wiring.Environment{Client: c, Live: c, CloudInit: w.secrets, Auth: c, Random: w.random.Float64})
@@ -195,15 +209,17 @@ func (w *world) restart() {
 
 var options = sync.OnceValues(func() (*wiring.Options, error) { return wiring.ParseFlags("--max-replacing=100%") })
 
-// wire returns the operator's reconciler for env and p. The suite runs one reconcile at a time, so it stands in for the components
-// that would run beside the reconciler.
+// wire returns the operator's reconciler for env and p. The suite runs one reconcile at a time, so
+// stubs replace the components that would run beside the reconciler.
 func (w *world) wire(p provider.Provider, health proxy.Health, env wiring.Environment) *proxy.Reconciler {
 	o, err := options()
 	if err != nil {
 		panic(err)
 	}
+
 	env.Providers = lookup{registry.Handle{Name: entry, Revision: "1", Provider: instrument.WithMetrics(p, entry, w.clock, noMetrics{})}}
 	env.Store, env.Owner, env.Clock, env.Events = fleet.NewStore(), owner, w.operatorClock(), &events.FakeRecorder{}
+
 	core, err := wiring.NewCore(o, env)
 	if err != nil {
 		panic(err)
@@ -213,39 +229,43 @@ func (w *world) wire(p provider.Provider, health proxy.Health, env wiring.Enviro
 	return r
 }
 
-// follow lets another operator take over in the middle of a call of this one and work for a while: not as long as the
-// call may live.
-func (w *world) follow() {
+// takeOver lets another operator take over during a call of the current one. The new operator works
+// for two thirds of the call timeout, so the old call is still within its deadline.
+func (w *world) takeOver() {
 	w.restart()
 	for end := w.clock.Now().Add(callTimeout * 2 / 3); w.clock.Now().Before(end); {
 		w.pass()
 	}
 }
 
-// pass runs one pass and lets the time until the next one pass. A killed operator is restarted two seconds later.
+// pass runs one reconcile, and advances the clock to the next one. A killed operator is restarted
+// two seconds later.
 func (w *world) pass() {
 	rv := w.version
 	res, dead := w.reconcile()
 	now := w.get()
-	w.lookAt(now)
+	w.checkInvariantsOf(now)
 	w.probe(now)
+
 	wait := res.RequeueAfter
 	w.version = ""
 	if now != nil {
 		w.version = now.ResourceVersion
 	}
+
 	switch {
 	case dead:
 		w.ahead += w.vis.clockJump
 		w.restart()
 		wait = 2 * time.Second
 	case now != nil && w.version != rv:
-		wait = 50 * time.Millisecond // its own write wakes it
+		wait = 50 * time.Millisecond // its own write triggers the next reconcile
 	case wait == 0 || wait > 30*time.Second:
 		wait = 30 * time.Second
 	}
+
 	w.clock.Step(wait)
-	w.lookAt(now)
+	w.checkInvariantsOf(now)
 }
 
 func (w *world) reconcile() (res ctrl.Result, dead bool) {
@@ -258,7 +278,7 @@ func (w *world) reconcile() (res ctrl.Result, dead bool) {
 	return res, dead
 }
 
-// poll lists, as the observer does now and then although there may be no Proxy.
+// poll lists the instances, as the observer does periodically even if there is no Proxy.
 func (w *world) poll() {
 	if dies(func() { _, _ = w.p.ListByTag(w.ctx()) }) {
 		w.ahead += w.vis.clockJump
@@ -266,7 +286,7 @@ func (w *world) poll() {
 	}
 }
 
-// dies reports whether the operator was killed while it did do.
+// dies runs do, and reports whether the operator was killed in it.
 func dies(do func()) (dead bool) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -280,11 +300,11 @@ func dies(do func()) (dead bool) {
 	return false
 }
 
-// look keeps watch over what must never be.
-func (w *world) look() { w.lookAt(w.get()) }
+// checkInvariants records any violation of the invariants in the current state.
+func (w *world) checkInvariants() { w.checkInvariantsOf(w.get()) }
 
-// lookAt is look at an object that was read already.
-func (w *world) lookAt(p *v1alpha1.Proxy) {
+// checkInvariantsOf is checkInvariants for a Proxy that has already been read.
+func (w *world) checkInvariantsOf(p *v1alpha1.Proxy) {
 	visible := 0
 	for _, i := range w.backend.Instances() {
 		if !i.Pending {
@@ -292,11 +312,12 @@ func (w *world) lookAt(p *v1alpha1.Proxy) {
 		}
 	}
 	w.maxVisible = max(w.maxVisible, visible)
+
 	if left := w.backend.Instances(); p == nil && len(left) > 0 && w.released == nil {
 		w.released = fmt.Errorf("the finalizer was released while there was %v", left)
 	}
-	if err := w.lying(p); err != nil && w.lied == nil {
-		w.lied = err
+	if err := w.checkReady(p); err != nil && w.falseClaim == nil {
+		w.falseClaim = err
 	}
 }
 
@@ -326,6 +347,7 @@ func (w *world) edit(change func(*v1alpha1.Proxy)) {
 	if p == nil {
 		return
 	}
+
 	change(p)
 	p.Generation++
 	w.must(w.api.Update(context.Background(), p))
@@ -370,7 +392,7 @@ type lookup struct{ h registry.Handle }
 func (l lookup) Lookup(string) (registry.Handle, bool) { return l.h, true }
 func (l lookup) All() []registry.Handle                { return []registry.Handle{l.h} }
 
-// observer lists at every question: the freshest list there can be.
+// observer lists the instances on every call, so its list is never stale.
 type observer struct {
 	w *world
 	p provider.Provider
