@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// namespace is where all objects of a world are.
+// namespace is the namespace of a world's objects.
 const namespace = "crawl"
 
 func keyOf(name string) types.NamespacedName {
@@ -23,7 +23,7 @@ func keyOf(name string) types.NamespacedName {
 
 func nth(i int) types.NamespacedName { return keyOf(fmt.Sprintf("p-%04d", i)) }
 
-// pass lets time pass and has the world checked every second.
+// pass lets simulated time pass, and runs the world's checks every second.
 func (w *world) pass(d time.Duration) {
 	w.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -35,10 +35,10 @@ func (w *world) pass(d time.Duration) {
 	}
 }
 
-// always has f run at every second that passes.
+// always adds f to the checks that run every simulated second.
 func (w *world) always(f func()) { w.checks = append(w.checks, f) }
 
-// until lets time pass until done, and returns how long that took.
+// until lets time pass until done returns true, and returns how long that took.
 func (w *world) until(limit time.Duration, what string, done func() bool) time.Duration {
 	w.t.Helper()
 	for start := time.Now(); ; {
@@ -53,7 +53,7 @@ func (w *world) until(limit time.Duration, what string, done func() bool) time.D
 	}
 }
 
-// summary counts the fleet by what a person sees.
+// summary counts the Proxies by their phase and Provisioned condition.
 func (w *world) summary() string {
 	seen := map[string]int{}
 	for _, p := range w.all() {
@@ -63,7 +63,7 @@ func (w *world) summary() string {
 	return fmt.Sprint(seen)
 }
 
-// must ends the test on an error of the user's own requests.
+// must fails the test if one of the test's own requests returns an error.
 func (w *world) must(err error) {
 	w.t.Helper()
 	if err != nil {
@@ -71,7 +71,7 @@ func (w *world) must(err error) {
 	}
 }
 
-// add creates a Proxy as a user does; change may edit it before.
+// add creates a Proxy as a user does, after applying the changes to it.
 func (w *world) add(i int, change ...func(*v1alpha1.Proxy)) types.NamespacedName {
 	w.t.Helper()
 	key := nth(i)
@@ -93,7 +93,7 @@ func (w *world) grow(n int, change ...func(*v1alpha1.Proxy)) {
 		w.add(i, change...)
 	}
 	took := w.until(15*time.Minute, "the fleet is up", func() bool { return w.count(ready) == n })
-	w.pass(2 * time.Minute) // lists and probes have come round
+	w.pass(2 * time.Minute) // so that lists and probes have covered every Proxy
 	w.t.Logf("%d Proxies are up after %s", n, took)
 }
 
@@ -108,7 +108,7 @@ func (w *world) delete(key types.NamespacedName) {
 	w.must(w.server.remove(kindProxy, key))
 }
 
-// get returns the stored Proxy, nil when it is gone. It must not be changed.
+// get returns the stored Proxy, or nil if it is gone. The caller must not modify it.
 func (w *world) get(key types.NamespacedName) *v1alpha1.Proxy {
 	o, err := w.server.get(kindProxy, key)
 	if err != nil {
@@ -135,7 +135,7 @@ func (w *world) count(is func(*v1alpha1.Proxy) bool) (n int) {
 	return n
 }
 
-// offered returns how many Proxies are offered to crawlers, as discovery sees it.
+// offered returns how many Proxies the discovery API would show as available to crawlers.
 func (w *world) offered() (n int) {
 	for _, p := range w.store.OfProvider(entry) {
 		if p.Withheld() == fleet.WithheldNot {

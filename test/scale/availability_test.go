@@ -10,24 +10,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// shelf follows what is on offer, at every change of the read model.
-type shelf struct {
+// availability tracks which Proxies are available to clients, at every change of the read model.
+type availability struct {
 	mu      sync.Mutex
 	offered map[types.NamespacedName]bool
 	least   int
-	left    map[fleet.Withheld]int // how often Proxies left it, by reason
-	see     func(*fleet.Proxy)     // nil for nobody
+	left    map[fleet.Withheld]int // how often Proxies became unavailable, by reason
+	see     func(*fleet.Proxy)     // may be nil
 }
 
-// shelf starts with what is on offer now. see, where given, is shown every snapshot that has changed, one at a time.
-func (w *world) shelf(see func(*fleet.Proxy)) *shelf {
-	s := &shelf{left: map[fleet.Withheld]int{}, least: math.MaxInt, see: see}
+// trackAvailability starts with the Proxies that are available now. If see is not nil, it is called
+// with each changed snapshot, one at a time.
+func (w *world) trackAvailability(see func(*fleet.Proxy)) *availability {
+	s := &availability{left: map[fleet.Withheld]int{}, least: math.MaxInt, see: see}
 	s.follow(w)
 	return s
 }
 
-// follow goes on with what is on offer now, until the operator's process ends.
-func (s *shelf) follow(w *world) {
+// follow tracks the current operator's read model, from its present state until that operator stops.
+func (s *availability) follow(w *world) {
 	ctx, store, changes := w.up, w.store, w.store.Watch()
 	s.offered = map[types.NamespacedName]bool{}
 	for _, p := range store.OfProvider(entry) {
@@ -36,6 +37,7 @@ func (s *shelf) follow(w *world) {
 		}
 	}
 	s.least = min(s.least, len(s.offered))
+
 	w.running.Go(func() {
 		defer store.Stop(changes)
 		for {
@@ -53,7 +55,7 @@ func (s *shelf) follow(w *world) {
 	})
 }
 
-func (s *shelf) put(p *fleet.Proxy) {
+func (s *availability) put(p *fleet.Proxy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch why := p.Withheld(); {
@@ -69,8 +71,9 @@ func (s *shelf) put(p *fleet.Proxy) {
 	}
 }
 
-// fewest returns how many were on offer at least, and how often which reasons took Proxies off it.
-func (s *shelf) fewest() (least int, left map[fleet.Withheld]int) {
+// fewest returns the lowest number of available Proxies, and how often each reason made a Proxy
+// unavailable.
+func (s *availability) fewest() (least int, left map[fleet.Withheld]int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.least, maps.Clone(s.left)

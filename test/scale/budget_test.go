@@ -12,15 +12,17 @@ func TestDeletions_ShareProviderLists(t *testing.T) {
 	n := max(fleetSize/2, 60)
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.grow(n)
+
 		start := time.Now()
 		for i := range n {
 			w.delete(nth(i))
 		}
 		took := w.until(10*time.Minute, "all are gone", func() bool { return len(w.all()) == 0 })
+
 		lists := len(w.cloud.since(start, opList))
 		t.Logf("%d deletions took %s and %d lists", n, took, lists)
-		if lists > 20 || w.standing() > 0 {
-			t.Errorf("%d lists, and %d instances are left", lists, w.standing())
+		if lists > 20 || w.liveInstances() > 0 {
+			t.Errorf("%d lists, and %d instances are left", lists, w.liveInstances())
 		}
 	})
 }
@@ -30,9 +32,11 @@ func TestBudget_HoldsWhileTheFleetSyncsAfterARestart(t *testing.T) {
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.grow(20, machineType(rightType))
 		w.refuseType(opCreate)
-		gone := w.gauge(away)
+		gone := w.gauge(outOfService)
+
 		w.editAll(machineType(wrongType))
 		w.pass(5 * time.Minute)
+
 		w.setting.syncDelay = time.Minute
 		w.restart(time.Second)
 		w.pass(30 * time.Second)
@@ -54,6 +58,7 @@ func TestBudget_IsPerNamespace(t *testing.T) {
 		w.refuseType(opCreate)
 		w.editAll(machineType(wrongType))
 		w.pass(5 * time.Minute)
+
 		other := w.add(5, machineType(rightType), func(p *v1alpha1.Proxy) { p.Namespace = "other-tenant" })
 		w.until(5*time.Minute, "the other tenant's Proxy is Ready", func() bool { return ready(w.get(other)) })
 		w.edit(other, machineType("another-type"))

@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// TestBusyTargetServesEverybody has a target with many instances that take long to boot, each of which is asked for every
-// ten seconds, and asks how long newcomers wait for their first call.
+// TestBusyTargetServesEverybody measures how long new Proxies wait for their first call to a
+// backend that has many slowly booting instances, each of which is polled every ten seconds.
 func TestBusyTargetServesEverybody(t *testing.T) {
 	t.Parallel()
 	const (
@@ -23,12 +23,14 @@ func TestBusyTargetServesEverybody(t *testing.T) {
 			w.add(i)
 		}
 		w.pass(5 * time.Minute)
+
 		start := time.Now()
 		isNew := map[types.UID]bool{}
 		for i := range newcomers {
 			isNew[w.get(w.add(booting+i)).UID] = true
 		}
 		w.pass(watched)
+
 		var waits []time.Duration
 		for uid, mine := range byUID(w.cloud.since(start, opCreate)) {
 			if isNew[types.UID(uid)] {
@@ -36,16 +38,17 @@ func TestBusyTargetServesEverybody(t *testing.T) {
 			}
 		}
 		perSecond := float64(len(w.cloud.since(start))) / watched.Seconds()
-		// A call takes 400 ms and there are four places: the target could bear ten a second.
+		// A call takes 400 ms and there are four slots, so the backend could serve ten calls a second.
 		t.Logf("%d booting: %.1f calls a second; newcomers waited %s (median) to %s for their first call",
 			booting, perSecond, quantile(waits, 0.5), quantile(waits, 1))
-		// VIOLATION: a pass that finds the target busy forgets how often it has looked before (queue counts in the same
-		// memory as poll), so that the next look is followed by others after 1, 2, 4 … s. A target that is crowded once is
-		// therefore asked more and more often and stays crowded.
-		if most := float64(booting+newcomers) / 9; perSecond > most { // every ten seconds, jittered by a tenth
+		// A reconcile that finds the backend busy must not reset its count of polls. Otherwise its
+		// next poll would be followed by others after 1, 2, 4 … s, and a backend that is crowded
+		// once would get more and more calls and stay crowded.
+		if most := float64(booting+newcomers) / 9; perSecond > most { // every ten seconds, with 10% jitter
 			t.Errorf("%.1f calls a second, want at most %.1f", perSecond, most)
 		}
-		// VIOLATION, by the same cause: nobody has a turn, whoever comes at the right moment gets the place.
+		// The same fault would starve the new Proxies, because a free slot would go to any
+		// reconcile that happens to run at that moment.
 		if len(waits) != newcomers || quantile(waits, 1) > 10*time.Second {
 			t.Errorf("%d of %d newcomers got through, the last after %s, want all within 10s", len(waits), newcomers, quantile(waits, 1))
 		}

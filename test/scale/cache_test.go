@@ -30,12 +30,14 @@ func newScheme() *runtime.Scheme {
 	return scheme
 }
 
-// newCache returns controller-runtime's own cache over the server, of the objects that carry the label where one is given.
+// newCache returns a real controller-runtime cache of the server. If label is not empty, it holds
+// only the Secrets with that label.
 func newCache(s *server, scheme *runtime.Scheme, label string) (cache.Cache, error) {
 	selector := labels.Everything()
 	if label != "" {
 		selector = labels.SelectorFromSet(labels.Set{label: v1alpha1.LabelValueTrue})
 	}
+
 	mapper := meta.NewDefaultRESTMapper(nil)
 	mapper.Add(v1alpha1.GroupVersion().WithKind("Proxy"), meta.RESTScopeNamespace)
 	mapper.Add(corev1.SchemeGroupVersion.WithKind("Secret"), meta.RESTScopeNamespace)
@@ -51,14 +53,14 @@ func newCache(s *server, scheme *runtime.Scheme, label string) (cache.Cache, err
 	})
 }
 
-// lister is where an informer gets its objects from.
+// lister provides an informer with the server's objects.
 type lister struct {
 	server   *server
 	kind     kind
 	selector labels.Selector
 }
 
-// IsWatchListSemanticsUnSupported makes the reflector list first and watch then.
+// IsWatchListSemanticsUnSupported makes the reflector list first, and then watch.
 func (l lister) IsWatchListSemanticsUnSupported() bool { return true }
 
 // List implements cache.ListerWatcher.
@@ -93,7 +95,7 @@ func (l lister) Watch(o metav1.ListOptions) (watch.Interface, error) {
 // WatchWithContext implements cache.ListerWatcherWithContext.
 func (l lister) WatchWithContext(_ context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	all := l.server.watch(l.kind, o.ResourceVersion)
-	// As on a real server, what loses the label is deleted for those who watch the label.
+	// As on a real server, an object that loses the label appears as deleted to a watch for that label.
 	return watch.Filter(all, func(e watch.Event) (watch.Event, bool) {
 		if obj, ok := e.Object.(client.Object); ok && !l.wants(obj) {
 			e.Type = watch.Deleted

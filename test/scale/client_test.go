@@ -18,23 +18,24 @@ import (
 // roundTrip is how long a request to the API server takes.
 const roundTrip = 5 * time.Millisecond
 
-// link is the operator's connection to the API server. Tests make it fail; every write that got through is on its record.
+// link is the operator's connection to the API server. Tests can make it fail. It records every
+// successful write.
 type link struct {
 	server *server
 
 	mu     sync.Mutex
 	state  linkState
 	writes []write
-	failed int // writes that did not get through
+	failed int // the number of writes that did not reach the server
 }
 
 type linkState int
 
 const (
 	linkUp linkState = iota
-	// linkRefused: nobody answers, which takes a second to find out.
+	// linkRefused makes each request fail after a second.
 	linkRefused
-	// linkHangs: requests are taken and never answered.
+	// linkHangs accepts requests, but never responds to them.
 	linkHangs
 )
 
@@ -56,19 +57,21 @@ func (l *link) set(s linkState) {
 	l.server.silence(s != linkUp)
 }
 
-// pass takes a request to the server, or not.
-func (l *link) pass(ctx context.Context) error {
+// transmit waits for as long as a request takes in the link's current state, and returns its error.
+func (l *link) transmit(ctx context.Context) error {
 	l.mu.Lock()
 	state := l.state
 	l.mu.Unlock()
+
 	delay, result := roundTrip, error(nil)
 	switch state {
 	case linkUp:
 	case linkRefused:
 		delay, result = time.Second, errLink
 	case linkHangs:
-		delay, result = time.Minute, errLink // the server's own bound
+		delay, result = time.Minute, errLink // the server's own timeout
 	}
+
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -83,12 +86,14 @@ func (l *link) patch(ctx context.Context, obj client.Object, patch client.Patch,
 	if err != nil {
 		return err
 	}
-	if err := l.pass(ctx); err != nil {
+
+	if err := l.transmit(ctx); err != nil {
 		l.mu.Lock()
 		l.failed++
 		l.mu.Unlock()
 		return err
 	}
+
 	key := client.ObjectKeyFromObject(p)
 	before, err := l.server.get(kindProxy, key)
 	if err != nil {
@@ -98,6 +103,7 @@ func (l *link) patch(ctx context.Context, obj client.Object, patch client.Patch,
 	if err != nil {
 		return err
 	}
+
 	l.mu.Lock()
 	l.writes = append(l.writes, write{time.Now(), key, status, before.(*v1alpha1.Proxy), after})
 	l.mu.Unlock()
@@ -105,7 +111,7 @@ func (l *link) patch(ctx context.Context, obj client.Object, patch client.Patch,
 	return nil
 }
 
-// since returns the writes that got through from the given time on.
+// since returns the successful writes at or after the given time.
 func (l *link) since(t time.Time) (found []write) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,18 +123,19 @@ func (l *link) since(t time.Time) (found []write) {
 	return found
 }
 
-// live reads from the server itself.
+// live reads directly from the server, without a cache.
 type live struct{ *link }
 
 // Get implements client.Reader.
 func (l live) Get(ctx context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
-	if err := l.pass(ctx); err != nil {
+	if err := l.transmit(ctx); err != nil {
 		return err
 	}
 	found, err := l.server.get(kindProxy, key)
 	if err != nil {
 		return err
 	}
+
 	switch o := into.(type) {
 	case *v1alpha1.Proxy:
 		found.(*v1alpha1.Proxy).DeepCopyInto(o)
@@ -142,13 +149,14 @@ func (l live) Get(ctx context.Context, key client.ObjectKey, into client.Object,
 
 // List implements client.Reader. Only the orphan collector lists live, and only metadata.
 func (l live) List(ctx context.Context, into client.ObjectList, _ ...client.ListOption) error {
-	if err := l.pass(ctx); err != nil {
+	if err := l.transmit(ctx); err != nil {
 		return err
 	}
 	list, ok := into.(*metav1.PartialObjectMetadataList)
 	if !ok || !strings.HasPrefix(list.Kind, "Proxy") {
 		panic("only the metadata of Proxies is listed live")
 	}
+
 	all, version := l.server.list(kindProxy)
 	list.ResourceVersion = version
 	for _, o := range all {
@@ -157,8 +165,8 @@ func (l live) List(ctx context.Context, into client.ObjectList, _ ...client.List
 	return nil
 }
 
-// operatorClient is the manager's client: it reads from the cache and writes to the server. What the operator does not use
-// is missing.
+// operatorClient is the manager's client. It reads from the cache and writes to the server. It
+// implements only the methods that the operator uses.
 type operatorClient struct {
 	client.Client
 	cached client.Reader
@@ -193,7 +201,7 @@ func (w statusWriter) Patch(ctx context.Context, obj client.Object, patch client
 	return w.link.patch(ctx, obj, patch, true)
 }
 
-// provisioned returns the Provisioned condition of p, a zero one where there is none.
+// provisioned returns the Provisioned condition of p, or a zero condition if p has none.
 func provisioned(p *v1alpha1.Proxy) metav1.Condition {
 	return condition(p, v1alpha1.ConditionProvisioned)
 }
@@ -208,7 +216,7 @@ func condition(p *v1alpha1.Proxy, kind string) metav1.Condition {
 	return metav1.Condition{}
 }
 
-// failures returns how many writes did not get through.
+// failures returns how many writes did not reach the server.
 func (l *link) failures() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,29 +19,31 @@ const (
 	opUpdate = "updatecredentials"
 )
 
-// call is one call that reached the cloud. Plan is none: it has no side effect and asks nobody.
+// call is one call that reached the cloud. Plan is not recorded, because it has no side effect and
+// sends no request.
 type call struct {
 	op     string
 	ref    provider.Ref
 	target string
 	began  time.Time
-	ended  time.Time // zero while it is under way
+	ended  time.Time // zero while the call is in flight
 	err    error
 }
 
-// fault is what befalls a call; the zero value is none.
+// fault describes how a call fails. The zero value is no fault.
 type fault struct {
-	// err is what the caller gets after the call's time. Such a call has no effect.
+	// err is returned after the call's duration. Such a call has no effect.
 	err error
 	// takes is how long the call takes instead of the cloud's latency.
 	takes time.Duration
-	// hangs: the call is never answered and ends with its context.
+	// hangs means that the call gets no response, and ends with its context.
 	hangs bool
-	// lost: a call that hangs has taken effect all the same.
+	// lost means that a hanging call takes effect anyway.
 	lost bool
 }
 
-// cloud is a provider whose calls take time, can fail and are on record. What they do is the backend's.
+// cloud is a provider whose calls take time, can fail and are recorded. The backend implements
+// their effects.
 type cloud struct {
 	name    string
 	direct  *providertest.Stateful
@@ -52,14 +54,14 @@ type cloud struct {
 	targetOf func(provider.Ref) string
 	calls    []*call
 	inFlight map[string]int
-	peak     map[string]int // the most calls in flight at one time, by target
+	peak     map[string]int // the most calls in flight at once, by target
 }
 
 var _ provider.Provider = (*cloud)(nil)
 
 // Plan implements provider.Provider.
 func (c *cloud) Plan(ctx context.Context, req provider.CreateRequest) (string, error) {
-	if f := c.befalls(opPlan, provider.Ref{UID: req.UID}, req); f.err != nil {
+	if f := c.faultFor(opPlan, provider.Ref{UID: req.UID}, req); f.err != nil {
 		return "", f.err
 	}
 	return c.direct.Plan(ctx, req)
@@ -103,23 +105,25 @@ func (c updatingCloud) UpdateCredentials(ctx context.Context, ref provider.Ref, 
 	})
 }
 
-// zonedCloud is a cloud that can fail in parts.
+// zonedCloud is a cloud whose zones can fail separately.
 type zonedCloud struct{ *cloud }
 
 // Target implements provider.Targeter.
 func (c zonedCloud) Target(ref provider.Ref) string { return c.targetOf(ref) }
 
-// call lets time pass, then either fails or does it.
+// call waits for the call's duration, and then either fails or runs do.
 func (c *cloud) call(ctx context.Context, op string, ref provider.Ref, req provider.CreateRequest, do func() error) (err error) {
-	f := c.befalls(op, ref, req)
+	f := c.faultFor(op, ref, req)
 	this := c.enter(op, ref)
 	defer func() { c.leave(this, err) }()
+
 	takes := c.latency
 	if f.takes > 0 {
 		takes = f.takes
 	}
+
 	if f.lost {
-		_ = do() // nobody hears how it went
+		_ = do() // the caller never sees the result
 	}
 	if f.hangs {
 		<-ctx.Done()
@@ -130,6 +134,7 @@ func (c *cloud) call(ctx context.Context, op string, ref provider.Ref, req provi
 		return c.wrap(provider.ErrTransient, op, ref, ctx.Err())
 	case <-time.After(takes):
 	}
+
 	if f.err != nil {
 		return f.err
 	}
@@ -140,14 +145,14 @@ func (c *cloud) wrap(class error, op string, ref provider.Ref, err error) *provi
 	return provider.Wrap(class, op, c.name, ref.ID, err)
 }
 
-// breakBy makes calls meet faults from now on; nil mends the cloud.
-func (c *cloud) breakBy(f func(op string, ref provider.Ref, req provider.CreateRequest) fault) {
+// injectFaults makes f choose the fault for each later call. With nil, calls succeed again.
+func (c *cloud) injectFaults(f func(op string, ref provider.Ref, req provider.CreateRequest) fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fault = f
 }
 
-func (c *cloud) befalls(op string, ref provider.Ref, req provider.CreateRequest) fault {
+func (c *cloud) faultFor(op string, ref provider.Ref, req provider.CreateRequest) fault {
 	c.mu.Lock()
 	f := c.fault
 	c.mu.Unlock()
@@ -165,7 +170,8 @@ func (c *cloud) enter(op string, ref provider.Ref) *call {
 		this.target = c.targetOf(ref)
 	}
 	c.calls = append(c.calls, this)
-	if op != opList { // a list is about all targets, and there is one at a time
+	// A list covers all targets, and only one runs at a time.
+	if op != opList {
 		c.inFlight[this.target]++
 		c.peak[this.target] = max(c.peak[this.target], c.inFlight[this.target])
 	}
@@ -181,7 +187,8 @@ func (c *cloud) leave(this *call, err error) {
 	}
 }
 
-// since returns the calls of the ops (of all, without any) that began at the given time or later.
+// since returns the calls that began at or after the given time. If ops are given, it returns only
+// those operations.
 func (c *cloud) since(t time.Time, ops ...string) (found []call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -200,7 +207,7 @@ func (c *cloud) since(t time.Time, ops ...string) (found []call) {
 // busiest returns the most calls that began within any one span of the given length.
 func busiest(calls []call, span time.Duration) (most int) {
 	first := 0
-	for i := range calls { // they are in the order of their beginning
+	for i := range calls { // sorted by start time
 		for calls[i].began.Sub(calls[first].began) >= span {
 			first++
 		}
@@ -209,7 +216,8 @@ func busiest(calls []call, span time.Duration) (most int) {
 	return most
 }
 
-// resetPeak returns the most calls that were in flight at one time to any one target, and starts over.
+// resetPeak returns the most calls that were in flight at once to any one target, and restarts that
+// measurement.
 func (c *cloud) resetPeak() (most int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

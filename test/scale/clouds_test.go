@@ -23,8 +23,8 @@ type allowance struct {
 	limit int
 }
 
-// EC2 has a bucket for each action, so its limits are the bucket's size plus the refill within the span. Counting all actions
-// against the bucket of one read is stricter than EC2 is.
+// EC2 has a bucket for each action, so its limits are the bucket's size plus the refill within the
+// span. Counting all actions against the bucket of one read is stricter than EC2 is.
 var allowances = map[fakecloud.Kind][]allowance{
 	fakecloud.Hetzner:      {{"", time.Hour, 3600}},
 	fakecloud.DigitalOcean: {{"", time.Hour, 5000}, {"", time.Minute, 250}},
@@ -34,7 +34,8 @@ var allowances = map[fakecloud.Kind][]allowance{
 	},
 }
 
-// peak returns the most requests that count against a within any span that begins at or after from.
+// peak returns the most requests that count against the allowance a within any span that begins at
+// or after from.
 func peak(requests []fakecloud.Request, a allowance, from time.Time) int {
 	var calls []call
 	for _, r := range requests {
@@ -54,6 +55,7 @@ func TestClouds_StayUnderHalfOfTheRequestBudget(t *testing.T) {
 			if err := os.WriteFile(file, kind.Credentials(fakecloud.Secret), 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			cloud := fakecloud.New(kind, fakecloud.Options{Show: 2 * time.Second, Boot: 40 * time.Second, Delete: 10 * time.Second})
 			var p provider.Provider
 			simulate(t, setting{
@@ -78,6 +80,7 @@ func TestClouds_StayUnderHalfOfTheRequestBudget(t *testing.T) {
 						}
 					}
 				})
+
 				phase := func(name string, do func()) {
 					began := time.Now()
 					do()
@@ -88,6 +91,7 @@ func TestClouds_StayUnderHalfOfTheRequestBudget(t *testing.T) {
 						}
 					}
 				}
+
 				grow := func(from, to int) {
 					at := kind.Placement(0)
 					for i := from; i < to; i++ {
@@ -97,6 +101,7 @@ func TestClouds_StayUnderHalfOfTheRequestBudget(t *testing.T) {
 					}
 					w.until(30*time.Minute, "the fleet is up", func() bool { return w.count(ready) == to })
 				}
+
 				phase("creating 100", func() { grow(0, 100) })
 				phase("steady state", func() { w.pass(time.Hour) })
 				phase("creating 20 more", func() { grow(100, 120) })
@@ -106,6 +111,7 @@ func TestClouds_StayUnderHalfOfTheRequestBudget(t *testing.T) {
 				if retried := w.count(func(p *v1alpha1.Proxy) bool { return p.Status.Instance.Attempt > 1 }); retried > 0 {
 					t.Errorf("the rate limiter cost %d Proxies an attempt", retried)
 				}
+
 				phase("deleting 120", func() {
 					for i := range 120 {
 						w.delete(nth(i))

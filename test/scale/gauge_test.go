@@ -11,13 +11,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// gauge counts the stored Proxies of which something is true, at every single write.
+// gauge counts the stored Proxies that meet a condition, and updates the count at every write.
 type gauge struct {
 	mu        sync.Mutex
 	now, most int
 }
 
-// gauge starts counting with the present.
+// gauge returns a gauge that starts with the current Proxies.
 func (w *world) gauge(is func(*v1alpha1.Proxy) bool) *gauge {
 	g := &gauge{}
 	w.server.mu.Lock()
@@ -28,6 +28,7 @@ func (w *world) gauge(is func(*v1alpha1.Proxy) bool) *gauge {
 		}
 	}
 	g.most = g.now
+
 	w.server.onWrite = append(w.server.onWrite, func(before, after *v1alpha1.Proxy) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -48,10 +49,11 @@ func (g *gauge) max() int {
 	return g.most
 }
 
-// away: the Proxy takes a place for replacements, or has nothing to offer.
-func away(p *v1alpha1.Proxy) bool { return p.Status.ReplacingSince != nil || p.Status.IP == "" }
+// outOfService reports whether the Proxy holds a replacement slot or has no address.
+func outOfService(p *v1alpha1.Proxy) bool { return p.Status.ReplacingSince != nil || p.Status.IP == "" }
 
-// instances returns what exists at the backend now. It is asked for at least once a second, hence remembered.
+// instances returns the backend's current instances. It is called at least once a second, so it
+// caches the result for the current instant.
 func (w *world) instances() []providertest.Leftover {
 	if now := time.Now(); w.lookedAt.IsZero() || !w.lookedAt.Equal(now) {
 		w.lookedAt, w.seen = now, w.backend.Instances()
@@ -68,8 +70,8 @@ func (w *world) identities() map[string]string {
 	return found
 }
 
-// standing returns how many instances exist and are not being deleted.
-func (w *world) standing() (n int) {
+// liveInstances returns how many instances exist and are not being deleted.
+func (w *world) liveInstances() (n int) {
 	for _, i := range w.instances() {
 		if !i.Deleting {
 			n++
@@ -78,7 +80,7 @@ func (w *world) standing() (n int) {
 	return n
 }
 
-// neverTwo has the world checked for two instances of one Proxy.
+// neverTwo adds a check that no Proxy ever has two instances.
 func (w *world) neverTwo() {
 	w.always(func() {
 		seen := map[string]bool{}
@@ -91,7 +93,7 @@ func (w *world) neverTwo() {
 	})
 }
 
-// byProxy sorts writes by Proxy, in their order.
+// byProxy groups writes by Proxy, and keeps their order.
 func byProxy(writes []write) map[types.NamespacedName][]write {
 	sorted := map[types.NamespacedName][]write{}
 	for _, w := range writes {
@@ -100,7 +102,7 @@ func byProxy(writes []write) map[types.NamespacedName][]write {
 	return sorted
 }
 
-// byUID sorts calls by the UID of their Proxy, in their order.
+// byUID groups calls by the UID of their Proxy, and keeps their order.
 func byUID(calls []call) map[string][]call {
 	sorted := map[string][]call{}
 	for _, c := range calls {
@@ -109,7 +111,7 @@ func byUID(calls []call) map[string][]call {
 	return sorted
 }
 
-// quantile returns the q-quantile of ds, which it sorts; 0 for none.
+// quantile sorts ds and returns its q-quantile, or 0 if ds is empty.
 func quantile(ds []time.Duration, q float64) time.Duration {
 	if len(ds) == 0 {
 		return 0

@@ -11,8 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 )
 
-// stubManager is as much of a manager as the reconciler's own SetupWithManager asks for: the controller that it builds is
-// the real one, and the world runs it.
+// stubManager implements the part of a manager that the reconciler's SetupWithManager uses. The
+// controller that this builds is the real one, and the world runs it.
 type stubManager struct {
 	ctrl.Manager
 	scheme  *runtime.Scheme
@@ -36,7 +36,8 @@ func (m *stubManager) GetFieldIndexer() client.FieldIndexer { return m.cache }
 // GetLogger implements ctrl.Manager.
 func (m *stubManager) GetLogger() logr.Logger { return logr.Discard() }
 
-// GetControllerOptions implements ctrl.Manager. Worlds share the process, so the controller's name is not unique in it.
+// GetControllerOptions implements ctrl.Manager. Worlds share the process, so the controller's name
+// is not unique in it.
 func (m *stubManager) GetControllerOptions() config.Controller {
 	return config.Controller{SkipNameValidation: ptr.To(true), RecoverPanic: ptr.To(false)}
 }

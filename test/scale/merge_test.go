@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// mergePatch decodes into result what a JSON merge patch (RFC 7386) makes of a document.
+// mergePatch applies a JSON merge patch (RFC 7386) to a document, and decodes the outcome into result.
 func mergePatch(document, patch []byte, result any) error {
 	var d, p any
 	if err := errors.Join(json.Unmarshal(document, &d), json.Unmarshal(patch, &p)); err != nil {

@@ -15,36 +15,41 @@ import (
 )
 
 const (
-	// onTheWay is how many Proxies are being created, and how many deleted, when an outage begins.
-	onTheWay = 20
-	// outage is how long it lasts.
+	// inProgress is how many Proxies are being created when an outage begins. Equally many are
+	// being deleted.
+	inProgress = 20
+	// outage is the duration of an outage.
 	outage = 10 * time.Minute
 )
 
-// unrest is a fleet with something going on at the moment when something breaks.
-type unrest struct {
-	steady   map[string]string // the identities of the instances that nobody touches
+// busyFleet is a fleet with creations and deletions in progress when a fault begins.
+type busyFleet struct {
+	steady   map[string]string // the identities of the instances that must stay
 	dying    []types.NamespacedName
 	creating []types.NamespacedName
 	deleting []types.NamespacedName
 	start    time.Time
 }
 
-// unsettle makes a fleet of which most is Ready, some Proxies are being created and some deleted. fault is applied when the
-// first of their calls are under way.
-func (w *world) unsettle(breakDown func()) *unrest {
+// startBusyFleet creates a fleet in which most Proxies are Ready, some are being created and some
+// are being deleted. It calls breakDown when the first of their calls are in flight.
+func (w *world) startBusyFleet(breakDown func()) *busyFleet {
 	w.t.Helper()
-	w.grow(fleetSize + onTheWay)
+	w.grow(fleetSize + inProgress)
 	w.neverTwo()
-	u := &unrest{steady: w.identities(), start: time.Now()}
-	for i := range onTheWay {
-		doomed := nth(fleetSize + i)
-		delete(u.steady, w.get(doomed).Status.ProviderID)
-		w.delete(doomed)
-		u.deleting = append(u.deleting, doomed)
-		u.creating = append(u.creating, w.add(fleetSize+onTheWay+i))
+	u := &busyFleet{steady: w.identities(), start: time.Now()}
+
+	for i := range inProgress {
+		toDelete := nth(fleetSize + i)
+		delete(u.steady, w.get(toDelete).Status.ProviderID)
+		w.delete(toDelete)
+		u.deleting = append(u.deleting, toDelete)
+		u.creating = append(u.creating, w.add(fleetSize+inProgress+i))
 	}
-	<-time.After(150 * time.Millisecond) // workers bound the calls, so some are made, some under way and some not
+
+	// The workers limit the concurrent calls, so after this time some calls are done, some are in
+	// flight and some have not begun.
+	<-time.After(150 * time.Millisecond)
 	breakDown()
 	for i := range 5 {
 		u.dying = append(u.dying, nth(i*7))
@@ -52,18 +57,18 @@ func (w *world) unsettle(breakDown func()) *unrest {
 	return u
 }
 
-// converged: everything is as the users want it.
-func (u *unrest) converged(w *world) bool {
+// converged reports whether the deleted Proxies are gone and all others are Ready.
+func (u *busyFleet) converged(w *world) bool {
 	for _, key := range u.deleting {
 		if w.get(key) != nil {
 			return false
 		}
 	}
-	return w.count(ready) == fleetSize+onTheWay
+	return w.count(ready) == fleetSize+inProgress
 }
 
-// untouched checks that the instances that nobody touched are the same ones.
-func (u *unrest) untouched(w *world) {
+// untouched checks that the steady instances still exist, and that no instance was created twice.
+func (u *busyFleet) untouched(w *world) {
 	w.t.Helper()
 	after := w.identities()
 	for id, identity := range u.steady {
@@ -71,22 +76,24 @@ func (u *unrest) untouched(w *world) {
 			w.t.Errorf("%s is gone or another instance than before", id)
 		}
 	}
-	if n := len(after); n != fleetSize+onTheWay {
-		w.t.Errorf("%d instances exist for %d Proxies", n, fleetSize+onTheWay)
+
+	if n := len(after); n != fleetSize+inProgress {
+		w.t.Errorf("%d instances exist for %d Proxies", n, fleetSize+inProgress)
 	}
-	// The backend counts its instances, so the last identity tells how many there have ever been.
+
+	// The backend numbers its instances, so the highest identity is how many it has ever created.
 	last := 0
 	for _, identity := range after {
 		n, err := strconv.Atoi(identity)
 		w.must(err)
 		last = max(last, n)
 	}
-	if last != fleetSize+2*onTheWay {
-		w.t.Errorf("%d instances were made for %d Proxies: some were created twice", last, fleetSize+2*onTheWay)
+	if last != fleetSize+2*inProgress {
+		w.t.Errorf("%d instances were made for %d Proxies: some were created twice", last, fleetSize+2*inProgress)
 	}
 }
 
-// TestBackendOutage has a whole backend down for ten minutes.
+// TestBackendOutage makes a whole backend unavailable for ten minutes.
 func TestBackendOutage(t *testing.T) {
 	t.Parallel()
 	unavailable := provider.Wrap(provider.ErrTransient, "call", entry, "", errors.New("503 service unavailable"))
@@ -105,58 +112,64 @@ func TestBackendOutage(t *testing.T) {
 }
 
 func backendOutage(w *world, down func(provider.Ref) fault) {
-	u := w.unsettle(func() {
-		w.cloud.breakBy(func(op string, ref provider.Ref, _ provider.CreateRequest) fault {
+	u := w.startBusyFleet(func() {
+		w.cloud.injectFaults(func(op string, ref provider.Ref, _ provider.CreateRequest) fault {
 			if op == opPlan {
 				return fault{}
 			}
 			return down(ref)
 		})
 	})
+
 	w.pass(3 * time.Minute)
 	for _, key := range u.dying {
 		w.prober.cut(key, true)
 	}
 	cut := time.Now()
-	told := w.until(6*time.Minute, "the verdicts about dead traffic are in the status", func() bool { return w.allUnhealthy(u.dying) })
+	reported := w.until(6*time.Minute, "the verdicts about dead traffic are in the status", func() bool { return w.allUnhealthy(u.dying) })
 	withheld := time.Since(cut)
 	w.pass(outage - time.Since(u.start))
+
 	during := w.cloud.since(u.start)
 	peakDown := w.cloud.resetPeak()
 	for _, key := range u.dying {
 		w.prober.cut(key, false)
 	}
-	w.cloud.breakBy(nil)
-	mended := time.Now()
+
+	w.cloud.injectFaults(nil)
+	restored := time.Now()
 	took := w.until(15*time.Minute, "everything is as wanted", func() bool { return u.converged(w) })
 	w.pass(2 * time.Minute)
 
-	after := w.cloud.since(mended)
+	after := w.cloud.since(restored)
 	peakUp := w.cloud.resetPeak()
 	w.t.Logf("during: %d calls (at most %d in one second, %d in flight), dead traffic in the status after %s; after: converged in %s, at most %d calls in one second, %d in flight; per op %v",
-		len(during), busiest(during, time.Second), peakDown, told, took, busiest(after, time.Second), peakUp, perOp(w.cloud.since(u.start)))
+		len(during), busiest(during, time.Second), peakDown, reported, took, busiest(after, time.Second), peakUp, perOp(w.cloud.since(u.start)))
+
 	u.untouched(w)
-	// Three probes that fail, an interval apart (give or take a tenth), the last of which begins within the third interval
-	// after the cut; then a pass, which asks the backend in vain before it writes.
+	// The bound allows for three failing probes, one interval apart with 10% jitter. The last of
+	// them begins within the third interval after the cut. A reconcile then calls the backend
+	// without success before it writes the status.
 	if bound := 3*33*time.Second + 2*callTimeout; withheld > bound {
 		w.t.Errorf("dead traffic was told after %s, want at most %s", withheld, bound)
 	}
 	if most := busiest(after, time.Second); most > maxCallsPerSecond {
 		w.t.Errorf("%d calls in one second after the outage", most)
 	}
-	if peakDown > places || peakUp > places {
-		w.t.Errorf("%d calls in flight during the outage and %d after it, at most %d may be", peakDown, peakUp, places)
+	if peakDown > callSlots || peakUp > callSlots {
+		w.t.Errorf("%d calls in flight during the outage and %d after it, at most %d may be", peakDown, peakUp, callSlots)
 	}
 }
 
 const (
-	// places is how many calls may be in flight to one target.
-	places = 4
-	// maxCallsPerSecond is what that allows of calls that take a tenth of a second each, and the lists.
-	maxCallsPerSecond = places*10 + places + 2
+	// callSlots is how many calls may be in flight to one target.
+	callSlots = 4
+	// maxCallsPerSecond is the resulting limit for calls that take a tenth of a second each, plus
+	// the lists.
+	maxCallsPerSecond = callSlots*10 + callSlots + 2
 )
 
-// allUnhealthy: the status of each says so.
+// allUnhealthy reports whether each Proxy's status says that connections to it fail.
 func (w *world) allUnhealthy(keys []types.NamespacedName) bool {
 	for _, key := range keys {
 		if c := healthy(w.get(key)); c.Status != metav1.ConditionFalse || c.Reason != v1alpha1.ReasonDialFailed {

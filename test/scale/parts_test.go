@@ -21,7 +21,7 @@ type entries struct {
 	handles []registry.Handle
 }
 
-// set replaces them.
+// set replaces the configured providers.
 func (e *entries) set(handles ...registry.Handle) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -85,7 +85,7 @@ func (r *random) float64() float64 {
 	return r.r.Float64()
 }
 
-// seed is what jitter and spreading start from; SCALE_SEED changes it.
+// seed returns the seed for jitter and for spreading work over time. SCALE_SEED changes it.
 func seed() uint64 {
 	text := os.Getenv("SCALE_SEED")
 	if text == "" {

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// powerOff stops everything that runs.
+// powerOff stops all instances.
 func (w *world) powerOff() {
 	for _, i := range w.backend.Instances() {
 		w.backend.Stop(i.ID, "stopped by the host")
@@ -19,11 +19,12 @@ func TestEverythingStopsAtOnce(t *testing.T) {
 	t.Parallel()
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.grow(fleetSize)
-		w.pass(15 * time.Minute) // nothing of what follows is an early death
+		w.pass(15 * time.Minute) // so that no later stop counts as an early death
+
 		limit := tenth(fleetSize)
 		w.neverTwo()
 		least := fleetSize
-		w.always(func() { least = min(least, w.standing()) })
+		w.always(func() { least = min(least, w.liveInstances()) })
 		start := time.Now()
 		replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.RecoveringSince != nil })
 		w.powerOff()
@@ -35,6 +36,7 @@ func TestEverythingStopsAtOnce(t *testing.T) {
 		creates, gets := w.cloud.since(start, opCreate), w.cloud.since(start, opGet)
 		t.Logf("seen after %s, all Ready after %s; at most %d of %d being replaced, at least %d standing; %d creations, %d deletions, %d reads of single instances (at most %d in one second)",
 			noticed, took, replacing.max(), fleetSize, least, len(creates), len(w.cloud.since(start, opDelete)), len(gets), busiest(gets, time.Second))
+
 		if replacing.max() > limit || least < fleetSize-limit {
 			t.Errorf("more than %d were deleted at one time", limit)
 		}
@@ -44,21 +46,24 @@ func TestEverythingStopsAtOnce(t *testing.T) {
 	})
 }
 
-// TestInstancesDieYoung has a backend that powers every instance off as soon as it runs, for two hours.
+// TestInstancesDieYoung runs for two hours with a backend that powers every instance off as soon as
+// it runs.
 func TestInstancesDieYoung(t *testing.T) {
 	t.Parallel()
-	fleet := fleetSize / 5 // two hours of a whole fleet that waits are a long simulation
+	// Simulating two hours of a whole waiting fleet would take too long.
+	fleet := fleetSize / 5
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.grow(fleet)
 		w.pass(15 * time.Minute)
+
 		limit := tenth(fleet)
 		w.neverTwo()
 		start := time.Now()
 		replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.RecoveringSince != nil })
-		least, cursed := fleet, true
+		least, keepStopping := fleet, true
 		w.always(func() {
-			least = min(least, w.standing())
-			if cursed {
+			least = min(least, w.liveInstances())
+			if keepStopping {
 				w.powerOff()
 			}
 		})
@@ -68,7 +73,9 @@ func TestInstancesDieYoung(t *testing.T) {
 		most := 0
 		for uid, mine := range byUID(creates) {
 			most = max(most, len(mine))
-			wait := 30 * time.Second // after the first death nothing, after the second that, and so on
+			// There is no wait after the first death. The wait after the second is 30 s, and
+			// doubles from there.
+			wait := 30 * time.Second
 			for i := 2; i < len(mine); i++ {
 				if gap := mine[i].began.Sub(mine[i-1].began); gap < wait {
 					t.Errorf("creation %d of %s came %s after the one before, want at least %s", i+1, uid, gap, wait)
@@ -78,15 +85,16 @@ func TestInstancesDieYoung(t *testing.T) {
 		}
 		t.Logf("in 2 h: %d creations for %d Proxies, at most %d for one; at most %d being replaced, at least %d of %d standing; busiest minute %d creations",
 			len(creates), fleet, most, replacing.max(), least, fleet, busiest(creates, time.Minute))
+
 		if replacing.max() > limit || least < fleet-limit {
 			t.Errorf("more than %d were replaced at one time", limit)
 		}
-		// 0, 0.5, 1, 2, 4 … 32 min and 1 h of waiting fit into two hours.
+		// Waits of 0, 0.5, 1, 2, 4 … 32 min and 1 h fit into two hours.
 		if most > 10 || len(byUID(creates)) != fleet {
 			t.Errorf("%d creations for one Proxy, and %d of %d Proxies were tried", most, len(byUID(creates)), fleet)
 		}
 
-		cursed = false
+		keepStopping = false
 		took := w.until(3*time.Hour, "all run again", func() bool { return w.count(ready) == fleet })
 		t.Logf("backend mended: all Ready after %s", took)
 	})

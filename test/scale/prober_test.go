@@ -18,19 +18,20 @@ import (
 // probeTime is how long a probe that succeeds takes.
 const probeTime = 50 * time.Millisecond
 
-// prober looks at the backend instead of the network: traffic flows where an instance runs under the very address. It
-// reaches the backend past the cloud's faults, for a cloud whose API is down still forwards.
+// prober checks the backend instead of the network. A probe succeeds if an instance runs at exactly
+// the probed address. It bypasses the cloud's faults, because instances still forward traffic while
+// a cloud's API is down.
 type prober struct {
 	store   *fleet.Store
 	backend *providertest.Backend
 	direct  *providertest.Stateful
 	serves  func(host string) bool // replaces the backend if it is set
 
-	mu     sync.Mutex
-	dead   map[types.NamespacedName]bool
-	worn   map[types.NamespacedName]int64 // up to which attempt instances have ceased to forward
-	silent bool                           // the site that probes ask for does not answer
-	probes int
+	mu         sync.Mutex
+	dead       map[types.NamespacedName]bool
+	brokenUpTo map[types.NamespacedName]int64 // the last attempt whose instance no longer forwards
+	silent     bool                           // the probed site does not respond
+	probes     int
 }
 
 // Probe implements health.Prober.
@@ -40,12 +41,14 @@ func (p *prober) Probe(ctx context.Context, t health.Target) health.Result {
 		return health.Result{Reason: v1alpha1.ReasonTimeout, Inconclusive: true}
 	case <-time.After(probeTime):
 	}
+
 	p.mu.Lock()
 	p.probes++
-	dead, worn, silent := p.dead[t.Key], p.worn[t.Key], p.silent
+	dead, brokenUpTo, silent := p.dead[t.Key], p.brokenUpTo[t.Key], p.silent
 	p.mu.Unlock()
+
 	switch snapshot := p.store.Get(t.Key); {
-	case dead || snapshot == nil || snapshot.Attempt <= worn || !p.runs(ctx, snapshot, t.Endpoint):
+	case dead || snapshot == nil || snapshot.Attempt <= brokenUpTo || !p.runs(ctx, snapshot, t.Endpoint):
 		return health.Result{Reason: v1alpha1.ReasonDialFailed, Message: "connection refused", Latency: probeTime}
 	case t.Credentials != nil && p.backend.CredentialRevision(snapshot.ProviderID) != t.Credentials.Revision:
 		return health.Result{Reason: v1alpha1.ReasonProxyAuthFailed, Message: "407", Latency: probeTime}
@@ -68,7 +71,7 @@ func (p *prober) runs(ctx context.Context, s *fleet.Proxy, at fleet.Endpoint) bo
 	return err == nil && inst.State == provider.StateRunning && inst.IP == at.Host && inst.Port == at.Port
 }
 
-// cut makes the traffic through a Proxy die, or flow again, whatever its instance does.
+// cut stops or restores the traffic through a Proxy, regardless of its instance's state.
 func (p *prober) cut(key types.NamespacedName, dead bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -78,29 +81,31 @@ func (p *prober) cut(key types.NamespacedName, dead bool) {
 	p.dead[key] = dead
 }
 
-// wear makes the instance that a Proxy has now cease to forward, for good. Another one forwards.
-func (p *prober) wear(key types.NamespacedName) {
+// breakInstance makes the Proxy's current instance stop forwarding permanently. A replacement works.
+func (p *prober) breakInstance(key types.NamespacedName) {
 	attempt := p.store.Get(key).Attempt
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.worn == nil {
-		p.worn = map[types.NamespacedName]int64{}
+	if p.brokenUpTo == nil {
+		p.brokenUpTo = map[types.NamespacedName]int64{}
 	}
-	p.worn[key] = attempt
+	p.brokenUpTo[key] = attempt
 }
 
-// silence makes the site that is asked for through the proxies, and as the judge URL, answer no more, or again.
+// silence stops or restores the responses of the site that serves both the probe URL and the
+// control URL.
 func (p *prober) silence(silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.silent = silent
 }
 
-// fetch asks the same site without a proxy.
+// fetch requests the same site without a proxy.
 func (p *prober) fetch(ctx context.Context, _ string) error {
 	p.mu.Lock()
 	silent := p.silent
 	p.mu.Unlock()
+
 	takes, result := probeTime, error(nil)
 	if silent {
 		takes, result = 10*time.Second, errors.New("timed out")

@@ -19,6 +19,7 @@ func TestBudget_AFreedRecoverySlotIsTakenAtOnce(t *testing.T) {
 	simulate(t, instant, func(t *testing.T, w *world) {
 		w.grow(8)
 		recovering := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.RecoveringSince != nil })
+
 		w.powerOff()
 		w.until(2*driftPoll, "the list shows the stopped instances", func() bool { return w.count(ready) < 8 })
 		took := w.until(9*time.Second, "all are Ready again", func() bool { return w.count(ready) == 8 })
@@ -34,10 +35,12 @@ func TestBudget_AFreedRolloutSlotIsTakenAtOnce(t *testing.T) {
 	simulate(t, instant, func(t *testing.T, w *world) {
 		w.grow(8)
 		replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.ReplacingSince != nil })
+
 		for i := range 8 {
 			w.edit(nth(i), func(p *v1alpha1.Proxy) { p.Annotations = map[string]string{v1alpha1.AnnotationReplace: "1"} })
 		}
-		// A queued Proxy loses its reason to wait, and must not hold up the others.
+
+		// A queued Proxy no longer needs a replacement, and must not delay the others.
 		w.pass(100 * time.Millisecond)
 		var queued types.NamespacedName
 		for _, p := range w.all() {
@@ -46,6 +49,7 @@ func TestBudget_AFreedRolloutSlotIsTakenAtOnce(t *testing.T) {
 			}
 		}
 		w.edit(queued, func(p *v1alpha1.Proxy) { p.Annotations = nil })
+
 		took := w.until(10*time.Second, "seven are replaced", func() bool {
 			return w.count(func(p *v1alpha1.Proxy) bool { return ready(p) && p.Status.Instance.Attempt == 2 }) == 7
 		})
@@ -68,11 +72,13 @@ func TestSecret_RecreatedUnchangedMakesItsProxyAvailableWithinASecond(t *testing
 					p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: secret.Name}}
 					p.Spec.HealthCheck = &v1alpha1.HealthCheck{SuccessThreshold: new(int32(2))}
 				})
+
 				w.must(w.server.remove(kindSecret, client.ObjectKeyFromObject(secret)))
 				w.pass(missing)
 				if missing > 0 && w.offered() != 0 {
 					t.Fatal("the proxy is available without its Secret")
 				}
+
 				secret.UID = "recreated"
 				w.putSecret(secret)
 				w.pass(time.Second)

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// waitsFor: the Proxy has no instance and says so.
+// waitsFor returns a test for whether a Proxy has no address, and its Provisioned condition has the
+// given reason and message.
 func waitsFor(reason, says string) func(*v1alpha1.Proxy) bool {
 	return func(p *v1alpha1.Proxy) bool {
 		c := provisioned(p)
@@ -19,13 +20,14 @@ func waitsFor(reason, says string) func(*v1alpha1.Proxy) bool {
 	}
 }
 
-// expectSpread checks that the first creations of a whole fleet came one after the other.
+// expectSpread checks that the first creations of a whole fleet were spread over time.
 func (w *world) expectSpread(since time.Time) {
 	w.t.Helper()
 	var firsts []call
 	for _, mine := range byUID(w.cloud.since(since, opCreate)) {
 		firsts = append(firsts, mine[0])
 	}
+
 	first, last := firsts[0].began, firsts[0].began
 	for _, c := range firsts {
 		if c.began.Before(first) {
@@ -35,27 +37,30 @@ func (w *world) expectSpread(since time.Time) {
 			last = c.began
 		}
 	}
+
 	peak := w.cloud.resetPeak()
 	most := busiest(w.cloud.since(since, opCreate), time.Second)
 	w.t.Logf("%d creations over %s, at most %d in one second, at most %d calls in flight", len(firsts), last.Sub(first), most, peak)
 	if last.Sub(first) < 10*time.Second || most > 110 {
 		w.t.Errorf("%d creations in one second, all of them within %s", most, last.Sub(first))
 	}
-	if peak > places {
+	if peak > callSlots {
 		w.t.Errorf("%d calls in flight", peak)
 	}
 }
 
-// TestAnEntryThatIsAddedReleasesTheFleet has a thousand Proxies wait for a provider that nobody has configured.
+// TestAnEntryThatIsAddedReleasesTheFleet lets the whole fleet, of up to a thousand Proxies, wait
+// for a provider that is not configured yet.
 func TestAnEntryThatIsAddedReleasesTheFleet(t *testing.T) {
 	t.Parallel()
-	s := prompt
+	s := fastCloud
 	s.absent = true
 	simulate(t, s, func(t *testing.T, w *world) {
 		for i := range fleetSize {
 			w.add(i)
 		}
 		w.pass(10 * time.Minute)
+
 		if n := w.count(waitsFor(v1alpha1.ReasonProviderNotConfigured, "not configured")); n != fleetSize || len(w.cloud.since(time.Time{})) > 0 {
 			t.Errorf("%d wait, %d calls: %s", n, len(w.cloud.since(time.Time{})), w.summary())
 		}
@@ -63,6 +68,7 @@ func TestAnEntryThatIsAddedReleasesTheFleet(t *testing.T) {
 		if quiet > 0 {
 			t.Errorf("%d writes while nothing happened", quiet)
 		}
+
 		w.cloud.resetPeak()
 		added := time.Now()
 		w.configure()
@@ -70,20 +76,22 @@ func TestAnEntryThatIsAddedReleasesTheFleet(t *testing.T) {
 		w.core.Observer.Nudge()
 		took := w.until(5*time.Minute, "all are Ready", func() bool { return w.count(ready) == fleetSize })
 		t.Logf("all Ready %s after the entry was added", took)
+
 		w.expectSpread(added)
-		if n := w.standing(); n != fleetSize {
+		if n := w.liveInstances(); n != fleetSize {
 			t.Errorf("%d instances", n)
 		}
 	})
 }
 
-// TestADeniedProviderIsLeftAlone has a thousand Proxies wait, for two hours, for a provider that refuses the operator.
+// TestADeniedProviderIsLeftAlone lets the whole fleet, of up to a thousand Proxies, wait for two
+// hours for a provider that rejects the operator's credentials.
 func TestADeniedProviderIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	for name, spared := range map[string]string{"wholly": opPlan, "but for lists": opList} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			simulate(t, prompt, func(t *testing.T, w *world) { deniedForHours(t, w, spared) })
+			simulate(t, fastCloud, func(t *testing.T, w *world) { deniedForHours(t, w, spared) })
 		})
 	}
 }
@@ -92,7 +100,7 @@ func deniedForHours(t *testing.T, w *world, spared string) {
 	t.Helper()
 	var passes atomic.Int64
 	refusal := w.cloud.wrap(provider.ErrDenied, "call", provider.Ref{}, errors.New("401 the key was revoked"))
-	w.cloud.breakBy(func(op string, _ provider.Ref, _ provider.CreateRequest) fault {
+	w.cloud.injectFaults(func(op string, _ provider.Ref, _ provider.CreateRequest) fault {
 		if op == opPlan {
 			passes.Add(1)
 		}
@@ -101,6 +109,7 @@ func deniedForHours(t *testing.T, w *world, spared string) {
 		}
 		return fault{err: refusal}
 	})
+
 	for i := range fleetSize {
 		w.add(i)
 	}
@@ -108,6 +117,7 @@ func deniedForHours(t *testing.T, w *world, spared string) {
 	if n := w.count(waitsFor(v1alpha1.ReasonProviderUnavailable, "401 the key was revoked")); n != fleetSize {
 		t.Errorf("%d wait: %s", n, w.summary())
 	}
+
 	for hour := range 2 {
 		from, before := time.Now(), passes.Load()
 		w.pass(time.Hour)
@@ -122,7 +132,8 @@ func deniedForHours(t *testing.T, w *world, spared string) {
 		if n := len(calls) + lists; n == 0 || n > 8 {
 			t.Errorf("hour %d: %d calls", hour+1, n)
 		}
-		// A canary that is a creation puts its intent on record, and that it failed.
+		// A trial call that is a creation causes two writes: one for its intent, and one for its
+		// failure.
 		if most := 2 * len(w.cloud.since(from, opCreate)); len(writes) > most {
 			t.Errorf("hour %d: %d writes, want at most %d", hour+1, len(writes), most)
 		}
@@ -130,22 +141,24 @@ func deniedForHours(t *testing.T, w *world, spared string) {
 			t.Errorf("hour %d: %d passes", hour+1, n)
 		}
 	}
+
 	w.cloud.resetPeak()
-	w.cloud.breakBy(nil)
-	mended := time.Now()
+	w.cloud.injectFaults(nil)
+	restored := time.Now()
 	found := w.until(20*time.Minute, "a canary is answered", func() bool {
-		for _, c := range w.cloud.since(mended) {
+		for _, c := range w.cloud.since(restored) {
 			if c.err == nil && (c.op != opList || spared != opList) {
 				return true
 			}
 		}
 		return false
 	})
+
 	answered := time.Now()
 	took := w.until(5*time.Minute, "all are Ready", func() bool { return w.count(ready) == fleetSize })
 	t.Logf("mended: a canary was answered after %s, all are Ready %s later", found, took)
 	w.expectSpread(answered.Add(-time.Second))
-	if n := w.standing(); n != fleetSize {
+	if n := w.liveInstances(); n != fleetSize {
 		t.Errorf("%d instances", n)
 	}
 }

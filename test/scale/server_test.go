@@ -26,18 +26,20 @@ const (
 	kindSecret kind = "Secret"
 )
 
-// server is what the operator needs of an API server: it keeps Proxies and Secrets as JSON, checks resource versions, keeps
-// status and the rest apart, honours finalizers and tells watchers. controller-runtime's fake client does that too, but
-// takes several times as long for each write, which a fleet of a thousand does not allow.
+// server is a minimal API server. It stores Proxies and Secrets as JSON, checks resource versions,
+// treats the status as a subresource, honours finalizers and notifies watchers.
+// controller-runtime's fake client does that too, but takes several times as long for each write,
+// which is too slow for a fleet of a thousand.
 //
-// Objects that were stored are never changed again, so readers share them.
+// Stored objects are never modified, so readers can share them.
 type server struct {
 	mu       sync.Mutex
 	version  int64
 	objects  map[kind]map[types.NamespacedName]stored
-	buried   map[kind][]client.Object // the last state of what was deleted
+	deleted  map[kind][]client.Object // the last state of each deleted object
 	watchers map[kind][]*stream
-	// onWrite is told of every change of a Proxy; nil stands for absence. It runs with the server's lock held.
+	// onWrite has callbacks for every change of a Proxy. An argument is nil if the Proxy does not
+	// exist. They run with the server's lock held.
 	onWrite []func(before, after *v1alpha1.Proxy)
 }
 
@@ -49,7 +51,7 @@ type stored struct {
 func newServer() *server {
 	return &server{
 		objects:  map[kind]map[types.NamespacedName]stored{kindProxy: {}, kindSecret: {}},
-		buried:   map[kind][]client.Object{},
+		deleted:  map[kind][]client.Object{},
 		watchers: map[kind][]*stream{},
 	}
 }
@@ -68,7 +70,7 @@ func resource(k kind) schema.GroupResource {
 	return schema.GroupResource{Group: v1alpha1.Group, Resource: "proxies"}
 }
 
-// get returns the stored object, which nobody may change.
+// get returns the stored object, which the caller must not modify.
 func (s *server) get(k kind, key types.NamespacedName) (client.Object, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +80,7 @@ func (s *server) get(k kind, key types.NamespacedName) (client.Object, error) {
 	return nil, apierrors.NewNotFound(resource(k), key.Name)
 }
 
-// list returns the stored objects in no particular order, and the version they are as of.
+// list returns the stored objects in no particular order, and the list's resource version.
 func (s *server) list(k kind) (all []client.Object, version string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,19 +90,21 @@ func (s *server) list(k kind) (all []client.Object, version string) {
 	return all, strconv.FormatInt(s.version, 10)
 }
 
-// create stores obj under a new version. No schema is checked: what older rules admitted can be put there, too.
+// create stores obj under a new version. It checks no schema, so tests can store objects that only
+// older rules admitted.
 func (s *server) create(k kind, obj client.Object) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, ok := s.objects[k][client.ObjectKeyFromObject(obj)]; ok {
 		return apierrors.NewAlreadyExists(resource(k), obj.GetName())
 	}
+
 	obj.SetGeneration(1)
 	obj.SetCreationTimestamp(metav1.NewTime(time.Now()))
 	return s.put(k, nil, obj)
 }
 
-// update lets change edit the object as a user does. A spec that differs makes a new generation.
+// update lets change edit the object as a user does. Every update of a Proxy increases its generation.
 func (s *server) update(k kind, key types.NamespacedName, change func(client.Object)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,6 +112,7 @@ func (s *server) update(k kind, key types.NamespacedName, change func(client.Obj
 	if !ok {
 		return apierrors.NewNotFound(resource(k), key.Name)
 	}
+
 	next := before.obj.DeepCopyObject().(client.Object)
 	change(next)
 	if k == kindProxy {
@@ -116,7 +121,7 @@ func (s *server) update(k kind, key types.NamespacedName, change func(client.Obj
 	return s.put(k, before.obj, next)
 }
 
-// remove deletes the object, or marks it while finalizers hold it.
+// remove deletes the object, or sets its deletion timestamp if it has finalizers.
 func (s *server) remove(k kind, key types.NamespacedName) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,17 +130,18 @@ func (s *server) remove(k kind, key types.NamespacedName) error {
 		return nil
 	}
 	if len(before.obj.GetFinalizers()) == 0 {
-		s.bury(k, before.obj)
+		s.erase(k, before.obj)
 		return nil
 	}
+
 	next := before.obj.DeepCopyObject().(client.Object)
 	next.SetDeletionTimestamp(&metav1.Time{Time: time.Now()})
 	next.SetGeneration(next.GetGeneration() + 1)
 	return s.put(k, before.obj, next)
 }
 
-// patch applies a JSON merge patch to the status alone or to everything but the status. A resource version in it is
-// checked.
+// patch applies a JSON merge patch either to the status or to everything but the status. It checks
+// the resource version if the patch has one.
 func (s *server) patch(key types.NamespacedName, data []byte, status bool) (*v1alpha1.Proxy, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,6 +149,7 @@ func (s *server) patch(key types.NamespacedName, data []byte, status bool) (*v1a
 	if !ok {
 		return nil, apierrors.NewNotFound(resource(kindProxy), key.Name)
 	}
+
 	var expected struct {
 		Metadata struct{ ResourceVersion string }
 	}
@@ -152,6 +159,7 @@ func (s *server) patch(key types.NamespacedName, data []byte, status bool) (*v1a
 	if v := expected.Metadata.ResourceVersion; v != "" && v != before.obj.GetResourceVersion() {
 		return nil, apierrors.NewConflict(resource(kindProxy), key.Name, fmt.Errorf("version %s was expected", v))
 	}
+
 	patched := &v1alpha1.Proxy{}
 	if err := mergePatch(before.raw, data, patched); err != nil {
 		return nil, apierrors.NewBadRequest(err.Error())
@@ -163,8 +171,9 @@ func (s *server) patch(key types.NamespacedName, data []byte, status bool) (*v1a
 	} else {
 		next.ObjectMeta, next.Spec = patched.ObjectMeta, patched.Spec
 	}
+
 	if !next.DeletionTimestamp.IsZero() && len(next.Finalizers) == 0 {
-		s.bury(kindProxy, current)
+		s.erase(kindProxy, current)
 		return next, nil
 	}
 	if err := s.put(kindProxy, current, next); err != nil {
@@ -173,8 +182,9 @@ func (s *server) patch(key types.NamespacedName, data []byte, status bool) (*v1a
 	return s.objects[kindProxy][key].obj.(*v1alpha1.Proxy), nil
 }
 
-// put stores next, nil for none before, and tells the watchers. It goes through JSON, which keeps times to the second (or
-// the microsecond) as a real server does. s.mu is held.
+// put stores next and notifies the watchers. before is nil for a new object. The object passes
+// through JSON, which truncates times to seconds or microseconds as a real server does. The caller
+// must hold s.mu.
 func (s *server) put(k kind, before, next client.Object) error {
 	s.version++
 	next.SetResourceVersion(strconv.FormatInt(s.version, 10))
@@ -182,30 +192,32 @@ func (s *server) put(k kind, before, next client.Object) error {
 	if err != nil {
 		return err
 	}
+
 	obj := newObject(k)
 	if err := json.Unmarshal(raw, obj); err != nil {
 		return err
 	}
+
 	s.objects[k][client.ObjectKeyFromObject(obj)] = stored{obj, raw}
 	event := watch.Event{Type: watch.Modified, Object: obj}
 	if before == nil {
 		event.Type = watch.Added
 	}
-	s.tell(k, before, obj, event)
+	s.notify(k, before, obj, event)
 	return nil
 }
 
-// bury removes what is stored. s.mu is held.
-func (s *server) bury(k kind, obj client.Object) {
+// erase removes a stored object. The caller must hold s.mu.
+func (s *server) erase(k kind, obj client.Object) {
 	s.version++
 	delete(s.objects[k], client.ObjectKeyFromObject(obj))
 	last := obj.DeepCopyObject().(client.Object)
 	last.SetResourceVersion(strconv.FormatInt(s.version, 10))
-	s.buried[k] = append(s.buried[k], last)
-	s.tell(k, obj, nil, watch.Event{Type: watch.Deleted, Object: last})
+	s.deleted[k] = append(s.deleted[k], last)
+	s.notify(k, obj, nil, watch.Event{Type: watch.Deleted, Object: last})
 }
 
-func (s *server) tell(k kind, before, after client.Object, event watch.Event) {
+func (s *server) notify(k kind, before, after client.Object, event watch.Event) {
 	if k == kindProxy {
 		b, _ := before.(*v1alpha1.Proxy)
 		a, _ := after.(*v1alpha1.Proxy)

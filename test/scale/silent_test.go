@@ -12,27 +12,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// dark is the zone that falls silent; half of the fleet is in it.
-const dark = "dark"
+// silentZone is the zone that stops responding. Half of the fleet is in it.
+const silentZone = "dark"
 
-// zones are all zones; requests spread over those that are not dark.
-var zones = []string{dark, "north", "east", "south", "west"}
+// zones lists all zones. The measured requests are spread over those other than silentZone.
+var zones = []string{silentZone, "north", "east", "south", "west"}
 
-// bright returns the zone of the i-th Proxy outside of the dark one.
-func bright(i int) string { return zones[1+i%(len(zones)-1)] }
+// workingZone returns the zone of the ith Proxy outside silentZone.
+func workingZone(i int) string { return zones[1+i%(len(zones)-1)] }
 
-// latencies are how long Proxies of the zones that answer take, from the user's request to Ready.
+// latencies are the times from the user's request to Ready for the Proxies in the working zones.
 type latencies struct{ created, replaced []time.Duration }
 
-// TestSilentZone has the calls to one zone never answered, while all Proxies in it ask for something: those of the other
-// zones must not feel it.
+// TestSilentZone makes all calls to one zone hang, while every Proxy in it needs a call. The
+// Proxies in the other zones must not be slowed down.
 func TestSilentZone(t *testing.T) {
 	t.Parallel()
 	s := setting{targetOf: zoneOf, backend: providertest.BackendOptions{Zones: zones}}
 	var found [2]latencies
 	for i := range found {
-		simulate(t, s, func(_ *testing.T, w *world) { found[i] = besideDark(w, i == 1) })
+		simulate(t, s, func(_ *testing.T, w *world) { found[i] = measureWorkingZones(w, i == 1) })
 	}
+
 	for what, of := range map[string]func(latencies) []time.Duration{
 		"created → Ready":          func(l latencies) []time.Duration { return l.created },
 		"edited → replaced, Ready": func(l latencies) []time.Duration { return l.replaced },
@@ -48,34 +49,38 @@ func TestSilentZone(t *testing.T) {
 	}
 }
 
-// besideDark measures the zones that answer while the dark one is silent, or not.
-func besideDark(w *world, silent bool) (l latencies) {
+// measureWorkingZones measures the latencies in the working zones. silent says whether silentZone
+// stops responding meanwhile.
+func measureWorkingZones(w *world, silent bool) (l latencies) {
 	for i := range fleetSize {
-		zone := dark
+		zone := silentZone
 		if i >= fleetSize/2 {
-			zone = bright(i)
+			zone = workingZone(i)
 		}
 		w.add(i, toZone(zone))
 	}
 	w.until(15*time.Minute, "the fleet is up", func() bool { return w.count(ready) == fleetSize })
 	w.pass(2 * time.Minute)
+
 	start := time.Now()
 	if silent {
-		w.silenceDark()
+		w.silenceZone()
 	}
 	w.pass(10 * time.Second)
 
 	asked := time.Now()
 	created, replaced := map[types.NamespacedName]bool{}, map[types.NamespacedName]bool{}
 	for i := range fleetSize / 25 {
-		created[w.add(fleetSize+fleetSize/2+i, toZone(bright(i)))] = true
+		created[w.add(fleetSize+fleetSize/2+i, toZone(workingZone(i)))] = true
 	}
-	for i := range fleetSize * 3 / 50 { // fewer than may be replaced at one time: nobody waits for a turn
+	// These are fewer than may be replaced at once, so no replacement is queued.
+	for i := range fleetSize * 3 / 50 {
 		key := nth(fleetSize/2 + i)
 		w.edit(key, func(p *v1alpha1.Proxy) { p.Spec.Port = ptr.To[int32](8080) })
 		replaced[key] = true
 	}
 	w.pass(10 * time.Minute)
+
 	for _, one := range w.link.since(asked) {
 		if !ready(one.after) {
 			continue
@@ -89,23 +94,26 @@ func besideDark(w *world, silent bool) (l latencies) {
 			delete(replaced, one.key)
 		}
 	}
+
 	if len(created)+len(replaced) > 0 {
 		w.t.Errorf("after 10 min %d are not created and %d not replaced: %s", len(created), len(replaced), w.summary())
 	}
-	w.t.Logf("silent: %v; in flight at most %v; calls to the dark zone %d", silent, w.cloud.peak, w.callsTo(dark, start))
+	w.t.Logf("silent: %v; in flight at most %v; calls to the dark zone %d", silent, w.cloud.peak, w.callsTo(silentZone, start))
 	return l
 }
 
-// silenceDark makes every call to the dark zone hang, and gives every Proxy in it a reason to make one.
-func (w *world) silenceDark() {
-	w.cloud.breakBy(func(op string, ref provider.Ref, _ provider.CreateRequest) fault {
-		return fault{hangs: op != opPlan && op != opList && zoneOf(ref) == dark}
+// silenceZone makes every call to silentZone hang, and gives every Proxy in it a reason to make one.
+func (w *world) silenceZone() {
+	w.cloud.injectFaults(func(op string, ref provider.Ref, _ provider.CreateRequest) fault {
+		return fault{hangs: op != opPlan && op != opList && zoneOf(ref) == silentZone}
 	})
-	w.backend.SetUnread(dark, true) // a list answers, and says what it could not read
+	// A list still responds, and names the zone that it could not read.
+	w.backend.SetUnread(silentZone, true)
+
 	for i := range fleetSize / 2 {
 		if i%10 == 0 {
 			w.delete(nth(i))
-			w.add(fleetSize+i, toZone(dark))
+			w.add(fleetSize+i, toZone(silentZone))
 			continue
 		}
 		w.edit(nth(i), func(p *v1alpha1.Proxy) { p.Spec.Port = ptr.To[int32](8080) })

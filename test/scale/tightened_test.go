@@ -13,14 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// relics are objects as an API server can hold them from before a rule was tightened, or whose surroundings are gone.
-var relics = []struct {
+// invalidProxies are objects that an API server can still hold from before a validation rule was
+// tightened, or whose Secrets are missing.
+var invalidProxies = []struct {
 	name string
-	// before is what the Proxy is made with.
+	// before is applied to the Proxy when it is created.
 	before func(*v1alpha1.Proxy)
-	// after, where set, is what it becomes once its instance runs.
+	// after, if set, is applied to the Proxy once its instance runs.
 	after func(*v1alpha1.Proxy)
-	// reason is what a person sees then, nothing where the object works as it is.
+	// reason is the expected reason of the Provisioned condition. It is empty if the Proxy works
+	// anyway.
 	reason string
 }{
 	{name: "provider name too long", before: func(p *v1alpha1.Proxy) { p.Spec.Provider = strings.Repeat("x", 300) }, reason: v1alpha1.ReasonProviderNotConfigured},
@@ -61,53 +63,58 @@ func withAuth(name string) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: name}} }
 }
 
-// TestRelicsCanBeFinalised puts objects into the API that its rules would refuse today, among a fleet that works, says what
-// is wrong with them, and deletes them.
+// TestRelicsCanBeFinalised stores objects that today's validation would reject, next to a working
+// fleet. It checks that their status names the problem, and that they can be deleted.
 func TestRelicsCanBeFinalised(t *testing.T) {
 	t.Parallel()
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.putSecret(cloudInitSecret("gone", "#cloud-config"))
 		w.putSecret(authSecret("gone-too", "secret"))
 		w.grow(50)
-		for i, relic := range relics {
-			change := relic.before
+
+		for i, invalid := range invalidProxies {
+			change := invalid.before
 			if change == nil {
 				change = nothing
 			}
 			w.add(100+i, change)
 		}
 		w.pass(2 * time.Minute)
-		for i, relic := range relics {
-			if relic.after == nil {
+
+		for i, invalid := range invalidProxies {
+			if invalid.after == nil {
 				continue
 			}
 			if !ready(w.get(nth(100 + i))) {
-				t.Fatalf("%s: it does not run: %+v", relic.name, w.get(nth(100+i)).Status)
+				t.Fatalf("%s: it does not run: %+v", invalid.name, w.get(nth(100+i)).Status)
 			}
-			w.edit(nth(100+i), relic.after)
+			w.edit(nth(100+i), invalid.after)
 		}
+
 		w.must(w.server.remove(kindSecret, keyOf("gone")))
 		w.must(w.server.remove(kindSecret, keyOf("gone-too")))
 		w.pass(2 * time.Minute)
-		for i, relic := range relics {
+
+		for i, invalid := range invalidProxies {
 			c := provisioned(w.get(nth(100 + i)))
-			if want := relic.reason; c.Reason != want && (want != "" || c.Reason != v1alpha1.ReasonCreated) {
-				t.Errorf("%s: a person sees %s (%s), want %s", relic.name, c.Reason, c.Message, want)
+			if want := invalid.reason; c.Reason != want && (want != "" || c.Reason != v1alpha1.ReasonCreated) {
+				t.Errorf("%s: a person sees %s (%s), want %s", invalid.name, c.Reason, c.Message, want)
 			}
 		}
-		for i := range relics {
+
+		for i := range invalidProxies {
 			w.delete(nth(100 + i))
 		}
 		took := w.until(5*time.Minute, "all are finalised", func() bool { return w.count(func(*v1alpha1.Proxy) bool { return true }) == 50 })
-		t.Logf("%d relics finalised within %s", len(relics), took)
+		t.Logf("%d relics finalised within %s", len(invalidProxies), took)
 		if left := len(w.instances()); left != 50 {
 			t.Errorf("%d instances are left for 50 Proxies", left)
 		}
 	})
 }
 
-// TestDeletionWaitsForTheHost deletes Proxies whose host is gone: that stays visible, goes on being tried, and ends when the
-// host is back.
+// TestDeletionWaitsForTheHost deletes Proxies whose host is unreachable. The status must show the
+// problem, the deletion must be retried, and it must finish when the host is back.
 func TestDeletionWaitsForTheHost(t *testing.T) {
 	t.Parallel()
 	const stranded = 20
@@ -117,18 +124,21 @@ func TestDeletionWaitsForTheHost(t *testing.T) {
 			w.add(100+i, toZone("zone-b"))
 		}
 		w.until(5*time.Minute, "all run", func() bool { return w.count(ready) == 30+stranded })
-		w.cloud.breakBy(func(op string, ref provider.Ref, _ provider.CreateRequest) (f fault) {
+
+		w.cloud.injectFaults(func(op string, ref provider.Ref, _ provider.CreateRequest) (f fault) {
 			if op != opPlan && op != opList && zoneOf(ref) == "zone-b" {
 				f.err = w.cloud.wrap(provider.ErrTransient, op, ref, errors.New("no route to host"))
 			}
 			return f
 		})
 		w.backend.SetUnread("zone-b", true)
+
 		start := time.Now()
 		for i := range stranded {
 			w.delete(nth(100 + i))
 		}
 		w.pass(time.Hour)
+
 		for i := range stranded {
 			p := w.get(nth(100 + i))
 			if p == nil {
@@ -138,6 +148,7 @@ func TestDeletionWaitsForTheHost(t *testing.T) {
 				t.Errorf("a person sees phase %s and %+v", p.Status.Phase, c)
 			}
 		}
+
 		longest, most := time.Duration(0), 0
 		for uid, tries := range byUID(w.cloud.since(start, opGet, opDelete)) {
 			if !w.stranded(uid) {
@@ -149,11 +160,13 @@ func TestDeletionWaitsForTheHost(t *testing.T) {
 			}
 			longest = max(longest, time.Since(tries[len(tries)-1].ended))
 		}
-		w.cloud.breakBy(nil)
+
+		w.cloud.injectFaults(nil)
 		w.backend.SetUnread("zone-b", false)
 		took := w.until(15*time.Minute, "all are gone", func() bool { return w.count(func(*v1alpha1.Proxy) bool { return true }) == 30 })
 		t.Logf("in 1 h: at most %d tries for one, the longest wait %s; gone %s after the host was back", most, longest, took)
-		if longest > 11*time.Minute { // ten, jittered by a tenth
+
+		if longest > 11*time.Minute { // ten minutes, with 10% jitter
 			t.Errorf("nothing was tried for %s", longest)
 		}
 		if left := len(w.instances()); left != 30 {
@@ -172,7 +185,7 @@ func (w *world) stranded(uid string) bool {
 	return false
 }
 
-// zoneOf makes each zone a target of its own.
+// zoneOf returns the zone in an instance's ID, so that each zone is a separate target.
 func zoneOf(ref provider.Ref) string {
 	var zone, name string
 	if _, err := fmt.Sscanf(strings.ReplaceAll(ref.ID, "/", " "), "zones %s instances %s", &zone, &name); err != nil {

@@ -21,9 +21,9 @@ func machineType(name string) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{MachineType: name} }
 }
 
-// refuseType makes op fail for good wherever the machine type is the wrong one.
+// refuseType makes op fail permanently for the machine type wrongType.
 func (w *world) refuseType(op string) {
-	w.cloud.breakBy(func(at string, ref provider.Ref, req provider.CreateRequest) fault {
+	w.cloud.injectFaults(func(at string, ref provider.Ref, req provider.CreateRequest) fault {
 		if at != op || req.Placement.MachineType != wrongType {
 			return fault{}
 		}
@@ -38,15 +38,18 @@ func (w *world) editAll(change func(*v1alpha1.Proxy)) {
 	}
 }
 
-// TestTypoRefusedByPlan rolls out a machine type that the provider knows not to exist: nothing may happen to anybody.
+// TestTypoRefusedByPlan rolls out a machine type that the provider's Plan rejects. No instance may
+// be affected.
 func TestTypoRefusedByPlan(t *testing.T) {
 	t.Parallel()
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.grow(fleetSize, machineType(rightType))
 		w.refuseType(opPlan)
-		gone, before := w.gauge(away), w.identities()
+
+		gone, before := w.gauge(outOfService), w.identities()
 		leastOffered := fleetSize
 		w.always(func() { leastOffered = min(leastOffered, w.offered()) })
+
 		start := time.Now()
 		w.editAll(machineType(wrongType))
 		w.pass(10 * time.Minute)
@@ -63,6 +66,7 @@ func TestTypoRefusedByPlan(t *testing.T) {
 		acts := w.cloud.since(start, opCreate, opDelete)
 		t.Logf("in 10 min: %d of %d blocked, %d away, at least %d offered; at most %d writes for one Proxy, %d creations and deletions, %d reads of single instances",
 			blocked, fleetSize, gone.max(), leastOffered, most, len(acts), len(w.cloud.since(start, opGet)))
+
 		if blocked != fleetSize {
 			t.Errorf("the refusal is not on all: %s", w.summary())
 		}
@@ -85,23 +89,26 @@ func TestTypoRefusedByPlan(t *testing.T) {
 	})
 }
 
-// created: the instance runs as the spec wants it.
+// created reports whether the Proxy's instance runs and matches the current spec.
 func created(p *v1alpha1.Proxy) bool {
 	return provisioned(p).Reason == v1alpha1.ReasonCreated && p.Status.ObservedGeneration == p.Generation
 }
 
-// TestTypoFailingAtCreation rolls out a machine type of which only the creation finds out: a tenth is lost, and there it
-// stops. A replacement that failed for good keeps its place on purpose (docs/reference/guarantees.md).
+// TestTypoFailingAtCreation rolls out a machine type that is rejected only at creation. A tenth of
+// the fleet is lost, and then the rollout stops. That is because a permanently failed replacement
+// deliberately keeps its slot (docs/reference/guarantees.md).
 func TestTypoFailingAtCreation(t *testing.T) {
 	t.Parallel()
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.grow(fleetSize, machineType(rightType))
 		w.refuseType(opCreate)
+
 		limit := tenth(fleetSize)
-		gone := w.gauge(away)
+		gone := w.gauge(outOfService)
 		w.neverTwo()
 		leastOffered := fleetSize
 		w.always(func() { leastOffered = min(leastOffered, w.offered()) })
+
 		start := time.Now()
 		w.editAll(machineType(wrongType))
 		w.until(10*time.Minute, "the first tenth has failed", func() bool { return w.count(failed) == limit })
@@ -114,6 +121,7 @@ func TestTypoFailingAtCreation(t *testing.T) {
 		creates := w.cloud.since(start, opCreate)
 		t.Logf("in 13 min: at most %d of %d away, at least %d offered, %d failed; %d calls in 8 min while latched; %d creations in all, at most %d in one minute",
 			gone.max(), fleetSize, leastOffered, w.count(failed), len(silent), len(creates), busiest(creates, time.Minute))
+
 		if gone.max() > limit || leastOffered < fleetSize-limit {
 			t.Errorf("more than %d instances were lost", limit)
 		}
@@ -123,7 +131,7 @@ func TestTypoFailingAtCreation(t *testing.T) {
 		if len(silent) != 0 {
 			t.Errorf("%d calls while the failure is latched, first %+v", len(silent), silent[0])
 		}
-		if len(creates) != 2*limit { // the first, and again after 10 min
+		if len(creates) != 2*limit { // the first try, and one retry after 10 min
 			t.Errorf("%d creations of %d instances that cannot be", len(creates), limit)
 		}
 
@@ -136,7 +144,7 @@ func TestTypoFailingAtCreation(t *testing.T) {
 	})
 }
 
-// failed: a person sees that it is over until something changes.
+// failed reports whether the Proxy's status shows the permanent error for the wrong machine type.
 func failed(p *v1alpha1.Proxy) bool {
 	c := provisioned(p)
 	return p.Status.Phase == v1alpha1.PhaseFailed && c.Reason == v1alpha1.ReasonPermanentError && strings.Contains(c.Message, "does not exist")

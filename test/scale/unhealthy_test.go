@@ -11,19 +11,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// patience is spec.replaceUnhealthyAfter of the Proxies, leastPatience the least that is allowed.
-const patience, leastPatience = 5 * time.Minute, time.Minute
+// replaceAfter is the Proxies' spec.replaceUnhealthyAfter. minReplaceAfter is the lowest value
+// allowed for that field.
+const replaceAfter, minReplaceAfter = 5 * time.Minute, time.Minute
 
-func patient(p *v1alpha1.Proxy) { p.Spec.ReplaceUnhealthyAfter = v1alpha1.NewDuration(patience) }
+func withReplaceAfter(p *v1alpha1.Proxy) {
+	p.Spec.ReplaceUnhealthyAfter = v1alpha1.NewDuration(replaceAfter)
+}
 
-// mixed has every tenth Proxy be as impatient as is allowed.
-func mixed(p *v1alpha1.Proxy) {
-	if patient(p); strings.HasSuffix(p.Name, "0") {
-		p.Spec.ReplaceUnhealthyAfter = v1alpha1.NewDuration(leastPatience)
+// withMixedReplaceAfter gives every tenth Proxy minReplaceAfter, and the others replaceAfter.
+func withMixedReplaceAfter(p *v1alpha1.Proxy) {
+	if withReplaceAfter(p); strings.HasSuffix(p.Name, "0") {
+		p.Spec.ReplaceUnhealthyAfter = v1alpha1.NewDuration(minReplaceAfter)
 	}
 }
 
-// isHeld: a person sees that nothing can be known of the proxy's own health.
+// isHeld reports whether the status says that the proxy's health is unknown because of a suspected
+// shared cause.
 func isHeld(p *v1alpha1.Proxy) bool {
 	c := healthy(p)
 	return c.Status == metav1.ConditionUnknown && c.Reason == v1alpha1.ReasonSharedCauseSuspected
@@ -31,7 +35,7 @@ func isHeld(p *v1alpha1.Proxy) bool {
 
 func isUnhealthy(p *v1alpha1.Proxy) bool { return healthy(p).Status == metav1.ConditionFalse }
 
-// TestTargetOutageReplacesNothing has the site that the probes ask for silent for ten minutes, and the judge URL with it.
+// TestTargetOutageReplacesNothing silences both the probe URL and the control URL for ten minutes.
 func TestTargetOutageReplacesNothing(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -39,9 +43,9 @@ func TestTargetOutageReplacesNothing(t *testing.T) {
 		n              int
 	}{
 		"with a judge url": {judge: true, n: fleetSize},
-		"with a judge url, and the operator restarts": {judge: true, restart: true, n: flock},
+		"with a judge url, and the operator restarts": {judge: true, restart: true, n: batchSize},
 		"without": {n: fleetSize},
-		// Few enough for the first results after a start to come one by one.
+		// These are so few that the first probe results after a start arrive one by one.
 		"without, and the operator restarts": {restart: true, n: 60},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -52,24 +56,31 @@ func TestTargetOutageReplacesNothing(t *testing.T) {
 }
 
 func targetOutage(w *world, n int, restart bool) {
-	w.grow(n, mixed)
-	gone, before, offer, start := w.gauge(away), w.identities(), w.shelf(nil), time.Now()
+	w.grow(n, withMixedReplaceAfter)
+	gone, before, offer, start := w.gauge(outOfService), w.identities(), w.trackAvailability(nil), time.Now()
+
 	w.prober.silence(true)
-	// What a new process takes over lapses unless confirmed in three intervals, and again in three: soon after the outage.
+	// A verdict that a new process takes over expires unless it is confirmed within three probe
+	// intervals, and again within three more. The restart is timed so that this happens soon after
+	// the outage.
 	w.pass(outage + 20*time.Second - 6*v1alpha1.DefaultProbeInterval)
-	writes := 3 // held or Unhealthy, why it is not replaced, and well again
+	// A Proxy is written when it is held or Unhealthy, when the status explains why it is not
+	// replaced, and when it is healthy again.
+	writes := 3
 	if restart {
 		w.restart(time.Second)
 		w.pass(time.Second)
 		offer.follow(w)
-		writes += 2 // the why goes until the engine has made up its mind again
+		// The explanation is removed until the health engine has reached a new verdict.
+		writes += 2
 	}
 	w.pass(time.Until(start.Add(outage)))
 	held, unhealthy := w.count(isHeld), w.count(isUnhealthy)
 
 	w.prober.silence(false)
 	back := w.until(10*time.Minute, "all are offered and Ready by themselves", func() bool { return w.offered() == n && w.count(ready) == n })
-	w.pass(2 * patience) // what was only put off would come now
+	w.pass(2 * replaceAfter) // a replacement that was only delayed would happen now
+
 	least, left := offer.fewest()
 	most := 0
 	for _, mine := range byProxy(w.link.since(start)) {
@@ -77,12 +88,14 @@ func targetOutage(w *world, n int, restart bool) {
 	}
 	w.t.Logf("at the end: %d held, %d Unhealthy of %d; all back %s later; at least %d offered all the time, left %v; at most %d writes for one Proxy, %d reads of single instances",
 		held, unhealthy, n, back, least, left, most, len(w.cloud.since(start, opGet)))
+
 	switch {
 	case w.setting.judge && (held != n || least != n):
 		w.t.Errorf("%d of %d verdicts are held, and at least %d were on offer: it is known that the fault is another's", held, n, least)
 	case !w.setting.judge && (unhealthy != n || least != 0):
 		w.t.Errorf("%d of %d are Unhealthy, and at least %d were on offer: nobody knows that the fault is another's", unhealthy, n, least)
 	}
+
 	w.sameAs(before)
 	if acts := len(w.cloud.since(start, opCreate, opDelete)); acts != 0 || gone.max() != 0 {
 		w.t.Errorf("%d creations and deletions, and %d were away, for somebody else's outage", acts, gone.max())
@@ -92,7 +105,7 @@ func targetOutage(w *world, n int, restart bool) {
 	}
 }
 
-// sameAs checks that the instances are those of before, but for the Proxies named.
+// sameAs checks that the instances in before still exist, except those of the Proxies in but.
 func (w *world) sameAs(before map[string]string, but ...types.NamespacedName) {
 	w.t.Helper()
 	for _, key := range but {
@@ -109,15 +122,16 @@ func (w *world) sameAs(before map[string]string, but ...types.NamespacedName) {
 	}
 }
 
-// TestDeadProxiesAreReplacedOnce has some instances cease to forward at one moment, for good.
+// TestDeadProxiesAreReplacedOnce makes some instances stop forwarding, permanently and at the same
+// moment.
 func TestDeadProxiesAreReplacedOnce(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		dead, of int
-		down     time.Duration // for how long the operator is away in the middle of the wait
+		down     time.Duration // how long the operator is stopped halfway through the wait
 	}{
-		"seven, and the operator restarts":                    {7, flock, time.Second},
-		"seven, and the operator is away when the time is up": {7, flock, patience},
+		"seven, and the operator restarts":                    {7, batchSize, time.Second},
+		"seven, and the operator is away when the time is up": {7, batchSize, replaceAfter},
 		"nearly a third": {fleetSize * 3 / 10, fleetSize, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -128,19 +142,21 @@ func TestDeadProxiesAreReplacedOnce(t *testing.T) {
 }
 
 func deadProxies(w *world, n, of int, down time.Duration) {
-	w.grow(of, patient)
-	before, offer, start := w.identities(), w.shelf(nil), time.Now()
+	w.grow(of, withReplaceAfter)
+	before, offer, start := w.identities(), w.trackAvailability(nil), time.Now()
 	replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.ReplacingSince != nil })
 	w.neverTwo()
+
 	var dead []types.NamespacedName
 	for i := range n {
 		dead = append(dead, nth(i*(of/n)))
-		w.prober.wear(dead[i])
+		w.prober.breakInstance(dead[i])
 	}
 	w.until(2*time.Minute, "the dead ones are known", func() bool { return w.count(isUnhealthy) == n })
+
 	limit, up := tenth(of), start
 	if down > 0 {
-		w.pass(patience / 2)
+		w.pass(replaceAfter / 2)
 		w.restart(down)
 		up = time.Now()
 		w.pass(time.Second)
@@ -148,12 +164,13 @@ func deadProxies(w *world, n, of int, down time.Duration) {
 	}
 	w.until(30*time.Minute, "all are Ready", func() bool { return w.count(ready) == of && w.offered() == of })
 	took := time.Since(start)
-	w.pass(2 * patience)
+	w.pass(2 * replaceAfter)
 
 	earliest, late := w.replacedOnce(dead, start, up)
 	least, left := offer.fewest()
 	w.t.Logf("%d of %d dead: replaced %s after their condition at the earliest, and at most %s after both that wait and the operator's start, all Ready after %s; at most %d being replaced; at least %d offered, left %v",
 		n, of, earliest, late, took, replacing.max(), least, left)
+
 	w.sameAs(before, dead...)
 	if acts := len(w.cloud.since(start, opCreate, opDelete)); acts != 2*n {
 		w.t.Errorf("%d creations and deletions for %d dead ones", acts, n)
@@ -164,15 +181,16 @@ func deadProxies(w *world, n, of int, down time.Duration) {
 	if least != of-n {
 		w.t.Errorf("at least %d were offered of %d that forward", least, of-n)
 	}
-	// A condition keeps whole seconds. A new process wants to see a full run of failures, and a pass may wait for its turn.
-	if slack := 3*33*time.Second + 30*time.Second; earliest < patience-time.Second || n <= limit && late > slack {
-		w.t.Errorf("replaced %s after they became Unhealthy and %s after they might be, want %s and at most %s", earliest, late, patience, slack)
+	// A condition's time has only whole seconds. A new process needs to see a full series of failed
+	// probes, and a reconcile may be queued.
+	if slack := 3*33*time.Second + 30*time.Second; earliest < replaceAfter-time.Second || n <= limit && late > slack {
+		w.t.Errorf("replaced %s after they became Unhealthy and %s after they might be, want %s and at most %s", earliest, late, replaceAfter, slack)
 	}
 }
 
-// replacedOnce checks that each of the dead has had one deletion and one creation. It returns how long after its
-// condition became False the first deletion came, and how late the last one was, counted from when the Proxy's patience
-// was over and the operator up.
+// replacedOnce checks that each dead Proxy has had one deletion and one creation. earliest is the
+// shortest time from a Proxy becoming Unhealthy to the deletion of its instance. late is the
+// longest delay of a deletion after replaceAfter had passed and the operator was running.
 func (w *world) replacedOnce(dead []types.NamespacedName, since, up time.Time) (earliest, late time.Duration) {
 	w.t.Helper()
 	deletes, creates, writes := byUID(w.cloud.since(since, opDelete)), byUID(w.cloud.since(since, opCreate)), byProxy(w.link.since(since))
@@ -186,7 +204,7 @@ func (w *world) replacedOnce(dead []types.NamespacedName, since, up time.Time) (
 		}
 		for _, one := range writes[key] {
 			if isUnhealthy(one.after) {
-				began, due := deletes[uid][0].began, one.at.Add(patience)
+				began, due := deletes[uid][0].began, one.at.Add(replaceAfter)
 				if due.Before(up) {
 					due = up
 				}

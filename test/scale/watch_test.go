@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// stream is one watch. It never makes the server wait, and while it is silent it keeps what happens to itself.
+// stream is one watch. It never blocks the server, and queues its events while it is silent.
 type stream struct {
 	ready chan struct{}
 	out   chan watch.Event
@@ -21,21 +21,23 @@ type stream struct {
 	silent bool
 }
 
-// watch starts a watch of what happens after the given version.
+// watch starts a watch of the changes after the given version.
 func (s *server) watch(k kind, after string) *stream {
 	w := &stream{ready: make(chan struct{}, 1), out: make(chan watch.Event), done: make(chan struct{})}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, found := range s.objects[k] {
 		if newer(found.obj, after) {
 			w.send(watch.Event{Type: watch.Modified, Object: found.obj})
 		}
 	}
-	for _, last := range s.buried[k] {
+	for _, last := range s.deleted[k] {
 		if newer(last, after) {
 			w.send(watch.Event{Type: watch.Deleted, Object: last})
 		}
 	}
+
 	s.watchers[k] = append(s.watchers[k], w)
 	go w.run()
 	return w
@@ -47,7 +49,7 @@ func newer(obj client.Object, than string) bool {
 	return have > base
 }
 
-// silence holds back what every watch would bring, or lets it go on.
+// silence stops or resumes the delivery of events to all watches.
 func (s *server) silence(silent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

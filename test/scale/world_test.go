@@ -37,7 +37,8 @@ const (
 	maxReplacing        = "10%"
 )
 
-// fleetSize is how many Proxies the fleet has. make test and the race detector, which is ten times slower, get a small fleet.
+// fleetSize is how many Proxies the fleet has. make test and the race detector, which is ten times
+// slower, get a small fleet.
 var fleetSize = func() int {
 	if tier.All() && !tier.Race {
 		return 1000
@@ -58,24 +59,25 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// setting is what a simulation starts from; the zero value is a cloud that answers within 100 ms and whose instances take
-// half a minute from the request to traffic.
+// setting configures a simulation. The zero value is a cloud that responds within 100 ms, and whose
+// instances serve traffic about half a minute after they are requested.
 type setting struct {
 	backend providertest.BackendOptions
-	// latency of each call to the cloud.
+	// latency is the duration of each call to the cloud.
 	latency time.Duration
-	// rotates: the provider changes credentials in place.
+	// rotates means that the provider changes credentials in place.
 	rotates bool
-	// judge: the operator has a judge URL.
+	// judge means that the operator has a control URL (--judge-url).
 	judge bool
-	// absent: the provider's entry is not configured at first.
+	// absent means that the provider is not configured at first.
 	absent bool
 	// syncDelay starts the controller and its caches this long before all other parts, which
 	// include the feed that fills the fleet.
 	syncDelay time.Duration
-	// targetOf divides the cloud into targets.
+	// targetOf divides the cloud into backends that can fail separately, such as zones.
 	targetOf func(provider.Ref) string
-	// provider replaces the simulated cloud with a real provider, and serves then says at which addresses a proxy runs.
+	// provider replaces the simulated cloud with a real provider. serves must then report whether a
+	// proxy runs at an address.
 	provider func(*world) provider.Provider
 	serves   func(host string) bool
 }
@@ -96,38 +98,40 @@ type world struct {
 	core      *operator.Core
 
 	parts   []manager.Runnable
-	up      context.Context // ends with the operator's process
-	halt    func()          // ends it
+	up      context.Context // cancelled when the operator stops
+	halt    func()          // stops the operator
 	running sync.WaitGroup
 
 	checks []func() // run every simulated second
 
 	lookedAt time.Time
-	seen     []providertest.Leftover // what was there at lookedAt
+	seen     []providertest.Leftover // the instances at the time lookedAt
 }
 
-// simulate runs story in a bubble, with an operator that is up.
-func simulate(t *testing.T, s setting, story func(*testing.T, *world)) {
+// simulate runs scenario in a synctest bubble, with a running operator.
+func simulate(t *testing.T, s setting, scenario func(*testing.T, *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, s)
 		w.start()
 		defer func() { w.halt() }()
-		story(t, w)
+		scenario(t, w)
 	})
 }
 
-// start brings up an operator that knows what is on record and nothing else.
+// start starts an operator that knows only the persisted state.
 func (w *world) start() {
 	w.t.Helper()
 	w.store = fleet.NewStore()
 	w.prober.store = w.store
 	w.must(w.assemble())
+
 	ctx, cancel := context.WithCancel(w.t.Context())
 	w.up, w.halt = ctx, func() {
 		cancel()
 		w.running.Wait()
 	}
+
 	syncDelay := w.setting.syncDelay
 	for _, p := range w.parts {
 		w.running.Go(func() {
@@ -144,7 +148,7 @@ func (w *world) start() {
 	}
 }
 
-// restart ends the operator's process and starts another after some time.
+// restart stops the operator, and starts another one after the time down.
 func (w *world) restart(down time.Duration) {
 	w.t.Helper()
 	w.halt()
@@ -161,9 +165,11 @@ func newWorld(t *testing.T, s setting) *world {
 		s.backend.CreateDelay, s.backend.BootDelay, s.backend.DeleteDelay = 2*time.Second, 20*time.Second, 5*time.Second
 	}
 	s.backend.Visibility = 20 * time.Second
+
 	backend := providertest.NewBackend(providertest.KindGCP, clock.RealClock{}, s.backend)
 	window := provider.Window{Clock: clock.RealClock{}, CallTimeout: callTimeout, Skew: skew}
 	direct := backend.Provider(entry, owner, window)
+
 	w := &world{
 		t: t, setting: s, server: newServer(), backend: backend, events: &eventCounter{},
 		cloud: &cloud{
@@ -187,10 +193,12 @@ func (w *world) assemble() error {
 		}
 	}
 	proxies, cloudInit, auth := caches[0], caches[1], caches[2]
+
 	w.providers = &entries{}
 	if !w.setting.absent {
 		w.configure()
 	}
+
 	var flags []string
 	if w.setting.judge {
 		flags = append(flags, "--judge-url="+v1alpha1.DefaultProbeURL)
@@ -199,6 +207,7 @@ func (w *world) assemble() error {
 	if err != nil {
 		return err
 	}
+
 	m := &stubManager{scheme: scheme, client: &operatorClient{cached: proxies, link: w.link}, cache: proxies}
 	w.core, err = operator.NewCore(o, operator.Environment{
 		Client: m.client, Live: live{w.link}, CloudInit: cloudInit, Auth: auth,
@@ -208,12 +217,13 @@ func (w *world) assemble() error {
 	if err != nil {
 		return err
 	}
+
 	_, err = w.core.AddTo(w.t.Context(), m, cloudInit, auth)
 	w.parts = append(m.running, proxies)
 	return err
 }
 
-// decorated returns the cloud under the decorators that the operator puts around every provider.
+// decorated returns the cloud wrapped in the decorators that the operator uses for every provider.
 func (w *world) decorated() provider.Provider {
 	var p provider.Provider = w.cloud
 	switch {
@@ -227,7 +237,7 @@ func (w *world) decorated() provider.Provider {
 	return operator.Decorate(entry, p, clock.RealClock{}, noMetrics{}, instrument.OnOpen(func(name, _ string) { w.core.Requeuer.Requeue(name) }))
 }
 
-// configure puts the provider's entry into the configuration.
+// configure adds the provider to the configuration.
 func (w *world) configure() {
 	w.providers.set(registry.Handle{Name: entry, Type: entry, Revision: "1", Provider: w.decorated()})
 }
