@@ -33,11 +33,12 @@ spec: {hosts: [127.0.0.1], learning: Disabled}
   rotating: {username: "customer-{username}-sessid-{id}", headers: [{name: Vendor-Geolocation, value: DE}]}`
 )
 
-// The first gateway keeps running through the upgrade. The second is of the same release, but gets
-// everything from the new operator.
+// The first gateway keeps running through the upgrade. The second is of the same release, but
+// starts afterwards, and so gets all its state from the new operator.
 func TestUpgrade_TheGatewayOfAReleaseCachesAndPaysPerRequest(t *testing.T) {
 	tier.Full(t, "builds the release")
-	eachReleaseSince(t, "f1c54f7e", upgradeUnderAnUnblocker) // the first with a cache and such prices
+	// This is the first release with a cache and with prices per request.
+	eachReleaseSince(t, "f1c54f7e", upgradeUnderAnUnblocker)
 }
 
 func upgradeUnderAnUnblocker(t *testing.T, release string) {
@@ -46,9 +47,11 @@ func upgradeUnderAnUnblocker(t *testing.T, release string) {
 	vendor, err := demovendor.Start(t.Context(), demovendor.Options{Listen: "127.0.0.1:0", Username: "crawler", Password: "first-password"})
 	must(t, err)
 	t.Cleanup(vendor.Close)
+
 	h.sh.run(`kubectl apply -f - <<<"$1"`, platformAndSiteWithoutLearning)
 	probed := startSite(t, "127.0.0.1")
 	createProxies(h.sh, probed, map[string]string{"unblocker": fmt.Sprintf(unblockerSpec, vendor.Address.Port()) + withLogin})
+
 	scripts, caFile := startScriptServer(t)
 	first := startGateway(h, probed, "first.log", "--site-ca-file="+caFile)
 	first.checkUnblockerAndCache(scripts)
@@ -73,18 +76,20 @@ func startScriptServer(t *testing.T) (url, caFile string) {
 		_, _ = io.WriteString(w, "page")
 	}))
 	t.Cleanup(s.Close)
+
 	caFile = filepath.Join(t.TempDir(), "scripts.crt")
 	write(t, caFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 	return s.URL, caFile
 }
 
-// checkUnblockerAndCache causes two paid requests and one hit of the cache.
+// checkUnblockerAndCache causes two paid requests and one cache hit.
 func (g *gateway) checkUnblockerAndCache(site string) {
 	g.t.Helper()
 	if got := g.awaitPage(",inspect", site).Get("X-Geolocation"); got != "DE" {
 		g.t.Errorf("the vendor's header field is %q, want DE", got)
 	}
 	g.expect(",wait=0", "503") // The requests inside a tunnel cannot be counted.
+
 	script := site + "/" + rand.Text() + ".js"
 	for _, want := range []string{"", "egress-gateway; hit"} {
 		req, err := http.NewRequestWithContext(g.t.Context(), http.MethodGet, script, nil)
@@ -102,7 +107,7 @@ func (g *gateway) checkUnblockerAndCache(site string) {
 	}
 }
 
-// awaitPaidPagesAndHits waits until the stored usage of the crawler has that cost and those hits.
+// awaitPaidPagesAndHits waits until the crawler's stored usage has the given cost and cache hits.
 func (g *gateway) awaitPaidPagesAndHits(paid, hits int64) {
 	g.t.Helper()
 	eventually.Succeeds(g.t, "the crawler's usage", func() error {

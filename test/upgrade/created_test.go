@@ -25,7 +25,7 @@ const createSitesAndBudgets = `eval "$(epx env)"
 
 func TestServe_KeepsCreatedSitesAndBudgetsThroughAnUpgrade(t *testing.T) {
 	tier.Full(t, "builds a release")
-	eachReleaseSince(t, "b67b3b75", upgradeWithCreatedObjects) // the first that stores them
+	eachReleaseSince(t, "b67b3b75", upgradeWithCreatedObjects) // the first release that stores them
 }
 
 func upgradeWithCreatedObjects(t *testing.T, release string) {
@@ -52,7 +52,7 @@ func upgradeWithCreatedObjects(t *testing.T, release string) {
 	checkCreatedObjectsApply(sh)
 	checkSummaryOfARun(sh, "./released-epx")
 
-	// The objects still belong to the commands, and a change keeps the other objects.
+	// The commands can still change the objects, and a change keeps the other objects.
 	sh.run("epx delete site applied.example; epx create budget tiny --limit 1G/month")
 	const want = "demo during.example team tiny"
 	if got := sh.run(`{ epx get sites -o json; epx get budgets -o json; } | jq -rs 'add | map(.metadata.name) | sort | join(" ")'`); got != want {

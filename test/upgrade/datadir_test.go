@@ -21,26 +21,32 @@ import (
 
 var samples = flag.String("samples", "", "write a sample of the data directory of epx to this directory")
 
-// A data directory must be restored to the same path and keeps its ports, so these tests run in namespaces of their own.
+// A data directory must be restored to the same path and keeps its ports, so these tests run in
+// their own Linux namespaces.
 const (
 	dataDir = "/srv/epx"
-	// olderSample was written with conda-forge's etcd 3.4, which epx up never chooses. olderAssets names the variable with its directory.
+	// olderSample was written with conda-forge's etcd 3.4, which epx up never chooses. olderAssets
+	// is the environment variable that holds the directory of that etcd.
 	olderSample, olderAssets = "a33de8e8", "TEST_OLDER_ASSETS"
-	// newDisk hides what the host has in /srv, and keeps its name out of a sample.
+	// newDisk hides the host's /srv, and keeps the host's name out of a sample.
 	newDisk = `mount -t tmpfs none /srv && hostname sample && mkdir -m 700 ` + dataDir + ` && cp -r "$TEST_PROGRAMS" /srv/bin`
 )
 
-// buildAndRerun builds the programs while it can still download modules, and runs the test again in isolation.
+// buildAndRerun builds the programs while it can still download modules, and runs the test again in
+// isolation.
 func buildAndRerun(t *testing.T) {
 	programs := t.TempDir()
 	sh := newShell(t).withKubectl("")
 	sh.run(`go build -ldflags='-s -w' -o "$1/" ./cmd/... && cp "$(command -v kubectl)" "$1/"`, programs)
+
 	ensure := assets.Ensure
-	if *samples != "" { // a sample must have what users store
+	// A sample must be written by the versions that users run.
+	if *samples != "" {
 		ensure = assets.EnsurePinned
 	}
 	controlPlane, err := ensure(t.Context(), os.Stderr)
 	must(t, err)
+
 	t.Setenv("TEST_PROGRAMS", programs)
 	t.Setenv("KUBEBUILDER_ASSETS", controlPlane)
 	isolated.Rerun(t)
@@ -63,7 +69,7 @@ func newStandalone(t *testing.T) shell {
 	return sh
 }
 
-// observe returns what a user sees of a running epx up, which has printed up.
+// observe returns what a user sees of a running epx up. up is the output of that command.
 func observe(sh shell, up string) fields {
 	sh.t.Helper()
 	f := read(sh, "proxypools,proxies,sites,budgets,secrets")
@@ -71,6 +77,7 @@ func observe(sh shell, up string) fields {
 	for _, command := range []string{"env", "console", "ca", "get pools", "get sites", "get budgets", "get tokens"} {
 		outputs[command] = sh.run("epx " + command + " -o json")
 	}
+
 	for command, text := range outputs {
 		var value any
 		must(sh.t, json.Unmarshal([]byte(text), &value))
@@ -80,9 +87,11 @@ func observe(sh shell, up string) fields {
 	for name := range strings.FieldsSeq(sh.run(`epx get tokens | awk 'NR > 1 { print $1 }'`)) {
 		f["epx url --as "+name] = sh.run(`epx url --as "$1"`, name)
 	}
-	// Leases end within a day, so only the epoch shows that leases.db was opened. test/compat checks the entries of such a file.
+	// Leases end within a day, so only the epoch shows that leases.db was opened. test/compat
+	// checks the entries of such a file.
 	f["epoch"] = acquireWithKey(sh.t, f["epx env: .EGRESS_API"].(string), f["epx env: .DISCOVERY_TOKEN"].(string), "pooled", rand.Text()).Epoch
-	// The processes of the instances are gone, as after a reboot, so the operator replaces them and reports that.
+	// The processes of the instances are gone, as after a reboot, so the operator replaces them and
+	// reports that.
 	maps.DeleteFunc(f, func(path string, _ any) bool { return strings.Contains(path, ".status.") })
 	return f
 }
@@ -98,6 +107,7 @@ func TestDataDirectory_OpensWhole(t *testing.T) {
 		buildAndRerun(t)
 		return
 	}
+
 	archives, err := filepath.Glob("../compat/testdata/stored/*/epx-data.tar.gz")
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("there is no sample: %v", err)
@@ -110,13 +120,17 @@ func TestDataDirectory_OpensWhole(t *testing.T) {
 				}
 				t.Setenv("KUBEBUILDER_ASSETS", os.Getenv(olderAssets))
 			}
+
 			sh := newStandalone(t)
 			sh.in(".").run(`tar -xzf "$1" -C `+dataDir, archive)
 			var before fields
 			must(t, json.Unmarshal([]byte(sh.in(dataDir).run("cat observed.json")), &before))
+
 			after := observe(sh, sh.run("epx up --detach -o json"))
 			before.keptIn(t, after)
-			sh.run("epx create site added.example --timeout 2m") // The kind can be newer than the directory.
+
+			// The Site kind can be newer than the data directory.
+			sh.run("epx create site added.example --timeout 2m")
 			selectors := sh.run(`kubectl get proxypools -o jsonpath='{range .items[*]}--pool={.metadata.name}{"\n"}{end}'
 				kubectl get proxies -o jsonpath='{range .items[?(@.spec.attributes.source)]}--attr=source={.spec.attributes.source}{"\n"}{end}' | sort -u`)
 			for selector := range strings.FieldsSeq(selectors) {
@@ -124,6 +138,7 @@ func TestDataDirectory_OpensWhole(t *testing.T) {
 					return sh.run(`epx doctor "$1" >/dev/null && echo works || true`, selector) == "works"
 				})
 			}
+
 			// observe has compared the CA, so this shows that its key still signs.
 			sh.run(`eval "$(epx env)"; epx run --inspect -- curl -fsS --noproxy '' "$HTTPS_ORIGIN/shop/1"`)
 			checkSavedImports(sh)
@@ -131,7 +146,8 @@ func TestDataDirectory_OpensWhole(t *testing.T) {
 	}
 }
 
-// checkSavedImports deletes the Proxies of each saved import, and waits until epx up has imported them again with the same settings.
+// checkSavedImports deletes the Proxies of each saved import, and waits until epx up has imported
+// them again with the same settings.
 func checkSavedImports(sh shell) {
 	files, err := filepath.Glob(dataDir + "/imports/*.json")
 	must(sh.t, err)
@@ -152,6 +168,7 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 		buildAndRerun(t)
 		return
 	}
+
 	sh := newStandalone(t)
 	up := sh.run("epx up --demo --detach --save --metrics-listen 127.0.0.1:9090 --operator-arg=--cooldown-window=30m -o json")
 	sh.run("epx create pool first --replicas 2 --attr name=pooled --rotate-after-bans 3")
@@ -177,6 +194,7 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 		kubectl wait --for=condition=Applied=False site unapplied --timeout=2m
 		kubectl patch proxy rotating --type=merge -p "$(jq -Rs '{spec: {endpoint: {siteCA: .}}}' "$HTTPS_ORIGIN_CA")"
 		epx doctor --attr source=rotating "$ORIGIN/"`)
+
 	sh.run(`cp `+dataDir+`/keys/tokens.yaml "$1/epx-tokens.yaml"`, *samples)
 	writeImport(sh)
 	sh.run(`kubectl wait --for=condition=Ready proxy --all --timeout=2m; epx ban "$(kubectl get proxy -o jsonpath='{.items[0].metadata.name}')" --target shop.example`)
@@ -198,7 +216,8 @@ func writeObjects(sh shell) {
 	}
 }
 
-// writeImport imports the demo's list, makes epx up repeat that, and writes the samples of both for test/compat.
+// writeImport imports the demo's list, makes epx up repeat that, and writes the samples of both for
+// test/compat.
 func writeImport(sh shell) {
 	decode := func(text string) (value map[string]any) {
 		must(sh.t, json.Unmarshal([]byte(text), &value))

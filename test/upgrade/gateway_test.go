@@ -20,18 +20,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// In a rolling upgrade, the operator is replaced first. The gateway of the release keeps running through all of this test.
+// In a rolling upgrade, the operator is replaced first. The gateway of the release keeps running
+// through all of this test.
 func TestUpgrade_TheGatewayOfAReleaseWorksWithTheNewOperator(t *testing.T) {
 	tier.Full(t, "builds the release")
-	eachReleaseSince(t, "95653cd", upgradeUnderAGateway) // the first with a gateway
+	eachReleaseSince(t, "95653cd", upgradeUnderAGateway) // the first release with a gateway
 }
 
-// startReleaseWithGateway builds the gateway too, and starts the release's operator with a lease store and the given flags. upgrade
-// replaces the CRDs and the operator, and leaves the gateway's program as it is.
+// startReleaseWithGateway builds the gateway too, and starts the release's operator with a lease
+// store and the given flags. upgrade replaces the CRDs and the operator, and leaves the gateway's
+// program as it is.
 func startReleaseWithGateway(t *testing.T, release string, flags ...string) (h *host, upgrade func()) {
 	h = newHost(t, release)
 	h.sh.run(`test/upgrade/build "$1" "$2" gateway`, release, h.dir)
 	h.sh.in(h.dir).run("kubectl apply -k config/crd && kubectl wait --for=condition=Established crd --all --timeout=2m")
+
 	flags = append(flags, "--lease-store=file://"+filepath.Join(h.dir, "leases.db"), "--drain-timeout=1h")
 	stop := h.startOperator("old.log", flags...)
 	return h, func() {
@@ -45,6 +48,7 @@ func upgradeUnderAGateway(t *testing.T, release string) {
 	h, upgrade := startReleaseWithGateway(t, release)
 	site, local := startSite(t, "127.0.0.1"), fmt.Sprintf("provider: host, port: %d", h.port)
 	createProxies(h.sh, site, map[string]string{"a": local + withLogin, "b": local, "capped": local + ", maxConcurrentLeases: 1"})
+
 	g := startGateway(h, site, "gateway.log")
 	cart := g.await(",session=cart,namespace=default", "200")
 	session, err := g.api.Session(t.Context(), "cart")
@@ -59,6 +63,7 @@ func upgradeUnderAGateway(t *testing.T, release string) {
 	if again := acquireWithKey(t, "http://"+h.api, crawlerToken, "a", "key"); again != keyed {
 		t.Errorf("an idempotency key led to %+v and now leads to %+v", keyed, again)
 	}
+
 	g.keepsSession(session)
 	g.appliesBans()
 	g.respectsCaps()
@@ -75,11 +80,13 @@ func acquireWithKey(t *testing.T, api, token, name, key string) (g grant) {
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, api+"/v1/leases", strings.NewReader(body))
 	must(t, err)
 	req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}, "Idempotency-Key": {key}}
+
 	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}).Do(req)
 	must(t, err)
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
 	must(t, err)
+
 	if json.Unmarshal(text, &g) != nil || g.LeaseID == "" {
 		t.Fatalf("the request for a lease got %s: %s", res.Status, text)
 	}
@@ -111,19 +118,22 @@ type tunnel struct {
 	t    *testing.T
 	conn net.Conn
 	in   *bufio.Reader
-	// proxy is namespace/name.
+	// proxy is the namespace/name of the Proxy that carries the tunnel.
 	proxy string
 }
 
-// connect fails unless the status line begins with want. parameters follow the principal in the user name.
+// connect opens a tunnel, and returns an error unless the status begins with want. parameters are
+// appended to the principal in the user name.
 func (g *gateway) connect(parameters, want string) (*tunnel, error) {
 	conn, err := net.Dial("tcp", g.address)
 	if err != nil {
 		return nil, err
 	}
+
 	c := &tunnel{t: g.t, conn: conn, in: bufio.NewReader(conn)}
 	g.t.Cleanup(c.close)
 	must(g.t, conn.SetDeadline(time.Now().Add(time.Minute)))
+
 	login := base64.StdEncoding.EncodeToString([]byte(g.access.Username + parameters + ":" + g.access.Password.Reveal()))
 	fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\nProxy-Authorization: Basic %s\r\n\r\n", g.site, login)
 	res, err := http.ReadResponse(c.in, &http.Request{Method: http.MethodConnect})
@@ -134,6 +144,7 @@ func (g *gateway) connect(parameters, want string) (*tunnel, error) {
 		c.close()
 		return nil, err
 	}
+
 	c.proxy = res.Header.Get("X-Egress-Proxy")
 	return c, nil
 }
@@ -170,14 +181,17 @@ func (c *tunnel) fetch() {
 }
 
 func (g *gateway) keepsSession(before client.LeaseInfo) {
-	// After it has reconnected, the gateway asks the operator, which must still recognize the stored selector.
+	// After it has reconnected, the gateway asks the operator, which must still recognize the
+	// stored selector.
 	c := g.expect(",session=cart,namespace=default,strict=true", "200")
 	c.close()
+
 	after, err := g.api.Session(g.t.Context(), "cart")
 	must(g.t, err)
 	if after.ID != before.ID || c.proxy != "default/"+before.Proxy.Name {
 		g.t.Errorf("the session had the lease %s on %s, and now has %s on %s", before.ID, before.Proxy.Name, after.ID, c.proxy)
 	}
+
 	g.expect(",session=cart,name=b", "400 invalid_parameter")
 }
 
@@ -188,6 +202,7 @@ func (g *gateway) appliesBans() {
 	if _, err := banned.in.ReadByte(); err == nil || strings.Contains(err.Error(), "timeout") {
 		g.t.Errorf("the tunnel through the banned proxy stayed open: %v", err)
 	}
+
 	name := strings.TrimPrefix(banned.proxy, "default/")
 	g.expect(",wait=0,name="+name, "503 no_match")
 	g.expect(session+",strict=true", "503 session_lost")
@@ -196,6 +211,7 @@ func (g *gateway) appliesBans() {
 	if moved.proxy == banned.proxy {
 		g.t.Errorf("the session stayed on %s after a ban", banned.proxy)
 	}
+
 	must(g.t, g.api.ClearCooldowns(g.t.Context(), "default", name, ""))
 	g.await(",wait=0,name="+name, "200").close()
 }
@@ -203,11 +219,13 @@ func (g *gateway) appliesBans() {
 func (g *gateway) respectsCaps() {
 	first := g.expect(",name=capped", "200")
 	g.expect(",name=capped,wait=0", "503 no_match")
+
 	granted := g.leaseOn("capped")
 	eventually.Within(time.Minute).True(g.t, "the gateway extending its lease", func() bool {
 		now := g.leaseOn("capped")
 		return now.ID == granted.ID && now.ExpiresAt.After(granted.ExpiresAt)
 	})
+
 	first.fetch()
 	first.close()
 	g.expect(",name=capped,wait=30", "200").close()
@@ -223,7 +241,7 @@ func (g *gateway) leaseOn(proxy string) (found client.LeaseInfo) {
 	return found
 }
 
-// The totals begin with the new operator, under which the capped proxy has had two tunnels.
+// The usage totals start with the new operator. Since then, the capped proxy has had two tunnels.
 func (g *gateway) reportsUsage() {
 	eventually.Succeeds(g.t, "the usage of the capped proxy", func() error {
 		var all []client.Usage
@@ -242,7 +260,8 @@ func (g *gateway) holdsUpDrains() {
 	open := g.expect(",name=b", "200")
 	g.sh.run("kubectl delete proxy b --wait=false")
 	g.await(",name=b,wait=0", "503 no_match")
-	// The drain of an unused proxy begins later and ends, so only the tunnel holds up the first one.
+	// The drain of an unused proxy starts later and finishes. That shows that only the open tunnel
+	// delays the first drain.
 	g.sh.run("kubectl delete proxy capped --timeout=2m; kubectl get proxy b")
 	open.fetch()
 	open.close()

@@ -20,7 +20,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// valuesFile is the one in the release's installation guide, with this cluster's images and addresses, and with shorter intervals.
+// valuesFile is the values file from the release's installation guide, with this cluster's images
+// and addresses, and with shorter intervals.
 const valuesFile = `image:
   repository: egress-proxies-operator
   tag: %s
@@ -42,7 +43,8 @@ providers:
 flags: {drift-poll: 1s, deletion-poll: 1s, gc-interval: 10s, gc-min-age: 1m}
 `
 
-// install has the commands of the release's installation guide. The last ones let the test read the metrics.
+// install has the commands of the release's installation guide. The last ones let the test read the
+// metrics.
 const install = `kubectl create namespace egress-proxies-system
 kubectl label namespace egress-proxies-system pod-security.kubernetes.io/enforce=restricted
 helm upgrade --install egress-proxies-crds charts/egress-proxies-crds --namespace egress-proxies-system
@@ -68,15 +70,18 @@ func TestUpgrade_WithHelm(t *testing.T) {
 	if released == "" || node == "" {
 		t.Skip("runs in the temporary cluster of make e2e-kubernetes, where it can reach Services")
 	}
+
 	root := newShell(t).withHelm().withKubectl(os.Getenv("KUBECONFIG"))
 	sh := root.in(t.TempDir())
 	checkOut := func(tree, tag string) {
 		sh.run(`ln -sfn "$1/charts" charts`, tree)
 		write(t, filepath.Join(sh.dir, "values.yaml"), fmt.Sprintf(valuesFile, tag, os.Getenv("E2E_SQUID_IMAGE"), node, os.Getenv("E2E_POD_CIDR")))
 	}
+
 	checkOut(released, "released")
 	t.Cleanup(func() { cleanUp(sh) })
 	sh.run(install)
+
 	site := startSite(t, node)
 	const pod = "provider: pods, placement: {machineType: small}"
 	proxies := createProxies(sh, site, map[string]string{"pod": pod + ", maxConcurrentLeases: 20", "pod-auth": pod + withLogin})
@@ -84,6 +89,7 @@ func TestUpgrade_WithHelm(t *testing.T) {
 	// The crawler uses the Service, so it sees the handover as a crawler in the cluster does.
 	api := "http://" + sh.run(inSystem+"get service egress-proxies-discovery -o 'jsonpath={.spec.clusterIP}:{.spec.ports[0].port}'")
 	token := sh.run(inSystem + "get secret egress-proxies-discovery -o go-template='{{.data.token | base64decode}}'")
+
 	crawler := startTraffic(t, filepath.Join(released, "crawler"), api, token, site, proxies)
 	const kinds = "proxies,providerhealths,secrets"
 	inPods := []string{"pods,secrets", "--namespace=egress-proxies-pods"}
@@ -95,12 +101,14 @@ func TestUpgrade_WithHelm(t *testing.T) {
 	id := installationID(t, sh.run(printID))
 	_, tag, _ := strings.Cut(os.Getenv("E2E_OPERATOR_IMAGE"), ":")
 	checkOut(root.dir, tag)
+
 	const dryRun = "helm upgrade egress-proxies-operator charts/egress-proxies-operator --namespace egress-proxies-system --dry-run=server "
 	const manifest = " | sed -n '/^MANIFEST:/,$p'"
 	reused, given := sh.run(dryRun+`--reuse-values --set-string "image.tag=$1"`+manifest, tag), sh.run(dryRun+"--values values.yaml"+manifest)
 	if reused != given || given == "" {
 		t.Errorf("--reuse-values would apply\n%s\nbut the values file\n%s", reused, given)
 	}
+
 	sh.run(codeBlocks(root, "docs/getting-started/install.md", "### Upgrade")[0])
 	sh.run(inSystem+`wait --for=delete "$1" --timeout=2m`, oldPod)
 
@@ -115,6 +123,7 @@ func TestUpgrade_WithHelm(t *testing.T) {
 	if after := installationID(t, sh.run(printID)); after != id {
 		t.Errorf("the installation ID was %s and is now %s", id, after)
 	}
+
 	crawler.finish()
 	objects.keptIn(t, read(sh, kinds))
 	instances.keptIn(t, read(sh, inPods...))

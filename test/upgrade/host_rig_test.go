@@ -23,7 +23,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// The files are in the formats of the release. The provider local finds egress-proxy beside the operator.
+// The files are in the formats of the release. The local provider finds egress-proxy in the
+// operator's directory.
 const (
 	providersFile = `providers:
 - name: host
@@ -45,19 +46,19 @@ const (
 	tokenFile    = "tokens:\n- {name: crawler, token: " + crawlerToken + ", namespaces: [default]}\n"
 )
 
-// host is a machine with the release installed in dir/bin and the working tree's programs in dir/new. It has an API server without
-// CRDs and an emulated Compute Engine.
+// host is a machine with the release installed in dir/bin and the working tree's programs in
+// dir/new. It has an API server without CRDs and an emulated Compute Engine.
 type host struct {
 	t               *testing.T
 	sh              shell
 	dir, kubeconfig string
 	api, metrics    string
-	// port is that of every proxy. Each has a loopback address of its own.
+	// port is the port of every proxy. Each proxy has its own loopback address.
 	port  int
 	cloud *gcpemulator.Server
 }
 
-// releases has the commits that count as released, from the oldest.
+// releases lists the commits that count as released, oldest first.
 var releases = []string{
 	"c9625f6", "95653cd", "d928ec2", "3900f45b", "dc8f7f57", "a33de8e8", "f1c54f7e", "b67b3b75", "056d6092",
 }
@@ -94,6 +95,7 @@ func newHost(t *testing.T, release string) *host {
 	h.cloud, err = gcpemulator.New(gcpemulator.Options{Addresses: vms, AcceptUndefined: true}).Listen(t.Context(), "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { must(t, h.cloud.Close()) })
+
 	write(t, filepath.Join(h.dir, "providers.yaml"), fmt.Sprintf(providersFile, filepath.Join(h.dir, "state"), h.cloud.URL))
 	write(t, filepath.Join(h.dir, "tokens.yaml"), tokenFile)
 	t.Cleanup(func() {
@@ -104,8 +106,8 @@ func newHost(t *testing.T, release string) *host {
 	return h
 }
 
-// forwardProxy stands in for the proxy on a VM or at a vendor, and returns its address. It rejects a wrong password, and a missing
-// one if needsLogin is set.
+// forwardProxy emulates the proxy on a VM or at a vendor, and returns its address. It rejects a
+// wrong password, and a missing one if needsLogin is set.
 func (h *host) forwardProxy(ip string, needsLogin bool) string {
 	login := "Basic " + base64.StdEncoding.EncodeToString([]byte("crawler:first-password"))
 	forward := &httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: &http.Transport{}}
@@ -134,10 +136,12 @@ func (h *host) start(program, log string, flags ...string) (stop func()) {
 	out, err := os.Create(filepath.Join(h.dir, log))
 	must(h.t, err)
 	defer out.Close()
+
 	cmd := exec.Command(filepath.Join(h.dir, "bin", program), flags...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = h.dir, out, out
 	cmd.Env = []string{"KUBECONFIG=" + h.kubeconfig, "GATEWAY_TOKEN=token-of-the-gateways"}
 	must(h.t, cmd.Start())
+
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait(); close(ended) }()
 	h.t.Cleanup(func() {
@@ -147,6 +151,7 @@ func (h *host) start(program, log string, flags ...string) (stop func()) {
 			h.t.Logf("%s:\n%s", log, h.log(log))
 		}
 	})
+
 	return func() {
 		must(h.t, cmd.Process.Signal(syscall.SIGTERM))
 		must(h.t, eventually.Receive(h.t, "the end of "+program, ended))
@@ -164,7 +169,8 @@ func (h *host) proxyPIDs() (pids []int) {
 	entries, err := os.ReadDir("/proc")
 	must(h.t, err)
 	for _, entry := range entries {
-		cmdline, _ := os.ReadFile(filepath.Join("/proc", entry.Name(), "cmdline")) // not every entry is a running process
+		// Not every entry is a running process.
+		cmdline, _ := os.ReadFile(filepath.Join("/proc", entry.Name(), "cmdline"))
 		if pid, err := strconv.Atoi(entry.Name()); err == nil && strings.HasPrefix(string(cmdline), filepath.Join(h.dir, "bin", "egress-proxy")) {
 			pids = append(pids, pid)
 		}

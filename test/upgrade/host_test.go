@@ -22,6 +22,7 @@ func upgradeOnAHost(t *testing.T, release string) {
 	h := newHost(t, release)
 	h.sh.in(h.dir).run("kubectl apply -k config/crd && kubectl wait --for=condition=Established crd --all --timeout=2m")
 	stop := h.startOperator("old.log")
+
 	site := startSite(t, "127.0.0.1")
 	local := fmt.Sprintf("provider: host, port: %d", h.port)
 	vm := fmt.Sprintf("provider: cloud, port: %d, placement: {zone: us-central1-a, machineType: e2-micro, image: projects/debian-cloud/global/images/family/debian-12}", h.port)
@@ -35,6 +36,7 @@ func upgradeOnAHost(t *testing.T, release string) {
 		"external-auth": external + h.forwardProxy("127.0.142.4", true) + "}" + withLogin,
 	})
 	awaitProviders(h.sh, "host", "cloud")
+
 	crawler := startTraffic(t, filepath.Join(h.dir, "crawler"), "http://"+h.api, crawlerToken, site, proxies)
 	const kinds = "proxies,providerhealths,secrets"
 	objects, pids, state, changes := read(h.sh, kinds), h.proxyPIDs(), h.stateFiles(), h.cloudChanges()
@@ -54,6 +56,7 @@ func upgradeOnAHost(t *testing.T, release string) {
 	if before, after := installationID(t, h.log("old.log")), installationID(t, h.log("new.log")); before != after {
 		t.Errorf("the installation ID was %s and is now %s", before, after)
 	}
+
 	crawler.finish()
 	if after := h.proxyPIDs(); !slices.Equal(pids, after) {
 		t.Errorf("the local proxies had the process IDs %v and now have %v", pids, after)
@@ -76,9 +79,11 @@ func upgradeOnAHost(t *testing.T, release string) {
 		res, err := (&http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}, Timeout: eventually.DefaultLimit}).Get(site)
 		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
 	})
+
 	if after := h.proxyPIDs(); !slices.Equal(pids, after) {
 		t.Errorf("a new password changed the process IDs from %v to %v", pids, after)
 	}
+
 	h.sh.run("kubectl delete proxies --all --timeout=2m")
 	if pids, left := h.proxyPIDs(), h.cloud.Leftovers(); len(pids)+len(left) > 0 {
 		t.Errorf("deleting the Proxies left the processes %v and the cloud resources %v", pids, left)

@@ -24,7 +24,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// sitesAndBudget describes the shop, a site that allows one request an hour, and a Budget for the vendor.
+// sitesAndBudget describes the shop, a site that allows one request an hour, and a Budget for the
+// vendor.
 const sitesAndBudget = `
 apiVersion: crawl.example.com/v1alpha1
 kind: Site
@@ -48,10 +49,12 @@ const (
 	largePage = 1_000_000
 )
 
-// The first gateway keeps running through the upgrade. The second is of the same release, but gets everything from the new operator.
+// The first gateway keeps running through the upgrade. The second is of the same release, but
+// starts afterwards, and so gets all its state from the new operator.
 func TestUpgrade_TheGatewayOfAReleaseInspectsPacesAndKeepsToBudgets(t *testing.T) {
 	tier.Full(t, "builds the release")
-	eachReleaseSince(t, "d928ec2", upgradeUnderInspection) // the first with inspection
+	// This is the first release with inspection.
+	eachReleaseSince(t, "d928ec2", upgradeUnderInspection)
 }
 
 func upgradeUnderInspection(t *testing.T, release string) {
@@ -60,6 +63,7 @@ func upgradeUnderInspection(t *testing.T, release string) {
 	vendor, err := demovendor.Start(t.Context(), demovendor.Options{Listen: "127.0.0.1:0", Username: "crawler", Password: "first-password"})
 	must(t, err)
 	t.Cleanup(vendor.Close)
+
 	h.sh.run(`kubectl apply -f - <<<"$1"
 		kubectl create secret tls pinned --cert="$2/tls.crt" --key="$2/tls.key"
 		kubectl label secret pinned crawl.example.com/proxy-auth=true`, sitesAndBudget, writeKeyPair(t))
@@ -67,6 +71,7 @@ func upgradeUnderInspection(t *testing.T, release string) {
 	createProxies(h.sh, probed, map[string]string{
 		"a": local, "b": local + ", tls: {secretRef: {name: pinned}}", "vendor": fmt.Sprintf(vendorSpec, vendor.Address.Port()) + withLogin,
 	})
+
 	shop := startShop(t)
 	first := startGateway(h, probed, "first.log", "--site-ca-file="+shop.caFile)
 	const session = ",inspect,name=vendor,session=cart"
@@ -84,9 +89,11 @@ func upgradeUnderInspection(t *testing.T, release string) {
 	if after := second.awaitPage(session+",strict=true", shop.url+"/large").Get("X-Egress-Exit"); after != exit || exit == "" {
 		t.Errorf("the vendor's session had the exit %q and now has %q", exit, after)
 	}
+
 	first.awaitPage(session, shop.url+"/large")
 	first.awaitSpending(3 * largePage)
 	first.awaitPages(3)
+
 	sharesTheRate(first, second)
 	first.retriesAndBans(shop)
 	stopsAtTheBudget(shop, first, second)
@@ -105,7 +112,8 @@ func writeKeyPair(t *testing.T) string {
 	return dir
 }
 
-// shop is an HTTPS site. From the first request for /trap on, it shows that request's address a captcha on every page.
+// shop is an HTTPS site. It bans the address that first requests /trap, and shows that address a
+// captcha on every page.
 type shop struct{ url, caFile string }
 
 func startShop(t *testing.T) shop {
@@ -115,6 +123,7 @@ func startShop(t *testing.T) shop {
 		if r.URL.Path == "/trap" {
 			banned.CompareAndSwap(nil, address)
 		}
+
 		page := "page"
 		switch {
 		case banned.Load() == address:
@@ -125,12 +134,14 @@ func startShop(t *testing.T) shop {
 		_, _ = io.WriteString(w, page)
 	}))
 	t.Cleanup(s.Close)
+
 	caFile := filepath.Join(t.TempDir(), "shop.crt")
 	write(t, caFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 	return shop{url: s.URL, caFile: caFile}
 }
 
-// crawler returns a client that trusts the CA. parameters follow the principal.
+// crawler returns a client that trusts the CA. parameters are appended to the principal in the user
+// name.
 func (g *gateway) crawler(parameters string) *http.Client {
 	roots, err := g.access.RootCAs()
 	must(g.t, err)
@@ -162,7 +173,8 @@ func (g *gateway) awaitPage(parameters, page string) (header http.Header) {
 	return header
 }
 
-// awaitSpending waits until the Budget has counted the pages of that size once each. Handshakes and probes add a little.
+// awaitSpending waits until the Budget has counted the given bytes, and less than one large page
+// more. Handshakes and probes add a little.
 func (g *gateway) awaitSpending(bytes int) {
 	g.t.Helper()
 	eventually.Within(time.Minute).Succeeds(g.t, "the Budget's spending", func() error {
@@ -209,10 +221,13 @@ func sharesTheRate(first, second *gateway) {
 
 func (g *gateway) retriesAndBans(shop shop) {
 	for _, proxy := range []string{"a", "b"} {
-		g.awaitPage(",inspect,name="+proxy, shop.url) // only an exit that has worked is banned at once
+		// Only an exit that has worked before is banned at once.
+		g.awaitPage(",inspect,name="+proxy, shop.url)
 	}
+
 	_, err := g.get(",inspect", shop.url+"/trap")
 	must(g.t, err)
+
 	var banned string
 	eventually.True(g.t, "the blocked try among the recent requests", func() bool {
 		recent, err := g.api.Requests(g.t.Context(), client.RequestsQuery{Result: "banned"})
@@ -222,6 +237,7 @@ func (g *gateway) retriesAndBans(shop shop) {
 		}
 		return banned != ""
 	})
+
 	eventually.True(g.t, "the operator's cooldown for "+banned, func() bool {
 		for c, err := range g.api.Cooldowns(g.t.Context(), client.CooldownOptions{Target: "127.0.0.1"}) {
 			must(g.t, err)
@@ -241,6 +257,7 @@ func stopsAtTheBudget(shop shop, gateways ...*gateway) {
 	for _, g := range gateways {
 		g.await(",name=vendor,wait=0", "503 budget_exhausted")
 	}
+
 	limit("100M")
 	for _, g := range gateways {
 		g.awaitPage(",inspect,name=vendor", shop.url)

@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
-// A gateway reports limits, and the operator learns their rates. A downgrade puts the new gateway beside the release's operator.
+// A gateway reports the limits that it meets, and the operator learns rates from them. During a
+// downgrade, the new gateway runs with the release's operator.
 func TestUpgrade_RatesAreLearnedWithEitherProgramOfARelease(t *testing.T) {
 	tier.Full(t, "builds the release")
 	eachReleaseSince(t, "f1c54f7e", upgradeWhileLearning)
@@ -44,7 +45,8 @@ func upgradeWhileLearning(t *testing.T, release string) {
 	released.crawlsALimitedSite("")
 }
 
-// crawlsALimitedSite wants every page of a site that limits the cookie, or else everybody, who must then get a learned rate.
+// crawlsALimitedSite expects to get every page of a site that limits the rate of the given cookie.
+// Without a cookie, the site limits all clients, and the operator must learn a rate.
 func (g *gateway) crawlsALimitedSite(cookie string) {
 	var mu sync.Mutex
 	limit := limiter.SlidingWindow(10, time.Second)
@@ -57,6 +59,7 @@ func (g *gateway) crawlsALimitedSite(cookie string) {
 		}
 	}))
 	defer site.Close()
+
 	crawler := g.crawler(",inspect")
 	for page := range 50 {
 		req, err := http.NewRequestWithContext(g.t.Context(), http.MethodGet, fmt.Sprint(site.URL, "/page/", page), nil)
@@ -73,6 +76,7 @@ func (g *gateway) crawlsALimitedSite(cookie string) {
 			g.t.Errorf("page %d with the cookie %q: got %s", page, cookie, res.Status)
 		}
 	}
+
 	paced, err := g.api.PacedTargets(g.t.Context())
 	must(g.t, err)
 	hasLearned := slices.ContainsFunc(paced, func(p client.PacedTarget) bool { return p.LearnedPerExit != "" })

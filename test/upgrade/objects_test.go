@@ -26,7 +26,8 @@ stringData: {user-data: "#cloud-config\nruncmd: ['install-proxy ${PROXY_PORT} ${
 
 const withLogin = ", auth: {secretRef: {name: login}}"
 
-// createProxies creates a Proxy for each name, with those fields in its spec, and waits until all are Ready. It returns the names.
+// createProxies creates a Proxy for each name, with those fields in its spec, and waits until all
+// are Ready. It returns the names.
 func createProxies(sh shell, site string, specs map[string]string) []string {
 	sh.t.Helper()
 	manifests := secrets
@@ -47,7 +48,8 @@ func awaitProviders(sh shell, names ...string) {
 	sh.run(`for name; do for what in create condition=Ready; do kubectl wait --for=$what "providerhealth/$name" --timeout=2m; done; done`, names...)
 }
 
-// reconcileAll returns once the operator has reconciled every Proxy, which a new generation shows. The field is not part of an instance.
+// reconcileAll changes every Proxy, and returns once the operator has observed the new generations.
+// The changed field does not affect an instance.
 func reconcileAll(sh shell) {
 	sh.t.Helper()
 	sh.run(`kubectl patch $(kubectl get proxies -o name) --type=merge -p '{"spec":{"maxConcurrentLeases":50}}'
@@ -65,6 +67,7 @@ func read(sh shell, args ...string) fields {
 	if len(list.Items) == 0 {
 		sh.t.Fatalf("kubectl get %v finds nothing", args)
 	}
+
 	f := fields{}
 	for _, object := range list.Items {
 		f.add(fmt.Sprint(object["kind"], "/", object["metadata"].(map[string]any)["name"]), object)
@@ -92,16 +95,18 @@ func (f fields) add(path string, value any) {
 }
 
 var (
-	// changing matches the fields that must stay, but whose values are measurements or text for people. A busy node can
-	// move the times of a Pod's conditions; its UID and container ID show that it is the same.
+	// changing matches the fields that must still exist, but whose values are measurements or text
+	// for people. A busy node can change the times of a Pod's conditions. The Pod's UID and
+	// container ID show that it is still the same Pod.
 	changing = regexp.MustCompile(`\.(resourceVersion|message|lastHealthCheckTime|latencyMillis)$|^ProviderHealth/.*(Time$|\.details\.)|^Pod/.*Time$|` +
 		`^epx ((up|serve): \.(pid|console|httpsSite)|env: \.HTTPS_ORIGIN|console: \.link)$`)
 	// edited matches what reconcileAll changes.
 	edited = regexp.MustCompile(`^Proxy/.*\.(generation|observedGeneration|maxConcurrentLeases)$`)
 )
 
-// keptIn checks that each field is still there with its value. This covers UIDs, instance IDs, attempts, addresses, and the
-// conditions with their transition times, which would show that a Proxy was not Ready for a moment.
+// keptIn checks that each field is still there with its value. This covers UIDs, instance IDs,
+// attempts, addresses, and the conditions with their transition times, which would show that a
+// Proxy was not Ready for a moment.
 func (f fields) keptIn(t *testing.T, after fields) {
 	t.Helper()
 	for _, path := range slices.Sorted(maps.Keys(f)) {
@@ -113,7 +118,8 @@ func (f fields) keptIn(t *testing.T, after fields) {
 	}
 }
 
-// gainsOnlyBackupKeys reports whether a pool's record of the keys that it manages has only gained those that keep a member out of backups.
+// gainsOnlyBackupKeys reports whether the annotation that lists a pool's managed keys has changed
+// only by gaining the keys that exclude a member from backups.
 func gainsOnlyBackupKeys(path string, before, after any) bool {
 	var old, current map[string][]string
 	if !strings.HasSuffix(path, "/pool-keys") ||

@@ -30,7 +30,7 @@ func installationID(t *testing.T, log string) (id string) {
 	return id
 }
 
-// metrics is the endpoint of the new operator.
+// metrics is the metrics endpoint of the new operator.
 type metrics struct{ url, token string }
 
 // scrape returns the value of each series, without the prefix of the operator's metrics.
@@ -39,6 +39,7 @@ func (m metrics) scrape() (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	req.Header.Set("Authorization", "Bearer "+m.token)
 	selfSigned := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
 	res, err := (&http.Client{Transport: selfSigned, Timeout: 30 * time.Second}).Do(req)
@@ -46,10 +47,12 @@ func (m metrics) scrape() (map[string]float64, error) {
 		return nil, err
 	}
 	defer res.Body.Close()
+
 	text, err := io.ReadAll(res.Body)
 	if err != nil || res.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s: %s: %w", m.url, res.Status, err)
 	}
+
 	values := map[string]float64{}
 	for _, match := range regexp.MustCompile(`(?m)^proxy_operator_(.+) (\S+)$`).FindAllStringSubmatch(string(text), -1) {
 		if values[match[1]], err = strconv.ParseFloat(match[2], 64); err != nil {
@@ -59,11 +62,13 @@ func (m metrics) scrape() (map[string]float64, error) {
 	return values, nil
 }
 
-// harmful matches the series that count a created or deleted instance, the intent to delete one, or a failure to list them.
+// harmful matches the series that count a created or deleted instance, the intent to delete one, or
+// a failure to list them.
 var harmful = regexp.MustCompile(`^(provider_requests_total\{op="(create|delete)"|replacements_total|gc_orphans|gc_failures_total|observation_failures_total)`)
 
-// leavesInstancesAlone waits for a drift poll of each provider and an orphan sweep, and checks that they have recognized the given
-// number of instances and changed none. The gauge of orphans includes instances that are too young to be deleted.
+// leavesInstancesAlone waits for a drift poll of each provider and an orphan sweep. It checks that
+// they have recognized the given number of instances and changed none. The gauge of orphans
+// includes instances that are too young to be deleted.
 func (m metrics) leavesInstancesAlone(t *testing.T, instances map[string]int) {
 	t.Helper()
 	begun := float64(time.Now().Unix())
@@ -72,6 +77,7 @@ func (m metrics) leavesInstancesAlone(t *testing.T, instances map[string]int) {
 		if err != nil {
 			return err
 		}
+
 		times := []string{"gc_last_sweep_timestamp_seconds"}
 		for provider := range instances {
 			times = append(times, fmt.Sprintf("observation_timestamp_seconds{provider=%q}", provider))
@@ -83,7 +89,9 @@ func (m metrics) leavesInstancesAlone(t *testing.T, instances map[string]int) {
 		}
 		return nil
 	})
-	// A scrape reads one metric after another, so the one that has seen the end of the sweep can lack its results.
+
+	// A scrape reads the metrics one after another, so the scrape that saw the end of the sweep may
+	// lack the sweep's results.
 	values, err := m.scrape()
 	must(t, err)
 	for provider, want := range instances {
@@ -94,6 +102,7 @@ func (m metrics) leavesInstancesAlone(t *testing.T, instances map[string]int) {
 			t.Errorf("the sweep left out the provider %s", provider)
 		}
 	}
+
 	for series, value := range values {
 		if harmful.MatchString(series) && value != 0 {
 			t.Errorf("%s is %v", series, value)

@@ -24,10 +24,12 @@ metadata: {name: catalog}
 spec: {hosts: [127.0.0.1], streaming: true, expect: [{text: Price, pathPrefix: /item/}]}
 `
 
-// The first gateway keeps running through the upgrade. The second is of the same release, but gets everything from the new operator.
+// The first gateway keeps running through the upgrade. The second is of the same release, but
+// starts afterwards, and so gets all its state from the new operator.
 func TestUpgrade_TheGatewayOfAReleaseExpectsTextsAndStreams(t *testing.T) {
 	tier.Full(t, "builds the release")
-	eachReleaseSince(t, "a33de8e8", upgradeUnderExpectAndStreaming) // the first with these fields
+	// This is the first release with these fields.
+	eachReleaseSince(t, "a33de8e8", upgradeUnderExpectAndStreaming)
 }
 
 func upgradeUnderExpectAndStreaming(t *testing.T, release string) {
@@ -36,6 +38,7 @@ func upgradeUnderExpectAndStreaming(t *testing.T, release string) {
 	h.sh.run(`kubectl apply -f - <<<"$1"`, streamedSite)
 	probed := startSite(t, "127.0.0.1")
 	createProxies(h.sh, probed, map[string]string{"a": fmt.Sprintf("provider: host, port: %d", h.port)})
+
 	catalog, caFile := startCatalog(t)
 	first := startGateway(h, probed, "first.log", "--site-ca-file="+caFile)
 	first.checkExpectAndStreaming(catalog)
@@ -48,9 +51,11 @@ func upgradeUnderExpectAndStreaming(t *testing.T, release string) {
 	h.checkFieldsApplied()
 }
 
-// startCatalog starts an HTTPS site on which only /item/priced has a price. The first response for each path below /broken/ breaks off.
+// startCatalog starts an HTTPS site on which only /item/priced has a price. The first response for
+// each path below /broken/ is cut off halfway.
 func startCatalog(t *testing.T) (url, caFile string) {
-	// Half of this is more than the gateway searches with streaming, and all of it is less than it holds back without.
+	// Half of this page is more than the gateway searches with streaming. The whole page is less
+	// than it buffers without streaming.
 	long := "page" + strings.Repeat(" ", 1<<20)
 	var requested sync.Map
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,6 +75,7 @@ func startCatalog(t *testing.T) (url, caFile string) {
 		}
 	}))
 	t.Cleanup(s.Close)
+
 	caFile = filepath.Join(t.TempDir(), "catalog.crt")
 	write(t, caFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 	return s.URL, caFile
@@ -82,6 +88,7 @@ func (g *gateway) checkExpectAndStreaming(catalog string) {
 			g.t.Errorf("%s has the result %q, want %q", c.path, got, c.want)
 		}
 	}
+
 	// Without streaming, the gateway would repeat the request and deliver the whole page.
 	if _, err := g.get(",inspect", catalog+"/broken/"+rand.Text()); !errors.Is(err, io.ErrUnexpectedEOF) {
 		g.t.Errorf("a streamed page that breaks off: got %v, want %v", err, io.ErrUnexpectedEOF)

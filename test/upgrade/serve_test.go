@@ -19,8 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// startServe starts epx serve with saved flags and two files in the shell's directory, and crawls until the log of events names the site.
-// It returns what epx serve has printed.
+// startServe starts epx serve with saved flags and two files in the shell's directory, and crawls
+// until the log of events names the site. It returns what epx serve has printed.
 func startServe(sh shell, flags ...string) string {
 	sh.run(`epx create site shop.example --banned-text captcha --rate 20/s --dry-run >site.yaml
 		epx create budget team --principal default --limit 50G/month --dry-run >budget.yaml`)
@@ -44,12 +44,14 @@ func outputOf(sh shell, commands ...string) fields {
 	return f
 }
 
-// observeServe returns what a user sees of a running epx serve, which has printed started. It leaves out everything that expires.
+// observeServe returns what a user sees of a running epx serve, except everything that expires.
+// started is the output of that command.
 func observeServe(sh shell, started string) fields {
 	f := outputOf(sh, "env", "env --as agent", "url --as agent", "ca", "get sites", "get budgets", "get tokens")
 	var value any
 	must(sh.t, json.Unmarshal([]byte(started), &value))
 	f.add("epx serve: ", value)
+
 	f["proxies"] = sh.run(`epx get proxies -o json | jq -c 'map([.name, .maxConcurrentLeases])'`)
 	f["tiers and prices"] = sh.run(`epx get proxies -o json | jq -c 'map([.tier, .price])'`)
 	f["first events"] = sh.run(`epx logs events | sed -n 1,2p`)
@@ -60,7 +62,8 @@ func observeServe(sh shell, started string) fields {
 	return f
 }
 
-// restartServe gives no flags, so the files, the limit on leases and the public host must come from the saved flags.
+// restartServe gives no flags, so the files, the limit on leases and the public host must come from
+// the saved flags.
 const restartServe = "epx serve --detach -o json"
 
 // fetchInspected shows that the key of the CA still signs.
@@ -68,10 +71,11 @@ const fetchInspected = `eval "$(epx env)"; epx run --inspect -- curl -fsS --nopr
 
 func TestServe_KeepsItsStateThroughAnUpgrade(t *testing.T) {
 	tier.Full(t, "builds a release")
-	eachReleaseSince(t, "dc8f7f57", upgradeServe) // the first with epx serve
+	eachReleaseSince(t, "dc8f7f57", upgradeServe) // the first release with epx serve
 }
 
-// installEpx returns a shell in a directory that has the release in bin/epx and the working tree's program in new/epx.
+// installEpx returns a shell in a directory that has the release in bin/epx and the working tree's
+// program in new/epx.
 func installEpx(t *testing.T, release string) shell {
 	dir := t.TempDir()
 	sh := newShell(t)
@@ -81,7 +85,8 @@ func installEpx(t *testing.T, release string) shell {
 	return sh
 }
 
-// upgradeServe also checks what would expire in a stored sample: sessions, cooldowns, usage and spending.
+// upgradeServe also checks what would expire in a stored sample: sessions, cooldowns, usage and
+// spending.
 func upgradeServe(t *testing.T, release string) {
 	sh := installEpx(t, release)
 	startServe(sh, "--listen", ports.Address(t), "--api-listen", ports.Address(t), "--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t))
@@ -96,12 +101,14 @@ func upgradeServe(t *testing.T, release string) {
 		f["spending"] = sh.run(`epx get budgets -o json | jq -e '.[0].status.spentBytes | select(. > 0)'`)
 		return f
 	}
+
 	// The release restarts first, so that its figures include the gateway's last report.
 	sh.run("epx down")
 	before := restart()
 	sh.run("epx down && mv new/epx bin/epx")
 	before.keptIn(t, restart())
-	// New sessions could get the same exits in the same order.
+
+	// The order is reversed, because new sessions could get the same exits in the same order.
 	got := strings.Fields(sh.run(exitsOfSessions, "c", "b", "a"))
 	slices.Reverse(got)
 	if !slices.Equal(got, exits) {
@@ -112,7 +119,8 @@ func upgradeServe(t *testing.T, release string) {
 
 func TestServe_StartsFromTheLastGoodListOfARelease(t *testing.T) {
 	tier.Full(t, "builds a release")
-	eachReleaseSince(t, "a33de8e8", upgradeWhileTheListIsDown) // the first with a last good list
+	// This is the first release that keeps the last good list.
+	eachReleaseSince(t, "a33de8e8", upgradeWhileTheListIsDown)
 }
 
 func upgradeWhileTheListIsDown(t *testing.T, release string) {
@@ -126,6 +134,7 @@ func upgradeWhileTheListIsDown(t *testing.T, release string) {
 		_, _ = io.WriteString(w, r.Host+":customer:password\n")
 	}))
 	t.Cleanup(vendor.Close)
+
 	sh := installEpx(t, release)
 	sh.run(`epx serve --detach --save --proxies "$1/list" --probe-url "$1/" --listen "$2" --api-listen "$3"`, vendor.URL, ports.Address(t), ports.Address(t))
 	const names = `epx get proxies -o json | jq -er '.[].name'`
@@ -154,6 +163,7 @@ func TestServeDirectory_OpensWhole(t *testing.T) {
 		buildEpxAndRerun(t)
 		return
 	}
+
 	archives, err := filepath.Glob("../compat/testdata/stored/*/serve-data.tar.gz")
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("there is no sample: %v", err)
@@ -178,13 +188,16 @@ func TestServeDirectory_WriteSample(t *testing.T) {
 		buildEpxAndRerun(t)
 		return
 	}
+
 	sh := newStandalone(t).in("/srv")
 	startServe(sh, "--tier=1", "--price-per-gb=4", "--price-per-hour=0.006", "--skip-invalid", "--gateway-arg=--max-connections=500")
 	sh.run(`epx create site news.example --expect 'class="price"' --rate 5/s --max-tier 1 --cooldown 30m
 		epx create budget agent --principal agent --attr source=list --limit 5/day`)
+
 	// Learning is turned off only now, because the event about the site depends on it.
 	sh.run("epx down")
 	writeJSON(t, "/srv/observed.json", observeServe(sh, sh.run(restartServe+" --save --no-learning")))
+
 	// The logs of the programs are left out, because they name paths of this host.
 	sh.run(`epx down
 		find epx/logs -type f ! -name events.log -delete

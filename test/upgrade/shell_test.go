@@ -50,16 +50,19 @@ func (s shell) withHelm() shell {
 
 // with puts a directory first on the PATH and sets variables.
 func (s shell) with(path string, env ...string) shell {
-	s.env = slices.Concat(s.env, env, []string{"PATH=" + path + ":" + s.run("printenv PATH")}) // the last value of a variable wins
+	// The last value of a variable wins.
+	s.env = slices.Concat(s.env, env, []string{"PATH=" + path + ":" + s.run("printenv PATH")})
 	return s
 }
 
 // run returns the output of a script, which must succeed. The script finds args in $1, $2 and so on.
 func (s shell) run(script string, args ...string) string {
 	s.t.Helper()
-	// It also works during cleanup. The limit leaves time to compile the release with an empty cache.
+	// The context outlives the test, so that run also works during cleanup. The limit leaves time
+	// to compile the release with an empty cache.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.t.Context()), 15*time.Minute)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, "bash", append([]string{"-euo", "pipefail", "-c", script, "bash"}, args...)...)
 	var stderr bytes.Buffer
 	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, append(os.Environ(), s.env...), &stderr, time.Second

@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// The gateway can verify the first site only with the vendor's siteCA. The certificate of the second is for another address.
+	// The gateway can verify the first site only with the vendor's siteCA. The second site's
+	// certificate is for another address.
 	newerSites = `
 apiVersion: crawl.example.com/v1alpha1
 kind: Site
@@ -41,10 +42,12 @@ spec: {hosts: [127.0.143.2], insecureSkipVerify: true}
 	refusalsPerCheck = 2
 )
 
-// The first gateway keeps running through the upgrade. The second is of the same release, but gets everything from the new operator.
+// The first gateway keeps running through the upgrade. The second is of the same release, but
+// starts afterwards, and so gets all its state from the new operator.
 func TestUpgrade_TheGatewayOfAReleaseMirrorsAndRefuses(t *testing.T) {
 	tier.Full(t, "builds the release")
-	eachReleaseSince(t, "3900f45b", upgradeUnderNewerSiteFields) // the first with these fields
+	// This is the first release with these fields.
+	eachReleaseSince(t, "3900f45b", upgradeUnderNewerSiteFields)
 }
 
 func upgradeUnderNewerSiteFields(t *testing.T, release string) {
@@ -54,6 +57,7 @@ func upgradeUnderNewerSiteFields(t *testing.T, release string) {
 	vendor, err := demovendor.Start(t.Context(), demovendor.Options{Listen: "127.0.0.1:0", Username: "crawler", Password: "first-password"})
 	must(t, err)
 	t.Cleanup(vendor.Close)
+
 	mirrored := startHTTP2Site(t, "127.0.0.1")
 	unverified := startHTTP2Site(t, "127.0.143.2")
 	siteCA := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: mirrored.Certificate().Raw})
@@ -61,6 +65,7 @@ func upgradeUnderNewerSiteFields(t *testing.T, release string) {
 	probed := startSite(t, "127.0.0.1")
 	createProxies(h.sh, probed, map[string]string{"vendor": fmt.Sprintf(vendorWithSiteCA, vendor.Address.Port(), siteCA) + withLogin})
 	write(t, filepath.Join(h.dir, "tokens.yaml"), tokenFile+agentEntry)
+
 	first := startGateway(h, probed, "first.log")
 	first.checkSiteFields(mirrored.URL, unverified.URL)
 	first.checkTokenHosts(mirrored.URL, unverified.URL)
@@ -80,8 +85,8 @@ func upgradeUnderNewerSiteFields(t *testing.T, release string) {
 // checkFieldsApplied fails if the operator says that a connected gateway ignores a field.
 func (h *host) checkFieldsApplied() {
 	h.t.Helper()
-	// A new generation shows that the new operator has written the status while a gateway was connected.
-	// A Site with hostsWithHeader can have no other field.
+	// A new generation shows that the new operator has written the status while a gateway was
+	// connected. A Site with hostsWithHeader can have no other field.
 	conditions := h.sh.run(`for name in $(kubectl get sites -o name); do
 			patch=$(kubectl get "$name" -o json | jq '{spec: (if .spec.hosts then {maxTier: 9} else {hostsWithHeader: {contains: "changed"}} end)}')
 			kubectl patch "$name" --type=merge -p "$patch" >/dev/null
@@ -93,7 +98,8 @@ func (h *host) checkFieldsApplied() {
 	}
 }
 
-// startHTTP2Site starts an HTTPS site that names the protocol of each request in X-Protocol. It aborts the first POST of each body.
+// startHTTP2Site starts an HTTPS site that names the protocol of each request in X-Protocol. It
+// aborts the first POST with each distinct body.
 func startHTTP2Site(t *testing.T, ip string) *httptest.Server {
 	var posted sync.Map
 	s := servers.Unstarted(t, net.JoinHostPort(ip, "0"), func(w http.ResponseWriter, r *http.Request) {
@@ -101,6 +107,7 @@ func startHTTP2Site(t *testing.T, ip string) *httptest.Server {
 		if _, repeated := posted.LoadOrStore(string(body), true); r.Method == http.MethodPost && !repeated {
 			panic(http.ErrAbortHandler)
 		}
+
 		w.Header().Set("X-Protocol", r.Proto)
 		if r.URL.Path == "/robots.txt" {
 			_, _ = io.WriteString(w, "User-agent: examplebot\nDisallow: /private\n")
@@ -108,6 +115,7 @@ func startHTTP2Site(t *testing.T, ip string) *httptest.Server {
 		}
 		_, _ = io.WriteString(w, "page")
 	})
+
 	s.EnableHTTP2 = true
 	s.StartTLS()
 	return s
@@ -124,8 +132,10 @@ func (g *gateway) checkSiteFields(mirrored, unverified string) {
 			g.t.Errorf("with %s, %s has seen %s, want %s", c.parameters, c.site, got, c.want)
 		}
 	}
+
 	g.expectRefusal(mirrored+"/logo.png", "refused_by_site_rule")
 	g.expectRefusal(mirrored+"/private", "robots_disallowed")
+
 	res, err := g.crawler(",inspect").Post(mirrored+"/graphql", "text/plain", strings.NewReader(rand.Text()))
 	must(g.t, err)
 	defer res.Body.Close()
@@ -139,6 +149,7 @@ func (g *gateway) checkTokenHosts(denied, allowed string) {
 	api, err := client.New(client.Options{BaseURL: "http://" + g.host.api, Token: agentToken})
 	must(g.t, err)
 	defer func() { must(g.t, api.Close(g.t.Context())) }()
+
 	agent := *g
 	eventually.Succeeds(g.t, "the operator knowing the agent's token", func() (err error) {
 		agent.access, err = api.Access(g.t.Context())

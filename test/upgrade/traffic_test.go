@@ -27,9 +27,11 @@ func (o outcome) kind() string { return o.Operation + " " + o.Result }
 
 // These are all the errors that docs/operations/upgrade-backup.md allows.
 var (
-	// A lease of the old ledger ends, and a report on it is rejected. A worker holds one lease at a time, so it sees each at most once.
+	// A lease of the old ledger ends, and a report on it is rejected. A worker holds one lease at a
+	// time, so it sees each of these errors at most once.
 	ledgerErrors = []string{"lease epoch_changed", "lease unknown_lease", "report unknown_lease"}
-	// The client tries again by itself while no leader serves, and if the ledger changes during a grant.
+	// The client tries again by itself while no leader serves, and if the ledger changes during a
+	// grant.
 	retriedErrors = []string{"retry no_response", "retry not_leader", "retry epoch_changed"}
 )
 
@@ -60,8 +62,10 @@ func startTraffic(t *testing.T, program, api, token, site string, proxies []stri
 	stdout, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
+
 	c := &traffic{t: t, proxies: proxies, stdin: stdin, ended: make(chan error, 1)}
 	go func() { c.ended <- errors.Join(c.read(stdout), cmd.Wait()) }()
+
 	c.awaitEveryOperation(0)
 	for _, o := range c.since(0) {
 		if o.Result != "ok" && o.Operation != "retry" {
@@ -93,7 +97,8 @@ func (c *traffic) since(position int) []outcome {
 	return c.outcomes[position:]
 }
 
-// await waits until each of the workers, of every proxy, has succeeded in each of the operations since the position.
+// await waits until each of the workers has succeeded in each of the operations since the position.
+// A "*" in a worker's name stands for every proxy.
 func (c *traffic) await(position int, workers []string, operations ...string) {
 	c.t.Helper()
 	missing := map[outcome]bool{}
@@ -104,6 +109,7 @@ func (c *traffic) await(position int, workers []string, operations ...string) {
 			}
 		}
 	}
+
 	err := eventually.Within(time.Minute).Poll(func() error {
 		for _, o := range c.since(position) {
 			delete(missing, o)
@@ -129,13 +135,14 @@ func (c *traffic) awaitEveryOperation(position int) {
 	c.await(position, holders, "fetch", "renew")
 }
 
-// finish is called once the old operator has ended. It waits until the new one has served every operation, stops the crawler, and
-// checks every error that the crawler has seen.
+// finish is called once the old operator has ended. It waits until the new one has served every
+// operation, stops the crawler, and checks every error that the crawler has seen.
 func (c *traffic) finish() {
 	c.t.Helper()
 	c.awaitEveryOperation(c.now())
 	must(c.t, c.stdin.Close())
 	must(c.t, eventually.Receive(c.t, "the end of the crawler", c.ended))
+
 	seen, lost := map[string]int{}, 0
 	for _, o := range c.since(0) {
 		key := o.Worker + ": " + o.kind()
@@ -152,6 +159,7 @@ func (c *traffic) finish() {
 			lost++
 		}
 	}
+
 	if want := len(holders) * len(c.proxies); lost != want {
 		c.t.Errorf("%d held leases ended with the old ledger, want %d", lost, want)
 	}

@@ -33,7 +33,8 @@ podDisruptionBudget: {enabled: true}
 extraEnv: [{name: OTEL_SERVICE_NAME, value: operator}]
 `
 
-// With --reuse-values, Helm renders the new templates with the defaults of the old chart in place of the new ones.
+// With --reuse-values, Helm renders the new templates with the defaults of the old chart in place
+// of the new ones.
 func TestChart_RendersTheSameWithTheDefaultsOfTheRelease(t *testing.T) {
 	tier.Full(t, "runs Helm")
 	eachRelease(t, renderWithTheDefaultsOf)
@@ -44,13 +45,16 @@ func renderWithTheDefaultsOf(t *testing.T, release string) {
 	sh.run(`test/upgrade/build "$2" "$1" manifests
 		cp -r charts/egress-proxies-operator "$1/reused"
 		cp "$1/charts/egress-proxies-operator/values.yaml" "$1/reused/"`, dir, release)
+
 	values := filepath.Join(dir, "values.yaml")
 	render := func(chart string) []string {
 		return strings.Split(sh.run(`helm template egress-proxies-operator "$1" --values "$2"`, chart, values), "\n")
 	}
+
 	for name, text := range map[string]string{"the defaults": "discovery: {token: {existingSecret: token}}", "every feature": everyFeature} {
 		write(t, values, text)
-		render(filepath.Join(dir, "charts/egress-proxies-operator")) // the release accepts these values
+		// This shows that the release accepts these values.
+		render(filepath.Join(dir, "charts/egress-proxies-operator"))
 		if diff := cmp.Diff(render("charts/egress-proxies-operator"), render(filepath.Join(dir, "reused"))); diff != "" {
 			t.Errorf("with %s, --reuse-values changes the manifests:\n%s", name, diff)
 		}

@@ -1,10 +1,11 @@
-// Command crawler generates lease traffic for the upgrade tests, which compile it against a released Go client. From this repository
-// it may therefore use only the API that pkg/client had in that release.
+// Command crawler generates lease traffic for the upgrade tests, which compile it against a
+// released Go client. From this repository it may therefore use only the API that pkg/client had in
+// that release.
 //
 //	TOKEN=… crawler API SITE PROXY...
 //
-// Each PROXY is the value of a Proxy's attribute "name". The crawler prints the outcome of every operation as a line of JSON, and
-// runs until its standard input is closed.
+// Each PROXY is the value of a Proxy's attribute "name". The crawler prints the outcome of every
+// operation as a line of JSON, and runs until its standard input is closed.
 package main
 
 import (
@@ -35,10 +36,12 @@ func run(api, site string, proxies []string) error {
 	if err != nil {
 		return err
 	}
+
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for _, proxy := range proxies {
-		// The shared client learns of a new ledger from its next grant. A client with a single lease learns of it when it renews.
+		// The shared client learns of a new ledger from its next grant. A client with a single
+		// lease learns of it when it renews.
 		single, err := client.New(options)
 		if err != nil {
 			return err
@@ -48,11 +51,13 @@ func run(api, site string, proxies []string) error {
 		wg.Go(worker{"hold-alone/" + proxy, single, site, stop}.repeat(func(w worker) { w.hold(proxy) }))
 	}
 	wg.Go(worker{"list", shared, site, stop}.repeat(func(w worker) { w.list(proxies) }))
+
 	_, err = io.Copy(io.Discard, os.Stdin)
 	close(stop)
 	wg.Wait()
 	if err != nil {
 		return err
 	}
+
 	return shared.Close(context.Background())
 }

@@ -24,7 +24,7 @@ func record(worker, operation string, err error) {
 	}
 }
 
-// classify returns "ok", the API's error code, or a name for an error of the client's own.
+// classify returns "ok", the API's error code, or a name for an error that the client itself raised.
 func classify(err error) string {
 	var api *client.APIError
 	switch {
@@ -45,7 +45,8 @@ func classify(err error) string {
 	return "other"
 }
 
-// retries is a log handler that records the errors after which the client tries again, which its caller never sees.
+// retries is a log handler that records the errors after which the client tries again, which its
+// caller never sees.
 type retries struct{}
 
 func (retries) Enabled(context.Context, slog.Level) bool { return true }

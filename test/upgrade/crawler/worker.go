@@ -14,11 +14,12 @@ import (
 const (
 	// pace is the pause between two rounds of a worker.
 	pace = 50 * time.Millisecond
-	// ttl leaves a renewal the 10 s for which the client retries every other call.
+	// ttl is long enough that a renewal can be retried for 10 s, like each of the client's other calls.
 	ttl = 20 * time.Second
 )
 
-// worker is one goroutine of the crawler. It finishes the call that it has begun, so that stopping causes no errors.
+// worker is one goroutine of the crawler. It finishes the call that it has begun, so that stopping
+// causes no errors.
 type worker struct {
 	name   string
 	client *client.Client
@@ -34,7 +35,7 @@ func (w worker) repeat(round func(worker)) func() {
 	}
 }
 
-// pause reports whether the worker is to continue.
+// pause waits between two rounds, and reports whether the worker should continue.
 func (w worker) pause() bool {
 	select {
 	case <-w.stop:
@@ -44,7 +45,7 @@ func (w worker) pause() bool {
 	}
 }
 
-// acquire does not wait for a proxy, so a proxy that is unavailable for a moment shows as an error.
+// acquire does not wait for a proxy, so a proxy that is briefly unavailable causes an error.
 func (w worker) acquire(proxy string) *client.Lease {
 	l, err := w.client.Acquire(context.Background(), client.Request{Selector: map[string]string{"name": proxy}, TTL: ttl, Target: "site.example"})
 	record(w.name, "acquire", err)
@@ -66,12 +67,14 @@ func (w worker) hold(proxy string) {
 	if l == nil {
 		return
 	}
+
 	for expires := l.ExpiresAt(); w.fetch(l) && w.pause(); {
 		if now := l.ExpiresAt(); now.After(expires) {
 			expires = now
 			record(w.name, "renew", nil)
 		}
 	}
+
 	record(w.name, "report", l.Report(context.Background(), client.ResultBanned, "other.example"))
 	record(w.name, "release", l.Release(context.Background()))
 }
@@ -83,7 +86,8 @@ func (w worker) fetch(l *client.Lease) bool {
 		record(w.name, "lease", err)
 		return false
 	}
-	// A new connection each time, because the transport would hide a failure on a reused one by trying again.
+	// Each fetch uses a new connection, because the transport would hide a failure on a reused one
+	// by trying again.
 	record(w.name, "fetch", get(&http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}, w.site))
 	return true
 }
@@ -111,6 +115,7 @@ func (w worker) list(proxies []string) {
 		}
 		missing = slices.DeleteFunc(missing, func(name string) bool { return p.Healthy && name == p.Attributes["name"] })
 	}
+
 	var err error
 	if len(missing) > 0 {
 		err = fmt.Errorf("not listed as healthy: %v", missing)
