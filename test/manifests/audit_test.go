@@ -16,31 +16,34 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
 
-// auditLog is where the API server writes down what the operator's account asks of it.
+// auditLog is the file in which the API server records the requests of the operator's account.
 var auditLog string
 
-// audit has an API server that is not started yet write down every request of the operator's account, and no other.
+// audit configures an API server, before its start, to log every request of the operator's account
+// and no others.
 func audit(env *envtest.Environment, dir string) error {
 	policy := filepath.Join(dir, "policy.yaml")
 	text := fmt.Sprintf("apiVersion: audit.k8s.io/v1\nkind: Policy\nomitStages: [RequestReceived]\nrules:\n- {level: Metadata, users: [%q]}\n- level: None\n", account)
 	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
 		return err
 	}
+
 	auditLog = filepath.Join(dir, "audit.log")
 	env.ControlPlane.GetAPIServer().Configure().Set("audit-policy-file", policy).Set("audit-log-path", auditLog)
 	return nil
 }
 
-// request is one that the account has made.
+// request is an audit log entry for a request of the operator's account.
 type request struct {
 	Verb      string
 	ObjectRef struct{ Resource, Subresource, Namespace, Name, APIGroup string }
-	// Code is 0 for a watch that has begun.
+	// Code is 0 for a watch that has started.
 	ResponseStatus struct{ Code int }
 	RequestURI     string
 }
 
-// requestsFrom reads what was asked since the log had a size, and its size by now.
+// requestsFrom returns the requests in the audit log from the offset at, and the offset after the
+// last one.
 func requestsFrom(t *testing.T, at int64) (out []request, size int64) {
 	t.Helper()
 	f, err := os.Open(auditLog)
@@ -49,8 +52,10 @@ func requestsFrom(t *testing.T, at int64) (out []request, size int64) {
 	}
 	must(t, err)
 	defer f.Close()
+
 	_, err = f.Seek(at, io.SeekStart)
 	must(t, err)
+
 	for r := bufio.NewReader(f); ; {
 		line, err := r.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
@@ -64,10 +69,10 @@ func requestsFrom(t *testing.T, at int64) (out []request, size int64) {
 	}
 }
 
-// grant is one verb on one resource by one binding.
+// grant is the permission for one verb on one resource that one binding gives.
 type grant struct {
 	binding   string
-	namespace string // "" for all
+	namespace string // "" for all namespaces
 	verb      string
 	group     string
 	resource  string
@@ -87,7 +92,8 @@ func (g grant) allows(q request) bool {
 		(g.namespace == "" || g.namespace == q.ObjectRef.Namespace) && (len(g.names) == 0 || slices.Contains(g.names, q.ObjectRef.Name))
 }
 
-// grants are all that the objects give to the operator's account, and the names of roles that they give to nobody of it.
+// grants returns all permissions that the objects give to the operator's account, and the names of
+// the roles that are not bound to that account.
 func (o objects) grants(t *testing.T) (out []grant, others []string) {
 	t.Helper()
 	roles := map[string][]rbacv1.PolicyRule{}
@@ -99,6 +105,7 @@ func (o objects) grants(t *testing.T) (out []grant, others []string) {
 			others = append(others, k+" "+u.GetName())
 		}
 	}
+
 	for _, u := range o {
 		if k := u.GetKind(); k != "RoleBinding" && k != "ClusterRoleBinding" {
 			continue
@@ -120,7 +127,8 @@ func (o objects) grants(t *testing.T) (out []grant, others []string) {
 			}
 		}
 	}
-	// A request is by the narrowest grant that allows it: what a role in one namespace gives need not be given everywhere.
+	// Namespaced grants come first, so that a request is attributed to the narrowest grant that
+	// allows it. A permission that a Role gives in one namespace need not be given in all.
 	slices.SortStableFunc(out, func(a, b grant) int {
 		if (a.namespace == "") == (b.namespace == "") {
 			return 0

@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// kustomizations are all folders of config that can be built; components are the others, which come with them.
+// kustomizations returns the directories in config that can be built, and the components, which are
+// built only as part of those.
 func kustomizations(t *testing.T) (dirs, components []string) {
 	t.Helper()
 	base := filepath.Join(root, "config")
@@ -47,12 +48,14 @@ func TestEveryKustomizationAppliesWithoutAWarning(t *testing.T) {
 	for _, ns := range []string{system, podsOnly} {
 		must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})))
 	}
+
 	dirs, _ := kustomizations(t)
 	for _, want := range []string{"cloud-init", "crd", "default", "manager", "rbac", "samples/overlay", "samples/overlay-clouds", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
 		if !slices.Contains(dirs, want) {
 			t.Errorf("no kustomization %s in %v", want, dirs)
 		}
 	}
+
 	for _, dir := range dirs {
 		t.Run(dir, func(t *testing.T) {
 			c := c
@@ -62,12 +65,13 @@ func TestEveryKustomizationAppliesWithoutAWarning(t *testing.T) {
 			kustomize(t, dir).apply(t, c, client.DryRunAll)
 		})
 	}
+
 	if len(heard) > 0 {
 		t.Errorf("warnings: %q", []string(heard))
 	}
 }
 
-// warnings are what the API server has to say beside its answers.
+// warnings collects the warnings that the API server sends with its responses.
 type warnings []string
 
 func (w *warnings) HandleWarningHeader(_ int, _, text string) { *w = append(*w, text) }
@@ -80,6 +84,7 @@ func TestEveryComponentIsInASample(t *testing.T) {
 		must(t, err)
 		samples.Write(data)
 	}
+
 	if len(components) != 19 {
 		t.Errorf("components: %v", components)
 	}
@@ -90,8 +95,8 @@ func TestEveryComponentIsInASample(t *testing.T) {
 	}
 }
 
-// TestTheSamplesFitTogether: the operator reads the configuration of each sample, the Secret has the key that the
-// Deployment asks for, and the token is one that somebody still has to think of.
+// TestTheSamplesFitTogether checks that the operator can parse each sample's configuration, that the
+// Secret has the key that the Deployment uses, and that the token is left empty for the user to choose.
 func TestTheSamplesFitTogether(t *testing.T) {
 	var types []string
 	for _, typ := range catalog.All() {
@@ -104,6 +109,7 @@ func TestTheSamplesFitTogether(t *testing.T) {
 			if err != nil || len(entries) == 0 {
 				t.Errorf("%d entries, %v", len(entries), err)
 			}
+
 			token := find[corev1.Secret](t, o, "Secret", "egress-proxies-discovery-")
 			for _, e := range o.container(t).Env {
 				if e.Name == "DISCOVERY_TOKEN" && (e.ValueFrom.SecretKeyRef.Name != token.Name || token.Data[e.ValueFrom.SecretKeyRef.Key] == nil) {

@@ -14,22 +14,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// release installs the operator's chart into the cluster as whoever follows docs/getting-started/install.md does.
+// release installs the operator's chart as docs/getting-started/install.md describes.
 func release(t *testing.T, c client.Client, args ...string) {
 	t.Helper()
 	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))
-	// What kustomizations of other tests have left, which is not this release's.
+	// Remove the objects that the kustomizations of other tests have left, because they do not
+	// belong to this release.
 	for _, u := range kustomize(t, "default") {
 		if k := u.GetKind(); k != "Namespace" && k != "CustomResourceDefinition" {
 			must(t, client.IgnoreNotFound(c.Delete(t.Context(), u)))
 		}
 	}
+
 	t.Cleanup(func() {
 		mustHelm(t, "uninstall", name, "--ignore-not-found")
 		for _, secret := range []string{tokenSecret, gatewayName, caSecret, gatewayAPISecret} {
 			_ = c.Delete(context.WithoutCancel(t.Context()), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}})
 		}
 	})
+
 	mustHelm(t, append([]string{"upgrade", "--install", name, operatorChart}, args...)...)
 }
 
@@ -42,8 +45,9 @@ func tokenOf(t *testing.T, c client.Client) string {
 	return string(s.Data["token"])
 }
 
-// TestARelease: installed, upgraded, uninstalled and installed again, the token is one and the same; the operator works with the
-// rights of the chart; nothing else stays.
+// TestARelease checks that the token stays the same through an installation, an upgrade, an
+// uninstallation and a second installation. The operator must work with the chart's permissions,
+// and the uninstallation must leave nothing but the token.
 func TestARelease(t *testing.T) {
 	c := newClient(t, config)
 	release(t, c)
@@ -51,11 +55,13 @@ func TestARelease(t *testing.T) {
 	if len(made) < 32 {
 		t.Errorf("the token has %d characters", len(made))
 	}
+
 	mustHelm(t, "upgrade", name, operatorChart, "--set", "replicas=2", "--set", "providers.kubernetes.enabled=true")
 	o := decode(t, mustHelm(t, "get", "manifest", name))
 	if tokenOf(t, c) != made {
 		t.Error("the upgrade has made another token")
 	}
+
 	check(t, c, true, append(granted(), forPods("anywhere")...))
 	check(t, c, false, refused())
 	op := start(t, c, o, "providers: []\n")
@@ -74,22 +80,25 @@ func TestARelease(t *testing.T) {
 			t.Errorf("%s %s after the end of the release: %v", u.GetKind(), u.GetName(), err)
 		}
 	}
+
 	mustHelm(t, "install", name, operatorChart)
 	if tokenOf(t, c) != made {
 		t.Error("another installation has made another token")
 	}
 }
 
-// TestARollbackBringsNoRevokedTokenBack rotates it as the page says.
+// TestARollbackBringsNoRevokedTokenBack rotates the token as the installation guide describes.
 func TestARollbackBringsNoRevokedTokenBack(t *testing.T) {
 	c := newClient(t, config)
 	release(t, c)
 	revoked := tokenOf(t, c)
+
 	newReader(t, adminKubeconfig(t)).follow(commands(t, "The token"))
 	rotated := tokenOf(t, c)
 	if rotated == revoked || len(rotated) < 32 {
 		t.Fatalf("after the rotation the token is %q", rotated)
 	}
+
 	mustHelm(t, "upgrade", name, operatorChart)
 	mustHelm(t, "rollback", name, "1", "--force-conflicts")
 	if tokenOf(t, c) != rotated {
@@ -97,36 +106,44 @@ func TestARollbackBringsNoRevokedTokenBack(t *testing.T) {
 	}
 }
 
-// TestTheChartTakesATokenThatIsThere, by whomever it was made, and leaves it alone.
+// TestTheChartTakesATokenThatIsThere checks that the chart uses an existing token Secret from any
+// source, and does not change it.
 func TestTheChartTakesATokenThatIsThere(t *testing.T) {
 	c := newClient(t, config)
 	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))
 	mine := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: tokenSecret}, StringData: map[string]string{"token": "of-my-own-making"}}
 	must(t, c.Create(t.Context(), mine))
+
 	release(t, c)
 	mustHelm(t, "upgrade", name, operatorChart)
 	mustHelm(t, "uninstall", name)
+
 	now := &corev1.Secret{}
 	must(t, c.Get(t.Context(), client.ObjectKeyFromObject(mine), now))
 	if now.UID != mine.UID || string(now.Data["token"]) != "of-my-own-making" || len(now.Labels) > 0 {
 		t.Errorf("it is now %v", now.ObjectMeta)
 	}
+
 	must(t, c.Patch(t.Context(), now, client.RawPatch("application/merge-patch+json", []byte(`{"data":{"token":null,"tokn":"eA=="}}`))))
-	_, said, err := helm(t, "install", name, operatorChart)
-	if err == nil || !strings.Contains(said, "the Secret egress-proxies-system/egress-proxies-discovery has no key token") {
-		t.Errorf("%v: %s", err, said)
+	_, output, err := helm(t, "install", name, operatorChart)
+	if err == nil || !strings.Contains(output, "the Secret egress-proxies-system/egress-proxies-discovery has no key token") {
+		t.Errorf("%v: %s", err, output)
 	}
 }
 
-// TestTheDefinitionsSurviveTheirRelease: with the objects. Definitions that were applied before, as those here, are taken over.
+// TestTheDefinitionsSurviveTheirRelease checks that the CRDs and their objects survive the
+// uninstallation of their chart. The chart takes over CRDs that were applied earlier, as they are
+// in this cluster.
 func TestTheDefinitionsSurviveTheirRelease(t *testing.T) {
 	c := newClient(t, config)
 	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))
 	p := proxy(newNamespace(t, c), "none")
 	must(t, c.Create(t.Context(), p))
+
 	mustHelm(t, "upgrade", "--install", "egress-proxies-crds", crdsChart, "--take-ownership")
 	mustHelm(t, "upgrade", "--install", "egress-proxies-crds", crdsChart)
 	mustHelm(t, "uninstall", "egress-proxies-crds")
+
 	for _, u := range kustomize(t, "crd") {
 		now := u.DeepCopy()
 		if err := c.Get(t.Context(), client.ObjectKeyFromObject(u), now); err != nil {

@@ -23,7 +23,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// forOneNamespace returns Helm's arguments for the values in the installation guide, with the given namespace to watch.
+// forOneNamespace returns Helm's arguments for the values in the installation guide, with the given
+// namespace to watch.
 func forOneNamespace(t *testing.T, watched string) []string {
 	t.Helper()
 	values := regexp.MustCompile("(?s)\n### For one namespace\n.*?```yaml\n(.*?)```").FindStringSubmatch(page(t))
@@ -33,7 +34,8 @@ func forOneNamespace(t *testing.T, watched string) []string {
 	return []string{"--values", valuesFile(t, values[1]), "--set", "flags.namespace=" + watched}
 }
 
-// withPods returns Helm's arguments that let the operator create Pods in the namespace podsOnly, which it creates.
+// withPods creates the namespace podsOnly, and returns Helm's arguments that let the operator
+// create Pods there.
 func withPods(t *testing.T, c client.Client) []string {
 	t.Helper()
 	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: podsOnly}})))
@@ -56,7 +58,8 @@ func wantNothingForbidden(t *testing.T, log string) {
 	}
 }
 
-// wantNoRequestRefused reads the audit log from the given offset.
+// wantNoRequestRefused checks that the audit log has requests after the given offset, and that none
+// of them was forbidden.
 func wantNoRequestRefused(t *testing.T, offset int64) {
 	t.Helper()
 	asked, _ := requestsFrom(t, offset)
@@ -70,12 +73,14 @@ func wantNoRequestRefused(t *testing.T, offset int64) {
 	}
 }
 
-// wantSecretsOnlyIn lists Secrets as the operator's account. It waits, because the API server learns of roles by watching them.
+// wantSecretsOnlyIn lists Secrets as the operator's account. It waits, because the API server
+// learns of roles by watching them.
 func wantSecretsOnlyIn(t *testing.T, watched string, elsewhere ...string) {
 	t.Helper()
 	cfg := rest.CopyConfig(config)
 	cfg.Impersonate.UserName = account
 	c := newClient(t, cfg)
+
 	list := func(namespace string) error {
 		return c.List(t.Context(), &corev1.SecretList{}, client.InNamespace(namespace))
 	}
@@ -85,18 +90,20 @@ func wantSecretsOnlyIn(t *testing.T, watched string, elsewhere ...string) {
 	}
 }
 
-// The operator runs with the chart's account and arguments, and takes every kind of object through its life.
+// The operator runs with the chart's account and arguments, and takes every kind of object through
+// its lifecycle.
 func TestNamespaced_TheOperatorWorksAndIsRefusedNothing(t *testing.T) {
 	c := newClient(t, config)
-	l := &lives{t, c, newNamespace(t, c)}
+	l := &lifecycle{t, c, newNamespace(t, c)}
 	release(t, c, slices.Concat(forOneNamespace(t, l.ns), withPods(t, c))...)
 	wantSecretsOnlyIn(t, l.ns, newNamespace(t, c))
 	check(t, c, true, forPods(podsOnly))
 	check(t, c, false, refused())
 
 	_, before := requestsFrom(t, 0)
-	l.live(decode(t, mustHelm(t, "get", "manifest", name)))
+	l.exercise(decode(t, mustHelm(t, "get", "manifest", name)))
 	wantNoRequestRefused(t, before)
+
 	var events eventsv1.EventList
 	must(t, c.List(t.Context(), &events, client.InNamespace(metav1.NamespaceDefault)))
 	if !slices.ContainsFunc(events.Items, func(e eventsv1.Event) bool { return e.Regarding.Name == l.ns+"-pods" }) {
@@ -106,8 +113,8 @@ func TestNamespaced_TheOperatorWorksAndIsRefusedNothing(t *testing.T) {
 
 func TestNamespaced_SwitchingKeepsTheIdentityAndEveryInstance(t *testing.T) {
 	c := newClient(t, config)
-	watched := &lives{t, c, newNamespace(t, c)}
-	other := &lives{t, c, newNamespace(t, c)}
+	watched := &lifecycle{t, c, newNamespace(t, c)}
+	other := &lifecycle{t, c, newNamespace(t, c)}
 	entry := watched.ns + "-pods"
 	providers := strings.Replace(pods, "name: pods", "name: "+entry, 1)
 	clusterWide := withPods(t, c)
@@ -121,6 +128,7 @@ func TestNamespaced_SwitchingKeepsTheIdentityAndEveryInstance(t *testing.T) {
 	if len(instances) != 2 {
 		t.Fatalf("two Proxies have the Pods %v", instances)
 	}
+
 	wantUnchanged := func(when string) {
 		t.Helper()
 		if now := op.installation(t); now != id {
@@ -136,6 +144,7 @@ func TestNamespaced_SwitchingKeepsTheIdentityAndEveryInstance(t *testing.T) {
 	wantSecretsOnlyIn(t, watched.ns, other.ns)
 	watched.reconcile(inside)
 	op.stop(t)
+
 	_, before := requestsFrom(t, 0)
 	op = start(t, c, o, providers)
 	watched.reconcile(inside)
@@ -161,6 +170,7 @@ func TestNamespaced_SwitchingKeepsTheIdentityAndEveryInstance(t *testing.T) {
 	if left := podsOf(t, c, inside, outside); len(left) > 0 {
 		t.Errorf("the Pods %v are left", left)
 	}
+
 	op.stop(t)
 	wantNoRequestRefused(t, before)
 }
@@ -168,9 +178,9 @@ func TestNamespaced_SwitchingKeepsTheIdentityAndEveryInstance(t *testing.T) {
 func TestNamespaced_AMissingNamespaceFailsBeforeAnyRoleChanges(t *testing.T) {
 	c := newClient(t, config)
 	release(t, c)
-	_, said, err := helm(t, append([]string{"upgrade", name, operatorChart}, forOneNamespace(t, "mistyped")...)...)
-	if err == nil || !strings.Contains(said, "flags.namespace: the namespace mistyped does not exist") {
-		t.Errorf("the upgrade ended with %v: %s", err, said)
+	_, output, err := helm(t, append([]string{"upgrade", name, operatorChart}, forOneNamespace(t, "mistyped")...)...)
+	if err == nil || !strings.Contains(output, "flags.namespace: the namespace mistyped does not exist") {
+		t.Errorf("the upgrade ended with %v: %s", err, output)
 	}
 	check(t, c, true, granted())
 
@@ -180,7 +190,7 @@ func TestNamespaced_AMissingNamespaceFailsBeforeAnyRoleChanges(t *testing.T) {
 }
 
 // provision creates a Proxy of the provider and waits for its instance.
-func (l *lives) provision(entry string) *v1alpha1.Proxy {
+func (l *lifecycle) provision(entry string) *v1alpha1.Proxy {
 	l.t.Helper()
 	must(l.t, l.c.Create(l.t.Context(), credentials(l.ns)))
 	p := proxy(l.ns, entry)
@@ -190,8 +200,9 @@ func (l *lives) provision(entry string) *v1alpha1.Proxy {
 	return p
 }
 
-// reconcile changes an attribute of the Proxy, and waits until the operator has seen that and still reports the first instance.
-func (l *lives) reconcile(p *v1alpha1.Proxy) {
+// reconcile changes an attribute of the Proxy, and waits until the operator has seen that and still
+// reports the first instance.
+func (l *lifecycle) reconcile(p *v1alpha1.Proxy) {
 	l.t.Helper()
 	patch := fmt.Appendf(nil, `{"spec":{"attributes":{"after":"generation-%d"}}}`, p.Generation)
 	must(l.t, l.c.Patch(l.t.Context(), p, client.RawPatch(types.MergePatchType, patch)))
@@ -219,7 +230,7 @@ func podsOf(t *testing.T, c client.Client, proxies ...*v1alpha1.Proxy) map[types
 	return out
 }
 
-// installation returns the installation ID that the operator has logged at its start.
+// installation returns the installation ID that the operator logged at its start.
 func (o *operator) installation(t *testing.T) string {
 	t.Helper()
 	id := regexp.MustCompile(`"installation":"([^"]+)"`).FindStringSubmatch(o.log.String())

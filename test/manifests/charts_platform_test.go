@@ -17,6 +17,7 @@ func TestPlatform_UserIDs(t *testing.T) {
 	}
 	chosen := render("runAsUser: 1000680000")
 	omitted := render("omitUserIDs: true")
+
 	for _, field := range []string{"runAsUser", "runAsGroup", "fsGroup"} {
 		if n := strings.Count(chosen, field+": 1000680000"); n != 2 {
 			t.Errorf("%d Deployments have the chosen %s, want 2", n, field)
@@ -32,6 +33,7 @@ func TestPlatform_CommonLabels(t *testing.T) {
 	values := valuesFile(t, "commonLabels: {team: common, unit: '7'}\npodLabels: {team: own}\n"+
 		"monitoring: {podMonitor: "+specific+", rules: "+specific+", dashboard: "+specific+"}")
 	o := decode(t, mustHelm(t, "template", name, operatorChart, "--values", valuesFile(t, allParts), "--values", values))
+
 	for _, u := range o {
 		labels := u.GetLabels()
 		want := "common"
@@ -75,6 +77,7 @@ func TestPlatform_ViewReadsEveryKindOnlyOnRequest(t *testing.T) {
 	if strings.Contains(mustHelm(t, "template", name, operatorChart), label) {
 		t.Error("the role view is extended by default")
 	}
+
 	files, err := filepath.Glob(filepath.Join(root, "config/crd/*_*.yaml"))
 	must(t, err)
 	var plurals []string
@@ -82,6 +85,7 @@ func TestPlatform_ViewReadsEveryKindOnlyOnRequest(t *testing.T) {
 		_, plural, _ := strings.Cut(filepath.Base(file), "_")
 		plurals = append(plurals, strings.TrimSuffix(plural, ".yaml"))
 	}
+
 	role := find[rbacv1.ClusterRole](t, template(t, "rbac: {aggregateToView: true}"), "ClusterRole", "egress-proxies-view")
 	rule := role.Rules[0]
 	if role.Labels[label] != "true" || !slices.Equal(rule.Resources, plurals) || !slices.Equal(rule.Verbs, []string{"get", "list", "watch"}) {

@@ -24,7 +24,8 @@ func permissions(grants []grant) (out []string) {
 	return out
 }
 
-// The API server says which resources have a namespace, so a new rule in the generated role cannot end up in the wrong place.
+// The test asks the API server which resources are namespaced, so a new rule in the generated role
+// cannot end up at the wrong scope.
 func TestNamespaced_GrantsEachGeneratedRuleAtItsScope(t *testing.T) {
 	mapper := newClient(t, config).RESTMapper()
 	generated, _ := template(t, "").grants(t)
@@ -44,6 +45,7 @@ func TestNamespaced_GrantsEachGeneratedRuleAtItsScope(t *testing.T) {
 			want = append(want, g)
 		}
 	}
+
 	got, _ := template(t, namespacedValues).grants(t)
 	if diff := cmp.Diff(permissions(want), permissions(got)); diff != "" {
 		t.Errorf("the permissions differ from the generated ones (-want +got):\n%s", diff)
@@ -64,7 +66,7 @@ func TestNamespaced_NeedsOnlyKubeSystemAndProviderHealthAtClusterScope(t *testin
 	}
 }
 
-// The Deployment determines the installation's identity, so it must not depend on the value.
+// The Deployment determines the installation's identity, so it must not depend on rbac.namespaced.
 func TestNamespaced_ChangesOnlyRolesAndBindings(t *testing.T) {
 	const rest = "discovery: {token: {existingSecret: token}}\nmonitoring: {podMonitor: {enabled: true}}"
 	on := template(t, namespacedValues+rest)
@@ -116,6 +118,7 @@ func TestRBAC_ValuesThatCannotWorkGiveOneClearError(t *testing.T) {
 	pods := func(block string) string {
 		return namespacedValues + "providers: {kubernetes: {enabled: true, namespaces: [a, b]}, entries: [{name: pods, type: kubernetes" + block + "}]}"
 	}
+
 	for _, c := range []struct{ values, says string }{
 		{"rbac: {namespaced: crawling}", "at '/rbac/namespaced': got string, want boolean"},
 		{"rbac: {create: 'false'}", "at '/rbac/create': got string, want boolean"},
@@ -134,6 +137,7 @@ func TestRBAC_ValuesThatCannotWorkGiveOneClearError(t *testing.T) {
 	} {
 		wantOneError(t, c.values, c.says)
 	}
+
 	for _, values := range []string{
 		pods(", kubernetes: {namespace: a}"),
 		pods(", kubernetes: {namespaces: [a, b]}"),

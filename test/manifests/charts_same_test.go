@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// ways are the same installation, said to kustomize and to Helm.
-var ways = []struct {
+// variants lists installations, each described both as kustomize components and as Helm values.
+var variants = []struct {
 	name       string
 	components []string
 	values     string
@@ -78,59 +78,65 @@ podDisruptionBudget: {enabled: true}
 `},
 }
 
-// all are the components that go together and need no other operator's kinds.
+// all lists the components that can be combined and need no CRDs of another operator.
 var all = []string{
 	"components/gateway", "components/gateway-tls",
 	"components/provider-kubernetes", "components/provider-kvm", "components/provider-gcp", "components/discovery-tls",
 	"components/named-tokens", "components/network-policy", "components/high-availability",
 }
 
-// TestTheChartIsTheKustomization compares object by object what both render; the API server takes it, and its Pod in a
-// namespace that enforces the level restricted.
+// TestTheChartIsTheKustomization compares the output of Helm and kustomize object by object. The
+// API server must accept the chart's objects, and must accept its Pod in a namespace that enforces
+// the restricted Pod Security level.
 func TestTheChartIsTheKustomization(t *testing.T) {
 	c := newClient(t, config)
-	install(t, c, "default") // for the namespace
-	// Its Pods are selected by less, which cannot be changed.
+	install(t, c, "default") // creates the namespace
+	// The kustomize Deployment has fewer labels in its selector, and a selector cannot be changed.
 	must(t, c.Delete(t.Context(), &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: name}}))
+
 	_, components := kustomizations(t)
-	for _, way := range ways {
-		components = slices.DeleteFunc(components, func(c string) bool { return slices.Contains(way.components, c) })
-		t.Run(way.name, func(t *testing.T) {
-			byHelm := template(t, way.values)
-			want, got := plain(t, kustomizeWith(t, way.components...)), plain(t, byHelm)
+	for _, variant := range variants {
+		components = slices.DeleteFunc(components, func(c string) bool { return slices.Contains(variant.components, c) })
+		t.Run(variant.name, func(t *testing.T) {
+			byHelm := template(t, variant.values)
+			want, got := normalize(t, kustomizeWith(t, variant.components...)), normalize(t, byHelm)
 			if got["Secret egress-proxies-discovery"] == nil || want["Secret egress-proxies-discovery"] != nil {
 				t.Error("the chart alone has to bring a token")
 			}
 			delete(got, "Secret egress-proxies-discovery")
-			if slices.Contains(way.components, "components/gateway") {
+			if slices.Contains(variant.components, "components/gateway") {
 				delete(got, "Secret "+gatewayName)
 				must(t, c.Create(t.Context(), byHelm.gatewayPod(t), client.DryRunAll))
-			} else { // a component cannot leave out its policies and its PodMonitor for the gateway
+				// A component cannot omit its policies and its PodMonitor for the gateway.
+			} else {
 				maps.DeleteFunc(want, func(key string, _ map[string]any) bool { return strings.HasSuffix(key, "-gateway") })
 			}
+
 			if d := diff.Diff(want, got); d != "" {
 				t.Errorf("kustomize (-) and Helm (+) differ:\n%s", d)
 			}
-			byHelm.here().apply(t, c, client.DryRunAll)
+
+			byHelm.applicable().apply(t, c, client.DryRunAll)
 			if err := c.Create(t.Context(), byHelm.pod(t, "by-helm"), client.DryRunAll); err != nil {
 				t.Error(err)
 			}
 		})
 	}
+
 	if len(components) > 0 {
 		t.Errorf("nothing compares %v", components)
 	}
 }
 
 func TestTheChartOfDefinitionsHasThemAll(t *testing.T) {
-	want, got := plain(t, kustomize(t, "crd")), plain(t, decode(t, mustHelm(t, "template", "crds", crdsChart)))
+	want, got := normalize(t, kustomize(t, "crd")), normalize(t, decode(t, mustHelm(t, "template", "crds", crdsChart)))
 	if d := diff.Diff(want, got); d != "" || len(want) != 5 {
 		t.Errorf("%d definitions; kustomize (-) and Helm (+) differ:\n%s", len(want), d)
 	}
 }
 
-// here are the objects that the API server knows, and whose namespaces exist.
-func (o objects) here() (out objects) {
+// applicable returns the objects whose kinds the API server knows, and whose namespaces exist.
+func (o objects) applicable() (out objects) {
 	for _, u := range o {
 		if u.GroupVersionKind().Group != "monitoring.coreos.com" && u.GetNamespace() != podsOnly {
 			out = append(out, u)
@@ -139,24 +145,27 @@ func (o objects) here() (out objects) {
 	return out
 }
 
-// generated is a name with the hash that kustomize appends.
+// generated matches a name with the hash that kustomize appends.
 var generated = regexp.MustCompile(`^(egress-proxies-providers)-[a-z0-9]{10}$`)
 
-// plain are objects by kind and name, without what says by whom they are managed, and without order where it has no meaning.
-func plain(t *testing.T, o objects) map[string]map[string]any {
+// normalize returns the objects by kind and name. It removes the labels and annotations that name
+// the managing tool, and sorts the lists whose order has no meaning.
+func normalize(t *testing.T, o objects) map[string]map[string]any {
 	t.Helper()
 	out, mixed := map[string]map[string]any{}, false
 	for _, u := range o {
 		mixed = mixed || u.GetKind() != "CustomResourceDefinition"
 	}
+
 	for _, u := range o {
 		u = u.DeepCopy()
 		kind := u.GetKind()
-		// The operator's own namespace is there before a release, and the definitions have a chart of their own.
+		// The operator's namespace exists before a release, and the CRDs have their own chart.
 		if kind == "Namespace" && u.GetName() == system || kind == "CustomResourceDefinition" && mixed {
 			continue
 		}
-		unmanaged(u.Object)
+
+		removeHelmMetadata(u.Object)
 		labels := u.GetLabels()
 		delete(labels, "app.kubernetes.io/name")
 		delete(labels, "app.kubernetes.io/part-of")
@@ -165,6 +174,7 @@ func plain(t *testing.T, o objects) map[string]map[string]any {
 		}
 		u.SetLabels(labels)
 		simplify(t, u)
+
 		key := kind + " " + u.GetName()
 		if out[key] != nil {
 			t.Errorf("%s twice", key)
@@ -174,17 +184,18 @@ func plain(t *testing.T, o objects) map[string]map[string]any {
 	return out
 }
 
-// unmanaged takes away what Helm adds, wherever it is, and what is then empty.
-func unmanaged(m map[string]any) {
+// removeHelmMetadata removes Helm's labels and annotations at any depth, and the label and
+// annotation maps that are then empty.
+func removeHelmMetadata(m map[string]any) {
 	maps.DeleteFunc(m, func(key string, value any) bool {
 		switch v := value.(type) {
 		case map[string]any:
-			unmanaged(v)
+			removeHelmMetadata(v)
 			return (key == "labels" || key == "annotations") && len(v) == 0
 		case []any:
 			for _, item := range v {
 				if inner, ok := item.(map[string]any); ok {
-					unmanaged(inner)
+					removeHelmMetadata(inner)
 				}
 			}
 		case string:
@@ -197,7 +208,7 @@ func unmanaged(m map[string]any) {
 
 func simplify(t *testing.T, u *unstructured.Unstructured) {
 	t.Helper()
-	// Where the sidecar looks for it is for an overlay to say.
+	// With kustomize, an overlay chooses the namespace in which Grafana's sidecar finds the dashboard.
 	if u.GetLabels()["grafana_dashboard"] != "" && u.GetNamespace() == "" {
 		u.SetNamespace(system)
 	}
@@ -228,7 +239,7 @@ func simplify(t *testing.T, u *unstructured.Unstructured) {
 	}
 }
 
-// sorted orders a list of names or of what has names.
+// sorted sorts the list at key, which holds either strings or objects with a name.
 func sorted(in map[string]any, key string) {
 	of := func(v any) string {
 		if m, ok := v.(map[string]any); ok {

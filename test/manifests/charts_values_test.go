@@ -13,7 +13,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// TestBadValuesGiveOneClearError: it names the value, says what is wrong with it, and is the only one.
+// TestBadValuesGiveOneClearError checks that each invalid value causes exactly one error, which
+// names the value and the problem.
 func TestBadValuesGiveOneClearError(t *testing.T) {
 	const pods = "providers: {kubernetes: {enabled: true}, entries: [{name: pods, type: kubernetes, kubernetes: {}}]}\n"
 	for values, says := range map[string]string{
@@ -70,33 +71,35 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 	} {
 		wantOneError(t, values, says)
 	}
+
 	for _, values := range []string{pods, "providers: {entries: [{name: a, type: kubernetes, kubernetes: {kubeconfig: /etc/other/kubeconfig}}]}"} {
-		if _, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values)); err != nil {
-			t.Errorf("%s: %s", values, said)
+		if _, output, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values)); err != nil {
+			t.Errorf("%s: %s", values, output)
 		}
 	}
-	if _, said, err := helm(t, "template", "crds", crdsChart, "--set", "kep=true"); err == nil || !strings.Contains(said, "additional properties 'kep' not allowed") {
-		t.Errorf("%v: %s", err, said)
+
+	if _, output, err := helm(t, "template", "crds", crdsChart, "--set", "kep=true"); err == nil || !strings.Contains(output, "additional properties 'kep' not allowed") {
+		t.Errorf("%v: %s", err, output)
 	}
 }
 
 // wantOneError renders the chart with the values, and expects a single error that contains says.
 func wantOneError(t *testing.T, values, says string) {
 	t.Helper()
-	_, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values))
+	_, output, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values))
 	if err == nil {
 		t.Errorf("%s is taken", values)
 		return
 	}
-	if !strings.Contains(said, says) {
-		t.Errorf("%s:\n%swant %s", values, said, says)
+	if !strings.Contains(output, says) {
+		t.Errorf("%s:\n%swant %s", values, output, says)
 	}
-	if n := strings.Count(said, "- at '"); n > 1 {
-		t.Errorf("%s: %d errors\n%s", values, n, said)
+	if n := strings.Count(output, "- at '"); n > 1 {
+		t.Errorf("%s: %d errors\n%s", values, n, output)
 	}
 }
 
-// own are the flags that the chart sets by itself, or that have no place in a Pod.
+// own lists the flags that the chart sets itself, or that make no sense in a Pod.
 var own = []string{
 	"--discovery-bind-address", "--discovery-tls-cert-file", "--discovery-tls-key-file", "--health-probe-bind-address", "--leader-elect",
 	"--leader-election-id", "--leader-election-namespace", "--metrics-bind-address", "--pod-name", "--pod-namespace", "--providers-config",
@@ -104,7 +107,8 @@ var own = []string{
 	"--inspect-ca-cert-file", "--inspect-ca-key-file", "--inspect-allow-tenant-trust", "--gateway-api-bind-address", "--gateway-api-cert-dir",
 }
 
-// TestTheChartKnowsEveryFlag: the schema has each of the reference, and no other.
+// TestTheChartKnowsEveryFlag checks that the schema has exactly the flags of the reference, apart
+// from those in own.
 func TestTheChartKnowsEveryFlag(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join(root, operatorChart, "values.schema.json"))
 	must(t, err)
@@ -115,6 +119,7 @@ func TestTheChartKnowsEveryFlag(t *testing.T) {
 	}
 	must(t, json.Unmarshal(data, &schema))
 	known := schema.Properties.Flags.Properties
+
 	for flag := range flagDefaults(t) {
 		if slices.Contains(own, flag) == (known[strings.TrimPrefix(flag, "--")] != nil) {
 			t.Errorf("flag %s: the chart's own: %v, in the schema: %v", flag, slices.Contains(own, flag), known[strings.TrimPrefix(flag, "--")])
@@ -126,7 +131,8 @@ func TestTheChartKnowsEveryFlag(t *testing.T) {
 	}
 }
 
-// TestEveryDefaultFlagIsTaken: the defaults of the reference fit the schema, and reach the operator as they are.
+// TestEveryDefaultFlagIsTaken checks that the schema accepts the defaults in the reference, and
+// that they reach the operator unchanged.
 func TestEveryDefaultFlagIsTaken(t *testing.T) {
 	var values, want []string
 	for flag, value := range flagDefaults(t) {
@@ -140,6 +146,7 @@ func TestEveryDefaultFlagIsTaken(t *testing.T) {
 		values = append(values, "  "+strings.TrimPrefix(flag, "--")+": "+text+"\n")
 		want = append(want, flag+"="+*value)
 	}
+
 	args := template(t, "flags:\n"+strings.Join(values, "")).container(t).Args
 	for _, w := range want {
 		if !slices.Contains(args, w) {
@@ -148,7 +155,7 @@ func TestEveryDefaultFlagIsTaken(t *testing.T) {
 	}
 }
 
-// TestEveryValueHasEffect sets each of the values that no other test does.
+// TestEveryValueHasEffect sets each value that no other test sets.
 func TestEveryValueHasEffect(t *testing.T) {
 	o := template(t, `
 fullnameOverride: another-operator
@@ -171,6 +178,7 @@ extraVolumeMounts: [{name: ca, mountPath: /etc/ca}]
 monitoring: {podMonitor: {enabled: true, interval: 15s, labels: {release: prometheus}}, rules: {enabled: true, labels: {role: alerts}}, dashboard: {enabled: true, labels: {folder: egress}, namespace: grafana}}
 networkPolicy: {enabled: true, crawlers: {team: crawl}, monitoring: {team: watch}}
 `)
+
 	for _, u := range o {
 		if !strings.HasPrefix(u.GetName(), "another-") {
 			t.Errorf("%s %s is not named after the release", u.GetKind(), u.GetName())
@@ -181,6 +189,7 @@ networkPolicy: {enabled: true, crawlers: {team: crawl}, monitoring: {team: watch
 			t.Errorf("the lease of the election is %q", r.ResourceNames)
 		}
 	}
+
 	all, err := yaml.Marshal(o)
 	must(t, err)
 	text := string(all)
@@ -195,6 +204,7 @@ networkPolicy: {enabled: true, crawlers: {team: crawl}, monitoring: {team: watch
 			t.Errorf("no %q", want)
 		}
 	}
+
 	open := template(t, "discovery: {requireAuth: false}").container(t)
 	for _, e := range open.Env {
 		if e.Name == "DISCOVERY_TOKEN" {
@@ -204,12 +214,14 @@ networkPolicy: {enabled: true, crawlers: {team: crawl}, monitoring: {team: watch
 	if slices.Contains(open.Args, "--require-auth") {
 		t.Error("a token is required although discovery.requireAuth is off")
 	}
+
 	if got := env(t, template(t, "goMemLimit: 1GiB").container(t), "GOMEMLIMIT"); got != "1GiB" {
 		t.Errorf("GOMEMLIMIT %s", got)
 	}
 }
 
-// TestValuesDoNotMeanMoreThanTheySay: Helm merges maps with their defaults, drops what is null, and YAML takes digits for a number.
+// TestValuesDoNotMeanMoreThanTheySay covers three traps: Helm merges maps with their defaults, Helm
+// drops null values, and YAML reads digits as a number.
 func TestValuesDoNotMeanMoreThanTheySay(t *testing.T) {
 	for _, c := range []struct{ values, has, hasNot string }{
 		{"networkPolicy: {enabled: true, crawlers: {team: crawl}}", "team: crawl", "crawl.example.com/crawlers"},
@@ -218,17 +230,18 @@ func TestValuesDoNotMeanMoreThanTheySay(t *testing.T) {
 		{"{replicas: 0, podDisruptionBudget: {enabled: true}}", "kind: PodDisruptionBudget", "replicas: 1"},
 		{"providers: {kubernetes: {enabled: true, createNamespaces: true, namespaces: ['2024']}}", `name: "2024"`, ": 2024\n"},
 	} {
-		out, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, c.values))
+		out, output, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, c.values))
 		if err != nil || !strings.Contains(out, c.has) || strings.Contains(out, c.hasNot) {
-			t.Errorf("%s: want %q and no %q: %v %s\n%s", c.values, c.has, c.hasNot, err, said, out)
+			t.Errorf("%s: want %q and no %q: %v %s\n%s", c.values, c.has, c.hasNot, err, output, out)
 		}
 	}
-	if _, said, err := helm(t, "template", "a.b", operatorChart); err == nil || !strings.Contains(said, "is not a valid Service name") {
-		t.Errorf("a release with a dot: %v: %s", err, said)
+
+	if _, output, err := helm(t, "template", "a.b", operatorChart); err == nil || !strings.Contains(output, "is not a valid Service name") {
+		t.Errorf("a release with a dot: %v: %s", err, output)
 	}
 }
 
-// allParts switches on whatever has a template.
+// allParts enables the chart's optional templates.
 const allParts = `
 gateway: {enabled: true}
 providers: {kubernetes: {enabled: true}, kvm: {enabled: true}, gcp: {enabled: true}}
@@ -237,22 +250,24 @@ networkPolicy: {enabled: true}
 podDisruptionBudget: {enabled: true}
 `
 
-// TestNullIsRefusedOrMeansTheDefault: Helm takes null, which is also what a key with its last line commented out has, for "no such
-// key", and does not put the default back.
+// TestNullIsRefusedOrMeansTheDefault sets each value to null. Helm treats null as a missing key,
+// and does not restore the default. A key is also null when its last child line is commented out.
 func TestNullIsRefusedOrMeansTheDefault(t *testing.T) {
-	// Here it is how one gets rid of a default.
+	// For these keys, null is the way to remove a default.
 	removable := regexp.MustCompile(`^(nodeSelector|(gateway\.)?resources\.requests|monitoring\.dashboard\.labels\.)`)
 	random := regexp.MustCompile(`(?m)^  token: .*$`)
 	parts := valuesFile(t, allParts)
-	render := func(path []string, value any) (out, said string, err error) {
+
+	render := func(path []string, value any) (out, output string, err error) {
 		for _, key := range slices.Backward(path) {
 			value = map[string]any{key: value}
 		}
 		text, err := json.Marshal(value)
 		must(t, err)
-		out, said, err = helm(t, "template", name, operatorChart, "--values", parts, "--values", valuesFile(t, string(text)))
-		return random.ReplaceAllString(out, ""), said, err
+		out, output, err = helm(t, "template", name, operatorChart, "--values", parts, "--values", valuesFile(t, string(text)))
+		return random.ReplaceAllString(out, ""), output, err
 	}
+
 	var try func(path []string, values map[string]any)
 	try = func(path []string, values map[string]any) {
 		for key, standard := range values {
@@ -261,9 +276,9 @@ func TestNullIsRefusedOrMeansTheDefault(t *testing.T) {
 			if removable.MatchString(dotted) {
 				continue
 			}
-			if got, said, err := render(at, nil); err != nil {
-				if !strings.Contains(said, "missing property '"+key+"'") {
-					t.Errorf("%s: null is refused with %s", dotted, said)
+			if got, output, err := render(at, nil); err != nil {
+				if !strings.Contains(output, "missing property '"+key+"'") {
+					t.Errorf("%s: null is refused with %s", dotted, output)
 				}
 			} else if want, _, _ := render(at, standard); got != want {
 				t.Errorf("%s: null is taken, and is not the default", dotted)
@@ -273,6 +288,7 @@ func TestNullIsRefusedOrMeansTheDefault(t *testing.T) {
 			}
 		}
 	}
+
 	data, err := os.ReadFile(filepath.Join(root, operatorChart, "values.yaml"))
 	must(t, err)
 	var defaults map[string]any
@@ -280,7 +296,8 @@ func TestNullIsRefusedOrMeansTheDefault(t *testing.T) {
 	try(nil, defaults)
 }
 
-// TestNamesStayText although YAML would take them for numbers, truth values or null.
+// TestNamesStayText checks that names are quoted, because YAML would otherwise read some of them as
+// numbers, booleans or null.
 func TestNamesStayText(t *testing.T) {
 	names := valuesFile(t, `
 fullnameOverride: 'off'

@@ -14,7 +14,8 @@ import (
 	shipped "github.com/egress-proxies/egress-proxies-operator/config"
 )
 
-// The spec hash covers the text of a template, so even a changed comment would replace every VM. A new text needs a new file and key.
+// The spec hash covers the text of a template, so even a changed comment would replace every VM. A
+// new text needs a new file and key.
 func TestCloudInit_ReleasedTemplateNeverChanges(t *testing.T) {
 	const released = "c6730a682b45731b6503d9a3556cdb016f8aabc975f4581d0ec1d2a2be763a72"
 	file, err := os.ReadFile(filepath.Join(root, "config", "cloud-init", "user-data.yaml"))
@@ -32,6 +33,7 @@ func TestCloudInit_SamplesReferToTheSecretWithTheTemplate(t *testing.T) {
 	if secret.Labels[v1alpha1.LabelCloudInit] != v1alpha1.LabelValueTrue || string(secret.Data["user-data-v2"]) != shipped.CloudInit {
 		t.Errorf("the Secret lacks the label or the template: %+v", secret)
 	}
+
 	files, err := filepath.Glob(filepath.Join(root, "config", "samples", "proxy*.yaml"))
 	must(t, err)
 	users := 0

@@ -18,14 +18,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// TestHTTPSAndNamedTokens: with both components and their Secrets the operator speaks TLS with that certificate and knows those
-// tokens, beside the one that sees everything.
+// TestHTTPSAndNamedTokens checks that, with both components and their Secrets, the operator serves
+// TLS with that certificate. It must accept the named tokens as well as the unrestricted one.
 func TestHTTPSAndNamedTokens(t *testing.T) {
 	c := newClient(t, config)
 	o := kustomizeWith(t, "components/discovery-tls", "components/named-tokens")
 	o.install(t, c)
 	check(t, c, true, granted())
-	cert, key := pair()
+
+	cert, key := keyPair()
 	for name, data := range map[string]map[string]string{
 		"egress-proxies-discovery-tls": {"tls.crt": cert, "tls.key": key},
 		"egress-proxies-tokens":        {"tokens.yaml": "tokens:\n- name: shop-crawler\n  token: 0123456789abcdef0123\n"},
@@ -34,6 +35,7 @@ func TestHTTPSAndNamedTokens(t *testing.T) {
 		must(t, c.Create(t.Context(), s))
 		t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
 	}
+
 	op := start(t, c, o, "providers: []\n")
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(cert)) {
@@ -51,6 +53,7 @@ func TestHTTPSAndNamedTokens(t *testing.T) {
 		must(t, res.Body.Close())
 		return res.StatusCode
 	}
+
 	eventually.True(t, "the API over HTTPS", func() bool { return ask(token) == http.StatusOK })
 	if got := ask("0123456789abcdef0123"); got != http.StatusOK {
 		t.Errorf("the crawler's own token: %d", got)
@@ -58,14 +61,15 @@ func TestHTTPSAndNamedTokens(t *testing.T) {
 	if got := ask("0123456789abcdef0124"); got != http.StatusUnauthorized {
 		t.Errorf("another one: %d", got)
 	}
+
 	if p := find[corev1.Service](t, o, "Service", "egress-proxies-discovery").Spec.Ports; len(p) != 1 || p[0].Name != "https" || p[0].TargetPort.String() != "discovery" {
 		t.Errorf("the Service has %+v", p)
 	}
 	op.stop(t)
 }
 
-// TestThePolicyIsForTheOperatorsPorts: it selects the operator's Pods, opens the ports that others have a reason to reach, by the
-// names that they have, and each to labelled namespaces alone.
+// TestThePolicyIsForTheOperatorsPorts checks that the NetworkPolicy selects the operator's Pods. It
+// must open the ports that clients need by their names, and each only to labelled namespaces.
 func TestThePolicyIsForTheOperatorsPorts(t *testing.T) {
 	o := kustomizeWith(t, "components/network-policy")
 	p := find[networkingv1.NetworkPolicy](t, o, "NetworkPolicy", name)
@@ -75,6 +79,7 @@ func TestThePolicyIsForTheOperatorsPorts(t *testing.T) {
 	if !slices.Equal(p.Spec.PolicyTypes, []networkingv1.PolicyType{networkingv1.PolicyTypeIngress}) {
 		t.Errorf("it is about %v", p.Spec.PolicyTypes)
 	}
+
 	opened := map[string]bool{"probes": true}
 	for _, rule := range p.Spec.Ingress {
 		for _, port := range rule.Ports {
@@ -84,6 +89,7 @@ func TestThePolicyIsForTheOperatorsPorts(t *testing.T) {
 			t.Errorf("a rule is for %+v", rule)
 		}
 	}
+
 	for _, port := range o.container(t).Ports {
 		if !opened[port.Name] {
 			t.Errorf("nobody reaches port %s", port.Name)
@@ -95,7 +101,8 @@ func TestThePolicyIsForTheOperatorsPorts(t *testing.T) {
 	}
 }
 
-// TestTwoReplicasCanBeEvictedInTurn: the budget is for the operator's Pods and lets one go, even of one.
+// TestTwoReplicasCanBeEvictedInTurn checks that the PodDisruptionBudget selects the operator's Pods
+// and allows one eviction, even with a single replica.
 func TestTwoReplicasCanBeEvictedInTurn(t *testing.T) {
 	o := kustomizeWith(t, "components/high-availability")
 	b := find[policyv1.PodDisruptionBudget](t, o, "PodDisruptionBudget", name)
@@ -107,7 +114,7 @@ func TestTwoReplicasCanBeEvictedInTurn(t *testing.T) {
 	}
 }
 
-// TestTheChartsPassTheirLinter, and can be packaged.
+// TestTheChartsPassTheirLinter also checks that the charts can be packaged.
 func TestTheChartsPassTheirLinter(t *testing.T) {
 	for _, chart := range []string{"charts/egress-proxies-crds", "charts/egress-proxies-operator"} {
 		mustHelm(t, "lint", "--strict", chart)

@@ -47,19 +47,23 @@ func gatewayToken(t *testing.T, c client.Client, pod *corev1.Pod) []string {
 	return nil
 }
 
-// TestGateway_ConnectsToTheOperator runs both programs from the image with the chart's arguments and Secrets, and TLS on both.
+// TestGateway_ConnectsToTheOperator runs both programs from the image with the chart's arguments
+// and Secrets, and TLS on both.
 func TestGateway_ConnectsToTheOperator(t *testing.T) {
 	c := newClient(t, config)
 	release(t, c, "--set", "gateway.enabled=true,gateway.tls.existingSecret=certificate,discovery.tls.existingSecret=certificate")
-	cert, key := pair()
+
+	cert, key := keyPair()
 	s := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "certificate"},
 		StringData: map[string]string{"tls.crt": cert, "tls.key": key, "ca.crt": cert},
 	}
 	must(t, c.Create(t.Context(), s))
 	t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
+
 	o := decode(t, mustHelm(t, "get", "manifest", name))
 	op, pod := start(t, c, o, "providers: []\n"), o.gatewayPod(t)
+
 	container, status, secure := pod.Spec.Containers[0], ports.Address(t), ports.Address(t)
 	_, apiPort, err := net.SplitHostPort(op.api)
 	must(t, err)
@@ -71,6 +75,7 @@ func TestGateway_ConnectsToTheOperator(t *testing.T) {
 	if !slices.Contains(args, "--api=https://localhost:"+apiPort) {
 		t.Fatalf("the gateway does not use the API's Service: %q", args)
 	}
+
 	image := strings.TrimSuffix(program(t), "/usr/local/bin/operator")
 	cmd, log := exec.CommandContext(t.Context(), filepath.Join(image, container.Command[0]), args...), &lockedBuffer{}
 	cmd.Env, cmd.Stderr = gatewayToken(t, c, pod), log
@@ -79,9 +84,11 @@ func TestGateway_ConnectsToTheOperator(t *testing.T) {
 		_ = cmd.Wait() // the test's context has killed it
 		t.Logf("the gateway's log:\n%s", log)
 	})
+
 	for _, path := range []string{container.LivenessProbe.HTTPGet.Path, container.ReadinessProbe.HTTPGet.Path, "/metrics"} {
 		eventually.True(t, path, func() bool { code, _ := get(t, "http://"+status+path); return code == http.StatusOK })
 	}
+
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(cert))
 	conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: roots, ServerName: "localhost"}}).DialContext(t.Context(), "tcp", secure)
@@ -99,6 +106,7 @@ func TestGateway_TokenSurvivesUpgradeRollbackAndReinstall(t *testing.T) {
 	if value := strings.TrimPrefix(first, "GATEWAY_TOKEN="); len(value) < 32 || value == tokenOf(t, c) {
 		t.Error("the gateway token is too short or equals the API token")
 	}
+
 	for _, args := range [][]string{
 		{"upgrade", name, operatorChart, "--set", "gateway.enabled=true"},
 		{"rollback", name, "1"},
@@ -124,11 +132,13 @@ func TestGateway_IsOffWithEarlierValues(t *testing.T) {
 func TestGateway_SelectorsKeepItApartFromTheOperator(t *testing.T) {
 	o := kustomizeWith(t, all...)
 	gateway, operator := o.gatewayPod(t), o.pod(t, "operator")
+
 	only := func(what string, selector map[string]string, want, other *corev1.Pod) {
 		if s := labels.SelectorFromSet(selector); !s.Matches(labels.Set(want.Labels)) || s.Matches(labels.Set(other.Labels)) {
 			t.Errorf("%s selects %v, want only %s", what, selector, want.Name)
 		}
 	}
+
 	only("the Service", find[corev1.Service](t, o, "Service", gatewayName).Spec.Selector, gateway, operator)
 	only("the gateway's policy", find[networkingv1.NetworkPolicy](t, o, "NetworkPolicy", gatewayName).Spec.PodSelector.MatchLabels, gateway, operator)
 	api := find[networkingv1.NetworkPolicy](t, o, "NetworkPolicy", "egress-proxies-api-for-gateway").Spec
@@ -157,6 +167,7 @@ gateway:
   podAnnotations: {a: b}
   affinity: {nodeAffinity: {}}
 `)
+
 	text, err := yaml.Marshal([]any{find[appsv1.Deployment](t, o, "Deployment", gatewayName), find[corev1.Service](t, o, "Service", gatewayName)})
 	must(t, err)
 	for _, want := range []string{
@@ -167,6 +178,7 @@ gateway:
 			t.Errorf("%q is missing", want)
 		}
 	}
+
 	if strings.Contains(string(text), "api-ca") {
 		t.Error("the gateway uses a CA file although gateway.api.caKey is empty")
 	}

@@ -20,7 +20,7 @@ const (
 	crdsChart     = "charts/egress-proxies-crds"
 )
 
-// helmProgram is where Helm is, built once from the module that pins it.
+// helmProgram returns the path of Helm, which is built once from the module that pins it.
 var helmProgram = sync.OnceValues(func() (string, error) {
 	cmd := exec.Command("hack/tool", "-n", "helm")
 	cmd.Dir = root
@@ -28,15 +28,18 @@ var helmProgram = sync.OnceValues(func() (string, error) {
 	return strings.TrimSpace(string(out)), err
 })
 
-// helm runs it as an administrator of the cluster, with nothing of whoever runs the test.
-func helm(t *testing.T, args ...string) (out, said string, err error) {
+// helm runs Helm as a cluster administrator, without the Helm settings or the kubeconfig of the
+// user who runs the test.
+func helm(t *testing.T, args ...string) (out, output string, err error) {
 	t.Helper()
 	program, err := helmProgram()
 	must(t, err)
-	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), program, args...) // also when a test cleans up
+	// The context outlives the test, so that helm also works during cleanup.
+	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), program, args...)
 	cmd.Dir = root
 	home := t.TempDir()
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+adminKubeconfig(t), "HELM_CACHE_HOME="+home, "HELM_CONFIG_HOME="+home, "HELM_DATA_HOME="+home, "HELM_NAMESPACE="+system)
+
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err = cmd.Run()
@@ -45,14 +48,14 @@ func helm(t *testing.T, args ...string) (out, said string, err error) {
 
 func mustHelm(t *testing.T, args ...string) string {
 	t.Helper()
-	out, said, err := helm(t, args...)
+	out, output, err := helm(t, args...)
 	if err != nil {
-		t.Fatalf("helm %s: %v\n%s", strings.Join(args, " "), err, said)
+		t.Fatalf("helm %s: %v\n%s", strings.Join(args, " "), err, output)
 	}
 	return out
 }
 
-// template renders the operator's chart as a release of its own name.
+// template renders the operator's chart as a release with the chart's own name.
 func template(t *testing.T, values string) objects {
 	t.Helper()
 	return decode(t, mustHelm(t, "template", name, operatorChart, "--values", valuesFile(t, values)))
@@ -65,7 +68,8 @@ func valuesFile(t *testing.T, values string) string {
 	return file
 }
 
-// adminKubeconfig writes what kubectl and Helm need to act as an administrator of the cluster.
+// adminKubeconfig writes a cluster administrator's kubeconfig for kubectl and Helm, and returns its
+// path.
 func adminKubeconfig(t *testing.T) string {
 	t.Helper()
 	return kubeconfigFor(t, config)

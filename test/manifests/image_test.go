@@ -20,23 +20,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 )
 
-// operatorImage is what `make image` makes, built once for all tests of the package.
+// operatorImage returns the image that `make image` builds. It is built once for all tests of the
+// package.
 var operatorImage = sync.OnceValues(func() (v1.Image, error) {
 	dir, err := os.MkdirTemp("", "roots-")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	bundle := filepath.Join(dir, "roots.pem")
-	// Hosts that test need not have any root certificate.
+	// The bundle is generated, because the test's host may have no root certificates.
 	if err := os.WriteFile(bundle, selfsigned.New(x509.Certificate{IsCA: true}).PEM, 0o600); err != nil {
 		return nil, err
 	}
 	return images.Operator(context.Background(), images.OperatorOptions{Arch: runtime.GOARCH, Stamp: images.Stamp{Version: "under-test"}, Roots: bundle})
 })
 
-// pair is a certificate with its key, as files have them.
-func pair() (cert, key string) {
+// keyPair returns a certificate and its key in PEM form.
+func keyPair() (cert, key string) {
 	c := selfsigned.New(x509.Certificate{DNSNames: []string{"localhost"}})
 	return string(c.PEM), string(c.KeyPEM)
 }
@@ -46,24 +48,26 @@ func TestTheImageFitsTheManifest(t *testing.T) {
 	must(t, err)
 	f, err := img.ConfigFile()
 	must(t, err)
+
 	o := kustomize(t, "default")
 	spec, c := o.deployment(t).Spec.Template.Spec, o.container(t)
 	if user := fmt.Sprintf("%d:%d", *spec.SecurityContext.RunAsUser, *spec.SecurityContext.RunAsGroup); user != f.Config.User {
 		t.Errorf("the manifest runs it as %s, the image says %s", user, f.Config.User)
 	}
-	// With a command of its own the manifest would not need the entry point.
+	// The manifest must use the image's entry point, and so must have no command of its own.
 	if c.Image != images.OperatorName || len(c.Command) > 0 || len(f.Config.Entrypoint) != 1 || filepath.Base(f.Config.Entrypoint[0]) != "operator" {
 		t.Errorf("container %s runs %q; the image runs %q", c.Image, c.Command, f.Config.Entrypoint)
 	}
 }
 
-// program unpacks the programs of the operator's image and returns the path of the one that it starts.
+// program unpacks the operator's image, and returns the path of its entry point.
 func program(t *testing.T) string {
 	t.Helper()
 	img, err := operatorImage()
 	must(t, err)
 	f, err := img.ConfigFile()
 	must(t, err)
+
 	dir := t.TempDir()
 	r := mutate.Extract(img)
 	defer r.Close()
@@ -76,6 +80,7 @@ func program(t *testing.T) string {
 		if h.Typeflag != tar.TypeReg {
 			continue
 		}
+
 		at := filepath.Join(dir, h.Name)
 		must(t, os.MkdirAll(filepath.Dir(at), 0o755))
 		data, err := io.ReadAll(in)

@@ -45,7 +45,8 @@ func inspectionSecrets(t *testing.T, c client.Client) (data []map[string][]byte)
 	return data
 }
 
-// gatewayArg returns the value that a flag has in the gateway's Pod. Of a repeated flag, the last counts.
+// gatewayArg returns the value of a flag in the gateway's Pod. If the flag is repeated, the last
+// value counts.
 func (o objects) gatewayArg(t *testing.T, flag string) (value string) {
 	for _, arg := range o.gatewayPod(t).Spec.Containers[0].Args {
 		if v, ok := strings.CutPrefix(arg, flag+"="); ok {
@@ -55,8 +56,9 @@ func (o objects) gatewayArg(t *testing.T, flag string) (value string) {
 	return value
 }
 
-// checkInspection runs the operator of o, and gets an intermediate with the URL, the CA file and the token of the gateway's Pod. A
-// strict client must accept the result with the CA that the plain API publishes.
+// checkInspection runs the operator of o, and requests an intermediate certificate with the URL,
+// the CA file and the token of the gateway's Pod. A strict client must accept the result with the
+// CA that the plain API publishes.
 func checkInspection(t *testing.T, c client.Client, o objects) {
 	address, pod := ports.Address(t), o.gatewayPod(t)
 	op := start(t, c, o, "providers: []\n", "--gateway-api-bind-address", address)
@@ -77,6 +79,7 @@ func checkInspection(t *testing.T, c client.Client, o objects) {
 		},
 	}
 	transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(trusted)
+
 	url, bearer := o.gatewayArg(t, "--api")+gatewayapi.SignPath+"?id=g", strings.Replace(gatewayToken(t, c, pod)[0], "GATEWAY_TOKEN=", "Bearer ", 1)
 	certificates := issuer.New(issuer.Options{Sign: func(ctx context.Context, key []byte) ([][]byte, error) {
 		body, _ := json.Marshal(gatewayapi.SignRequest{PublicKey: key})
@@ -92,6 +95,7 @@ func checkInspection(t *testing.T, c client.Client, o objects) {
 		err = json.NewDecoder(response.Body).Decode(&signed)
 		return signed.Chain, err
 	}})
+
 	certificates.SetAuthority("any")
 	go certificates.Run(t.Context())
 	must(t, certificates.Await(t.Context()))
@@ -103,6 +107,7 @@ func checkInspection(t *testing.T, c client.Client, o objects) {
 	for i, der := range leaf.Certificate {
 		must(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
 	}
+
 	verify := exec.Command("openssl", "verify", "-x509_strict", "-purpose", "sslserver", "-trusted", "ca", "-untrusted", "1", "0")
 	verify.Dir = dir
 	if out, err := verify.CombinedOutput(); err != nil {
@@ -116,6 +121,7 @@ func TestInspection_WorksWithTheChartAndKeepsItsSecrets(t *testing.T) {
 	release(t, c, "--set", "gateway.enabled=true")
 	mustHelm(t, "upgrade", name, operatorChart, "--values", values)
 	checkInspection(t, c, decode(t, mustHelm(t, "get", "manifest", name)))
+
 	first := inspectionSecrets(t, c)
 	for _, args := range [][]string{
 		{"upgrade", name, operatorChart, "--values", values},
@@ -136,6 +142,7 @@ func TestInspection_WorksWithTheComponentAndKeepsItsSecrets(t *testing.T) {
 		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}}
 		t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
 	}
+
 	r := newReader(t, adminKubeconfig(t))
 	r.follow([]string{"make token-secret TOKEN_SECRET=" + gatewayName, "make inspection-secrets"})
 	first := inspectionSecrets(t, c)

@@ -17,10 +17,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// TestTheWaysOfThePage follows each from an empty cluster to an empty cluster.
+// TestTheWaysOfThePage follows each installation method in the installation guide, from an empty
+// cluster to the uninstallation.
 func TestTheWaysOfThePage(t *testing.T) {
-	for _, way := range []string{"With Helm", "With kustomize"} {
-		t.Run(way, func(t *testing.T) {
+	for _, method := range []string{"With Helm", "With kustomize"} {
+		t.Run(method, func(t *testing.T) {
 			env, err := controlplane.New(t.Context())
 			must(t, err)
 			env.CRDDirectoryPaths = nil
@@ -30,13 +31,16 @@ func TestTheWaysOfThePage(t *testing.T) {
 			c := newClient(t, cfg)
 			finalize(t, c)
 			defer controlplane.HurryDefinitions(t.Context(), c)()
-			all := commands(t, way)
+
+			all := commands(t, method)
 			end := slices.IndexFunc(all, func(c string) bool { return strings.HasPrefix(c, "kubectl delete proxypools ") })
 			if end < 0 {
 				t.Fatalf("nothing is removed by %q", all)
 			}
+
 			r := newReader(t, kubeconfigFor(t, cfg))
 			r.follow(all[:end])
+
 			d := &appsv1.Deployment{}
 			must(t, c.Get(t.Context(), client.ObjectKey{Namespace: system, Name: name}, d))
 			token := &corev1.Secret{}
@@ -49,14 +53,16 @@ func TestTheWaysOfThePage(t *testing.T) {
 			if len(proxies.Items) != 1 {
 				t.Errorf("%d Proxies", len(proxies.Items))
 			}
-			// Where the Pods are, or it would guard nothing.
+			// The NetworkPolicy must be in the namespace of the Pods, or it would protect nothing.
 			must(t, c.Get(t.Context(), client.ObjectKey{Namespace: "egress-proxies-pods", Name: "sample-kubernetes-egress"}, &networkingv1.NetworkPolicy{}))
 			ns := &corev1.Namespace{}
 			must(t, c.Get(t.Context(), client.ObjectKey{Name: system}, ns))
 			if ns.Labels["pod-security.kubernetes.io/enforce"] != "restricted" {
 				t.Errorf("the namespace is labelled %v", ns.Labels)
 			}
-			defer empty(t, c) // also after a command that waits in vain: for what?
+
+			// This also runs if a command times out, and shows what it was waiting for.
+			defer wantNothingLeft(t, c)
 			r.follow(all[end:])
 		})
 	}
@@ -67,6 +73,7 @@ func TestTheWaysOfThePage(t *testing.T) {
 		for _, heading := range []string{"Provider credentials", "Gateway", "Inspection", "Per-crawler tokens", "HTTPS", "Network policy", "Migrate from kustomize to Helm"} {
 			all = append(all, commands(t, heading)...)
 		}
+
 		for _, ns := range []string{"crawling", "monitoring"} {
 			must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})))
 		}
@@ -74,9 +81,11 @@ func TestTheWaysOfThePage(t *testing.T) {
 			s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}}
 			t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), s) })
 		}
+
 		newReader(t, adminKubeconfig(t)).follow(all)
 		mustHelm(t, "uninstall", "egress-proxies-crds")
 	})
+
 	both := slices.Concat(commands(t, "With Helm"), commands(t, "With kustomize"), commands(t, "Check the installation"))
 	for _, n := range needNodes {
 		if !slices.ContainsFunc(both, func(c string) bool { return strings.Contains(c, n) }) {
@@ -85,7 +94,7 @@ func TestTheWaysOfThePage(t *testing.T) {
 	}
 }
 
-// finalize does what a namespace needs of the controller manager to go.
+// finalize removes the finalizers of deleted namespaces, as the controller manager would.
 func finalize(t *testing.T, c client.Client) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -100,6 +109,7 @@ func finalize(t *testing.T, c client.Client) {
 				return
 			case <-tick.C:
 			}
+
 			var list corev1.NamespaceList
 			if c.List(ctx, &list) != nil {
 				continue
@@ -114,8 +124,8 @@ func finalize(t *testing.T, c client.Client) {
 	}()
 }
 
-// empty fails when anything is left that is in no namespace.
-func empty(t *testing.T, c client.Client) {
+// wantNothingLeft fails the test if any of the project's cluster-scoped objects is left.
+func wantNothingLeft(t *testing.T, c client.Client) {
 	t.Helper()
 	for _, kind := range []string{
 		"apiextensions.k8s.io/v1 CustomResourceDefinition", "v1 Namespace", rbacv1.SchemeGroupVersion.String() + " ClusterRole", rbacv1.SchemeGroupVersion.String() + " ClusterRoleBinding",

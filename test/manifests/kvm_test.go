@@ -17,11 +17,11 @@ import (
 
 const (
 	sshSecret = "kvm-ssh"
-	sshFolder = "/etc/kvm-ssh"
+	sshDir    = "/etc/kvm-ssh"
 )
 
-// TestTheComponentForHypervisorsMountsTheKey: the operator, which is not root, may read it, and starts while it is missing.
-// Nothing else differs from the base but the configuration.
+// TestTheComponentForHypervisorsMountsTheKey checks that the non-root operator can read the key, and
+// can start while it is missing. Apart from that, only the configuration may differ from the base.
 func TestTheComponentForHypervisorsMountsTheKey(t *testing.T) {
 	base, with := kustomize(t, "default"), kustomize(t, "samples/overlay-kvm")
 	was, is := base.deployment(t).Spec.Template.Spec, with.deployment(t).Spec.Template.Spec
@@ -37,16 +37,17 @@ func TestTheComponentForHypervisorsMountsTheKey(t *testing.T) {
 	if is.SecurityContext.FSGroup == nil || *is.SecurityContext.FSGroup != *is.SecurityContext.RunAsGroup {
 		t.Errorf("the files belong to group %v, the operator is in %d", is.SecurityContext.FSGroup, *is.SecurityContext.RunAsGroup)
 	}
+
 	mounts := is.Containers[0].VolumeMounts
 	mount := slices.IndexFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name == sshSecret })
-	if mount < 0 || !reflect.DeepEqual(mounts[mount], corev1.VolumeMount{Name: sshSecret, MountPath: sshFolder, ReadOnly: true}) {
+	if mount < 0 || !reflect.DeepEqual(mounts[mount], corev1.VolumeMount{Name: sshSecret, MountPath: sshDir, ReadOnly: true}) {
 		t.Fatalf("mounted are %+v", mounts)
 	}
 
 	is.Volumes = slices.Delete(is.Volumes, volume, volume+1)
 	is.Containers[0].VolumeMounts = slices.Delete(mounts, mount, mount+1)
 	is.SecurityContext.FSGroup = nil
-	// The images' names are those of the overlay, those of the generated objects follow from what is in them.
+	// The overlay sets its own image name, and the names of generated objects depend on their content.
 	is.Containers[0].Image = was.Containers[0].Image
 	generated := func(spec *corev1.PodSpec) {
 		for i := range spec.Volumes {
@@ -65,18 +66,21 @@ func TestTheComponentForHypervisorsMountsTheKey(t *testing.T) {
 	byName := func(a, b corev1.Volume) int { return strings.Compare(a.Name, b.Name) }
 	slices.SortFunc(was.Volumes, byName)
 	slices.SortFunc(is.Volumes, byName)
+
 	if !reflect.DeepEqual(was, is) {
 		t.Errorf("the Pod is otherwise\n%+v\nwant\n%+v", is, was)
 	}
+
 	if err := newClient(t, config).Create(t.Context(), install(t, newClient(t, config), "samples/overlay-kvm").pod(t, "with-key"), client.DryRunAll); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestTheFilesOfTheSecretAreThoseOfTheSample: the entry names what the component mounts and `make kvm-ssh-secret` fills in.
+// TestTheFilesOfTheSecretAreThoseOfTheSample checks that the sample's provider names the files that
+// the component mounts and `make kvm-ssh-secret` creates.
 func TestTheFilesOfTheSecretAreThoseOfTheSample(t *testing.T) {
 	text := find[corev1.ConfigMap](t, kustomize(t, "samples/overlay-kvm"), "ConfigMap", "egress-proxies-providers-").Data["providers.yaml"]
-	for _, want := range []string{"keyFile: " + sshFolder + "/key\n", "knownHostsFile: " + sshFolder + "/known_hosts\n"} {
+	for _, want := range []string{"keyFile: " + sshDir + "/key\n", "knownHostsFile: " + sshDir + "/known_hosts\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
@@ -84,13 +88,13 @@ func TestTheFilesOfTheSecretAreThoseOfTheSample(t *testing.T) {
 }
 
 // makeSecret runs `make kvm-ssh-secret` as an administrator of the cluster.
-func makeSecret(t *testing.T, args ...string) (said string, err error) {
+func makeSecret(t *testing.T, args ...string) (output string, err error) {
 	t.Helper()
 	return makeTarget(t, "kvm-ssh-secret", args...)
 }
 
 // makeTarget runs a target of the Makefile as an administrator of the cluster.
-func makeTarget(t *testing.T, target string, args ...string) (said string, err error) {
+func makeTarget(t *testing.T, target string, args ...string) (output string, err error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "make", append([]string{"--silent", "--no-print-directory", "-C", root, target}, args...)...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+adminKubeconfig(t), "MAKEFLAGS=", "KEY=", "KNOWN_HOSTS=", "NAMESPACE=")
@@ -123,10 +127,11 @@ func TestMakeKVMSSHSecret(t *testing.T) {
 		if made.namespace != system {
 			args = append(args, "NAMESPACE="+made.namespace)
 		}
-		said, err := makeSecret(t, args...)
-		if err != nil || strings.Contains(said, "sentinel") {
-			t.Fatalf("%v\n%s", err, said)
+		output, err := makeSecret(t, args...)
+		if err != nil || strings.Contains(output, "sentinel") {
+			t.Fatalf("%v\n%s", err, output)
 		}
+
 		s := &corev1.Secret{}
 		must(t, c.Get(t.Context(), client.ObjectKey{Namespace: made.namespace, Name: sshSecret}, s))
 		want := map[string][]byte{"key": []byte(made.holds), "known_hosts": []byte(aHost)}
@@ -148,9 +153,9 @@ func TestMakeKVMSSHSecret(t *testing.T) {
 		{[]string{"KEY=" + known, "KNOWN_HOSTS=" + known}, "KEY: " + known + " is no private key"},
 		{[]string{"KEY=" + key, "KNOWN_HOSTS=" + key}, "KNOWN_HOSTS: " + key + " is no known_hosts file"},
 	} {
-		said, err := makeSecret(t, c.args...)
-		if err == nil || !strings.Contains(said, "kvm-ssh-secret: "+c.says) || strings.Contains(said, "applied") {
-			t.Errorf("%q: %v, %q", c.args, err, said)
+		output, err := makeSecret(t, c.args...)
+		if err == nil || !strings.Contains(output, "kvm-ssh-secret: "+c.says) || strings.Contains(output, "applied") {
+			t.Errorf("%q: %v, %q", c.args, err, output)
 		}
 	}
 }

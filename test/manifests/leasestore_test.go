@@ -27,9 +27,9 @@ func TestLeaseStore_RejectsBadValues(t *testing.T) {
 		valkey("url: 'valkey://a', ca: {existingSecret: a}"): "leaseStore.valkey.url does not use TLS",
 		valkey("url: 'valkeys://a', ca: {existingSecret: a, existingConfigMap: a}"): "leaseStore.valkey.ca: set only one",
 	} {
-		_, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values))
-		if err == nil || !strings.Contains(said, says) || strings.Contains(said, "hunter2") {
-			t.Errorf("%s: got %v, %s; want %q and no password", values, err, said, says)
+		_, output, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values))
+		if err == nil || !strings.Contains(output, says) || strings.Contains(output, "hunter2") {
+			t.Errorf("%s: got %v, %s; want %q and no password", values, err, output, says)
 		}
 	}
 }
@@ -40,6 +40,7 @@ func TestLeaseStore_FileValuesChooseTheClaim(t *testing.T) {
 	if spec.Resources.Requests.Storage().String() != "5Gi" || *spec.StorageClassName != "1001" {
 		t.Errorf("the claim is %+v", spec)
 	}
+
 	o = template(t, "leaseStore: {type: file, file: {existingClaim: '1002'}}")
 	if slices.ContainsFunc(o, func(u *unstructured.Unstructured) bool { return u.GetKind() == "PersistentVolumeClaim" }) {
 		t.Error("the chart creates a claim although one exists")
@@ -70,6 +71,7 @@ func TestLeaseStore_AReleaseCanSwitchToTheFileAndBack(t *testing.T) {
 		ctx := context.WithoutCancel(t.Context())
 		must(t, client.IgnoreNotFound(c.Patch(ctx, claim, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"finalizers":null}}`)))))
 	})
+
 	for _, step := range []struct {
 		store    string
 		strategy appsv1.DeploymentStrategyType

@@ -20,14 +20,15 @@ import (
 )
 
 const (
-	// system is the operator's namespace, podsOnly that of the component for one namespace.
+	// system is the operator's namespace. podsOnly is the namespace that the component for one
+	// namespace uses for Pods.
 	system   = "egress-proxies-system"
 	podsOnly = "egress-proxies-pods"
-	// name is that of the Deployment, the service account and the roles.
+	// name is the name of the Deployment, the service account and the roles.
 	name = "egress-proxies-operator"
 )
 
-// config leads to a real API server, as an administrator.
+// config connects to a real API server as an administrator.
 var config *rest.Config
 
 func TestMain(m *testing.M) {
@@ -46,6 +47,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	env, err := controlplane.New(context.Background())
 	if err == nil {
 		err = useKubectl()
@@ -61,6 +63,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "starting the control plane:", err)
 		return 1
 	}
+
 	config.QPS, config.Burst = 1000, 2000
 	code := m.Run()
 	if err := stop(); err != nil {
@@ -70,7 +73,7 @@ func run(m *testing.M) int {
 	return code
 }
 
-// useKubectl has commands find the kubectl of the control plane's own version.
+// useKubectl puts the kubectl of the control plane's version first on the PATH.
 func useKubectl() error {
 	dir, err := assets.EnsureKubectl(context.Background(), os.Stderr)
 	if err != nil {

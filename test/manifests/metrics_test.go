@@ -23,6 +23,7 @@ func accountWith(t *testing.T, c client.Client, roles ...string) string {
 	t.Helper()
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-", Namespace: newNamespace(t, c)}}
 	must(t, c.Create(t.Context(), account))
+
 	for _, role := range roles {
 		binding := &rbacv1.ClusterRoleBinding{
 			ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"},
@@ -32,18 +33,20 @@ func accountWith(t *testing.T, c client.Client, roles ...string) string {
 		must(t, c.Create(t.Context(), binding))
 		t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), binding) })
 	}
+
 	request := &authenticationv1.TokenRequest{}
 	must(t, c.SubResource("token").Create(t.Context(), account, request))
 	return request.Status.Token
 }
 
-// scraper returns the token of whom the manifests let see metrics.
+// scraper returns the token of an account that has the manifests' role for reading metrics.
 func scraper(t *testing.T, c client.Client) string {
 	t.Helper()
 	return accountWith(t, c, "egress-proxies-metrics-reader")
 }
 
-// scrape asks for metrics with a token, or without one when it is empty. The certificate is the operator's own.
+// scrape requests the metrics with a token, or without one if it is empty. It does not verify the
+// operator's self-signed certificate.
 func scrape(t *testing.T, address, token string) (code int, body string) {
 	t.Helper()
 	return getSecurely(t, "https://"+address+"/metrics", token)
@@ -58,6 +61,7 @@ func getSecurely(t *testing.T, url, token string) (code int, body string) {
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	own := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	res, err := own.Do(req)
 	if err != nil {
@@ -69,13 +73,15 @@ func getSecurely(t *testing.T, url, token string) (code int, body string) {
 	return res.StatusCode, string(text)
 }
 
-// TestMetricsAreForThoseWhoMaySeeThem: nobody else, and not over HTTP.
+// TestMetricsAreForThoseWhoMaySeeThem checks that metrics are served only to authorized accounts,
+// and only over HTTPS.
 func TestMetricsAreForThoseWhoMaySeeThem(t *testing.T) {
 	c := newClient(t, config)
 	o := install(t, c, "default")
 	check(t, c, true, granted())
 	op := start(t, c, o, "providers: []\n")
 	eventually.True(t, "metrics", func() bool { code, _ := scrape(t, op.metrics, op.scraper); return code == http.StatusOK })
+
 	for who, presented := range map[string]string{
 		"nobody": "", "somebody without a right": accountWith(t, c), "a forged token": op.scraper + "x", "a crawler": token,
 	} {
@@ -87,7 +93,9 @@ func TestMetricsAreForThoseWhoMaySeeThem(t *testing.T) {
 			t.Errorf("%s: %d %.200s, want %d", who, code, body, want)
 		}
 	}
-	// Every account may get /apis/*. If that were asked about, each such path would be remembered as let in, and push a scraper out.
+
+	// Every account may get /apis/*. If the operator asked the API server to authorize such paths,
+	// it would cache each as allowed, and that would evict a scraper from the cache.
 	for _, path := range []string{"/apis/any", "/debug/pprof", "/metrics/more"} {
 		for _, presented := range []string{"", op.scraper + "x", accountWith(t, c)} {
 			if code, _ := getSecurely(t, "https://"+op.metrics+path, presented); code != http.StatusNotFound {
@@ -95,9 +103,11 @@ func TestMetricsAreForThoseWhoMaySeeThem(t *testing.T) {
 			}
 		}
 	}
+
 	if code, body := get(t, "http://"+op.metrics+"/metrics"); code == http.StatusOK {
 		t.Errorf("over HTTP: %d %.200s", code, body)
 	}
+
 	if strings.Contains(op.log.String(), `"level":"error"`) {
 		t.Error("strangers fill the log")
 	}

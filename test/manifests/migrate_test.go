@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// TestFromKustomizeToHelm goes the way that the page describes, and on through an upgrade. The token stays.
+// TestFromKustomizeToHelm follows the migration in the installation guide, and then upgrades. The
+// token must stay the same.
 func TestFromKustomizeToHelm(t *testing.T) {
 	env, err := controlplane.New(t.Context())
 	must(t, err)
@@ -25,14 +26,17 @@ func TestFromKustomizeToHelm(t *testing.T) {
 		must(t, c.Get(t.Context(), client.ObjectKey{Namespace: system, Name: tokenSecret}, s))
 		return string(s.Data["token"])
 	}
+
 	r.follow(slices.DeleteFunc(commands(t, "With kustomize"), func(c string) bool { return strings.HasPrefix(c, "kubectl delete ") }))
 	before := token()
+
 	r.follow(append(commands(t, "Migrate from kustomize to Helm"), "kubectl -n "+system+" delete deployment "+name))
 	for _, command := range commands(t, "With Helm") {
 		if strings.HasPrefix(command, "cat ") || strings.HasPrefix(command, "helm upgrade ") {
 			r.follow([]string{strings.Replace(command, "--install", "--install --take-ownership --force-conflicts", 1)})
 		}
 	}
+
 	if token() != before {
 		t.Error("the token is another")
 	}

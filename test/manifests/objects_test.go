@@ -31,7 +31,7 @@ func kustomize(t *testing.T, dir string) objects {
 	return build(t, filepath.Join("config", dir))
 }
 
-// kustomizeWith builds the base with components, as an overlay of somebody's own does.
+// kustomizeWith builds the base with components, as a user's overlay does.
 func kustomizeWith(t *testing.T, components ...string) objects {
 	t.Helper()
 	dir := t.TempDir()
@@ -39,6 +39,7 @@ func kustomizeWith(t *testing.T, components ...string) objects {
 	must(t, err)
 	config, err = filepath.Rel(dir, config)
 	must(t, err)
+
 	text := fmt.Sprintf("resources: [%s/default]\ncomponents:\n", config)
 	for _, c := range components {
 		text += fmt.Sprintf("- %s/%s\n", config, c)
@@ -51,11 +52,12 @@ func build(t *testing.T, dir string) objects {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "hack/tool", "kustomize", "build", dir)
 	cmd.Dir = root
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var output bytes.Buffer
+	cmd.Stderr = &output
+
 	built, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("kustomize build %s: %v\n%s", dir, err, said.String())
+		t.Fatalf("kustomize build %s: %v\n%s", dir, err, output.String())
 	}
 	return decode(t, string(built))
 }
@@ -75,7 +77,7 @@ func decode(t *testing.T, text string) (out objects) {
 	}
 }
 
-// apply applies them as kubectl does, for real or in a dry run.
+// apply applies the objects as kubectl does. opts can make it a dry run.
 func (o objects) apply(t *testing.T, c client.Client, opts ...client.ApplyOption) {
 	t.Helper()
 	opts = append(opts, client.FieldOwner("kubectl"), client.ForceOwnership)
@@ -89,7 +91,7 @@ func (o objects) apply(t *testing.T, c client.Client, opts ...client.ApplyOption
 	}
 }
 
-// install applies a kustomization and takes its rights away when the test ends.
+// install applies a kustomization, and deletes its RBAC objects when the test ends.
 func install(t *testing.T, c client.Client, dir string) objects {
 	t.Helper()
 	o := kustomize(t, dir)
@@ -111,7 +113,8 @@ func (o objects) install(t *testing.T, c client.Client) {
 	})
 }
 
-// find decodes the one object of a kind whose name begins so: names can end in a hash of what is in them.
+// find decodes the only object of a kind whose name has the prefix. It uses a prefix because a name
+// can end in a hash of the object's content.
 func find[T any](t *testing.T, o objects, kind, prefix string) *T {
 	t.Helper()
 	var found *T
@@ -125,19 +128,20 @@ func find[T any](t *testing.T, o objects, kind, prefix string) *T {
 		found = new(T)
 		must(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u.Object, found, true))
 	}
+
 	if found == nil {
 		t.Fatalf("no %s %s", kind, prefix)
 	}
 	return found
 }
 
-// deployment is the operator's.
+// deployment returns the operator's Deployment.
 func (o objects) deployment(t *testing.T) *appsv1.Deployment {
 	t.Helper()
 	return find[appsv1.Deployment](t, o, "Deployment", name)
 }
 
-// container is the operator's.
+// container returns the operator's container.
 func (o objects) container(t *testing.T) *corev1.Container {
 	t.Helper()
 	all := o.deployment(t).Spec.Template.Spec.Containers
@@ -147,7 +151,7 @@ func (o objects) container(t *testing.T) *corev1.Container {
 	return &all[0]
 }
 
-// pod is one that the Deployment would make.
+// pod returns a Pod that the operator's Deployment would create.
 func (o objects) pod(t *testing.T, podName string) *corev1.Pod {
 	t.Helper()
 	d := o.deployment(t)

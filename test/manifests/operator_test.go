@@ -28,12 +28,13 @@ import (
 
 const token = "t0ken-of-the-test"
 
-// operator is the program out of the image, run as the Deployment runs it: its arguments, and a token of its account.
+// operator is the program from the image, run with the Deployment's arguments and a token of its
+// service account.
 type operator struct {
 	cmd          *exec.Cmd
 	api, metrics string
-	scraper      string // the token of whom the cluster lets see metrics
-	providers    string // the file of its entries
+	scraper      string // the token of an account that may read metrics
+	providers    string // the path of the providers file
 	log          *lockedBuffer
 	ended        chan error
 	pod          client.ObjectKey
@@ -56,7 +57,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// start makes the Pod that the Deployment would make and runs what is in it here.
+// start creates the Pod that the Deployment would create, and runs its program as a local process.
 func start(t *testing.T, c client.Client, o objects, providers string, further ...string) *operator {
 	t.Helper()
 	pod := o.pod(t, strings.ToLower(strings.NewReplacer("/", "-", "_", "-").Replace(t.Name()))+"-"+utilrand.String(5))
@@ -70,24 +71,28 @@ func start(t *testing.T, c client.Client, o objects, providers string, further .
 		api: ports.Address(t), metrics: ports.Address(t), scraper: scraper(t, c), providers: filepath.Join(dir, "providers.yaml"),
 		log: &lockedBuffer{}, ended: make(chan error, 1), pod: client.ObjectKeyFromObject(pod),
 	}
+
 	replaced := append(mounted(t, c, pod), "$(POD_NAME)", pod.Name, "$(POD_NAMESPACE)", pod.Namespace)
 	var args []string
 	for _, a := range pod.Spec.Containers[0].Args {
 		args = append(args, strings.NewReplacer(replaced...).Replace(a))
 	}
 	args = append(args,
-		// What a Pod has and a process here does not: files at their place, ports of its own, its service account's namespace.
+		// Unlike a Pod, a local process has no mounted files, no ports of its own and no service
+		// account namespace.
 		"--providers-config", op.providers, "--leader-election-namespace", pod.Namespace,
 		"--discovery-bind-address", op.api, "--metrics-bind-address", op.metrics, "--health-probe-bind-address", "0",
-		// So that the tests need not wait, least of all for a creation that might still be under way.
+		// These shorten the tests' waits, above all for a creation that might still be in flight.
 		"--drift-poll=1s", "--deletion-poll=1s", "--drain-timeout=0s", "--provider-call-timeout=2s", "--clock-skew-allowance=0s",
 	)
+
 	op.cmd = exec.Command(program(t), append(args, further...)...)
 	op.cmd.Env = append(os.Environ(), "KUBECONFIG="+filepath.Join(dir, "kubeconfig"), "DISCOVERY_TOKEN="+token, "GOMEMLIMIT="+env(t, &pod.Spec.Containers[0], "GOMEMLIMIT"))
 	op.cmd.Env = append(op.cmd.Env, gatewayToken(t, c, pod)...)
 	op.cmd.Stdout, op.cmd.Stderr = op.log, op.log
 	must(t, op.cmd.Start())
 	go func() { op.ended <- op.cmd.Wait() }()
+
 	t.Cleanup(func() {
 		_ = op.cmd.Process.Kill()
 		if t.Failed() {
@@ -97,7 +102,8 @@ func start(t *testing.T, c client.Client, o objects, providers string, further .
 	return op
 }
 
-// mounted writes the files of the Pod's Secrets and returns where they are: the path in the Pod, then the one here.
+// mounted writes the files of the Pod's Secrets. It returns pairs for strings.NewReplacer, each
+// with a path in the Pod and the local path.
 func mounted(t *testing.T, c client.Client, pod *corev1.Pod) (paths []string) {
 	t.Helper()
 	for _, v := range pod.Spec.Volumes {
@@ -105,6 +111,7 @@ func mounted(t *testing.T, c client.Client, pod *corev1.Pod) (paths []string) {
 		if v.Secret == nil || c.Get(t.Context(), client.ObjectKey{Namespace: pod.Namespace, Name: v.Secret.SecretName}, s) != nil {
 			continue
 		}
+
 		dir := t.TempDir()
 		for key, value := range s.Data {
 			must(t, os.WriteFile(filepath.Join(dir, key), value, 0o600))
@@ -118,7 +125,7 @@ func mounted(t *testing.T, c client.Client, pod *corev1.Pod) (paths []string) {
 	return paths
 }
 
-// stop ends it as a kubelet does.
+// stop terminates the operator as a kubelet does.
 func (o *operator) stop(t *testing.T) {
 	t.Helper()
 	must(t, o.cmd.Process.Signal(syscall.SIGTERM))
@@ -130,13 +137,15 @@ func (o *operator) stop(t *testing.T) {
 	}
 }
 
-// refusals are the lines of its metrics that count requests which the API server answered with 403.
+// refusals returns the metric lines that count the operator's requests to the API server: first
+// those with the status 403, and then the others.
 func (o *operator) refusals(t *testing.T) (refused, granted []string) {
 	t.Helper()
 	code, body := scrape(t, o.metrics, o.scraper)
 	if code != http.StatusOK {
 		t.Fatalf("metrics: %d", code)
 	}
+
 	for line := range strings.Lines(body) {
 		switch {
 		case !strings.HasPrefix(line, "rest_client_requests_total{"):
@@ -156,6 +165,7 @@ func get(t *testing.T, url string) (code int, body string) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	must(t, err)
 	req.Header.Set("Authorization", "Bearer "+token)
+
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return 0, ""
@@ -166,11 +176,12 @@ func get(t *testing.T, url string) (code int, body string) {
 	return res.StatusCode, string(data)
 }
 
-// writeKubeconfig logs in as the operator's service account.
+// writeKubeconfig writes a kubeconfig for the operator's service account.
 func writeKubeconfig(t *testing.T, c client.Client, file string) {
 	t.Helper()
 	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: ptr.To[int64](3600)}}
 	must(t, c.SubResource("token").Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: name}}, request))
+
 	k := clientcmdapi.NewConfig()
 	k.Clusters["it"] = &clientcmdapi.Cluster{Server: config.Host, CertificateAuthorityData: config.CAData}
 	k.AuthInfos["it"] = &clientcmdapi.AuthInfo{Token: request.Status.Token}

@@ -25,6 +25,7 @@ func TestThePodKeepsToTheRestrictedPodSecurityStandard(t *testing.T) {
 	if err := c.Create(t.Context(), o.pod(t, "restricted"), client.DryRunAll); err != nil {
 		t.Error(err)
 	}
+
 	loose := o.pod(t, "loose")
 	loose.Spec.Containers[0].SecurityContext.AllowPrivilegeEscalation = nil
 	if err := c.Create(t.Context(), loose, client.DryRunAll); !apierrors.IsForbidden(err) {
@@ -32,7 +33,7 @@ func TestThePodKeepsToTheRestrictedPodSecurityStandard(t *testing.T) {
 	}
 }
 
-// TestThePodIsConfined holds the template to what the standard does not ask for.
+// TestThePodIsConfined checks the restrictions that go beyond the Pod Security Standard.
 func TestThePodIsConfined(t *testing.T) {
 	o := kustomize(t, "default")
 	spec, c := o.deployment(t).Spec.Template.Spec, o.container(t)
@@ -42,10 +43,12 @@ func TestThePodIsConfined(t *testing.T) {
 	if !slices.Contains(c.Args, "--require-auth") {
 		t.Errorf("without a token the API would be open: %q", c.Args)
 	}
+
 	tmp := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == "tmp" })
 	if tmp < 0 || spec.Volumes[tmp].EmptyDir.SizeLimit.String() != "64Mi" || spec.Volumes[tmp].EmptyDir.Medium != "" {
 		t.Errorf("/tmp: %+v", spec.Volumes)
 	}
+
 	limit := c.Resources.Limits.Memory()
 	if limit.String() != "128Mi" {
 		t.Errorf("memory limit %s", limit)
@@ -54,12 +57,14 @@ func TestThePodIsConfined(t *testing.T) {
 	if share := float64(soft.Value()) / float64(limit.Value()); share < 0.8 || share > 0.95 {
 		t.Errorf("GOMEMLIMIT is %.2f of the memory limit", share)
 	}
+
 	if grace, stop := time.Duration(*spec.TerminationGracePeriodSeconds)*time.Second, stopTimeout(t); grace <= stop {
 		t.Errorf("the Pod is killed after %v, an orderly stop takes up to %v", grace, stop)
 	}
 }
 
-// TestPortsAndPathsAreTheFlagsDefaults: nothing of them is in the arguments.
+// TestPortsAndPathsAreTheFlagsDefaults checks that the Pod's ports and paths match the defaults of
+// the flags, because the arguments do not set them.
 func TestPortsAndPathsAreTheFlagsDefaults(t *testing.T) {
 	o := kustomize(t, "default")
 	c, flags := o.container(t), flagDefaults(t)
@@ -68,6 +73,7 @@ func TestPortsAndPathsAreTheFlagsDefaults(t *testing.T) {
 			t.Errorf("the operator has no flag %s", arg)
 		}
 	}
+
 	for port, flag := range map[string]string{
 		"discovery": "--discovery-bind-address", "metrics": "--metrics-bind-address", "probes": "--health-probe-bind-address",
 	} {
@@ -81,6 +87,7 @@ func TestPortsAndPathsAreTheFlagsDefaults(t *testing.T) {
 			t.Errorf("probe: %+v", p)
 		}
 	}
+
 	file := *flags["--providers-config"]
 	if i := slices.IndexFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == filepath.Dir(file) }); i < 0 || c.VolumeMounts[i].Name != "providers" {
 		t.Errorf("no volume where the operator looks for %s", file)
@@ -116,11 +123,12 @@ func env(t *testing.T, c *corev1.Container, name string) string {
 	return ""
 }
 
-// flagDefaults reads the generated reference: flags with their defaults, "" where there is none.
+// flagDefaults returns the flags in the generated reference with their defaults, or "" for none.
 func flagDefaults(t *testing.T) map[string]*string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(root, "docs", "reference", "flags.md"))
 	must(t, err)
+
 	out := map[string]*string{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `(--[a-z-]+)` \\| `[A-Z_]+` \\| (?:`([^`]*)`|–) \\|").FindAllStringSubmatch(string(data), -1) {
 		out[row[1]] = &row[2]
@@ -131,7 +139,8 @@ func flagDefaults(t *testing.T) map[string]*string {
 	return out
 }
 
-// stopTimeout reads how long the operator takes to stop at most, which nothing outside of it can ask.
+// stopTimeout reads the operator's maximum time to stop from its source, because the constant is
+// not exported.
 func stopTimeout(t *testing.T) time.Duration {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(root, "internal", "operator", "operate.go"))
@@ -140,6 +149,7 @@ func stopTimeout(t *testing.T) time.Duration {
 	if found == nil {
 		t.Fatal("stopTimeout is no longer where it was")
 	}
+
 	seconds, err := strconv.Atoi(string(found[1]))
 	must(t, err)
 	return time.Duration(seconds) * time.Second

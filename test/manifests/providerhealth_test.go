@@ -20,28 +20,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// TestRightsForProviderHealth: what the monitor does, and nothing that it does not.
+// TestRightsForProviderHealth checks that the operator has only the permissions for ProviderHealth
+// that the monitor needs.
 func TestRightsForProviderHealth(t *testing.T) {
 	c := newClient(t, config)
 	install(t, c, "default")
-	check(t, c, true, everywhere("",
+	check(t, c, true, inNamespace("",
 		"get providerhealths.crawl.example.com x", "list providerhealths.crawl.example.com", "create providerhealths.crawl.example.com",
 		"delete providerhealths.crawl.example.com x", "update providerhealths.crawl.example.com/status x",
 	))
-	check(t, c, false, everywhere("",
+	check(t, c, false, inNamespace("",
 		"update providerhealths.crawl.example.com x", "patch providerhealths.crawl.example.com x", "deletecollection providerhealths.crawl.example.com",
 		"patch providerhealths.crawl.example.com/status x",
 	))
 }
 
-// healthy can be checked, and always is well.
+// healthy is a provider whose check always passes.
 type healthy struct{ provider.Provider }
 
 func (healthy) Check(context.Context) []provider.TargetStatus {
 	return []provider.TargetStatus{{Target: "a", Ready: true, Reason: provider.CheckReachable}}
 }
 
-// entries are one entry, until there is none.
+// entries has one provider until gone is closed.
 type entries struct{ gone chan struct{} }
 
 func (e *entries) All() []registry.Handle {
@@ -61,8 +62,8 @@ func (e *entries) Lookup(string) (registry.Handle, bool) {
 	return all[0], true
 }
 
-// TestTheMonitorWorksWithItsRights: an object comes and goes by the hand of the operator's service account, with the rights of
-// its own role and no others.
+// TestTheMonitorWorksWithItsRights checks that the monitor can create and delete a ProviderHealth
+// with only the permissions of the operator's own ClusterRole.
 func TestTheMonitorWorksWithItsRights(t *testing.T) {
 	c := newClient(t, config)
 	o := kustomize(t, "rbac")
@@ -74,24 +75,29 @@ func TestTheMonitorWorksWithItsRights(t *testing.T) {
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "monitor-alone"},
 		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: "monitor-alone"}},
 	})))
+
 	cfg := rest.CopyConfig(config)
 	cfg.Impersonate.UserName = "monitor-alone"
 	limited := newClient(t, cfg)
+
 	e := &entries{gone: make(chan struct{})}
 	m, err := providerhealth.New(providerhealth.Options{
 		Providers: e, Live: limited, Client: limited, Clock: clock.RealClock{}, Owner: provider.Owner{Installation: "manifests", Cluster: "here"},
 		Interval: time.Second,
 	})
 	must(t, err)
+
 	ctx, cancel := context.WithCancel(ctrl.LoggerInto(t.Context(), logr.Discard()))
 	ended := make(chan error, 1)
 	go func() { ended <- m.Start(ctx) }()
 	defer func() { cancel(); must(t, <-ended) }()
+
 	get := func() (*v1alpha1.ProviderHealth, error) {
 		obj := &v1alpha1.ProviderHealth{}
 		return obj, c.Get(t.Context(), client.ObjectKey{Name: "manifested"}, obj)
 	}
 	eventually.True(t, "the object is written", func() bool { obj, err := get(); return err == nil && obj.Status.Summary == "1/1" })
+
 	close(e.gone)
 	m.Refresh()
 	eventually.True(t, "the object is deleted", func() bool { _, err := get(); return client.IgnoreNotFound(err) == nil && err != nil })

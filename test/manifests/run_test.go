@@ -23,17 +23,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// TestTheOperatorWorksWithTheRightsOfTheBase takes a Proxy of the provider local through its whole life, and expects that
-// the API server refused nothing on the way.
+// TestTheOperatorWorksWithTheRightsOfTheBase takes a Proxy of the local provider through its whole
+// lifecycle, and checks that the API server has forbidden no request.
 func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 	c := newClient(t, config)
 	o := install(t, c, "default")
 	check(t, c, true, granted())
 	ns := newNamespace(t, c)
+
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	defer origin.Close()
 	op := start(t, c, o, fmt.Sprintf("providers:\n- name: here\n  type: local\n  local:\n    stateDir: %s\n    allowDestinations: [127.0.0.0/8]\n    pool: [{listen: 127.0.83.1}]\n",
 		filepath.Join(t.TempDir(), "proxies")))
+
 	service := labels.SelectorFromSet(find[corev1.Service](t, o, "Service", "egress-proxies-discovery").Spec.Selector)
 	selected := func() bool {
 		p := &corev1.Pod{}
@@ -52,11 +54,13 @@ func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 	if code, body := get(t, "http://"+op.api+"/v1/proxies?healthy=true"); code != http.StatusOK || !strings.Contains(body, p.Name) {
 		t.Errorf("the API: %d %s", code, body)
 	}
+
 	eventually.True(t, "an Event about it", func() bool {
 		var l eventsv1.EventList
 		must(t, c.List(t.Context(), &l, client.InNamespace(ns)))
 		return len(l.Items) > 0
 	})
+
 	must(t, c.Delete(t.Context(), p))
 	eventually.True(t, "the Proxy gone", gone(t, c, p))
 
@@ -64,6 +68,7 @@ func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 	if len(refused) > 0 || len(done) == 0 {
 		t.Errorf("refused: %q\ngranted: %q", refused, done)
 	}
+
 	op.stop(t)
 	if selected() {
 		t.Error("the Service still selects a Pod that has stopped")
@@ -75,8 +80,9 @@ func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 
 const pods = "providers:\n- name: pods\n  type: kubernetes\n  kubernetes: {image: squid, namespace: " + podsOnly + "}\n"
 
-// TestPodsTakeTheComponent: with the component for one namespace, which has the least rights of both, the provider
-// kubernetes makes and removes a Pod there, and Pod security lets it; without one the API server refuses.
+// TestPodsTakeTheComponent uses the component for one namespace, which grants fewer permissions
+// than the one for all. With it, the kubernetes provider creates and deletes a Pod there, and Pod
+// security admits that Pod. Without a component, the API server rejects the requests.
 func TestPodsTakeTheComponent(t *testing.T) {
 	c := newClient(t, config)
 	t.Run("with", func(t *testing.T) {
@@ -84,6 +90,7 @@ func TestPodsTakeTheComponent(t *testing.T) {
 		ns := newNamespace(t, c)
 		check(t, c, true, append(granted(), forPods(podsOnly)...))
 		op := start(t, c, o, pods)
+
 		must(t, c.Create(t.Context(), credentials(ns)))
 		p := proxy(ns, "pods")
 		must(t, c.Create(t.Context(), p))
@@ -93,11 +100,13 @@ func TestPodsTakeTheComponent(t *testing.T) {
 			return len(l.Items)
 		}
 		eventually.True(t, "a Pod", func() bool { return made() == 1 })
+
 		must(t, c.Delete(t.Context(), p))
 		eventually.True(t, "the Proxy gone", gone(t, c, p))
 		if made() != 0 {
 			t.Error("its Pod is still there")
 		}
+
 		if refused, done := op.refusals(t); len(refused) > 0 || len(done) == 0 {
 			t.Errorf("refused: %q\ngranted: %q", refused, done)
 		}
@@ -109,6 +118,7 @@ func TestPodsTakeTheComponent(t *testing.T) {
 		check(t, c, true, granted())
 		check(t, c, false, forPods(podsOnly))
 		op := start(t, c, o, pods)
+
 		must(t, c.Create(t.Context(), credentials(ns)))
 		must(t, c.Create(t.Context(), proxy(ns, "pods")))
 		eventually.True(t, "a refusal", func() bool {

@@ -10,17 +10,18 @@ import (
 	"testing"
 )
 
-// TestTheImageSaysWhatIsInIt looks from outside at what a platform team asks of an image: of which version its programs are,
-// and papers that are about exactly these programs.
+// TestTheImageSaysWhatIsInIt checks what a platform team expects of an image. Its programs must
+// print their version, and its bill of materials and notices must describe exactly these programs.
 func TestTheImageSaysWhatIsInIt(t *testing.T) {
 	operator := program(t)
-	papers := filepath.Join(strings.TrimSuffix(operator, "/usr/local/bin/operator"), "usr/share/doc/egress-proxies-operator")
+	docDir := filepath.Join(strings.TrimSuffix(operator, "/usr/local/bin/operator"), "usr/share/doc/egress-proxies-operator")
 	read := func(name string) string {
 		t.Helper()
-		data, err := os.ReadFile(filepath.Join(papers, name))
+		data, err := os.ReadFile(filepath.Join(docDir, name))
 		must(t, err)
 		return string(data)
 	}
+
 	bill := read("sbom.cdx.json")
 	for _, name := range []string{"operator", "egress-proxy", "egress-gateway", "epx"} {
 		file := filepath.Join(filepath.Dir(operator), name)
@@ -35,6 +36,7 @@ func TestTheImageSaysWhatIsInIt(t *testing.T) {
 			t.Errorf("the bill of materials is not about this %s", name)
 		}
 	}
+
 	for _, module := range []string{"k8s.io/client-go", "sigs.k8s.io/controller-runtime", "golang.org/x/crypto"} {
 		if !strings.Contains(bill, `"name": "`+module+`"`) || !strings.Contains(read("THIRD-PARTY-NOTICES"), "\n"+module+" v") {
 			t.Errorf("%s is missing in the papers", module)
