@@ -37,7 +37,20 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "epx" || hasCommand {
 		os.Exit(Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
 	}
-	os.Exit(m.Run())
+	os.Exit(runWithOwnRecords(m))
+}
+
+// runWithOwnRecords keeps the runs in this process and those of the developer apart.
+func runWithOwnRecords(m *testing.M) int {
+	state, err := os.MkdirTemp("", "epx-state-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer os.RemoveAll(state)
+
+	os.Setenv("XDG_STATE_HOME", state)
+	return m.Run()
 }
 
 // jobObjects has three plans of one proxy each. Sites are refused unless they end in .test, so that

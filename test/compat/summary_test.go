@@ -96,6 +96,7 @@ func keepEnvironment(t *testing.T) {
 
 // runCrawl runs the crawl of the samples with file as its --summary-file, and returns the exit code.
 func runCrawl(t *testing.T, file string) int {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	keepEnvironment(t)
 	proxy, certificate := startShop(t)
 	dir := t.TempDir()

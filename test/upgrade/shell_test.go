@@ -26,7 +26,7 @@ func newShell(t *testing.T) shell {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	must(t, err)
-	return shell{t: t, dir: root}
+	return shell{t: t, dir: root, env: []string{"XDG_STATE_HOME=" + t.TempDir()}}
 }
 
 func (s shell) in(dir string) shell {

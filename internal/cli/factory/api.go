@@ -57,6 +57,10 @@ func (in *Installation) API(ctx context.Context) (*API, error) {
 }
 
 func (in *Installation) connect(ctx context.Context) (*API, error) {
+	if in.run != nil {
+		return connectToRun(in.run)
+	}
+
 	o := client.Options{BaseURL: in.flags.apiURL, Token: strings.TrimSpace(os.Getenv("DISCOVERY_TOKEN"))}
 	dir, up, err := in.Local()
 	if err != nil && in.flags.apiURL == "" {
@@ -160,6 +164,8 @@ func (c *API) Advice() diagnosis.Installation {
 	advice := diagnosis.Installation{Kind: diagnosis.Remote}
 	if c.HasKube {
 		advice.Kind = diagnosis.Kubernetes
+	} else if in.run != nil {
+		advice.Kind = diagnosis.Run
 	} else if dir, up := in.Host(); up != nil {
 		advice = dir.Advice()
 	}

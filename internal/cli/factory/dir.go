@@ -31,8 +31,11 @@ func (in *Installation) ServeDir() (standalone.Dir, error) {
 }
 
 // Local returns the running epx up or epx serve that commands are meant for, or nil if they are
-// meant for a cluster.
+// meant for a cluster or a run.
 func (in *Installation) Local() (standalone.Dir, *standalone.Running, error) {
+	if in.run != nil {
+		return "", nil, nil
+	}
 	if in.pinned != "" {
 		up, err := in.pinned.Running()
 		return in.pinned, up, err

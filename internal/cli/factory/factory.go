@@ -33,7 +33,7 @@ const completionTimeout = 10 * time.Second
 type Factory struct {
 	output.Streams
 	Program Program
-	// Installation is set by ReadFlags, before a command runs.
+	// Installation is set by ReadFlags or --run, before a command runs.
 	Installation *Installation
 	// FakeKube is nil except in tests, where it takes the place of the kubeconfig's cluster.
 	FakeKube kube.Client

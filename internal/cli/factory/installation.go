@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/runrecord"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -18,6 +19,7 @@ import (
 //	a cluster          yes  all                yes   no
 //	epx up             yes  all                yes   yes
 //	epx serve          yes  Sites and Budgets  no    yes
+//	epx run            yes  Sites and Budgets  no    no
 //	only an API's URL  yes  Sites and Budgets  no    no
 //
 // It is safe for concurrent use, and never changes what it refers to. Methods such as Pin return
@@ -26,7 +28,9 @@ type Installation struct {
 	program Program
 	flags   globalFlags
 	// pinned, unless it is empty, is the data directory to use whatever the environment says.
-	pinned   standalone.Dir
+	pinned standalone.Dir
+	// run, unless it is nil, is the epx run to use whatever the environment says.
+	run      *runrecord.Run
 	fakeKube kube.Client
 
 	homeOnce sync.Once
@@ -39,7 +43,7 @@ type Installation struct {
 
 // derive returns a copy without connections.
 func (in *Installation) derive() *Installation {
-	return &Installation{program: in.program, flags: in.flags, pinned: in.pinned, fakeKube: in.fakeKube}
+	return &Installation{program: in.program, flags: in.flags, pinned: in.pinned, run: in.run, fakeKube: in.fakeKube}
 }
 
 // Pin returns the epx up or epx serve of dir, whatever the flags and the environment say.

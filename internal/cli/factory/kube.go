@@ -53,6 +53,10 @@ func (in *Installation) Kube(context.Context) (kube.Client, string, error) {
 
 // KubeConfig returns the way to the Kubernetes API, and the namespace for changes.
 func (in *Installation) KubeConfig() (*rest.Config, string, error) {
+	if in.run != nil {
+		return nil, "", errRunHasNoKube
+	}
+
 	dir, up, err := in.Local()
 	if err != nil {
 		return nil, "", err

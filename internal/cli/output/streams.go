@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 
+	"golang.org/x/term"
 	"sigs.k8s.io/yaml"
 )
 
@@ -30,6 +32,12 @@ type Streams struct {
 	Format Format
 	// Notes gets progress and warnings.
 	Notes io.Writer
+}
+
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // Print writes value as JSON or YAML. For any other format it calls text.

@@ -104,8 +104,8 @@ func blockingProblems(in *factory.Installation, b blocking) (problems []attentio
 	for _, g := range groups {
 		kind, name, _ := strings.Cut(g.Group, "/")
 		group := "the " + kind + " " + in.DisplayName(g.Namespace, name)
-		text := fmt.Sprintf("%s blocks %s; the next trial is at %s, or now after epx unban --target %[1]s",
-			g.Target, group, g.NextTrialAt.Local().Format(time.TimeOnly))
+		text := fmt.Sprintf("%s blocks %s; the next trial is at %s, or now after epx unban%s --target %[1]s",
+			g.Target, group, g.NextTrialAt.Local().Format(time.TimeOnly), in.RunFlag())
 		problems = append(problems, aboutObject(attention.Site, g.Target, "the block of "+group+" by "+g.Target, text))
 	}
 

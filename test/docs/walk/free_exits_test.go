@@ -33,7 +33,7 @@ func TestFreeExits(t *testing.T) {
 		t.Fatalf("%d steps: %v", len(steps), err)
 	}
 	dir := t.TempDir()
-	env := append(environment(filepath.Join(root, "bin")), "HOME="+dir, "XDG_CACHE_HOME="+dir, "ip_url=http://ip.example/", "page=http://shop.example/")
+	env := append(environment(t, filepath.Join(root, "bin")), "HOME="+dir, "XDG_CACHE_HOME="+dir, "ip_url=http://ip.example/", "page=http://shop.example/")
 	// run returns the output, and the addresses that the sites have put into it.
 	run := func(sh *shell, command string) (output, addresses string) {
 		t.Helper()

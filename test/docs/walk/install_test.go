@@ -107,7 +107,7 @@ func installerEnvironment(t *testing.T, root string) []string {
 	must(t, err)
 	helm := t.TempDir()
 	must(t, os.Symlink(output(t, root, "hack/tool", "-n", "helm"), filepath.Join(helm, "helm")))
-	return append(environment(kubectl+string(os.PathListSeparator)+helm), "KUBECONFIG="+os.Getenv("KUBECONFIG"), "KUBECACHEDIR="+t.TempDir(),
+	return append(environment(t, kubectl+string(os.PathListSeparator)+helm), "KUBECONFIG="+os.Getenv("KUBECONFIG"), "KUBECACHEDIR="+t.TempDir(),
 		"HELM_CACHE_HOME="+helm, "HELM_CONFIG_HOME="+helm, "HELM_DATA_HOME="+helm)
 }
 

@@ -106,7 +106,7 @@ func reader(t *testing.T) (root string, env []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return root, environment(kubectl + string(os.PathListSeparator) + filepath.Join(root, "bin"))
+	return root, environment(t, kubectl+string(os.PathListSeparator)+filepath.Join(root, "bin"))
 }
 
 // require skips the test, or fails it in CI, if a program or file is missing.
@@ -156,7 +156,7 @@ func (st step) check(t *testing.T, sh *shell, page string) {
 }
 
 // environment is the reader's: the programs in the list of directories are found, and nothing leads to another cluster, or through a proxy to this machine.
-func environment(directories string) []string {
+func environment(t *testing.T, directories string) []string {
 	var env []string
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
@@ -166,6 +166,7 @@ func environment(directories string) []string {
 			env = append(env, v)
 		}
 	}
+	env = append(env, "XDG_STATE_HOME="+t.TempDir()) // It has the records of epx run.
 	return append(env, "PATH="+directories+string(os.PathListSeparator)+os.Getenv("PATH"), "NO_PROXY=localhost,127.0.0.0/8", "no_proxy=localhost,127.0.0.1")
 }
 

@@ -49,6 +49,7 @@ for the site is forgotten, and the warning of an unknown block page ends.`,
 
 	cmd.Flags().StringVar(&o.target, "target", "",
 		"end only the cooldowns for this `HOST` and the other hosts of its Site")
+	f.AddRunFlag(cmd, factory.OnlyWithFlag)
 	return cmd
 }
 

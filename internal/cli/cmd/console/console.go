@@ -31,10 +31,11 @@ func New(f *factory.Factory) *cobra.Command {
 		Short: "Open the web console",
 		Long: `Print a link that opens the web console once, within an hour.
 
-epx up and epx serve have a console. For another host or a cluster, or with
---listen, --read-only or --namespace, this command serves one with your
-permissions until you stop it.`,
+epx up and epx serve have a console. For a running epx run, another host or a
+cluster, or with --listen, --read-only or --namespace, this command serves one
+with your permissions until you stop it or the run ends.`,
 		Example: `  epx console
+  epx console --run
   epx console --context production --read-only`,
 		Args: cmdline.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
@@ -42,6 +43,7 @@ permissions until you stop it.`,
 
 	cmd.Flags().Var(&o.listen, "listen", "address of the console; port 0 picks one (default 127.0.0.1:0)")
 	cmd.Flags().BoolVar(&o.readOnly, "read-only", false, "remove all actions, and never show the gateway's password")
+	f.AddRunFlag(cmd, factory.AlsoOnTerminal)
 	return cmd
 }
 

@@ -76,6 +76,7 @@ requests. With --follow, -o json prints one object per line.`,
 	flags.IntVar(&o.query.Limit, "limit", 20, "begin with the last `N` requests, at most 1000")
 	_ = cmd.RegisterFlagCompletionFunc("result",
 		cobra.FixedCompletions(requestResults, cobra.ShellCompDirectiveNoFileComp))
+	f.AddRunFlag(cmd, factory.OnlyWithFlag)
 	return cmd
 }
 

@@ -85,6 +85,9 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 		return err
 	}
 
+	withdrawRecord := o.publishRecord(instance)
+	defer withdrawRecord()
+
 	l := launch{Options: o, stays: true, orders: w.orders}
 	if l.trustDir, err = os.MkdirTemp("", "epx-"); err != nil {
 		return fmt.Errorf("storing the CA bundle: %w", err)
@@ -103,6 +106,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	stopEnforcing := o.enforceBudget(ctx, instance, w)
 	err = l.start(ctx, in)
 	stopEnforcing()
+	withdrawRecord() // The summary stops the gateway, which a watcher would take for a fault.
 	stopVia()
 	stopOutages()
 	stopWatching()

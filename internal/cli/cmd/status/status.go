@@ -52,6 +52,7 @@ and --check can pass although a pool is stalled.`,
 	}
 
 	cmd.Flags().BoolVar(&o.check, "check", false, "exit with 1 if anything needs attention")
+	f.AddRunFlag(cmd, factory.OnlyWithFlag)
 	return cmd
 }
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -68,6 +67,7 @@ The keys s, e and p switch the view, the arrow keys scroll, Enter shows the exit
 of the selected site, Esc goes back, and q quits. While the operator is away, the
 last sample stays on the screen with its age.`,
 		Example: `  epx top
+  epx top --run
   epx top --by exit --site shop.example
   epx top -o json | jq '.activity[0]'`,
 		Args: cmdline.NoArguments,
@@ -80,6 +80,7 @@ last sample stays on the screen with its age.`,
 	cmd.Flags().StringVar(&o.by, "by", views[0], "show a row for each `KIND`: site, exit or principal")
 	cmd.Flags().StringVar(&o.site, "site", "", "count only the requests for this `HOST`")
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(views, cobra.ShellCompDirectiveNoFileComp))
+	f.AddRunFlag(cmd, factory.AlsoOnTerminal)
 	return cmd
 }
 
@@ -153,10 +154,5 @@ func printSnapshot(w io.Writer, t table, notes report.Headlines) {
 
 // isScreen reports whether a person can watch out and type into in.
 func isScreen(in io.Reader, out io.Writer) bool {
-	for _, stream := range []any{in, out} {
-		if f, ok := stream.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-			return false
-		}
-	}
-	return os.Getenv("TERM") != "dumb"
+	return output.IsTerminal(in) && output.IsTerminal(out) && os.Getenv("TERM") != "dumb"
 }

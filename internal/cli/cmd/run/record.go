@@ -1,0 +1,44 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/runrecord"
+)
+
+// publishRecord lets the user's other commands reach this run until withdraw is called, and tells a
+// user at a terminal how. The record has the token that startEmbedded has set for the command. The
+// run also works without a record.
+func (o *Options) publishRecord(instance *embedded.Instance) (withdraw func()) {
+	workDir, _ := os.Getwd() // It only helps to tell runs apart.
+	dir, err := runrecord.DefaultDir()
+	if err == nil {
+		withdraw, err = dir.Publish(runrecord.Record{
+			API:       instance.API,
+			Token:     os.Getenv("DISCOVERY_TOKEN"),
+			Namespace: cmp.Or(instance.Namespace(), metav1.NamespaceDefault),
+			Program:   filepath.Base(o.command[0]),
+			WorkDir:   workDir,
+			StartedAt: time.Now(),
+		})
+	}
+
+	note := fmt.Sprintf("to watch this run, use %s console --run=%d or %[1]s top --run=%[2]d in another terminal",
+		output.ShellQuote(o.Program.Name), os.Getpid())
+	if err != nil {
+		note, withdraw = "epx top and epx console cannot reach this run: "+err.Error(), func() {}
+	}
+
+	if !o.quiet && output.IsTerminal(o.Notes) {
+		fmt.Fprintln(o.Notes, "epx:", output.Printable(note, ""))
+	}
+	return withdraw
+}
