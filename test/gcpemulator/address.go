@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// Where addresses come from if nobody says so: the subnets of auto mode networks, and loopback, because an operator
-// probes whatever it is given.
+// The first addresses of the default ranges. Internal addresses come from the subnets of auto mode
+// networks. External ones are on loopback, because an operator probes every address that it gets.
 var (
-	insides  = netip.MustParseAddr("10.128.0.1").As4()
-	outsides = netip.MustParseAddr("127.18.0.0").As4()
+	internalBase = netip.MustParseAddr("10.128.0.1").As4()
+	externalBase = netip.MustParseAddr("127.18.0.0").As4()
 )
 
 func offset(start [4]byte, n uint64) string {
@@ -18,27 +18,29 @@ func offset(start [4]byte, n uint64) string {
 	return netip.AddrFrom4([4]byte{byte(v >> 24), byte(v >> 16), byte(v >> 8), byte(v)}).String()
 }
 
-// inside returns an internal address that no other instance has.
-func (e *Emulator) inside() string {
+// nextInternalIP returns an internal address that no other instance has.
+func (e *Emulator) nextInternalIP() string {
 	e.seq++
-	return offset(insides, e.seq)
+	return offset(internalBase, e.seq)
 }
 
-// outside takes an external address out of the pool, ok false if there is none left.
-func (e *Emulator) outside() (address string, ok bool) {
+// takeExternalIP takes an external address from the pool. ok is false if the pool is empty.
+func (e *Emulator) takeExternalIP() (address string, ok bool) {
 	if e.opts.Addresses == nil {
 		e.seq++
-		return offset(outsides, e.seq%(1<<17)), true
+		return offset(externalBase, e.seq%(1<<17)), true
 	}
+
 	if len(e.free) == 0 {
 		return "", false
 	}
+
 	address = e.free[0]
 	e.free = slices.Delete(e.free, 0, 1)
 	return address, true
 }
 
-// release puts an external address back. It is the last to be given out again.
+// release returns an external address to the pool, where it is the last to be reused.
 func (e *Emulator) release(address string) {
 	if address != "" && slices.Contains(e.opts.Addresses, address) && !slices.Contains(e.free, address) {
 		e.free = append(e.free, address)

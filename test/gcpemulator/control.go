@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Calls returns how many calls of that method have been received, refused and lost ones included.
+// Calls returns how many calls of a method were received, including rejected and lost ones.
 func (e *Emulator) Calls(name string) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -19,22 +19,23 @@ func (e *Emulator) AllCalls() map[string]int {
 	return maps.Clone(e.calls)
 }
 
-// InFlight returns how many calls have been sent off to arrive late and have not arrived yet.
+// InFlight returns how many calls were delayed by Fault.ArriveAfter and have not yet arrived.
 func (e *Emulator) InFlight() (n int) {
 	e.locked(func(time.Time) { n = e.inFlight })
 	return n
 }
 
-// SetBootDelay changes how long instances that become visible from now on take to run.
+// SetBootDelay sets the boot time of instances that become visible from now on.
 func (e *Emulator) SetBootDelay(d time.Duration) {
 	e.locked(func(time.Time) { e.boot = d })
 }
 
-// HoldBoot keeps instances that become visible from now on from running until released.
+// HoldBoot keeps instances that become visible from now on from running until release is called.
 func (e *Emulator) HoldBoot() (release func()) {
 	const forever = 100 * 365 * 24 * time.Hour
 	var before time.Duration
 	e.locked(func(time.Time) { before, e.boot = e.boot, forever })
+
 	return func() {
 		e.locked(func(now time.Time) {
 			e.boot = before
@@ -49,7 +50,7 @@ func (e *Emulator) HoldBoot() (release func()) {
 	}
 }
 
-// SetUnreachable changes how a zone of a project can be reached. What is in it lives on.
+// SetUnreachable sets whether a zone of a project is reachable. Its resources continue to exist.
 func (e *Emulator) SetUnreachable(project, zone string, how Unreachable) {
 	e.locked(func(time.Time) {
 		if how == Reachable {
@@ -60,17 +61,17 @@ func (e *Emulator) SetUnreachable(project, zone string, how Unreachable) {
 	})
 }
 
-// SetListLag changes how far lists of instances and disks are behind.
+// SetListLag sets how far lists of instances and disks lag behind the actual state.
 func (e *Emulator) SetListLag(d time.Duration) {
 	e.locked(func(time.Time) { e.listLag = d })
 }
 
-// SetLoopingPages makes every page of a list name a next one, which is the first again.
+// SetLoopingPages makes every page of a list link to a next page, which is the first page again.
 func (e *Emulator) SetLoopingPages(on bool) {
 	e.locked(func(time.Time) { e.looping = on })
 }
 
-// SetEmptyPages puts that many pages without anything before the first page of every list.
+// SetEmptyPages inserts n empty pages before the first page of every list.
 func (e *Emulator) SetEmptyPages(n int) {
 	e.locked(func(time.Time) { e.empty = n })
 }
@@ -84,7 +85,7 @@ func (e *Emulator) ForgetRequests() {
 	})
 }
 
-// ForgetOperations removes all operations that have ended, as their time would. requestIds stay remembered.
+// ForgetOperations removes all finished operations, as if they had expired. It keeps the requestIds.
 func (e *Emulator) ForgetOperations() {
 	e.locked(func(time.Time) {
 		for _, p := range e.projects {

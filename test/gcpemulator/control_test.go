@@ -14,15 +14,18 @@ import (
 func TestDelaysCanBeChanged(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	r.SetBootDelay(time.Minute)
+
 	r.create("a")
 	r.step(59 * time.Second)
 	r.expect("before", "a", "STAGING")
 	r.step(time.Second)
 	r.expect("after", "a", "RUNNING")
+
 	r.SetListLag(time.Hour)
 	if names, _, err := r.names("", 500); err != nil || len(names) != 0 {
 		t.Errorf("%v, %v", names, err)
 	}
+
 	calls := r.AllCalls()
 	if calls["instances.insert"] != 1 || calls["instances.get"] != 2 || calls["instances.aggregatedList"] != 1 {
 		t.Errorf("%v", calls)
@@ -32,6 +35,7 @@ func TestDelaysCanBeChanged(t *testing.T) {
 func TestLeftoversReadWell(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	r.Place(gcpemulator.ID(project, zone, "a"), nil)
+
 	left := r.Leftovers()
 	if len(left) != 2 || !strings.HasPrefix(left[1].String(), "projects/project-a/zones/us-central1-a/instances/a (") || left[0].ID != "projects/project-a/zones/us-central1-a/disks/a" {
 		t.Errorf("%v", left)
@@ -45,6 +49,7 @@ func TestDisksHaveNames(t *testing.T) {
 	in.Disks[1].Boot, in.Disks[2].Boot = nil, nil
 	in.Disks[2].InitializeParams.DiskName, in.Disks[2].AutoDelete = proto.String("data"), nil
 	in.Disks[2].InitializeParams.DiskSizeGb = nil
+
 	must(t, second(r.insert(in, "")))
 	var names []string
 	for _, l := range r.Leftovers() {
@@ -53,6 +58,7 @@ func TestDisksHaveNames(t *testing.T) {
 	if got := strings.Join(names, " "); got != "a a-1 data a" {
 		t.Errorf("%s", got)
 	}
+
 	must(t, second(r.remove("a")))
 	if left := r.Leftovers(); len(left) != 1 {
 		t.Errorf("left %v", left)
@@ -64,16 +70,18 @@ func TestDeletionProtection(t *testing.T) {
 	in := body("a")
 	in.DeletionProtection = proto.Bool(true)
 	must(t, second(r.insert(in, "")))
+
 	if err := second(r.remove("a")); reason(err) != "400 invalid" {
 		t.Errorf("%v", err)
 	}
 }
 
-// A deletion that fails leaves things as they were, whatever they were.
+// A failed deletion restores the instance's previous state, whichever that was.
 func TestADeletionThatFailsPutsBack(t *testing.T) {
 	r := newRig(t, slow())
 	id := gcpemulator.ID(project, zone, "a")
 	r.Place(id, nil)
+
 	for _, tc := range []struct {
 		arrange func()
 		want    string
@@ -89,6 +97,7 @@ func TestADeletionThatFailsPutsBack(t *testing.T) {
 		r.step(time.Second)
 		r.expect("after it failed", "a", tc.want)
 	}
+
 	r.InjectOnce(gcpemulator.On("instances.delete"), gcpemulator.Fault{ShowAfter: time.Hour})
 	must(t, second(r.remove("a")))
 	r.step(59 * time.Minute)

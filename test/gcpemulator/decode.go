@@ -11,12 +11,13 @@ import (
 
 var unknownField = regexp.MustCompile(`unknown field "([^"]*)"`)
 
-// decode reads the body, strictly: the API refuses fields it does not know.
+// decode parses the request body strictly, because the API rejects unknown fields.
 func (c *call) decode(into proto.Message) error {
 	err := protojson.UnmarshalOptions{AllowPartial: true}.Unmarshal(c.body, into)
 	if err == nil {
 		return nil
 	}
+
 	if m := unknownField.FindStringSubmatch(err.Error()); m != nil {
 		return errUnknownField(m[1])
 	}
@@ -39,7 +40,7 @@ func errPayload(why string) *apiError {
 	}
 }
 
-// flag reads a boolean of the query.
+// flag returns the value of a boolean query parameter.
 func (c *call) flag(name string) bool {
 	v, err := strconv.ParseBool(c.query.Get(name))
 	return err == nil && v

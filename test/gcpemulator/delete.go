@@ -8,15 +8,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// find returns the visible instance that a path names. Where the API takes a name it takes the number as well: the
-// discovery document's pattern for the parameter is namePattern or [1-9][0-9]{0,19}
-// (https://www.googleapis.com/discovery/v1/apis/compute/v1/rest).
+// find returns the visible instance that the request's path names. The API accepts an instance's
+// number in place of its name: in the discovery document, the parameter's pattern is namePattern or
+// [1-9][0-9]{0,19} (https://www.googleapis.com/discovery/v1/apis/compute/v1/rest).
 func (c *call) find() (*instance, error) {
 	if in := c.project.instances[c.zone+"/"+c.resource]; in != nil && in.visible {
 		return in, nil
 	}
 	for _, in := range c.project.instances {
-		if in.visible && in.zone == c.zone && numbered(in.pb.GetId(), c.resource) {
+		if in.visible && in.zone == c.zone && hasNumber(in.pb.GetId(), c.resource) {
 			return in, nil
 		}
 	}
@@ -32,12 +32,14 @@ func getInstance(c *call) (proto.Message, error) {
 	return in.show(), nil
 }
 
-// deleteInstance serves https://cloud.google.com/compute/docs/reference/rest/v1/instances/delete. An instance that is being
-// deleted may be deleted again: that gives another operation, which ends with the first.
+// deleteInstance serves https://cloud.google.com/compute/docs/reference/rest/v1/instances/delete.
+// An instance that is being deleted may be deleted again. That creates another operation, which
+// ends together with the first.
 func deleteInstance(c *call) (proto.Message, error) {
 	if op, err := c.remembered(&computepb.Instance{}); op != nil || err != nil {
 		return shown(op, c.now), err
 	}
+
 	in, err := c.find()
 	if err != nil {
 		return nil, err
@@ -48,6 +50,7 @@ func deleteInstance(c *call) (proto.Message, error) {
 			message: "Invalid resource usage: 'Resource cannot be deleted if it's protected against deletion.'.",
 		}
 	}
+
 	op := c.operate("delete", "zones/"+c.zone, in.pb.GetSelfLink(), in.pb.GetId())
 	c.remember(&computepb.Instance{}, op)
 	if in.deletion != nil {
@@ -58,29 +61,33 @@ func deleteInstance(c *call) (proto.Message, error) {
 	return op.show(c.now), nil
 }
 
-// deletion is a deletion on its way.
+// deletion is a deletion in progress.
 type deletion struct {
 	op     *operation
-	also   []*operation // for the same, asked for later
-	before string       // the status to go back to if it fails
+	also   []*operation // the operations of later requests to delete the same instance
+	before string       // the status to restore if the deletion fails
 }
 
-// remove lets an accepted deletion take its course.
+// remove schedules the steps of an accepted deletion.
 func (c *call) remove(in *instance, op *operation) {
 	d := &deletion{op: op, before: in.status}
 	in.deletion = d
-	// https://github.com/piercefreeman/cloud-gpu-reliability/pull/5: an insert overtaken by a deletion ends with 409.
+
+	// If the insert is still in progress, it ends with 409:
+	// https://github.com/piercefreeman/cloud-gpu-reliability/pull/5
 	in.inserting.end(c.now, &Late{Errors: []OperationError{{"OPERATION_CANCELED_BY_USER", "Operation was canceled by user ''."}}})
+
 	graceful := time.Duration(0)
 	if in.pb.GetScheduling().GetGracefulShutdown().GetEnabled() && !c.flag("noGracefulShutdown") && in.status == statusRunning {
 		graceful = c.opts.Delays.Graceful
-		c.become(in, statusPendingStop)
+		c.setStatus(in, statusPendingStop)
 	}
 	c.after(c.now, graceful, func(at time.Time) {
 		if in.deletion == d {
-			c.become(in, statusStopping)
+			c.setStatus(in, statusStopping)
 		}
 	})
+
 	ends := graceful + c.opts.Delays.Delete + c.fault.ShowAfter
 	late := c.fault.Late
 	if late != nil && late.After > 0 {
@@ -89,15 +96,17 @@ func (c *call) remove(in *instance, op *operation) {
 	c.after(c.now, ends, func(at time.Time) { c.removed(in, d, late, at) })
 }
 
-// removed ends a deletion.
+// removed ends a deletion's operations, and removes the instance or applies the failure.
 func (c *call) removed(in *instance, d *deletion, late *Late, at time.Time) {
 	failed := late != nil && len(late.Errors) > 0
 	for _, op := range append([]*operation{d.op}, d.also...) {
 		op.end(at, late)
 	}
+
 	if in.deletion != d || c.instanceOf(in) == nil {
 		return
 	}
+
 	in.deletion = nil
 	switch {
 	case failed && late.Leaves == LeavesDisk:
@@ -105,7 +114,7 @@ func (c *call) removed(in *instance, d *deletion, late *Late, at time.Time) {
 	case failed && d.before == statusRunning:
 		c.run(in, at)
 	case failed && d.before == statusTerminated:
-		c.become(in, d.before)
+		c.setStatus(in, d.before)
 	case failed:
 		c.start(in, at)
 	default:

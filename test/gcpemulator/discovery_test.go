@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// newService is the other of Google's two Go clients, generated from the discovery document.
+// newService returns Google's other Go client, which is generated from the discovery document.
 func newService(r *rig) *discovery.Service {
 	r.Helper()
 	s, err := discovery.NewService(r.Context(), option.WithEndpoint(r.URL+"/compute/v1/"), option.WithoutAuthentication())
@@ -20,6 +20,7 @@ func newService(r *rig) *discovery.Service {
 func TestTheOtherClientReadsTheSame(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	s := newService(r)
+
 	op, err := s.Instances.Insert(project, zone, &discovery.Instance{
 		Name: "a", MachineType: "zones/" + zone + "/machineTypes/e2-small", Labels: map[string]string{"managed": "true"},
 		Disks: []*discovery.AttachedDisk{{
@@ -28,15 +29,18 @@ func TestTheOtherClientReadsTheSame(t *testing.T) {
 		NetworkInterfaces: []*discovery.NetworkInterface{{AccessConfigs: []*discovery.AccessConfig{{Type: "ONE_TO_ONE_NAT"}}}},
 	}).RequestId("6ba7b810-9dad-11d1-80b4-00c04fd430c8").Do()
 	must(t, err)
+
 	in, err := s.Instances.Get(project, zone, "a").Do()
 	must(t, err)
 	if in.Id != op.TargetId || in.Status != "RUNNING" || in.NetworkInterfaces[0].AccessConfigs[0].NatIP == "" || in.Disks[0].DiskSizeGb != 20 {
 		t.Errorf("%+v", in)
 	}
+
 	ops, err := s.ZoneOperations.List(project, zone).Filter("clientOperationId=" + op.ClientOperationId).Do()
 	if err != nil || len(ops.Items) != 1 || ops.Items[0].Status != "DONE" {
 		t.Errorf("%+v, %v", ops, err)
 	}
+
 	r.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 429, RetryAfter: "7"})
 	_, err = s.Instances.Get(project, zone, "a").Do()
 	if api := asAPI(t, err); reason(err) != "429 rateLimitExceeded" || api.Header.Get("Retry-After") != "7" {
@@ -48,6 +52,7 @@ func TestUnreachableZones(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	r.fill(2)
 	s := newService(r)
+
 	for _, tc := range []struct {
 		how          gcpemulator.Unreachable
 		instances    int

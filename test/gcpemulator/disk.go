@@ -10,21 +10,22 @@ import (
 
 const defaultSizeGB = 10
 
-// disk is a persistent disk. Here disks come into being with an instance only.
+// disk is a persistent disk. The emulator creates disks only together with an instance.
 type disk struct {
-	project    *project
-	zone, name string
-	pb         *computepb.Disk
-	maker      *instance // what it came into being with
-	user       *instance // what it is attached to
-	auto       bool      // deleted with its user
-	goneAt     time.Time
+	project     *project
+	zone, name  string
+	pb          *computepb.Disk
+	createdWith *instance // the instance that the disk was created with
+	user        *instance // the instance that the disk is attached to
+	auto        bool      // whether the disk is deleted together with user
+	goneAt      time.Time
 }
 
 func (d *disk) key() string { return d.zone + "/" + d.name }
 
-// diskName is what a new disk is called: a boot disk like its instance, unless the request says otherwise.
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert (disks[].initializeParams.diskName)
+// diskName returns the name of a new disk. A boot disk is named after its instance, unless the
+// request sets disks[].initializeParams.diskName:
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
 func diskName(in *instance, i int, attached *computepb.AttachedDisk) string {
 	if name := attached.GetInitializeParams().GetDiskName(); name != "" {
 		return name
@@ -35,16 +36,17 @@ func diskName(in *instance, i int, attached *computepb.AttachedDisk) string {
 	return in.name + "-" + strconv.Itoa(i)
 }
 
-// addDisks makes the disks that the instance asks for.
+// addDisks creates the disks that the instance requests.
 func (c *call) addDisks(in *instance) {
 	for i, attached := range in.pb.GetDisks() {
 		params := attached.GetInitializeParams()
 		if params == nil {
 			continue
 		}
+
 		d := &disk{
 			project: c.project, zone: c.zone, name: diskName(in, i, attached),
-			maker: in, user: in, auto: attached.GetAutoDelete(),
+			createdWith: in, user: in, auto: attached.GetAutoDelete(),
 		}
 		size := sizeOf(params)
 		d.pb = &computepb.Disk{
@@ -59,6 +61,7 @@ func (c *call) addDisks(in *instance) {
 			d.pb.SourceImage = proto.String(base + "projects/" + image.Project + "/global/images/" + image.Name)
 		}
 		c.project.disks[d.key()] = d
+
 		attached.Source, attached.InitializeParams = d.pb.SelfLink, nil
 		attached.Kind, attached.Index = proto.String("compute#attachedDisk"), proto.Int32(int32(i))
 		attached.DiskSizeGb, attached.Type = &size, orString(attached.Type, "PERSISTENT")
@@ -67,18 +70,18 @@ func (c *call) addDisks(in *instance) {
 	}
 }
 
-// sizeOf is the size of a new disk in GB: that of its image where the request says nothing.
+// sizeOf returns the size of a new disk in GB. The default is the size of its image.
 func sizeOf(params *computepb.AttachedDiskInitializeParams) int64 {
 	switch {
 	case params == nil:
-		return 0 // the disk is there already
+		return 0 // the disk already exists
 	case params.GetDiskSizeGb() == 0:
 		return defaultSizeGB
 	}
 	return params.GetDiskSizeGb()
 }
 
-// show is the disk as the API shows it.
+// show returns the disk as the API presents it.
 func (d *disk) show() *computepb.Disk {
 	pb := proto.CloneOf(d.pb)
 	if d.user != nil {
@@ -87,13 +90,14 @@ func (d *disk) show() *computepb.Disk {
 	return pb
 }
 
-// visible says whether the disk can be read, which it can be no sooner than the instance that it came with.
-func (d *disk) visible() bool { return d.maker.visible }
+// visible reports whether the disk can be read. It becomes visible together with the instance that
+// it was created with.
+func (d *disk) visible() bool { return d.createdWith.visible }
 
-// dropAll removes the instance and every disk that came with it.
+// dropAll removes the instance, the disks that were created with it, and its auto-delete disks.
 func (e *Emulator) dropAll(in *instance, at time.Time) {
 	for _, d := range in.project.disks {
-		if d.maker == in || (d.user == in && d.auto) {
+		if d.createdWith == in || (d.user == in && d.auto) {
 			e.dropDisk(d, at)
 		}
 	}
@@ -105,6 +109,7 @@ func (e *Emulator) dropDisk(d *disk, at time.Time) {
 	if d.project.disks[d.key()] != d {
 		return
 	}
+
 	delete(d.project.disks, d.key())
 	if d.visible() {
 		d.goneAt = at
@@ -112,7 +117,7 @@ func (e *Emulator) dropDisk(d *disk, at time.Time) {
 	}
 }
 
-// image returns the image that a path names, by itself or by its family, nil for none.
+// image returns the image that path names directly or by its family, or nil if there is none.
 func (e *Emulator) image(path string) *Image {
 	for i, image := range e.opts.Images {
 		prefix := "projects/" + image.Project + "/global/images/"

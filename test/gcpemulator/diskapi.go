@@ -12,7 +12,7 @@ import (
 
 func (c *call) findDisk() (*disk, error) {
 	for _, d := range c.project.disks {
-		if d.visible() && d.zone == c.zone && (d.name == c.resource || numbered(d.pb.GetId(), c.resource)) {
+		if d.visible() && d.zone == c.zone && (d.name == c.resource || hasNumber(d.pb.GetId(), c.resource)) {
 			return d, nil
 		}
 	}
@@ -28,11 +28,13 @@ func getDisk(c *call) (proto.Message, error) {
 	return d.show(), nil
 }
 
-// deleteDisk serves https://cloud.google.com/compute/docs/reference/rest/v1/disks/delete. A disk in use is refused.
+// deleteDisk serves https://cloud.google.com/compute/docs/reference/rest/v1/disks/delete. It
+// rejects the deletion of a disk that is in use.
 func deleteDisk(c *call) (proto.Message, error) {
 	if op, err := c.remembered(&computepb.Disk{}); op != nil || err != nil {
 		return shown(op, c.now), err
 	}
+
 	d, err := c.findDisk()
 	if err != nil {
 		return nil, err
@@ -44,8 +46,10 @@ func deleteDisk(c *call) (proto.Message, error) {
 			message: "The disk resource '" + path + "' is already being used by '" + d.user.path() + "'",
 		}
 	}
+
 	op := c.operate("delete", "zones/"+c.zone, d.pb.GetSelfLink(), d.pb.GetId())
 	c.remember(&computepb.Disk{}, op)
+
 	late, takes := c.fault.Late, c.opts.Delays.Delete
 	if late != nil && late.After > 0 {
 		takes = late.After
@@ -65,7 +69,7 @@ func deleteDisk(c *call) (proto.Message, error) {
 
 func (c *call) listedDisks(zone string) (items []item) {
 	for _, d := range slices.Concat(slices.Collect(maps.Values(c.project.disks)), c.project.goneDisks) {
-		if d.zone == zone && d.visible() && c.caughtUp(d.maker.visibleAt) {
+		if d.zone == zone && d.visible() && c.caughtUp(d.createdWith.visibleAt) {
 			items = append(items, item{
 				"zones/" + zone, d.name, d.pb.GetCreationTimestamp(), func() proto.Message { return d.show() },
 			})
@@ -76,10 +80,11 @@ func (c *call) listedDisks(zone string) (items []item) {
 
 // listDisks serves https://cloud.google.com/compute/docs/reference/rest/v1/disks/list
 func listDisks(c *call) (proto.Message, error) {
-	p, err := c.cut(c.listedDisks(c.zone))
+	p, err := c.paginate(c.listedDisks(c.zone))
 	if err != nil {
 		return nil, err
 	}
+
 	return &computepb.DiskList{
 		Kind: proto.String("compute#diskList"), NextPageToken: p.next, Items: resources[*computepb.Disk](p.items),
 		SelfLink: proto.String(c.project.link("zones", c.zone, "disks")),
@@ -92,6 +97,7 @@ func aggregateDisks(c *call) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	list := &computepb.DiskAggregatedList{
 		Kind: proto.String("compute#diskAggregatedList"), NextPageToken: next, Unreachables: unreachables,
 		SelfLink: proto.String(c.project.link("aggregated/disks")), Items: map[string]*computepb.DisksScopedList{},

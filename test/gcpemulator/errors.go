@@ -5,13 +5,13 @@ import (
 	"net/http"
 )
 
-// apiError is an answer that is none, in the shape that the API has had since long before google.rpc.Status:
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert and
-// https://github.com/inspec/inspec-gcp/issues/301 for a complete one.
+// apiError is an error response, in the format that the API has used since long before
+// google.rpc.Status. See https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
+// and, for a complete example, https://github.com/inspec/inspec-gcp/issues/301.
 type apiError struct {
 	code                    int
 	reason, message, domain string
-	status                  string // of google.rpc.Code; only some errors carry it
+	status                  string // the name of a google.rpc.Code, which only some errors have
 	retryAfter              string // the header, verbatim
 	details                 []any
 }
@@ -26,7 +26,8 @@ func errExists(resource string) *apiError {
 	return &apiError{code: http.StatusConflict, reason: "alreadyExists", message: "The resource '" + resource + "' already exists"}
 }
 
-// errInvalid is about a field of the request, spelled as the API spells it ("resource.name", "zone").
+// errInvalid rejects a field of the request. field is in the API's spelling, such as
+// "resource.name" or "zone".
 func errInvalid(field, value, why string) *apiError {
 	return &apiError{
 		code: http.StatusBadRequest, reason: "invalid",
@@ -41,7 +42,7 @@ func errQuota(metric string, limit float64, region string) *apiError {
 	}
 }
 
-// errUnreachable is what a zone that cannot be reached answers.
+// errUnreachable is the response to a call in an unreachable zone.
 func errUnreachable(zone string) *apiError {
 	return &apiError{
 		code: http.StatusServiceUnavailable, reason: "backendError",
@@ -49,12 +50,13 @@ func errUnreachable(zone string) *apiError {
 	}
 }
 
-// body is the error as JSON.
+// body returns the error's JSON object.
 func (e *apiError) body() map[string]any {
 	domain := e.domain
 	if domain == "" {
 		domain = "global"
 	}
+
 	inner := map[string]any{
 		"code": e.code, "message": e.message,
 		"errors": []any{map[string]any{"message": e.message, "domain": domain, "reason": e.reason}},

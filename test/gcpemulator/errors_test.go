@@ -25,6 +25,7 @@ func asAPI(t *testing.T, err error) *googleapi.Error {
 
 func TestWhatIsNotThere(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
+
 	for _, tc := range []struct{ project, zone, name, want, message string }{
 		{project, zone, "a", "404 notFound", "The resource 'projects/project-a/zones/us-central1-a/instances/a' was not found"},
 		{project, "nowhere", "a", "400 invalid", "Invalid value for field 'zone': 'nowhere'. Unknown zone."},
@@ -40,6 +41,7 @@ func TestWhatIsNotThere(t *testing.T) {
 			t.Errorf("delete %s/%s/%s: %v", tc.project, tc.zone, tc.name, err)
 		}
 	}
+
 	if !strings.Contains(asAPI(t, second(r.get("a"))).Body, `"domain":"global"`) {
 		t.Error("there is no domain")
 	}
@@ -47,8 +49,8 @@ func TestWhatIsNotThere(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// The SDK wraps each error in an apierror.APIError, which knows no reason: it reads google.rpc details, and gives up on
-// bodies with an "errors" list. Reasons are in googleapi.Error.
+// The SDK wraps each error in an apierror.APIError, which has no reason, because it reads google.rpc
+// details and cannot parse a body with an "errors" list. The reason is in googleapi.Error.
 func TestReasonsAreInTheOldErrorOnly(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	err := second(r.get("a"))
@@ -71,12 +73,14 @@ func TestRefusals(t *testing.T) {
 	} {
 		r := newRig(t, gcpemulator.Options{})
 		restore := r.Deny(tc.reason)
+
 		if got := reason(second(r.insert(body("a"), ""))); got != tc.want {
 			t.Errorf("insert: %s, want %s", got, tc.want)
 		}
 		if got := r.status("a"); got != tc.want {
 			t.Errorf("get: %s, want %s", got, tc.want)
 		}
+
 		restore()
 		r.expect("restored", "a", "404 notFound")
 	}
@@ -84,6 +88,7 @@ func TestRefusals(t *testing.T) {
 
 func TestHeadersAndBodiesReachTheCaller(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
+
 	for _, after := range []string{"0", "3600", "soon", "Wed, 01 May 2024 12:00:00 GMT"} {
 		r.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 429, RetryAfter: after})
 		api := asAPI(t, second(r.get("a")))
@@ -91,14 +96,17 @@ func TestHeadersAndBodiesReachTheCaller(t *testing.T) {
 			t.Errorf("%#v", api)
 		}
 	}
+
 	r.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{HTML: true, RetryAfter: "7"})
 	if api := asAPI(t, second(r.get("a"))); api.Code != 502 || len(api.Errors) != 0 || !strings.Contains(api.Body, "<html") || api.Header.Get("Retry-After") != "7" {
 		t.Errorf("%#v", api)
 	}
+
 	r.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 200, Body: "{"})
 	if err := second(r.get("a")); err == nil {
 		t.Error("a broken body was accepted")
 	}
+
 	r.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{
 		Status: 403, Reason: "forbidden", Message: "no", Domain: "usageLimits",
 		Details: []any{map[string]any{"@type": "type.googleapis.com/google.rpc.ErrorInfo", "reason": "IAM_PERMISSION_DENIED"}},
@@ -108,15 +116,17 @@ func TestHeadersAndBodiesReachTheCaller(t *testing.T) {
 	}
 }
 
-// The SDK by itself repeats reads, but no changes, that are answered 503 or 504.
+// The SDK itself retries reads that get a 503 or 504, but does not retry writes.
 func TestTheSDKRepeatsReads(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	r.create("a")
+
 	r.InjectNext(2, gcpemulator.On("instances.*"), gcpemulator.Fault{Status: 503})
 	r.expect("repeated", "a", "RUNNING")
 	if n := r.Calls("instances.get"); n != 3 {
 		t.Errorf("%d calls", n)
 	}
+
 	r.InjectOnce(gcpemulator.On("instances.*"), gcpemulator.Fault{Status: 503})
 	if _, err := r.remove("a"); reason(err) != "503 backendError" {
 		t.Error(err)
@@ -131,6 +141,7 @@ func TestInvalidRequests(t *testing.T) {
 		}
 		return m
 	}
+
 	for name, tc := range map[string]struct {
 		change func(in *computepb.Instance)
 		want   string
@@ -166,6 +177,7 @@ func TestInvalidRequests(t *testing.T) {
 			r := newRig(t, gcpemulator.Options{})
 			in := body("a")
 			tc.change(in)
+
 			_, err := r.insert(in, "")
 			if reason(err) != tc.want || (err != nil && !strings.Contains(err.Error(), tc.says)) {
 				t.Errorf("%v", err)
@@ -177,9 +189,10 @@ func TestInvalidRequests(t *testing.T) {
 	}
 }
 
-// What the SDK cannot send.
+// These are requests that the SDK cannot send.
 func TestRawRequests(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
+
 	for _, tc := range []struct{ method, path, body, kind, says string }{
 		{"POST", "/projects/project-a/zones/us-central1-a/instances", `{"name":"a","colour":"red"}`, "application/json", `Unknown name \"colour\": Cannot find field.`},
 		{"POST", "/projects/project-a/zones/us-central1-a/instances", `{`, "application/json", "Invalid JSON payload"},
@@ -192,6 +205,7 @@ func TestRawRequests(t *testing.T) {
 		must(t, err)
 		text, err := io.ReadAll(resp.Body)
 		must(t, errors.Join(err, resp.Body.Close()))
+
 		if !strings.HasPrefix(resp.Header.Get("Content-Type"), tc.kind) || !strings.Contains(string(text), tc.says) {
 			t.Errorf("%s %s: %s", tc.method, tc.path, text)
 		}

@@ -5,48 +5,54 @@ import (
 	"time"
 )
 
-// Fault is what befalls one call. The zero value is none; several that apply to one call add up, the later ones winning.
+// Fault describes how one call fails. The zero value is no fault. If several faults apply to a
+// call, they are merged, and the later ones take precedence.
 type Fault struct {
-	// OnCall, where set, is called when the request has been received, without a lock held.
+	// OnCall, if set, is called when the request has been received. No lock is held.
 	OnCall func()
-	// Hold pauses the call before it takes effect, HoldAnswer after, until the channel is closed or the caller gives up.
+	// Hold pauses the call before it takes effect, and HoldAnswer pauses it afterwards. The pause
+	// lasts until the channel is closed or the caller gives up.
 	Hold, HoldAnswer <-chan struct{}
-	held             func() // reached
+	held             func() // called when the call is paused
 
-	// Status is what the caller gets, with Reason, Message, Domain ("global"), RetryAfter (the header, verbatim) and
-	// Details (google.rpc.Status details as JSON objects).
+	// Status is the HTTP status of the error response. The response also has Reason, Message,
+	// Domain (default "global"), RetryAfter (the header, verbatim) and Details (google.rpc.Status
+	// details as JSON objects).
 	Status                              int
 	Reason, Message, Domain, RetryAfter string
 	Details                             []any
-	// Body is what the caller gets instead of JSON; HTML is a page as front ends and middleboxes send it.
+	// Body is sent instead of the JSON error.
 	Body string
+	// HTML sends an error page, as front ends and middleboxes do.
 	HTML bool
-	// Reset breaks the connection without an answer. Note that net/http by itself repeats a GET once whose connection
-	// breaks, if the connection had been used before. Hang never answers.
+	// Reset breaks the connection without a response. Note that net/http itself retries a GET once
+	// if a reused connection breaks. Hang never responds.
 	Reset, Hang bool
-	// Applied makes the call take effect although the caller gets one of the above.
+	// Applied makes the call take effect even though the caller gets one of the failures above.
 	Applied bool
-	// ArriveAfter lets the call take effect only after that time. The caller gets one of the above, else a reset.
+	// ArriveAfter delays the call's effect. The caller gets one of the failures above, or a reset
+	// if none is set.
 	ArriveAfter time.Duration
 
-	// ShowAfter delays by that much when the effect of an accepted insert or deletion can be read.
+	// ShowAfter delays the moment when the effect of an accepted insert or deletion becomes visible.
 	ShowAfter time.Duration
-	// Late makes the operation of an accepted insert or deletion end badly.
+	// Late makes the operation of an accepted insert or deletion fail.
 	Late *Late
 }
 
-// Late is how an operation ends.
+// Late describes how an operation ends.
 type Late struct {
-	// Errors are its errors; without any, and with Warnings, it ends well.
+	// Errors and Warnings are those of the operation. Without errors it succeeds, even with warnings.
 	Errors, Warnings []OperationError
-	// Status is the operation's httpErrorStatusCode; default is what goes with the first error's code.
+	// Status is the operation's httpErrorStatusCode. The default depends on the first error's code.
 	Status int32
-	// After passes between the acceptance and the end; default is what the delays say.
+	// After is the time from the request's acceptance to the operation's end. The default comes
+	// from Options.Delays.
 	After time.Duration
-	// Leaves is what an insert that fails leaves. A deletion that fails leaves the instance as it was, or, with
-	// LeavesDisk, its disk.
+	// Leaves says what a failed insert leaves behind. A failed deletion leaves the instance
+	// unchanged or, with LeavesDisk, leaves only its disk.
 	Leaves Leaves
-	// ZonesAvailable are named in the details of a stock-out.
+	// ZonesAvailable are the zones that the details of a stock-out error list.
 	ZonesAvailable []string
 }
 
@@ -65,7 +71,7 @@ type OperationError struct{ Code, Message string }
 
 func (f *Fault) answers() bool { return f.Status != 0 || f.Body != "" || f.HTML || f.Reset || f.Hang }
 
-// add puts other on top of f.
+// add merges other into f. The fields that other sets take precedence.
 func (f *Fault) add(other Fault) {
 	set(&f.Status, other.Status)
 	set(&f.Reason, other.Reason)
@@ -78,10 +84,12 @@ func (f *Fault) add(other Fault) {
 	set(&f.Late, other.Late)
 	set(&f.Hold, other.Hold)
 	set(&f.HoldAnswer, other.HoldAnswer)
+
 	f.HTML = f.HTML || other.HTML
 	f.Reset = f.Reset || other.Reset
 	f.Hang = f.Hang || other.Hang
 	f.Applied = f.Applied || other.Applied
+
 	if other.Details != nil {
 		f.Details = other.Details
 	}
@@ -100,7 +108,7 @@ func set[T comparable](to *T, from T) {
 	}
 }
 
-// write answers as the fault says.
+// write sends the response that the fault describes.
 func (f *Fault) write(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case f.Hang:
@@ -142,7 +150,7 @@ func (f *Fault) status() int {
 	return f.Status
 }
 
-// usualReason is the reason that goes with a status where the test does not care.
+// usualReason returns the default reason for a status.
 func usualReason(status int) string {
 	switch status {
 	case http.StatusBadRequest:

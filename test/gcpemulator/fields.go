@@ -9,19 +9,20 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// fields are those of a resource, by their names in JSON.
+// fields gives access to a resource's fields by their JSON names.
 type fields struct{ message protoreflect.Message }
 
 func fieldsOf(m proto.Message) fields { return fields{m.ProtoReflect()} }
 
-// values returns what stands under a path like labels.team or networkInterfaces.networkIP, as text: nothing where nothing
-// is set, and several values where a list lies on the way.
+// values returns, as text, the values at a path such as labels.team or networkInterfaces.networkIP.
+// It returns none if the field is not set, and can return several if the path includes a list.
 func (f fields) values(path string) []string {
 	name, rest, _ := strings.Cut(path, ".")
 	field := f.message.Descriptor().Fields().ByJSONName(name)
 	if field == nil || !f.message.Has(field) {
 		return nil
 	}
+
 	value := f.message.Get(field)
 	switch {
 	case field.IsMap():
@@ -53,7 +54,8 @@ func valuesOf(field protoreflect.FieldDescriptor, value protoreflect.Value, rest
 	return []string{value.String()}
 }
 
-// before compares numbers, points in time, or else text.
+// before reports whether a is less than b. It compares them as numbers or as times if possible, and
+// otherwise as text.
 func before(a, b string) bool {
 	if x, err := strconv.ParseFloat(a, 64); err == nil {
 		if y, err := strconv.ParseFloat(b, 64); err == nil {

@@ -6,9 +6,10 @@ import (
 )
 
 // filter is a predicate over resources. The grammar is the subset that
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList describes for "filter": comparisons of
-// fields with =, !=, <, <=, >, >=, : (and :* for "is there at all"), joined by AND, OR, NOT and parentheses, or regular
-// expressions with eq and ne. As in https://google.aip.dev/160, OR binds more tightly than AND, and AND may be left out.
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList describes for
+// "filter": comparisons of fields with =, !=, <, <=, >, >=, : (and :* for "is set"), joined by AND,
+// OR, NOT and parentheses, or regular expressions with eq and ne. As in https://google.aip.dev/160,
+// OR binds more tightly than AND, and AND may be left out.
 type filter func(fields) bool
 
 // parseFilter also returns the paths of the fields that the filter compares.
@@ -16,6 +17,7 @@ func parseFilter(text string) (_ filter, paths []string, _ error) {
 	if strings.TrimSpace(text) == "" {
 		return func(fields) bool { return true }, nil, nil
 	}
+
 	p := &filterParser{tokens: tokenize(text)}
 	f, ok := p.all()
 	if !ok || len(p.tokens) > 0 {
@@ -30,7 +32,7 @@ func errFilter(text string) *apiError {
 
 var filterToken = regexp.MustCompile(`^(\(|\)|!=|<=|>=|=|<|>|:|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[^\s()=!<>:"']+)`)
 
-// tokenize splits text. What is no token is one that nothing accepts.
+// tokenize splits text into tokens. Invalid text becomes the token "\x00", which the parser rejects.
 func tokenize(text string) (tokens []string) {
 	for text = strings.TrimSpace(text); text != ""; text = strings.TrimSpace(text) {
 		t := filterToken.FindString(text)
@@ -107,15 +109,17 @@ func (p *filterParser) one() (filter, bool) {
 	}
 }
 
-// compare makes the predicate of one comparison.
+// compare returns the predicate for one comparison.
 func compare(field, op, value string) (filter, bool) {
 	if value == "" || strings.ContainsAny(value[:1], "\x00()=!<>:") {
 		return nil, false
 	}
+
 	bare := value
 	if value[0] == '"' || value[0] == '\'' {
 		value = strings.NewReplacer(`\`+value[:1], value[:1], `\\`, `\`).Replace(value[1 : len(value)-1])
 	}
+
 	some := func(holds func(string) bool) filter {
 		return func(x fields) bool {
 			for _, v := range x.values(field) {
@@ -128,6 +132,7 @@ func compare(field, op, value string) (filter, bool) {
 	}
 	none := func(f filter) filter { return func(x fields) bool { return !f(x) } }
 	equal := some(func(v string) bool { return v == value })
+
 	switch op {
 	case "=":
 		return equal, true

@@ -35,6 +35,7 @@ func TestFilters(t *testing.T) {
 		must(t, err)
 	}
 	r.SetStatus(gcpemulator.ID(project, zone, "b"), "SUSPENDED")
+
 	for filter, want := range map[string]string{
 		"":                      "a b",
 		"labels.owner=a":        "a",

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// firewall is a rule of a network. Changes take effect when their operation ends.
+// firewall is a firewall rule of a network. Changes take effect when their operation ends.
 type firewall struct {
 	pb       *computepb.Firewall
 	visible  bool
@@ -19,7 +19,7 @@ func (c *call) firewallPath(name string) string { return c.project.path("global"
 
 func (c *call) findFirewall() (*firewall, error) {
 	for name, f := range c.project.firewalls {
-		if f.visible && (name == c.resource || numbered(f.pb.GetId(), c.resource)) {
+		if f.visible && (name == c.resource || hasNumber(f.pb.GetId(), c.resource)) {
 			return f, nil
 		}
 	}
@@ -43,7 +43,8 @@ func listFirewalls(c *call) (proto.Message, error) {
 			items = append(items, item{"global", name, f.pb.GetCreationTimestamp(), func() proto.Message { return proto.CloneOf(f.pb) }})
 		}
 	}
-	p, err := c.cut(items)
+
+	p, err := c.paginate(items)
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +63,7 @@ func insertFirewall(c *call) (proto.Message, error) {
 	if op, err := c.remembered(want); op != nil || err != nil {
 		return shown(op, c.now), err
 	}
+
 	if err := checkFirewall(want); err != nil {
 		return nil, err
 	}
@@ -69,12 +71,14 @@ func insertFirewall(c *call) (proto.Message, error) {
 	if c.project.firewalls[name] != nil {
 		return nil, errExists(c.firewallPath(name))
 	}
+
 	asked := proto.Clone(want)
 	f := &firewall{pb: want}
 	c.project.firewalls[name] = f
 	want.Id, want.Kind = proto.Uint64(c.number()), proto.String("compute#firewall")
 	want.CreationTimestamp, want.SelfLink = proto.String(stamp(c.now)), proto.String(base+c.firewallPath(name))
 	c.fillFirewall(want)
+
 	return c.change("insert", f, asked, func(ok bool) {
 		if ok {
 			f.visible = true
@@ -84,7 +88,7 @@ func insertFirewall(c *call) (proto.Message, error) {
 	}), nil
 }
 
-// changeFirewall serves patch and update, which replaces everything:
+// changeFirewall serves patch and update. An update replaces the whole rule. See
 // https://cloud.google.com/compute/docs/reference/rest/v1/firewalls/patch and
 // https://cloud.google.com/compute/docs/reference/rest/v1/firewalls/update
 func changeFirewall(c *call) (proto.Message, error) {
@@ -95,10 +99,12 @@ func changeFirewall(c *call) (proto.Message, error) {
 	if op, err := c.remembered(want); op != nil || err != nil {
 		return shown(op, c.now), err
 	}
+
 	f, err := c.findFirewall()
 	if err != nil {
 		return nil, err
 	}
+
 	next := proto.CloneOf(f.pb)
 	if c.name == "firewalls.update" {
 		next = &computepb.Firewall{Id: f.pb.Id, Kind: f.pb.Kind, CreationTimestamp: f.pb.CreationTimestamp, SelfLink: f.pb.SelfLink}
@@ -108,6 +114,7 @@ func changeFirewall(c *call) (proto.Message, error) {
 	if next.GetName() != f.pb.GetName() {
 		return nil, errInvalid("resource.name", want.GetName(), "Names cannot be changed.")
 	}
+
 	if err := checkFirewall(next); err != nil {
 		return nil, err
 	}
@@ -124,6 +131,7 @@ func deleteFirewall(c *call) (proto.Message, error) {
 	if op, err := c.remembered(&computepb.Firewall{}); op != nil || err != nil {
 		return shown(op, c.now), err
 	}
+
 	f, err := c.findFirewall()
 	if err != nil {
 		return nil, err
@@ -134,6 +142,7 @@ func deleteFirewall(c *call) (proto.Message, error) {
 			message: "The resource '" + c.firewallPath(f.pb.GetName()) + "' is not ready",
 		}
 	}
+
 	f.deleting = true
 	return c.change("delete", f, &computepb.Firewall{}, func(ok bool) {
 		f.deleting = false
@@ -143,10 +152,11 @@ func deleteFirewall(c *call) (proto.Message, error) {
 	}), nil
 }
 
-// change makes the operation of an accepted change and lets it take effect when that ends.
+// change creates the operation for an accepted change, and calls effect when the operation ends.
 func (c *call) change(kind string, f *firewall, body proto.Message, effect func(ok bool)) proto.Message {
 	op := c.operate(kind, "global", f.pb.GetSelfLink(), f.pb.GetId())
 	c.remember(body, op)
+
 	late := c.fault.Late
 	takes := c.opts.Delays.Global + c.fault.ShowAfter
 	if late != nil && late.After > 0 {

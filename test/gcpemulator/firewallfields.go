@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// overlay sets in to what from sets. A list that is given replaces the one there was.
+// overlay copies the fields that are set in from to to. A list in from replaces the existing list.
 func overlay(to, from *computepb.Firewall) {
 	if len(from.GetAllowed()) > 0 {
 		to.Allowed = nil
@@ -24,10 +24,11 @@ func overlay(to, from *computepb.Firewall) {
 			*had = nil
 		}
 	}
+
 	proto.Merge(to, from)
 }
 
-// fillFirewall fills in what the server decides about a rule.
+// fillFirewall sets the fields of a rule that the server fills in.
 func (c *call) fillFirewall(f *computepb.Firewall) {
 	f.Network = proto.String(base + c.project.resolve(*orString(f.Network, "global/networks/default")))
 	f.Direction = orString(f.Direction, "INGRESS")

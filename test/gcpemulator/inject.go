@@ -8,11 +8,13 @@ import (
 	"time"
 )
 
-// Match says which calls a fault befalls. Each field is a pattern as in path.Match; an empty one matches everything.
+// Match selects the calls that a fault applies to. Each field is a pattern as in path.Match, and an
+// empty field matches everything.
 type Match struct {
-	// Call is the method's name: "instances.insert", "instances.*".
+	// Call is the method's name, such as "instances.insert" or "instances.*".
 	Call string
-	// Project and Zone are those of the URL; Name is that of the resource, for an insert the one in the body.
+	// Project and Zone come from the URL. Name is the resource's name, which for an insert is in
+	// the body.
 	Project, Zone, Name string
 }
 
@@ -22,7 +24,7 @@ func On(call string) Match { return Match{Call: call} }
 type rule struct {
 	match Match
 	fault Fault
-	left  int // how many calls more; negative for any number
+	left  int // the number of further calls that it applies to; negative for no limit
 }
 
 func (m Match) matches(c *call, target string) bool {
@@ -34,13 +36,13 @@ func (m Match) matches(c *call, target string) bool {
 	return true
 }
 
-// Inject makes every call that matches suffer f until removed.
+// Inject applies f to every matching call until remove is called.
 func (e *Emulator) Inject(m Match, f Fault) (remove func()) { return e.inject(m, f, -1) }
 
-// InjectNext makes the next n calls that match suffer f.
+// InjectNext applies f to the next n matching calls.
 func (e *Emulator) InjectNext(n int, m Match, f Fault) (remove func()) { return e.inject(m, f, n) }
 
-// InjectOnce makes the next call that matches suffer f.
+// InjectOnce applies f to the next matching call.
 func (e *Emulator) InjectOnce(m Match, f Fault) (remove func()) { return e.inject(m, f, 1) }
 
 func (e *Emulator) inject(m Match, f Fault, times int) func() {
@@ -48,6 +50,7 @@ func (e *Emulator) inject(m Match, f Fault, times int) func() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.rules = append(e.rules, r)
+
 	return func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -55,7 +58,7 @@ func (e *Emulator) inject(m Match, f Fault, times int) func() {
 	}
 }
 
-// used takes note that the rule has applied once.
+// used counts one use of the rule, and removes the rule after its last use.
 func (e *Emulator) used(r *rule) {
 	if r.left--; r.left == 0 {
 		e.rules = slices.DeleteFunc(e.rules, func(x *rule) bool { return x == r })
@@ -67,7 +70,7 @@ func (e *Emulator) Hold(m Match) (reached <-chan struct{}, release func()) {
 	return e.hold(m, func(f *Fault, until <-chan struct{}) { f.Hold = until })
 }
 
-// HoldAnswer pauses the next call that matches after it has taken effect, before its answer.
+// HoldAnswer pauses the next matching call after it has taken effect, before the response is sent.
 func (e *Emulator) HoldAnswer(m Match) (reached <-chan struct{}, release func()) {
 	return e.hold(m, func(f *Fault, until <-chan struct{}) { f.HoldAnswer = until })
 }
@@ -80,8 +83,9 @@ func (e *Emulator) hold(m Match, how func(*Fault, <-chan struct{})) (<-chan stru
 	return reached, sync.OnceFunc(func() { close(released) })
 }
 
-// Deny makes every call be refused as the API refuses a caller: 401 for "authError", else 403 for "forbidden",
-// "accessNotConfigured", "quotaExceeded", "rateLimitExceeded" and the like.
+// Deny rejects every call as the API rejects a caller. The status is 401 for the reason
+// "authError", and 403 for others, such as "forbidden", "accessNotConfigured", "quotaExceeded" and
+// "rateLimitExceeded".
 func (e *Emulator) Deny(reason string) (restore func()) {
 	f := Fault{Status: http.StatusForbidden, Reason: reason, Message: "Denied: " + reason}
 	if reason == "authError" {
@@ -90,7 +94,7 @@ func (e *Emulator) Deny(reason string) (restore func()) {
 	return e.Inject(Match{}, f)
 }
 
-// limit lets so many calls through in any one minute.
+// limit is a rate limit that allows perMinute calls within any minute.
 type limit struct {
 	match      Match
 	perMinute  int
@@ -99,16 +103,18 @@ type limit struct {
 	seen       []time.Time
 }
 
-// tooFast is how the API asks for patience: https://cloud.google.com/compute/docs/api/rate-limits
-const tooFast = "Quota exceeded for quota metric 'Queries' and limit 'Queries per minute' of service 'compute.googleapis.com'."
+// rateLimitMessage is the message of the API's rate limit error:
+// https://cloud.google.com/compute/docs/api/rate-limits
+const rateLimitMessage = "Quota exceeded for quota metric 'Queries' and limit 'Queries per minute' of service 'compute.googleapis.com'."
 
-// LimitRate refuses calls that match beyond so many per minute, with status 403 or 429 and that Retry-After header ("" for
-// none).
+// LimitRate rejects matching calls beyond perMinute, with the given status (403 or 429) and
+// Retry-After header ("" for none).
 func (e *Emulator) LimitRate(m Match, perMinute, status int, retryAfter string) (remove func()) {
 	l := &limit{match: m, perMinute: perMinute, code: status, retryAfter: retryAfter}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.limits = append(e.limits, l)
+
 	return func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -116,12 +122,14 @@ func (e *Emulator) LimitRate(m Match, perMinute, status int, retryAfter string) 
 	}
 }
 
-// overLimit returns how to refuse a call, code 0 for not at all.
+// overLimit returns the status and Retry-After header with which to reject a call, or code 0 if the
+// call is within all limits.
 func (e *Emulator) overLimit(c *call, target string) (code int, retryAfter string) {
 	for _, l := range e.limits {
 		if !l.match.matches(c, target) {
 			continue
 		}
+
 		l.seen = slices.DeleteFunc(l.seen, func(t time.Time) bool { return c.now.Sub(t) >= time.Minute })
 		if len(l.seen) >= l.perMinute {
 			return l.code, l.retryAfter

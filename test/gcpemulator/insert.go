@@ -16,6 +16,7 @@ func insertInstance(c *call) (proto.Message, error) {
 	if op, err := c.remembered(want); op != nil || err != nil {
 		return shown(op, c.now), err
 	}
+
 	asked := proto.Clone(want) // validation fills in what the request left out
 	cpus, err := c.checkInstance(want)
 	if err != nil {
@@ -25,6 +26,7 @@ func insertInstance(c *call) (proto.Message, error) {
 	if err := c.checkNames(in); err != nil {
 		return nil, err
 	}
+
 	late := c.fault.Late
 	if err := c.checkQuota(in); err != nil {
 		if !c.opts.QuotaLate {
@@ -32,10 +34,12 @@ func insertInstance(c *call) (proto.Message, error) {
 		}
 		late = &Late{Errors: []OperationError{{Code: "QUOTA_EXCEEDED", Message: err.message}}}
 	}
-	c.furnish(in)
+
+	c.fillInstance(in)
 	if !c.giveAddresses(in) && late == nil {
 		late = &Late{Errors: []OperationError{{Code: "IP_SPACE_EXHAUSTED", Message: "The pool of external addresses is exhausted."}}}
 	}
+
 	op := c.operate("insert", "zones/"+c.zone, in.pb.GetSelfLink(), in.pb.GetId())
 	in.inserting = op
 	c.project.instances[in.key()] = in
@@ -45,15 +49,17 @@ func insertInstance(c *call) (proto.Message, error) {
 	return op.show(c.now), nil
 }
 
-// schedule lets an accepted insert take its course.
+// schedule schedules the steps of an accepted insert.
 func (c *call) schedule(in *instance, op *operation, late *Late) {
 	show := c.opts.Delays.Show + c.fault.ShowAfter
 	ends := max(c.opts.Delays.Insert, show)
 	c.after(c.now, show, func(at time.Time) { c.appear(in, at) })
+
 	if late == nil || len(late.Errors) == 0 {
 		c.after(c.now, ends, func(at time.Time) { op.end(at, late) })
 		return
 	}
+
 	if late.After > 0 {
 		ends = late.After
 	}
@@ -61,11 +67,12 @@ func (c *call) schedule(in *instance, op *operation, late *Late) {
 		if !op.ended.IsZero() || c.instanceOf(in) == nil {
 			return
 		}
+
 		op.end(at, late)
 		switch late.Leaves {
 		case LeavesInstance:
 			in.visible, in.visibleAt = true, at
-			c.become(in, statusTerminated)
+			c.setStatus(in, statusTerminated)
 		case LeavesDisk:
 			c.drop(in, at)
 		case LeavesNothing:
@@ -88,11 +95,13 @@ func shown(op *operation, now time.Time) proto.Message {
 	return op.show(now)
 }
 
-// checkNames refuses names in use. A name is in use until the deletion of what bears it has ended.
+// checkNames rejects instance and disk names that are in use. A name is in use until the deletion
+// of its resource has finished.
 func (c *call) checkNames(in *instance) error {
 	if c.project.instances[in.key()] != nil {
 		return errExists(in.path())
 	}
+
 	for i, attached := range in.pb.GetDisks() {
 		if attached.GetInitializeParams() == nil {
 			continue

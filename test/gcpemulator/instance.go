@@ -18,55 +18,56 @@ const (
 	statusTerminated   = "TERMINATED"
 )
 
-// instance is one incarnation of a virtual machine under a name.
+// instance is one virtual machine. A later one with the same name is a different instance.
 type instance struct {
-	project   *project
-	zone      string
-	name      string
-	pb        *computepb.Instance // as it is shown, but for status and addresses
-	cpus      int
-	inside    string // internal address
-	outside   string // external address, "" for none wanted
-	status    string
-	turn      int // grows with every change of course, which makes steps of the old one void
-	visible   bool
-	visibleAt time.Time
-	goneAt    time.Time
-	inserting *operation
-	deletion  *deletion
-	accesses  []*computepb.AccessConfig // by hand
-	handmade  bool                      // accesses are by hand
+	project     *project
+	zone        string
+	name        string
+	pb          *computepb.Instance // what the API returns, except for status and addresses
+	cpus        int
+	internalIP  string // internal address
+	externalIP  string // external address, or "" if none was requested
+	status      string
+	generation  int // incremented to cancel the status changes that are scheduled
+	visible     bool
+	visibleAt   time.Time
+	goneAt      time.Time
+	inserting   *operation
+	deletion    *deletion
+	accesses    []*computepb.AccessConfig // set by SetAccessConfigs
+	accessesSet bool                      // whether SetAccessConfigs was called
 }
 
 func (in *instance) key() string { return in.zone + "/" + in.name }
 
 func (in *instance) path() string { return in.project.path("zones", in.zone, "instances", in.name) }
 
-// show is the instance as the API shows it. An ephemeral external address exists only while the instance runs:
-// https://cloud.google.com/compute/docs/ip-addresses#ephemeraladdress
+// show returns the instance as the API presents it. An ephemeral external address exists only while
+// the instance runs: https://cloud.google.com/compute/docs/ip-addresses#ephemeraladdress
 func (in *instance) show() *computepb.Instance {
 	pb := proto.CloneOf(in.pb)
 	pb.Status = proto.String(in.status)
+
 	for i, nic := range pb.GetNetworkInterfaces() {
 		if i > 0 {
 			break
 		}
 		if in.status != statusProvisioning {
-			nic.NetworkIP = proto.String(in.inside)
+			nic.NetworkIP = proto.String(in.internalIP)
 		}
 		for _, access := range nic.GetAccessConfigs() {
-			if in.status == statusRunning && in.outside != "" {
-				access.NatIP = proto.String(in.outside)
+			if in.status == statusRunning && in.externalIP != "" {
+				access.NatIP = proto.String(in.externalIP)
 			}
 		}
-		if in.handmade {
+		if in.accessesSet {
 			nic.AccessConfigs = in.accesses
 		}
 	}
 	return pb
 }
 
-// appear makes the instance readable and lets it boot.
+// appear makes the instance visible and boots it.
 func (e *Emulator) appear(in *instance, at time.Time) {
 	if in.project.instances[in.key()] != in {
 		return
@@ -77,23 +78,24 @@ func (e *Emulator) appear(in *instance, at time.Time) {
 
 // start brings the instance from PROVISIONING to RUNNING.
 func (e *Emulator) start(in *instance, at time.Time) {
-	in.turn++
-	turn := in.turn
+	in.generation++
+	generation := in.generation
 	in.status = statusProvisioning
+
 	e.after(at, min(e.opts.Delays.Staging, e.boot), func(time.Time) {
-		if in.turn == turn {
+		if in.generation == generation {
 			in.status = statusStaging
 		}
 	})
 	e.after(at, e.boot, func(at time.Time) {
-		if in.turn == turn {
+		if in.generation == generation {
 			e.run(in, at)
 		}
 	})
 }
 
 func (e *Emulator) run(in *instance, at time.Time) {
-	in.turn++
+	in.generation++
 	in.status = statusRunning
 	in.pb.LastStartTimestamp = proto.String(stamp(at))
 	if f := e.opts.OnRunning; f != nil {
@@ -102,9 +104,9 @@ func (e *Emulator) run(in *instance, at time.Time) {
 	}
 }
 
-// become brings the instance into another status than RUNNING, at once.
-func (e *Emulator) become(in *instance, status string) {
-	in.turn++
+// setStatus immediately sets a status other than RUNNING.
+func (e *Emulator) setStatus(in *instance, status string) {
+	in.generation++
 	if f := e.opts.OnGone; f != nil && in.status == statusRunning && status != statusRunning {
 		vm := in.vm()
 		e.notify(func() { f(vm) })
@@ -117,15 +119,18 @@ func (e *Emulator) drop(in *instance, at time.Time) {
 	if in.project.instances[in.key()] != in {
 		return
 	}
+
 	status := in.status
-	e.become(in, "")
-	in.status = status // what a lagging list still shows
+	e.setStatus(in, "")
+	in.status = status // a lagging list still shows the last status
 	delete(in.project.instances, in.key())
-	e.release(in.outside)
+	e.release(in.externalIP)
+
 	if in.visible {
 		in.goneAt = at
 		in.project.gone = append(in.project.gone, in)
 	}
+
 	for _, d := range in.project.disks {
 		if d.user == in {
 			d.user = nil
@@ -140,8 +145,8 @@ func (in *instance) vm() VM {
 	}
 	return VM{
 		Project: in.project.id, Zone: in.zone, Name: in.name, ID: in.pb.GetId(),
-		InternalIP: in.inside, ExternalIP: in.outside, Labels: in.pb.GetLabels(), Metadata: metadata,
+		InternalIP: in.internalIP, ExternalIP: in.externalIP, Labels: in.pb.GetLabels(), Metadata: metadata,
 	}
 }
 
-func numbered(id uint64, ref string) bool { return strconv.FormatUint(id, 10) == ref }
+func hasNumber(id uint64, ref string) bool { return strconv.FormatUint(id, 10) == ref }

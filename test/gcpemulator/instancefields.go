@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// furnish fills in what the server decides about an instance.
-func (c *call) furnish(in *instance) {
+// fillInstance sets the fields of an instance that the server fills in.
+func (c *call) fillInstance(in *instance) {
 	pb := in.pb
 	pb.Id, pb.Kind = proto.Uint64(c.number()), proto.String("compute#instance")
 	pb.CreationTimestamp = proto.String(stamp(c.now))
@@ -20,15 +20,18 @@ func (c *call) furnish(in *instance) {
 	pb.CpuPlatform = proto.String("Intel Broadwell")
 	pb.Fingerprint = proto.String(fingerprint(pb.GetName()))
 	pb.LabelFingerprint = proto.String(fingerprint(pb.GetLabels()))
+
 	if pb.Metadata == nil {
 		pb.Metadata = &computepb.Metadata{}
 	}
 	pb.Metadata.Kind = proto.String("compute#metadata")
 	pb.Metadata.Fingerprint = proto.String(fingerprint(pb.GetMetadata()))
+
 	if pb.Tags == nil {
 		pb.Tags = &computepb.Tags{}
 	}
 	pb.Tags.Fingerprint = proto.String(fingerprint(pb.GetTags().GetItems()))
+
 	if pb.Scheduling == nil {
 		pb.Scheduling = &computepb.Scheduling{}
 	}
@@ -38,6 +41,7 @@ func (c *call) furnish(in *instance) {
 	if pb.Scheduling.AutomaticRestart == nil {
 		pb.Scheduling.AutomaticRestart = proto.Bool(!spot)
 	}
+
 	for i, nic := range pb.GetNetworkInterfaces() {
 		nic.Name, nic.Kind = proto.String("nic"+string(rune('0'+i))), proto.String("compute#networkInterface")
 		nic.Network = proto.String(base + c.project.resolve(*orString(nic.Network, "global/networks/default")))
@@ -48,7 +52,7 @@ func (c *call) furnish(in *instance) {
 	}
 }
 
-// orString is s, or a pointer to def where s is not set.
+// orString returns s, or a pointer to def if s is nil or empty.
 func orString(s *string, def string) *string {
 	if s == nil || *s == "" {
 		return &def
@@ -56,27 +60,28 @@ func orString(s *string, def string) *string {
 	return s
 }
 
-// fingerprint changes whenever v does.
+// fingerprint returns a hash that changes whenever v does.
 func fingerprint(v any) string {
 	text := fmt.Append(nil, v)
 	if message, ok := v.(proto.Message); ok {
-		text, _ = proto.MarshalOptions{Deterministic: true}.Marshal(message) // what came as JSON can be encoded
+		// A message that was decoded from JSON can always be encoded.
+		text, _ = proto.MarshalOptions{Deterministic: true}.Marshal(message)
 	}
 	sum := sha256.Sum256(text)
 	return base64.URLEncoding.EncodeToString(sum[:8])
 }
 
-// giveAddresses gives the instance its addresses, false if the pool of external ones is empty.
+// giveAddresses assigns the instance's addresses. It returns false if no external address is left.
 func (c *call) giveAddresses(in *instance) (ok bool) {
-	in.inside = c.Emulator.inside()
+	in.internalIP = c.Emulator.nextInternalIP()
 	if !external(in.pb) {
 		return true
 	}
-	in.outside, ok = c.Emulator.outside()
+	in.externalIP, ok = c.Emulator.takeExternalIP()
 	return ok
 }
 
-// external says whether the instance is to have an external address.
+// external reports whether the instance requests an external address.
 func external(pb *computepb.Instance) bool {
 	return len(pb.GetNetworkInterfaces()) > 0 && len(pb.GetNetworkInterfaces()[0].GetAccessConfigs()) > 0
 }

@@ -30,11 +30,13 @@ func TestAnInsertFailsLate(t *testing.T) {
 			r := newRig(t, gcpemulator.Options{Delays: gcpemulator.Delays{Insert: 5 * time.Second}})
 			r.InjectOnce(gcpemulator.On(insert), gcpemulator.Fault{Late: &tc.late})
 			in := body("a")
-			in.Disks[0].AutoDelete = proto.Bool(false) // what failed is cleaned up nevertheless
+			in.Disks[0].AutoDelete = proto.Bool(false) // the disk of a failed insert is removed regardless
+
 			op, err := r.insert(in, "")
 			must(t, err)
 			r.step(4 * time.Second)
 			r.expect("until then", "a", "RUNNING")
+
 			r.step(time.Second)
 			r.expect("in the end", "a", tc.status)
 			op = r.operation(op.GetName())
@@ -61,11 +63,13 @@ func TestADeletionFailsLate(t *testing.T) {
 		r.create("a")
 		r.step(10 * time.Second)
 		r.InjectOnce(gcpemulator.On(remove), gcpemulator.Fault{Late: &gcpemulator.Late{Errors: codes("RESOURCE_NOT_READY"), Leaves: leaves}})
+
 		op, err := r.remove("a")
 		must(t, err)
 		again, err := r.remove("a")
 		must(t, err)
 		r.expect("while it is tried", "a", "STOPPING")
+
 		r.step(30 * time.Second)
 		r.expect("after it failed", "a", map[gcpemulator.Leaves]string{
 			gcpemulator.LeavesNothing: "RUNNING", gcpemulator.LeavesDisk: "404 notFound",
@@ -83,10 +87,12 @@ func TestADeletionOvertakesTheInsert(t *testing.T) {
 	r := newRig(t, slow())
 	op := r.create("a")
 	r.step(2 * time.Second)
+
 	must(t, second(r.remove("a")))
 	if op = r.operation(op.GetName()); op.GetHttpErrorStatusCode() != 409 || op.GetStatus() != computepb.Operation_DONE {
 		t.Errorf("%v", op)
 	}
+
 	r.step(30 * time.Second)
 	if left := r.Leftovers(); len(left) != 0 {
 		t.Errorf("left %v", left)

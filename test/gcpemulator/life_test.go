@@ -15,7 +15,7 @@ import (
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-// client makes one of the SDK's clients and closes it in the end.
+// client creates one of the SDK's clients, and closes it when the test ends.
 func client[C interface{ Close() error }](r *rig, made func(context.Context, ...option.ClientOption) (C, error)) C {
 	r.Helper()
 	c, err := made(r.Context(), r.options()...)
@@ -33,6 +33,7 @@ func slow() gcpemulator.Options {
 
 func TestLifeOfAnInstance(t *testing.T) {
 	r := newRig(t, slow())
+
 	op := r.create("a")
 	if op.GetStatus() != computepb.Operation_PENDING || op.GetOperationType() != "insert" || op.StartTime != nil {
 		t.Errorf("accepted as %v", op)
@@ -41,11 +42,13 @@ func TestLifeOfAnInstance(t *testing.T) {
 	if left := r.Leftovers(); len(left) != 2 || !left[0].Pending {
 		t.Errorf("accepted, but the probe finds %v", left)
 	}
+
 	r.step(2 * time.Second)
 	r.expect("visible", "a", "PROVISIONING")
 	if op = r.operation(op.GetName()); op.GetStatus() != computepb.Operation_RUNNING {
 		t.Errorf("after its PENDING the operation is %v", op.GetStatus())
 	}
+
 	r.step(3 * time.Second)
 	r.expect("staged", "a", "STAGING")
 	in, err := r.get("a")
@@ -53,6 +56,7 @@ func TestLifeOfAnInstance(t *testing.T) {
 	if nic := in.GetNetworkInterfaces()[0]; nic.GetNetworkIP() == "" || nic.GetAccessConfigs()[0].NatIP != nil {
 		t.Errorf("while it boots its interface is %v", nic)
 	}
+
 	r.step(5 * time.Second)
 	r.expect("booted", "a", "RUNNING")
 	if op = r.operation(op.GetName()); op.GetStatus() != computepb.Operation_DONE || op.GetProgress() != 100 || op.Error != nil {
@@ -74,6 +78,7 @@ func TestLifeOfAnInstance(t *testing.T) {
 	if _, err := r.insert(body("a"), ""); reason(err) != "409 alreadyExists" {
 		t.Errorf("another under its name: %v", err)
 	}
+
 	r.step(30 * time.Second)
 	r.expect("deleted", "a", "404 notFound")
 	if gone = r.operation(gone.GetName()); gone.GetStatus() != computepb.Operation_DONE || gone.GetTargetId() != in.GetId() {
@@ -90,10 +95,12 @@ func TestAnInstanceIsFoundAndDeletedByItsNumber(t *testing.T) {
 	in, err := r.get("a")
 	must(t, err)
 	number := strconv.FormatUint(in.GetId(), 10)
+
 	r.expect("by its number", number, "RUNNING")
 	if _, err := r.remove(number); err != nil {
 		t.Error(err)
 	}
+
 	r.create("a")
 	r.expect("the next under its name", "a", "RUNNING")
 	if _, err := r.remove(number); reason(err) != "404 notFound" {
@@ -107,9 +114,11 @@ func TestGracefulShutdown(t *testing.T) {
 	in.Scheduling = &computepb.Scheduling{GracefulShutdown: &computepb.SchedulingGracefulShutdown{Enabled: proto.Bool(true)}}
 	_, err := r.insert(in, "")
 	must(t, err)
+
 	_, err = r.remove("a")
 	must(t, err)
 	r.expect("at first", "a", "PENDING_STOP")
+
 	r.step(5 * time.Second)
 	r.expect("then", "a", "STOPPING")
 	r.step(time.Second)

@@ -2,7 +2,7 @@ package gcpemulator
 
 import "strings"
 
-// base begins the URL of every resource in answers, whatever the endpoint was called.
+// base is the prefix of every resource URL in responses, whichever endpoint the client used.
 const base = "https://www.googleapis.com/compute/v1/"
 
 func (p *project) path(parts ...string) string {
@@ -11,8 +11,9 @@ func (p *project) path(parts ...string) string {
 
 func (p *project) link(parts ...string) string { return base + p.path(parts...) }
 
-// partial strips whatever may precede the project, or the zone, in a reference: requests may name resources by full or
-// partial URLs. https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
+// partial strips everything before the project or the zone from a reference, because requests may
+// name resources by full or partial URLs:
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
 func partial(ref string) string {
 	for _, mark := range []string{"/compute/v1/", "/v1/"} {
 		if _, rest, ok := strings.Cut(ref, mark); ok {

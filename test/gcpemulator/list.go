@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Unreachable is how a zone that cannot be reached shows in aggregated lists. All calls to the zone itself answer 503.
+// Unreachable says how an unreachable zone appears in aggregated lists. All calls to the zone
+// itself get a 503.
 type Unreachable int
 
 // A list always returns the zones that can be reached, as version 2026-11-01 of the API does:
@@ -17,8 +18,8 @@ type Unreachable int
 const (
 	// Reachable is a zone like any other.
 	Reachable Unreachable = iota
-	// ScopeWarns shows the zone's scope without resources and with the warning UNREACHABLE, and the zone among the
-	// unreachables.
+	// ScopeWarns shows the zone's scope without resources and with the warning UNREACHABLE, and the
+	// zone among the unreachables.
 	ScopeWarns
 	// ScopeMissing shows the zone among the unreachables only.
 	ScopeMissing
@@ -31,7 +32,7 @@ type scope struct {
 	warning *computepb.Warning
 }
 
-// aggregate distributes a page over all zones.
+// aggregate returns one page of the resources of all zones, grouped by zone.
 func (c *call) aggregate(all func(zone string) []item) (scopes []scope, unreachables []string, next *string, err error) {
 	zones := slices.Sorted(maps.Keys(c.opts.Zones))
 	var items []item
@@ -42,10 +43,12 @@ func (c *call) aggregate(all func(zone string) []item) (scopes []scope, unreacha
 			unreachables = append(unreachables, c.project.link("zones", zone))
 		}
 	}
-	p, err := c.cut(items)
+
+	p, err := c.paginate(items)
 	if err != nil {
 		return nil, nil, nil, err
 	}
+
 	for _, zone := range zones {
 		s := scope{name: "zones/" + zone}
 		for _, i := range p.items {
@@ -72,7 +75,7 @@ func warning(code, message, scope string) *computepb.Warning {
 	}
 }
 
-// listed are the instances of a zone that a list may show, given how far it lags behind.
+// listed returns the instances of a zone that a list may show, given its lag.
 func (c *call) listed(zone string) (items []item) {
 	for _, in := range slices.Concat(slices.Collect(maps.Values(c.project.instances)), c.project.gone) {
 		if in.zone == zone && in.visible && c.caughtUp(in.visibleAt) {
@@ -84,30 +87,33 @@ func (c *call) listed(zone string) (items []item) {
 	return items
 }
 
-// caughtUp says whether a list shows what has been there since then. Only whether things are listed lags, not what the list
-// says of them.
+// caughtUp reports whether lists already show a resource that has existed since the given time. The
+// lag affects only whether a resource is listed, and not its fields.
 func (c *call) caughtUp(since time.Time) bool {
 	return c.listLag == 0 || !since.Add(c.listLag).After(c.now)
 }
 
 // listInstances serves https://cloud.google.com/compute/docs/reference/rest/v1/instances/list
 func listInstances(c *call) (proto.Message, error) {
-	p, err := c.cut(c.listed(c.zone))
+	p, err := c.paginate(c.listed(c.zone))
 	if err != nil {
 		return nil, err
 	}
+
 	list := &computepb.InstanceList{Kind: proto.String("compute#instanceList"), NextPageToken: p.next,
 		SelfLink: proto.String(c.project.link("zones", c.zone, "instances"))}
 	list.Items = resources[*computepb.Instance](p.items)
 	return list, nil
 }
 
-// aggregateInstances serves https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList
+// aggregateInstances serves
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList
 func aggregateInstances(c *call) (proto.Message, error) {
 	scopes, unreachables, next, err := c.aggregate(c.listed)
 	if err != nil {
 		return nil, err
 	}
+
 	list := &computepb.InstanceAggregatedList{
 		Kind: proto.String("compute#instanceAggregatedList"), NextPageToken: next, Unreachables: unreachables,
 		SelfLink: proto.String(c.project.link("aggregated/instances")), Items: map[string]*computepb.InstancesScopedList{},
@@ -118,7 +124,7 @@ func aggregateInstances(c *call) (proto.Message, error) {
 	return list, nil
 }
 
-// resources are those of a page, shown.
+// resources returns the API's representation of the items of a page.
 func resources[T proto.Message](items []item) (all []T) {
 	for _, i := range items {
 		if r, ok := i.resource().(T); ok {

@@ -11,13 +11,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// names are those in an aggregated list, with the warnings of its scopes.
+// names returns the instance names in an aggregated list, and the warning of each scope.
 func (r *rig) names(filter string, size uint32) (names []string, warnings map[string]string, err error) {
 	req := &computepb.AggregatedListInstancesRequest{Project: project, MaxResults: &size}
 	if filter != "" {
 		req.Filter = &filter
 	}
 	scopes, err := all(r.instances.AggregatedList(r.Context(), req).Next)
+
 	warnings = map[string]string{}
 	for _, s := range scopes {
 		for _, in := range s.Value.GetInstances() {
@@ -44,6 +45,7 @@ func TestAggregatedListHasEverythingOnItsPages(t *testing.T) {
 		for _, size := range []uint32{0, 1, 3, 500} {
 			r := newRig(t, gcpemulator.Options{DensePages: dense})
 			r.fill(7)
+
 			names, warnings, err := r.names("", size)
 			must(t, err)
 			if len(names) != 8 || warnings["zones/europe-west1-c"] != "NO_RESULTS_ON_PAGE" {
@@ -61,13 +63,16 @@ func TestEmptyPages(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	r.fill(2)
 	r.SetEmptyPages(2)
+
 	it := r.instances.AggregatedList(t.Context(), &computepb.AggregatedListInstancesRequest{Project: project})
 	if _, err := all(it.Next); err != nil {
 		t.Fatal(err)
 	}
+
 	if names, _, err := r.names("", 500); err != nil || len(names) != 3 {
 		t.Errorf("%v, %v", names, err)
 	}
+
 	it = r.instances.AggregatedList(t.Context(), &computepb.AggregatedListInstancesRequest{Project: project})
 	_, next, err := it.InternalFetch(0, "")
 	if page := it.Response.(*computepb.InstanceAggregatedList); err != nil || next == "" || page.GetItems()["zones/"+zone].GetWarning().GetCode() != "NO_RESULTS_ON_PAGE" {
@@ -79,6 +84,7 @@ func TestLoopingPages(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	r.fill(1)
 	r.SetLoopingPages(true)
+
 	it := r.instances.List(t.Context(), &computepb.ListInstancesRequest{Project: project, Zone: zone})
 	seen := map[string]int{}
 	for range 3 {
@@ -86,6 +92,7 @@ func TestLoopingPages(t *testing.T) {
 		must(t, err)
 		seen[in.GetName()+it.PageInfo().Token]++
 	}
+
 	if len(seen) != 1 {
 		t.Errorf("%v", seen)
 	}
@@ -101,6 +108,7 @@ func TestPagesSurviveChanges(t *testing.T) {
 		must(t, err)
 		names = append(names, in.GetName())
 	}
+
 	r.Vanish(gcpemulator.ID(project, zone, names[1]))
 	rest, err := all(it.Next)
 	if err != nil || len(rest) != 4 {
@@ -110,20 +118,24 @@ func TestPagesSurviveChanges(t *testing.T) {
 
 func TestListsLag(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{ListLag: 10 * time.Second})
+
 	r.create("a")
 	r.expect("at once", "a", "RUNNING")
 	if names, _, _ := r.names("", 500); len(names) != 0 {
 		t.Errorf("listed at once: %v", names)
 	}
+
 	r.step(10 * time.Second)
 	if names, _, _ := r.names("", 500); len(names) != 1 {
 		t.Errorf("after the lag: %v", names)
 	}
+
 	must(t, second(r.remove("a")))
 	r.step(9 * time.Second)
 	if names, _, _ := r.names("", 500); len(names) != 1 {
 		t.Errorf("right after its deletion: %v", names)
 	}
+
 	r.step(time.Second)
 	if names, _, _ := r.names("", 500); len(names) != 0 {
 		t.Errorf("after the lag: %v", names)

@@ -11,19 +11,21 @@ import (
 
 var idForm = regexp.MustCompile(`^projects/([^/]+)/zones/([^/]+)/instances/([^/]+)$`)
 
-// ID returns the path of an instance, by which everything here names it.
+// ID returns the path of an instance, which identifies it in the emulator's methods.
 func ID(project, zone, name string) string {
 	return "projects/" + project + "/zones/" + zone + "/instances/" + name
 }
 
-// Place puts an instance with these labels under id by hand, running since now, with a boot disk, and returns its number.
-// It panics for an ID outside of the emulator or in use: that is a mistake of the test.
+// Place adds a running instance with these labels and a boot disk under id, without an API call,
+// and returns its number. It panics if the ID is in use or has an unknown project or zone, because
+// that is a mistake in the test.
 func (e *Emulator) Place(id string, labels map[string]string) (number uint64) {
 	e.locked(func(now time.Time) {
 		m := idForm.FindStringSubmatch(id)
 		if m == nil || e.opts.Zones[m[2]] == "" || e.must(m[1]).instances[m[2]+"/"+m[3]] != nil {
 			panic("gcpemulator: Place: " + id + " is outside of the emulator or in use")
 		}
+
 		c := &call{Emulator: e, projectID: m[1], project: e.must(m[1]), zone: m[2], now: now}
 		in := &instance{project: c.project, zone: c.zone, name: m[3], cpus: 1, pb: &computepb.Instance{
 			Name: &m[3], Labels: maps.Clone(labels), MachineType: proto.String("zones/" + c.zone + "/machineTypes/e2-micro"),
@@ -32,10 +34,11 @@ func (e *Emulator) Place(id string, labels map[string]string) (number uint64) {
 			}},
 			NetworkInterfaces: []*computepb.NetworkInterface{{AccessConfigs: []*computepb.AccessConfig{{}}}},
 		}}
-		c.furnish(in)
+		c.fillInstance(in)
 		c.giveAddresses(in)
 		c.project.instances[in.key()] = in
 		c.addDisks(in)
+
 		in.visible, in.visibleAt = true, now
 		e.run(in, now)
 		number = in.pb.GetId()
@@ -58,14 +61,15 @@ func (e *Emulator) change(id string, f func(in *instance, now time.Time)) (found
 	return found
 }
 
-// SetStatus brings the instance into any status, known to the API or not, until something else changes it.
+// SetStatus sets any status, even one that the API does not have. The status lasts until something
+// else changes it.
 func (e *Emulator) SetStatus(id, status string) bool {
 	return e.change(id, func(in *instance, now time.Time) {
 		if status == statusRunning {
 			e.run(in, now)
 			return
 		}
-		e.become(in, status)
+		e.setStatus(in, status)
 	})
 }
 
@@ -75,17 +79,17 @@ func (e *Emulator) Stop(id string) bool {
 }
 
 func (e *Emulator) shutOff(in *instance, now time.Time) {
-	e.become(in, statusStopping)
-	turn := in.turn
+	e.setStatus(in, statusStopping)
+	generation := in.generation
 	e.after(now, e.opts.Delays.Stop, func(at time.Time) {
-		if in.turn == turn {
-			e.become(in, statusTerminated)
+		if in.generation == generation {
+			e.setStatus(in, statusTerminated)
 			in.pb.LastStopTimestamp = proto.String(stamp(at))
 		}
 	})
 }
 
-// Start makes a stopped instance boot again, under another external address.
+// Start boots a stopped instance again, with a different external address.
 func (e *Emulator) Start(id string) bool {
 	return e.change(id, func(in *instance, now time.Time) {
 		e.readdress(in)
@@ -94,17 +98,17 @@ func (e *Emulator) Start(id string) bool {
 }
 
 func (e *Emulator) readdress(in *instance) {
-	if in.outside == "" {
+	if in.externalIP == "" {
 		return
 	}
-	if next, ok := e.outside(); ok {
-		e.release(in.outside)
-		in.outside = next
+	if next, ok := e.takeExternalIP(); ok {
+		e.release(in.externalIP)
+		in.externalIP = next
 	}
 }
 
-// Preempt takes a spot instance away: STOPPING, then TERMINATED, with an operation that nobody asked for.
-// https://cloud.google.com/compute/docs/instances/create-use-spot#detect-preemption
+// Preempt preempts a spot instance. It becomes STOPPING and then TERMINATED, and a system operation
+// records the event: https://cloud.google.com/compute/docs/instances/create-use-spot#detect-preemption
 func (e *Emulator) Preempt(id string) bool {
 	return e.change(id, func(in *instance, now time.Time) {
 		e.systemEvent(in, now, "compute.instances.preempted", "Instance was preempted.")
@@ -112,12 +116,12 @@ func (e *Emulator) Preempt(id string) bool {
 	})
 }
 
-// Reboot is an error of the host: the instance restarts by itself, after a while, and keeps its number.
-// https://cloud.google.com/compute/docs/instances/host-maintenance-overview#hosterror
+// Reboot simulates a host error. The instance restarts automatically after a while, and keeps its
+// number: https://cloud.google.com/compute/docs/instances/host-maintenance-overview#hosterror
 func (e *Emulator) Reboot(id string) bool {
 	return e.change(id, func(in *instance, now time.Time) {
 		e.systemEvent(in, now, "compute.instances.hostError", "Instance terminated by Compute Engine.")
-		e.become(in, statusTerminated)
+		e.setStatus(in, statusTerminated)
 		e.start(in, now)
 		e.systemEvent(in, now, "compute.instances.automaticRestart", "Instance automatically restarted.")
 	})
@@ -129,13 +133,13 @@ func (e *Emulator) systemEvent(in *instance, now time.Time, kind, message string
 	op.end(now, nil)
 }
 
-// SetAccessConfigs replaces what the instance's interface says about external addresses; no argument leaves the list
-// empty, one without natIP is an access config that has no address.
+// SetAccessConfigs replaces the access configs, which hold the external addresses, of the instance's
+// interface. Without arguments, the list is empty. A config without natIP has no address.
 func (e *Emulator) SetAccessConfigs(id string, configs ...*computepb.AccessConfig) bool {
-	return e.change(id, func(in *instance, _ time.Time) { in.handmade, in.accesses = true, configs })
+	return e.change(id, func(in *instance, _ time.Time) { in.accessesSet, in.accesses = true, configs })
 }
 
-// Vanish removes the instance with its disks, as a hand at the console does.
+// Vanish removes the instance and its disks, as a user of the cloud console would.
 func (e *Emulator) Vanish(id string) bool {
 	return e.change(id, func(in *instance, now time.Time) { e.dropAll(in, now) })
 }

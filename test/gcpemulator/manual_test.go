@@ -15,12 +15,14 @@ func TestStatusesByHand(t *testing.T) {
 	r := newRig(t, slow())
 	id := gcpemulator.ID(project, zone, "a")
 	number := r.Place(id, map[string]string{"team": "other"})
+
 	for _, status := range []string{"SUSPENDING", "SUSPENDED", "REPAIRING", "DEPROVISIONING", "STOPPED", "FROZEN_SOLID", "RUNNING"} {
 		if !r.SetStatus(id, status) {
 			t.Fatal("there is no such instance")
 		}
 		r.expect("by hand", "a", status)
 	}
+
 	r.Stop(id)
 	r.expect("stopped", "a", "STOPPING")
 	r.step(20 * time.Second)
@@ -30,10 +32,12 @@ func TestStatusesByHand(t *testing.T) {
 	if in.GetId() != number || in.GetNetworkInterfaces()[0].GetAccessConfigs()[0].NatIP != nil {
 		t.Errorf("stopped as %v", in)
 	}
+
 	r.Start(id)
 	r.expect("started", "a", "PROVISIONING")
 	r.step(6 * time.Second)
 	r.expect("booted", "a", "RUNNING")
+
 	for _, absent := range []string{"", "x", gcpemulator.ID(project, zone, "b"), gcpemulator.ID("x", zone, "a")} {
 		if r.Stop(absent) {
 			t.Errorf("%q was stopped", absent)
@@ -45,10 +49,12 @@ func TestPreemption(t *testing.T) {
 	r := newRig(t, slow())
 	id := gcpemulator.ID(project, zone, "a")
 	r.Place(id, nil)
+
 	r.Preempt(id)
 	r.expect("preempted", "a", "STOPPING")
 	r.step(20 * time.Second)
 	r.expect("then", "a", "TERMINATED")
+
 	in, err := r.get("a")
 	must(t, err)
 	found := r.find(`operationType="compute.instances.preempted" AND targetLink="` + in.GetSelfLink() + `"`)
@@ -61,10 +67,12 @@ func TestReboot(t *testing.T) {
 	r := newRig(t, slow())
 	id := gcpemulator.ID(project, zone, "a")
 	number := r.Place(id, nil)
+
 	r.Reboot(id)
 	r.expect("the host failed", "a", "PROVISIONING")
 	r.step(6 * time.Second)
 	r.expect("again", "a", "RUNNING")
+
 	if in, err := r.get("a"); err != nil || in.GetId() != number {
 		t.Errorf("%v, %v", in, err)
 	}
@@ -77,6 +85,7 @@ func TestAccessConfigsByHand(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	id := gcpemulator.ID(project, zone, "a")
 	r.Place(id, nil)
+
 	for _, configs := range [][]*computepb.AccessConfig{nil, {{}}, {{}, {}}} {
 		r.SetAccessConfigs(id, configs...)
 		in, err := r.get("a")
@@ -93,6 +102,7 @@ func TestAnInstanceWithoutExternalAddress(t *testing.T) {
 	in := body("a")
 	in.NetworkInterfaces[0].AccessConfigs = nil
 	must(t, second(r.insert(in, "")))
+
 	in, err := r.get("a")
 	must(t, err)
 	if nic := in.GetNetworkInterfaces()[0]; nic.GetNetworkIP() == "" || len(nic.GetAccessConfigs()) != 0 {
@@ -105,21 +115,25 @@ func TestPartsAreLost(t *testing.T) {
 	disks := client(r, compute.NewDisksRESTClient)
 	r.create("a")
 	r.create("b")
+
 	get := func(name string) error {
 		return second(disks.Get(t.Context(), &computepb.GetDiskRequest{Project: project, Zone: zone, Disk: name}))
 	}
 	drop := func(name string) error {
 		return second(disks.Delete(t.Context(), &computepb.DeleteDiskRequest{Project: project, Zone: zone, Disk: name}))
 	}
+
 	if err := drop("a"); reason(err) != "400 resourceInUseByAnotherResource" {
 		t.Errorf("a disk in use: %v", err)
 	}
+
 	r.LoseMain(gcpemulator.ID(project, zone, "a"))
 	r.expect("lost", "a", "404 notFound")
 	must(t, get("a"))
 	if _, err := r.insert(body("a"), ""); reason(err) != "409 alreadyExists" || !strings.Contains(err.Error(), "/disks/a") {
 		t.Errorf("over a disk that is left: %v", err)
 	}
+
 	must(t, drop("a"))
 	r.Vanish(gcpemulator.ID(project, zone, "b"))
 	for _, name := range []string{"a", "b"} {
@@ -136,6 +150,7 @@ func TestPlaceRefusesMistakes(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	id := gcpemulator.ID(project, zone, "a")
 	r.Place(id, nil)
+
 	for _, id := range []string{id, gcpemulator.ID(project, "nowhere", "a"), gcpemulator.ID("nothing", zone, "a"), ""} {
 		func() {
 			defer func() {
@@ -146,17 +161,21 @@ func TestPlaceRefusesMistakes(t *testing.T) {
 			r.Place(id, nil)
 		}()
 	}
+
 	r.expect("after that", "a", "RUNNING")
 }
 
 func TestHoldBoot(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{})
 	release := r.HoldBoot()
+
 	r.create("a")
 	r.step(24 * time.Hour)
 	r.expect("held", "a", "STAGING")
+
 	release()
 	r.expect("released", "a", "RUNNING")
+
 	r.create("b")
 	r.expect("another", "b", "RUNNING")
 }

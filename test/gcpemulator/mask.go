@@ -7,16 +7,18 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// mask is what the parameter fields selects of an answer: members by their names in JSON, "*" for all keys of a map. An empty one
-// selects everything.
+// mask is the selection that the parameter "fields" makes from a response. Its keys are the JSON
+// names of fields, or "*" for all keys of a map. An empty mask selects everything.
 type mask map[string]mask
 
-// partial returns what the call asks for of m, which is not changed and shares its values with the result.
+// partial returns the fields of m that the call selects. It does not change m, but the result
+// shares values with it.
 func (c *call) partial(m proto.Message) (proto.Message, error) {
 	text := c.query.Get("fields")
 	if text == "" {
 		return m, nil
 	}
+
 	selected := mask{}
 	if rest := selected.parse(text); rest != "" || strings.Count(text, "(") != strings.Count(text, ")") || !selected.fits(m.ProtoReflect().Descriptor()) {
 		return nil, errSelection(text)
@@ -28,7 +30,7 @@ func errSelection(text string) *apiError {
 	return errInvalid("fields", text, "Invalid field selection.")
 }
 
-// parse adds a list like a,b/c,d(e,f) and returns what follows it.
+// parse adds a selection such as a,b/c,d(e,f) to m, and returns the text that follows it.
 func (m mask) parse(text string) (rest string) {
 	for at := m; ; text = text[1:] {
 		end := strings.IndexAny(text+",", ",/()")
@@ -37,6 +39,7 @@ func (m mask) parse(text string) (rest string) {
 			at[name] = mask{}
 		}
 		at, text = at[name], text[end:]
+
 		if strings.HasPrefix(text, "(") {
 			text = strings.TrimPrefix(at.parse(text[1:]), ")")
 		}
@@ -48,7 +51,7 @@ func (m mask) parse(text string) (rest string) {
 	}
 }
 
-// fits reports whether all that is selected exists; d is nil for what has no members.
+// fits reports whether all selected fields exist in d, which is nil for a value without fields.
 func (m mask) fits(d protoreflect.MessageDescriptor) bool {
 	for name, below := range m {
 		if d == nil {
@@ -68,6 +71,7 @@ func (m mask) of(in protoreflect.Message) protoreflect.Message {
 	if len(m) == 0 {
 		return in
 	}
+
 	out := in.New()
 	for name, below := range m {
 		field := in.Descriptor().Fields().ByJSONName(name)

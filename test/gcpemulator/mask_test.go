@@ -18,6 +18,7 @@ func TestAnAnswerHasTheFieldsThatWereAskedFor(t *testing.T) {
 		return l
 	}
 	const whole = `{"kind":"k","id":"i","items":{"z":{"warning":{"code":"c","message":"m"},"instances":[{"name":"a","zone":"z","labels":{"l":"v"}}]}}}`
+
 	for _, c := range []struct{ fields, want string }{
 		{"", whole},
 		{"kind,nextPageToken", `{"kind":"k"}`},

@@ -8,12 +8,13 @@ import (
 // Network is a VPC network.
 type Network struct {
 	Name string
-	// Subnetworks has the name of a subnetwork by region. If it is nil, the network is in auto mode, and every region has a
-	// subnetwork with the network's name.
+	// Subnetworks has the name of a subnetwork by region. If it is nil, the network is in auto
+	// mode, and every region has a subnetwork with the network's name.
 	Subnetworks map[string]string
 }
 
-// SetNetworks replaces the networks of a project, which begins with the auto-mode network "default".
+// SetNetworks replaces the networks of a project. Initially, a project has the auto-mode network
+// "default".
 func (e *Emulator) SetNetworks(project string, networks ...Network) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// operation is a change under way, or one that has ended and is still remembered.
+// operation is a change that is in progress, or that has ended and has not yet expired.
 type operation struct {
 	pb    *computepb.Operation
 	scope string // "zones/…" or "global"
@@ -16,7 +16,8 @@ type operation struct {
 	ended time.Time // zero while in progress
 }
 
-// operate makes an operation for the call. id and link are those of the target, whatever becomes of it.
+// operate creates an operation for the call. id and link identify the target, even if that is
+// deleted or never created.
 func (c *call) operate(kind, scope, link string, id uint64) *operation {
 	op := c.newOperation(c.project, c.now, "operation", kind, scope, link, id)
 	if token := c.query.Get("requestId"); token != "" {
@@ -25,8 +26,9 @@ func (c *call) operate(kind, scope, link string, id uint64) *operation {
 	return op
 }
 
-// newOperation makes an operation that is PENDING. Real names have this form too, with prefix "systemevent" for what
-// nobody asked for: https://github.com/googlefonts/fontbakery-dashboard/issues/81
+// newOperation creates a PENDING operation. Its name has the same form as real ones, where the
+// prefix "systemevent" marks operations that no client requested:
+// https://github.com/googlefonts/fontbakery-dashboard/issues/81
 func (e *Emulator) newOperation(p *project, now time.Time, prefix, kind, scope, link string, id uint64) *operation {
 	number := e.number()
 	name := fmt.Sprintf("%s-%d-%013x-%08x-%08x", prefix, now.UnixMilli(), now.UnixMicro(), uint32(number>>16), uint32(number))
@@ -38,17 +40,18 @@ func (e *Emulator) newOperation(p *project, now time.Time, prefix, kind, scope, 
 	if scope != "global" {
 		op.pb.Zone = proto.String(p.link(scope))
 	}
+
 	p.operations[name] = op
 	return op
 }
 
-// show is the operation as the API shows it at that time.
+// show returns the operation as the API presents it at the given time.
 func (op *operation) show(now time.Time) *computepb.Operation {
 	pb := proto.CloneOf(op.pb)
 	switch {
 	case !op.ended.IsZero():
 		pb.Status, pb.Progress = computepb.Operation_DONE.Enum(), proto.Int32(100)
-		pb.StartTime, pb.EndTime = proto.String(stamp(min2(op.runAt, op.ended))), proto.String(stamp(op.ended))
+		pb.StartTime, pb.EndTime = proto.String(stamp(earlier(op.runAt, op.ended))), proto.String(stamp(op.ended))
 	case now.Before(op.runAt):
 		pb.Status, pb.Progress = computepb.Operation_PENDING.Enum(), proto.Int32(0)
 	default:
@@ -58,28 +61,31 @@ func (op *operation) show(now time.Time) *computepb.Operation {
 	return pb
 }
 
-func min2(a, b time.Time) time.Time {
+func earlier(a, b time.Time) time.Time {
 	if b.Before(a) {
 		return b
 	}
 	return a
 }
 
-// end ends the operation, unless it has ended: well without errors, badly with them.
+// end ends the operation, unless it has already ended. The operation fails if late has errors.
 func (op *operation) end(at time.Time, late *Late) {
 	if op == nil || !op.ended.IsZero() {
 		return
 	}
+
 	op.ended = at
 	if late == nil {
 		return
 	}
+
 	for _, w := range late.Warnings {
 		op.pb.Warnings = append(op.pb.Warnings, &computepb.Warnings{Code: proto.String(w.Code), Message: proto.String(w.Message)})
 	}
 	if len(late.Errors) == 0 {
 		return
 	}
+
 	status := late.Status
 	if status == 0 {
 		status = statusOf(late.Errors[0].Code)
@@ -94,7 +100,7 @@ func (op *operation) end(at time.Time, late *Late) {
 	}
 }
 
-// scoped is what the operations of a call's URL lie in.
+// scoped returns the scope of the operations that the call's URL refers to.
 func (c *call) scoped() string {
 	if c.zone != "" {
 		return "zones/" + c.zone
@@ -105,7 +111,7 @@ func (c *call) scoped() string {
 // getOperation serves get and wait, for a name or a number.
 func getOperation(c *call) (proto.Message, error) {
 	for _, op := range c.project.operations {
-		if op.scope == c.scoped() && (op.pb.GetName() == c.resource || numbered(op.pb.GetId(), c.resource)) {
+		if op.scope == c.scoped() && (op.pb.GetName() == c.resource || hasNumber(op.pb.GetId(), c.resource)) {
 			return op.show(c.now), nil
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Stockout is how the operation of an insert ends in a zone that has no room, while the zones in available have some.
+// Stockout returns the failure of an insert in a zone that has no capacity. The zones in available
+// have some.
 func Stockout(zone string, available ...string) *Late {
 	return &Late{ZonesAvailable: available, Errors: []OperationError{{
 		"ZONE_RESOURCE_POOL_EXHAUSTED_WITH_DETAILS",
@@ -47,8 +48,9 @@ func httpMessage(status int32) string {
 	return "BAD REQUEST"
 }
 
-// details are what the API attaches to an error of that code: https://github.com/kubernetes/k8s.io/issues/9834 and
-// https://github.com/CCExtractor/sample-platform/issues/901 show some in full.
+// details returns the details that the API attaches to an error with that code. For complete
+// examples, see https://github.com/kubernetes/k8s.io/issues/9834 and
+// https://github.com/CCExtractor/sample-platform/issues/901.
 func (op *operation) details(code string, late *Late) []*computepb.ErrorDetails {
 	switch code {
 	case "ZONE_RESOURCE_POOL_EXHAUSTED", "ZONE_RESOURCE_POOL_EXHAUSTED_WITH_DETAILS":

@@ -5,8 +5,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// listOperations serves https://cloud.google.com/compute/docs/reference/rest/v1/zoneOperations/list and its global
-// counterpart. Operations are not subject to a lag.
+// listOperations serves https://cloud.google.com/compute/docs/reference/rest/v1/zoneOperations/list
+// and its global counterpart. Lists of operations do not lag.
 func listOperations(c *call) (proto.Message, error) {
 	var items []item
 	for _, op := range c.project.operations {
@@ -16,7 +16,8 @@ func listOperations(c *call) (proto.Message, error) {
 			})
 		}
 	}
-	p, err := c.cut(items)
+
+	p, err := c.paginate(items)
 	if err != nil {
 		return nil, err
 	}

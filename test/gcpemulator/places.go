@@ -25,8 +25,8 @@ func (c *call) zonePB(zone string) *computepb.Zone {
 	}
 }
 
-// getZone serves https://cloud.google.com/compute/docs/reference/rest/v1/zones/get, where a zone is a resource that may be
-// missing.
+// getZone serves https://cloud.google.com/compute/docs/reference/rest/v1/zones/get. Unlike other
+// methods, it reports an unknown zone as a missing resource.
 func getZone(c *call) (proto.Message, error) {
 	if _, ok := c.opts.Zones[c.zone]; !ok {
 		return nil, errNotFound(c.project.path("zones", c.zone))
@@ -40,7 +40,8 @@ func listZones(c *call) (proto.Message, error) {
 	for zone := range c.opts.Zones {
 		items = append(items, item{"", zone, "", func() proto.Message { return c.zonePB(zone) }})
 	}
-	p, err := c.cut(items)
+
+	p, err := c.paginate(items)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func listZones(c *call) (proto.Message, error) {
 	}, nil
 }
 
-// regionPB shows a region with its quotas, each with what is used of it.
+// regionPB returns a region with its quotas and their usage.
 func (c *call) regionPB(region string) *computepb.Region {
 	r := &computepb.Region{
 		Kind: proto.String("compute#region"), Name: &region, Status: proto.String("UP"),
@@ -60,6 +61,7 @@ func (c *call) regionPB(region string) *computepb.Region {
 			r.Zones = append(r.Zones, c.project.link("zones", zone))
 		}
 	}
+
 	used, limits := c.usage(c.project, region), c.limitsOf(c.project, region)
 	for _, metric := range slices.Sorted(maps.Keys(limits)) {
 		r.Quotas = append(r.Quotas, &computepb.Quota{
@@ -85,11 +87,13 @@ func listRegions(c *call) (proto.Message, error) {
 	for _, region := range c.opts.Zones {
 		regions[region] = true
 	}
+
 	var items []item
 	for region := range regions {
 		items = append(items, item{"", region, "", func() proto.Message { return c.regionPB(region) }})
 	}
-	p, err := c.cut(items)
+
+	p, err := c.paginate(items)
 	if err != nil {
 		return nil, err
 	}
@@ -123,6 +127,7 @@ func (c *call) imagePB(ref string) (proto.Message, error) {
 	if image == nil {
 		return nil, errNotFound(path)
 	}
+
 	return &computepb.Image{
 		Kind: proto.String("compute#image"), Name: &image.Name, Family: &image.Family, Status: proto.String("READY"),
 		SelfLink: proto.String(base + "projects/" + image.Project + "/global/images/" + image.Name), DiskSizeGb: proto.Int64(defaultSizeGB),

@@ -2,7 +2,7 @@ package gcpemulator
 
 import "maps"
 
-// The metrics of a region's quotas that an instance and its disks count for.
+// These are the regional quota metrics that an instance and its disks count towards.
 const (
 	metricCPUs      = "CPUS"
 	metricInstances = "INSTANCES"
@@ -10,8 +10,8 @@ const (
 	metricDisks     = "DISKS_TOTAL_GB"
 )
 
-// usage is what the instances of a region take. One that is stopped takes no CPUs and no ephemeral address.
-// https://cloud.google.com/compute/resource-usage
+// usage returns the quota that the instances of a region use. A stopped instance uses no CPUs and
+// no ephemeral address: https://cloud.google.com/compute/resource-usage
 func (e *Emulator) usage(p *project, region string) map[string]float64 {
 	used := map[string]float64{metricCPUs: 0, metricInstances: 0, metricAddresses: 0, metricDisks: 0}
 	for _, in := range p.instances {
@@ -45,7 +45,7 @@ func (e *Emulator) limitsOf(p *project, region string) map[string]float64 {
 	return limits
 }
 
-// checkQuota refuses an instance for which there is no room.
+// checkQuota rejects an instance that would exceed a quota.
 func (c *call) checkQuota(in *instance) *apiError {
 	region := c.opts.Zones[in.zone]
 	used, limits := c.usage(c.project, region), c.limitsOf(c.project, region)
@@ -53,6 +53,7 @@ func (c *call) checkQuota(in *instance) *apiError {
 	for _, attached := range in.pb.GetDisks() {
 		used[metricDisks] += float64(sizeOf(attached.GetInitializeParams()))
 	}
+
 	for _, metric := range []string{metricCPUs, metricInstances, metricAddresses, metricDisks} {
 		if used[metric] > limits[metric] {
 			return errQuota(metric, limits[metric], region)
@@ -72,16 +73,18 @@ func (e *Emulator) SetQuota(project, region, metric string, limit float64) {
 	p.quotas[region][metric] = limit
 }
 
-// ExhaustQuota leaves no room for another instance in any region of a project.
+// ExhaustQuota sets all quotas of a project to zero, so that no region accepts another instance.
 func (e *Emulator) ExhaustQuota(project string) (restore func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	p := e.must(project)
 	before := p.quotas
 	p.quotas = map[string]map[string]float64{}
 	for _, region := range e.opts.Zones {
 		p.quotas[region] = map[string]float64{metricCPUs: 0, metricInstances: 0, metricAddresses: 0, metricDisks: 0}
 	}
+
 	return func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -89,7 +92,8 @@ func (e *Emulator) ExhaustQuota(project string) (restore func()) {
 	}
 }
 
-// must returns a project that a test has named. A name that is not there is a mistake of the test.
+// must returns the project that a test has named. It panics if there is none, because that is a
+// mistake in the test.
 func (e *Emulator) must(project string) *project {
 	p := e.projects[project]
 	if p == nil {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// request is a change as it is remembered under its requestId.
+// request is a write request, which is stored under its requestId.
 type request struct {
 	call, zone, resource string
 	body                 proto.Message
@@ -16,12 +16,13 @@ type request struct {
 	first                time.Time
 }
 
-// remembered looks the call's requestId up: a request seen before is answered with its operation as that is by now, ended
-// and failed ones included, and has no further effect. The reference says that much
-// (https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert), and that the ID must be a UUID other than
-// zero; https://github.com/piercefreeman/cloud-gpu-reliability/pull/5 says that every repetition gets the same operation.
-// What happens if the request differs is not documented for Compute Engine; the emulator assumes that it is
-// rejected.
+// remembered looks up the call's requestId. A repeated request gets the current state of its
+// original operation, even if that has ended or failed, and has no further effect. The reference
+// (https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert) says so, and says that
+// the ID must be a UUID other than zero. According to
+// https://github.com/piercefreeman/cloud-gpu-reliability/pull/5, every repetition gets the same
+// operation. Compute Engine does not document what happens if the request differs, so the emulator
+// assumes that it is rejected.
 func (c *call) remembered(body proto.Message) (*operation, error) {
 	token := c.query.Get("requestId")
 	if token == "" {
@@ -30,6 +31,7 @@ func (c *call) remembered(body proto.Message) (*operation, error) {
 	if parsed, err := uuid.Parse(token); err != nil || parsed == uuid.Nil || len(token) != 36 {
 		return nil, errInvalid("requestId", token, "Must be a valid UUID.")
 	}
+
 	r := c.project.requests[token]
 	if r == nil {
 		return nil, nil
@@ -40,7 +42,8 @@ func (c *call) remembered(body proto.Message) (*operation, error) {
 	return r.op, nil
 }
 
-// remember keeps the operation under the call's requestId. Requests refused at once are not remembered.
+// remember stores the operation under the call's requestId. Requests that are rejected immediately
+// are not stored.
 func (c *call) remember(body proto.Message, op *operation) {
 	if token := c.query.Get("requestId"); token != "" && c.opts.RequestMemory > 0 {
 		c.project.requests[token] = &request{
@@ -49,18 +52,21 @@ func (c *call) remember(body proto.Message, op *operation) {
 	}
 }
 
-// forget drops requests and ended operations whose time has passed.
+// forget drops the requests and finished operations that have expired.
 func (p *project) forget(now time.Time, opts Options) {
 	if now.Before(p.forgetAt) {
 		return
 	}
-	p.forgetAt = now.Add(min(opts.RequestMemory, opts.OperationMemory)) // for what is yet to come
+
+	// Nothing that is added later can expire before this time.
+	p.forgetAt = now.Add(min(opts.RequestMemory, opts.OperationMemory))
 	over := func(end time.Time) bool {
 		if end.After(now) && end.Before(p.forgetAt) {
 			p.forgetAt = end
 		}
 		return !end.After(now)
 	}
+
 	maps.DeleteFunc(p.requests, func(_ string, r *request) bool { return over(r.first.Add(opts.RequestMemory)) })
 	maps.DeleteFunc(p.operations, func(_ string, op *operation) bool {
 		return !op.ended.IsZero() && over(op.ended.Add(opts.OperationMemory))

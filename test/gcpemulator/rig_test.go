@@ -24,7 +24,7 @@ const (
 	image   = "projects/debian-cloud/global/images/family/debian-12"
 )
 
-// rig is an emulator on a fake clock with the real SDK's clients on it, over HTTP.
+// rig is an emulator with a fake clock, and clients of the real SDK that call it over HTTP.
 type rig struct {
 	*testing.T
 	*gcpemulator.Server
@@ -40,10 +40,12 @@ func newRig(t *testing.T, opts gcpemulator.Options) *rig {
 	if opts.Clock == nil {
 		opts.Clock = r.clock
 	}
+
 	server, err := gcpemulator.New(opts).Listen(t.Context(), "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { must(t, server.Close()) })
 	r.Server = server
+
 	r.instances = client(r, compute.NewInstancesRESTClient)
 	r.operations = client(r, compute.NewZoneOperationsRESTClient)
 	return r
@@ -66,7 +68,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// body is a request that is accepted.
+// body returns a valid instance for an insert.
 func body(name string) *computepb.Instance {
 	return &computepb.Instance{
 		Name:        &name,
@@ -91,6 +93,7 @@ func (r *rig) insert(in *computepb.Instance, requestID string) (*computepb.Opera
 	if requestID != "" {
 		req.RequestId = &requestID
 	}
+
 	op, err := r.instances.Insert(r.Context(), req)
 	if err != nil {
 		return nil, err
@@ -109,7 +112,7 @@ func (r *rig) get(name string) (*computepb.Instance, error) {
 	return r.instances.Get(r.Context(), &computepb.GetInstanceRequest{Project: project, Zone: zone, Instance: name})
 }
 
-// status is what Get says, as text: a status, or code and reason of the error.
+// status returns the instance's status, or the code and reason of the error that Get returns.
 func (r *rig) status(name string) string {
 	in, err := r.get(name)
 	if err != nil {
@@ -140,7 +143,7 @@ func (r *rig) operation(name string) *computepb.Operation {
 	return op
 }
 
-// reason is code and reason of an error of the API.
+// reason returns the code and reason of an API error.
 func reason(err error) string {
 	var api *googleapi.Error
 	switch {

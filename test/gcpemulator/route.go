@@ -10,15 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// handler is one method of the API. It runs with the lock held, at the time of arrival.
+// handler implements one method of the API. It runs with the lock held, when the call arrives.
 type handler func(c *call) (proto.Message, error)
 
-// call is one request on its way.
+// call is one request in progress.
 type call struct {
 	*Emulator
 	// name is the method's name in the reference, like "instances.insert".
 	name string
-	// projectID is what the URL says, project nil where there is none of that ID.
+	// projectID comes from the URL. project is nil if no project has that ID.
 	projectID              string
 	project                *project
 	region, zone, resource string
@@ -88,7 +88,7 @@ func (e *Emulator) routes() *http.ServeMux {
 // ServeHTTP answers one request.
 func (e *Emulator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if _, pattern := e.mux.Handler(r); pattern == "" || path.Clean(r.URL.Path) != r.URL.Path {
-		// What is no URL of the API at all is answered by the front end, in HTML:
+		// Google's front end responds in HTML to a URL that does not belong to the API:
 		// https://github.com/pulumi/pulumi-google-native/issues/565
 		writeHTML(w, http.StatusNotFound, "Error 404 (Not Found)!!1")
 		return
@@ -96,12 +96,13 @@ func (e *Emulator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.mux.ServeHTTP(w, r)
 }
 
-// receive makes a call of a request.
+// receive reads a request into a call.
 func (e *Emulator) receive(w http.ResponseWriter, r *http.Request, name string) (*call, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 16<<20))
 	if err != nil {
 		return nil, err
 	}
+
 	id := r.PathValue("project")
 	return &call{
 		Emulator: e, name: name, projectID: id, project: e.projects[id], region: r.PathValue("region"), zone: r.PathValue("zone"),

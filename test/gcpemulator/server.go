@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// Server is an emulator that listens.
+// Server is an emulator that listens on a socket.
 type Server struct {
 	*Emulator
-	// URL is what option.WithEndpoint wants for cloud.google.com/go/compute; for google.golang.org/api/compute/v1 it is
-	// that and "/compute/v1/".
+	// URL is the value for option.WithEndpoint with cloud.google.com/go/compute. With
+	// google.golang.org/api/compute/v1, append "/compute/v1/".
 	URL    string
 	server *http.Server
 	conns  sync.WaitGroup
@@ -21,12 +21,13 @@ type Server struct {
 	close  func() error
 }
 
-// Listen serves the emulator on address, "127.0.0.1:0" for any port of the loopback.
+// Listen serves the emulator on address. Use "127.0.0.1:0" for any free loopback port.
 func (e *Emulator) Listen(ctx context.Context, address string) (*Server, error) {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Server{Emulator: e, URL: "http://" + listener.Addr().String(), served: make(chan error, 1)}
 	s.server = &http.Server{ReadHeaderTimeout: time.Minute, Handler: e, ConnState: s.count}
 	s.close = sync.OnceValue(s.shut)
@@ -34,7 +35,7 @@ func (e *Emulator) Listen(ctx context.Context, address string) (*Server, error) 
 	return s, nil
 }
 
-// count keeps track of connections. All are counted in by the time Serve returns.
+// count tracks the open connections. All have been added to conns by the time Serve returns.
 func (s *Server) count(_ net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
@@ -45,8 +46,8 @@ func (s *Server) count(_ net.Conn, state http.ConnState) {
 	}
 }
 
-// Close stops listening, breaks off calls under way, those that hang or are held included, and returns when all have
-// ended. What they have done stays.
+// Close stops listening, aborts the calls in progress, including those that hang or are held, and
+// returns when all have ended. Their effects remain.
 func (s *Server) Close() error { return s.close() }
 
 func (s *Server) shut() error {

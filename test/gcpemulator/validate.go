@@ -12,7 +12,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// Limits of https://cloud.google.com/compute/docs/naming-resources,
+// These limits come from https://cloud.google.com/compute/docs/naming-resources,
 // https://cloud.google.com/compute/docs/labeling-resources and
 // https://cloud.google.com/compute/docs/metadata/setting-custom-metadata
 const (
@@ -31,7 +31,7 @@ var (
 	networkForm  = regexp.MustCompile(`^projects/[^/]+/global/networks/(.+)$`)
 )
 
-// checkInstance refuses what the API refuses at once, and returns how many vCPUs the instance takes.
+// checkInstance rejects what the API rejects immediately, and returns the instance's number of vCPUs.
 func (c *call) checkInstance(want *computepb.Instance) (cpus int, err *apiError) {
 	if !nameForm.MatchString(want.GetName()) {
 		return 0, errInvalid("resource.name", want.GetName(), "Must be a match of regex '"+namePattern+"'")
@@ -47,6 +47,7 @@ func (c *call) checkInstance(want *computepb.Instance) (cpus int, err *apiError)
 			return 0, errInvalid(fmt.Sprintf("resource.tags.items[%d]", i), tag, "Must be a match of regex '"+namePattern+"'")
 		}
 	}
+
 	if len(want.GetNetworkInterfaces()) == 0 {
 		return 0, errInvalid("resource.networkInterfaces", "", "At least one network interface is required.")
 	}
@@ -56,6 +57,7 @@ func (c *call) checkInstance(want *computepb.Instance) (cpus int, err *apiError)
 			return 0, errInvalid(fmt.Sprintf("resource.networkInterfaces[%d].network", i), ref, "The URL is malformed.")
 		}
 	}
+
 	if cpus, err = c.checkMachineType(want.GetMachineType()); err != nil {
 		return 0, err
 	}
@@ -67,6 +69,7 @@ func (c *call) checkMachineType(ref string) (cpus int, err *apiError) {
 	if m == nil {
 		return 0, errInvalid("resource.machineType", ref, "The URL is malformed.")
 	}
+
 	cpus, ok := c.opts.MachineTypes[m[2]]
 	if m[1] != c.zone || !ok {
 		return 0, errInvalid("resource.machineType", ref,
@@ -75,17 +78,19 @@ func (c *call) checkMachineType(ref string) (cpus int, err *apiError) {
 	return cpus, nil
 }
 
-// checkImages refuses boot disks without an image. That one which is not there answers 404 although nothing was read:
-// https://github.com/googleapis/google-cloud-java/pull/11032
+// checkImages rejects boot disks without an image. An image that does not exist causes a 404,
+// although the request is not a read: https://github.com/googleapis/google-cloud-java/pull/11032
 func (c *call) checkImages(want *computepb.Instance) *apiError {
 	if len(want.GetDisks()) == 0 {
 		return errInvalid("resource.disks", "", "At least one disk is required.")
 	}
+
 	for i, d := range want.GetDisks() {
 		params := d.GetInitializeParams()
 		if params == nil {
 			continue
 		}
+
 		ref := params.GetSourceImage()
 		path := c.project.resolve(ref)
 		if !strings.Contains(path, "/global/images/") {
@@ -102,6 +107,7 @@ func checkLabels(field string, labels map[string]string) *apiError {
 	if len(labels) > maxLabels {
 		return errInvalid(field, "", fmt.Sprintf("The number of labels must not exceed %d.", maxLabels))
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		first, _ := utf8.DecodeRuneInString(key)
 		if key == "" || !lower(first) || !labelText(key) {
@@ -121,7 +127,7 @@ func labelText(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return !lower(r) && !unicode.IsDigit(r) && r != '_' && r != '-' }) < 0
 }
 
-// lower says whether r is a lower-case letter, or one of a script without cases.
+// lower reports whether r is a lower-case letter, or a letter of a script without case.
 func lower(r rune) bool { return unicode.IsLower(r) || unicode.Is(unicode.Lo, r) }
 
 func checkMetadata(items []*computepb.Items) *apiError {
@@ -140,6 +146,7 @@ func checkMetadata(items []*computepb.Items) *apiError {
 			return errInvalid("metadata.items["+key+"]", "…", fmt.Sprintf("Value is too large: maximum size %d character(s); actual size %d.", maxMetadataValue, len(value)))
 		}
 	}
+
 	if total > maxMetadata {
 		return errInvalid("metadata", "…", fmt.Sprintf("Metadata is too large: maximum total size %d character(s); actual size %d.", maxMetadata, total))
 	}

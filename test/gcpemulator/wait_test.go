@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A wait is answered when the clock has brought the operation to its end, or two minutes have passed.
+// A wait returns when the operation ends or two minutes have passed on the emulator's clock.
 func TestWait(t *testing.T) {
 	r := newRig(t, gcpemulator.Options{Delays: gcpemulator.Delays{Insert: 10 * time.Second, Delete: time.Hour}})
 	wait := func(op *computepb.Operation) (arrived chan struct{}, ended chan computepb.Operation_Status) {
@@ -24,6 +24,7 @@ func TestWait(t *testing.T) {
 		}()
 		return arrived, ended
 	}
+
 	arrived, ended := wait(r.create("a"))
 	<-arrived
 	r.step(9 * time.Second)
@@ -31,6 +32,7 @@ func TestWait(t *testing.T) {
 	if status := <-ended; status != computepb.Operation_DONE {
 		t.Errorf("waited until %v", status)
 	}
+
 	op, err := r.remove("a")
 	must(t, err)
 	arrived, ended = wait(op)

@@ -18,21 +18,24 @@ func write(w http.ResponseWriter, out outcome) {
 		known.write(w)
 		return
 	}
+
 	body, err := protojson.Marshal(out.message)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json; charset=UTF-8")
-	_, _ = w.Write(body) // a caller that hung up does not want it
+	_, _ = w.Write(body) // the write fails only if the caller has disconnected
 }
 
 func (e *apiError) write(w http.ResponseWriter) {
 	body, err := json.Marshal(e.body())
-	if err != nil { // details that a test gave and that are no JSON
+	if err != nil { // a test gave details that cannot be encoded as JSON
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json; charset=UTF-8")
 	if e.retryAfter != "" {
 		w.Header().Set("Retry-After", e.retryAfter)
@@ -41,14 +44,14 @@ func (e *apiError) write(w http.ResponseWriter) {
 	_, _ = w.Write(body)
 }
 
-// writeHTML answers as a front end does that has not reached the API.
+// writeHTML responds like a front end that has not reached the API.
 func writeHTML(w http.ResponseWriter, code int, title string) {
 	w.Header().Set("Content-Type", "text/html; charset=UTF-8")
 	w.WriteHeader(code)
 	_, _ = w.Write([]byte("<!DOCTYPE html>\n<html lang=en>\n<title>" + title + "</title>\n"))
 }
 
-// reset breaks the connection without an answer, and abruptly where that is possible.
+// reset breaks the connection without a response, with a TCP reset if possible.
 func reset(w http.ResponseWriter) {
 	hijacker, ok := w.(http.Hijacker)
 	if !ok {
@@ -58,6 +61,7 @@ func reset(w http.ResponseWriter) {
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
+
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)
 	}

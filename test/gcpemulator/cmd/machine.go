@@ -17,11 +17,12 @@ import (
 // grace is how long a process has between SIGTERM and SIGKILL.
 const grace = 2 * time.Second
 
-// machines are the processes that stand for running virtual machines. A process finds VM_PROJECT, VM_ZONE, VM_NAME, VM_ID,
-// VM_ADDRESS (external), VM_INTERNAL_ADDRESS, VM_LABEL_<key> for each label, and VM_METADATA, a folder with a file for each
-// key of the metadata, which may be too large for an environment.
+// machines runs the processes that simulate running virtual machines. A process gets the
+// environment variables VM_PROJECT, VM_ZONE, VM_NAME, VM_ID, VM_ADDRESS (external),
+// VM_INTERNAL_ADDRESS, VM_LABEL_<key> for each label, and VM_METADATA. The last is a directory with
+// a file for each metadata key, because metadata may be too large for the environment.
 type machines struct {
-	ctx      context.Context //nolint:containedctx // that of the program
+	ctx      context.Context //nolint:containedctx // the program's context
 	command  string
 	out, log io.Writer
 	mu       sync.Mutex
@@ -44,11 +45,13 @@ func (m *machines) running(vm gcpemulator.VM) {
 	if m.command == "" || m.ctx.Err() != nil {
 		return
 	}
+
 	p, err := m.start(vm)
 	if err != nil {
 		fmt.Fprintln(m.log, vm.Name+":", err)
 		return
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.procs[vm.ID] = p
@@ -59,11 +62,13 @@ func (m *machines) start(vm gcpemulator.VM) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	for key, value := range vm.Metadata { // keys are [-_a-zA-Z0-9]+, the emulator refuses others
+
+	for key, value := range vm.Metadata { // the emulator accepts only keys of [-_a-zA-Z0-9]+
 		if err := os.WriteFile(filepath.Join(dir, key), []byte(value), 0o600); err != nil {
 			return nil, err
 		}
 	}
+
 	cmd := exec.Command("sh", "-c", m.command)
 	cmd.Env = append(os.Environ(),
 		"VM_PROJECT="+vm.Project, "VM_ZONE="+vm.Zone, "VM_NAME="+vm.Name, fmt.Sprint("VM_ID=", vm.ID),
@@ -72,12 +77,15 @@ func (m *machines) start(vm gcpemulator.VM) (*process, error) {
 		cmd.Env = append(cmd.Env, "VM_LABEL_"+key+"="+value)
 	}
 	cmd.Stdout, cmd.Stderr = m.log, m.log
-	// A group of its own, so that what the shell starts ends with it, and an interrupt reaches us first.
+
+	// The shell gets its own process group, so that its children end with it, and so that an
+	// interrupt reaches this program first.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = grace
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	p := &process{cmd: cmd, dir: dir, done: make(chan struct{})}
 	m.all.Go(func() {
 		defer close(p.done)
@@ -90,10 +98,12 @@ func (m *machines) start(vm gcpemulator.VM) (*process, error) {
 
 func (m *machines) gone(vm gcpemulator.VM) {
 	fmt.Fprintln(m.out, "gone", vm.Zone, vm.Name, vm.ExternalIP)
+
 	m.mu.Lock()
 	p := m.procs[vm.ID]
 	delete(m.procs, vm.ID)
 	m.mu.Unlock()
+
 	if p != nil {
 		m.all.Go(p.stop)
 	}
@@ -107,6 +117,7 @@ func (p *process) stop() {
 	case <-p.done:
 	case <-time.After(grace):
 	}
+
 	_ = syscall.Kill(group, syscall.SIGKILL)
 	<-p.done
 	_ = os.RemoveAll(p.dir)
@@ -118,6 +129,7 @@ func (m *machines) close() {
 	left := m.procs
 	m.procs = map[uint64]*process{}
 	m.mu.Unlock()
+
 	for _, p := range left {
 		m.all.Go(p.stop)
 	}

@@ -2,8 +2,9 @@
 //
 //	go run ./test/gcpemulator/cmd -listen 127.0.0.1:0 -addresses 127.0.82.1-127.0.82.20 -serve 'exec egress-proxy …'
 //
-// It prints the URL to use as the operator's endpoint, and a line whenever a VM starts or stops. With -serve, it runs the given shell
-// command for each running VM, and ends that process when the VM stops. machine.go lists the command's environment variables.
+// It prints the URL to use as the operator's endpoint, and a line whenever a VM starts or stops.
+// With -serve, it runs the given shell command for each running VM, and ends that process when the
+// VM stops. machine.go lists the command's environment variables.
 package main
 
 import (
@@ -43,10 +44,12 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+
 	pool, err := parseAddresses(*addresses)
 	if err != nil {
 		return err
 	}
+
 	m := newMachines(ctx, *serve, out, log)
 	defer m.close()
 	e := gcpemulator.New(gcpemulator.Options{
@@ -55,11 +58,13 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 			Pending: *boot / 10, Staging: *boot / 3, Boot: *boot, Insert: *boot, Delete: *remove, Stop: *remove, Global: *boot / 3,
 		},
 	})
+
 	server, err := e.Listen(ctx, *listen)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "listening on", server.URL)
+
 	settle := time.NewTicker(50 * time.Millisecond)
 	defer settle.Stop()
 	for {
@@ -72,11 +77,12 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	}
 }
 
-// parseAddresses returns the addresses of a list or of a range; nothing is no list at all.
+// parseAddresses returns the addresses of a list or a range. It returns nil for an empty text.
 func parseAddresses(text string) (all []string, err error) {
 	if text == "" {
 		return nil, nil
 	}
+
 	first, last, isRange := strings.Cut(text, "-")
 	if !isRange {
 		all = strings.Split(text, ",")
@@ -87,6 +93,7 @@ func parseAddresses(text string) (all []string, err error) {
 		}
 		return all, nil
 	}
+
 	from, err := netip.ParseAddr(first)
 	if err != nil {
 		return nil, err
@@ -95,6 +102,7 @@ func parseAddresses(text string) (all []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for a := from; a.IsValid() && a.Compare(to) <= 0; a = a.Next() {
 		if len(all) == 1<<16 {
 			return nil, fmt.Errorf("%s are too many addresses", text)
@@ -104,5 +112,6 @@ func parseAddresses(text string) (all []string, err error) {
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s is no range", text)
 	}
+
 	return all, nil
 }

@@ -31,7 +31,7 @@ func (b *buffer) Write(p []byte) (int, error) {
 	return b.b.Write(p)
 }
 
-// until waits for a line that begins so and returns the rest of it.
+// until waits for a line with the given prefix, and returns the rest of that line.
 func (b *buffer) until(t *testing.T, begins string) (rest string) {
 	t.Helper()
 	eventually.True(t, "a line that begins with "+begins, func() (found bool) {
@@ -58,12 +58,14 @@ func TestAVMIsAProcess(t *testing.T) {
 			"-serve", `echo "$VM_NAME $VM_ADDRESS $VM_LABEL_team $(cat "$VM_METADATA/user-data")" >` + seen + `; echo up; sleep 600 & wait`,
 		}, out, log)
 	}()
+
 	url := out.until(t, "listening on ")
 	instances, err := compute.NewInstancesRESTClient(t.Context(), option.WithEndpoint(url), option.WithoutAuthentication())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer instances.Close()
+
 	_, err = instances.Insert(t.Context(), &computepb.InsertInstanceRequest{Project: "p", Zone: "us-central1-a", InstanceResource: &computepb.Instance{
 		Name: proto.String("a"), MachineType: proto.String("zones/us-central1-a/machineTypes/e2-small"), Labels: map[string]string{"team": "x"},
 		Disks: []*computepb.AttachedDisk{{Boot: proto.Bool(true), AutoDelete: proto.Bool(true), InitializeParams: &computepb.AttachedDiskInitializeParams{
@@ -75,6 +77,7 @@ func TestAVMIsAProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if rest := out.until(t, "running "); rest != "us-central1-a a 127.0.82.1" {
 		t.Errorf("running %s", rest)
 	}
@@ -82,11 +85,13 @@ func TestAVMIsAProcess(t *testing.T) {
 	if text, err := os.ReadFile(seen); err != nil || string(text) != "a 127.0.82.1 x #cloud-config\n" {
 		t.Errorf("%q, %v", text, err)
 	}
+
 	if _, err := instances.Delete(t.Context(), &computepb.DeleteInstanceRequest{Project: "p", Zone: "us-central1-a", Instance: "a"}); err != nil {
 		t.Fatal(err)
 	}
 	out.until(t, "gone ")
 	log.until(t, "a: signal: terminated")
+
 	cancel()
 	if err := <-ended; err != nil {
 		t.Error(err)
