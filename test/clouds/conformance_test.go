@@ -26,10 +26,11 @@ func conforms(t *testing.T, opts fakecloud.Options, firewall string) {
 		t.Run(string(kind), func(t *testing.T) {
 			opts := opts
 			if kind == fakecloud.Hetzner {
-				// A repeated Create rightly fails while the name is taken by a server whose owner cannot be read. The rules about
-				// late visibility bring their own delay.
+				// A repeated Create correctly fails while a server whose owner cannot be read has
+				// the name. The suite's rules about late visibility set their own delay.
 				opts.Show = 0
 			}
+
 			skipped := []string{
 				// Credentials are in the cloud-init, and the clouds stream no changes.
 				"update-credentials-changes-them", "update-credentials-spares-others",
@@ -42,8 +43,10 @@ func conforms(t *testing.T, opts fakecloud.Options, firewall string) {
 				skipped = append(skipped, "create-judges-who-was-faster")
 			}
 			if kind == fakecloud.DigitalOcean {
-				skipped = append(skipped, "create-concurrently-makes-one") // The operator sends each attempt once.
+				// The operator sends each attempt once.
+				skipped = append(skipped, "create-concurrently-makes-one")
 			}
+
 			providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env {
 				w := newWorld(t, kind, opts)
 				w.extra = firewall
@@ -73,6 +76,7 @@ func (w *world) env() *providertest.Env {
 	}
 	create := func(f fakecloud.Fault) { w.once(fakecloud.OpCreate, f) }
 	id := w.ref(w.request()).ID
+
 	env := &providertest.Env{
 		Provider: w.providerOf, Owner: owner, Request: w.request, Window: w.window, Leftovers: w.leftovers, Many: 7,
 		Invalid: []providertest.Invalid{
@@ -108,6 +112,7 @@ func (w *world) env() *providertest.Env {
 		},
 		Deny: func() func() { return w.always("", fakecloud.Fault{Refuse: fakecloud.Unauthorized}) },
 	}
+
 	if w.Kind == fakecloud.Hetzner {
 		env.HoldSend = w.hold(fakecloud.OpCreate)
 	}
@@ -126,6 +131,7 @@ func (w *world) checkerEnv() *providertest.CheckerEnv {
 	state := func(name, reason string, f fakecloud.Fault) providertest.CheckState {
 		return providertest.CheckState{Name: name, Reason: reason, Bring: func() func() { return w.always("", f) }}
 	}
+
 	env := w.env()
 	env.HoldSend = w.hold(fakecloud.OpCreate)
 	return &providertest.CheckerEnv{
@@ -142,9 +148,9 @@ func (w *world) checkerEnv() *providertest.CheckerEnv {
 			return w.always("", fakecloud.Fault{Refuse: fakecloud.Invalid, Message: text})
 		},
 		Hang: func(string) func() {
-			free := make(chan struct{})
-			restore := w.always("", fakecloud.Fault{Hold: free})
-			return sync.OnceFunc(func() { restore(); close(free) })
+			released := make(chan struct{})
+			restore := w.always("", fakecloud.Fault{Hold: released})
+			return sync.OnceFunc(func() { restore(); close(released) })
 		},
 	}
 }

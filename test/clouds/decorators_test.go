@@ -26,16 +26,19 @@ func TestBudget_PostponedPollIsNeitherAFailureNorAnAnswer(t *testing.T) {
 		counter, opened := &callCounter{}, false
 		p := instrument.WithGuard(instrument.WithMetrics(bare, "cloud", w.clock, counter), "cloud", w.clock, instrument.OnOpen(func(string, string) { opened = true }))
 		ref := w.create(p, w.request())
+
 		restore := w.always("", fakecloud.Fault{Refuse: fakecloud.Unauthorized})
 		_, err = p.Get(t.Context(), ref)
 		wantClass(t, "Get", err, provider.ErrDenied, "")
 		restore()
 
-		// Creations may use the whole bucket, and leave too little of it for polls for more than a minute.
+		// Creations may use the whole bucket, and leave too little of it for polls for more than a
+		// minute.
 		for len(w.Requests()) < 300 {
 			w.create(bare, w.request())
 		}
 		w.clock.Step(time.Hour)
+
 		calls, requests := counter.calls, len(w.Requests())
 		_, err = p.Get(t.Context(), ref)
 		if provider.Reason(err) != provider.ReasonBusy || provider.RetryAfter(err) <= 0 || len(w.Requests()) != requests || counter.calls != calls || opened {
@@ -49,9 +52,11 @@ func TestTracing_EveryRequestHasASpanWithoutSecrets(t *testing.T) {
 		recorder := tracetest.NewSpanRecorder()
 		ctx, span := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder)).Tracer("test").Start(t.Context(), "reconcile")
 		defer span.End()
+
 		req := w.request()
 		req.CloudInit = "#cloud-config\n# sentinel-of-the-user-data\n"
 		must(t, w.provider().Create(ctx, req, w.ref(req)))
+
 		if len(recorder.Ended()) != len(w.Requests()) {
 			t.Errorf("%d requests have %d spans", len(w.Requests()), len(recorder.Ended()))
 		}

@@ -16,6 +16,7 @@ func TestCreate_DefaultsToUbuntuAndInstallsKeys(t *testing.T) {
 		req := w.request()
 		req.CloudInit = "#cloud-config\nä: <&>\n"
 		w.create(w.provider(), req)
+
 		want := map[fakecloud.Kind][2]string{
 			fakecloud.AWS:          {fakecloud.Images["arm64"], "SecurityGroupId.1=sg-0000000f"},
 			fakecloud.Hetzner:      {"ubuntu-24.04", `"ssh_keys":[7]`},
@@ -33,6 +34,7 @@ func TestAWS_RequestLeavesNothingBehind(t *testing.T) {
 		req := w.request()
 		req.Placement.MachineType = "t3a.micro"
 		w.create(w.provider(), req)
+
 		sent, err := url.ParseQuery(w.Machines()[0].Request)
 		must(t, err)
 		for key, want := range map[string]string{
@@ -53,6 +55,7 @@ func TestAWS_RepeatedCreateWithOtherParametersMakesNoSecondInstance(t *testing.T
 		req := w.request()
 		w.create(w.provider(), req)
 		req.CloudInit = "#cloud-config"
+
 		if w.create(w.provider(), req); len(w.Machines()) != 1 {
 			t.Errorf("there are %d machines", len(w.Machines()))
 		}
@@ -63,12 +66,15 @@ func TestAWS_CopyWithTheSameTagsIsForeign(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p := w.provider()
 		ref := w.create(p, w.request())
+
 		copied := w.Machines()[0]
 		copied.Token = "from-the-console"
 		id := w.Place(copied)
+
 		if inst := w.get(p, ref); inst.State != provider.StateRunning {
 			t.Errorf("beside its copy, the instance is %s", inst.State)
 		}
+
 		must(t, p.Delete(t.Context(), ref))
 		if left := w.Machines(); len(left) != 1 || left[0].ID != id || len(w.list(p)) > 0 {
 			t.Errorf("the machines %+v are left, and %d are listed", left, len(w.list(p)))
@@ -81,10 +87,12 @@ func TestAWS_SpotInstanceWithAnotherTokenIsStillOwned(t *testing.T) {
 		w.extra += ", spot: true"
 		p := w.provider()
 		ref := w.create(p, w.request())
+
 		m := w.Machines()[0]
 		m.Token = "of-the-spot-request"
 		w.Vanish(ref.ID)
 		w.Place(m)
+
 		if must(t, p.Delete(t.Context(), ref)); len(w.Machines()) > 0 {
 			t.Error("the instance is left")
 		}
@@ -95,6 +103,7 @@ func TestAWS_SubnetInAnotherZoneIsRejected(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p, err := w.build(strings.Replace(w.config(), "subnet-0000000a", "subnet-0000000c", 1), "cloud", owner)
 		must(t, err)
+
 		req := w.request()
 		wantClass(t, "Create", p.Create(t.Context(), req, w.ref(req)), provider.ErrPermanent, "subnets.eu-central-1a")
 	}, fakecloud.AWS)
@@ -103,9 +112,11 @@ func TestAWS_SubnetInAnotherZoneIsRejected(t *testing.T) {
 func TestAWS_LateStockOutIsReported(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p := w.provider()
+
 		w.once(fakecloud.OpCreate, fakecloud.Fault{FailLate: fakecloud.StockOut})
 		ref := w.create(p, w.request())
 		w.clock.Step(10 * time.Minute)
+
 		wantClass(t, "the instance's error", w.get(p, ref).Err, provider.ErrQuotaExceeded, "InsufficientInstanceCapacity")
 	}, fakecloud.AWS)
 }
@@ -114,12 +125,14 @@ func TestHetzner_ServerThatStartsDuringGetIsNotStopped(t *testing.T) {
 	eachCloud(t, fakecloud.Options{Boot: time.Minute}, func(t *testing.T, w *world) {
 		p := w.provider()
 		ref := w.create(p, w.request())
+
 		w.OnRequest(func(op fakecloud.Op) fakecloud.Fault {
 			if op == fakecloud.OpOther {
 				w.clock.Step(time.Minute)
 			}
 			return fakecloud.Fault{}
 		})
+
 		if inst := w.get(p, ref); inst.State != provider.StateRunning {
 			t.Errorf("the instance is %s", inst.State)
 		}
@@ -131,6 +144,7 @@ func TestDigitalOcean_DropletIsNotForeignBeforeItsTagsArrive(t *testing.T) {
 		p := w.provider()
 		w.once(fakecloud.OpCreate, fakecloud.Fault{LabelAfter: 30 * time.Minute})
 		ref := w.create(p, w.request())
+
 		for range 3 {
 			if inst := w.get(p, ref); inst.State != provider.StateProvisioning {
 				t.Errorf("the instance is %s", inst.State)
@@ -142,17 +156,20 @@ func TestDigitalOcean_DropletIsNotForeignBeforeItsTagsArrive(t *testing.T) {
 
 func TestDigitalOcean_SweepDeletesOnlyTagsOfDropletsThatAreGone(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
-		p, stranger := w.provider(), w.providerOf("cloud", provider.Owner{Installation: "other", Cluster: "here"})
-		living, deleted, foreign := w.create(p, w.request()), w.create(p, w.request()), w.create(stranger, w.request())
+		p, otherInstallation := w.provider(), w.providerOf("cloud", provider.Owner{Installation: "other", Cluster: "here"})
+		existing, deleted, foreign := w.create(p, w.request()), w.create(p, w.request()), w.create(otherInstallation, w.request())
 		must(t, p.Delete(t.Context(), deleted))
-		must(t, stranger.Delete(t.Context(), foreign))
+		must(t, otherInstallation.Delete(t.Context(), foreign))
+
 		w.once(fakecloud.OpCreate, fakecloud.Fault{ShowAfter: w.Kind.Visibility()})
 		invisible := w.create(w.provider(), w.request())
+
 		for range 25 {
 			w.list(p)
 			w.clock.Step(time.Minute)
 		}
-		for ref, want := range map[provider.Ref]bool{living: true, invisible: true, foreign: true, deleted: false} {
+
+		for ref, want := range map[provider.Ref]bool{existing: true, invisible: true, foreign: true, deleted: false} {
 			if kept := slices.ContainsFunc(w.Tags(), func(tag string) bool { return strings.Contains(tag, ref.UID) }); kept != want {
 				t.Errorf("the tag of %s is kept: %t, want %t", ref.ID, kept, want)
 			}
@@ -164,6 +181,7 @@ func TestDigitalOcean_PlanRejectsAnEmoji(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		req := w.request()
 		req.CloudInit = "# \U0001F680"
+
 		_, err := w.provider().Plan(t.Context(), req)
 		wantClass(t, "Plan", err, provider.ErrPermanent, "cloudInit")
 	}, fakecloud.DigitalOcean)
@@ -174,6 +192,7 @@ func TestConfig_ErrorNamesTheKey(t *testing.T) {
 	type edit struct{ from, to, key string }
 	firewall := func(block, key string) edit { return edit{declared, "firewall: {" + block + "}", key} }
 	add := func(text, key string) edit { return edit{declared, text, key} }
+
 	common := []edit{
 		add("regions: [x]", "regions"),
 		{fakecloud.Unroutable, "http://cloud.invalid", "endpoint"},
@@ -187,6 +206,7 @@ func TestConfig_ErrorNamesTheKey(t *testing.T) {
 		firewall("manage: true, sourceRanges: [192.0.2.0/24], existingSourceRanges: [192.0.2.0/24]", "firewall.existingSourceRanges"),
 		firewall(`existingSourceRanges: ["2001:db8::/32"]`, "firewall.existingSourceRanges[0]"),
 	}
+
 	own := map[fakecloud.Kind][]edit{
 		fakecloud.Hetzner: {{"project: crawlers", "project: My Project", "project"}, add("labels: {proxy-operator-uid: x}", "labels"), add("labels: {a: -b}", "labels.a")},
 		fakecloud.AWS: {
@@ -198,6 +218,7 @@ func TestConfig_ErrorNamesTheKey(t *testing.T) {
 			{"team: 5", "team: X", "team"}, {"3b:16:", "", "sshKeys[0]"}, add("tags: [a.b]", "tags[0]"), add(`tags: ["Proxy-Operator-owner:a:b"]`, "tags[0]"),
 		},
 	}
+
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		for _, e := range slices.Concat(common, own[w.Kind]) {
 			if _, err := w.build(strings.Replace(w.config(), e.from, e.to, 1), "cloud", owner); err == nil || !strings.Contains(err.Error(), e.key) {

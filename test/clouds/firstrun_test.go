@@ -54,6 +54,7 @@ func TestStockOut_NamesWhatIsAvailable(t *testing.T) {
 func TestStockOut_AdviceFollowsTheStock(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p := w.provider()
+
 		for _, step := range []struct {
 			account fakecloud.Account
 			ending  string
@@ -69,7 +70,8 @@ func TestStockOut_AdviceFollowsTheStock(t *testing.T) {
 	}, fakecloud.Hetzner)
 }
 
-// afterCreate applies a fault to the reads that follow a creation, until the next creation looks for its machine. It counts them.
+// afterCreate applies the fault create to creations, and the fault read to the reads that follow
+// one, until the next creation looks for its machine. It counts those reads.
 func (w *world) afterCreate(create, read fakecloud.Fault) (reads *int) {
 	reads, created := new(0), false
 	w.OnRequest(func(op fakecloud.Op) fakecloud.Fault {
@@ -92,6 +94,7 @@ func TestStockOut_ReadsTheStockOnceAndDoesNotDependOnIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 				p, reads := w.provider(), w.afterCreate(fakecloud.Fault{Refuse: fakecloud.StockOut}, fault)
+
 				for range 3 {
 					wantStockOut(t, w.tryCreate(p), "")
 				}
@@ -110,11 +113,13 @@ func TestStockOut_AdviceIsBoundedAndHasOnlyNames(t *testing.T) {
 			{"slug": "retired", "available": false, "regions": []string{"fra1"}},
 			{"slug": w.Kind.Placement(0).MachineType, "available": true, "regions": []string{"g", "f", "e", "d", "c", "b", "a", "a", "\n"}},
 		}
+
 		for i := range 100 {
 			sizes = append(sizes, map[string]any{"slug": fmt.Sprint("s", 99-i), "memory": 99 - i, "available": true, "regions": []string{"fra1"}})
 		}
 		body, err := json.Marshal(map[string]any{"sizes": sizes, "meta": map[string]int{"total": len(sizes)}})
 		must(t, err)
+
 		w.afterCreate(fakecloud.Fault{Refuse: fakecloud.StockOut}, fakecloud.Fault{Body: string(body)})
 		wantStockOut(t, w.tryCreate(w.provider()), "10gb in a, b, c, d, e and 2 more; s0, s1, s2, s3, s4 and 95 more in fra1")
 	}, fakecloud.DigitalOcean)
@@ -140,9 +145,11 @@ func TestNewAccount_LimitIsAQuotaWithoutAdviceOnStock(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		w.SetAccount(w.Kind.NewAccount())
 		p := w.provider()
+
 		for range map[fakecloud.Kind]int{fakecloud.AWS: 2, fakecloud.Hetzner: 5, fakecloud.DigitalOcean: 3}[w.Kind] {
 			must(t, w.tryCreate(p))
 		}
+
 		if err := w.tryCreate(p); provider.Class(err) != provider.ErrQuotaExceeded || strings.Contains(err.Error(), "listed as") {
 			t.Errorf("beyond the limit, Create = %v", err)
 		}
@@ -153,6 +160,7 @@ func TestAWS_NewAccount(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		w.SetAccount(fakecloud.Account{PendingVerification: true})
 		wantClass(t, "the first launch", w.tryCreate(w.provider()), provider.ErrQuotaExceeded, "PendingVerification")
+
 		w.SetAccount(w.Kind.NewAccount())
 		req := w.request()
 		req.Placement.MachineType = "t4g.nano"
@@ -171,6 +179,7 @@ func TestDigitalOcean_RestrictedSizeIsAQuota(t *testing.T) {
 
 func TestFirewall_ThatAdmitsNobodyLoadsWithAWarning(t *testing.T) {
 	client := netip.MustParseAddr("198.19.0.7")
+
 	for ranges, want := range map[string]string{
 		"198.19.0.7/32, 10.0.0.0/8":       "",
 		"198.51.100.0/24, 203.0.113.7/32": "warning: firewall.sourceRanges: 198.51.100.0/24 is reserved for documentation",
@@ -179,9 +188,11 @@ func TestFirewall_ThatAdmitsNobodyLoadsWithAWarning(t *testing.T) {
 		eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 			w.extra = "firewall: {manage: true, sourceRanges: [" + ranges + "]}"
 			p := w.provider()
+
 			if s := w.check(p); !s.Ready || !strings.HasPrefix(s.Message, want) || (s.Message == "") != (want == "") {
 				t.Errorf("with %s, the status is %+v", ranges, s)
 			}
+
 			if admitted := w.Admits(w.get(p, w.create(p, w.request())).IP, client, 3128); admitted != (want == "") {
 				t.Errorf("with %s, the client is admitted: %t", ranges, admitted)
 			}
@@ -202,13 +213,16 @@ func TestAWS_InstanceWithAnIPv6AddressCausesAWarning(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p := w.provider()
 		ref := w.create(p, w.request())
+
 		m := w.Machines()[0]
 		m.IPv6 = true
 		w.Vanish(ref.ID)
 		w.Place(m)
+
 		if w.list(p); !strings.HasPrefix(w.check(p).Message, "warning: the instance of Proxy crawling/exit.de-1 has an IPv6 address") {
 			t.Errorf("the status is %+v", w.check(p))
 		}
+
 		must(t, p.Delete(t.Context(), ref))
 		if w.list(p); w.check(p).Message != "" {
 			t.Errorf("after the deletion, the status is %+v", w.check(p))
@@ -222,6 +236,7 @@ func TestFirewall_WarningIsLoggedAtLoad(t *testing.T) {
 		w.extra = firewall
 		wantWarningAtLoad(t, cloudvm.Factory(hetzner.New), w.config())
 	}, fakecloud.Hetzner)
+
 	wantWarningAtLoad(t, gcp.New, `{project: project-a, endpoint: "http://127.0.0.1:1/", anonymous: true, `+firewall+"}")
 }
 
@@ -229,8 +244,10 @@ func wantWarningAtLoad(t *testing.T, factory registry.Factory, config string) {
 	t.Helper()
 	block, err := registry.ParseBlock("cloud", []byte(config))
 	must(t, err)
+
 	var logged string
 	ctx := logr.NewContext(t.Context(), funcr.New(func(_, line string) { logged += line }, funcr.Options{}))
+
 	_, err = factory(ctx, provider.Options{Name: "cloud", Block: block, Owner: owner, Window: provider.Window{Clock: clock.RealClock{}}})
 	if err != nil || !strings.Contains(logged, "WARNING: firewall.existingSourceRanges: 203.0.113.7/32") {
 		t.Errorf("loading %s gave the error %v and the log %q", config, err, logged)

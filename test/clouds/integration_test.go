@@ -24,8 +24,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// TestIntegration rents one machine from each cloud for which TYPE_TEST_CONFIG holds the provider's block and
-// TYPE_TEST_PLACEMENT a placement, both as YAML. TYPE is AWS, HETZNER, DIGITALOCEAN or GCP, as in GCP_TEST_CONFIG.
+// TestIntegration rents one machine from each cloud for which TYPE_TEST_CONFIG holds the provider's
+// block and TYPE_TEST_PLACEMENT holds a placement, both as YAML. TYPE is AWS, HETZNER, DIGITALOCEAN
+// or GCP, as in GCP_TEST_CONFIG.
 func TestIntegration(t *testing.T) {
 	for _, kind := range append(fakecloud.Kinds(), gcp.Type) {
 		t.Run(string(kind), func(t *testing.T) {
@@ -34,6 +35,7 @@ func TestIntegration(t *testing.T) {
 			if config == "" {
 				t.Skipf("%sCONFIG is not set", prefix)
 			}
+
 			var at provider.Placement
 			must(t, yaml.UnmarshalStrict([]byte(os.Getenv(prefix+"PLACEMENT")), &at))
 			lifecycle(t, kind, config, at, cloudvm.Settings{})
@@ -41,7 +43,8 @@ func TestIntegration(t *testing.T) {
 	}
 }
 
-// The same steps run against the fake cloud over a socket, so that the integration test works when someone has credentials.
+// The same steps run against the fake cloud over a socket, so that the integration test works when
+// someone has credentials.
 func TestLifecycle_OverASocket(t *testing.T) {
 	for _, kind := range fakecloud.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
@@ -52,10 +55,12 @@ func TestLifecycle_OverASocket(t *testing.T) {
 			lifecycle(t, kind, kind.Config(server.URL, w.file, managed), kind.Placement(0), cloudvm.Settings{Unthrottled: true})
 		})
 	}
+
 	t.Run(gcp.Type, func(t *testing.T) {
 		emulator, err := gcpemulator.New(gcpemulator.Options{}).Listen(t.Context(), "127.0.0.1:0")
 		must(t, err)
 		t.Cleanup(func() { emulator.Close() })
+
 		at := provider.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"}
 		lifecycle(t, gcp.Type, fmt.Sprintf("{project: project-a, endpoint: %q, anonymous: true}", emulator.URL), at, cloudvm.Settings{})
 	})
@@ -65,6 +70,7 @@ func connect(t *testing.T, kind fakecloud.Kind, config string, o provider.Owner,
 	block, err := registry.ParseBlock(string(kind), []byte(config))
 	must(t, err)
 	opts := provider.Options{Name: "test", Block: block, Owner: o, Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: 30 * time.Second, Skew: 5 * time.Second}}
+
 	var p provider.Provider
 	if kind == gcp.Type {
 		p, err = gcp.New(t.Context(), opts)
@@ -72,6 +78,7 @@ func connect(t *testing.T, kind fakecloud.Kind, config string, o provider.Owner,
 		p, err = kind.Build(config, opts, settings)
 	}
 	must(t, err)
+
 	t.Cleanup(func() { p.(io.Closer).Close() })
 	return p
 }
@@ -82,6 +89,7 @@ func lifecycle(t *testing.T, kind fakecloud.Kind, config string, at provider.Pla
 	if s := p.(provider.Checker).Check(t.Context())[0]; !s.Ready {
 		t.Fatalf("the health check says %s: %s", s.Reason, s.Message)
 	}
+
 	req := request(at)
 	req.Credentials = &provider.Credentials{Username: "test", Password: req.UID}
 	req.CloudInit = "#cloud-config\n# No proxy is installed. " + req.UID + "\n"
@@ -99,6 +107,7 @@ func lifecycle(t *testing.T, kind fakecloud.Kind, config string, at provider.Pla
 			t.Fatalf("%s is not %s: %v", id, what, last)
 		}
 	}
+
 	t.Cleanup(func() {
 		await("deleted, so delete it yourself", func(ctx context.Context) error {
 			if err := p.Delete(ctx, ref); err != nil {
@@ -110,6 +119,7 @@ func lifecycle(t *testing.T, kind fakecloud.Kind, config string, at provider.Pla
 			return nil
 		})
 	})
+
 	must(t, p.Create(t.Context(), req, ref))
 	await("running", func(ctx context.Context) error {
 		inst, err := p.Get(ctx, ref)
@@ -118,10 +128,14 @@ func lifecycle(t *testing.T, kind fakecloud.Kind, config string, at provider.Pla
 		}
 		return err
 	})
-	must(t, p.Create(t.Context(), req, provider.Ref{ID: id, UID: req.UID, Attempt: 1, RequestedAt: time.Now()})) // A repetition changes nothing.
-	ref.RequestedAt = time.Time{}                                                                                // The only creation has been seen, so the cleanup need not wait for the window.
-	stranger := connect(t, kind, config, provider.Owner{Installation: "another", Cluster: o.Cluster}, settings)
-	if err := stranger.Delete(t.Context(), ref); err != nil {
+
+	// A repeated Create changes nothing.
+	must(t, p.Create(t.Context(), req, provider.Ref{ID: id, UID: req.UID, Attempt: 1, RequestedAt: time.Now()}))
+	// The only creation has been observed, so the cleanup need not wait for the send window to close.
+	ref.RequestedAt = time.Time{}
+
+	otherInstallation := connect(t, kind, config, provider.Owner{Installation: "another", Cluster: o.Cluster}, settings)
+	if err := otherInstallation.Delete(t.Context(), ref); err != nil {
 		wantClass(t, "Delete by another installation", err, provider.ErrConflict, "")
 	}
 	must(t, p.Delete(t.Context(), provider.Ref{ID: id, UID: req.UID, Attempt: 2}))

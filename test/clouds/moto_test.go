@@ -26,13 +26,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/fakecloud"
 )
 
-// startMoto runs moto with one Ubuntu image. Without it on PATH the test is skipped, or fails if REQUIRE_MOTO is set.
+// startMoto runs moto with one Ubuntu image. Without it on PATH the test is skipped, or fails if
+// REQUIRE_MOTO is set.
 func startMoto(t *testing.T) (url string) {
 	program, err := exec.LookPath("moto_server")
 	if err != nil && os.Getenv("REQUIRE_MOTO") == "" {
 		t.Skip("moto_server is not on PATH; install moto from conda-forge")
 	}
 	must(t, err)
+
 	images, err := json.Marshal([]map[string]any{{
 		"ami_id": "ami-0123456789abcdef0", "name": "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-arm64-server-20260201", "owner_id": "099720109477",
 		"state": "available", "public": true, "architecture": "arm64", "root_device_name": "/dev/sda1", "root_device_type": "ebs", "description": "Ubuntu",
@@ -41,12 +43,14 @@ func startMoto(t *testing.T) (url string) {
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "amis.json")
 	must(t, os.WriteFile(file, images, 0o600))
+
 	address := ports.Address(t)
 	host, port, _ := net.SplitHostPort(address)
 	cmd := exec.Command(program, "--host", host, "--port", port)
 	cmd.Env = append(os.Environ(), "MOTO_AMIS_PATH="+file)
 	must(t, cmd.Start())
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
+
 	eventually.Succeeds(t, "moto listens", func() error {
 		resp, err := http.Get("http://" + address + "/moto-api/")
 		if err == nil {
@@ -57,10 +61,12 @@ func startMoto(t *testing.T) (url string) {
 	return "http://" + address
 }
 
-// moto is an independent implementation of EC2, and checks the wire format that the fake cloud could share a mistake about.
+// moto is an independent implementation of EC2. It checks the wire format, which the provider and
+// the fake cloud could both get wrong in the same way.
 func TestAWS_LifecycleOnMoto(t *testing.T) {
 	tier.Full(t, "it starts moto")
 	url := startMoto(t)
+
 	static := awssdk.CredentialsProviderFunc(func(context.Context) (awssdk.Credentials, error) {
 		return awssdk.Credentials{AccessKeyID: "admin", SecretAccessKey: "admin"}, nil
 	})
@@ -69,6 +75,7 @@ func TestAWS_LifecycleOnMoto(t *testing.T) {
 		Filters: []types.Filter{{Name: new("availability-zone"), Values: []string{"eu-central-1a"}}},
 	})
 	must(t, err)
+
 	w := newWorld(providertest.Go(t), fakecloud.AWS, fakecloud.Options{})
 	build := func(account, ranges string) provider.Provider {
 		config := strings.NewReplacer("subnet-0000000a", *subnets.Subnets[0].SubnetId, "sg-0000000f", "", "123456789012", account).
@@ -78,6 +85,7 @@ func TestAWS_LifecycleOnMoto(t *testing.T) {
 		t.Cleanup(func() { p.(*cloudvm.Provider).Close() })
 		return p
 	}
+
 	_, err = build("210987654321", "192.0.2.0/24").ListByTag(t.Context())
 	wantClass(t, "ListByTag for another account", err, provider.ErrDenied, "123456789012")
 
@@ -85,9 +93,11 @@ func TestAWS_LifecycleOnMoto(t *testing.T) {
 	if listed := w.list(p); len(listed) > 0 {
 		t.Fatalf("the empty account has %+v", listed)
 	}
+
 	req.CloudInit = "#cloud-config\n"
 	ref := w.create(p, req)
-	must(t, p.Create(t.Context(), req, ref)) // moto ignores client tokens, so this relies on finding the first instance.
+	// moto ignores client tokens, so this relies on Create finding the first instance.
+	must(t, p.Create(t.Context(), req, ref))
 	inst, listed := w.get(p, ref), w.list(p)
 	if inst.State != provider.StateRunning || inst.IP == "" || inst.Marks != owner.MarksFor(req, ref) || len(listed) != 1 || listed[0] != *inst {
 		t.Errorf("Get shows %+v and the list %+v", inst, listed)
@@ -98,6 +108,7 @@ func TestAWS_LifecycleOnMoto(t *testing.T) {
 		Filters: []types.Filter{{Name: new("tag-key"), Values: []string{cloudvm.LabelFirewall}}},
 	})
 	must(t, err)
+
 	var sources []string
 	for _, g := range groups.SecurityGroups {
 		for _, permission := range g.IpPermissions {
@@ -115,6 +126,7 @@ func TestAWS_LifecycleOnMoto(t *testing.T) {
 	if _, err := p.Get(t.Context(), ref); !errors.Is(err, provider.ErrNotFound) || len(w.list(p)) > 0 {
 		t.Errorf("after Delete, Get = %v and the list is %+v", err, w.list(p))
 	}
+
 	volumes, err := admin.DescribeVolumes(t.Context(), &ec2.DescribeVolumesInput{})
 	if must(t, err); len(volumes.Volumes) > 0 {
 		t.Errorf("%d volumes are left", len(volumes.Volumes))

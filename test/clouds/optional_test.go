@@ -25,22 +25,27 @@ func TestDelete_FinishesWithEachOptionalCallRefused(t *testing.T) {
 	}
 }
 
-// deleteWithout makes the calls of a restarted operator that deletes a machine in the given phase, while the cloud forbids call.
+// deleteWithout makes the calls of a restarted operator that deletes a machine in the given phase,
+// while the cloud forbids call.
 func (w *world) deleteWithout(t *testing.T, call, phase string) {
 	w.extra = managed
 	ref := w.create(w.provider(), w.request())
 	w.Force(ref.ID, phase)
-	w.Firewalls(func(f *fakecloud.Firewall) { f.Inbound = nil }) // Each list now tries to correct the firewall.
+	// Each list now tries to correct the firewall.
+	w.Firewalls(func(f *fakecloud.Firewall) { f.Inbound = nil })
 	w.Deny(call)
+
 	p := w.provider()
 	ref.Identity = w.get(p, ref).Identity
 	must(t, p.Delete(t.Context(), ref))
+
 	for range 2 { // The second list deletes the unused tags.
 		w.clock.Step(time.Hour)
 		if listed := w.list(p); len(listed)+len(w.Machines()) > 0 {
 			t.Fatalf("%d machines are listed, and %d are left", len(listed), len(w.Machines()))
 		}
 	}
+
 	_, err := p.Get(t.Context(), ref)
 	wantClass(t, "Get", err, provider.ErrNotFound, "")
 }

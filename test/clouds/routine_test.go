@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/fakecloud"
 )
 
-// throttled runs test for each cloud with n providers of one account, whose rate limiters run on the time of a synctest bubble.
+// throttled runs test for each cloud with n providers of one account. Their rate limiters use the
+// simulated time of a synctest bubble.
 func throttled(t *testing.T, n int, test func(*testing.T, *world, []provider.Provider)) {
 	for _, kind := range fakecloud.Kinds() {
 		t.Run(fmt.Sprint(kind, "/", n), func(t *testing.T) {
@@ -23,19 +24,22 @@ func throttled(t *testing.T, n int, test func(*testing.T, *world, []provider.Pro
 					s.Transport = w.Cloud
 					return kind.Build(w.config(), opts, s)
 				})
+
 				var providers []provider.Provider
 				for i := range n {
 					p, err := factory(t.Context(), provider.Options{Name: fmt.Sprint("cloud", i), Owner: owner, Window: w.window})
 					must(t, err)
 					providers = append(providers, p)
 				}
+
 				test(t, w, providers)
 			})
 		})
 	}
 }
 
-// tick does all routine work of each provider once, and lets a second pass. It counts the answered drift lists in listed.
+// tick does all routine work of each provider once, and lets a second pass. It counts each
+// provider's successful drift lists in listed.
 func (w *world) tick(ctx context.Context, providers []provider.Provider, listed []int) {
 	for i, p := range providers {
 		for _, kind := range []provider.Routine{provider.RoutineDrift, provider.RoutineSweep} {
@@ -51,6 +55,7 @@ func (w *world) tick(ctx context.Context, providers []provider.Provider, listed 
 			w.t.Fatalf("the check reports %+v", s)
 		}
 	}
+
 	<-time.After(time.Second)
 	w.clock.Step(time.Second)
 }
@@ -59,17 +64,20 @@ func TestBudget_RoutineWorkEverySecondStarvesNothing(t *testing.T) {
 	// seconds is long enough to empty the bucket, and perSecond is the rate of one provider.
 	seconds := map[fakecloud.Kind]int{fakecloud.Hetzner: 600, fakecloud.DigitalOcean: 200, fakecloud.AWS: 30}
 	perSecond := map[fakecloud.Kind]float64{fakecloud.Hetzner: 0.39, fakecloud.DigitalOcean: 0.66, fakecloud.AWS: 9}
+
 	for _, n := range []int{1, 5} {
 		throttled(t, n, func(t *testing.T, w *world, providers []provider.Provider) {
 			listed := make([]int, n)
 			for range seconds[w.Kind] {
 				w.tick(t.Context(), providers, listed)
 			}
+
 			clear(listed)
 			before := len(w.Requests())
 			for range seconds[w.Kind] {
 				w.tick(t.Context(), providers, listed)
 			}
+
 			if got, most := len(w.Requests())-before, int(0.8*perSecond[w.Kind]*float64(seconds[w.Kind])); got > most {
 				t.Errorf("routine work sent %d requests, want at most %d", got, most)
 			}
@@ -78,10 +86,12 @@ func TestBudget_RoutineWorkEverySecondStarvesNothing(t *testing.T) {
 					t.Errorf("provider %d answered only %d lists", i, lists)
 				}
 			}
+
 			p := providers[0]
 			if f := p.(provider.Preflighter).Preflight(t.Context(), provider.PreflightRequest{Port: 3128}); len(f) < 2 {
 				t.Errorf("the preflight check ended early: %+v", f)
 			}
+
 			ref := w.create(p, w.request())
 			w.get(p, ref)
 			must(t, p.Delete(t.Context(), ref))
@@ -99,12 +109,14 @@ func TestBudget_ARepeatedCheckFollowsOtherRequests(t *testing.T) {
 		if n := len(w.Requests()); n > 50 {
 			t.Errorf("100 checks at once sent %d requests", n)
 		}
+
 		restore := w.always("", fakecloud.Fault{Refuse: fakecloud.Unauthorized})
 		_, err := p.ListByTag(t.Context())
 		wantClass(t, "ListByTag", err, provider.ErrDenied, "")
 		if s := w.check(p); s.Ready {
 			t.Errorf("after a denied list, the check reports %+v", s)
 		}
+
 		restore()
 		w.list(p)
 		if s := w.check(p); !s.Ready {

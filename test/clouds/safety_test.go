@@ -28,6 +28,7 @@ func TestCredentials_OfAnotherAccountNeverShowAbsence(t *testing.T) {
 		ref := w.create(p, w.request())
 		w.clock.Step(time.Hour)
 		w.useSecret(fakecloud.OtherSecret)
+
 		_, err := p.Get(t.Context(), ref)
 		wantClass(t, "Get", err, provider.ErrDenied, "")
 		_, err = p.ListByTag(t.Context())
@@ -46,6 +47,7 @@ func TestCredentials_OfAnotherAccountNeverShowAbsence(t *testing.T) {
 func TestCredentials_UnusableFileSendsNothing(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p := w.provider()
+
 		for _, content := range []string{"", "token: " + fakecloud.Secret, "[other]\naws_access_key_id = " + fakecloud.Secret} {
 			must(t, os.WriteFile(w.file, []byte(content), 0o600))
 			_, err := p.ListByTag(t.Context())
@@ -53,6 +55,7 @@ func TestCredentials_UnusableFileSendsNothing(t *testing.T) {
 				t.Errorf("the error quotes the file: %v", err)
 			}
 		}
+
 		must(t, os.Remove(w.file))
 		_, err := p.ListByTag(t.Context())
 		if wantClass(t, "ListByTag", err, provider.ErrDenied, "credentials"); len(w.Requests()) > 0 {
@@ -68,6 +71,7 @@ func TestCredentials_AWSChainReadsTheEnvironment(t *testing.T) {
 		} {
 			t.Setenv(key, value)
 		}
+
 		w.file = ""
 		w.create(w.provider(), w.request())
 	}, fakecloud.AWS)
@@ -78,6 +82,7 @@ func TestGet_ResponseThatIsNoListIsNotAbsence(t *testing.T) {
 		p := w.provider()
 		ref := w.create(p, w.request())
 		w.clock.Step(time.Hour)
+
 		for _, body := range []string{"{}", "null", " ", "<html><body>Sign in</body></html>", "<DescribeInstancesResponse></DescribeInstancesResponse>"} {
 			w.always(fakecloud.OpFind, fakecloud.Fault{Body: body})
 			_, err := p.Get(t.Context(), ref)
@@ -92,6 +97,7 @@ func TestGet_ErrorPageIsReportedByItsStatus(t *testing.T) {
 		ref := w.create(p, w.request())
 		w.clock.Step(time.Hour)
 		w.always(fakecloud.OpFind, fakecloud.Fault{ErrorPage: http.StatusBadGateway})
+
 		_, err := p.Get(t.Context(), ref)
 		wantClass(t, "Get", err, provider.ErrTransient, "502 Bad Gateway")
 		if strings.Contains(fmt.Sprint(err), "<") {
@@ -103,6 +109,7 @@ func TestGet_ErrorPageIsReportedByItsStatus(t *testing.T) {
 func TestCreate_ClassifiesRefusalsAndSendsOnce(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p := w.provider()
+
 		for fault, class := range map[fakecloud.Fault]error{
 			{Refuse: fakecloud.Quota}: provider.ErrQuotaExceeded, {Refuse: fakecloud.StockOut}: provider.ErrQuotaExceeded,
 			{Refuse: fakecloud.Throttled}: provider.ErrTransient, {Refuse: fakecloud.Broken}: provider.ErrTransient, {Reset: true}: provider.ErrTransient,
@@ -124,6 +131,7 @@ func TestCreate_ErrorHidesWhatTheCloudQuotes(t *testing.T) {
 		req := w.request()
 		req.Credentials, req.CloudInit = &provider.Credentials{Password: "sentinel-password"}, "#cloud-config\nkey: sentinel-of-the-user-data\n"
 		w.always(fakecloud.OpCreate, fakecloud.Fault{Refuse: fakecloud.Invalid, Message: "bad value " + req.CloudInit + " sentinel-password " + fakecloud.Secret})
+
 		err := w.provider().Create(t.Context(), req, w.ref(req))
 		if wantClass(t, "Create", err, provider.ErrPermanent, "bad value"); strings.Contains(fmt.Sprint(err), "sentinel") {
 			t.Errorf("the error has a secret: %v", err)
@@ -138,6 +146,7 @@ func TestPlan_RejectsOpenProxies(t *testing.T) {
 		w.extra = ""
 		p, req := w.provider(), w.request()
 		req.CloudInit = "user: crawler"
+
 		for credentials, text := range map[*provider.Credentials]string{
 			nil: "spec.auth is missing", {Username: "crawler"}: unused, {Username: "crawler", Password: "sentinel"}: unused,
 		} {
@@ -148,8 +157,10 @@ func TestPlan_RejectsOpenProxies(t *testing.T) {
 				t.Errorf("Plan = %v, want OpenProxyRefused with a remedy and without the password", err)
 			}
 		}
+
 		_, err := p.Plan(t.Context(), request(provider.Placement{}))
 		wantClass(t, "Plan of an open proxy with another mistake", err, provider.ErrPermanent, "placement.")
+
 		must(t, p.Delete(t.Context(), existing))
 		req.Credentials, req.CloudInit = &provider.Credentials{Username: "crawler", Password: "sentinel"}, "password: sentinel"
 		w.create(p, req)
@@ -161,15 +172,18 @@ func TestCreate_SendsNothingThatIsInvalidOrNeedless(t *testing.T) {
 		p, req := w.provider(), w.request()
 		otherUID, noAttempt, old := w.ref(req), w.ref(req), w.ref(req)
 		otherUID.UID, noAttempt.Attempt, old.RequestedAt = "another", 0, old.RequestedAt.Add(-w.window.CallTimeout)
+
 		wantClass(t, "Create for another UID", p.Create(t.Context(), req, otherUID), provider.ErrPermanent, "")
 		wantClass(t, "Create without an attempt", p.Create(t.Context(), req, noAttempt), provider.ErrPermanent, "")
 		if err := p.Create(t.Context(), req, old); provider.Reason(err) != provider.ReasonWindowClosed || len(w.Requests()) > 0 {
 			t.Errorf("Create after the window = %v, with %d requests", err, len(w.Requests()))
 		}
+
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		_, err := p.Plan(ended, req)
 		wantClass(t, "Plan with an ended context", err, provider.ErrTransient, "")
+
 		w.create(p, req)
 		if w.create(w.provider(), req); w.count(fakecloud.OpCreate) != 1 {
 			t.Error("the creation of an existing machine was sent again")
@@ -184,6 +198,7 @@ func TestLabels_HoldTheLongestNames(t *testing.T) {
 		req.Namespace, req.ProxyName = strings.Repeat("n", 63), strings.Repeat("ab.c-d", 42)+"e"
 		ref := w.ref(req)
 		ref.Attempt = 1 << 62
+
 		must(t, p.Create(t.Context(), req, ref))
 		if listed := w.list(p); len(listed) != 1 || listed[0].Marks != o.MarksFor(req, ref) {
 			t.Errorf("the list is %+v", listed)
@@ -198,17 +213,19 @@ func TestList_MissesNoSurvivorWhilePagesShift(t *testing.T) {
 			for len(w.Machines()) < 7 {
 				w.create(p, w.request())
 			}
+
 			machines, pages := w.Machines(), 0
 			w.OnRequest(func(op fakecloud.Op) fakecloud.Fault {
 				if op == fakecloud.OpList {
 					if pages++; pages == before+2 {
-						// The total stays the same.
+						// Replace one machine with another, so that the total stays the same.
 						w.Vanish(machines[0].Name)
 						w.create(w.provider(), w.request())
 					}
 				}
 				return fakecloud.Fault{}
 			})
+
 			listed := w.list(p)
 			for _, m := range machines[1:] {
 				if !slices.ContainsFunc(listed, func(i provider.Instance) bool {
@@ -226,10 +243,12 @@ func TestTwins_AreOneFailedInstanceAndAreDeletedTogether(t *testing.T) {
 		p := w.provider()
 		ref := w.create(p, w.request())
 		w.Place(w.Machines()[0])
+
 		inst, listed := w.get(p, ref), w.list(p)
 		if inst.State != provider.StateFailed || !inst.Left || len(listed) != 1 || listed[0].State != provider.StateFailed {
 			t.Fatalf("Get shows %+v and the list %+v", inst, listed)
 		}
+
 		ref.Identity = inst.Identity
 		deletions := 0
 		w.OnRequest(func(op fakecloud.Op) (f fakecloud.Fault) {
@@ -239,6 +258,7 @@ func TestTwins_AreOneFailedInstanceAndAreDeletedTogether(t *testing.T) {
 			}
 			return f
 		})
+
 		wantClass(t, "the interrupted Delete", p.Delete(t.Context(), ref), provider.ErrTransient, "")
 		must(t, w.provider().Delete(t.Context(), ref))
 		if left := w.Machines(); len(left) > 0 {
@@ -253,11 +273,13 @@ func TestDuplicateNames_OlderAttemptIsShownAndDeletedAlone(t *testing.T) {
 		w.once(fakecloud.OpCreate, fakecloud.Fault{ArriveAfter: time.Hour})
 		old := w.ref(req)
 		wantClass(t, "the delayed Create", p.Create(t.Context(), req, old), provider.ErrTransient, "")
+
 		current := old
 		current.Attempt = 2
 		must(t, p.Create(t.Context(), req, current))
 		untouched := w.place(old.ID)
 		w.clock.Step(time.Hour)
+
 		if listed := w.list(p); len(listed) != 1 || listed[0].State == provider.StateRunning {
 			t.Errorf("the list %+v would not make the reconciler look", listed)
 		}
@@ -265,6 +287,7 @@ func TestDuplicateNames_OlderAttemptIsShownAndDeletedAlone(t *testing.T) {
 		if inst.Marks.Attempt != 1 {
 			t.Fatalf("Get shows attempt %d", inst.Marks.Attempt)
 		}
+
 		old.Identity = inst.Identity
 		must(t, p.Delete(t.Context(), old))
 		if inst := w.get(p, current); inst.Marks.Attempt != 2 || inst.State != provider.StateRunning || !untouched() {
@@ -287,7 +310,9 @@ func TestFirewall_IsCreatedAttachedAndCorrected(t *testing.T) {
 				t.Fatalf("%s, the firewalls are %+v and the machine has %q", when, all, w.Machines()[0].Firewalls)
 			}
 		}
+
 		check("after Create")
+
 		changes := w.count(fakecloud.OpFirewall)
 		if w.list(w.provider()); w.count(fakecloud.OpFirewall) != changes {
 			t.Error("a restart changed a correct firewall")
@@ -302,8 +327,10 @@ func TestFirewall_IsCreatedAttachedAndCorrected(t *testing.T) {
 		if s := p.(provider.Checker).Check(t.Context())[0]; !s.Ready || !strings.HasPrefix(s.Message, provider.WarningPrefix) {
 			t.Errorf("while the firewall cannot be changed, the status is %+v", s)
 		}
+
 		req := w.request()
 		wantClass(t, "Create behind a wrong firewall", p.Create(t.Context(), req, w.ref(req)), provider.ErrPermanent, "")
+
 		restore()
 		w.list(p)
 		check("after an edit")
@@ -320,6 +347,7 @@ func TestFirewall_OfAnotherOwnerIsLeftAlone(t *testing.T) {
 		w.list(w.provider())
 		w.Firewalls(func(f *fakecloud.Firewall) { f.Labels, f.Inbound = nil, []string{"tcp 22 0.0.0.0/0"} })
 		changes, req := w.count(fakecloud.OpFirewall), w.request()
+
 		err := w.provider().Create(t.Context(), req, w.ref(req))
 		if !errors.Is(err, provider.ErrPermanent) || w.count(fakecloud.OpFirewall) != changes || len(w.Machines()) > 0 {
 			t.Errorf("Create = %v, with %d changes of the firewall", err, w.count(fakecloud.OpFirewall)-changes)

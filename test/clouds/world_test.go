@@ -21,13 +21,16 @@ import (
 
 var owner = provider.Owner{Installation: "mine", Cluster: "here"}
 
+// These are the firewall blocks of a provider: one declares an existing firewall, and the other
+// makes the provider manage its own.
 const (
 	declared = "firewall: {existingSourceRanges: [198.19.0.0/24]}"
 	managed  = "firewall: {manage: true, sourceRanges: [198.19.0.0/24, 198.19.7.7/32]}"
 )
 
 func TestMain(m *testing.M) {
-	// Every test names its endpoint and credentials. This also holds if a change makes the SDK look for others.
+	// Every test names its endpoint and credentials. This setting keeps the SDK away from the
+	// metadata service even if a change makes it look for others.
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	os.Exit(m.Run())
 }
@@ -46,9 +49,11 @@ type world struct {
 func newWorld(t providertest.T, kind fakecloud.Kind, opts fakecloud.Options) *world {
 	clock := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
 	opts.Clock = clock
+
 	dir, err := os.MkdirTemp("", "clouds")
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
+
 	w := &world{
 		Cloud: fakecloud.New(kind, opts), t: t, clock: clock, file: filepath.Join(dir, "credentials"), extra: declared,
 		window: provider.Window{Clock: clock, CallTimeout: 30 * time.Second, Visibility: kind.Visibility(), Skew: 5 * time.Second},
@@ -130,7 +135,7 @@ func (w *world) list(p provider.Provider) []provider.Instance {
 	return listing.Instances
 }
 
-// always applies a fault to every request with that meaning, or to all requests for "".
+// always applies a fault to every request of that operation, or to all requests if op is "".
 func (w *world) always(op fakecloud.Op, f fakecloud.Fault) (restore func()) {
 	w.OnRequest(func(got fakecloud.Op) fakecloud.Fault {
 		if got == cmp.Or(op, got) {
@@ -141,7 +146,8 @@ func (w *world) always(op fakecloud.Op, f fakecloud.Fault) (restore func()) {
 	return func() { w.OnRequest(nil) }
 }
 
-// once applies a fault to the next request with that meaning. The channel is closed when it arrives.
+// once applies a fault to the next request of that operation. The channel is closed when that
+// request arrives.
 func (w *world) once(op fakecloud.Op, f fakecloud.Fault) <-chan struct{} {
 	var used atomic.Bool
 	reached := make(chan struct{})
@@ -157,8 +163,8 @@ func (w *world) once(op fakecloud.Op, f fakecloud.Fault) <-chan struct{} {
 
 func (w *world) hold(op fakecloud.Op) func() (<-chan struct{}, func()) {
 	return func() (<-chan struct{}, func()) {
-		free := make(chan struct{})
-		return w.once(op, fakecloud.Fault{Hold: free}), sync.OnceFunc(func() { close(free) })
+		released := make(chan struct{})
+		return w.once(op, fakecloud.Fault{Hold: released}), sync.OnceFunc(func() { close(released) })
 	}
 }
 
