@@ -1,5 +1,6 @@
-// Package cloudaccount emulates on loopback all that a cloud's guide needs: the API, the credentials, VMs that run a proxy, and the
-// sites behind those proxies. A VM does not run its cloud-init, but takes its certificate and its password from it.
+// Package cloudaccount emulates, on loopback, everything that a cloud's guide needs: the API, the
+// credentials, VMs that run a proxy, and the sites behind those proxies. A VM does not run its
+// cloud-init, but takes its certificate and its password from it.
 package cloudaccount
 
 import (
@@ -19,7 +20,8 @@ const maxVMs = 8
 
 // Account is a new account at one cloud.
 type Account struct {
-	// Env has the variables that lead epx and the SDKs to this account, as NAME=VALUE. They include HOME, and the metadata servers.
+	// Env has the environment variables that point epx and the SDKs to this account, as NAME=VALUE.
+	// They include HOME and the settings for the metadata servers.
 	Env []string
 	// Bin is a directory to put first in PATH. On Google, it has a stand-in for gcloud.
 	Bin string
@@ -37,11 +39,13 @@ type Account struct {
 func Open(kind, home string) (*Account, error) {
 	a := &Account{home: home, Bin: filepath.Join(home, "bin")}
 	a.Env = []string{"HOME=" + home, "MY_ADDRESS=198.18.0.7", "AWS_EC2_METADATA_DISABLED=true"}
-	// Every VM listens on the default port, so each account takes a network of its own.
+
+	// Every VM listens on the default port, so each account uses its own loopback network.
 	network := fmt.Sprintf("127.%d.%d.", 90+rand.IntN(30), rand.IntN(256))
 	for i := range maxVMs {
 		a.addresses = append(a.addresses, fmt.Sprint(network, i+1))
 	}
+
 	err := a.startAPI(kind)
 	if err == nil {
 		err = a.startGuests()
@@ -70,6 +74,7 @@ func (a *Account) startAPI(name string) error {
 	if err := os.MkdirAll(a.Bin, 0o700); err != nil {
 		return err
 	}
+
 	if name == "gcp" {
 		return a.startGoogle()
 	}
@@ -77,6 +82,7 @@ func (a *Account) startAPI(name string) error {
 	if !slices.Contains(fakecloud.Kinds(), kind) {
 		return fmt.Errorf("the type %q is not aws, digitalocean, gcp or hetzner", name)
 	}
+
 	cloud := fakecloud.New(kind, fakecloud.Options{Addresses: a.addresses})
 	limits := kind.NewAccount()
 	url := a.serve(cloud).URL
@@ -91,6 +97,7 @@ func (a *Account) startAPI(name string) error {
 		a.Env = append(a.Env, "AWS_ENDPOINT_URL="+url, "AWS_ACCESS_KEY_ID="+fakecloud.Secret, "AWS_SECRET_ACCESS_KEY="+fakecloud.Secret)
 	}
 	cloud.SetAccount(limits)
+
 	a.Env = append(a.Env, "GCE_METADATA_HOST="+a.serve(http.NotFoundHandler()).Listener.Addr().String())
 	a.Billed = func() int { return len(cloud.Machines()) }
 	a.userData = func(address string) string {

@@ -1,12 +1,15 @@
 #!/bin/sh
-# This stand-in for gcloud knows only the commands of the guide. A binding needs an account and a role that were created before.
+# This stand-in for gcloud knows only the commands of the guide. A binding needs an account and a
+# role that were created before.
 set -eu
 config=$HOME/.config/gcloud
 mkdir -p "$config"
+
 fail() {
   echo "gcloud: $*" >&2
   exit 1
 }
+
 case "$*" in
 'auth application-default login')
   printf %s "sentinel-$$" >"$HOME/google-session"

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// SessionFile is the file in HOME that holds the token of the current Google login. Removing it makes that login expire.
+// SessionFile is the file in HOME that holds the token of the current Google login. Removing it
+// makes that login expire.
 const SessionFile = "google-session"
 
 const attachedToken = "sentinel-attached"
@@ -28,8 +29,9 @@ func (a *Account) startGoogle() error {
 		OnRunning: func(vm gcpemulator.VM) { userData.Store(vm.ExternalIP, vm.Metadata["user-data"]) },
 		OnGone:    func(vm gcpemulator.VM) { userData.Delete(vm.ExternalIP) },
 	})
-	// project-a has the default network, and project-b only this one.
+	// project-a has the default network, and project-b has only this one.
 	emulator.SetNetworks("project-b", gcpemulator.Network{Name: "proxies", Subnetworks: map[string]string{"europe-west3": "proxies-de"}})
+
 	a.userData = func(address string) string {
 		value, _ := userData.Load(address)
 		text, _ := value.(string)
@@ -43,26 +45,29 @@ func (a *Account) startGoogle() error {
 		}
 		return n
 	}
-	server := a.serve(googleFront{session: filepath.Join(a.home, SessionFile), api: emulator})
+
+	server := a.serve(googleFrontend{session: filepath.Join(a.home, SessionFile), api: emulator})
 	a.Env = append(a.Env, "PROJECT=project-a", "CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE="+server.URL, "GCE_METADATA_HOST="+server.Listener.Addr().String())
 	return os.WriteFile(filepath.Join(a.Bin, "gcloud"), gcloud, 0o700)
 }
 
-// googleFront is the token endpoint and the metadata server, and admits their tokens to the API.
-type googleFront struct {
+// googleFrontend serves the token endpoint and the metadata server. It passes requests that have one
+// of their tokens to the API.
+type googleFrontend struct {
 	session string
 	api     http.Handler
 }
 
-func (g googleFront) isCurrent(token string) bool {
+func (g googleFrontend) isCurrent(token string) bool {
 	current, err := os.ReadFile(g.session)
 	return err == nil && string(current) == token
 }
 
-func (g googleFront) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g googleFrontend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	const granted = `{"access_token": %q, "token_type": "Bearer", "expires_in": 3600}`
 	w.Header().Set("Content-Type", "application/json")
 	bearer := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+
 	switch {
 	case r.URL.Path == "/computeMetadata/v1/instance/service-accounts/default/token":
 		fmt.Fprintf(w, granted, attachedToken)

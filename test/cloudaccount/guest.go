@@ -14,7 +14,8 @@ import (
 // keyPair finds the certificate and the key in the built-in cloud-init template.
 var keyPair = regexp.MustCompile(`cert="(.+)"\s+key="(.+)"`)
 
-// guest is the TLS proxy of whichever VM has one address. Every tunnel leads to the account's site.
+// guest is the TLS proxy at one address, and acts for whichever VM has that address. Every tunnel
+// leads to the account's site.
 type guest struct {
 	userData func() string
 	site     string
@@ -25,12 +26,14 @@ func (a *Account) startGuests() error {
 	if err != nil {
 		return err
 	}
+
 	for _, address := range a.addresses {
 		g := guest{userData: func() string { return a.userData(address) }, site: site}
 		l, err := tls.Listen("tcp", net.JoinHostPort(address, "3128"), &tls.Config{GetCertificate: g.certificate})
 		if err != nil {
 			return err
 		}
+
 		server := &http.Server{Handler: g}
 		a.closers = append(a.closers, func() { _ = server.Close() })
 		go func() { _ = server.Serve(l) }()
@@ -43,6 +46,7 @@ func (g guest) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if found == nil {
 		return nil, errors.New("no VM with a certificate has this address")
 	}
+
 	pair, err := tls.X509KeyPair(decoded(found[1]), decoded(found[2]))
 	return &pair, err
 }
@@ -63,16 +67,19 @@ func (g guest) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusMethodNotAllowed)
 		return
 	}
+
 	site, err := net.Dial("tcp", g.site)
 	if err != nil {
 		w.WriteHeader(http.StatusBadGateway)
 		return
 	}
 	defer func() { _ = site.Close() }()
+
 	client, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return
 	}
+
 	_, _ = io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
 	go func() {
 		_, _ = io.Copy(client, site)

@@ -26,16 +26,19 @@ func run(args []string) error {
 	if len(args) != 1 {
 		return errors.New("the only argument is aws, digitalocean, gcp or hetzner")
 	}
+
 	home, err := os.MkdirTemp("", "cloudaccount")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(home) }()
+
 	account, err := cloudaccount.Open(args[0], home)
 	if err != nil {
 		return err
 	}
 	defer account.Close()
+
 	shell := exec.Command("bash", "--norc")
 	shell.Dir = home
 	shell.Env = slices.Concat(account.Env, []string{
@@ -44,6 +47,7 @@ func run(args []string) error {
 	shell.Stdin = os.Stdin
 	shell.Stdout = os.Stdout
 	shell.Stderr = os.Stderr
+
 	err = shell.Run()
 	fmt.Printf("The account has %d billed resources left.\n", account.Billed())
 	return err
