@@ -7,13 +7,15 @@ import (
 	"strings"
 )
 
-// Account is the stock and the limits that a creation meets. The zero value has everything in stock and no limit.
+// Account is the stock and the limits that apply to a creation. The zero value has everything in
+// stock and no limit.
 type Account struct {
-	// SoldOut lists what cannot be ordered, as "TYPE" or "TYPE PLACE". A place is a zone on AWS and a region elsewhere.
+	// SoldOut lists what cannot be ordered, as "TYPE" or "TYPE PLACE". A place is a zone on AWS and
+	// a region elsewhere.
 	SoldOut []string
-	// Withdrawn is like SoldOut, but the cloud words its rejection as for a type that it does not offer there.
+	// Withdrawn is like SoldOut, but the cloud's error says that it does not offer the type there.
 	Withdrawn []string
-	// StaleStock makes the list of types show them as available all the same.
+	// StaleStock makes the list of types show sold-out and withdrawn types as available.
 	StaleStock bool
 	// Limit is the number of vCPUs on AWS, and of machines elsewhere.
 	Limit int
@@ -38,7 +40,8 @@ func (c *Cloud) SetAccount(a Account) {
 type MachineType struct {
 	Name             string
 	VCPUs, MemoryMiB int
-	// Monthly is the price in the cloud's currency. Only those that the documentation quotes are real.
+	// Monthly is the price in the cloud's currency. Only the prices that the documentation quotes
+	// are real.
 	Monthly  string
 	ARM      bool
 	FreePlan bool
@@ -81,19 +84,19 @@ func (k Kind) machineType(name string) MachineType {
 	return MachineType{Name: name, VCPUs: 2}
 }
 
-func names(list []string, machineType, place string) bool {
+func containsType(list []string, machineType, place string) bool {
 	return slices.Contains(list, machineType) || slices.Contains(list, machineType+" "+place)
 }
 
 // inStock returns the places where the cloud says that a type can be ordered.
 func (c *Cloud) inStock(machineType string) []string {
 	return slices.DeleteFunc(c.Kind.Places(), func(place string) bool {
-		return !c.account.StaleStock && names(slices.Concat(c.account.SoldOut, c.account.Withdrawn), machineType, place)
+		return !c.account.StaleStock && containsType(slices.Concat(c.account.SoldOut, c.account.Withdrawn), machineType, place)
 	})
 }
 
-// weight returns how much of Account.Limit a machine uses.
-func (c *Cloud) weight(machineType string) int {
+// limitUsage returns how much of Account.Limit a machine uses.
+func (c *Cloud) limitUsage(machineType string) int {
 	if c.Kind == AWS {
 		return c.Kind.machineType(machineType).VCPUs
 	}
@@ -104,54 +107,57 @@ func (c *Cloud) weight(machineType string) int {
 func (c *Cloud) used() (n int) {
 	for _, m := range c.machines {
 		if c.phase(m) != gone {
-			n += c.weight(m.Type)
+			n += c.limitUsage(m.Type)
 		}
 	}
 	return n
 }
 
-// obstacle returns why the account cannot create m, or the zero value.
-func (c *Cloud) obstacle(m Machine) problem {
+// creationProblem returns why the account cannot create m, or the zero value.
+func (c *Cloud) creationProblem(m Machine) problem {
 	a := c.account
 	switch {
 	case c.Kind == AWS && a.PendingVerification:
 		return problem{400, "PendingVerification", "Your request for accessing resources in this region is being validated."}
 	case c.Kind == AWS && a.FreePlan && !c.Kind.machineType(m.Type).FreePlan:
 		return problem{400, "InvalidParameterCombination", "The specified instance type is not eligible for Free Tier."}
-	case a.Limit > 0 && c.used()+c.weight(m.Type) > a.Limit:
-		return c.Kind.front().refusals[Quota]
-	case names(a.Withdrawn, m.Type, m.Zone):
+	case a.Limit > 0 && c.used()+c.limitUsage(m.Type) > a.Limit:
+		return c.Kind.frontend().refusals[Quota]
+	case containsType(a.Withdrawn, m.Type, m.Zone):
 		return c.stockOut(m, true)
-	case names(a.SoldOut, m.Type, m.Zone):
+	case containsType(a.SoldOut, m.Type, m.Zone):
 		return c.stockOut(m, false)
 	}
 	return problem{}
 }
 
 func (c *Cloud) stockOut(m Machine, withdrawn bool) problem {
-	p := c.Kind.front().refusals[StockOut]
+	p := c.Kind.frontend().refusals[StockOut]
 	switch {
 	case withdrawn && c.Kind == Hetzner:
 		p = problem{422, "invalid_input", "unsupported location for server type"}
 	case withdrawn && c.Kind == AWS:
 		p = problem{400, "Unsupported", fmt.Sprintf("Your requested instance type (%s) is not supported in your requested Availability Zone (%s).", m.Type, m.Zone)}
 	}
+
 	if zones := c.inStock(m.Type); c.Kind == AWS && len(zones) > 0 {
 		p.message += " Please retry your request by not specifying an Availability Zone or choosing " + strings.Join(zones, ", ") + "."
 	}
 	return p
 }
 
-// Admits reports whether the firewalls of the machine with that address let a client connect to a TCP port. A machine without a
-// firewall that the cloud knows admits everyone.
+// Admits reports whether the firewalls of the machine with that address let a client connect to a
+// TCP port. A machine without a firewall that the cloud knows admits everyone.
 func (c *Cloud) Admits(address string, client netip.Addr, port int) bool {
 	defer c.lock()()
+
 	filtered := false
 	for _, m := range c.visible(func(m *Machine) bool { return m.IP == address }) {
 		for _, f := range c.firewalls {
 			if !slices.Contains(m.Firewalls, f.ID) {
 				continue
 			}
+
 			filtered = true
 			for _, rule := range f.Inbound {
 				if source, ok := strings.CutPrefix(rule, fmt.Sprintf("tcp %d ", port)); ok && netip.MustParsePrefix(source).Contains(client) {

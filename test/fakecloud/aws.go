@@ -14,11 +14,12 @@ import (
 	"time"
 )
 
-// Images are the newest Ubuntu images by architecture. The front also has older ones, and newer ones of another publisher.
+// Images are the newest Ubuntu images by architecture. The AWS front end also has older ones, and
+// newer ones from another publisher.
 var Images = map[string]string{"amd64": "ami-0000a3d2", "arm64": "ami-0000a642"}
 
-func awsFront() front {
-	return front{
+func awsFrontend() frontend {
+	return frontend{
 		contentType: "text/xml", route: (*Cloud).routeAWS, reject: rejectAWS,
 		refusals: map[Refusal]problem{
 			Quota:        {400, "VcpuLimitExceeded", "You have requested more vCPU capacity than your current vCPU limit allows."},
@@ -89,6 +90,7 @@ func (c *Cloud) routeAWS(q *call) (Op, func() response) {
 	values, _ := url.ParseQuery(q.body)
 	f, action := form{values}, values.Get("Action")
 	ok := func(content ...string) response { return response{http.StatusOK, tag(action+"Response", content...)} }
+
 	switch action {
 	case "GetCallerIdentity":
 		return OpOther, func() response {
@@ -150,10 +152,12 @@ func images(f form) string {
 			tag("item", text("deviceName", "/dev/sda1"), tag("ebs", text("deleteOnTermination", false))),
 			tag("item", text("deviceName", "/dev/sdb"), text("virtualName", "ephemeral0"))))
 	}
+
 	var items []string
 	if id := f.Get("ImageId.1"); id != "" {
 		items = append(items, image(id, "2026-01-01T00:00:00.000Z"))
 	}
+
 	for arch, id := range Images {
 		if match, _ := path.Match(f.filters()["name"], "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-"+arch+"-server-20260201"); match {
 			items = append(items, image("ami-00000001", "2025-01-01T00:00:00.000Z"), image(id, "2026-02-01T00:00:00.000Z"))
@@ -165,7 +169,8 @@ func images(f form) string {
 	return tag("imagesSet", items...)
 }
 
-// instances also shows terminated instances for an hour. With a PageSize, a list begins with an empty page.
+// instances serves DescribeInstances, which also shows terminated instances for an hour. If
+// Options.PageSize is set, a list that needs several pages begins with an empty one.
 func (c *Cloud) instances(q *call, f form) string {
 	var found []*Machine
 	filters := f.filters()
@@ -179,14 +184,17 @@ func (c *Cloud) instances(q *call, f form) string {
 			found = append(found, m)
 		}
 	}
+
 	if c.opts.PageSize > 0 && !f.Has("NextToken") && len(found) > c.opts.PageSize {
 		return tag("reservationSet") + text("nextToken", 1)
 	}
+
 	size, _ := strconv.Atoi(f.Get("MaxResults"))
 	page, next := pageOf(c, found, 1, cmp.Or(size, 1000)), ""
 	if len(page) < len(found) {
 		next = text("nextToken", page[len(page)-1].ID)
 	}
+
 	var items []string
 	for _, m := range page {
 		items = append(items, tag("item", tag("instancesSet", c.instance(m))))
@@ -199,6 +207,7 @@ func (c *Cloud) instance(m *Machine) string {
 	reasons := map[Refusal]string{
 		"": "Client.UserInitiatedShutdown", Quota: "Client.VolumeLimitExceeded", StockOut: "Server.InsufficientInstanceCapacity", Invalid: "Client.InternalError",
 	}
+
 	extra := ""
 	switch c.phase(m) {
 	case Running:
@@ -213,6 +222,7 @@ func (c *Cloud) instance(m *Machine) string {
 	if strings.Contains(m.Request, "MarketType=spot") {
 		extra += text("instanceLifecycle", "spot")
 	}
+
 	return tag("item", text("instanceId", fmt.Sprintf("i-%017d", m.ID)), text("clientToken", m.Token), text("launchTime", m.created.UTC().Format(time.RFC3339)),
 		tag("instanceState", text("name", states[c.phase(m)])), tag("placement", text("availabilityZone", m.Zone)), tagSet(m.Labels), extra)
 }
@@ -223,12 +233,14 @@ func (c *Cloud) runInstance(q *call, f form) response {
 	if err != nil || len(userData) > 16<<10 {
 		return c.refuse(q, Invalid, "")
 	}
+
 	m := Machine{
 		Zone: zoneOf(f.Get("NetworkInterface.1.SubnetId")), Image: f.Get("ImageId"), UserData: string(userData), Token: f.Get("ClientToken"),
 		Labels: f.tags(), Request: q.body,
 	}
 	m.Name, m.Type = m.Labels["Name"], f.Get("InstanceType")
 	m.IPv6 = c.account.IPv6Subnets && f.Get("NetworkInterface.1.Ipv6AddressCount") != "0"
+
 	for _, earlier := range c.machines {
 		switch {
 		case m.Token == "" || earlier.Token != m.Token || earlier.Zone != m.Zone:
@@ -240,9 +252,11 @@ func (c *Cloud) runInstance(q *call, f form) response {
 			return response{}
 		}
 	}
-	if p := c.obstacle(m); p.code != "" {
+
+	if p := c.creationProblem(m); p.code != "" {
 		return rejectAWS(q, p)
 	}
+
 	for _, p := range f.each("NetworkInterface.1.SecurityGroupId", "") {
 		m.Firewalls = append(m.Firewalls, f.Get(p))
 	}
@@ -256,6 +270,7 @@ func (c *Cloud) groups(f form) string {
 		if g.Name != f.filters()["group-name"] {
 			continue
 		}
+
 		var rules []string
 		for _, line := range g.Inbound {
 			parts := strings.Fields(line)
@@ -273,6 +288,7 @@ func (c *Cloud) changeGroup(q *call, f form, add bool) response {
 	if g == nil {
 		return rejectAWS(q, problem{400, "InvalidGroup.NotFound", "The security group does not exist"})
 	}
+
 	for _, p := range f.each("IpPermissions", ".IpProtocol") {
 		for _, r := range f.each(p+".IpRanges", ".CidrIp") {
 			line := f.Get(p+".IpProtocol") + " " + f.Get(p+".FromPort") + " " + f.Get(r+".CidrIp")

@@ -1,7 +1,9 @@
-// Package fakecloud is a stateful in-memory cloud, with HTTP APIs for the SDKs of AWS, Hetzner and DigitalOcean.
+// Package fakecloud is a stateful in-memory cloud, with HTTP APIs for the SDKs of AWS, Hetzner and
+// DigitalOcean.
 //
-// It models what makes clouds hard: creations that become visible late or fail late, lost and delayed requests, throttling,
-// pages that shift, reused addresses and duplicate names. Time passes only on the clock in its Options.
+// It models what makes clouds hard to use: creations that become visible late or fail late, lost
+// and delayed requests, throttling, pages that shift, reused addresses and duplicate names. Time
+// passes only on the clock in its Options.
 package fakecloud
 
 import (
@@ -19,9 +21,10 @@ import (
 // Options describe a cloud. With zero delays, everything happens at once.
 type Options struct {
 	Clock clock.PassiveClock
-	// Show is how long a creation stays invisible, Boot how long the machine then takes to run, and Delete how long it takes to go.
+	// Show is how long a creation stays invisible, Boot is how long the machine then takes to start
+	// running, and Delete is how long a deletion takes.
 	Show, Boot, Delete time.Duration
-	// PageSize lowers the largest page of a list.
+	// PageSize lowers the maximum size of a list's pages.
 	PageSize int
 	// Addresses replaces the public addresses. A machine gets the first that is free.
 	Addresses []string
@@ -45,10 +48,10 @@ type Machine struct {
 	Type                                   string
 	// IPv6 is set if the machine also has an IPv6 address.
 	IPv6 bool
-	// Labels are DigitalOcean's tags without values.
+	// Labels are the machine's labels or tags. DigitalOcean's tags are stored as keys without values.
 	Labels    map[string]string
 	Firewalls []string
-	// Request is the body of the creating request.
+	// Request is the body of the request that created the machine.
 	Request string
 	// Phase is set in the copies that Machines returns.
 	Phase string
@@ -110,6 +113,7 @@ func (c *Cloud) lock() (unlock func()) {
 		c.now, c.delayed = d.at, c.delayed[1:]
 		d.run()
 	}
+
 	c.now = now
 	return c.mu.Unlock
 }
@@ -144,6 +148,7 @@ func (c *Cloud) create(m Machine, f Fault) *Machine {
 	m.ID, m.IP, m.created = 1001+len(c.machines), c.freeAddress(), c.now
 	m.visible = c.now.Add(cmp.Or(f.ShowAfter, c.opts.Show))
 	m.running, m.labelled = m.visible.Add(c.opts.Boot), m.visible.Add(f.LabelAfter)
+
 	if m.failure = f.FailLate; f.FailLate != "" {
 		if f.Leave && c.Kind == Hetzner {
 			m.forced = Stopped
@@ -151,6 +156,7 @@ func (c *Cloud) create(m Machine, f Fault) *Machine {
 			m.ends = m.visible
 		}
 	}
+
 	c.machines = append(c.machines, &m)
 	return &m
 }
@@ -160,6 +166,7 @@ func (c *Cloud) freeAddress() string {
 	for _, m := range c.machines {
 		used[m.IP] = used[m.IP] || c.phase(m) != gone
 	}
+
 	for i := 0; ; i++ {
 		address := fmt.Sprintf("198.18.%d.%d", i/250, i%250+1)
 		if i < len(c.opts.Addresses) {
@@ -171,7 +178,8 @@ func (c *Cloud) freeAddress() string {
 	}
 }
 
-// remove starts a deletion, and reports whether the machine was visible. A deletion that fails late has no effect.
+// remove starts a deletion, and reports whether the machine was visible. A deletion that fails late
+// has no effect.
 func (c *Cloud) remove(id int, f Fault) bool {
 	found := c.visible(func(m *Machine) bool { return m.ID == id })
 	if len(found) > 0 && found[0].ends.IsZero() && f.FailLate == "" {
@@ -207,7 +215,8 @@ func (c *Cloud) Machines() (all []Machine) {
 	return all
 }
 
-// change applies do to the visible machines with the name at the end of id, and reports whether there was one.
+// change applies do to the visible machines whose name is the last part of id, and reports whether
+// there were any.
 func (c *Cloud) change(id string, do func(*Machine)) bool {
 	defer c.lock()()
 	found := c.visible(func(m *Machine) bool { return strings.HasSuffix("/"+id, "/"+m.Name) && m.ends.IsZero() })

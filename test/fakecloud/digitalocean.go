@@ -15,8 +15,8 @@ import (
 
 var tagForm = regexp.MustCompile(`^[A-Za-z0-9:_-]{1,255}$`)
 
-func digitalOceanFront() front {
-	return front{
+func digitalOceanFrontend() frontend {
+	return frontend{
 		contentType: "application/json", route: (*Cloud).routeDigitalOcean, reject: rejectDigitalOcean,
 		refusals: map[Refusal]problem{
 			Quota:        {422, "unprocessable_entity", "creating this/these droplet(s) will exceed your droplet limit"},
@@ -37,6 +37,7 @@ func rejectDigitalOcean(_ *call, p problem) response {
 func (c *Cloud) routeDigitalOcean(q *call) (Op, func() response) {
 	collection, id, _ := strings.Cut(strings.TrimPrefix(q.URL.Path, "/v2/"), "/")
 	notFound := rejectDigitalOcean(q, problem{404, "not_found", "The resource you requested could not be found."})
+
 	switch q.Method + " " + collection {
 	case "GET account":
 		if id == "keys" {
@@ -139,6 +140,7 @@ func (c *Cloud) droplet(m *Machine) object {
 	if status == "" {
 		status, v4 = "new", []object{}
 	}
+
 	return object{
 		"id": m.ID, "name": m.Name, "status": status, "created_at": m.created.UTC().Format(time.RFC3339), "tags": c.tagsOf(m),
 		"networks": object{"v4": v4},
@@ -150,6 +152,7 @@ func (c *Cloud) droplets(q *call) response {
 	if name != "" && tag != "" {
 		return c.refuse(q, Invalid, "name and tag_name cannot be combined")
 	}
+
 	var found []object
 	for _, m := range c.visible(func(m *Machine) bool { return strings.EqualFold(m.Name, name) || slices.Contains(c.tagsOf(m), tag) }) {
 		found = append(found, c.droplet(m))
@@ -168,11 +171,13 @@ func (c *Cloud) createDroplet(q *call) response {
 	if err := json.Unmarshal([]byte(q.body), &in); err != nil || len(in.UserData) > 64<<10 {
 		return c.refuse(q, Invalid, "invalid request")
 	}
+
 	m := Machine{Name: in.Name, Zone: in.Region, Image: fmt.Sprint(in.Image), UserData: in.UserData, Labels: map[string]string{}, Request: q.body}
 	m.Type, m.IPv6 = in.Size, in.IPv6
-	if p := c.obstacle(m); p.code != "" {
+	if p := c.creationProblem(m); p.code != "" {
 		return rejectDigitalOcean(q, p)
 	}
+
 	for _, tag := range in.Tags {
 		if !tagForm.MatchString(tag) {
 			return c.refuse(q, Invalid, "invalid tag")
@@ -184,6 +189,7 @@ func (c *Cloud) createDroplet(q *call) response {
 			}
 		}
 	}
+
 	return jsonResponse(http.StatusAccepted, object{"droplet": c.droplet(c.create(m, q.fault)), "links": object{}})
 }
 
@@ -194,6 +200,7 @@ func digitalOceanFirewall(f *Firewall) object {
 		key := [2]string{parts[0], parts[1]}
 		sources[key] = append(sources[key], parts[2])
 	}
+
 	rules := []object{}
 	for key, networks := range sources {
 		rules = append(rules, object{"protocol": key[0], "ports": key[1], "sources": object{"addresses": networks}})
@@ -216,11 +223,13 @@ func (c *Cloud) writeDigitalOceanFirewall(q *call, id string) response {
 	if err := json.Unmarshal([]byte(q.body), &in); err != nil || slices.ContainsFunc(in.Tags, func(tag string) bool { return !c.tags[tag] }) {
 		return c.refuse(q, Invalid, "tag does not exist")
 	}
+
 	f, status := c.firewall(id), http.StatusOK
 	if f == nil {
 		f, status = &Firewall{ID: fmt.Sprintf("bb4b2611-3d72-467b-8602-%012d", len(c.firewalls))}, http.StatusAccepted
 		c.firewalls = append(c.firewalls, f)
 	}
+
 	*f = Firewall{ID: f.ID, Name: in.Name, Labels: map[string]string{}, outbound: in.Outbound}
 	for _, tag := range in.Tags {
 		f.Labels[tag] = ""

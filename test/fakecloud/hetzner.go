@@ -16,8 +16,8 @@ var (
 	digits       = regexp.MustCompile(`[0-9]+`)
 )
 
-func hetznerFront() front {
-	return front{
+func hetznerFrontend() frontend {
+	return frontend{
 		contentType: "application/json", route: (*Cloud).routeHetzner, reject: rejectHetzner,
 		refusals: map[Refusal]problem{
 			Quota:        {403, "resource_limit_exceeded", "server limit reached"},
@@ -39,6 +39,7 @@ func (c *Cloud) routeHetzner(q *call) (Op, func() response) {
 	number := digits.FindString(q.URL.Path)
 	id, _ := strconv.Atoi(number)
 	notFound := rejectHetzner(q, problem{404, "not_found", "not found"})
+
 	switch q.Method + " " + path.Clean(strings.Replace(q.URL.Path, "/"+number+"/", "/", 1)) {
 	case "GET /ssh_keys":
 		return OpOther, func() response { return c.hetznerKeys(q) }
@@ -82,6 +83,7 @@ func (c *Cloud) hetznerList(q *call, key string, items []object) response {
 	if q.other {
 		items = nil
 	}
+
 	number, size := q.number("page", 1), min(q.number("per_page", 25), 50)
 	pagination := object{"page": number, "per_page": size, "total_entries": len(items), "next_page": nil}
 	if len(pageOf(c, items, number+1, size)) > 0 {
@@ -110,6 +112,7 @@ func (c *Cloud) servers(q *call) response {
 			found = append(found, c.server(m))
 		}
 	}
+
 	return c.hetznerList(q, "servers", found)
 }
 
@@ -119,11 +122,13 @@ func (c *Cloud) serverTypes(q *call) response {
 		if name := q.URL.Query().Get("name"); name != "" && name != t.Name {
 			continue
 		}
+
 		var locations, prices []object
 		for _, place := range c.Kind.Places() {
 			locations = append(locations, object{"name": place, "available": slices.Contains(c.inStock(t.Name), place)})
 			prices = append(prices, object{"location": place, "price_monthly": object{"net": t.Monthly, "gross": t.Monthly}})
 		}
+
 		found = append(found, object{
 			"id": i + 1, "name": t.Name, "cores": t.VCPUs, "memory": t.MemoryMiB / 1024, "locations": locations, "prices": prices,
 			"architecture": map[bool]string{true: "arm", false: "x86"}[t.ARM],
@@ -137,8 +142,9 @@ func (c *Cloud) serverActions(q *call, id int) response {
 	if len(found) == 0 {
 		return rejectHetzner(q, problem{404, "not_found", "server not found"})
 	}
+
 	start := object{"id": 2, "command": "start_server", "status": "success"}
-	if p := hetznerFront().refusals[found[0].failure]; p.code != "" {
+	if p := hetznerFrontend().refusals[found[0].failure]; p.code != "" {
 		start["status"], start["error"] = "error", object{"code": p.code, "message": p.message}
 	} else if c.phase(found[0]) == Starting {
 		start["status"] = "running"
@@ -166,14 +172,17 @@ func (c *Cloud) createServer(q *call) response {
 			return c.refuse(q, Invalid, "invalid label "+key)
 		}
 	}
+
 	if slices.ContainsFunc(c.machines, func(m *Machine) bool { return m.Name == in.Name && c.phase(m) != gone }) {
 		return rejectHetzner(q, problem{409, "uniqueness_error", "server name is already used"})
 	}
+
 	m := Machine{Name: in.Name, Zone: in.Location, Image: fmt.Sprint(in.Image), UserData: in.UserData, Labels: in.Labels, Request: q.body}
 	m.Type, m.IPv6 = in.Type, in.PublicNet == nil || in.PublicNet.IPv6
-	if p := c.obstacle(m); p.code != "" {
+	if p := c.creationProblem(m); p.code != "" {
 		return rejectHetzner(q, p)
 	}
+
 	for _, f := range in.Firewalls {
 		m.Firewalls = append(m.Firewalls, strconv.Itoa(f.Firewall))
 	}
@@ -189,6 +198,7 @@ func hetznerFirewall(f *Firewall) object {
 		key := [2]string{parts[0], parts[1]}
 		sources[key] = append(sources[key], parts[2])
 	}
+
 	rules := []object{}
 	for key, networks := range sources {
 		rules = append(rules, object{"direction": "in", "protocol": key[0], "port": key[1], "source_ips": networks})
@@ -208,6 +218,7 @@ func (c *Cloud) writeHetznerFirewall(q *call, id string) response {
 	if err := json.Unmarshal([]byte(q.body), &in); err != nil {
 		return c.refuse(q, Invalid, "")
 	}
+
 	f := c.firewall(id)
 	if f == nil {
 		if slices.ContainsFunc(c.firewalls, func(f *Firewall) bool { return f.Name == in.Name }) {
@@ -216,11 +227,13 @@ func (c *Cloud) writeHetznerFirewall(q *call, id string) response {
 		f = &Firewall{ID: strconv.Itoa(len(c.firewalls) + 1), Name: in.Name, Labels: in.Labels}
 		c.firewalls = append(c.firewalls, f)
 	}
+
 	f.Inbound = nil
 	for _, r := range in.Rules {
 		for _, source := range r.Sources {
 			f.Inbound = append(f.Inbound, r.Protocol+" "+r.Port+" "+source)
 		}
 	}
+
 	return jsonResponse(http.StatusCreated, object{"firewall": hetznerFirewall(f), "actions": []object{}})
 }

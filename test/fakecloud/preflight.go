@@ -26,16 +26,19 @@ const (
 	OwnGroupPort = 3128
 )
 
-// Deny makes the cloud forbid the requests that begin with one of the prefixes, such as "POST /" or an AWS action.
+// Deny makes the cloud forbid the requests that begin with one of the prefixes, such as "POST /" or
+// an AWS action.
 func (c *Cloud) Deny(prefixes ...string) {
 	defer c.lock()()
 	c.denied = prefixes
 }
 
-// route adds the permissions, and the requests that only a preflight sends, to the routes of a front.
+// route extends the routes of a front end with the permissions that Deny sets, and with the
+// requests that only a preflight check sends.
 func (c *Cloud) route(q *call) (Op, func() response) {
 	name := q.Method + " " + q.URL.Path
-	op, handle := c.Kind.front().route(c, q)
+	op, handle := c.Kind.frontend().route(c, q)
+
 	var own func() response
 	switch c.Kind {
 	case AWS:
@@ -52,6 +55,7 @@ func (c *Cloud) route(q *call) (Op, func() response) {
 			op = OpDryRun
 		}
 	}
+
 	return op, func() response {
 		if slices.ContainsFunc(c.denied, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			return c.refuse(q, Forbidden, "")
@@ -64,6 +68,7 @@ func (c *Cloud) preflightAWS(q *call, f form) func() response {
 	action := f.Get("Action")
 	ok := func(content string) response { return response{http.StatusOK, tag(action+"Response", content)} }
 	reject := func(p problem) func() response { return func() response { return rejectAWS(q, p) } }
+
 	switch {
 	case action == "RunInstances" && f.Get("DryRun") == "true":
 		return reject(problem{412, "DryRunOperation", "Request would have succeeded, but DryRun flag is set."})
@@ -79,7 +84,7 @@ func (c *Cloud) preflightAWS(q *call, f form) func() response {
 	case action == "DescribeInstanceTypeOfferings":
 		machineType, zone := f.filters()["instance-type"], f.filters()["location"]
 		return func() response {
-			if names(c.account.Withdrawn, machineType, zone) {
+			if containsType(c.account.Withdrawn, machineType, zone) {
 				return ok(tag("instanceTypeOfferingSet"))
 			}
 			return ok(tag("instanceTypeOfferingSet", tag("item", text("instanceType", machineType), text("location", zone))))
@@ -113,6 +118,7 @@ func (c *Cloud) preflightHetzner(q *call, name string) func() response {
 			}
 			return prices
 		}
+
 		for _, t := range c.Kind.Types() {
 			items = append(items, object{"name": t.Name, "prices": hourly("0.0088000000")})
 		}

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// Op is the meaning of a request.
+// Op is the operation that a request performs, independent of the cloud.
 type Op string
 
-// The meanings of requests.
+// The operations.
 const (
 	OpFind     Op = "find"
 	OpList     Op = "list"
@@ -28,7 +28,7 @@ const (
 	OpOther    Op = "other read"
 )
 
-// Refusal is a reason to reject a request, which each front words as its cloud does.
+// Refusal is a reason to reject a request. Each front end turns it into its cloud's own error.
 type Refusal string
 
 // The refusals.
@@ -51,7 +51,7 @@ const (
 	OtherSecret   = "sentinel-other-77aa"
 )
 
-// Fault is what happens to one request. The zero value is nothing.
+// Fault is what happens to one request. The zero value is no fault.
 type Fault struct {
 	// Hold pauses the request until the channel is closed or the request is cancelled.
 	Hold <-chan struct{}
@@ -61,10 +61,12 @@ type Fault struct {
 	RetryAfter time.Duration
 	// Body replaces the response with a 200 that has this body.
 	Body string
-	// ErrorPage replaces the response with this status and an HTML page, as a load balancer in front of the API sends.
+	// ErrorPage replaces the response with this status and an HTML page, as a load balancer in
+	// front of the API sends.
 	ErrorPage int
-	// Lost applies the request and drops the response. Reset drops the request, and ArriveAfter applies it after that time.
+	// Lost applies the request and drops the response. Reset drops the request.
 	Lost, Reset bool
+	// ArriveAfter applies the request only after that time, and sends no response.
 	ArriveAfter time.Duration
 	// ShowAfter replaces Options.Show. LabelAfter delays DigitalOcean's tags further.
 	ShowAfter, LabelAfter time.Duration
@@ -79,7 +81,8 @@ type Request struct {
 	Op Op
 }
 
-// OnRequest sets the function that chooses each request's fault. It runs without a lock, and nil removes it.
+// OnRequest sets the function that chooses each request's fault. It runs without a lock, and nil
+// removes it.
 func (c *Cloud) OnRequest(hook func(Op) Fault) {
 	defer c.lock()()
 	c.hook = hook
@@ -101,12 +104,12 @@ type response struct {
 	body   string
 }
 
-// call is a request as a front sees it.
+// call is a request as a front end sees it.
 type call struct {
 	*http.Request
 	body  string
 	fault Fault
-	// other is set for the credentials of the other account.
+	// other is set if the request has the credentials of the other account.
 	other bool
 }
 
@@ -115,10 +118,10 @@ func (q *call) number(key string, fallback int) int {
 	return cmp.Or(n, fallback)
 }
 
-// front is the API of one cloud.
-type front struct {
+// frontend is the API of one cloud.
+type frontend struct {
 	contentType string
-	// route returns the meaning of a request and its handler, which runs with the lock held.
+	// route returns the operation of a request and its handler, which runs with the lock held.
 	route    func(c *Cloud, q *call) (Op, func() response)
 	refusals map[Refusal]problem
 	reject   func(q *call, p problem) response
@@ -143,7 +146,7 @@ func read(r *http.Request) *call {
 	return q
 }
 
-// OpOf returns the meaning of a request without handling it.
+// OpOf returns the operation of a request without handling it.
 func (c *Cloud) OpOf(r *http.Request) Op {
 	op, _ := c.route(read(r))
 	return op
@@ -153,12 +156,14 @@ var errReset = errors.New("connection reset by peer")
 
 // RoundTrip handles a request without a socket.
 func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
-	front, q := c.Kind.front(), read(r)
+	frontend, q := c.Kind.frontend(), read(r)
 	op, handle := c.route(q)
+
 	unlock := c.lock()
 	c.requests = append(c.requests, Request{c.now, op})
 	hook := c.hook
 	unlock()
+
 	if hook != nil {
 		q.fault = hook(op)
 	}
@@ -171,17 +176,20 @@ func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := r.Context().Err(); err != nil {
 		return nil, err
 	}
+
 	authorization := r.Header.Get("Authorization")
 	q.other = strings.Contains(authorization, OtherSecret)
 	if !q.other && !strings.Contains(authorization, Secret) && !strings.Contains(authorization, RotatedSecret) {
 		q.fault = Fault{Refuse: Unauthorized}
 	}
+
 	resp, answered := c.apply(q, handle)
 	if !answered {
 		return nil, errReset
 	}
+
 	w := httptest.NewRecorder()
-	w.Header().Set("Content-Type", front.contentType)
+	w.Header().Set("Content-Type", frontend.contentType)
 	if q.fault.ErrorPage != 0 {
 		w.Header().Set("Content-Type", "text/html")
 	}
@@ -190,6 +198,7 @@ func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w.WriteHeader(resp.status)
 	w.Body.WriteString(resp.body)
+
 	result := w.Result()
 	result.Request = r
 	return result, nil
@@ -215,10 +224,10 @@ func (c *Cloud) apply(q *call, handle func() response) (resp response, answered 
 }
 
 func (c *Cloud) refuse(q *call, why Refusal, message string) response {
-	front := c.Kind.front()
-	p := front.refusals[why]
+	frontend := c.Kind.frontend()
+	p := frontend.refusals[why]
 	p.message = cmp.Or(message, p.message)
-	return front.reject(q, p)
+	return frontend.reject(q, p)
 }
 
 // ServeHTTP handles a request from a socket.
@@ -228,6 +237,7 @@ func (c *Cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	for key, values := range resp.Header {
 		w.Header()[key] = values
 	}

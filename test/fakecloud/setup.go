@@ -47,6 +47,7 @@ func (c *Cloud) addHetznerKey(q *call) response {
 	if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(in.PublicKey)); err != nil {
 		return c.refuse(q, Invalid, "invalid public key")
 	}
+
 	if !q.other {
 		c.addedProjects = append(c.addedProjects, in.Labels[projectLabel])
 	}
@@ -58,6 +59,7 @@ func (c *Cloud) digitalOceanKeys(q *call) response {
 	if !c.account.NoSSHKey {
 		keys = []object{{"id": 7, "name": "crawlers", "fingerprint": "3b:16:bf:e4:8b:00:8b:b8:59:8c:a9:d3:f0:19:45:fa"}}
 	}
+
 	q.other = false // The other team has a key too.
 	return c.digitalOceanList(q, "ssh_keys", keys)
 }
