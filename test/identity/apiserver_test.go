@@ -19,23 +19,24 @@ import (
 
 var resource = schema.GroupResource{Group: v1alpha1.Group, Resource: "proxies"}
 
-// copies are the Proxies as they are stored. The client in memory goes through JSON at every read, which is most of what a
-// round would cost; so reads are answered from copies, and no copy outlives a write.
-type copies struct {
+// proxyCache holds copies of the stored Proxies. The in-memory client converts to and from JSON on
+// every read, which would be most of the cost of a round, so reads are served from these copies.
+// Every write invalidates the copy.
+type proxyCache struct {
 	byKey map[client.ObjectKey]*v1alpha1.Proxy
-	// written are the keys whose copies are old.
-	written map[client.ObjectKey]struct{}
+	// stale has the keys whose copies are out of date.
+	stale map[client.ObjectKey]struct{}
 }
 
-// wrote notes a write, whether or not it came through.
-func (s *copies) wrote(obj client.Object, err error) error {
-	s.written[client.ObjectKeyFromObject(obj)] = struct{}{}
+// invalidate marks the copy of obj as stale, whether or not the write succeeded, and returns err.
+func (s *proxyCache) invalidate(obj client.Object, err error) error {
+	s.stale[client.ObjectKeyFromObject(obj)] = struct{}{}
 	return err
 }
 
-// fresh returns all copies, read anew from c, the client below, where that is due.
-func (s *copies) fresh(ctx context.Context, c client.Client) (map[client.ObjectKey]*v1alpha1.Proxy, error) {
-	for key := range s.written {
+// refresh reads the stale copies again from the underlying client c, and returns all copies.
+func (s *proxyCache) refresh(ctx context.Context, c client.Client) (map[client.ObjectKey]*v1alpha1.Proxy, error) {
+	for key := range s.stale {
 		p := &v1alpha1.Proxy{}
 		switch err := c.Get(ctx, key, p); {
 		case err == nil:
@@ -45,20 +46,22 @@ func (s *copies) fresh(ctx context.Context, c client.Client) (map[client.ObjectK
 		default:
 			return nil, err
 		}
-		delete(s.written, key)
+		delete(s.stale, key)
 	}
 	return s.byKey, nil
 }
 
-func (s *copies) get(ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+func (s *proxyCache) get(ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
 	into, ok := obj.(*v1alpha1.Proxy)
 	if !ok {
 		return c.Get(ctx, key, obj, opts...)
 	}
-	all, err := s.fresh(ctx, c)
+
+	all, err := s.refresh(ctx, c)
 	if err != nil {
 		return err
 	}
+
 	p := all[key]
 	if p == nil {
 		return apierrors.NewNotFound(resource, key.Name)
@@ -67,11 +70,12 @@ func (s *copies) get(ctx context.Context, c client.WithWatch, key client.ObjectK
 	return nil
 }
 
-func (s *copies) list(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
-	all, err := s.fresh(ctx, c)
+func (s *proxyCache) list(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+	all, err := s.refresh(ctx, c)
 	if err != nil {
 		return err
 	}
+
 	asked := (&client.ListOptions{}).ApplyOptions(opts).Namespace
 	for key, p := range all {
 		if asked != "" && asked != key.Namespace {
@@ -89,40 +93,42 @@ func (s *copies) list(ctx context.Context, c client.WithWatch, list client.Objec
 	return nil
 }
 
-// newAPI returns an API server in memory.
+// newAPI returns an in-memory API server.
 func newAPI(t *testing.T) client.WithWatch {
 	t.Helper()
 	scheme := runtime.NewScheme()
-	// Only what is needed: the client in memory works through the whole scheme at every write.
+	// Register only the types that are needed, because the in-memory client iterates over the whole
+	// scheme on every write.
 	must(t, v1alpha1.AddToScheme(scheme))
-	s := &copies{byKey: map[client.ObjectKey]*v1alpha1.Proxy{}, written: map[client.ObjectKey]struct{}{}}
+
+	s := &proxyCache{byKey: map[client.ObjectKey]*v1alpha1.Proxy{}, stale: map[client.ObjectKey]struct{}{}}
 	return fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&v1alpha1.Proxy{}).WithInterceptorFuncs(interceptor.Funcs{
 		Get: s.get, List: s.list,
 		Create: func(ctx context.Context, c client.WithWatch, obj client.Object, opts ...client.CreateOption) error {
-			return s.wrote(obj, c.Create(ctx, obj, opts...))
+			return s.invalidate(obj, c.Create(ctx, obj, opts...))
 		},
 		Update: func(ctx context.Context, c client.WithWatch, obj client.Object, opts ...client.UpdateOption) error {
-			return s.wrote(obj, c.Update(ctx, obj, opts...))
+			return s.invalidate(obj, c.Update(ctx, obj, opts...))
 		},
 		Delete: func(ctx context.Context, c client.WithWatch, obj client.Object, opts ...client.DeleteOption) error {
-			return s.wrote(obj, c.Delete(ctx, obj, opts...))
+			return s.invalidate(obj, c.Delete(ctx, obj, opts...))
 		},
 		Patch: func(ctx context.Context, c client.WithWatch, obj client.Object, patch client.Patch, opts ...client.PatchOption) error {
-			return s.wrote(obj, c.Patch(ctx, obj, patch, opts...))
+			return s.invalidate(obj, c.Patch(ctx, obj, patch, opts...))
 		},
 		SubResourceUpdate: func(ctx context.Context, c client.Client, sub string, obj client.Object, opts ...client.SubResourceUpdateOption) error {
-			return s.wrote(obj, c.SubResource(sub).Update(ctx, obj, opts...))
+			return s.invalidate(obj, c.SubResource(sub).Update(ctx, obj, opts...))
 		},
 		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, obj client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
-			return s.wrote(obj, c.SubResource(sub).Patch(ctx, obj, patch, opts...))
+			return s.invalidate(obj, c.SubResource(sub).Patch(ctx, obj, patch, opts...))
 		},
 	}).Build()
 }
 
 var errOutside = errors.New("outside of the operator's namespace")
 
-// confined is what a namespaced operator's rights leave of the API server. Whatever it asks for beyond them fails, and the
-// test with it.
+// confined returns a client with the permissions of a namespaced operator. Any request outside the
+// namespace fails, and also fails the test.
 func confined(t *testing.T, c client.WithWatch, namespace string) client.Client {
 	check := func(asked string) error {
 		if asked == namespace {
@@ -131,6 +137,7 @@ func confined(t *testing.T, c client.WithWatch, namespace string) client.Client 
 		t.Errorf("an operator of namespace %q reaches for %q", namespace, asked)
 		return apierrors.NewForbidden(resource, asked, errOutside)
 	}
+
 	return interceptor.NewClient(c, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
 			if err := check(key.Namespace); err != nil {

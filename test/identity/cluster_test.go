@@ -29,7 +29,7 @@ func (c *cluster) proxy(namespace, name string, change ...func(*v1alpha1.Proxy))
 	c.t.Helper()
 	p := &v1alpha1.Proxy{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: c.w.uid(), Generation: 1},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: entry},
+		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: providerName},
 	}
 	for _, f := range change {
 		f(p)
@@ -44,17 +44,17 @@ func inZone(zone string) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: zone} }
 }
 
-// toPort makes the instance differ from what is wanted.
+// toPort changes the port, so that an existing instance no longer matches the spec.
 func toPort(port int32) func(*v1alpha1.Proxy) { return func(p *v1alpha1.Proxy) { p.Spec.Port = &port } }
 
-// ask asks for a new instance.
-func ask(value string) func(*v1alpha1.Proxy) {
+// requestReplacement sets the annotation that requests a new instance.
+func requestReplacement(value string) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) {
 		metav1.SetMetaDataAnnotation(&p.ObjectMeta, v1alpha1.AnnotationReplace, value)
 	}
 }
 
-// get returns the stored object, nil when it is gone.
+// get returns the stored object, or nil if it is gone.
 func (c *cluster) get(key types.NamespacedName) *v1alpha1.Proxy {
 	c.t.Helper()
 	p := &v1alpha1.Proxy{}
@@ -92,14 +92,14 @@ func (c *cluster) delete(keys ...types.NamespacedName) {
 	}
 }
 
-// lose deletes the object without anybody looking after its instance.
-func (c *cluster) lose(key types.NamespacedName) {
+// forceDelete removes the object's finalizers and deletes it, which orphans its instance.
+func (c *cluster) forceDelete(key types.NamespacedName) {
 	c.t.Helper()
 	c.edit(key, func(p *v1alpha1.Proxy) { p.Finalizers = nil })
 	c.delete(key)
 }
 
-// gone reports whether all of the objects are.
+// gone reports whether all of the objects are gone.
 func (c *cluster) gone(keys ...types.NamespacedName) bool {
 	for _, key := range keys {
 		if c.get(key) != nil {
@@ -120,7 +120,7 @@ func (c *cluster) planned(key types.NamespacedName, zone string) string {
 	return "zones/" + zone + "/instances/" + provider.NameFromUID(string(c.uid(key)))
 }
 
-// conflicts reports whether the Proxy says that what it needs is somebody else's.
+// conflicts reports whether the Proxy's status says that the instance it needs has another owner.
 func (c *cluster) conflicts(key types.NamespacedName) bool {
 	p := c.get(key)
 	return p != nil && reason(p) == v1alpha1.ReasonConflict && p.Status.Phase == v1alpha1.PhaseFailed && p.Status.IP == ""

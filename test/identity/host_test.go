@@ -23,7 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 )
 
-// built is where binary builds; empty until it does.
+// built is the directory that binary builds into. It is empty until then.
 var built string
 
 // binary builds the real egress-proxy, once.
@@ -35,25 +35,25 @@ var binary = sync.OnceValues(func() (path string, err error) {
 	return filepath.Join(built, "egress-proxy"), programs.Install(context.Background(), built, "egress-proxy")
 })
 
-// removeBinary removes what binary built, if it did.
+// removeBinary removes what binary has built, if anything.
 func removeBinary() {
 	if built != "" {
 		_ = os.RemoveAll(built)
 	}
 }
 
-// folder is a state folder on this host with the pool that a provider has beside it.
-type folder struct {
+// stateDir is the state directory of a local provider on this host, with the provider's address pool.
+type stateDir struct {
 	w    *world
 	dir  string
 	pool string
 	port int32
 }
 
-// newFolder makes a folder. What runs on it ends with the test.
-func newFolder(w *world, pool string, port int32) *folder {
+// newStateDir creates a state directory. Its processes are killed when the test ends.
+func newStateDir(w *world, pool string, port int32) *stateDir {
 	w.t.Helper()
-	f := &folder{w: w, dir: w.t.TempDir(), pool: pool, port: port}
+	f := &stateDir{w: w, dir: w.t.TempDir(), pool: pool, port: port}
 	w.t.Cleanup(func() {
 		for file, r := range f.records() {
 			if r.pid > 0 {
@@ -65,37 +65,41 @@ func newFolder(w *world, pool string, port int32) *folder {
 	return f
 }
 
-// provider makes what an operator of owner works with.
-func (f *folder) provider(owner provider.Owner) provider.Provider {
+// provider returns a local provider on this directory, for an operator with that owner.
+func (f *stateDir) provider(owner provider.Owner) provider.Provider {
 	f.w.t.Helper()
 	path, err := binary()
 	must(f.w.t, err)
+
 	block, err := registry.ParseBlock(local.Type, fmt.Appendf(nil, "host: shared\nstateDir: %s\nbinary: %s\npool: [{listen: %s}]\n", f.dir, path, f.pool))
 	must(f.w.t, err)
+
 	p, err := local.New(f.w.t.Context(), provider.Options{
-		Name: entry, Block: block, Owner: owner, Window: provider.Window{Clock: f.w.clock, CallTimeout: callTimeout, Skew: skew},
+		Name: providerName, Block: block, Owner: owner, Window: provider.Window{Clock: f.w.clock, CallTimeout: callTimeout, Skew: skew},
 	})
 	must(f.w.t, err)
 	f.w.t.Cleanup(func() { _ = p.(*local.Provider).Close() })
 	return p
 }
 
-// record is an instance's file and the process that holds it, 0 for none.
+// record is the content of an instance's file, and the process that holds its lock, or 0 for none.
 type record struct {
 	text string
 	pid  int
 }
 
-func (f *folder) records() map[string]record {
+func (f *stateDir) records() map[string]record {
 	found := map[string]record{}
 	paths, err := filepath.Glob(filepath.Join(f.dir, "*.json"))
 	must(f.w.t, err)
+
 	for _, path := range paths {
 		file, err := os.Open(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		must(f.w.t, err)
+
 		pid, _, err := instancelock.Holder(file)
 		must(f.w.t, err)
 		text, err := os.ReadFile(path)
@@ -106,24 +110,25 @@ func (f *folder) records() map[string]record {
 }
 
 // of returns the records that carry the UID of any of the Proxies.
-func (f *folder) of(at *cluster, keys ...types.NamespacedName) map[string]record {
+func (f *stateDir) of(cluster *cluster, keys ...types.NamespacedName) map[string]record {
 	f.w.t.Helper()
 	found := map[string]record{}
 	for file, r := range f.records() {
 		for _, key := range keys {
-			if strings.Contains(r.text, string(at.uid(key))) {
+			if strings.Contains(r.text, string(cluster.uid(key))) {
 				found[file] = r
 			}
 		}
 	}
+
 	if len(found) != len(keys) {
 		f.w.t.Fatalf("of %v there is %v", keys, found)
 	}
 	return found
 }
 
-// untouched checks that each of before is as it was, and its process alive and in place.
-func (f *folder) untouched(before map[string]record, after string) {
+// untouched checks that each record in before is unchanged and is still held by the same process.
+func (f *stateDir) untouched(before map[string]record, after string) {
 	f.w.t.Helper()
 	now := f.records()
 	for file, was := range before {
@@ -133,8 +138,8 @@ func (f *folder) untouched(before map[string]record, after string) {
 	}
 }
 
-// file returns where the record of the Proxy's instance is.
-func (f *folder) file(at *cluster, key types.NamespacedName) string {
+// file returns the path of the record of the Proxy's instance.
+func (f *stateDir) file(cluster *cluster, key types.NamespacedName) string {
 	f.w.t.Helper()
-	return filepath.Join(f.dir, provider.NameFromUID(string(at.uid(key)))+".json")
+	return filepath.Join(f.dir, provider.NameFromUID(string(cluster.uid(key)))+".json")
 }

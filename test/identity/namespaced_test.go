@@ -10,13 +10,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// Two operators, each confined to a namespace of one cluster. With the same marks, which --installation-id makes possible,
-// nothing but the mark of the namespace tells their instances apart: to each the other's Proxies do not exist.
+// Two operators are each confined to one namespace of a cluster, so neither can see the other's
+// Proxies. If they have the same owner, which --installation-id makes possible, only the namespace
+// label distinguishes their instances.
 func TestNamespacedOperators(t *testing.T) {
 	t.Parallel()
 	same, other := provider.Owner{Installation: "crawl", Cluster: "here"}, provider.Owner{Installation: "archive", Cluster: "here"}
 	for name, tc := range map[string]struct {
-		owner   provider.Owner // of the second one
+		owner   provider.Owner // of the second operator
 		collect bool
 	}{
 		"same installation ID, with --gc-allow-namespaced":    {same, true},
@@ -25,29 +26,31 @@ func TestNamespacedOperators(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, providertest.KindGCP) // a namespace is nothing that a backend knows of
+			w := newWorld(t, providertest.KindGCP) // namespaces do not depend on the kind of backend
 			c := w.cluster()
-			a := w.operator(settings{name: "A", owner: same, at: c, namespace: "a", collects: tc.collect})
-			b := w.operator(settings{name: "B", owner: tc.owner, at: c, namespace: "b", collects: tc.collect})
+			a := w.operator(settings{name: "A", owner: same, cluster: c, namespace: "a", collects: tc.collect})
+			b := w.operator(settings{name: "B", owner: tc.owner, cluster: c, namespace: "b", collects: tc.collect})
+
 			withoutTheOther(w, a, b)
 			withoutTheOther(w, b, a)
 		})
 	}
 }
 
-// withoutTheOther takes one operator down. Of its Proxies one is deleted and another lost meanwhile, and so is one of the
-// one's that stays up.
+// withoutTheOther stops the operator down. While it is stopped, one of its Proxies is deleted and
+// another is force-deleted. One Proxy of the running operator is force-deleted too.
 func withoutTheOther(w *world, up, down *operator) {
 	w.t.Helper()
 	mine, theirs := up.pair(), down.pair()
 	w.until("both serve", func() bool { return up.serves(mine...) && down.serves(theirs...) })
-	uids := []types.UID{up.at.uid(theirs[0]), up.at.uid(theirs[1])}
-	before, lost := w.of(down.owner, uids...), w.of(up.owner, up.at.uid(mine[1]))
+	uids := []types.UID{up.cluster.uid(theirs[0]), up.cluster.uid(theirs[1])}
+	before, lost := w.of(down.owner, uids...), w.of(up.owner, up.cluster.uid(mine[1]))
+
 	down.down = true
-	down.at.delete(theirs[0])
-	down.at.lose(theirs[1])
-	up.at.lose(mine[1])
-	w.rounds(long)
+	down.cluster.delete(theirs[0])
+	down.cluster.forceDelete(theirs[1])
+	up.cluster.forceDelete(mine[1])
+	w.rounds(manyRounds)
 	w.untouched(before, "their operator was down")
 	expectCollected(w, up, lost[0].Marks.UID)
 	if !up.serves(mine[0]) {
@@ -55,25 +58,26 @@ func withoutTheOther(w *world, up, down *operator) {
 	}
 
 	down.start()
-	w.until("the deleted one is gone", func() bool { return down.at.gone(theirs[0]) })
-	w.rounds(long)
+	w.until("the deleted one is gone", func() bool { return down.cluster.gone(theirs[0]) })
+	w.rounds(manyRounds)
 	expectCollected(w, down, string(uids[1]))
 	w.nothing(w.of(down.owner, uids[0]), "the instance of a deleted Proxy")
-	up.at.delete(mine[0])
-	w.until("all is gone", func() bool { return up.at.gone(mine[0]) })
+
+	up.cluster.delete(mine[0])
+	w.until("all is gone", func() bool { return up.cluster.gone(mine[0]) })
 }
 
-// pair makes two Proxies in the operator's namespace; both operators use the same names.
+// pair creates two Proxies in the operator's namespace. Both operators use the same names.
 func (o *operator) pair() []types.NamespacedName {
 	o.w.t.Helper()
 	n := o.w.uids / 4
 	return []types.NamespacedName{
-		o.at.proxy(o.namespace, fmt.Sprintf("one-%d", n)), o.at.proxy(o.namespace, fmt.Sprintf("two-%d", n)),
+		o.cluster.proxy(o.namespace, fmt.Sprintf("one-%d", n)), o.cluster.proxy(o.namespace, fmt.Sprintf("two-%d", n)),
 	}
 }
 
-// expectCollected checks that exactly o's collector, if it may collect at all, took the orphan of that UID, and nothing else
-// since the last check.
+// expectCollected checks that, since the last check, o has collected the orphan with that UID and
+// nothing else. If o may not collect, it checks that the orphan remains.
 func expectCollected(w *world, o *operator, uid string) {
 	w.t.Helper()
 	left := w.of(o.owner, types.UID(uid))
@@ -83,6 +87,7 @@ func expectCollected(w *world, o *operator, uid string) {
 		}
 		return
 	}
+
 	if len(left) > 0 || len(o.collected) != 1 || o.collected[0].UID != uid {
 		w.t.Errorf("%s collected %v, want the orphan of %s; of it there is %v", o.name, o.collected, uid, left)
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// entries are the provider entries of an operator.
-type entries []registry.Handle
+// providerList has the providers of an operator.
+type providerList []registry.Handle
 
-func (e entries) All() []registry.Handle { return e }
+func (e providerList) All() []registry.Handle { return e }
 
-func (e entries) Lookup(name string) (h registry.Handle, ok bool) {
+func (e providerList) Lookup(name string) (h registry.Handle, ok bool) {
 	for _, h := range e {
 		if h.Name == name {
 			return h, true
@@ -26,15 +26,16 @@ func (e entries) Lookup(name string) (h registry.Handle, ok bool) {
 	return h, false
 }
 
-// stopKey is where a context carries its own end.
+// stopKey is the key under which a context carries its own cancel function.
 type stopKey struct{}
 
-// once are an operator's entries whose first list ends the context that it was asked with. It makes the observer's loop
-// a call: it returns when that list is taken in, with no goroutine left and no time passed.
-type once struct{ entries }
+// listOnce wraps an operator's providers, so that the first list cancels the context that it was
+// called with. That turns the observer's loop into a plain call, which returns once the list is
+// processed. No goroutine is left, and no time passes.
+type listOnce struct{ providerList }
 
-func (e once) All() []registry.Handle {
-	h := e.entries[0]
+func (e listOnce) All() []registry.Handle {
+	h := e.providerList[0]
 	h.Provider = lastList{h.Provider}
 	return []registry.Handle{h}
 }
@@ -48,10 +49,10 @@ func (p lastList) ListByTag(ctx context.Context) (provider.Listing, error) {
 	return p.Provider.ListByTag(ctx)
 }
 
-// answering is the health engine's side towards the reconciler: the verdicts are in the store.
-type answering struct{ o *operator }
+// storedVerdicts replaces the health engine for the reconciler, and reads the verdicts from the store.
+type storedVerdicts struct{ o *operator }
 
-func (a answering) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
+func (a storedVerdicts) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	p := a.o.store.Get(key)
 	if p == nil {
 		return fleet.Verdict{}, false
@@ -59,14 +60,14 @@ func (a answering) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	return p.Verdict, true
 }
 
-func (a answering) Replaceable(types.NamespacedName, fleet.Subject) (replaceable, unsure bool) {
+func (a storedVerdicts) Replaceable(types.NamespacedName, fleet.Subject) (replaceable, unsure bool) {
 	return false, false
 }
 
-type silent struct{}
+type noEvents struct{}
 
-func (silent) Eventf(_, _ runtime.Object, _, _, _, _ string, _ ...any) {}
+func (noEvents) Eventf(_, _ runtime.Object, _, _, _, _ string, _ ...any) {}
 
-type unmeasured struct{}
+type noMetrics struct{}
 
-func (unmeasured) ProviderRequest(string, string, string, time.Duration) {}
+func (noMetrics) ProviderRequest(string, string, string, time.Duration) {}

@@ -31,17 +31,18 @@ const (
 	callTimeout = 30 * time.Second
 	visibility  = 20 * time.Second
 	skew        = 5 * time.Second
-	// tick passes between two rounds.
+	// tick is the time between two rounds.
 	tick = 30 * time.Second
-	// minAge is what the collectors ask of an orphan.
+	// minAge is the minimum age of an orphan that the garbage collectors delete.
 	minAge = 2 * time.Minute
-	// long is a number of rounds in which everything that can happen does: windows pass, and whatever the collectors might
-	// take becomes old and is seen in many sweeps.
-	long = 8
-	// patience is how many rounds something may take; it covers the longest latch that these tests meet.
-	patience = 120
-	// entry is the one provider entry of every operator.
-	entry = "cloud"
+	// manyRounds is enough rounds for everything to happen that can: send windows close, and any
+	// instance that the garbage collectors might delete becomes old enough and is seen in many sweeps.
+	manyRounds = 8
+	// maxRounds is how many rounds until waits. It covers the longest delay that status.latch
+	// imposes on a retry in these tests.
+	maxRounds = 120
+	// providerName is the name of the only provider of every operator.
+	providerName = "cloud"
 )
 
 // world is one backend with the operators that work on it.
@@ -51,11 +52,11 @@ type world struct {
 	backend   *providertest.Backend
 	operators []*operator
 	uids      int
-	// guarded are IDs under which nobody may send anything but reads.
+	// guarded has the IDs to which only reads may be sent, each with a description of its instance.
 	guarded map[string]string
 }
 
-// newEmptyWorld returns a world whose operators bring their backend.
+// newEmptyWorld returns a world without a backend, for operators that have their own.
 func newEmptyWorld(t *testing.T) *world {
 	clk := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
 	return &world{t: t, clock: clk, guarded: map[string]string{}}
@@ -82,7 +83,7 @@ func everyKind(t *testing.T, test func(t *testing.T, w *world)) {
 	}
 }
 
-// guard fails the test as soon as anything is sent to where a stranger stands, whether or not the backend lets it pass.
+// guard fails the test if any write is sent to a guarded ID, whether or not the backend accepts it.
 func (w *world) guard(op string, ref provider.Ref) (none providertest.Fault) {
 	switch op {
 	case providertest.OpCreate, providertest.OpDelete, providertest.OpUpdate:
@@ -93,31 +94,31 @@ func (w *world) guard(op string, ref provider.Ref) (none providertest.Fault) {
 	return none
 }
 
-// place puts somebody else's instance under id by hand.
+// place adds a foreign instance under id, and guards that ID.
 func (w *world) place(id, what string, labels map[string]string) {
 	w.backend.Place(id, labels, 3128)
 	w.guarded[id] = what
 }
 
-// takeAway removes a stranger's instance, as its owner does.
-func (w *world) takeAway(id string) {
+// removeForeign removes a foreign instance, as its owner would.
+func (w *world) removeForeign(id string) {
 	delete(w.guarded, id)
 	w.backend.Vanish(id)
 }
 
-// uid returns a UID as the API server gives them.
+// uid returns a new UID in the API server's format.
 func (w *world) uid() types.UID {
 	w.uids++
 	return types.UID(fmt.Sprintf("6f1c3d1e-0000-4000-8000-%012d", w.uids))
 }
 
-// round lets every operator that is up do everything once, and then some time pass.
+// round runs one round of every operator that is up, and then advances the clock.
 func (w *world) round() {
 	w.t.Helper()
 	for _, o := range w.operators {
 		o.round()
 	}
-	w.checkOffers()
+	w.checkAvailable()
 	w.clock.Step(tick)
 }
 
@@ -131,7 +132,7 @@ func (w *world) rounds(n int) {
 // until runs rounds until done.
 func (w *world) until(what string, done func() bool) {
 	w.t.Helper()
-	for range patience {
+	for range maxRounds {
 		if done() {
 			return
 		}
@@ -140,19 +141,22 @@ func (w *world) until(what string, done func() bool) {
 	w.t.Fatalf("never %s; there is %v and\n%s", what, w.all(), w.describe())
 }
 
-// checkOffers makes sure that whoever is offered is offered at an instance of its own, and no address twice.
-func (w *world) checkOffers() {
+// checkAvailable checks that every available proxy points to its own instance, and that no two have
+// the same address.
+func (w *world) checkAvailable() {
 	w.t.Helper()
-	standing := w.all()
+	existing := w.all()
 	byAddress := map[string]string{}
+
 	for _, o := range w.operators {
-		for _, p := range o.offered() {
+		for _, p := range o.available() {
 			who := o.name + " " + p.Key.String()
 			if other, taken := byAddress[p.Endpoint.Address()]; taken {
 				w.t.Errorf("%s and %s are offered at one address", who, other)
 			}
 			byAddress[p.Endpoint.Address()] = who
-			m := standing[p.ProviderID].Marks
+
+			m := existing[p.ProviderID].Marks
 			if w.backend != nil && (m.UID != p.UID || m.Installation != o.owner.Installation || m.Cluster != o.owner.Cluster) {
 				w.t.Errorf("%s is offered at %s, which is marked %+v", who, p.ProviderID, m)
 			}
@@ -160,7 +164,7 @@ func (w *world) checkOffers() {
 	}
 }
 
-// all returns everything on the backend by its ID; a world without one, whose operators bring theirs, has nothing.
+// all returns all instances on the backend by ID, or nil if the world has no backend.
 func (w *world) all() map[string]providertest.Leftover {
 	if w.backend == nil {
 		return nil
@@ -172,7 +176,8 @@ func (w *world) all() map[string]providertest.Leftover {
 	return found
 }
 
-// of returns what carries the marks of o, and of one of the UIDs if any are given.
+// of returns the instances with the ownership labels of o. If UIDs are given, it returns only the
+// instances with one of them.
 func (w *world) of(o provider.Owner, uids ...types.UID) (found []providertest.Leftover) {
 	for _, l := range w.backend.Instances() {
 		if o.Owns(l.Marks) && (len(uids) == 0 || slices.Contains(uids, types.UID(l.Marks.UID))) {
@@ -182,7 +187,7 @@ func (w *world) of(o provider.Owner, uids ...types.UID) (found []providertest.Le
 	return found
 }
 
-// foreign returns what was put in place by hand and stands.
+// foreign returns the existing instances whose IDs are guarded.
 func (w *world) foreign() (found []providertest.Leftover) {
 	for _, l := range w.backend.Instances() {
 		if _, ok := w.guarded[l.ID]; ok {
@@ -192,12 +197,14 @@ func (w *world) foreign() (found []providertest.Leftover) {
 	return found
 }
 
-// untouched checks that each of before stands as it stood then: the same identity, whole, and not being removed.
+// untouched checks that each instance in before is unchanged: it has the same identity, is
+// complete, and is not being deleted.
 func (w *world) untouched(before []providertest.Leftover, after string) {
 	w.t.Helper()
 	if len(before) == 0 {
 		w.t.Fatal("nothing stood there to begin with")
 	}
+
 	now := w.all()
 	for _, was := range before {
 		if !reflect.DeepEqual(now[was.ID], was) {
