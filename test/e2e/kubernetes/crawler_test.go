@@ -21,12 +21,14 @@ import (
 	epx "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// leader returns the address of the operator's Pod that has the lease API: the one that its Service selects.
+// leader returns the address of the operator's Pod that serves the lease API, which is the Pod that
+// its Service selects.
 func (c *cluster) leader(ctx context.Context) (string, error) {
 	list := &corev1.PodList{}
 	if err := c.client.List(ctx, list, client.InNamespace(c.system), client.HasLabels{v1alpha1.Group + "/leader"}); err != nil {
 		return "", err
 	}
+
 	for _, p := range list.Items {
 		if p.DeletionTimestamp == nil && ready(&p) {
 			return p.Status.PodIP + ":8090", nil
@@ -53,7 +55,7 @@ func (f *fleet) crawler() *epx.Client {
 	return c
 }
 
-// lease gets a lease of the named Proxy, for which it waits.
+// lease waits for a lease of the named Proxy.
 func (f *fleet) lease(c *epx.Client, name string) *epx.Lease {
 	f.t.Helper()
 	l, err := c.Acquire(f.t.Context(), epx.Request{Namespace: f.namespace, Selector: map[string]string{"name": name}, Wait: epx.MaxWait, TTL: time.Minute})
@@ -61,16 +63,16 @@ func (f *fleet) lease(c *epx.Client, name string) *epx.Lease {
 	return l
 }
 
-// browser sends requests through a proxy.
+// browser returns an HTTP client that sends requests through a proxy.
 func (f *fleet) browser(proxy func(*http.Request) (*url.URL, error)) *http.Client {
 	return &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
 		Proxy: proxy, DialContext: f.dial, DisableKeepAlives: true,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // the website's certificate is its own
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // the website's certificate is self-signed
 	}}
 }
 
-// as returns the proxy of a Pod under the given password, "" for none.
-func as(pod *corev1.Pod, password string) func(*http.Request) (*url.URL, error) {
+// proxyOf returns a proxy function for a Pod. If password is "", it sends no credentials.
+func proxyOf(pod *corev1.Pod, password string) func(*http.Request) (*url.URL, error) {
 	u := &url.URL{Scheme: "http", Host: fmt.Sprintf("%s:%d", pod.Status.PodIP, pod.Spec.Containers[0].Ports[0].ContainerPort)}
 	if password != "" {
 		u.User = url.UserPassword(username, password)
@@ -78,8 +80,8 @@ func as(pod *corev1.Pod, password string) func(*http.Request) (*url.URL, error) 
 	return http.ProxyURL(u)
 }
 
-// fetch returns the status of a request and, where the website answered, what it saw.
-func (f *fleet) fetch(through *http.Client, target string) (status int, seen asked, err error) {
+// fetch returns the status of a request and, if the website responded, what the website saw.
+func (f *fleet) fetch(through *http.Client, target string) (status int, seen echo, err error) {
 	req, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, target, http.NoBody)
 	if err != nil {
 		return 0, seen, err
@@ -89,6 +91,7 @@ func (f *fleet) fetch(through *http.Client, target string) (status int, seen ask
 		return 0, seen, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	body, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode == http.StatusOK {
 		err = json.Unmarshal(body, &seen)
@@ -96,8 +99,8 @@ func (f *fleet) fetch(through *http.Client, target string) (status int, seen ask
 	return resp.StatusCode, seen, err
 }
 
-// asked is what the website says of a request.
-type asked struct {
+// echo is the website's description of a request that it received.
+type echo struct {
 	From   string      `json:"from"`
 	Header http.Header `json:"header"`
 }
@@ -105,8 +108,9 @@ type asked struct {
 func (f *fleet) site() string   { return "http://" + f.targetIP + ":8080/" }
 func (f *fleet) secure() string { return "https://" + f.targetIP + ":8443/" }
 
-// crawls sends both kinds of requests through a lease and returns the address that the website saw.
-func (f *fleet) crawls(t *testing.T, l *epx.Lease) (from string) {
+// fetchBoth sends an HTTP and an HTTPS request through a lease, and returns the address that the
+// website saw.
+func (f *fleet) fetchBoth(t *testing.T, l *epx.Lease) (from string) {
 	t.Helper()
 	for _, site := range []string{f.site(), f.secure()} {
 		status, seen, err := f.fetch(f.browser(l.HTTPProxy), site)

@@ -15,17 +15,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// TestCredentialsAreEnforcedAndRotated changes a password under a Pod that goes on.
+// TestCredentialsAreEnforcedAndRotated changes the password of a Pod that keeps running.
 func TestCredentialsAreEnforcedAndRotated(t *testing.T) {
 	const next = "e2e-rotated-7c40"
 	f := newFleet(t)
 	f.proxy("a")
-	p, _ := f.isReady("a", 1)
+	p, _ := f.waitReady("a", 1)
 	pod := f.pod(p)
+
 	through := func(password string) string {
-		status, _, err := f.fetch(f.browser(as(pod, password)), f.site())
+		status, _, err := f.fetch(f.browser(proxyOf(pod, password)), f.site())
 		return fmt.Sprintf("%d %v", status, err)
 	}
+
 	for password, want := range map[string]int{"": http.StatusProxyAuthRequired, "wrong": http.StatusProxyAuthRequired, password: http.StatusOK} {
 		if got := through(password); got != fmt.Sprintf("%d <nil>", want) {
 			t.Errorf("with the password %q: %s, want %d", password, got, want)
@@ -44,12 +46,14 @@ func TestCredentialsAreEnforcedAndRotated(t *testing.T) {
 	if took > 35*time.Second {
 		t.Errorf("the new password took %s to be accepted; the contract says 30 s", took)
 	}
+
 	old := wait(t, 30*time.Second, "the old password being refused", func() string {
 		if got := through(password); got != "407 <nil>" {
 			return got
 		}
 		return ""
 	})
+
 	wait(t, time.Minute, "leases with the new password", func() string {
 		l := f.lease(c, "a")
 		defer func() { must(t, l.Release(context.Background())) }()
@@ -60,18 +64,20 @@ func TestCredentialsAreEnforcedAndRotated(t *testing.T) {
 		}
 		return ""
 	})
-	p, _ = f.isReady("a", 1)
+
+	p, _ = f.waitReady("a", 1)
 	if after := f.pod(p); after.UID != pod.UID {
 		t.Error("the Pod was replaced")
 	}
-	f.crawls(t, f.lease(c, "a"))
+	f.fetchBoth(t, f.lease(c, "a"))
 	proved(t, "a rotated password is accepted after %s and the old one refused %s later, by the same Pod", took.Round(100*time.Millisecond), old.Round(100*time.Millisecond))
 
-	f.nowhere(password, next, token)
+	f.wantNotLeaked(password, next, token)
 }
 
-// nowhere checks that secrets show up neither in what others can read of the operator's objects nor in any log.
-func (f *fleet) nowhere(secrets ...string) {
+// wantNotLeaked checks that the secrets appear neither in the operator's objects that others can
+// read, nor in any log.
+func (f *fleet) wantNotLeaked(secrets ...string) {
 	f.t.Helper()
 	hashes := &corev1.SecretList{}
 	must(f.t, f.client.List(f.t.Context(), hashes, client.InNamespace(f.namespace)))
@@ -81,6 +87,7 @@ func (f *fleet) nowhere(secrets ...string) {
 			secrets = append(secrets, h)
 		}
 	}
+
 	texts := map[string]string{}
 	for kind, list := range map[string]client.ObjectList{"Pods": &corev1.PodList{}, "Events": &corev1.EventList{}} {
 		must(f.t, f.client.List(f.t.Context(), list))
@@ -91,6 +98,7 @@ func (f *fleet) nowhere(secrets ...string) {
 	data, err := json.Marshal(f.get("a"))
 	must(f.t, err)
 	texts["the Proxy"] = string(data)
+
 	pods := &corev1.PodList{}
 	must(f.t, f.client.List(f.t.Context(), pods))
 	for _, p := range pods.Items {
@@ -104,6 +112,7 @@ func (f *fleet) nowhere(secrets ...string) {
 			f.t.Errorf("the log of %s is empty", p.Name)
 		}
 	}
+
 	for where, text := range texts {
 		for _, s := range secrets {
 			if strings.Contains(text, s) {
@@ -111,5 +120,6 @@ func (f *fleet) nowhere(secrets ...string) {
 			}
 		}
 	}
+
 	proved(f.t, "%d secrets are in no Pod, Event, Proxy and in none of %d logs", len(secrets), len(texts)-3)
 }

@@ -18,20 +18,22 @@ import (
 	"k8s.io/client-go/transport/spdy"
 )
 
-// dial connects to an address of a Pod: directly where E2E_DIRECT is set, because the tests are in the Pods' network, and
-// else through the API server, which any cluster allows.
+// dial connects to an address of a Pod. It connects directly if E2E_DIRECT is set, which says that the
+// tests run in the Pod network. Otherwise it goes through the API server, which works in any cluster.
 func (c *cluster) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if os.Getenv("E2E_DIRECT") != "" {
 		return (&net.Dialer{}).DialContext(ctx, network, address)
 	}
+
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
-	pod, err := c.at(ctx, host)
+	pod, err := c.podAt(ctx, host)
 	if err != nil {
 		return nil, err
 	}
+
 	local, stop, err := c.forward(ctx, pod, port)
 	if err != nil {
 		return nil, err
@@ -44,12 +46,13 @@ func (c *cluster) dial(ctx context.Context, network, address string) (net.Conn, 
 	return &forwarded{Conn: conn, stop: stop}, nil
 }
 
-// at finds the Pod that has the address.
-func (c *cluster) at(ctx context.Context, ip string) (*corev1.Pod, error) {
+// podAt returns the running Pod that has the address.
+func (c *cluster) podAt(ctx context.Context, ip string) (*corev1.Pod, error) {
 	pods, err := c.kube.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "status.podIP=" + ip})
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range pods.Items {
 		if pods.Items[i].Status.Phase == corev1.PodRunning {
 			return &pods.Items[i], nil
@@ -58,7 +61,7 @@ func (c *cluster) at(ctx context.Context, ip string) (*corev1.Pod, error) {
 	return nil, fmt.Errorf("no Pod has the address %s", ip)
 }
 
-// forward opens a port of this host that leads to a port of the Pod.
+// forward forwards a local port to a port of the Pod.
 func (c *cluster) forward(ctx context.Context, pod *corev1.Pod, port string) (local uint16, stop func(), err error) {
 	transport, upgrader, err := spdy.RoundTripperFor(c.config)
 	if err != nil {
@@ -70,6 +73,7 @@ func (c *cluster) forward(ctx context.Context, pod *corev1.Pod, port string) (lo
 	if err != nil {
 		return 0, nil, err
 	}
+
 	go func() { failed <- f.ForwardPorts() }()
 	select {
 	case <-up:
@@ -79,6 +83,7 @@ func (c *cluster) forward(ctx context.Context, pod *corev1.Pod, port string) (lo
 		close(ended)
 		return 0, nil, ctx.Err()
 	}
+
 	ports, err := f.GetPorts()
 	if err != nil {
 		close(ended)
@@ -87,13 +92,13 @@ func (c *cluster) forward(ctx context.Context, pod *corev1.Pod, port string) (lo
 	return ports[0].Local, func() { close(ended); <-failed }, nil
 }
 
-// forwarded is a connection with the forwarding that it alone uses.
+// forwarded is a connection with its own port forwarding.
 type forwarded struct {
 	net.Conn
 	stop func()
 }
 
-// Close ends both.
+// Close closes the connection and stops the forwarding.
 func (f *forwarded) Close() error {
 	err := f.Conn.Close()
 	if f.stop != nil {

@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// readyIn bounds the way from an object to a healthy proxy.
+	// readyIn is the time limit from the creation of a Proxy until it is healthy.
 	readyIn  = time.Minute
 	username = "crawler"
 	password = "e2e-password-5d1f"
 	secret   = "credentials"
 )
 
-// fleet is a namespace with Proxies of one test, under the strictest Pod security.
+// fleet is a namespace for the Proxies of one test, with the strictest Pod security level.
 type fleet struct {
 	*cluster
 	t         *testing.T
@@ -42,21 +42,25 @@ func newFleet(t *testing.T) *fleet {
 		GenerateName: "e2e-", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"},
 	}}
 	must(t, shared.client.Create(t.Context(), ns))
+
 	f := &fleet{cluster: shared, t: t, namespace: ns.Name}
 	t.Cleanup(f.remove)
 	f.credentials(password)
 	return f
 }
 
-// remove deletes the pools and Proxies first and lets the operator clean up behind them.
+// remove deletes the pools and Proxies, waits for the operator to clean up, and then deletes the
+// namespace.
 func (f *fleet) remove() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
 	for _, kind := range []client.Object{&v1alpha1.ProxyPool{}, &v1alpha1.Proxy{}} {
 		if err := f.client.DeleteAllOf(ctx, kind, client.InNamespace(f.namespace)); err != nil {
 			f.t.Errorf("deleting what the test made: %v", err)
 		}
 	}
+
 	if err := poll(time.Minute, func() string {
 		list := &v1alpha1.ProxyList{}
 		if err := f.client.List(ctx, list, client.InNamespace(f.namespace)); err != nil || len(list.Items) > 0 {
@@ -66,6 +70,7 @@ func (f *fleet) remove() {
 	}); err != nil {
 		f.t.Errorf("cleaning up: %v", err)
 	}
+
 	if err := f.kube.CoreV1().Namespaces().Delete(ctx, f.namespace, metav1.DeleteOptions{}); err != nil {
 		f.t.Errorf("cleaning up: %v", err)
 	}
@@ -79,6 +84,7 @@ func (f *fleet) credentials(password string) {
 		Type:       corev1.SecretTypeBasicAuth,
 		StringData: map[string]string{corev1.BasicAuthUsernameKey: username, corev1.BasicAuthPasswordKey: password},
 	}
+
 	err := f.client.Create(f.t.Context(), s)
 	if apierrors.IsAlreadyExists(err) {
 		err = f.client.Update(f.t.Context(), s)
@@ -89,7 +95,7 @@ func (f *fleet) credentials(password string) {
 // spec describes a Proxy that probes the website every two seconds.
 func (f *fleet) spec() v1alpha1.ProxySpec {
 	return v1alpha1.ProxySpec{
-		Provider: entry, Placement: &v1alpha1.Placement{MachineType: "small"},
+		Provider: providerName, Placement: &v1alpha1.Placement{MachineType: "small"},
 		Auth: &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: secret}},
 		HealthCheck: &v1alpha1.HealthCheck{
 			URL: "http://" + f.targetIP + ":8080/probe", ExpectedStatus: ptr.To[int32](204), Interval: v1alpha1.NewDuration(2 * time.Second), FailureThreshold: ptr.To[int32](2),
@@ -113,8 +119,8 @@ func (f *fleet) get(name string) *v1alpha1.Proxy {
 	return p
 }
 
-// isReady waits until the Proxy of that attempt is Ready.
-func (f *fleet) isReady(name string, attempt int64) (p *v1alpha1.Proxy, took time.Duration) {
+// waitReady waits until the Proxy is Ready with the instance of that attempt.
+func (f *fleet) waitReady(name string, attempt int64) (p *v1alpha1.Proxy, took time.Duration) {
 	f.t.Helper()
 	took = wait(f.t, readyIn, fmt.Sprintf("%s being Ready with attempt %d", name, attempt), func() string {
 		p = f.get(name)
@@ -160,7 +166,7 @@ func (f *fleet) pods() []corev1.Pod {
 	return list.Items
 }
 
-// pod returns the Pod of a Proxy's recorded instance.
+// pod returns the Pod that a Proxy's status names.
 func (f *fleet) pod(p *v1alpha1.Proxy) *corev1.Pod {
 	f.t.Helper()
 	namespace, name, _ := strings.Cut(p.Status.ProviderID, "/")

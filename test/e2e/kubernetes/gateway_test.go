@@ -22,7 +22,8 @@ const (
 	gatewayToken      = "e2e-gateway-token-7b20e4"
 )
 
-// resolveAPI lets the gateway's Pods resolve the name of the API's Service, because the cluster of hack/cluster has no DNS.
+// resolveAPI lets the gateway's Pods resolve the name of the API's Service, because the cluster of
+// hack/cluster has no DNS.
 func (c *cluster) resolveAPI(ctx context.Context, gateway *unstructured.Unstructured) error {
 	api := &corev1.Service{}
 	if err := c.client.Get(ctx, client.ObjectKey{Namespace: operatorNamespace, Name: "egress-proxies-discovery"}, api); err != nil {
@@ -32,30 +33,34 @@ func (c *cluster) resolveAPI(ctx context.Context, gateway *unstructured.Unstruct
 	return unstructured.SetNestedSlice(gateway.Object, []any{alias}, "spec", "template", "spec", "hostAliases")
 }
 
-// TestGateway_RotatesAndKeepsSessionsAcrossReplicas fetches through both gateway Pods with the credentials from /v1/access.
+// TestGateway_RotatesAndKeepsSessionsAcrossReplicas fetches through both gateway Pods with the
+// credentials from /v1/access.
 func TestGateway_RotatesAndKeepsSessionsAcrossReplicas(t *testing.T) {
 	f := newFleet(t)
 	f.proxy("a")
 	f.proxy("b")
 	exits := map[string]bool{}
 	for _, name := range []string{"a", "b"} {
-		p, _ := f.isReady(name, 1)
+		p, _ := f.waitReady(name, 1)
 		exits[f.pod(p).Status.PodIP] = true
 	}
+
 	var access struct{ URL, Username, Password string }
 	f.callAPI(http.MethodGet, "/v1/access", &access)
 	if want := "http://" + gatewayDeployment + "." + operatorNamespace + ".svc:3128"; access.URL != want {
 		t.Errorf("/v1/access advertises %q, want %q", access.URL, want)
 	}
-	// exitsOf returns the addresses that the website sees in two plain and two TLS requests through each of the gateways.
+
+	// exitsOf returns the addresses that the website sees in two plain and two TLS requests through
+	// each of the gateways.
 	exitsOf := func(parameters string, gateways ...corev1.Pod) (map[string]bool, error) {
 		seen := map[string]bool{}
 		for _, pod := range gateways {
 			user := url.UserPassword(access.Username+",namespace="+f.namespace+parameters, access.Password)
 			browser := f.browser(http.ProxyURL(&url.URL{Scheme: "http", Host: pod.Status.PodIP + ":3128", User: user}))
 			for _, site := range []string{f.site(), f.site(), f.secure(), f.secure()} {
-				status, asked, err := f.fetch(browser, site)
-				exit, _, _ := net.SplitHostPort(asked.From)
+				status, echo, err := f.fetch(browser, site)
+				exit, _, _ := net.SplitHostPort(echo.From)
 				if err != nil || status != http.StatusOK || !exits[exit] {
 					return nil, fmt.Errorf("%s through %s: status %d from exit %q: %w", site, pod.Name, status, exit, err)
 				}
@@ -74,9 +79,11 @@ func TestGateway_RotatesAndKeepsSessionsAcrossReplicas(t *testing.T) {
 			return ""
 		})
 	}
+
 	if seen, err := exitsOf(",session=e2e", pods...); len(seen) != 1 {
 		t.Fatalf("the session used the exits %v: %v", seen, err)
 	}
+
 	f.callAPI(http.MethodDelete, "/v1/sessions/e2e", nil)
 	proved(t, "two gateway Pods rotate HTTP and HTTPS requests over two Squid Pods, and a session has the same exit on both")
 }
@@ -100,9 +107,11 @@ func (f *fleet) callAPI(method, path string, out any) {
 	req, err := http.NewRequestWithContext(f.t.Context(), method, "http://"+address+path, http.NoBody)
 	must(f.t, err)
 	req.Header.Set("Authorization", "Bearer "+token)
+
 	resp, err := f.browser(nil).Do(req)
 	must(f.t, err)
 	defer func() { _ = resp.Body.Close() }()
+
 	if resp.StatusCode/100 != 2 {
 		f.t.Fatalf("%s %s: %s", method, path, resp.Status)
 	}

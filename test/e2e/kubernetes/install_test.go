@@ -28,10 +28,10 @@ import (
 const (
 	operatorNamespace = "egress-proxies-system"
 	deployment        = "egress-proxies-operator"
-	// token is what crawlers of the tests have.
-	token = "e2e-discovery-token-3f9a1c"
-	entry = "pods"
-	// targetNamespace is where the website is.
+	// token is the token with which the tests' crawlers call the lease API.
+	token        = "e2e-discovery-token-3f9a1c"
+	providerName = "pods"
+	// targetNamespace is the namespace of the test website.
 	targetNamespace = "e2e-target"
 )
 
@@ -65,7 +65,7 @@ patches:
 `
 
 const providers = `providers:
-- name: ` + entry + `
+- name: ` + providerName + `
   type: kubernetes
   kubernetes:
     image: %[1]q
@@ -76,17 +76,19 @@ const providers = `providers:
     resources: {requests: {cpu: 10m, memory: 48Mi}, limits: {memory: 192Mi}}
 `
 
-// install puts the website, the operator and the gateway into the cluster and waits until they serve.
+// install installs the website, the operator and the gateway, and waits until they are available.
 func (c *cluster) install(ctx context.Context) error {
 	if err := c.installTarget(ctx); err != nil {
 		return err
 	}
+
 	manifests, err := c.manifests(ctx)
 	if err != nil {
 		return err
 	}
 	for _, o := range manifests {
-		if o.GetKind() == "Deployment" && o.GetName() == gatewayDeployment { // kustomize lists Services earlier
+		// The Services already exist here, because kustomize lists them before Deployments.
+		if o.GetKind() == "Deployment" && o.GetName() == gatewayDeployment {
 			if err := c.resolveAPI(ctx, o); err != nil {
 				return err
 			}
@@ -95,6 +97,7 @@ func (c *cluster) install(ctx context.Context) error {
 			return fmt.Errorf("%s %s: %w", o.GetKind(), o.GetName(), err)
 		}
 	}
+
 	return poll(2*time.Minute, func() string {
 		for _, name := range []string{deployment, gatewayDeployment} {
 			d := &appsv1.Deployment{}
@@ -114,6 +117,7 @@ func (c *cluster) installTarget(ctx context.Context) error {
 	if err := c.client.Create(ctx, ns); err != nil {
 		return err
 	}
+
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: targetNamespace, Name: "target"},
 		Spec: corev1.PodSpec{
@@ -123,7 +127,7 @@ func (c *cluster) installTarget(ctx context.Context) error {
 			}}},
 		},
 	}
-	if err := poll(time.Minute, func() string { // the service account may come a little later
+	if err := poll(time.Minute, func() string { // the service account may not exist yet
 		if err := c.client.Create(ctx, pod.DeepCopy()); err != nil && !apierrors.IsAlreadyExists(err) {
 			return err.Error()
 		}
@@ -131,12 +135,13 @@ func (c *cluster) installTarget(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+
 	return poll(time.Minute, func() string {
 		if err := c.client.Get(ctx, client.ObjectKeyFromObject(pod), pod); err != nil {
 			return err.Error()
 		}
 		if c.targetIP = pod.Status.PodIP; c.targetIP == "" || !ready(pod) {
-			return "the website is not up: " + whyNot(pod)
+			return "the website is not up: " + podProblems(pod)
 		}
 		return ""
 	})
@@ -148,12 +153,13 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 	if err != nil {
 		return nil, err
 	}
-	// kustomize wants relative paths.
+	// kustomize requires relative paths.
 	dir, err := os.MkdirTemp(filepath.Join(repo, "test", "e2e", "kubernetes"), "overlay-")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	name, tag := c.operatorImage()
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(dir, "kustomization.yaml"), fmt.Appendf(nil, overlay, "../../../..", name, tag, c.targetIP), 0o600),
@@ -161,6 +167,7 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 	); err != nil {
 		return nil, err
 	}
+
 	cmd := exec.CommandContext(ctx, "hack/tool", "kustomize", "build", dir)
 	cmd.Dir = repo
 	var stderr bytes.Buffer
@@ -169,6 +176,7 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 	if err != nil {
 		return nil, fmt.Errorf("kustomize: %w: %s", err, stderr.String())
 	}
+
 	var all []*unstructured.Unstructured
 	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(out), 4096)
 	for {
@@ -180,6 +188,7 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 		}
 		all = append(all, o)
 	}
+
 	first := []string{"Namespace", "CustomResourceDefinition"}
 	slices.SortStableFunc(all, func(a, b *unstructured.Unstructured) int {
 		return rank(first, a.GetKind()) - rank(first, b.GetKind())
@@ -202,7 +211,8 @@ func rank(first []string, kind string) int {
 	return len(first)
 }
 
-// uninstall removes everything, the Proxies while there still is an operator to clean up behind them.
+// uninstall removes everything that install created, in reverse order, and waits until the
+// namespaces are gone.
 func (c *cluster) uninstall(ctx context.Context) error {
 	manifests, err := c.manifests(ctx)
 	if err != nil {
@@ -213,10 +223,12 @@ func (c *cluster) uninstall(ctx context.Context) error {
 	for _, o := range manifests {
 		objects = append(objects, o)
 	}
+
 	var errs []error
 	for _, o := range objects {
 		errs = append(errs, client.IgnoreNotFound(c.client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationForeground))))
 	}
+
 	for _, name := range []string{targetNamespace, operatorNamespace} {
 		errs = append(errs, poll(time.Minute, func() string {
 			_, err := c.kube.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})

@@ -12,26 +12,28 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// TestFromAnObjectToARequest is the shortest way through the whole system, and back.
+// TestFromAnObjectToARequest takes the shortest path through the whole system, from creating a
+// Proxy to sending a request, and then deletes the Proxy.
 func TestFromAnObjectToARequest(t *testing.T) {
 	f := newFleet(t)
 	began := time.Now()
 	f.proxy("a")
-	p, took := f.isReady("a", 1)
+	p, took := f.waitReady("a", 1)
 	pod := f.pod(p)
 	proved(t, "a Proxy is Ready by probe %s after it was created", took.Round(100*time.Millisecond))
 	if owners := pod.OwnerReferences; len(owners) != 2 || owners[0].UID != p.UID {
 		t.Errorf("the Pod's owners are %v", owners)
 	}
+
 	l := f.lease(f.crawler(), "a")
-	from, _, err := net.SplitHostPort(f.crawls(t, l))
+	from, _, err := net.SplitHostPort(f.fetchBoth(t, l))
 	must(t, err)
-	// Seen from another node the address may have been translated.
+	// If the website is on another node, it may see a translated address.
 	proved(t, "a lease of it carries requests over HTTP and through a tunnel, %s after the Proxy was created; the website sees %s, the Pod is %s",
 		time.Since(began).Round(100*time.Millisecond), from, pod.Status.PodIP)
 	must(t, l.Release(t.Context()))
 
-	// Another port needs another Pod.
+	// A different port requires a new Pod.
 	before := pod.UID
 	p.Spec.Port = ptr.To[int32](8888)
 	must(t, f.client.Update(t.Context(), p))
@@ -47,7 +49,8 @@ func TestFromAnObjectToARequest(t *testing.T) {
 	if pod = f.pod(p); pod.UID == before || most > 1 {
 		t.Errorf("Pod %s before, %s now, at most %d side by side", before, pod.UID, most)
 	}
-	f.crawls(t, f.lease(f.crawler(), "a"))
+
+	f.fetchBoth(t, f.lease(f.crawler(), "a"))
 	proved(t, "a changed port replaces the Pod, once and never two at a time, within %s", took.Round(100*time.Millisecond))
 
 	must(t, f.client.Delete(t.Context(), p))

@@ -24,10 +24,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// settings are what the environment has to say.
+// settings come from environment variables.
 type settings struct{ kubeconfig, operator, squid, target string }
 
-// cluster is the one under test, with what was put into it once for all tests.
+// cluster is the cluster under test, with what is installed in it once for all tests.
 type cluster struct {
 	settings
 	config *rest.Config
@@ -35,7 +35,7 @@ type cluster struct {
 	client client.Client
 	// system is the namespace of the operator that crawlers talk to.
 	system string
-	// targetIP is the address of the website that proxies may go to.
+	// targetIP is the address of the website that proxies may connect to.
 	targetIP string
 }
 
@@ -55,6 +55,7 @@ func run(m *testing.M) (code int) {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
 		return 1
 	}
+
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 		defer cancel()
@@ -66,6 +67,7 @@ func run(m *testing.M) (code int) {
 			code = max(code, 1)
 		}
 	}()
+
 	if err := c.install(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "e2e: installing:", err)
 		return 1
@@ -86,11 +88,13 @@ func connect(ctx context.Context) (*cluster, error) {
 			return nil, fmt.Errorf("%s is not set", name)
 		}
 	}
+
 	var err error
 	if c.config, err = clientcmd.BuildConfigFromFlags("", c.kubeconfig); err != nil {
 		return nil, err
 	}
 	c.config.QPS, c.config.Burst = 200, 400
+
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		return nil, err
@@ -104,20 +108,22 @@ func connect(ctx context.Context) (*cluster, error) {
 	if c.kube, err = clientgo.NewForConfig(c.config); err != nil {
 		return nil, err
 	}
+
 	if _, err := c.kube.CoreV1().Namespaces().Get(ctx, operatorNamespace, metav1.GetOptions{}); err == nil {
 		return nil, fmt.Errorf("the cluster has a namespace %s already: this is for clusters without an operator", operatorNamespace)
 	}
 	return c, nil
 }
 
-// explain prints what helps to understand a failure.
+// explain prints the state of all Pods and the operator's logs, to help diagnose a failure.
 func (c *cluster) explain(ctx context.Context) {
 	pods, err := c.kube.CoreV1().Pods("").List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return
 	}
+
 	for _, p := range pods.Items {
-		fmt.Fprintf(os.Stderr, "e2e: pod %s/%s %s %s %s\n", p.Namespace, p.Name, p.Status.Phase, p.Status.PodIP, whyNot(&p))
+		fmt.Fprintf(os.Stderr, "e2e: pod %s/%s %s %s %s\n", p.Namespace, p.Name, p.Status.Phase, p.Status.PodIP, podProblems(&p))
 		if p.Namespace == operatorNamespace {
 			lines := int64(60)
 			log, err := c.kube.CoreV1().Pods(p.Namespace).GetLogs(p.Name, &corev1.PodLogOptions{TailLines: &lines}).DoRaw(ctx)
@@ -126,7 +132,7 @@ func (c *cluster) explain(ctx context.Context) {
 	}
 }
 
-func whyNot(p *corev1.Pod) string {
+func podProblems(p *corev1.Pod) string {
 	var out []string
 	for _, s := range p.Status.ContainerStatuses {
 		if s.State.Waiting != nil {

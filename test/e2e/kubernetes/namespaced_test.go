@@ -22,7 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// releaseName names the chart's release, its objects and its provider. They must differ from those of the shared operator.
+// releaseName names the chart's release, its objects and its provider. They must differ from those
+// of the shared operator.
 const releaseName = "e2e-chart"
 
 // chartValues install an operator that watches all namespaces, and runs Pods in one.
@@ -48,21 +49,23 @@ func TestTheChartInstallsTheOperatorForOneNamespace(t *testing.T) {
 	f := r.fleet
 	namespaced := []string{"--set", "rbac.namespaced=true,flags.metrics-secure=true,flags.gc-allow-namespaced=true,flags.namespace=" + f.namespace}
 	r.upgrade(namespaced...)
+
 	p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "a"}, Spec: f.spec()}
 	p.Spec.Provider = releaseName
 	p.Spec.Attributes = map[string]v1alpha1.AttributeValue{"name": "a"}
 	must(t, f.client.Create(t.Context(), p))
-	p, _ = f.isReady("a", 1)
+	p, _ = f.waitReady("a", 1)
 	pod := f.pod(p)
-	f.crawls(t, f.lease(f.crawler(), "a"))
+
+	f.fetchBoth(t, f.lease(f.crawler(), "a"))
 	r.wantNoSecretsElsewhere()
 	r.wantNothingForbidden()
 	proved(t, "installed by the chart for one namespace, the operator runs and leases a proxy, and cannot list the Secrets of other namespaces")
 
 	for _, args := range [][]string{nil, namespaced} {
 		r.upgrade(args...)
-		f.crawls(t, f.lease(f.crawler(), "a"))
-		p, _ = f.isReady("a", 1)
+		f.fetchBoth(t, f.lease(f.crawler(), "a"))
+		p, _ = f.waitReady("a", 1)
 		if now := f.pod(p); now.UID != pod.UID {
 			t.Errorf("the upgrade with %q replaced the Pod", args)
 		}
@@ -77,7 +80,8 @@ func TestTheChartInstallsTheOperatorForOneNamespace(t *testing.T) {
 	proved(t, "helm upgrade to all namespaces and back to one keeps the proxy's Pod, which the operator then deletes with its Proxy")
 }
 
-// release is an installation of the chart in a namespace of its own, with a fleet whose crawlers talk to it.
+// release is an installation of the chart in a namespace of its own, with a fleet whose crawlers
+// talk to it.
 type release struct {
 	*fleet
 	values string
@@ -85,7 +89,8 @@ type release struct {
 	home string
 }
 
-// newRelease prepares an installation, and stops the shared operator for the rest of the test because it watches all namespaces.
+// newRelease prepares an installation, and stops the shared operator for the rest of the test
+// because it watches all namespaces.
 func newRelease(t *testing.T) *release {
 	t.Helper()
 	sharedOperator := &fleet{cluster: shared, t: t}
@@ -97,13 +102,15 @@ func newRelease(t *testing.T) *release {
 	}}
 	must(t, shared.client.Create(t.Context(), system))
 	r := &release{home: t.TempDir()}
-	// This is registered before the fleet's cleanup, so that the operator is still there when the Proxies are deleted.
+	// This is registered before the fleet's cleanup, so that the operator is still there when the
+	// Proxies are deleted.
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		r.helm("uninstall", releaseName, "--ignore-not-found")
 		must(t, client.IgnoreNotFound(shared.client.Delete(ctx, &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: releaseName}})))
 		must(t, shared.client.Delete(ctx, system))
 	})
+
 	own := *shared
 	own.system = system.Name
 	r.fleet = newFleet(t)
@@ -121,6 +128,7 @@ func (r *release) helm(args ...string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, "hack/tool", append([]string{"helm", "--namespace", r.system}, args...)...)
 	cmd.Dir = filepath.Join("..", "..", "..")
 	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+r.home, "HELM_CONFIG_HOME="+r.home, "HELM_DATA_HOME="+r.home)
@@ -136,6 +144,7 @@ func (r *release) upgrade(args ...string) {
 	for _, pod := range r.operatorPods() {
 		before[pod.Name] = true
 	}
+
 	r.helm(append([]string{"upgrade", "--install", releaseName, "charts/egress-proxies-operator", "--values", r.values}, args...)...)
 	wait(r.t, 2*time.Minute, "the rollout", func() string {
 		pods := r.operatorPods()
@@ -143,7 +152,7 @@ func (r *release) upgrade(args ...string) {
 			return fmt.Sprintf("the operator has %d Pods, and they are not just the new one", len(pods))
 		}
 		if _, err := r.leader(r.t.Context()); err != nil {
-			return err.Error() + ": " + whyNot(&pods[0])
+			return err.Error() + ": " + podProblems(&pods[0])
 		}
 		return ""
 	})
@@ -173,6 +182,7 @@ func (r *release) wantNoSecretsElsewhere() {
 	config.Impersonate.UserName = "system:serviceaccount:" + r.system + ":" + releaseName
 	kube, err := clientgo.NewForConfig(config)
 	must(r.t, err)
+
 	_, err = kube.CoreV1().Secrets(r.namespace).List(r.t.Context(), metav1.ListOptions{})
 	must(r.t, err)
 	for _, namespace := range []string{metav1.NamespaceAll, metav1.NamespaceDefault, r.system, operatorNamespace} {

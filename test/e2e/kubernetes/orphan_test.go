@@ -12,19 +12,20 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// TestAnOrphanIsCollected takes a Proxy away behind the operator's back, and keeps Kubernetes from collecting its Pod.
+// TestAnOrphanIsCollected removes a Proxy while the operator is stopped, and keeps Kubernetes from
+// collecting its Pod.
 func TestAnOrphanIsCollected(t *testing.T) {
 	f := newFleet(t)
 	f.proxy("dead")
 	f.proxy("alive")
-	p, _ := f.isReady("dead", 1)
-	lives, _ := f.isReady("alive", 1)
-	orphan, living := f.pod(p), f.pod(lives)
+	p, _ := f.waitReady("dead", 1)
+	other, _ := f.waitReady("alive", 1)
+	orphan, otherPod := f.pod(p), f.pod(other)
 
 	must(t, f.stopOperator())
 	must(t, f.client.Delete(t.Context(), p, client.PropagationPolicy(metav1.DeletePropagationOrphan)))
 	wait(t, 30*time.Second, "the dead Proxy being gone", func() string {
-		// The garbage collector of Kubernetes takes its own finalizer away, and ours is bypassed.
+		// The Kubernetes garbage collector removes its own finalizer, and this patch removes ours.
 		patch := client.RawPatch(types.JSONPatchType, []byte(`[{"op":"remove","path":"/metadata/finalizers/0"}]`))
 		err := f.client.Get(t.Context(), client.ObjectKeyFromObject(p), p)
 		if apierrors.IsNotFound(err) {
@@ -42,6 +43,7 @@ func TestAnOrphanIsCollected(t *testing.T) {
 	if metav1.GetControllerOf(orphan) != nil || orphan.DeletionTimestamp != nil {
 		t.Fatalf("the Pod is no orphan: owners %v, deleted %v", orphan.OwnerReferences, orphan.DeletionTimestamp)
 	}
+
 	must(t, f.startOperator())
 	took := wait(t, 3*time.Minute, "the orphan being collected", func() string {
 		if err := f.client.Get(t.Context(), client.ObjectKeyFromObject(orphan), orphan); !apierrors.IsNotFound(err) {
@@ -49,7 +51,7 @@ func TestAnOrphanIsCollected(t *testing.T) {
 		}
 		return ""
 	})
-	if now := f.pod(f.get("alive")); now.UID != living.UID || now.DeletionTimestamp != nil {
+	if now := f.pod(f.get("alive")); now.UID != otherPod.UID || now.DeletionTimestamp != nil {
 		t.Error("the living one was touched")
 	}
 	proved(t, "a Pod whose Proxy went with its finalizer bypassed and its dependents orphaned is collected after %s; another Proxy's Pod lives on", took.Round(time.Second))

@@ -24,18 +24,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// TestPool_RollsUnderGatewayTrafficAndLeavesNoPod replaces every Pod of a pool while both gateway Pods carry requests.
+// TestPool_RollsUnderGatewayTrafficAndLeavesNoPod replaces every Pod of a pool while both gateway
+// Pods carry requests.
 func TestPool_RollsUnderGatewayTrafficAndLeavesNoPod(t *testing.T) {
 	const size = 2
 	f := newFleet(t)
-	like := f.spec()
+	base := f.spec()
 	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "rolling"}, Spec: v1alpha1.ProxyPoolSpec{
 		Replicas: ptr.To[int32](size),
 		Template: v1alpha1.ProxyTemplate{Spec: v1alpha1.ProxyTemplateSpec{
-			Provider: like.Provider, Placement: like.Placement, Auth: like.Auth, HealthCheck: like.HealthCheck,
+			Provider: base.Provider, Placement: base.Placement, Auth: base.Auth, HealthCheck: base.HealthCheck,
 		}},
 	}}
 	must(t, f.client.Create(t.Context(), pool))
+
 	wait(t, readyIn, "the pool being Ready", func() string { return f.unsettled(pool) })
 	old := f.pods()
 	if len(old) != size {
@@ -54,7 +56,7 @@ func TestPool_RollsUnderGatewayTrafficAndLeavesNoPod(t *testing.T) {
 			if slices.ContainsFunc(old, func(o corev1.Pod) bool { return o.UID == pod.UID }) {
 				return "the old Pod " + pod.Name + " is still there"
 			}
-			if !traffic.left(pod.Status.PodIP) {
+			if !traffic.sawExit(pod.Status.PodIP) {
 				return "no request has left through the new Pod " + pod.Name
 			}
 		}
@@ -111,6 +113,7 @@ func (f *fleet) startTraffic(parameters string) *traffic {
 	var access struct{ Username, Password string }
 	f.callAPI(http.MethodGet, "/v1/access", &access)
 	user := url.UserPassword(access.Username+",namespace="+f.namespace+parameters, access.Password)
+
 	var browsers []*http.Client
 	for _, pod := range f.gateways() {
 		browser := f.browser(http.ProxyURL(&url.URL{Scheme: "http", Host: pod.Status.PodIP + ":3128", User: user}))
@@ -126,12 +129,14 @@ func (f *fleet) startTraffic(parameters string) *traffic {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
 	tr := &traffic{stop: func() { cancel(); running.Wait() }, exits: map[string]bool{}}
+
 	for _, browser := range browsers {
 		running.Go(func() {
 			tick := time.NewTicker(50 * time.Millisecond)
 			defer tick.Stop()
 			for i := 0; ctx.Err() == nil; i++ {
-				// Pairs of each scheme, so that rotation over two proxies sends both schemes through both.
+				// Send two requests with each scheme in turn, so that rotation over two proxies
+				// sends both schemes through both.
 				tr.record(f.fetch(browser, []string{f.site(), f.secure()}[i/2%2]))
 				<-tick.C
 			}
@@ -140,7 +145,7 @@ func (f *fleet) startTraffic(parameters string) *traffic {
 	return tr
 }
 
-func (tr *traffic) record(status int, seen asked, err error) {
+func (tr *traffic) record(status int, seen echo, err error) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	if tr.requests++; err != nil || status != http.StatusOK {
@@ -151,8 +156,8 @@ func (tr *traffic) record(status int, seen asked, err error) {
 	tr.exits[exit] = true
 }
 
-// left reports whether the website has seen a request from exit.
-func (tr *traffic) left(exit string) bool {
+// sawExit reports whether the website has seen a request from exit.
+func (tr *traffic) sawExit(exit string) bool {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	return tr.exits[exit]

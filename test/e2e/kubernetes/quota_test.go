@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// TestAQuotaIsReachedAndLifted has room for one Pod of two.
+// TestAQuotaIsReachedAndLifted creates two Proxies under a quota that allows one Pod.
 func TestAQuotaIsReachedAndLifted(t *testing.T) {
 	f := newFleet(t)
 	quota := &corev1.ResourceQuota{
@@ -30,8 +30,9 @@ func TestAQuotaIsReachedAndLifted(t *testing.T) {
 		}
 		return ""
 	})
+
 	f.proxy("a")
-	first, _ := f.isReady("a", 1)
+	first, _ := f.waitReady("a", 1)
 	f.proxy("b")
 	full := func() string {
 		if p := f.get("b"); reason(p, v1alpha1.ConditionProvisioned) != v1alpha1.ReasonQuotaExceeded {
@@ -46,7 +47,9 @@ func TestAQuotaIsReachedAndLifted(t *testing.T) {
 		}
 		return ""
 	})
-	more := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"hard":{"pods":"2"}}}`)) // its status changes all the time
+
+	// Use a patch, because the quota's status changes all the time.
+	more := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"hard":{"pods":"2"}}}`))
 	must(t, f.client.Patch(t.Context(), quota, more))
 	var p *v1alpha1.Proxy
 	took := wait(t, readyIn, "the second Proxy being Ready", func() string {

@@ -36,7 +36,7 @@ func wait(t *testing.T, limit time.Duration, what string, f func() (complaint st
 	return time.Since(began)
 }
 
-// during fails as soon as f complains within d.
+// during polls f for the duration d, and fails the test as soon as f returns a complaint.
 func during(t *testing.T, d time.Duration, what string, f func() (complaint string)) {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)

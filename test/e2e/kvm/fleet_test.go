@@ -58,6 +58,7 @@ func (r *rig) create(t *testing.T, name string) {
 		must(t, r.client.Create(t.Context(), secret))
 		encryption = &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: secret.Name}}
 	}
+
 	must(t, r.client.Create(t.Context(), &v1alpha1.Proxy{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
 		Spec: v1alpha1.ProxySpec{
@@ -80,8 +81,9 @@ func (r *rig) proxy(ctx context.Context, name string) (*v1alpha1.Proxy, error) {
 	return p, r.client.Get(ctx, client.ObjectKey{Namespace: "default", Name: name}, p)
 }
 
-// condition is the reason and message of a condition, empty for none.
-func condition(p *v1alpha1.Proxy, kind string) (status metav1.ConditionStatus, said string) {
+// condition returns the status of a condition, and its reason and message. They are Unknown and ""
+// if the Proxy lacks the condition.
+func condition(p *v1alpha1.Proxy, kind string) (status metav1.ConditionStatus, summary string) {
 	c := meta.FindStatusCondition(p.Status.Conditions, kind)
 	if c == nil {
 		return metav1.ConditionUnknown, ""
@@ -89,7 +91,7 @@ func condition(p *v1alpha1.Proxy, kind string) (status metav1.ConditionStatus, s
 	return c.Status, c.Reason + ": " + c.Message
 }
 
-// ready waits until the Proxy is Ready by an instance of at least that attempt, and returns it.
+// ready waits until the Proxy is Ready with an instance of at least that attempt, and returns it.
 func (r *rig) ready(t *testing.T, name string, attempt int64, limit time.Duration) (p *v1alpha1.Proxy, took time.Duration) {
 	t.Helper()
 	took = wait(t, limit, name+" Ready", func() string {
@@ -97,25 +99,26 @@ func (r *rig) ready(t *testing.T, name string, attempt int64, limit time.Duratio
 		if p, err = r.proxy(t.Context(), name); err != nil {
 			return err.Error()
 		}
-		status, said := condition(p, v1alpha1.ConditionReady)
+		status, summary := condition(p, v1alpha1.ConditionReady)
 		if status == metav1.ConditionTrue && p.Status.Instance != nil && p.Status.Instance.Attempt >= attempt {
 			return ""
 		}
 		_, provisioned := condition(p, v1alpha1.ConditionProvisioned)
-		return said + "; " + provisioned
+		return summary + "; " + provisioned
 	})
 	return p, took
 }
 
-// The host, as its administrator sees it.
+// The following methods inspect the host, as its administrator would.
 
-// domains returns UUIDs by name.
+// domains returns the UUIDs of all domains by name.
 func (r *rig) domains(t *testing.T) map[string]string {
 	t.Helper()
 	r.connected(t)
 	all, _, err := r.libvirt.ConnectListAllDomains(1, 0)
 	must(t, err)
 	out := map[string]string{}
+
 	for _, d := range all {
 		out[d.Name] = uuid.UUID(d.UUID).String()
 	}
@@ -129,7 +132,7 @@ func (r *rig) connected(t *testing.T) {
 	}
 }
 
-// volumes returns the names of all, those of instances and those of base images.
+// volumes returns the names of all volumes, split into those of instances and those of base images.
 func (r *rig) volumes(t *testing.T) (instances, bases []string) {
 	t.Helper()
 	r.connected(t)
@@ -137,6 +140,7 @@ func (r *rig) volumes(t *testing.T) (instances, bases []string) {
 	must(t, err)
 	all, _, err := r.libvirt.StoragePoolListAllVolumes(pool, 1, 0)
 	must(t, err)
+
 	for _, v := range all {
 		if strings.HasPrefix(v.Name, "proxy-") {
 			instances = append(instances, v.Name)
@@ -153,6 +157,7 @@ func (r *rig) removeBases(t *testing.T) {
 	_, bases := r.volumes(t)
 	pool, err := r.libvirt.StoragePoolLookupByName(os.Getenv("E2E_KVM_POOL"))
 	must(t, err)
+
 	for _, name := range bases {
 		v, err := r.libvirt.StorageVolLookupByName(pool, name)
 		must(t, err)
@@ -160,12 +165,13 @@ func (r *rig) removeBases(t *testing.T) {
 	}
 }
 
-// powerCut kills the QEMU of a Proxy's domain.
-func (r *rig) powerCut(t *testing.T, p *v1alpha1.Proxy) {
+// killQEMU kills the QEMU process of a Proxy's domain, which resembles a power failure.
+func (r *rig) killQEMU(t *testing.T, p *v1alpha1.Proxy) {
 	t.Helper()
 	name := provider.NameFromUID(string(p.UID))
 	text, err := os.ReadFile("/run/libvirt/qemu/" + name + ".pid")
 	must(t, err)
+
 	var pid int
 	_, err = fmt.Sscan(string(text), &pid)
 	must(t, err)
@@ -183,6 +189,7 @@ func (r *rig) inGuest(t *testing.T, p *v1alpha1.Proxy, command string) {
 	r.connected(t)
 	domain, err := r.libvirt.DomainLookupByName(provider.NameFromUID(string(p.UID)))
 	must(t, err)
+
 	var response struct {
 		Return struct {
 			PID, ExitCode int
@@ -194,6 +201,7 @@ func (r *rig) inGuest(t *testing.T, p *v1alpha1.Proxy, command string) {
 		must(t, err)
 		must(t, json.Unmarshal([]byte(strings.Join(text, "")), &response))
 	}
+
 	ask(`{"execute": "guest-exec", "arguments": {"path": "/bin/sh", "arg": ["-c", %q]}}`, command)
 	wait(t, time.Minute, command, func() string {
 		if ask(`{"execute": "guest-exec-status", "arguments": {"pid": %d}}`, response.Return.PID); !response.Return.Exited {
@@ -206,14 +214,16 @@ func (r *rig) inGuest(t *testing.T, p *v1alpha1.Proxy, command string) {
 	}
 }
 
-// A crawler.
+// The following function acts as a crawler.
 
-// fetch sends a request through a proxy and returns its status and, where the website answered, what it saw.
-func fetch(ctx context.Context, proxy func(*http.Request) (*url.URL, error), target string) (status int, seen asked, err error) {
+// fetch sends a request through a proxy, and returns its status and, if the website responded, what
+// the website saw.
+func fetch(ctx context.Context, proxy func(*http.Request) (*url.URL, error), target string) (status int, seen echo, err error) {
 	c := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
 		Proxy: proxy, DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
 	if err != nil {
 		return 0, seen, err
@@ -223,6 +233,7 @@ func fetch(ctx context.Context, proxy func(*http.Request) (*url.URL, error), tar
 		return 0, seen, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode == http.StatusOK {
 		err = json.Unmarshal(body, &seen)

@@ -20,7 +20,7 @@ import (
 	epx "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// operator is the operator's process. Restarted it has the same addresses.
+// operator is the operator's process. It keeps its addresses when it is restarted.
 type operator struct {
 	t         *testing.T
 	cmd       *exec.Cmd
@@ -60,6 +60,7 @@ func newOperator(t *testing.T) *operator {
 	o := &operator{t: t, log: filepath.Join(r.dir, "operator.log"), providers: filepath.Join(r.dir, "providers.yaml"), api: l.Addr().String()}
 	must(t, l.Close())
 	must(t, os.WriteFile(o.providers, []byte(r.config()), 0o600))
+
 	t.Cleanup(func() {
 		o.kill()
 		if t.Failed() {
@@ -77,6 +78,7 @@ func (o *operator) start() {
 	out, err := os.OpenFile(o.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	must(o.t, err)
 	defer out.Close()
+
 	o.cmd = exec.Command(shared.operator,
 		"--providers-config", o.providers, "--discovery-bind-address", o.api, "--health-probe-bind-address", "127.0.0.1:0",
 		"--metrics-bind-address", "0", "--drift-poll", "2s", "--provisioning-poll", "2s", "--deletion-poll", "2s", "--drain-timeout", "10s",
@@ -84,6 +86,7 @@ func (o *operator) start() {
 	o.cmd.Env = append(os.Environ(), "KUBECONFIG="+shared.kubeconfig, "DISCOVERY_TOKEN="+token)
 	o.cmd.Stdout, o.cmd.Stderr = out, out
 	o.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+
 	must(o.t, o.cmd.Start())
 	o.ended = make(chan error, 1)
 	go func(c *exec.Cmd, ended chan<- error) { ended <- c.Wait() }(o.cmd, o.ended)
@@ -99,7 +102,7 @@ func (o *operator) kill() {
 	o.cmd = nil
 }
 
-// stop ends it in order.
+// stop shuts the operator down gracefully.
 func (o *operator) stop() {
 	o.t.Helper()
 	must(o.t, o.cmd.Process.Signal(syscall.SIGTERM))

@@ -22,30 +22,30 @@ import (
 	epx "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// boot is how long a guest may take until it is probed well; under emulation it takes one to two minutes.
+// boot is how long a guest may take to pass its probe. Under emulation, it takes one to two minutes.
 const boot = 6 * time.Minute
 
-// TestStory is the life of two proxies on a hypervisor.
+// TestStory takes two proxies on a hypervisor through their lifecycle.
 func TestStory(t *testing.T) {
 	r := shared
 	r.removeBases(t)
 	o := newOperator(t)
 	passwords := map[string]string{"a": "correct-horse-1", "b": "correct-horse-2"}
-	free := r.files.stall()
+	resume := r.files.stall()
 	for name, password := range passwords {
 		r.secrets(t, name, password)
 		r.create(t, name)
 	}
 
-	// The image is on its way, one download for both, and the operator dies in the middle of it.
+	// Both Proxies share one download of the image, and the operator is killed in the middle of it.
 	wait(t, time.Minute, "the progress of the download", func() string {
 		for name := range passwords {
 			p, err := r.proxy(t.Context(), name)
 			if err != nil {
 				return err.Error()
 			}
-			if _, said := condition(p, v1alpha1.ConditionProvisioned); !strings.Contains(said, "being downloaded") {
-				return name + ": " + said
+			if _, summary := condition(p, v1alpha1.ConditionProvisioned); !strings.Contains(summary, "being downloaded") {
+				return name + ": " + summary
 			}
 			if p.Status.Instance != nil {
 				t.Fatalf("%s has an attempt on record although its image is not there: %+v", name, p.Status.Instance)
@@ -61,20 +61,21 @@ func TestStory(t *testing.T) {
 		t.Errorf("%d downloads for two Proxies, want 1", n)
 	}
 	_, broken := r.volumes(t)
-	free()
+
+	resume()
 	o.start()
 	began := time.Now()
 	a, _ := r.ready(t, "a", 1, boot)
 	b, _ := r.ready(t, "b", 1, boot)
 	proved(t, "two guests Ready by probe %s after a SIGKILL in mid-download, the broken image unused", time.Since(began).Round(time.Second))
-	if _, bases := r.volumes(t); len(bases) != 3 { // the broken one, the new one and its marker
+	if _, bases := r.volumes(t); len(bases) != 3 { // the broken image, the new one and its marker
 		t.Errorf("volumes of base images: %q, the broken one is %q", bases, broken)
 	}
 	if got := r.domains(t); len(got) != 2 {
 		t.Errorf("domains %v, want 2", got)
 	}
 
-	// Leases, and requests through the guests.
+	// Lease both proxies, and send requests through the guests.
 	crawler := o.crawler()
 	for name, p := range map[string]*v1alpha1.Proxy{"a": a, "b": b} {
 		scheme := "http"
@@ -83,6 +84,7 @@ func TestStory(t *testing.T) {
 		}
 		l, err := crawler.Acquire(t.Context(), epx.Request{Namespace: "default", Selector: map[string]string{"name": name}, Schemes: []string{scheme}, Wait: epx.MaxWait})
 		must(t, err)
+
 		for _, site := range []string{"http://" + siteAddress + "/", "https://" + siteAddress + "/"} {
 			status, seen, err := fetch(t.Context(), l.HTTPProxy, site)
 			if err != nil || status != http.StatusOK {
@@ -92,15 +94,18 @@ func TestStory(t *testing.T) {
 				t.Errorf("%s was asked by %s (the guest has %s) with %v", site, seen.From, p.Status.IP, seen.Header)
 			}
 		}
+
 		for _, inside := range []string{"http://169.254.169.254/", "http://10.77.0.53/"} {
 			if status, _, err := fetch(t.Context(), l.HTTPProxy, inside); err != nil || status != http.StatusForbidden {
 				t.Errorf("%s through %s: %d, %v, want 403", inside, name, status, err)
 			}
 		}
+
 		bare := &url.URL{Scheme: scheme, Host: fmt.Sprintf("%s:%d", p.Status.IP, 3128)}
 		if status, _, err := fetch(t.Context(), http.ProxyURL(bare), "http://"+siteAddress+"/"); err != nil || status != http.StatusProxyAuthRequired {
 			t.Errorf("without credentials: %d, %v, want 407", status, err)
 		}
+
 		// The image's guest.conf clears ExecStartPre, so the template's drop-in has to sort after it.
 		r.inGuest(t, p, "nft list table inet egress_proxy")
 		if name == encrypted {
@@ -117,7 +122,7 @@ func TestStory(t *testing.T) {
 	proved(t, "the guest with spec.tls passes probes that pin its certificate, serves pages over TLS and rejects plain HTTP")
 	proved(t, "lease, HTTP and CONNECT through the guests' Squid with the guest's own address, 407 without credentials, 403 to what is inside; configured by the template in config/cloud-init")
 
-	// libvirtd restarts under a fleet that runs.
+	// Restart libvirtd while the guests run.
 	before := r.domains(t)
 	must(t, r.control.Kill(t.Context(), "libvirtd"))
 	must(t, r.control.Start(t.Context(), "libvirtd"))
@@ -127,23 +132,24 @@ func TestStory(t *testing.T) {
 		}
 		return ""
 	})
-	held(t, 15*time.Second, func() string {
+	during(t, 15*time.Second, func() string {
 		for name := range passwords {
 			p, err := r.proxy(t.Context(), name)
 			if err != nil {
 				return err.Error()
 			}
-			if status, said := condition(p, v1alpha1.ConditionReady); status != metav1.ConditionTrue || p.Status.Instance.Attempt != 1 {
-				return name + ": " + said
+			if status, summary := condition(p, v1alpha1.ConditionReady); status != metav1.ConditionTrue || p.Status.Instance.Attempt != 1 {
+				return name + ": " + summary
 			}
 		}
 		return ""
 	})
 	proved(t, "libvirtd killed and restarted: the same domains, both Ready all the while")
 
-	// A guest loses its power; the other one's cloud-init changes. Both are made again, at the same time.
+	// One guest loses power, and the other one's cloud-init changes. Both are replaced at the same
+	// time.
 	was := map[string]string{"a": r.uuidOf(t, a), "b": r.uuidOf(t, b)}
-	r.powerCut(t, a)
+	r.killQEMU(t, a)
 	gone := wait(t, 30*time.Second, "a withdrawn", func() string {
 		_, err := crawler.Acquire(t.Context(), epx.Request{Namespace: "default", Selector: map[string]string{"name": "a"}})
 		if none := (*epx.NoMatchError)(nil); errors.As(err, &none) {
@@ -151,10 +157,12 @@ func TestStory(t *testing.T) {
 		}
 		return fmt.Sprint("still leased: ", err)
 	})
+
 	data := &corev1.Secret{}
 	must(t, r.client.Get(t.Context(), client.ObjectKey{Namespace: "default", Name: "b-data"}, data))
 	data.Data[v1alpha1.DefaultCloudInitKey] = []byte(userData("second"))
 	must(t, r.client.Update(t.Context(), data))
+
 	began = time.Now()
 	a, _ = r.ready(t, "a", 2, boot)
 	b, _ = r.ready(t, "b", 2, boot)
@@ -167,13 +175,13 @@ func TestStory(t *testing.T) {
 		t.Errorf("the image was downloaded %d times, want 2: one broken off and one whole", n)
 	}
 
-	// The end of all, with a restart in between.
+	// Delete everything, and restart the operator during the deletion.
 	l, err := crawler.Acquire(t.Context(), epx.Request{Namespace: "default", Selector: map[string]string{"name": "a"}, Wait: epx.MaxWait})
 	must(t, err)
 	for name := range passwords {
 		must(t, r.client.Delete(t.Context(), &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
 	}
-	o.kill() // with a lease out, and before the guests are off
+	o.kill() // while a lease is held, and before the guests have shut down
 	o.start()
 	took := wait(t, 3*time.Minute, "everything gone", func() string {
 		for name := range passwords {
@@ -187,10 +195,12 @@ func TestStory(t *testing.T) {
 		}
 		return ""
 	})
+
 	if _, err := crawler.Acquire(t.Context(), epx.Request{Namespace: "default"}); !noneConsidered(err) {
 		t.Errorf("a lease with no Proxy left: %v", err)
 	}
 	_ = l.Release(t.Context())
+
 	o.stop()
 	text, err := os.ReadFile(o.log)
 	must(t, err)
@@ -210,8 +220,8 @@ func noneConsidered(err error) bool {
 	return ok && none.Considered == 0
 }
 
-// held fails as soon as f complains within d.
-func held(t *testing.T, d time.Duration, f func() (complaint string)) {
+// during polls f for the duration d, and fails the test as soon as f returns a complaint.
+func during(t *testing.T, d time.Duration, f func() (complaint string)) {
 	t.Helper()
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()

@@ -1,5 +1,6 @@
-// Command target is a website for tests in a cluster. It serves HTTP on port 8080, and HTTPS with a self-signed certificate on port
-// 8443. It returns 204 for /probe, and the client's address and request headers as JSON for any other path.
+// Command target is a website for tests in a cluster. It serves HTTP on port 8080, and HTTPS with a
+// self-signed certificate on port 8443. It returns 204 for /probe, and the client's address and
+// request headers as JSON for any other path.
 package main
 
 import (
@@ -18,8 +19,8 @@ import (
 	"k8s.io/client-go/util/cert"
 )
 
-// Asked is the answer to anything but /probe.
-type Asked struct {
+// Echo is the response to every path except /probe.
+type Echo struct {
 	From   string      `json:"from"`
 	Header http.Header `json:"header"`
 }
@@ -46,6 +47,7 @@ func serve(ctx context.Context) error {
 		Handler: http.HandlerFunc(answer), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		TLSConfig: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
 	}
+
 	plain, err := (&net.ListenConfig{}).Listen(ctx, "tcp", ":8080")
 	if err != nil {
 		return err
@@ -54,6 +56,7 @@ func serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	ended := make(chan error, 2)
 	go func() { ended <- server.Serve(plain) }()
 	go func() { ended <- server.ServeTLS(secure, "", "") }()
@@ -70,8 +73,9 @@ func answer(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
-	if err := json.NewEncoder(w).Encode(Asked{From: r.RemoteAddr, Header: r.Header}); err != nil {
+	if err := json.NewEncoder(w).Encode(Echo{From: r.RemoteAddr, Header: r.Header}); err != nil {
 		fmt.Fprintln(os.Stderr, "target:", err)
 	}
 }
