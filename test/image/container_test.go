@@ -20,7 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-const patience = eventually.Within(3 * time.Minute)
+const withinLimit = eventually.Within(3 * time.Minute)
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -38,11 +38,11 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 }
 
 func try(cmd *exec.Cmd) (string, error) {
-	var said strings.Builder
-	cmd.Stderr = &said
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &said)
+		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &stderr)
 	}
 	return strings.TrimSpace(string(out)), err
 }
@@ -51,15 +51,16 @@ func try(cmd *exec.Cmd) (string, error) {
 type engine interface {
 	// volume returns the volume's directory on the host.
 	volume() string
-	// address returns the nth address of the containers' network. The first is the host's.
+	// address returns the nth address of the containers' network. The first belongs to the host.
 	address(n int) string
-	// start starts a command that writes the container's output to log, and ends with the container and with its exit code.
+	// start starts a container whose output goes to log. The returned command ends when the
+	// container does, and has its exit code.
 	start(c *container, log *os.File) *exec.Cmd
 	// pid returns the host's ID of the container's first process.
 	pid(c *container) int
-	// signal signals that process, unless it has ended.
+	// signal sends a signal to the container's first process, unless it has ended.
 	signal(c *container, s syscall.Signal)
-	// command is docker exec.
+	// command returns a command that runs in the container, like docker exec.
 	command(c *container, args []string) *exec.Cmd
 	// publishedAddress returns the address at which the host reaches the container's ports.
 	publishedAddress(c *container) string
@@ -103,7 +104,8 @@ func unpack(t *testing.T) string {
 	return root
 }
 
-// newHost moves the calling goroutine and the commands that it starts into a new network namespace, which has no route to anything else.
+// newHost moves the calling goroutine and the commands that it starts into a new network namespace,
+// which has no route to anything else.
 func newHost(t *testing.T) *host {
 	file, err := readImage(t).ConfigFile()
 	must(t, err)
@@ -112,11 +114,13 @@ func newHost(t *testing.T) *host {
 	if _, ok := h.config.Volumes["/data"]; !ok || len(h.config.Volumes) != 1 {
 		t.Fatalf("the volumes are %v, want /data", h.config.Volumes)
 	}
+
 	runtime.LockOSThread() // The thread ends with the test.
 	if err := syscall.Unshare(syscall.CLONE_NEWNET); err != nil {
 		t.Fatalf("creating a network namespace, which needs root: %v", err)
 	}
 	h.shell("ip link set lo up")
+
 	h.engine = chooseEngine(h)
 	return h
 }
@@ -153,7 +157,7 @@ type container struct {
 	*host
 	name, address, log string
 	args               []string
-	// publish asks for the image's ports on the host, where only one container at a time can have them.
+	// publish publishes the image's ports on the host. Only one container at a time can do that.
 	publish bool
 	client  *exec.Cmd
 	ended   chan struct{}
@@ -171,11 +175,13 @@ func (h *host) launch(c *container) *container {
 	if !h.keepAddress {
 		h.addresses++
 	}
+
 	c.host = h
 	c.name = fmt.Sprint("container", h.started)
 	c.address = h.engine.address(1 + h.addresses)
 	c.log = filepath.Join(t.TempDir(), "log")
 	c.ended = make(chan struct{})
+
 	log, err := os.Create(c.log)
 	must(t, err)
 	defer log.Close()
@@ -185,6 +191,7 @@ func (h *host) launch(c *container) *container {
 		c.code = c.client.ProcessState.ExitCode()
 		close(c.ended)
 	}()
+
 	t.Cleanup(func() {
 		c.end(syscall.SIGKILL)
 		if t.Failed() {
@@ -198,7 +205,7 @@ func (h *host) launch(c *container) *container {
 func (h *host) run(args ...string) *container {
 	h.t.Helper()
 	c := h.launch(&container{args: args, publish: true})
-	patience.True(h.t, "the gateway's URL", func() bool {
+	withinLimit.True(h.t, "the gateway's URL", func() bool {
 		select {
 		case <-c.ended:
 			h.t.Fatalf("the container ended with %d", c.code)
@@ -222,7 +229,7 @@ func (c *container) end(s syscall.Signal) int {
 
 func (c *container) wait() int {
 	c.t.Helper()
-	patience.True(c.t, "the container's end", func() bool {
+	withinLimit.True(c.t, "the container's end", func() bool {
 		select {
 		case <-c.ended:
 			return true

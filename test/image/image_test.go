@@ -27,7 +27,7 @@ func bench(name string, since time.Time) {
 // fetch waits until the host gets a page through the gateway, and returns it.
 func (c *container) fetch(gateway, site string) (page string) {
 	c.t.Helper()
-	patience.Succeeds(c.t, "a page through the gateway", func() (err error) {
+	withinLimit.Succeeds(c.t, "a page through the gateway", func() (err error) {
 		page, err = try(curl("--fail", "-x", c.published(gateway), site))
 		return err
 	})
@@ -39,6 +39,7 @@ func TestImage_RunsTheDemoAndKeepsItsStateAcrossContainers(t *testing.T) {
 	began := time.Now()
 	c := h.run("--demo")
 	site := regexp.MustCompile(`url\)" (http://\S+)`).FindStringSubmatch(c.printed())[1]
+
 	c.epx("create", "pool", "first", "--replicas", "3")
 	gateway := c.epx("url", "--pool", "first")
 	c.fetch(gateway, site)
@@ -62,15 +63,17 @@ func TestImage_RunsTheDemoAndKeepsItsStateAcrossContainers(t *testing.T) {
 				t.Error("the container says that its local proxies remain")
 			}
 		}
+
 		began = time.Now()
 		c = h.run()
 		c.fetch(gateway, site)
-		// The second time, the members have died young twice, and the operator delays their replacement.
+		// At the second restart, the pool's members have died twice soon after their start, so the
+		// operator delays their replacement.
 		if stop == syscall.SIGKILL {
 			bench("image_restart_seconds", began)
 		}
 		c.fetch(vendor, site)
-		patience.True(t, "the pool's three processes", func() bool { return len(children(c.operator(), "egress-proxy")) == 3 })
+		withinLimit.True(t, "the pool's three processes", func() bool { return len(children(c.operator(), "egress-proxy")) == 3 })
 		c.checkBan("acme-")
 		if c.epx("ca") != ca {
 			t.Errorf("the CA has changed after the container was %v", stop)
@@ -81,6 +84,7 @@ func TestImage_RunsTheDemoAndKeepsItsStateAcrossContainers(t *testing.T) {
 	checkPorts(t, c, gateway, site)
 	output(t, c.command(h.config.Healthcheck.Test[1:]...))
 	checkReaping(t, c)
+
 	password, _ := parse(t, gateway).User.Password()
 	if log := c.printed(); strings.Contains(log, password) || strings.Contains(log, "/login") {
 		t.Error("the container has printed credentials")
@@ -99,6 +103,7 @@ func TestImage_RunsServeAndKeepsItsStateAcrossContainers(t *testing.T) {
 	h.entrypoint = "epx"
 	serve := []string{"serve", "--demo", "--listen=:3180"}
 	c := h.run(serve...)
+
 	site := regexp.MustCompile(`Demo site (http://\S+)`).FindStringSubmatch(c.printed())[1]
 	gateway, ca := c.epx("url", "--session", "cart"), c.epx("ca")
 	exit := c.fetch(gateway, site)
@@ -129,7 +134,8 @@ func parse(t *testing.T, text string) *url.URL {
 	return u
 }
 
-// checkPorts checks that the host reaches only the declared ports, and that each of them needs credentials.
+// checkPorts checks that the host reaches only the declared ports, and that each of them needs
+// credentials.
 func checkPorts(t *testing.T, c *container, gateway, site string) {
 	var open []string
 	for line := range strings.Lines(output(t, exec.Command("nsenter", "--target", fmt.Sprint(c.pid()), "--net", "ss", "-Hltn"))) {
@@ -144,7 +150,8 @@ func checkPorts(t *testing.T, c *container, gateway, site string) {
 	if len(open) != len(c.config.ExposedPorts) || slices.ContainsFunc(open, undeclared) {
 		t.Errorf("%v are open, and the image declares %v", open, c.config.ExposedPorts)
 	}
-	// The requests name loopback, as they do through a published port.
+
+	// The requests name a loopback address, as they would through a published port.
 	status := func(args ...string) string {
 		return output(t, curl(append([]string{"-o", os.DevNull, "-w", "%{http_code}"}, args...)...))
 	}
@@ -163,13 +170,14 @@ func checkPorts(t *testing.T, c *container, gateway, site string) {
 // checkReaping orphans the local proxies by killing the operator, and then deletes them.
 func checkReaping(t *testing.T, c *container) {
 	must(t, syscall.Kill(c.operator(), syscall.SIGKILL))
-	patience.True(t, "orphans", func() bool { return len(children(c.pid(), "egress-proxy")) == 3 })
-	patience.True(t, "the operator's log in the output", func() bool { return strings.Contains(c.printed(), "\n[operator] ") })
+	withinLimit.True(t, "orphans", func() bool { return len(children(c.pid(), "egress-proxy")) == 3 })
+	withinLimit.True(t, "the operator's log in the output", func() bool { return strings.Contains(c.printed(), "\n[operator] ") })
 	c.epx("scale", "pool", "first", "--replicas", "1", "--timeout", "3m")
-	patience.True(t, "two orphans to be reaped", func() bool { return len(children(c.pid(), "egress-proxy")) <= 1 })
+	withinLimit.True(t, "two orphans to be reaped", func() bool { return len(children(c.pid(), "egress-proxy")) <= 1 })
 }
 
-// checkOtherUsers starts the volume of a stopped container as root and as a stranger. Both must fail, and say whose it has to be.
+// checkOtherUsers starts containers on the volume of a stopped one, as root and as an unrelated
+// user. Both must fail, and say who must own the volume.
 func checkOtherUsers(t *testing.T, h *host) {
 	owner := h.id
 	defer func() { h.id = owner }()
@@ -193,9 +201,11 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 	h.shell(`echo "    allowDestinations: [$2/32]" >>"$1/epx/providers.yaml"`, h.engine.volume(), hostAddress)
 	c.end(syscall.SIGTERM)
 	checkOtherUsers(t, h)
+
 	c = h.run(allow)
 	c.epx("create", "pool", "own", "--probe-url", site, "--timeout", "3m")
 	gateway := c.epx("url")
+
 	for _, h.keepAddress = range []bool{false, true} {
 		c.epx("ban", c.address, "--target", "shop.example", "--for", "1h")
 		c.end(syscall.SIGKILL)
@@ -213,7 +223,7 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 	if second := h.start("--detach"); second.wait() == 0 || !strings.Contains(second.printed(), "pass it to docker run") {
 		t.Errorf("--detach ended with %d", second.wait())
 	}
-	// The process ID in the volume means another process in this container.
+	// The process ID that is stored in the volume refers to a different process in this container.
 	h.entrypoint = "epx"
 	if second := h.start("down"); second.wait() == 0 || !strings.Contains(second.printed(), "runs in another container") {
 		t.Errorf("epx down in a second container ended with %d", second.wait())
@@ -228,14 +238,16 @@ func TestImage_DescribesEveryProgram(t *testing.T) {
 		must(t, err)
 		return data
 	}
+
 	programs, err := os.ReadDir(filepath.Join(root, "usr/local/bin"))
 	must(t, err)
-	bill := string(read("usr/share/doc/egress-proxies-operator/sbom.cdx.json"))
+	sbom := string(read("usr/share/doc/egress-proxies-operator/sbom.cdx.json"))
 	for _, p := range programs {
-		if sum := fmt.Sprintf("%x", sha256.Sum256(read("usr/local/bin/"+p.Name()))); !strings.Contains(bill, sum) {
+		if sum := fmt.Sprintf("%x", sha256.Sum256(read("usr/local/bin/"+p.Name()))); !strings.Contains(sbom, sum) {
 			t.Errorf("the bill of materials lacks %s", p.Name())
 		}
 	}
+
 	for name, module := range map[string]string{"etcd": "go.etcd.io/etcd/server/v3", "kube-apiserver": "k8s.io/kubernetes"} {
 		if !strings.Contains(string(read("usr/share/doc/"+name+"/THIRD-PARTY-NOTICES")), "\n"+module+" v") {
 			t.Errorf("the notices of %s lack %s", name, module)

@@ -13,8 +13,9 @@ import (
 	"syscall"
 )
 
-// runFlags make podman run work on a host without systemd, which runs the health checks, and with limits below Podman's defaults.
-// They also keep it from pulling an image and from passing on the host's proxy variables.
+// runFlags make podman run work on a host that has resource limits below Podman's defaults, and
+// that lacks systemd, which would run the health checks. They also keep Podman from pulling an
+// image and from passing on the host's proxy variables.
 var runFlags = []string{
 	"--no-healthcheck", "--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096", "--pull=never", "--http-proxy=false", "--rm",
 }
@@ -32,9 +33,12 @@ func newPodman(h *host) (*podman, error) {
 	if _, err := exec.LookPath("podman"); err != nil {
 		return nil, fmt.Errorf("%w; hack/install image installs it", err)
 	}
-	// No flag moves Podman's locks, its cache or the addresses that it has assigned, so it gets empty directories for them.
+
+	// Podman has no flags for the location of its locks, its cache and its assigned addresses, so
+	// mount empty directories there.
 	must(t, syscall.Unshare(syscall.CLONE_NEWNS))
 	h.shell("mount --make-rprivate /; mount -t tmpfs tmpfs /var/lib; mount -t tmpfs tmpfs /dev/shm")
+
 	id, err := readImage(t).ConfigName()
 	must(t, err)
 	// Podman limits --runroot to 50 characters, which t.TempDir exceeds.
@@ -42,6 +46,7 @@ func newPodman(h *host) (*podman, error) {
 	must(t, err)
 	p := &podman{dir: dir, image: id.Hex}
 	t.Cleanup(func() { p.remove(h) })
+
 	for _, cmd := range []*exec.Cmd{
 		p.podman("load", "--input", archive(t)),
 		p.run("--publish=127.0.0.1:3180:3180", "--entrypoint=epx", p.image, "--help"),
@@ -50,6 +55,7 @@ func newPodman(h *host) (*podman, error) {
 			return nil, err
 		}
 	}
+
 	output(t, p.podman("volume", "create", "epx"))
 	p.data = output(t, p.podman("volume", "inspect", "--format={{.Mountpoint}}", "epx"))
 	return p, nil
@@ -71,17 +77,19 @@ func (p *podman) run(args ...string) *exec.Cmd {
 
 func (p *podman) cgroup() string { return filepath.Base(p.dir) }
 
-// remove deletes the storage and the cgroups. It first waits for the processes with which Podman cleans up after a container.
+// remove deletes the storage and the cgroups. It first waits for the processes with which Podman
+// cleans up after a container.
 func (p *podman) remove(h *host) {
-	patience.True(h.t, "Podman's processes to end", func() bool {
+	withinLimit.True(h.t, "Podman's processes to end", func() bool {
 		files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 		return !slices.ContainsFunc(files, func(file string) bool {
 			cmdline, _ := os.ReadFile(file)
 			return strings.Contains(string(cmdline), p.dir)
 		})
 	})
+
 	must(h.t, os.RemoveAll(p.dir))
-	patience.Succeeds(h.t, "removing the cgroups", func() error {
+	withinLimit.Succeeds(h.t, "removing the cgroups", func() error {
 		const script = `for d in /sys/fs/cgroup/"$1" /sys/fs/cgroup/*/"$1"; do [ ! -d "$d" ] || find "$d" -type d -delete; done`
 		_, err := try(exec.Command("sh", "-ec", script, "sh", p.cgroup()))
 		return err
@@ -98,13 +106,15 @@ func (p *podman) start(c *container, log *os.File) *exec.Cmd {
 	if c.publish {
 		flags = append(flags, "--publish=127.0.0.1:3180:3180", "--publish=127.0.0.1:8090:8090", "--publish=127.0.0.1:8091:8091")
 	}
-	// The image's own user runs it as the quickstart's command does. Other users also test a read-only root.
+	// With the image's own user, run it as the quickstart's command does. Other users also test a
+	// read-only root.
 	if user := c.id + ":" + c.id; user != c.config.User {
 		flags = append(flags, "--user="+user, "--read-only", "--read-only-tmpfs=false")
 	}
 	if c.entrypoint != "" {
 		flags = append(flags, "--entrypoint="+c.entrypoint)
 	}
+
 	cmd := p.run(slices.Concat(flags, []string{p.image}, c.args)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	must(c.t, cmd.Start())
