@@ -12,13 +12,13 @@ import (
 
 func TestASnapshotHasClientsForMacOSAndWindows(t *testing.T) {
 	const name = "egress-proxies-operator_v0.0.0-snapshot"
-	papers := []string{"LICENSE", "THIRD-PARTY-NOTICES", "sbom.cdx.json"}
+	documents := []string{"LICENSE", "THIRD-PARTY-NOTICES", "sbom.cdx.json"}
 	for client, programs := range map[string][]string{
 		"darwin_amd64": {"epx", "kubectl-epx"}, "darwin_arm64": {"epx", "kubectl-epx"}, "windows_amd64": {"epx.exe"},
 	} {
 		dir := home(t)
 		goos, goarch, _ := strings.Cut(client, "_")
-		archive, bill := name+"_"+client+".tar.gz", name+"_"+client+".cdx.json"
+		archive, sbom := name+"_"+client+".tar.gz", name+"_"+client+".cdx.json"
 		if goos == "windows" {
 			archive = name + "_" + client + ".zip"
 			run(t, root, "unzip", "-q", "dist/release/"+archive, "-d", dir)
@@ -26,14 +26,15 @@ func TestASnapshotHasClientsForMacOSAndWindows(t *testing.T) {
 			run(t, root, "tar", "-C", dir, "-xzf", "dist/release/"+archive)
 		}
 		dir = filepath.Join(dir, name)
-		got, want := strings.Fields(run(t, dir, "ls")), slices.Concat(papers, programs)
+
+		got, want := strings.Fields(run(t, dir, "ls")), slices.Concat(documents, programs)
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
 			t.Fatalf("%s has %q, want %q", archive, got, want)
 		}
-		if sums := read(t, "dist/release/SHA256SUMS"); !strings.Contains(sums, " "+archive+"\n") || !strings.Contains(sums, " "+bill+"\n") {
-			t.Errorf("SHA256SUMS lacks %s or %s", archive, bill)
+		if sums := read(t, "dist/release/SHA256SUMS"); !strings.Contains(sums, " "+archive+"\n") || !strings.Contains(sums, " "+sbom+"\n") {
+			t.Errorf("SHA256SUMS lacks %s or %s", archive, sbom)
 		}
 
 		program := filepath.Join(dir, programs[0])
@@ -44,6 +45,7 @@ func TestASnapshotHasClientsForMacOSAndWindows(t *testing.T) {
 				t.Errorf("%s was not built with %s=%s", archive, key, value)
 			}
 		}
+
 		notices, err := os.ReadFile(filepath.Join(dir, "THIRD-PARTY-NOTICES"))
 		must(t, err)
 		for _, dependency := range info.Deps {
@@ -51,7 +53,8 @@ func TestASnapshotHasClientsForMacOSAndWindows(t *testing.T) {
 				t.Errorf("the notices of %s lack %s", archive, dependency.Path)
 			}
 		}
-		published, err := filepath.Abs(filepath.Join(root, "dist/release", bill))
+
+		published, err := filepath.Abs(filepath.Join(root, "dist/release", sbom))
 		must(t, err)
 		run(t, root+"/hack/supply", "go", "run", ".", "verify", "-sbom", published, program)
 	}

@@ -46,11 +46,12 @@ type workflow struct {
 	Jobs        map[string]job
 }
 
-// workflows are all of them, by file name.
+// workflows returns all workflows by file name.
 func workflows(t *testing.T) map[string]workflow {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, ".github/workflows/*"))
 	must(t, err)
+
 	out := map[string]workflow{}
 	for _, f := range files {
 		data, err := os.ReadFile(f)
@@ -59,6 +60,7 @@ func workflows(t *testing.T) map[string]workflow {
 		must(t, yaml.Unmarshal(data, &w))
 		out[filepath.Base(f)] = w
 	}
+
 	if len(out) == 0 {
 		t.Fatal("no workflows")
 	}
@@ -66,9 +68,10 @@ func workflows(t *testing.T) map[string]workflow {
 }
 
 func TestWorkflowsHaveTheLeastRights(t *testing.T) {
-	// All that a job may do beyond reading.
+	// These are the only permissions that a job may have beyond reading.
 	more := map[string][]string{"release.yml publish": {"attestations", "contents", "id-token", "packages"}}
 	pinned := regexp.MustCompile(`^[a-z0-9-]+/[a-z0-9-]+@v[0-9]+$`)
+
 	for file, w := range workflows(t) {
 		if len(w.Permissions) != 1 || w.Permissions["contents"] != "read" {
 			t.Errorf("%s: permissions %v, want contents: read alone", file, w.Permissions)
@@ -76,6 +79,7 @@ func TestWorkflowsHaveTheLeastRights(t *testing.T) {
 		if _, ok := w.On["pull_request_target"]; ok {
 			t.Errorf("%s runs code of strangers with rights", file)
 		}
+
 		for name, j := range w.Jobs {
 			for right := range j.Permissions {
 				if !slices.Contains(more[file+" "+name], right) {
@@ -85,6 +89,7 @@ func TestWorkflowsHaveTheLeastRights(t *testing.T) {
 			if j.TimeoutMinutes < 1 || j.TimeoutMinutes > 90 {
 				t.Errorf("%s, job %s: timeout-minutes %d", file, name, j.TimeoutMinutes)
 			}
+
 			for _, s := range j.Steps {
 				if s.Uses != "" && !pinned.MatchString(s.Uses) {
 					t.Errorf("%s, job %s: %s is not pinned by its major version", file, name, s.Uses)
@@ -105,7 +110,7 @@ func TestWorkflowsHaveTheLeastRights(t *testing.T) {
 
 var target = regexp.MustCompile(`\bmake((?: +[a-z0-9-]+\b)+)`)
 
-// targets are what a line makes.
+// targets returns the targets of the make commands in a script.
 func targets(line string) (out []string) {
 	for _, m := range target.FindAllStringSubmatch(line, -1) {
 		out = append(out, strings.Fields(m[1])...)
@@ -121,12 +126,14 @@ func TestWorkflowsRunWhatCIRuns(t *testing.T) {
 				scripts[file] += s.Run + "\n"
 			}
 		}
+
 		for _, x := range targets(scripts[file]) {
 			if !strings.Contains(read(t, "Makefile"), "\n"+x+":") {
 				t.Errorf("%s: make %s, which is no target", file, x)
 			}
 		}
 	}
+
 	for file, want := range map[string]string{"ci.yml": "\n.ci/run\n", "nightly.yml": " CI_FULL=1 .ci/run ${{ matrix.targets }}\n"} {
 		if !strings.Contains(scripts[file], want) {
 			t.Errorf("%s does not run %q", file, strings.TrimSpace(want))
@@ -140,12 +147,14 @@ func TestNightly_RunsEachSlowTargetInOneJob(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^(bench[a-z-]*|fuzz|soak):`).FindAllStringSubmatch(makefile, -1) {
 		slow = append(slow, m[1])
 	}
+
 	jobs := map[string]int{}
 	for _, line := range workflows(t)["nightly.yml"].Jobs["full"].Strategy.Matrix.Targets {
 		for name := range strings.FieldsSeq(line) {
 			jobs[name]++
 		}
 	}
+
 	for _, name := range slow {
 		if jobs[name] != 1 {
 			t.Errorf("%d nightly jobs run make %s, want 1", jobs[name], name)
@@ -169,6 +178,7 @@ func TestEveryModuleIsKeptUpToDate(t *testing.T) {
 		}
 		return nil
 	}))
+
 	var config struct {
 		Updates []struct {
 			Ecosystem   string `json:"package-ecosystem"`
@@ -184,6 +194,7 @@ func TestEveryModuleIsKeptUpToDate(t *testing.T) {
 			kept[u.Ecosystem] = append(kept[u.Ecosystem], u.Directory)
 		}
 	}
+
 	slices.Sort(modules)
 	slices.Sort(kept["gomod"])
 	if len(modules) < 2 || !slices.Equal(modules, kept["gomod"]) {

@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// repository makes a clean repository with the script that releases, and a commit with the tag v1.2.3.
+// repository creates a clean repository with the release script, and a commit with the tag v1.2.3.
 func repository(t *testing.T, changelog string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -26,6 +26,7 @@ func repository(t *testing.T, changelog string) (dir string) {
 func TestWhatIsNoReleaseIsRefused(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
+
 	const (
 		changes = "# Changelog\n\n## [1.2.3] - 2026-01-02\n"
 		date    = "2026-01-02T03:04:05Z"
@@ -33,7 +34,7 @@ func TestWhatIsNoReleaseIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		changelog, version, date, image string
 		dirty                           bool
-		says                            string // nothing where it is a release
+		says                            string // empty for a valid release
 	}{
 		"a release":            {changelog: changes, version: "v1.2.3", date: date},
 		"no version":           {changelog: changes, version: "1.2.3", date: date, says: "version '1.2.3'"},
@@ -54,11 +55,13 @@ func TestWhatIsNoReleaseIsRefused(t *testing.T) {
 			if c.dirty {
 				must(t, os.WriteFile(filepath.Join(dir, "more"), nil, 0o600))
 			}
+
 			cmd := exec.CommandContext(t.Context(), "hack/release", c.version, "abc", c.date)
 			cmd.Dir, cmd.Env = dir, append(os.Environ(), "IMAGE="+c.image, "SNAPSHOT=")
 			out, err := cmd.CombinedOutput()
-			// There are no sources here: it goes no further than to where it takes them.
-			if said := string(out); err == nil || strings.HasPrefix(said, "release: ") != (c.says != "") || !strings.Contains(said, c.says) {
+
+			// The repository has no sources, so even a valid release fails when the script needs them.
+			if output := string(out); err == nil || strings.HasPrefix(output, "release: ") != (c.says != "") || !strings.Contains(output, c.says) {
 				t.Errorf("%v: %s, want %q", err, out, c.says)
 			}
 		})

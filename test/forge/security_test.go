@@ -21,7 +21,7 @@ var (
 	testFunc    = regexp.MustCompile(`(?m)^func (Test[A-Za-z0-9_]+)\(`)
 )
 
-// allTests are the names of the tests of this module, with the folder of each.
+// allTests returns the directories of this module's tests, by the name of the test.
 func allTests(t *testing.T) map[string][]string {
 	t.Helper()
 	out := map[string][]string{}
@@ -38,12 +38,14 @@ func allTests(t *testing.T) map[string][]string {
 	return out
 }
 
-// TestWhatIsPromisedIsThere holds the pages on which people decide whether to trust a release to the repository.
+// TestWhatIsPromisedIsThere checks the pages from which users decide whether to trust a release.
+// Everything that they name must exist in the repository.
 func TestWhatIsPromisedIsThere(t *testing.T) {
 	tests, flags, rules, makefile := allTests(t), read(t, "docs/reference/flags.md"), read(t, "docs/reference/guarantees.md"), read(t, "Makefile")
 	epx := read(t, "docs/reference/epx.md")
 	for _, page := range []string{"SECURITY.md", threatModel, "docs/development/releases.md"} {
 		text := read(t, page)
+
 		each := func(what *regexp.Regexp, is func(string) bool) {
 			t.Helper()
 			for _, m := range what.FindAllStringSubmatch(text, -1) {
@@ -58,6 +60,7 @@ func TestWhatIsPromisedIsThere(t *testing.T) {
 				return err == nil
 			}
 		}
+
 		each(namedTest, func(name string) bool { return len(tests[name]) > 0 })
 		each(namedRule, func(rule string) bool { return strings.Contains(rules, "**"+rule+".**") })
 		each(namedTarget, func(name string) bool { return strings.Contains(makefile, "\n"+name+":") })
@@ -69,7 +72,8 @@ func TestWhatIsPromisedIsThere(t *testing.T) {
 	}
 }
 
-// threatTests names the tests that cover the mitigations of each threat in the threat model, by heading.
+// threatTests names the tests that cover the mitigations of each threat in the threat model, by
+// heading.
 func threatTests() map[string][]string {
 	return map[string][]string{
 		"Open relay": {
@@ -139,7 +143,8 @@ func threatTests() map[string][]string {
 	}
 }
 
-// TestEveryThreatIsAnsweredWhole checks that each threat has an attacker, mitigations, tests that exist, and the remaining risk.
+// TestEveryThreatIsAnsweredWhole checks that each threat has an attacker, mitigations, tests that
+// exist, and the remaining risk.
 func TestEveryThreatIsAnsweredWhole(t *testing.T) {
 	_, threats, _ := strings.Cut(read(t, threatModel), "\n## Threats\n")
 	parts := strings.Split(threats, "\n### ")[1:]
@@ -147,6 +152,7 @@ func TestEveryThreatIsAnsweredWhole(t *testing.T) {
 	if len(parts) != len(covering) {
 		t.Fatalf("the threat model has %d threats, threatTests has %d", len(parts), len(covering))
 	}
+
 	for _, p := range parts {
 		title, _, _ := strings.Cut(p, "\n")
 		if !strings.Contains(p, "\n\n*A") || !strings.Contains(p, "\n- ") || !strings.Contains(p, "\n**Remaining risk.** ") {

@@ -20,12 +20,13 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 )
 
-// TestASnapshotCanBePublished does to the files of `make release SNAPSHOT=1` what the workflow does to a release, with a registry on
-// loopback, and looks at what a node would pull.
+// TestASnapshotCanBePublished publishes the files of `make release SNAPSHOT=1` to a registry on
+// loopback, as the release workflow would, and inspects what a node would pull.
 func TestASnapshotCanBePublished(t *testing.T) {
 	if os.Getenv("SNAPSHOT") != "1" {
 		t.Skip("SNAPSHOT is not 1: make test-release makes one and runs this")
 	}
+
 	const version = "v0.0.0-snapshot"
 	run(t, root+"/dist/release", "sha256sum", "--check", "--strict", "SHA256SUMS")
 	if !strings.Contains(read(t, "dist/release/install.yaml"), "/egress-proxies-operator:"+version+"\n") {
@@ -39,6 +40,7 @@ func TestASnapshotCanBePublished(t *testing.T) {
 		t.Fatalf("the workflow takes the digest from %q", pushed)
 	}
 	allInOne := run(t, root, "hack/push", "dist/release/egress-proxies-operator_"+version+"_all-in-one_image.oci.tar", server.Listener.Addr().String()+"/all:"+version)
+
 	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		pulled := filepath.Join(t.TempDir(), "root.tar")
 		run(t, root, "hack/tool", "crane", "export", "--platform", "linux/"+arch, pushed, pulled)
@@ -52,6 +54,7 @@ func TestASnapshotCanBePublished(t *testing.T) {
 			t.Fatalf("%s has %q, want %q", arch, got, want)
 		}
 		checkPrograms(t, files, machine, "operator", "egress-proxy", "egress-gateway", "epx")
+
 		run(t, root, "hack/tool", "crane", "export", "--platform", "linux/"+arch, allInOne, pulled+".all")
 		checkPrograms(t, filesOf(t, pulled+".all"), machine, "operator", "egress-proxy", "egress-gateway", "epx", "etcd", "kube-apiserver")
 	}
@@ -69,25 +72,27 @@ func checkPrograms(t *testing.T, files map[string][]byte, machine elf.Machine, p
 	}
 }
 
-// run returns what a program prints in dir; it has to succeed.
+// run runs a program in dir and returns what it prints. The program must succeed.
 func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program, args...)
-	var said strings.Builder
-	cmd.Dir, cmd.Stderr = dir, &said
+	var stderr strings.Builder
+	cmd.Dir, cmd.Stderr = dir, &stderr
+
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &said)
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &stderr)
 	}
 	return strings.TrimSpace(string(out))
 }
 
-// filesOf returns all of a tar archive that is no folder, by absolute path.
+// filesOf returns the content of all entries of a tar archive except directories, by absolute path.
 func filesOf(t *testing.T, archive string) map[string][]byte {
 	t.Helper()
 	r, err := os.Open(archive)
 	must(t, err)
 	defer r.Close()
+
 	files := map[string][]byte{}
 	for in := tar.NewReader(r); ; {
 		h, err := in.Next()
