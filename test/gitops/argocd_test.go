@@ -11,12 +11,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// argoHealth runs the shipped check on o. It opens only Lua's base library, because Argo CD withholds most of the others.
+// argoHealth runs the shipped check on o. It opens only Lua's base library, because Argo CD
+// withholds most of the others.
 func (w *world) argoHealth(o *unstructured.Unstructured) string {
 	text, err := os.ReadFile(root + "/config/argocd/health.yaml")
 	w.must(err)
 	var patch corev1.ConfigMap
 	w.must(yaml.UnmarshalStrict(text, &patch))
+
 	l := lua.NewState(lua.Options{SkipOpenLibs: true})
 	defer l.Close()
 	lua.OpenBase(l)

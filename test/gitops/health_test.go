@@ -22,7 +22,8 @@ const (
 	onePool  = `replicas: 1, template: {spec: {` + managed + `}}`
 )
 
-// await waits until kstatus gives o a verdict with that text in its message. Argo CD's check must agree with kstatus at every poll.
+// await waits until kstatus gives o a verdict with that text in its message. Argo CD's check must
+// agree with kstatus at every poll.
 func (w *world) await(o *unstructured.Unstructured, want status.Status, text string) {
 	w.Helper()
 	health := map[status.Status]string{status.CurrentStatus: "Healthy", status.InProgressStatus: "Progressing", status.FailedStatus: "Degraded"}
@@ -31,6 +32,7 @@ func (w *world) await(o *unstructured.Unstructured, want status.Status, text str
 		w.must(w.c.Get(w.Context(), client.ObjectKeyFromObject(o), live))
 		got, err := status.Compute(live)
 		w.must(err)
+
 		if argo := w.argoHealth(live); argo != health[got.Status] {
 			w.Fatalf("kstatus says %s and Argo CD %s of %v", got.Status, argo, live)
 		}
@@ -41,13 +43,15 @@ func (w *world) await(o *unstructured.Unstructured, want status.Status, text str
 	})
 }
 
-// deploy installs or upgrades a chart that has only o, and checks the verdicts of helm --wait, kstatus and Argo CD.
+// deploy installs or upgrades a chart that has only o, and checks the verdicts of helm --wait,
+// kstatus and Argo CD.
 func (w *world) deploy(o *unstructured.Unstructured, want status.Status) {
 	w.Helper()
 	timeout := "2s"
 	if want == status.CurrentStatus {
 		timeout = "3m"
 	}
+
 	err := w.helm("upgrade", "--install", o.GetName(), w.chart(o), "--timeout", timeout)
 	if (err == nil) != (want == status.CurrentStatus) {
 		w.Fatalf("helm returned %v for %v", err, o)
@@ -64,27 +68,33 @@ func TestHealth_OfEachKindWhenNewReadyChangingAndBroken(t *testing.T) {
 		{"Site", "site", `hosts: [a.example]`, `hosts: [a.example, taken.example]`, `hosts: [taken.example]`},
 		{"Budget", "budget", `period: Day, maxBytes: 1G`, `period: Day, maxBytes: 2G`, `period: Day, maxCost: "1"`},
 	}
+
 	for _, o := range objects {
 		w.deploy(w.object(o.kind, o.name, o.good), status.InProgressStatus)
 	}
+
 	stop := w.startOperator()
 	for _, o := range objects {
 		w.deploy(w.object(o.kind, o.name, o.good), status.CurrentStatus)
 	}
+
 	stop()
 	for _, o := range objects {
 		w.deploy(w.object(o.kind, o.name, o.changed), status.InProgressStatus)
 	}
+
 	w.startOperator()
 	for _, o := range objects {
 		w.deploy(w.object(o.kind, o.name, o.changed), status.CurrentStatus)
 		broken := status.FailedStatus
-		if o.kind == "Site" || o.kind == "Budget" { // They fail only when the rest of the release has had its time.
+		// These kinds fail only after a delay that lets the rest of the release be applied.
+		if o.kind == "Site" || o.kind == "Budget" {
 			broken = status.InProgressStatus
 		}
 		w.deploy(w.object(o.kind, o.name, o.broken), broken)
 		w.deploy(w.object(o.kind, o.name, o.changed), status.CurrentStatus)
 	}
+
 	w.deploy(w.object("ProxyPool", "unknown-pool", `replicas: 1, template: {spec: {provider: unknown, $CHECK}}`), status.FailedStatus)
 	w.deploy(w.object("Proxy", "unknown-proxy", `provider: unknown, $CHECK`), status.FailedStatus)
 	w.deploy(w.object("Proxy", "managed", managed), status.CurrentStatus)
@@ -102,6 +112,7 @@ func TestHealth_APoolSaysThatItsPortIsTaken(t *testing.T) {
 		servers.Listen(t, w.variables.Replace(fmt.Sprintf("127.0.189.%d:$PORT", i+1)))
 	}
 	w.startOperator()
+
 	pool := w.object("ProxyPool", "pool", onePool)
 	w.must(w.apply(pool))
 	w.await(pool, status.InProgressStatus, "address already in use")
@@ -113,10 +124,12 @@ func TestApply_NamesTheRemedyAfterAScale(t *testing.T) {
 	pool := w.object("ProxyPool", "pool", onePool)
 	w.must(w.apply(pool))
 	w.must(w.c.SubResource("scale").Patch(t.Context(), pool.DeepCopy(), patch(`{"spec":{"replicas":2}}`)))
+
 	autoscaled := w.object("ProxyPool", "pool", `autoscaling: {maxReplicas: 3}, template: {spec: {`+managed+`}}`)
 	if err := w.apply(autoscaled); err == nil || !strings.Contains(err.Error(), "kubectl edit") {
 		t.Fatalf("the apply returned %v", err)
 	}
+
 	w.must(w.c.Patch(t.Context(), pool, patch(`{"spec":{"replicas":null,"autoscaling":{"maxReplicas":3}}}`)))
 	w.must(w.apply(autoscaled))
 }

@@ -57,10 +57,11 @@ func TestHelm_PassesAReleaseThatCuresItsOwnFaults(t *testing.T) {
 	const hosts, cost = `hosts: [shop.example]`, `period: Day, maxCost: "1"`
 	unpriced, priced := w.object("Proxy", "proxy", external), w.object("Proxy", "proxy", external+`, price: {perGB: "1"}`)
 	budget, site := w.object("Budget", "budget", cost), w.object("Site", "new", hosts)
+
 	w.must(w.release(unpriced, w.object("Site", "earlier", hosts)))
 	w.must(w.release(priced, budget, site))
 
-	// Faults that the release does not cure still fail it, and the release that corrects them passes.
+	// Faults that the release does not fix still fail it, and the release that corrects them passes.
 	shadowed := w.object("Site", "shadowed", hosts)
 	if err := w.release(unpriced, budget, site, shadowed); err == nil || !strings.Contains(err.Error(), "shadowed not ready. status: Failed") {
 		t.Fatalf("helm returned %v", err)
@@ -81,6 +82,7 @@ func (w *world) awaitPhase(name string, want v1alpha1.Phase) {
 func TestHelm_ToleratesTheOutageOfAProxyThatHasWorkedOrIsCordoned(t *testing.T) {
 	w := newWorld(t)
 	stop := w.startOperator()
+
 	var isDown atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
 		if isDown.Load() {
@@ -89,21 +91,23 @@ func TestHelm_ToleratesTheOutageOfAProxyThatHasWorkedOrIsCordoned(t *testing.T) 
 		rw.WriteHeader(http.StatusNoContent)
 	}))
 	t.Cleanup(server.Close)
-	mortal := strings.Replace(external, "$SERVER", strings.TrimPrefix(server.URL, "http://127.0.0.1:"), 1)
+
+	switchable := strings.Replace(external, "$SERVER", strings.TrimPrefix(server.URL, "http://127.0.0.1:"), 1)
 	const mistyped = `mode: External, endpoint: {host: 127.0.189.9, port: $PORT}, $CHECK`
 	proxy := func(spec string) *unstructured.Unstructured {
 		o := w.object("Proxy", "proxy", spec)
 		o.SetAnnotations(map[string]string{v1alpha1.AnnotationTolerateOutage: "true"})
 		return o
 	}
-	w.must(w.release(proxy(mortal)))
+
+	w.must(w.release(proxy(switchable)))
 	isDown.Store(true)
 	w.awaitPhase("proxy", v1alpha1.PhaseUnhealthy)
-	w.await(proxy(mortal), status.CurrentStatus, "")
+	w.await(proxy(switchable), status.CurrentStatus, "")
 
 	stop()
 	w.startOperator()
-	w.must(w.release(proxy(mortal+`, tier: 1`), w.object("Site", "shop", `hosts: [shop.example]`)))
+	w.must(w.release(proxy(switchable+`, tier: 1`), w.object("Site", "shop", `hosts: [shop.example]`)))
 	w.must(w.helm("rollback", "crawl", "--timeout", "1m"))
 
 	// An endpoint that has never worked still fails its release, until the Proxy is cordoned.
@@ -113,6 +117,6 @@ func TestHelm_ToleratesTheOutageOfAProxyThatHasWorkedOrIsCordoned(t *testing.T) 
 	w.must(w.release(proxy(mistyped + `, cordoned: true`)))
 
 	isDown.Store(false)
-	w.must(w.release(proxy(mortal)))
-	w.await(proxy(mortal), status.CurrentStatus, "Resource is Ready")
+	w.must(w.release(proxy(switchable)))
+	w.await(proxy(switchable), status.CurrentStatus, "Resource is Ready")
 }

@@ -33,6 +33,7 @@ func TestRestore_DoesNotDoubleAPoolOrLoseAnOrphan(t *testing.T) {
 	w.startOperator()
 	pool := w.object("ProxyPool", "pool", onePool)
 	key := client.ObjectKeyFromObject(pool)
+
 	// Velero restores an object without its UID, owner references and status.
 	restore := func(backup []v1alpha1.Proxy) {
 		for _, p := range backup {
@@ -74,6 +75,7 @@ func TestRestore_DoesNotDoubleAPoolOrLoseAnOrphan(t *testing.T) {
 	if n := len(w.proxies("")); n != 3 {
 		t.Errorf("there are %d Proxies, want one member and two others", n)
 	}
+
 	w.must(w.c.Delete(t.Context(), &export[0]))
 	kept := members[0].DeepCopy()
 	delete(kept.Labels, v1alpha1.LabelPool)

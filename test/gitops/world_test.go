@@ -40,7 +40,8 @@ const providers = `providers:
     pool: [{listen: 127.0.189.1}, {listen: 127.0.189.2}, {listen: 127.0.189.3}, {listen: 127.0.189.4}]
 `
 
-// binaries holds the programs. go build leaves them alone when a later test builds them again.
+// binaries is the directory with the programs. go build does not rewrite them when a later test
+// builds them again.
 var binaries string
 
 func TestMain(m *testing.M) {
@@ -49,17 +50,19 @@ func TestMain(m *testing.M) {
 	if binaries, err = os.MkdirTemp("", "gitops-test-"); err != nil {
 		panic(err)
 	}
+
 	code := controlplane.Suite{M: m}.Run()
 	_ = os.RemoveAll(binaries)
 	os.Exit(code)
 }
 
-// world is a namespace, and an installation that watches it.
+// world is a namespace and an installation that watches it.
 type world struct {
 	*testing.T
 	c         client.Client
 	ns, state string
-	// variables fills in manifests. $PORT is free, and $SERVER is the port of a server that passes probes as a site and as a proxy.
+	// variables fills in manifests. $PORT is a free port, and $SERVER is the port of a server that
+	// passes probes both as a site and as a proxy.
 	variables *strings.Replacer
 }
 
@@ -71,9 +74,11 @@ func newWorld(t *testing.T) *world {
 	var err error
 	w.c, err = client.New(controlplane.Config(t), client.Options{Scheme: scheme})
 	w.must(err)
+
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "gitops-"}}
 	w.must(w.c.Create(t.Context(), ns))
 	w.ns = ns.Name
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	t.Cleanup(server.Close)
 	address, err := url.Parse(server.URL)
@@ -95,6 +100,7 @@ func (w *world) startOperator() (stop func()) {
 	if out, err := exec.Command("go", "build", "-o", binaries+"/", root+"/cmd/operator", root+"/cmd/egress-proxy").CombinedOutput(); err != nil {
 		w.Fatalf("go build: %v\n%s", err, out)
 	}
+
 	file := filepath.Join(w.TempDir(), "providers.yaml")
 	w.must(os.WriteFile(file, []byte(w.variables.Replace(providers)), 0o600))
 	cmd := exec.Command(filepath.Join(binaries, "operator"), "--providers-config", file, "--namespace", w.ns, "--installation-id", w.ns,
@@ -104,6 +110,7 @@ func (w *world) startOperator() (stop func()) {
 	var output bytes.Buffer
 	cmd.Stderr = &output
 	w.must(cmd.Start())
+
 	stop = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
