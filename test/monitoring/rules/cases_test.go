@@ -42,7 +42,8 @@ func units(t *testing.T) map[string]unit {
 	return all
 }
 
-// TestEveryAlertIsTestedBeforeDuringAndAfter: quiet at first, firing, quiet again, with something beside it that must not fire.
+// TestEveryAlertIsTestedBeforeDuringAndAfter checks that each alert's unit test has it quiet, then
+// firing, then quiet again. The test also needs a similar series that must not fire.
 func TestEveryAlertIsTestedBeforeDuringAndAfter(t *testing.T) {
 	t.Parallel()
 	tested := units(t)
@@ -53,7 +54,8 @@ func TestEveryAlertIsTestedBeforeDuringAndAfter(t *testing.T) {
 			continue
 		}
 		delete(tested, a.Alert)
-		var course []string
+
+		var states []string
 		var last time.Duration
 		for _, c := range u.Alerts {
 			at, err := time.ParseDuration(c.At)
@@ -63,9 +65,9 @@ func TestEveryAlertIsTestedBeforeDuringAndAfter(t *testing.T) {
 			}
 			last = at
 			if len(c.Want) > 0 {
-				course = append(course, "fires")
+				states = append(states, "fires")
 			} else {
-				course = append(course, "quiet")
+				states = append(states, "quiet")
 			}
 			for _, want := range c.Want {
 				if strings.HasPrefix(want.Labels["job"], "near") {
@@ -73,24 +75,27 @@ func TestEveryAlertIsTestedBeforeDuringAndAfter(t *testing.T) {
 				}
 			}
 		}
-		if got := strings.Join(course, " "); got != "quiet fires quiet" {
+		if got := strings.Join(states, " "); got != "quiet fires quiet" {
 			t.Errorf("%s: the course is %q", a.Alert, got)
 		}
+
 		near := false
 		for _, s := range u.Series {
 			near = near || strings.Contains(s.Series, `job="near`)
 		}
-		// absent() knows no jobs; its near miss is one of two replicas that goes.
+		// An absent() alert has no job label. Its near miss is the loss of one of two replicas.
 		if !near && !strings.HasPrefix(a.Expr, "absent(") {
 			t.Errorf("%s: nothing beside the symptom", a.Alert)
 		}
 	}
+
 	for name := range tested {
 		t.Errorf("the test %s is of no alert", name)
 	}
 }
 
-// TestAnnotationsSpeakOfLabelsThatAreThere: a label that an alert lacks would leave a gap in its text.
+// TestAnnotationsSpeakOfLabelsThatAreThere checks that annotations use only labels that their alert
+// has, because a missing label would leave a gap in the text.
 func TestAnnotationsSpeakOfLabelsThatAreThere(t *testing.T) {
 	t.Parallel()
 	used := regexp.MustCompile(`\$labels\.(\w+)`)

@@ -24,8 +24,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestTheComponentScrapesTheOperator builds the default installation with the component: the PodMonitor selects the Pods of
-// the Deployment and asks for a port that they have, all rules are there, and everything is in the operator's namespace.
+// TestTheComponentScrapesTheOperator builds the default installation with the component. The
+// PodMonitor must select the Deployment's Pods and name a port that they have. All rules must be
+// present, and everything must be in the operator's namespace.
 func TestTheComponentScrapesTheOperator(t *testing.T) {
 	t.Parallel()
 	built := build(t)
@@ -36,6 +37,7 @@ func TestTheComponentScrapesTheOperator(t *testing.T) {
 	if pods := deployment.Spec.Template.Labels; selector.Empty() || !selector.Matches(labels.Set(pods)) {
 		t.Errorf("%s does not select Pods with %v", selector, pods)
 	}
+
 	var ports []string
 	for _, p := range deployment.Spec.Template.Spec.Containers[0].Ports {
 		ports = append(ports, p.Name)
@@ -46,6 +48,7 @@ func TestTheComponentScrapesTheOperator(t *testing.T) {
 	if monitor.Namespace != deployment.Namespace {
 		t.Errorf("the PodMonitor is in %s, the Pods in %s", monitor.Namespace, deployment.Namespace)
 	}
+
 	secret := decode[corev1.Secret](t, built["Secret"][0])
 	binding := decode[rbacv1.ClusterRoleBinding](t, built["ClusterRoleBinding"][slices.IndexFunc(built["ClusterRoleBinding"], func(u *unstructured.Unstructured) bool {
 		return u.GetName() == secret.Name
@@ -55,12 +58,13 @@ func TestTheComponentScrapesTheOperator(t *testing.T) {
 		secret.Annotations[corev1.ServiceAccountNameKey] != binding.Subjects[0].Name || secret.Namespace != monitor.Namespace || !roles {
 		t.Errorf("the token %+v is in %s, of %v, for the role %v", c, secret.Name, secret.Annotations, binding.RoleRef)
 	}
+
 	if got, want := len(built["PrometheusRule"]), len(load(t)); got != want {
 		t.Errorf("%d PrometheusRules are built, of %d", got, want)
 	}
 }
 
-// podMonitor is what the test reads of that kind.
+// podMonitor has the fields of a PodMonitor that the test reads.
 type podMonitor struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              struct {
@@ -76,11 +80,12 @@ type podMonitor struct {
 	} `json:"spec"`
 }
 
-// build returns what an overlay of config/default with the component holds, by kind.
+// build returns the objects of an overlay of config/default with the component, by kind.
 func build(t *testing.T) map[string][]*unstructured.Unstructured {
 	t.Helper()
 	tier.Full(t, "it needs kustomize")
-	// kustomize takes relative paths alone, and follows no link to a temporary folder.
+	// kustomize accepts only relative paths, and does not follow a symbolic link to a temporary
+	// directory.
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	must(t, err)
 	top, err := filepath.Abs(root)
@@ -92,12 +97,13 @@ func build(t *testing.T) map[string][]*unstructured.Unstructured {
 
 	cmd := exec.CommandContext(t.Context(), "hack/tool", "kustomize", "build", dir)
 	cmd.Dir = root
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("kustomize build: %v\n%s", err, said.String())
+		t.Fatalf("kustomize build: %v\n%s", err, stderr.String())
 	}
+
 	kinds := map[string][]*unstructured.Unstructured{}
 	for docs := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(out), 4096); ; {
 		u := &unstructured.Unstructured{}
@@ -110,6 +116,7 @@ func build(t *testing.T) map[string][]*unstructured.Unstructured {
 			kinds[u.GetKind()] = append(kinds[u.GetKind()], u)
 		}
 	}
+
 	if len(kinds["Deployment"]) != 1 || len(kinds["PodMonitor"]) != 1 {
 		t.Fatal("built: ", strings.Join(slices.Sorted(maps.Keys(kinds)), ", "))
 	}

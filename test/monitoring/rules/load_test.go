@@ -16,7 +16,7 @@ const (
 	runbooks  = root + "/docs/runbooks/README.md"
 )
 
-// rule is what a PrometheusRule has of a rule.
+// rule is one rule of a PrometheusRule.
 type rule struct {
 	Record      string            `json:"record,omitempty"`
 	Alert       string            `json:"alert,omitempty"`
@@ -31,7 +31,8 @@ type group struct {
 	Rules []rule `json:"rules"`
 }
 
-// file is the content of one PrometheusRule, which is what Prometheus itself reads but for the wrapping.
+// file is the content of one PrometheusRule. Without the Kubernetes wrapper, it is a rule file that
+// Prometheus reads.
 type file struct {
 	name   string
 	groups []group
@@ -59,6 +60,7 @@ func load(t *testing.T) (files []file) {
 			files = append(files, file{filepath.Base(path), object.Spec.Groups})
 		}
 	}
+
 	if len(files) == 0 {
 		t.Fatal("no PrometheusRule in ", component)
 	}

@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// TestNothingSpeaksOfAMetricThatThereIsNot compares rules and pages with the reference, which is generated from what the
-// operator registers.
+// TestNothingSpeaksOfAMetricThatThereIsNot compares the rules and the runbooks with the metrics
+// reference, which is generated from what the operator registers.
 func TestNothingSpeaksOfAMetricThatThereIsNot(t *testing.T) {
 	t.Parallel()
 	name := regexp.MustCompile(`[\w:]*\b(?:proxy_operator|controller_runtime|workqueue|leader_election|rest_client)_[\w:]+`)
 	known := name.FindAllString(string(read(t, root+"/docs/reference/metrics.md")), -1)
-	// controller-runtime's, of which the reference shows a selection.
+	// The reference lists only some of controller-runtime's metrics, and lacks these.
 	known = append(known, "controller_runtime_active_workers", "controller_runtime_max_concurrent_reconciles")
 
 	records := map[string]bool{}
@@ -27,6 +27,7 @@ func TestNothingSpeaksOfAMetricThatThereIsNot(t *testing.T) {
 		}
 	}
 	texts[runbooks] = string(read(t, runbooks))
+
 	of := regexp.MustCompile(`_(bucket|sum|count)$`)
 	for where, text := range texts {
 		for _, m := range name.FindAllString(text, -1) {

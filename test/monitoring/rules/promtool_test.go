@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// promtool runs it in a folder.
+// promtool runs promtool in dir.
 func promtool(t *testing.T, dir string, args ...string) {
 	t.Helper()
 	tier.Standard(t)
@@ -20,10 +20,11 @@ func promtool(t *testing.T, dir string, args ...string) {
 		}
 		t.Skip("there is no promtool; on Debian and Ubuntu `hack/install monitoring` installs it")
 	}
+
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Dir = dir
-	if said, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("promtool %v: %v\n%s", args, err, said)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("promtool %v: %v\n%s", args, err, out)
 	}
 }
 
@@ -38,8 +39,9 @@ func TestPrometheusAcceptsTheRules(t *testing.T) {
 	promtool(t, dir, args...)
 }
 
-// TestAlertsFireOnTheirSymptomAlone runs testdata. What the alerts say is left out there: it is wanted word for word, and is
-// no part of when they fire.
+// TestAlertsFireOnTheirSymptomAlone runs the unit tests in testdata. It removes the alerts'
+// annotations, because promtool would compare them word for word, and they do not affect when an
+// alert fires.
 func TestAlertsFireOnTheirSymptomAlone(t *testing.T) {
 	t.Parallel()
 	for _, path := range glob(t, "testdata", "*.yaml") {
@@ -56,6 +58,7 @@ func TestAlertsFireOnTheirSymptomAlone(t *testing.T) {
 				}
 				f.write(t, filepath.Join(dir, "rules"))
 			}
+
 			must(t, os.WriteFile(filepath.Join(dir, name), read(t, path), 0o600))
 			promtool(t, dir, "test", "rules", name)
 		})

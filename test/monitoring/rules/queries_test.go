@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestQueriesOfThePagesAreValid: each line of a promql block is a query that can be pasted.
+// TestQueriesOfThePagesAreValid checks that each line of a promql block is a valid query that a
+// reader can paste.
 func TestQueriesOfThePagesAreValid(t *testing.T) {
 	t.Parallel()
 	block := regexp.MustCompile("(?s)```promql\n(.*?)```")
@@ -17,6 +18,7 @@ func TestQueriesOfThePagesAreValid(t *testing.T) {
 			g.Rules = append(g.Rules, rule{Record: fmt.Sprintf("query:%d", len(g.Rules)), Expr: strings.TrimSpace(query)})
 		}
 	}
+
 	f := file{name: "queries.yaml", groups: []group{g}}
 	dir := t.TempDir()
 	f.write(t, dir)

@@ -30,10 +30,12 @@ func TestEveryAlertHasOneRunbookAndEveryRunbookAnAlert(t *testing.T) {
 	for _, a := range alerts(t) {
 		want = append(want, a.Alert)
 	}
+
 	// A heading counts only if text follows it.
 	for _, m := range regexp.MustCompile(`(?m)^### (.+)\n\n[^#\n]`).FindAllStringSubmatch(string(read(t, runbooks)), -1) {
 		got = append(got, m[1])
 	}
+
 	slices.Sort(want)
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
