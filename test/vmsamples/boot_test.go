@@ -29,7 +29,8 @@ var (
 )
 
 func TestScript_RetriesTheInstallation(t *testing.T) {
-	// The mirror is unreachable twice. The third attempt unpacks the packages and fails to configure one.
+	// The mirror is unreachable twice. The third attempt unpacks the packages and fails to
+	// configure one.
 	dir := boot(t, withoutTLS, map[string]string{
 		"apt-get": `case "$*" in *install*) echo >>attempts ;; esac; [ -e attempts ] && [ $(wc -l <attempts) -ge 4 ]`,
 		"dpkg": `[ "$1" = -s ] && [ -e attempts ] || exit 1
@@ -38,6 +39,7 @@ func TestScript_RetriesTheInstallation(t *testing.T) {
 			4) ` + dpkgInstalled + ` ;;
 			esac`,
 	})
+
 	if attempts, err := os.ReadFile(filepath.Join(dir, "attempts")); len(attempts) != 4 {
 		t.Errorf("the script made %d attempts (%v), want 4", len(attempts), err)
 	}
@@ -79,16 +81,19 @@ func templateFile(t *testing.T, path string) string {
 	return ""
 }
 
-// boot does what cloud-init does with the template, in a directory that stands for /etc/squid, and returns that directory. The
-// programs that would change this machine are shell scripts, which programs can override.
+// boot does what cloud-init does with the template, in a directory that replaces /etc/squid, and
+// returns that directory. Programs that would change this machine are replaced with shell scripts,
+// which the argument programs can override.
 func boot(t *testing.T, variables []string, programs map[string]string) string {
 	t.Helper()
 	tier.Standard(t)
 	needOpenSSL(t)
+
 	dir, err := os.MkdirTemp("", "epx-sample-") //nolint:usetesting // Squid's user cannot enter t.TempDir
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	must(t, os.Chmod(dir, 0o755))
+
 	data := render(t, append([]string{"/etc/squid", dir}, variables...)...)
 	for _, f := range data.Files {
 		if filepath.Dir(f.Path) == dir {
@@ -96,7 +101,8 @@ func boot(t *testing.T, variables []string, programs map[string]string) string {
 		}
 	}
 
-	// An image that contains the packages needs no mirror, so apt-get ends the script.
+	// An image that contains the packages needs no mirror, so the fake apt-get kills the script if
+	// it is called.
 	fakes := map[string]string{"dpkg": dpkgInstalled, "apt-get": "kill $PPID", "sleep": "", "systemctl": ""}
 	if os.Geteuid() != 0 {
 		fakes["chgrp"] = ""
@@ -106,6 +112,7 @@ func boot(t *testing.T, variables []string, programs map[string]string) string {
 	for name, script := range fakes {
 		must(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script+"\n"), 0o700))
 	}
+
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.Join(data.Commands, "\n"))
 	cmd.Dir, cmd.Env = dir, []string{"PATH=" + bin + ":" + os.Getenv("PATH")}
 	if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
@@ -121,7 +128,7 @@ func needOpenSSL(t *testing.T) {
 	}
 }
 
-// certificate holds PEM.
+// certificate is a certificate and its key in PEM format.
 type certificate struct{ cert, key []byte }
 
 // newCertificate returns a self-signed certificate. newKey are the arguments of openssl req -newkey.
@@ -129,6 +136,7 @@ func newCertificate(t *testing.T, newKey ...string) certificate {
 	t.Helper()
 	tier.Standard(t)
 	needOpenSSL(t)
+
 	keyFile := filepath.Join(t.TempDir(), "key")
 	args := append([]string{"req", "-x509", "-nodes", "-subj", "/CN=proxy", "-keyout", keyFile, "-newkey"}, newKey...)
 	cert, err := exec.CommandContext(t.Context(), "openssl", args...).Output()

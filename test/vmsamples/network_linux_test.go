@@ -16,8 +16,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// The guest's addresses, and those of its only neighbour. The template rejects the documentation ranges, so public addresses have
-// to come from elsewhere. No packet leaves the two namespaces.
+// These are the addresses of the guest and of its only neighbour. The template rejects the
+// documentation ranges, so the public addresses come from other ranges. No packet leaves the two
+// namespaces.
 const (
 	guest4   = "10.9.0.1"
 	own4     = "11.9.0.1"
@@ -28,7 +29,8 @@ const (
 	public6  = "2a00:9::2"
 )
 
-// namespace is a thread in a network namespace of its own. Sockets and processes that it creates belong to that namespace.
+// namespace is a thread in a network namespace of its own. Sockets and processes that it creates
+// belong to that namespace.
 type namespace struct {
 	calls chan func()
 	tid   int
@@ -44,6 +46,7 @@ func newNamespace(t *testing.T) *namespace {
 		}
 	}()
 	t.Cleanup(func() { close(n.calls) })
+
 	if err := n.do(func() error { n.tid = unix.Gettid(); return unix.Unshare(unix.CLONE_NEWNET) }); err != nil {
 		t.Skipf("cannot create a network namespace: %v", err)
 	}
@@ -83,8 +86,9 @@ func (n *namespace) dial(t *testing.T, uid int, address string) (conn net.Conn, 
 	return conn, err
 }
 
-// newNetwork connects a guest, which has loaded the template's nftables rules, to a neighbour. On port 80 of all its addresses,
-// the neighbour responds with the request's Cache-Control headers in Saw-Cache-Control. The guest serves port 80 too.
+// newNetwork connects a guest, which has loaded the template's nftables rules, to a neighbour. On
+// port 80 of all its addresses, the neighbour responds with the request's Cache-Control headers in
+// Saw-Cache-Control. The guest serves port 80 too.
 func newNetwork(t *testing.T) (guest, neighbour *namespace) {
 	t.Helper()
 	tier.Full(t, "it runs Squid and nft in network namespaces")
@@ -96,6 +100,7 @@ func newNetwork(t *testing.T) (guest, neighbour *namespace) {
 			t.Skipf("%s is not installed; run hack/install", program)
 		}
 	}
+
 	guest, neighbour = newNamespace(t), newNamespace(t)
 	guest.run(t, templateFile(t, "/etc/squid/inside.nft"), "nft", "-f", "-")
 	guest.run(t, "", "ip", "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", strconv.Itoa(neighbour.tid))
@@ -108,6 +113,7 @@ func newNetwork(t *testing.T) (guest, neighbour *namespace) {
 			n.run(t, "address add dev eth0 "+address+"\n", "ip", "-batch", "-")
 		}
 	}
+
 	origin := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Saw-Cache-Control"] = r.Header["Cache-Control"]
 	})}

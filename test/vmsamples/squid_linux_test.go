@@ -28,7 +28,9 @@ func TestNftables_RestrictOnlySquid(t *testing.T) {
 	must(t, err)
 	proxy, err := strconv.Atoi(account.Uid)
 	must(t, err)
-	// An IPv6 connection starts with neighbour discovery, whose packets the kernel sends on behalf of no user.
+
+	// An IPv6 connection starts with neighbour discovery, whose packets the kernel sends on behalf
+	// of no user.
 	for address, public := range map[string]bool{public4: true, public6: true, private4: false, private6: false, own4: false, own6: false} {
 		address = net.JoinHostPort(address, "80")
 		if _, err := guest.dial(t, 0, address); err != nil {
@@ -80,6 +82,7 @@ func TestSquid_SpeaksOnlyTLSWithACertificate(t *testing.T) {
 				}
 				return conn
 			}
+
 			// The gateway keeps spare connections, which are used after later ones.
 			spare := secure()
 			_, err := send(secure(), "GET http://"+public4+"/", "")
@@ -88,6 +91,7 @@ func TestSquid_SpeaksOnlyTLSWithACertificate(t *testing.T) {
 			must(t, err)
 			_, err = send(spare, "GET /", "")
 			must(t, err)
+
 			if _, err := send(connect(t, client), "GET http://"+public4+"/", ""); err == nil {
 				t.Error("Squid serves a request without TLS")
 			}
@@ -95,8 +99,8 @@ func TestSquid_SpeaksOnlyTLSWithACertificate(t *testing.T) {
 	}
 }
 
-// startSquid starts Squid in a guest as systemd does: as root, with a soft limit of 1,024 descriptors. It returns the namespace
-// from which clients connect.
+// startSquid starts Squid in a guest as systemd does: as root, with a soft limit of 1,024
+// descriptors. It returns the namespace from which clients connect.
 func startSquid(t *testing.T, variables []string) *namespace {
 	t.Helper()
 	guest, client := newNetwork(t)
@@ -116,6 +120,7 @@ func startSquid(t *testing.T, variables []string) *namespace {
 			t.Logf("Squid's log:\n%.4000s", &log)
 		}
 	})
+
 	eventually.Succeeds(t, "Squid listens", func() error {
 		_, err := client.dial(t, 0, net.JoinHostPort(guest4, squidPort))
 		return err
@@ -131,7 +136,8 @@ func connect(t *testing.T, client *namespace) net.Conn {
 	return conn
 }
 
-// request sends a request to Squid on a new connection, which stays open, and returns the headers of its 200 response.
+// request sends a request to Squid on a new connection, which stays open, and returns the headers
+// of its 200 response.
 func request(t *testing.T, client *namespace, line, headers string) http.Header {
 	t.Helper()
 	header, err := send(connect(t, client), line, headers)
@@ -146,7 +152,9 @@ func send(conn net.Conn, line, headers string) (http.Header, error) {
 	if err != nil {
 		return nil, err
 	}
-	response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead}) // No body is read.
+
+	// With HEAD as the method, no body is read.
+	response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead})
 	if err != nil {
 		return nil, err
 	}
