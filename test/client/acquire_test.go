@@ -20,6 +20,7 @@ func TestALeaseSaysWhatIsLeased(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
+
 	l := r.acquire(c, client.Request{Selector: map[string]string{"country": "de"}, Namespace: "ns", TTL: time.Minute, Target: "Shop.Example.", Prefer: client.PreferRotation})
 	p := l.Proxy()
 	if p.Name != "a" || p.Namespace != "ns" || p.URL != "http://a.proxies.test:3128" || p.ExitAddress != "198.51.100.7" ||
@@ -32,6 +33,7 @@ func TestALeaseSaysWhatIsLeased(t *testing.T) {
 	if l.Target() != "shop.example" || !l.ExpiresAt().Equal(r.clock.Now().Add(time.Minute)) || l.Err() != nil || closed(l.Done()) || closed(l.Ending()) {
 		t.Errorf("%v: target %q, expires %v, error %v", l, l.Target(), l.ExpiresAt(), l.Err())
 	}
+
 	must(t, l.Release(t.Context()))
 	wantIs(t, l.Err(), client.ErrReleased)
 	must(t, l.Release(t.Context()))
@@ -45,6 +47,7 @@ func TestMaxTierZeroKeepsALeaseFromADearerProxy(t *testing.T) {
 	r := newRig(t)
 	r.put("vendor", func(p *fleet.Proxy) { p.Tier, p.Price.PerGB = 1, money.Unit*9/2 })
 	c := r.client()
+
 	_, err := c.Acquire(t.Context(), client.Request{MaxTier: new(0)})
 	wantIs(t, err, client.ErrNoMatch)
 	if p := r.acquire(c, client.Request{}).Proxy(); p.Tier != 1 || p.Price != (client.Price{PerGB: "4.5"}) {
@@ -65,6 +68,7 @@ func TestRequestsOutOfBoundsNameTheField(t *testing.T) {
 			t.Errorf("%s: error is %v", field, err)
 		}
 	}
+
 	if _, err := c.Acquire(t.Context(), client.Request{TTL: 48 * time.Hour}); !errors.Is(err, client.ErrTTLOutOfRange) {
 		t.Errorf("error is %v", err)
 	}
@@ -81,6 +85,7 @@ func TestNoMatchSaysWhy(t *testing.T) {
 	if !errors.As(err, &none) || *none != (client.NoMatchError{}) {
 		t.Fatalf("error is %v, want a NoMatchError at once: waiting is no use", err)
 	}
+
 	r.put("a")
 	r.put("b", draining)
 	first := r.acquire(c, client.Request{TTL: 20 * time.Second})
@@ -94,7 +99,8 @@ func TestNoMatchSaysWhy(t *testing.T) {
 	}
 }
 
-// The wait is longer than the server takes in one request, and the proxy is freed in the second slice.
+// The wait is longer than the server accepts in one request, so the client sends several. The proxy
+// becomes free during the second.
 func TestWaitIsSentInSlices(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
@@ -107,6 +113,7 @@ func TestWaitIsSentInSlices(t *testing.T) {
 		}
 		return false
 	})
+
 	got := make(chan *client.Lease, 1)
 	go func() {
 		l, err := c.Acquire(t.Context(), client.Request{Wait: 10 * time.Minute, TTL: 5 * time.Second})
@@ -117,13 +124,17 @@ func TestWaitIsSentInSlices(t *testing.T) {
 	}()
 	r.steps(time.Second, "second slice", func() bool { return bodies.Load() >= 2 })
 	eventually.True(t, "it to wait", func() bool { return r.ledger.Waiting() == 1 })
-	// Longer than the TTL: counted from when the slice was asked for, the lease would be over at once.
+
+	// This step is longer than the TTL. If the TTL counted from when the request was sent, the
+	// lease would expire at once.
 	r.clock.Step(10 * time.Second)
 	must(t, held.Release(t.Context()))
 	r.steps(250*time.Millisecond, "the grant", func() bool { return r.ledger.Waiting() == 0 })
 	eventually.True(t, "the lease", func() bool { return len(got) == 1 })
+
 	l := <-got
-	// Granted at an unknown moment of the wait, it is renewed before it is given out, so its expiry is known.
+	// The lease was granted at an unknown moment of the wait. The client renews it before returning
+	// it, so that its expiry is known.
 	if l == nil || r.left(l) <= 0 {
 		t.Fatalf("%v has %v left", l, r.left(l))
 	}
@@ -134,7 +145,7 @@ func TestContextEndsEveryPhase(t *testing.T) {
 	phases := map[string]func(t *testing.T, r *rig) *client.Client{
 		"before": func(_ *testing.T, r *rig) *client.Client { return r.client(realTime) },
 		"no answer": func(t *testing.T, r *rig) *client.Client {
-			address := silent(t)
+			address := startSilentServer(t)
 			return r.client(realTime, func(o *client.Options) { o.BaseURL = "http://" + address })
 		},
 		"in the queue": func(t *testing.T, r *rig) *client.Client {
@@ -145,7 +156,7 @@ func TestContextEndsEveryPhase(t *testing.T) {
 		},
 		"between two tries": func(_ *testing.T, r *rig) *client.Client {
 			r.leading.Store(false)
-			return r.client() // its clock stands still
+			return r.client() // its clock does not advance
 		},
 		"token": func(_ *testing.T, r *rig) *client.Client {
 			return r.client(realTime, func(o *client.Options) {
@@ -153,6 +164,7 @@ func TestContextEndsEveryPhase(t *testing.T) {
 			})
 		},
 	}
+
 	for name, phase := range phases {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -163,11 +175,13 @@ func TestContextEndsEveryPhase(t *testing.T) {
 			if name == "before" {
 				cancel()
 			}
+
 			var err error
 			eventually.Returns(t, "Acquire", func() { _, err = c.Acquire(ctx, client.Request{Wait: time.Hour}) })
 			if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 				t.Fatalf("error is %v", err)
 			}
+
 			must(t, c.Close(t.Context()))
 			if now := r.ledger.Live(); now > live {
 				t.Errorf("%d leases are left", now)
@@ -182,6 +196,7 @@ func TestTwoHundredAtOnce(t *testing.T) {
 		r.put("p"+string(rune('a'+i)), func(p *fleet.Proxy) { p.Cap = 2 })
 	}
 	c := r.client(realTime)
+
 	var held, most atomic.Int32
 	var wg sync.WaitGroup
 	for range 200 {
@@ -204,6 +219,7 @@ func TestTwoHundredAtOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	if most.Load() > 40 {
 		t.Errorf("%d leases were held at one time", most.Load())
 	}

@@ -23,11 +23,12 @@ func newClient(t testing.TB, base string) *client.Client {
 
 func TestStrangeStatusesAreErrors(t *testing.T) {
 	for _, status := range []int{200, 202, 204, 301, 307, 400, 404, 409, 418, 500, 501} {
-		base := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		base := startServer(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "http://192.0.2.1/")
 			w.WriteHeader(status)
 		})
 		c := newClient(t, base)
+
 		if _, err := c.Acquire(t.Context(), client.Request{}); err == nil {
 			t.Errorf("%d is taken for a lease", status)
 		}
@@ -43,11 +44,12 @@ func TestRefusalsAreBounded(t *testing.T) {
 		`{"error":"` + strings.Repeat("x", 100) + `"}`:                                   "409",
 		`{"error":"Bad Code\n"}`:                                                         "409",
 	} {
-		base := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		base := startServer(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusConflict)
 			_, _ = io.WriteString(w, body)
 		})
 		c := newClient(t, base)
+
 		_, err := c.Acquire(t.Context(), client.Request{})
 		if err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 400 || strings.ContainsAny(err.Error(), "\n\x1b") {
 			t.Errorf("%.60s: error is %q", body, err)
@@ -55,7 +57,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 	}
 }
 
-// endless never stops answering.
+// endless is a reader that never ends.
 type endless struct{ sent int }
 
 func (e *endless) Read(p []byte) (int, error) {
@@ -64,10 +66,11 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestAnEndlessAnswerIsGivenUp(t *testing.T) {
-	base := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+	base := startServer(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.Copy(w, &endless{})
 	})
 	c := newClient(t, base)
+
 	_, err := c.Proxy(t.Context(), "ns", "a")
 	wantIs(t, err, client.ErrBadAnswer)
 	if _, err = c.Acquire(t.Context(), client.Request{}); !errors.Is(err, client.ErrBadAnswer) {
@@ -80,14 +83,16 @@ func TestAnEndlessAnswerIsGivenUp(t *testing.T) {
 
 func TestAListThatGoesOnForEverEnds(t *testing.T) {
 	page := `{"proxies":[{"namespace":"ns","name":"a"}],"count":1,"continue":"again"}`
-	base := answering(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, page) })
+	base := startServer(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, page) })
 	c := newClient(t, base)
+
 	var last error
 	n := 0
 	for _, err := range c.Proxies(t.Context(), client.ListOptions{}) {
 		last = err
 		n++
 	}
+
 	if !errors.Is(last, client.ErrBadAnswer) || !strings.Contains(last.Error(), "proxies[0].name") || n != 2 {
 		t.Errorf("%d items, then %v", n, last)
 	}
@@ -100,6 +105,7 @@ func TestProxiesComePageByPage(t *testing.T) {
 	}
 	r.put("z", draining)
 	c := r.client()
+
 	var names []string
 	healthy := true
 	for p, err := range c.Proxies(t.Context(), client.ListOptions{
@@ -114,6 +120,7 @@ func TestProxiesComePageByPage(t *testing.T) {
 	if len(names) != 26 || names[0] != "p00" || r.count("GET", "/v1/proxies") != 3 {
 		t.Errorf("%d names %v in %d pages", len(names), names, r.count("GET", "/v1/proxies"))
 	}
+
 	for range c.Proxies(t.Context(), client.ListOptions{}) {
 		break
 	}
@@ -122,6 +129,7 @@ func TestProxiesComePageByPage(t *testing.T) {
 			t.Error("a page of 5000 is taken")
 		}
 	}
+
 	p, err := c.Proxy(t.Context(), "ns", "p07")
 	if err != nil || p.Name != "p07" || p.IP != "p07.proxies.test" || p.Port != 3128 {
 		t.Errorf("%+v, %v", p, err)

@@ -27,18 +27,21 @@ func TestCloseReleasesEverything(t *testing.T) {
 	for range 50 {
 		leases = append(leases, r.acquire(c, client.Request{}))
 	}
+
 	waiting := make(chan error, 1)
 	go func() {
 		_, err := c.Acquire(t.Context(), client.Request{Wait: time.Hour})
 		waiting <- err
 	}()
 	eventually.True(t, "the waiting request", func() bool { return r.count("POST", leasesPath) == 51 })
+
 	must(t, c.Close(t.Context()))
 	wantIs(t, <-waiting, client.ErrClosed)
 	r.wantLive(0)
 	for _, l := range leases {
 		wantIs(t, l.Err(), client.ErrReleased)
 	}
+
 	_, err := c.Acquire(t.Context(), client.Request{})
 	wantIs(t, err, client.ErrClosed)
 	must(t, c.Close(t.Context()))
@@ -53,11 +56,13 @@ func TestCloseGivesUpAtItsDeadline(t *testing.T) {
 		<-req.Context().Done()
 		return true
 	})
+
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	wantIs(t, c.Close(ctx), context.DeadlineExceeded)
 	wantIs(t, l.Err(), client.ErrReleased)
-	// The server can be told later.
+
+	// A later Release still reaches the server.
 	r.before.Store(nil)
 	must(t, l.Release(t.Context()))
 	r.wantLive(0)
@@ -72,6 +77,7 @@ func TestNothingFormattedHoldsASecret(t *testing.T) {
 	c := r.client(func(given *client.Options) { given.Logger = logger })
 	l := r.acquire(c, client.Request{TTL: time.Minute})
 	p := l.Proxy()
+
 	var out strings.Builder
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
 		for _, v := range []any{o, &o, l, p, &p, *p.Auth, p.Auth, p.Auth.Password, &p.Auth.Password, struct{ hidden client.Proxy }{p}} {
@@ -85,6 +91,7 @@ func TestNothingFormattedHoldsASecret(t *testing.T) {
 			out.Write(encoded)
 		}
 	}
+
 	r.on(func(http.ResponseWriter, *http.Request, http.Handler) bool { panic(http.ErrAbortHandler) })
 	if err := l.Report(canceledSoon(t), client.ResultOK, ""); err != nil {
 		out.WriteString(err.Error())
@@ -93,6 +100,7 @@ func TestNothingFormattedHoldsASecret(t *testing.T) {
 	wantClosed(t, "the loss", l.Done())
 	r.before.Store(nil)
 	must(t, l.Release(t.Context())) // waits for the renewal to end
+
 	for _, secret := range []string{testPassword, testToken, l.ID(), fmt.Sprintf("%x", testPassword)} {
 		if strings.Contains(out.String(), secret) || strings.Contains(log.String(), secret) {
 			t.Errorf("%q is shown:\n%s\n%s", secret, out.String(), log.String())

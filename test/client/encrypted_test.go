@@ -24,15 +24,17 @@ func TestTransportAcceptsOnlyTheCertificateOfItsLease(t *testing.T) {
 	must(t, err)
 	pair, err := tls.X509KeyPair(own.Data["tls.crt"], own.Data["tls.key"])
 	must(t, err)
+
 	l := tls.NewListener(servers.Listen(t, servers.AnyPort), &tls.Config{Certificates: []tls.Certificate{pair}})
 	servers.Proxy(t, l, forwardproxy.Config{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		if !strings.HasSuffix(address, ":443") {
 			return nil, &net.OpError{Op: "dial", Err: context.DeadlineExceeded}
 		}
-		return new(net.Dialer).DialContext(ctx, network, w.safe.Listener.Addr().String())
+		return new(net.Dialer).DialContext(ctx, network, w.secure.Listener.Addr().String())
 	}})
+
 	through := func(name string, certificate []byte) *client.Transport {
-		w.at(name, l.Addr().String(), func(p *fleet.Proxy) {
+		w.putAt(name, l.Addr().String(), func(p *fleet.Proxy) {
 			p.Attributes = map[string]string{"name": name}
 			p.Endpoint.Scheme, p.Endpoint.Certificate = "https", string(certificate)
 		})
@@ -42,10 +44,12 @@ func TestTransportAcceptsOnlyTheCertificateOfItsLease(t *testing.T) {
 	if _, err := w.send(through("impostor", other.Data["tls.crt"]), http.MethodGet, "https://shop.test/", nil); err == nil || !strings.Contains(err.Error(), "another certificate") {
 		t.Errorf("a proxy with another certificate gave the error %v", err)
 	}
+
 	genuine := through("genuine", own.Data["tls.crt"])
 	if status, body := w.get(genuine, "https://shop.test/"); status != http.StatusOK || body != "hello" {
 		t.Errorf("got %d %q", status, body)
 	}
+
 	resp, err := w.send(genuine, http.MethodGet, "http://shop.test/", nil)
 	must(t, err)
 	defer resp.Body.Close()

@@ -30,23 +30,24 @@ const (
 	testToken    = "token-SENTINEL-7f3a"
 	testUser     = "user-SENTINEL-51c2"
 	testPassword = "password-SENTINEL-d09e"
-	// enough is what a condition may take on a busy machine.
-	enough = 30 * time.Second
+	// waitLimit is how long a condition may take to hold on a busy machine.
+	waitLimit = 30 * time.Second
 )
 
-// rig is a served API over a fleet that the test changes at will. A gate stands before it, in which tests put what goes
-// wrong on the way.
+// rig serves the API for a fleet that the test can change. Requests pass through an interceptor, a
+// reverse proxy in which tests inject faults.
 type rig struct {
 	t       testing.TB
 	fleet   *fleet.Store
 	clock   fakeClock
 	ledger  *lease.Ledger
 	leading atomic.Bool
-	// url leads through the gate to the server at direct.
+	// url is the interceptor's URL. It forwards to the server whose URL is in direct.
 	url    string
 	direct atomic.Pointer[string]
-	// before is called for each request that passes the gate; when it returns true it has dealt with it.
-	before atomic.Pointer[func(w http.ResponseWriter, r *http.Request, pass http.Handler) bool]
+	// before is called for each request at the interceptor. It returns true if it has handled the
+	// request.
+	before atomic.Pointer[func(w http.ResponseWriter, r *http.Request, forward http.Handler) bool]
 
 	mu       sync.Mutex
 	requests []string
@@ -61,8 +62,8 @@ func newRig(t testing.TB, change ...func(*lease.Options)) *rig {
 	}
 	r.leading.Store(true)
 	r.ledger = r.newLedger(change...)
-	r.leadTo(r.ledger)
-	r.url = r.gate(func() string { return *r.direct.Load() })
+	r.forwardTo(r.ledger)
+	r.url = r.startInterceptor(func() string { return *r.direct.Load() })
 	return r
 }
 
@@ -78,7 +79,7 @@ func (r *rig) newLedger(change ...func(*lease.Options)) *lease.Ledger {
 	return ledger
 }
 
-// serve starts a server over ledger and returns where it is.
+// serve starts a server for ledger, and returns its URL.
 func (r *rig) serve(ledger *lease.Ledger) string {
 	r.t.Helper()
 	api, err := server.New(server.Options{
@@ -86,6 +87,7 @@ func (r *rig) serve(ledger *lease.Ledger) string {
 		Limits: listener.Limits{ShutdownTimeout: time.Second},
 	})
 	must(r.t, err)
+
 	served := api.Listener("127.0.0.1:0", nil)
 	r.background(served.Start)
 	addr, err := served.Addr(r.t.Context())
@@ -93,8 +95,8 @@ func (r *rig) serve(ledger *lease.Ledger) string {
 	return "http://" + addr.String()
 }
 
-// leadTo makes a server over ledger the one behind the gate.
-func (r *rig) leadTo(ledger *lease.Ledger) { r.direct.Store(new(r.serve(ledger))) }
+// forwardTo starts a server for ledger, and makes the interceptor forward to it.
+func (r *rig) forwardTo(ledger *lease.Ledger) { r.direct.Store(new(r.serve(ledger))) }
 
 // background runs start until the test ends.
 func (r *rig) background(start func(context.Context) error) {
@@ -109,17 +111,18 @@ func (r *rig) background(start func(context.Context) error) {
 	})
 }
 
-// gate returns the address of what forwards to where leads.
-func (r *rig) gate(leads func() string) string {
+// startInterceptor starts a reverse proxy to the URL that target returns, and returns its own URL.
+func (r *rig) startInterceptor(target func() string) string {
 	transport := &http.Transport{DisableCompression: true}
 	forward := &httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
-			to, _ := url.Parse(leads())
+			to, _ := url.Parse(target())
 			p.SetURL(to)
 		},
 		Transport:    transport,
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.mu.Lock()
 		r.requests = append(r.requests, req.Method+" "+req.URL.Path)
@@ -130,6 +133,7 @@ func (r *rig) gate(leads func() string) string {
 		}
 		forward.ServeHTTP(w, req)
 	}))
+
 	r.t.Cleanup(func() {
 		server.CloseClientConnections()
 		server.Close()
@@ -138,20 +142,21 @@ func (r *rig) gate(leads func() string) string {
 	return server.URL
 }
 
-// on puts f into the gate.
-func (r *rig) on(f func(w http.ResponseWriter, req *http.Request, pass http.Handler) bool) {
+// on makes the interceptor call f for each request.
+func (r *rig) on(f func(w http.ResponseWriter, req *http.Request, forward http.Handler) bool) {
 	r.before.Store(&f)
 }
 
-// cutAnswers lets the next n requests that match reach the server and cuts off the connection instead of the answer.
+// cutAnswers lets the next n matching requests reach the server, and then closes the connection
+// instead of responding.
 func (r *rig) cutAnswers(n int32, match func(*http.Request) bool) {
 	var left atomic.Int32
 	left.Store(n)
-	r.on(func(_ http.ResponseWriter, req *http.Request, pass http.Handler) bool {
+	r.on(func(_ http.ResponseWriter, req *http.Request, forward http.Handler) bool {
 		if !match(req) || left.Add(-1) < 0 {
 			return false
 		}
-		pass.ServeHTTP(httptest.NewRecorder(), req)
+		forward.ServeHTTP(httptest.NewRecorder(), req)
 		panic(http.ErrAbortHandler)
 	})
 }
@@ -160,7 +165,7 @@ func acquiring(req *http.Request) bool {
 	return req.Method == http.MethodPost && req.URL.Path == leasesPath
 }
 
-// count returns how many requests so far were method and path; an empty path is any.
+// count returns how many requests so far had that method and path.
 func (r *rig) count(method, path string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -173,7 +178,7 @@ func (r *rig) count(method, path string) int {
 	return n
 }
 
-// client returns one that is closed when the test ends.
+// client returns a client that is closed when the test ends.
 func (r *rig) client(change ...func(*client.Options)) *client.Client {
 	r.t.Helper()
 	o := client.Options{BaseURL: r.url, Token: testToken}
@@ -181,10 +186,11 @@ func (r *rig) client(change ...func(*client.Options)) *client.Client {
 	for _, c := range change {
 		c(&o)
 	}
+
 	c, err := client.New(o)
 	must(r.t, err)
 	r.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), enough)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		_ = c.Close(ctx)
 	})
@@ -202,7 +208,7 @@ func realTime(o *client.Options) { clockOf(o).SetZero() }
 // left returns the time until a lease expires.
 func (r *rig) left(l *client.Lease) time.Duration { return max(0, l.ExpiresAt().Sub(r.clock.Now())) }
 
-// put makes the fleet hold a proxy that is offered, unless change says otherwise.
+// put adds a proxy to the fleet. It is available unless change says otherwise.
 func (r *rig) put(name string, change ...func(*fleet.Proxy)) {
 	p := &fleet.Proxy{
 		Key: types.NamespacedName{Namespace: "ns", Name: name}, UID: "uid-" + name, Mode: v1alpha1.ModeManaged, Provider: "local", Attempt: 1,
@@ -214,6 +220,7 @@ func (r *rig) put(name string, change ...func(*fleet.Proxy)) {
 	for _, c := range change {
 		c(p)
 	}
+
 	key, subject := p.Key, p.Subject()
 	r.fleet.Apply(p)
 	r.fleet.SetVerdict(key, fleet.Verdict{Subject: subject, Health: fleet.Healthy, Latency: 12 * time.Millisecond})
@@ -231,14 +238,14 @@ func (r *rig) wantLive(n int) {
 	eventually.True(r.t, "live leases", func() bool { return r.ledger.Live() == n })
 }
 
-// step moves the clock on by d once n goroutines of the client wait for it.
+// step advances the clock by d, once n goroutines of the client are waiting for it.
 func (r *rig) step(d time.Duration, n int32) {
 	r.t.Helper()
 	eventually.True(r.t, "the client to wait", func() bool { return r.clock.asleep.Load() == n })
 	r.clock.Step(d)
 }
 
-// steps moves the clock on by d again and again until the condition holds.
+// steps repeatedly advances the clock by d until the condition holds.
 func (r *rig) steps(d time.Duration, what string, condition func() bool) {
 	r.t.Helper()
 	eventually.True(r.t, what, func() bool {

@@ -29,7 +29,7 @@ func wantClosed(t testing.TB, what string, ch <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-ch:
-	case <-time.After(enough):
+	case <-time.After(waitLimit):
 		t.Fatalf("timed out waiting: %s", what)
 	}
 }
@@ -48,8 +48,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// answering serves one fixed answer.
-func answering(t testing.TB, f http.HandlerFunc) string {
+// startServer serves f until the test ends, and returns the URL.
+func startServer(t testing.TB, f http.HandlerFunc) string {
 	t.Helper()
 	server := httptest.NewServer(f)
 	t.Cleanup(func() {
@@ -59,8 +59,8 @@ func answering(t testing.TB, f http.HandlerFunc) string {
 	return server.URL
 }
 
-// silent accepts connections and never answers; it returns its address.
-func silent(t testing.TB) string {
+// startSilentServer accepts connections and never responds. It returns its address.
+func startSilentServer(t testing.TB) string {
 	return servers.TCP(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }).Addr().String()
 }
 
@@ -69,7 +69,7 @@ func drain(body io.ReadCloser) {
 	_ = body.Close()
 }
 
-// fakeClock is the server's clock and the client's at once.
+// fakeClock is the clock of both the server and the client.
 type fakeClock struct {
 	*clocktesting.FakeClock
 	// asleep counts the client's goroutines that wait for time to pass.

@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// stepToRenewal moves time to where l's next renewal has begun and waits until it has succeeded.
+// stepToRenewal advances the clock until l's next renewal has begun, and waits until that has
+// succeeded.
 func (r *rig) stepToRenewal(l *client.Lease) {
 	r.t.Helper()
 	before := l.ExpiresAt()
@@ -27,6 +28,7 @@ func TestAShortLeaseLivesAsLongAsItIsHeld(t *testing.T) {
 	r.put("a")
 	c := r.client()
 	l := r.acquire(c, client.Request{TTL: time.Second})
+
 	start := r.clock.Now()
 	for r.clock.Now().Sub(start) < time.Minute {
 		before := l.ExpiresAt()
@@ -39,6 +41,7 @@ func TestAShortLeaseLivesAsLongAsItIsHeld(t *testing.T) {
 			t.Fatalf("%d leases are live", n)
 		}
 	}
+
 	must(t, l.Release(t.Context()))
 	renewals := r.count("POST", leasesPath+"/"+l.ID()+"/renew")
 	r.clock.Step(time.Hour)
@@ -52,8 +55,9 @@ func TestALeaseInRealTimeOutlivesItsTTL(t *testing.T) {
 	r.put("a")
 	c := r.client(realTime)
 	l := r.acquire(c, client.Request{TTL: time.Second})
+
 	first := l.ExpiresAt()
-	// The server's clock stands still; the client's must renew all the same.
+	// The server's clock does not advance, but the client must still renew by its own.
 	eventually.True(t, "three renewals", func() bool { return l.ExpiresAt().Sub(first) > 1200*time.Millisecond })
 	must(t, l.Err())
 }
@@ -63,9 +67,11 @@ func TestRenewalSurvivesTrouble(t *testing.T) {
 	r.put("a")
 	c := r.client()
 	l := r.acquire(c, client.Request{TTL: time.Minute})
+
 	renewing := func(req *http.Request) bool { return strings.HasSuffix(req.URL.Path, "/renew") }
 	r.cutAnswers(3, renewing)
 	r.stepToRenewal(l)
+
 	var tries atomic.Int32
 	r.on(func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
 		switch tries.Add(1) {
@@ -93,11 +99,13 @@ func TestALeaseThatCannotBeRenewedIsLostInTime(t *testing.T) {
 	r.put("a")
 	c := r.client()
 	l := r.acquire(c, client.Request{TTL: time.Minute})
+
 	r.on(func(http.ResponseWriter, *http.Request, http.Handler) bool { panic(http.ErrAbortHandler) })
 	expires := l.ExpiresAt()
 	for !closed(l.Done()) && r.clock.Now().Before(expires) {
 		r.clock.Step(time.Second)
 	}
+
 	wantClosed(t, "the loss", l.Done())
 	wantIs(t, l.Err(), client.ErrExpired)
 	if _, err := l.HTTPProxy(nil); !errors.Is(err, client.ErrExpired) {
@@ -119,6 +127,7 @@ func TestWhatTheServerDisownsIsLost(t *testing.T) {
 			r.put("a")
 			c := r.client()
 			l := r.acquire(c, client.Request{TTL: time.Minute})
+
 			test.end(r, l)
 			r.step(31*time.Second, 1)
 			wantClosed(t, "the loss", l.Done())
@@ -126,6 +135,7 @@ func TestWhatTheServerDisownsIsLost(t *testing.T) {
 			if !closed(l.Ending()) {
 				t.Error("Ending is open")
 			}
+
 			must(t, l.Release(t.Context()))
 			if n := r.count("DELETE", leasesPath+"/"+l.ID()); n != 0 {
 				t.Error("a lost lease was released at the server")
@@ -139,6 +149,7 @@ func TestADrainingProxyServesUntilItsLeaseExpires(t *testing.T) {
 	r.put("a")
 	c := r.client()
 	l := r.acquire(c, client.Request{TTL: time.Minute})
+
 	r.put("a", draining)
 	expires := l.ExpiresAt()
 	r.step(31*time.Second, 1)
@@ -149,10 +160,12 @@ func TestADrainingProxyServesUntilItsLeaseExpires(t *testing.T) {
 	if _, err := l.HTTPProxy(nil); err != nil {
 		t.Error(err)
 	}
+
 	r.clock.Step(28 * time.Second)
 	if closed(l.Done()) {
 		t.Fatal("lost before it expired")
 	}
+
 	r.clock.Step(time.Second)
 	wantClosed(t, "the expiry", l.Done())
 	wantIs(t, l.Err(), client.ErrExpired)
@@ -163,11 +176,13 @@ func TestTheLongestLifeEndsARenewal(t *testing.T) {
 	r.put("a")
 	c := r.client()
 	l := r.acquire(c, client.Request{TTL: time.Minute})
+
 	r.step(31*time.Second, 1)
 	eventually.True(t, "renewal", func() bool { return closed(l.Ending()) })
 	if closed(l.Done()) || r.left(l) < 55*time.Second {
 		t.Fatalf("%v, %v left", l.Err(), r.left(l))
 	}
+
 	r.clock.Step(59 * time.Second)
 	wantClosed(t, "the expiry", l.Done())
 	if n := r.count("POST", leasesPath+"/"+l.ID()+"/renew"); n != 1 {

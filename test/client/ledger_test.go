@@ -18,6 +18,7 @@ func TestClient_ListsEveryLeaseOnceAcrossPages(t *testing.T) {
 		must(t, err)
 		want[l.ID] = l.Target
 	}
+
 	for l, err := range r.client().Leases(t.Context()) {
 		must(t, err)
 		if want[l.ID] != l.Target || l.Proxy.Name != "a" || l.Proxy.Auth != nil {
@@ -35,9 +36,11 @@ func TestClient_ReportsWithACooldownAndListsIt(t *testing.T) {
 	r.put("a")
 	c := r.client()
 	l := r.acquire(c, client.Request{})
+
 	must(t, l.ReportWith(t.Context(), client.Report{Result: client.ResultRateLimited, Target: "A.example", Cooldown: 1500 * time.Millisecond}))
 	must(t, c.ReportProxy(t.Context(), l.Proxy().Namespace, "a", client.Report{Result: client.ResultBanned, Target: "b.example"}))
 	wantIs(t, c.ReportProxy(t.Context(), l.Proxy().Namespace, "nobody", client.Report{Result: client.ResultBanned}), client.ErrNotFound)
+
 	got := ""
 	for cooldown, err := range c.Cooldowns(t.Context(), client.CooldownOptions{}) {
 		must(t, err)

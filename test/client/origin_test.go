@@ -21,13 +21,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// web is a rig with real forward proxies, each with an exit address of its own, and an origin that every host name leads
-// to, over http and https.
+// web is a rig with real forward proxies, each with its own exit address. Every host name leads to
+// one origin, which serves HTTP and HTTPS.
 type web struct {
 	*rig
-	c           *client.Client
-	plain, safe *httptest.Server
-	// answer is what the origin does; it says "hello" when unset.
+	c             *client.Client
+	plain, secure *httptest.Server
+	// answer is the origin's handler. If it is not set, the origin responds with "hello".
 	answer atomic.Pointer[http.HandlerFunc]
 
 	mu    sync.Mutex
@@ -42,6 +42,7 @@ func newWeb(t testing.TB, change ...func(*client.Options)) *web {
 		w.mu.Lock()
 		w.exits = append(w.exits, exit)
 		w.mu.Unlock()
+
 		if r.Header.Get("Proxy-Authorization") != "" {
 			t.Error("the proxy's credentials reached the origin")
 		}
@@ -51,33 +52,36 @@ func newWeb(t testing.TB, change ...func(*client.Options)) *web {
 		}
 		_, _ = io.WriteString(rw, "hello")
 	})
-	w.plain, w.safe = httptest.NewServer(origin), httptest.NewUnstartedServer(origin)
-	w.safe.EnableHTTP2 = true
-	w.safe.Config.ErrorLog = log.New(io.Discard, "", 0) // handshakes that were given up
-	w.safe.StartTLS()
+
+	w.plain, w.secure = httptest.NewServer(origin), httptest.NewUnstartedServer(origin)
+	w.secure.EnableHTTP2 = true
+	w.secure.Config.ErrorLog = log.New(io.Discard, "", 0) // silences aborted handshakes
+	w.secure.StartTLS()
 	t.Cleanup(func() {
-		for _, s := range []*httptest.Server{w.plain, w.safe} {
+		for _, s := range []*httptest.Server{w.plain, w.secure} {
 			s.CloseClientConnections()
 			s.Close()
 		}
 	})
+
 	w.c = w.client(change...)
 	return w
 }
 
-// transport returns one that is closed when the test ends.
+// transport returns a transport that is closed when the test ends.
 func (w *web) transport(o client.TransportOptions) *client.Transport {
 	w.t.Helper()
 	o.Client = w.c
-	trusted := w.safe.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
+	trusted := w.secure.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
 	if o.Base == nil {
 		o.Base = &http.Transport{ForceAttemptHTTP2: true}
 	}
 	o.Base.TLSClientConfig = &tls.Config{RootCAs: trusted, ServerName: "example.com"}
+
 	tr, err := client.NewTransport(o)
 	must(w.t, err)
 	w.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), enough)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if err := tr.Close(ctx); err != nil {
 			w.t.Errorf("Close: %v", err)
@@ -86,7 +90,8 @@ func (w *web) transport(o client.TransportOptions) *client.Transport {
 	return tr
 }
 
-// proxy starts a forward proxy that leaves from exit, and puts it into the fleet under name. stop ends it.
+// proxy starts a forward proxy that connects from the address exit, and adds it to the fleet under
+// name. stop shuts it down.
 func (w *web) proxy(name, exit string, change ...func(*fleet.Proxy)) (stop func()) {
 	w.t.Helper()
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(exit)}}
@@ -97,7 +102,7 @@ func (w *web) proxy(name, exit string, change ...func(*fleet.Proxy)) (stop func(
 			host, port, _ := net.SplitHostPort(address)
 			to := w.plain
 			if port == "443" {
-				to = w.safe
+				to = w.secure
 			}
 			if strings.HasPrefix(host, "unreachable") {
 				return nil, &net.OpError{Op: "dial", Err: context.DeadlineExceeded}
@@ -111,12 +116,13 @@ func (w *web) proxy(name, exit string, change ...func(*fleet.Proxy)) (stop func(
 		_ = server.Shutdown(ctx)
 		_ = l.Close()
 	}
-	w.at(name, l.Addr().String(), append([]func(*fleet.Proxy){func(p *fleet.Proxy) { p.ExitAddress = exit }}, change...)...)
+
+	w.putAt(name, l.Addr().String(), append([]func(*fleet.Proxy){func(p *fleet.Proxy) { p.ExitAddress = exit }}, change...)...)
 	return stop
 }
 
-// at puts a proxy at address into the fleet.
-func (w *web) at(name, address string, change ...func(*fleet.Proxy)) {
+// putAt adds a proxy with the given address to the fleet.
+func (w *web) putAt(name, address string, change ...func(*fleet.Proxy)) {
 	w.t.Helper()
 	to, err := net.ResolveTCPAddr("tcp", address)
 	must(w.t, err)
@@ -127,7 +133,7 @@ func (w *web) at(name, address string, change ...func(*fleet.Proxy)) {
 
 func (w *web) origin(f http.HandlerFunc) { w.answer.Store(&f) }
 
-// get returns status and body; url is without scheme for "http".
+// get returns the status and body of the response to a GET request.
 func (w *web) get(tr http.RoundTripper, url string) (int, string) {
 	w.t.Helper()
 	resp, err := w.send(tr, http.MethodGet, url, nil)
@@ -140,7 +146,7 @@ func (w *web) get(tr http.RoundTripper, url string) (int, string) {
 
 func (w *web) send(tr http.RoundTripper, method, url string, body io.Reader) (*http.Response, error) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), enough)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	w.t.Cleanup(cancel)
 	req, err := http.NewRequestWithContext(ctx, method, url, body)
 	must(w.t, err)

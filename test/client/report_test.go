@@ -19,12 +19,14 @@ func TestReportsLetTheProxyRest(t *testing.T) {
 	r.put("a", unlimited)
 	c := r.client()
 	l := r.acquire(c, client.Request{Target: "shop.example"})
+
 	if err := l.Report(t.Context(), "great", ""); err == nil || !strings.Contains(err.Error(), "great") {
 		t.Errorf("error is %v", err)
 	}
 	if err := l.Report(t.Context(), client.ResultBanned, "a b"); err == nil {
 		t.Error("an impossible target is taken")
 	}
+
 	must(t, l.Report(t.Context(), client.ResultOK, ""))
 	must(t, l.Release(t.Context()))
 	// Late reports count, and default to the lease's target.
@@ -34,6 +36,7 @@ func TestReportsLetTheProxyRest(t *testing.T) {
 	if !errors.As(err, &none) || none.InCooldown != 1 {
 		t.Fatalf("error is %v", err)
 	}
+
 	r.acquire(c, client.Request{Target: "other.example"})
 	must(t, c.ClearCooldowns(t.Context(), "ns", "a", "SHOP.example"))
 	r.acquire(c, client.Request{Target: "shop.example"})
@@ -42,7 +45,7 @@ func TestReportsLetTheProxyRest(t *testing.T) {
 
 func TestReportSession_AnOlderOperatorGetsTheReportOnlyForTheNamedProxy(t *testing.T) {
 	var accepted atomic.Int32
-	old := answering(t, func(w http.ResponseWriter, req *http.Request) {
+	old := startServer(t, func(w http.ResponseWriter, req *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		body, _ := io.ReadAll(req.Body)
 		switch {
@@ -56,15 +59,18 @@ func TestReportSession_AnOlderOperatorGetsTheReportOnlyForTheNamedProxy(t *testi
 			w.WriteHeader(http.StatusNoContent)
 		}
 	})
+
 	c, err := client.New(client.Options{BaseURL: old})
 	must(t, err)
 	defer c.Close(t.Context())
+
 	for proxy, want := range map[string]int32{"ns/a": 1, "ns/earlier": 0} {
 		must(t, c.ReportSession(t.Context(), "s", client.Report{Result: client.ResultBanned, Proxy: proxy}))
 		if got := accepted.Swap(0); got != want {
 			t.Errorf("%s: the operator got %d reports, want %d", proxy, got, want)
 		}
 	}
+
 	if err := c.ReportSession(t.Context(), "s", client.Report{Result: client.ResultBanned, Proxy: "a"}); err == nil || !strings.Contains(err.Error(), "Report.Proxy") {
 		t.Errorf("a name without a namespace: got %v", err)
 	}
@@ -75,18 +81,21 @@ func TestRotatedCredentialsArriveWithARenewal(t *testing.T) {
 	r.put("a")
 	c := r.client()
 	l := r.acquire(c, client.Request{TTL: time.Minute})
+
 	key := types.NamespacedName{Namespace: "ns", Name: "a"}
 	next := *r.fleet.Get(key)
 	credentials := *next.Credentials
 	credentials.Password, credentials.Revision = "rotated-SENTINEL", "2"
 	next.Credentials = &credentials
 	r.fleet.Apply(&next)
-	// As the health engine does when a probe with them has worked.
+
+	// Promote the credentials, as the health engine does after a successful probe with them.
 	v := r.fleet.Get(key).Verdict
 	v.Subject.CredentialRevision = credentials.Revision
 	if !r.fleet.Promote(key, credentials.Revision, v) {
 		t.Fatal("not rotated")
 	}
+
 	r.stepToRenewal(l)
 	u, err := l.HTTPProxy(nil)
 	must(t, err)

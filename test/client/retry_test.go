@@ -27,6 +27,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 		_, _ = w.Write([]byte(`{"error":"overloaded","message":"x"}`))
 		return true
 	})
+
 	start := r.clock.Now()
 	done := make(chan *client.Lease, 1)
 	go func() {
@@ -36,12 +37,13 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 		}
 		done <- l
 	}()
-	r.step(0, 1) // time passes once it pauses, not while it asks
+	r.step(0, 1) // let time pass only once the client pauses, not during its request
 	r.steps(100*time.Millisecond, "the second try", func() bool { return len(done) == 1 })
 	if waited := r.clock.Now().Sub(start); waited < 7*time.Second || tries.Load() != 2 {
 		t.Errorf("came back after %v, want 7s; %d tries", waited, tries.Load())
 	}
-	// A pause longer than what is left is not begun.
+
+	// The client does not begin a pause that is longer than the remaining wait.
 	tries.Store(0)
 	r.on(func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
 		tries.Add(1)
@@ -58,14 +60,16 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 	r.before.Store(nil)
 }
 
-// Promise: a lost answer never makes a second lease.
+// A lost response must never cause a second lease.
 func TestLostAnswersMakeNoSecondLease(t *testing.T) {
 	r := newRig(t)
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		r.put(name)
 	}
 	c := r.client(realTime)
-	// The wait is such that what is left of it soon reads as another number of seconds: the body must not change.
+
+	// With this wait, the remaining time soon rounds to another number of seconds. The body of a
+	// retry must still be the same.
 	r.cutAnswers(3, acquiring)
 	l := r.acquire(c, client.Request{Wait: 20*time.Second + 520*time.Millisecond})
 	if live := r.ledger.Live(); live != 1 {
@@ -75,7 +79,7 @@ func TestLostAnswersMakeNoSecondLease(t *testing.T) {
 	r.wantLive(0)
 }
 
-// When the caller gives up without having heard of its lease, that is found and released.
+// If the caller gives up before it learns of its lease, the client finds that lease and releases it.
 func TestALeaseNobodyHeardOfIsReleased(t *testing.T) {
 	for _, wait := range []time.Duration{0, 45 * time.Second} {
 		r := newRig(t)
@@ -83,11 +87,11 @@ func TestALeaseNobodyHeardOfIsReleased(t *testing.T) {
 		c := r.client(realTime)
 		ctx, cancel := context.WithCancel(t.Context())
 		var once sync.Once
-		r.on(func(w http.ResponseWriter, req *http.Request, pass http.Handler) bool {
+		r.on(func(w http.ResponseWriter, req *http.Request, forward http.Handler) bool {
 			lost := false
 			once.Do(func() {
 				lost = true
-				pass.ServeHTTP(httptest.NewRecorder(), req)
+				forward.ServeHTTP(httptest.NewRecorder(), req)
 				if r.ledger.Live() != 1 {
 					t.Error("no lease was made")
 				}
@@ -96,6 +100,7 @@ func TestALeaseNobodyHeardOfIsReleased(t *testing.T) {
 			})
 			return lost
 		})
+
 		_, err := c.Acquire(ctx, client.Request{Wait: wait})
 		wantIs(t, err, context.Canceled)
 		r.wantLive(0)
@@ -114,12 +119,14 @@ func TestAStandbyIsLeftForTheLeaderOnANewConnection(t *testing.T) {
 		}
 		return false
 	})
+
 	l := r.acquire(c, client.Request{})
 	r.mu.Lock()
 	if len(r.conns) < 4 {
 		t.Errorf("%d connections for 4 tries", len(r.conns))
 	}
 	r.mu.Unlock()
+
 	// Release and report find the leader too.
 	r.leading.Store(false)
 	refused.Store(0)
@@ -134,6 +141,7 @@ func TestAStandbyThatStaysIsAnError(t *testing.T) {
 	r := newRig(t)
 	r.leading.Store(false)
 	c := r.client()
+
 	done := make(chan error, 1)
 	go func() {
 		_, err := c.Acquire(t.Context(), client.Request{})
@@ -155,7 +163,9 @@ func TestARotatedTokenIsReadAgain(t *testing.T) {
 			return testToken, nil
 		}
 	})
+
 	r.acquire(c, client.Request{})
+
 	bad := r.client(func(o *client.Options) { o.Token = "wrong" })
 	_, err := bad.Acquire(t.Context(), client.Request{})
 	wantIs(t, err, client.ErrUnauthorized)

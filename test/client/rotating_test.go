@@ -20,7 +20,7 @@ func (w *web) vendor() *demovendor.Vendor {
 	v, err := demovendor.Start(w.t.Context(), demovendor.Options{Username: "crawler", Password: testPassword})
 	must(w.t, err)
 	w.t.Cleanup(v.Close)
-	w.at("acme", v.Address.String(), unlimited, func(p *fleet.Proxy) {
+	w.putAt("acme", v.Address.String(), unlimited, func(p *fleet.Proxy) {
 		p.Mode = v1alpha1.ModeExternal
 		p.ExitAddress = ""
 		p.Credentials.Username = "crawler"
@@ -37,7 +37,8 @@ func TestTransport_KeepsAnExitOfARotatingProxyUntilItIsBanned(t *testing.T) {
 			rw.WriteHeader(http.StatusForbidden)
 		}
 	})
-	for _, site := range []string{w.plain.URL, w.safe.URL} {
+
+	for _, site := range []string{w.plain.URL, w.secure.URL} {
 		tr := w.transport(client.TransportOptions{})
 		for _, path := range []string{"/", "/", "/banned", "/", "/"} {
 			w.get(tr, site+path)
@@ -52,13 +53,15 @@ func TestTransport_KeepsAnExitOfARotatingProxyUntilItIsBanned(t *testing.T) {
 func TestTransport_LeavesAnExitThatTheVendorCannotServe(t *testing.T) {
 	w := newWeb(t)
 	v := w.vendor()
-	// A refused tunnel is tried again. The vendor's error page for a plain request looks like the site's, so the caller gets it.
-	for site, want := range map[string]int{w.safe.URL: http.StatusOK, w.plain.URL: http.StatusBadGateway} {
+	// A rejected tunnel is retried. The vendor's error page for a plain request looks like the
+	// site's, so the caller gets it.
+	for site, want := range map[string]int{w.secure.URL: http.StatusOK, w.plain.URL: http.StatusBadGateway} {
 		var offline atomic.Pointer[string]
 		v.SetFaults(demovendor.Faults{NoExit: func(id string) bool {
 			offline.CompareAndSwap(nil, &id)
 			return id == *offline.Load()
 		}})
+
 		tr := w.transport(client.TransportOptions{})
 		first, _ := w.get(tr, site)
 		second, _ := w.get(tr, site)
@@ -78,6 +81,7 @@ func TestReportSession_RepeatedReportsOfOneExitMoveTheSessionOnce(t *testing.T) 
 		must(t, err)
 		return info.Exit
 	}
+
 	exits := []string{current()}
 	for range 8 {
 		must(t, w.c.ReportSession(t.Context(), "cart", client.Report{Result: client.ResultBanned, Proxy: "ns/acme", Exit: exits[0]}))
@@ -86,9 +90,11 @@ func TestReportSession_RepeatedReportsOfOneExitMoveTheSessionOnce(t *testing.T) 
 	if exits = slices.Compact(exits); len(exits) != 2 {
 		t.Errorf("the session had the exits %v, want two", exits)
 	}
+
 	if err := w.c.ReportSession(t.Context(), "cart", client.Report{Result: client.ResultBanned, Exit: exits[0]}); err == nil {
 		t.Error("a report with an exit and no proxy was accepted")
 	}
+
 	must(t, w.c.ReportProxy(t.Context(), "ns", "acme", client.Report{Result: client.ResultBanned, Exit: current()}))
 	if slices.Contains(exits, current()) {
 		t.Error("ReportProxy has not dropped the exit that it names")

@@ -33,19 +33,19 @@ func TestTransportOptionsAreChecked(t *testing.T) {
 	}
 }
 
-// body tells whether it was closed.
-type closeTeller struct {
+// closeRecorder is a body that records whether it was closed.
+type closeRecorder struct {
 	io.Reader
 	closed atomic.Bool
 }
 
-func (c *closeTeller) Close() error { c.closed.Store(true); return nil }
+func (c *closeRecorder) Close() error { c.closed.Store(true); return nil }
 
 func TestARequestThatCannotBeSentHasItsBodyClosed(t *testing.T) {
 	w := newWeb(t)
 	tr := w.transport(client.TransportOptions{})
 	for _, url := range []string{"ftp://shop.example/", "http://bad_host.example/", "http://shop.example/"} {
-		body := &closeTeller{Reader: strings.NewReader("x")}
+		body := &closeRecorder{Reader: strings.NewReader("x")}
 		_, err := w.send(tr, http.MethodPost, url, body)
 		if err == nil || !body.closed.Load() {
 			t.Errorf("%s: error is %v, body closed: %t", url, err, body.closed.Load())
@@ -59,9 +59,11 @@ func TestALeaseForEveryRequest(t *testing.T) {
 		w.proxy(fmt.Sprintf("p%d", i), fmt.Sprintf("127.0.0.%d", i+2), unlimited)
 	}
 	tr := w.transport(client.TransportOptions{RequestsPerLease: 1, Lease: client.Request{Prefer: client.PreferRotation}})
+
 	for range 6 {
 		w.get(tr, "http://shop.example/")
 	}
+
 	if n := w.count("POST", leasesPath); n != 6 {
 		t.Errorf("%d leases", n)
 	}
@@ -75,7 +77,7 @@ func TestALeaseForEveryRequest(t *testing.T) {
 	w.wantLive(0)
 }
 
-// A response whose body is open holds its lease; closing gives it back.
+// A response holds its lease while its body is open. Closing the body releases the lease.
 func TestALeaseLastsAsLongAsItsBodies(t *testing.T) {
 	for i, scheme := range append(schemes, schemes...) {
 		w := newWeb(t)
@@ -83,13 +85,14 @@ func TestALeaseLastsAsLongAsItsBodies(t *testing.T) {
 		finish := make(chan struct{})
 		w.origin(func(rw http.ResponseWriter, _ *http.Request) {
 			if i >= len(schemes) {
-				rw.WriteHeader(http.StatusForbidden) // a ban is reported at once, but what there is can be read
+				rw.WriteHeader(http.StatusForbidden) // a ban is reported at once, but the body stays readable
 			}
 			_, _ = io.WriteString(rw, "begin")
 			_ = http.NewResponseController(rw).Flush()
 			<-finish
 			_, _ = io.WriteString(rw, " end")
 		})
+
 		tr := w.transport(client.TransportOptions{RequestsPerLease: 1})
 		resp, err := w.send(tr, http.MethodGet, scheme+"shop.example/", nil)
 		must(t, err)
@@ -97,6 +100,7 @@ func TestALeaseLastsAsLongAsItsBodies(t *testing.T) {
 		if w.ledger.Live() != 1 {
 			t.Fatal("released under an open body")
 		}
+
 		close(finish)
 		text, err := io.ReadAll(resp.Body)
 		if err != nil || string(text) != "begin end" {
@@ -116,6 +120,7 @@ func TestManyRequestsShareFewLeases(t *testing.T) {
 	var live atomic.Int32
 	w.origin(func(http.ResponseWriter, *http.Request) { live.Store(max(live.Load(), int32(w.ledger.Live()))) })
 	tr := w.transport(client.TransportOptions{RequestsPerLease: 3, ConcurrencyPerLease: 2, MaxLeases: most})
+
 	var wg sync.WaitGroup
 	for i := range 200 {
 		wg.Go(func() {
@@ -128,6 +133,7 @@ func TestManyRequestsShareFewLeases(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	if n := live.Load(); n > most || n == 0 {
 		t.Errorf("%d leases at one time, the bound is %d", n, most)
 	}
@@ -139,6 +145,7 @@ func TestIdleLeasesGiveWay(t *testing.T) {
 	w := newWeb(t)
 	w.proxy("a", "127.0.0.2")
 	tr := w.transport(client.TransportOptions{MaxLeases: 1})
+
 	w.get(tr, "http://one.example/")
 	w.get(tr, "http://two.example/")
 	w.get(tr, "http://one.example/")
@@ -156,8 +163,10 @@ func TestClassifyIsTheCallersChoice(t *testing.T) {
 		}
 		return client.ResultNone
 	}})
+
 	w.origin(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusForbidden) })
 	w.get(tr, "http://shop.example/")
+
 	w.origin(func(rw http.ResponseWriter, _ *http.Request) { rw.Header().Set("X-Captcha", "1") })
 	w.get(tr, "http://shop.example/")
 	_, err := w.send(tr, http.MethodGet, "http://shop.example/", nil)
@@ -173,6 +182,7 @@ func TestDefaultClassify(t *testing.T) {
 			t.Errorf("%d is %q, want %q", status, got, want)
 		}
 	}
+
 	own := &http.Response{StatusCode: 403, Header: http.Header{"Proxy-Status": {"egress-proxy; error=destination_ip_prohibited"}}}
 	if got := client.DefaultClassify(own, nil); got != client.ResultNone {
 		t.Errorf("the proxy's own refusal is %q", got)
