@@ -8,7 +8,8 @@ import (
 // Forever is the period of a ban that never ends.
 const Forever time.Duration = math.MaxInt64
 
-// Ban shuts a key out while it has had so many strikes within a period. The site decides what a strike is.
+// Ban blocks a key while it has had a given number of strikes within a period. The site decides
+// what a strike is.
 type Ban struct {
 	strikes int
 	period  time.Duration
@@ -16,12 +17,12 @@ type Ban struct {
 	latest map[string][]time.Time
 }
 
-// NewBan returns a ban that begins with that many strikes. With 0, every key is banned.
+// NewBan returns a ban that takes effect at that many strikes. With 0, every key is banned.
 func NewBan(strikes int, period time.Duration) *Ban {
 	return &Ban{strikes: strikes, period: period, latest: map[string][]time.Time{}}
 }
 
-// Strike counts against a key, even while it is banned.
+// Strike records a strike against a key, even while the key is banned.
 func (b *Ban) Strike(key string, now time.Time) {
 	b.latest[key] = append(b.latest[key], now)
 	if len(b.latest[key]) > b.strikes {

@@ -1,5 +1,6 @@
-// Package limiter has the rate limits and bans of the mock sites in the simulation, the benchmarks and make try. Each counts by a key,
-// such as the address. The caller passes the time, and must serialize its calls.
+// Package limiter has the rate limits and bans of the mock sites in the simulation, the benchmarks
+// and make try. Each counts by a key, such as the client's address. The caller passes the time, and
+// must serialize its calls.
 package limiter
 
 import (
@@ -16,24 +17,27 @@ type Limiter struct {
 	Name string
 	// Rate is how many pages a second it accepts for one key.
 	Rate float64
-	// Period is about the longest time for which it rejects a key that waits.
+	// Period is roughly the longest time for which it keeps rejecting a key that stops sending.
 	Period time.Duration
-	// Take returns 0 to accept a request, or else the time until it would accept one. busy counts the key's pages that are being served.
+	// Take returns 0 to accept a request, or else the time until it would accept one. busy counts
+	// the key's pages that are being served.
 	Take func(key string, busy int, now time.Time) time.Duration
 }
 
-// Allows is Take for a site that neither counts its busy pages nor announces a time.
+// Allows reports whether Take accepts a request. It is for a site that neither counts the pages
+// being served nor announces a retry time.
 func (l Limiter) Allows(key string, now time.Time) bool { return l.Take(key, 0, now) == 0 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// TokenBucket is nginx's limit_req with nodelay. It accepts one request more than the burst at once.
+// TokenBucket is nginx's limit_req with nodelay. It accepts burst+1 requests at once.
 func TokenBucket(rate, burst float64) Limiter {
 	type level struct {
 		excess float64
 		at     time.Time
 	}
 	levels := map[string]level{}
+
 	take := func(key string, _ int, now time.Time) time.Duration {
 		excess := max(levels[key].excess-rate*now.Sub(levels[key].at).Seconds()+1, 0)
 		if excess > burst {
@@ -45,7 +49,8 @@ func TokenBucket(rate, burst float64) Limiter {
 	return Limiter{"token bucket", fmt.Sprintf("bucket of %.2g/s with a burst of %g", rate, burst), rate, seconds(1 / rate), take}
 }
 
-// FixedWindow lasts length seconds from a key's first request. With a penalty, one request too many blocks the key for that many seconds.
+// FixedWindow limits a key within a window that lasts length seconds from its first request. With a
+// penalty, one request too many blocks the key for that many seconds.
 func FixedWindow(rate, length, penalty float64) Limiter {
 	type period struct {
 		count int
@@ -53,12 +58,14 @@ func FixedWindow(rate, length, penalty float64) Limiter {
 	}
 	most := max(1, int(math.Round(rate*length)))
 	periods := map[string]*period{}
+
 	take := func(key string, _ int, now time.Time) time.Duration {
 		p := periods[key]
 		if p == nil || !now.Before(p.ends) {
 			p = &period{ends: now.Add(seconds(length))}
 			periods[key] = p
 		}
+
 		if p.count == most && p.ends.Sub(now) < seconds(penalty) {
 			p.ends = now.Add(seconds(penalty))
 		}
@@ -68,11 +75,13 @@ func FixedWindow(rate, length, penalty float64) Limiter {
 		}
 		return 0
 	}
+
 	name := fmt.Sprintf("window of %d in %g s with a penalty of %g s", most, length, penalty)
 	return Limiter{"fixed window", name, rate, seconds(max(length, penalty)), take}
 }
 
-// SlidingWindow accepts most requests in any period. With the period Forever, it is a quota, after which the key is banned for good.
+// SlidingWindow accepts up to most requests in any period. With the period Forever, it is a quota,
+// after which the key is banned permanently.
 func SlidingWindow(most int, period time.Duration) Limiter {
 	accepted := NewBan(most, period)
 	take := func(key string, _ int, now time.Time) time.Duration {
@@ -101,7 +110,8 @@ func StrictWindow(most int, period time.Duration) Limiter {
 	return l
 }
 
-// Penalty blocks a key for a time after more than most requests in a second, and prolongs that with each request, as mod_evasive does.
+// Penalty blocks a key for the time block after more than most requests in a second. Each further
+// request prolongs the block, as in mod_evasive.
 func Penalty(most int, block time.Duration) Limiter {
 	window := SlidingWindow(most, time.Second)
 	blocked := NewBan(1, block)
@@ -115,7 +125,7 @@ func Penalty(most int, block time.Duration) Limiter {
 	return Limiter{window.Kind, fmt.Sprintf("%s with a block of %v", window.Name, block), window.Rate, block, take}
 }
 
-// Concurrency serves most pages at a time, each of which takes about pageTime.
+// Concurrency serves up to most pages at a time, each of which takes about pageTime.
 func Concurrency(most int, pageTime time.Duration) Limiter {
 	take := func(_ string, busy int, _ time.Time) time.Duration {
 		if busy >= most {

@@ -25,6 +25,7 @@ func TestEachLimiterRejectsForItsOwnTime(t *testing.T) {
 		for _, at := range requests {
 			got = append(got, c.limiter.Take("a", 0, time.Unix(int64(at), 0)).Round(time.Millisecond).Seconds())
 		}
+
 		if !slices.Equal(got, c.want) || !c.limiter.Allows("b", time.Unix(11, 0)) {
 			t.Errorf("%s: got %v, want %v and no effect on another key", c.limiter.Name, got, c.want)
 		}
