@@ -11,11 +11,12 @@ import (
 
 const (
 	longestCooldown = time.Minute
-	// jitter is the time over which the clients that have waited for a cooldown are spread. If they all sent at once, most of them
-	// would be rejected.
+	// jitter is the time over which clients resume after waiting for a cooldown. If they all sent
+	// at once, most of them would be rejected.
 	jitter = 500 * time.Millisecond
-	// immediateRetries is how many failures in a row the clients of a rotating endpoint blame on its addresses. If a site refuses four
-	// addresses in five, one search in a hundred takes longer.
+	// immediateRetries is how many consecutive failures the clients of a rotating endpoint blame on
+	// its addresses. If a site rejects four addresses in five, about one search for a working
+	// address in a hundred needs more tries.
 	immediateRetries = 20
 )
 
@@ -26,15 +27,16 @@ type exits struct {
 	spacing time.Duration
 
 	mu sync.Mutex
-	// all begins with the exit that has been unused for longest. For a rotating endpoint, it stays in the order of the clients.
+	// all begins with the exit that has been unused for longest. For a rotating endpoint, it stays
+	// in the order of the clients.
 	all []*exit
-	// failures counts those of all exits since the last page.
+	// failures counts the failures of all exits since the last page arrived.
 	failures int
 }
 
 type exit struct {
 	number int
-	// cooldown is the last of the growing times.
+	// cooldown is the length of the latest cooldown. It doubles with each failure.
 	cooldown time.Duration
 	readyAt  time.Time
 }
@@ -45,6 +47,7 @@ func newExits(o Options) *exits {
 	if e.rotating {
 		count = o.Clients
 	}
+
 	for number := range count {
 		e.all = append(e.all, &exit{number: number})
 	}
@@ -58,6 +61,7 @@ func (e *exits) await(ctx context.Context, client int) *exit {
 		if wait <= 0 {
 			return x
 		}
+
 		select {
 		case <-time.After(wait + time.Duration(client)*e.spacing):
 		case <-ctx.Done():
@@ -66,13 +70,15 @@ func (e *exits) await(ctx context.Context, client int) *exit {
 	}
 }
 
-// next returns the exit whose turn it is, or else the time until the first cooldown ends.
+// next returns the next exit to use, or else the time until the first cooldown ends.
 func (e *exits) next(client int) (*exit, time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if e.rotating {
 		return e.all[client], time.Until(e.all[client].readyAt)
 	}
+
 	now := time.Now()
 	for i, x := range e.all {
 		if !x.readyAt.After(now) {
@@ -80,6 +86,7 @@ func (e *exits) next(client int) (*exit, time.Duration) {
 			return x, 0
 		}
 	}
+
 	first := slices.MinFunc(e.all, func(a, b *exit) int { return a.readyAt.Compare(b.readyAt) })
 	return nil, first.readyAt.Sub(now)
 }
@@ -92,6 +99,7 @@ func (e *exits) record(x *exit, got Outcome) {
 		x.cooldown = 0
 		return
 	}
+
 	if got.OtherHost || got.Status == http.StatusInternalServerError {
 		return
 	}
@@ -99,11 +107,13 @@ func (e *exits) record(x *exit, got Outcome) {
 	if time.Until(x.readyAt) > 0 {
 		return
 	}
+
 	e.failures++
 	if e.rotating && e.failures <= immediateRetries {
 		x.cooldown = 0
 		return
 	}
+
 	x.cooldown = min(max(2*x.cooldown, time.Second), longestCooldown)
 	x.readyAt = time.Now().Add(x.cooldown)
 	if seconds, err := strconv.Atoi(got.RetryAfter); err == nil {

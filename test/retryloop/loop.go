@@ -1,12 +1,14 @@
-// Package retryloop is what a careful engineer writes to crawl without a gateway. The simulation, the benchmarks and make try compare
-// the gateway with it.
+// Package retryloop is what a careful engineer writes to crawl without a gateway. The simulation,
+// the benchmarks and make try compare the gateway with it.
 //
-// The loop takes the exits in turn. After a failure, the page goes to the end of the queue, and the exit is in cooldown for Retry-After
-// or for 1, 2, 4 … 60 seconds. Clients that wait for an exit resume one after the other. A try is given up after ten silent seconds.
-// The loop replaces no exit.
+// The loop uses the exits in round-robin order. After a failure, the page goes to the end of the
+// queue, and the exit is in cooldown for Retry-After or for 1, 2, 4 … 60 seconds. Clients that wait
+// for an exit resume one after the other. A try is abandoned after ten seconds without data. The
+// loop replaces no exit.
 //
-// With a rotating endpoint, each client keeps one connection until a try fails. The next connection has another address, so the client
-// retries at once. Cooldowns begin after twenty failures in which no client got a page, because the addresses are then hardly the cause.
+// With a rotating endpoint, each client keeps one connection until a try fails. The next connection
+// has another address, so the client retries at once. Cooldowns begin after twenty failures during
+// which no client got a page, because the addresses are then unlikely to be the cause.
 package retryloop
 
 import (
@@ -28,13 +30,15 @@ type Try struct {
 
 // Outcome is how a try has ended.
 type Outcome struct {
-	// Arrived is true for the whole page.
+	// Arrived is true if the whole page was received.
 	Arrived bool
-	// Status is that of the response, if the caller knows it. 500 is blamed on the page, and starts no cooldown.
+	// Status is that of the response, if the caller knows it. 500 is blamed on the page, and starts
+	// no cooldown.
 	Status int
-	// RetryAfter is the value of that field in a rejection. Only a number of seconds is understood.
+	// RetryAfter is the Retry-After header of a rejection. Only a number of seconds is understood.
 	RetryAfter string
-	// OtherHost says that the page is not on the crawl's main host, so that its failure starts no cooldown.
+	// OtherHost says that the page is not on the crawl's main host, so that its failure starts no
+	// cooldown.
 	OtherHost bool
 }
 
@@ -42,12 +46,13 @@ type Outcome struct {
 type Options struct {
 	// Each of the Clients has one request at a time.
 	Clients, Exits, Pages int
-	// Unobtainable is how many of the pages cannot be had. The loop has finished when it has the others.
+	// Unobtainable is how many of the pages can never be fetched. The loop has finished when it has
+	// the others.
 	Unobtainable int
 	// Fetch sends one request. It must return when ctx ends.
 	Fetch func(ctx context.Context, try Try) Outcome
-	// Reconnect is set only for a rotating endpoint, and closes an exit's connection. Each client then has the exit with its own number,
-	// and Exits is ignored.
+	// Reconnect is set only for a rotating endpoint, and closes an exit's connection. Each client
+	// then has the exit with its own number, and Exits is ignored.
 	Reconnect func(exit int)
 	// GivesUp, unless it is nil, reports whether a page is dropped after so many failures.
 	GivesUp func(page, failures int) bool
@@ -57,11 +62,12 @@ type Options struct {
 type Progress struct {
 	// ArrivedAt has the time from the start until each page that has arrived.
 	ArrivedAt map[int]time.Duration
-	// Finished is true once every page that can be had has arrived.
+	// Finished is true once every obtainable page has arrived.
 	Finished bool
 	// LastPage is the time from the start until the last page, and Idle is the time since then.
 	LastPage, Idle time.Duration
-	// PageTime is what the clients have spent on the pages that have arrived, including failed tries and waits for an exit.
+	// PageTime is the time that the clients have spent on the pages that have arrived, including
+	// failed tries and waits for an exit.
 	PageTime time.Duration
 }
 
@@ -81,7 +87,7 @@ type page struct {
 	spent            time.Duration
 }
 
-// New also starts the loop's clock.
+// New returns a loop, and starts its clock.
 func New(o Options) *Loop {
 	l := &Loop{options: o, began: time.Now(), exits: newExits(o), progress: Progress{ArrivedAt: map[int]time.Duration{}}}
 	for number := range o.Pages {
@@ -94,6 +100,7 @@ func New(o Options) *Loop {
 func (l *Loop) Run(ctx context.Context) Progress {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	var clients sync.WaitGroup
 	for client := range l.options.Clients {
 		clients.Go(func() {
@@ -118,13 +125,15 @@ func (l *Loop) Progress() Progress {
 	return p
 }
 
-// nextPage lets a client end when the queue is empty, because a page that fails later still has the client that tried it.
+// nextPage takes the next page from the queue. If the queue is empty, the client may end, because a
+// page that fails later is retried by the client that tried it.
 func (l *Loop) nextPage() (p page, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.queue) == 0 {
 		return page{}, false
 	}
+
 	p = l.queue[0]
 	l.queue = l.queue[1:]
 	return p, true
@@ -137,12 +146,14 @@ func (l *Loop) fetch(ctx context.Context, client int, p page) (finished bool) {
 	if x == nil {
 		return false
 	}
+
 	got := l.try(ctx, x.number, p.number)
 	l.exits.record(x, got)
 	p.spent += time.Since(began)
 	if got.Arrived {
 		return l.deliver(p)
 	}
+
 	if l.options.Reconnect != nil {
 		l.options.Reconnect(x.number)
 	}

@@ -13,7 +13,7 @@ func TestWhenAFailingPageIsTriedAgain(t *testing.T) {
 	fails := func(got Outcome) func(context.Context, Try) Outcome {
 		return func(context.Context, Try) Outcome { return got }
 	}
-	// This response is alive for five seconds, and then falls silent.
+	// This response delivers data after five seconds, and then stalls.
 	stalls := func(ctx context.Context, try Try) Outcome {
 		<-time.After(5 * time.Second)
 		try.Received()
@@ -21,6 +21,7 @@ func TestWhenAFailingPageIsTriedAgain(t *testing.T) {
 		return Outcome{}
 	}
 	rotates := func(int) {}
+
 	for name, c := range map[string]struct {
 		fetch     func(context.Context, Try) Outcome
 		reconnect func(int)
@@ -44,6 +45,7 @@ func TestWhenAFailingPageIsTriedAgain(t *testing.T) {
 					return c.fetch(ctx, try)
 				},
 			}).Run(t.Context())
+
 			if !slices.Equal(tries, c.want) || got.Finished {
 				t.Errorf("%s: got tries at %v and %+v, want tries at %v", name, tries, got, c.want)
 			}
@@ -72,6 +74,7 @@ func TestTheLoopTakesTurnsAndEndsWithoutThePagesThatCannotBeHad(t *testing.T) {
 			<-time.After(time.Second)
 			return Outcome{Arrived: try.Page != 79}
 		}}).Run(t.Context())
+
 		if len(got.ArrivedAt) != 79 || !got.Finished || got.LastPage != 10*time.Second || got.PageTime != 79*time.Second {
 			t.Errorf("got %+v, want 79 pages of one second each in ten seconds", got)
 		}
