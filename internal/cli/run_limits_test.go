@@ -73,7 +73,8 @@ func TestRun_EndsWhenItsBudgetIsSpent(t *testing.T) {
 		says          string
 	}{
 		"a command that ends on the refusals, and has lost URLs": {
-			pages + "; exit 3", "--attr plan=capped --budget 4.5 --max-lost 0", summary.BudgetSpent, exit.BudgetSpent,
+			"trap '' TERM; " + pages + "; exit 3",
+			"--attr plan=capped --budget 4.5 --max-lost 0", summary.BudgetSpent, exit.BudgetSpent,
 			`requests? w\w+ refused, because the --budget of epx run is spent`,
 		},
 		"a command that ignores SIGTERM gets no more pages": {
@@ -85,6 +86,9 @@ func TestRun_EndsWhenItsBudgetIsSpent(t *testing.T) {
 			"curl -sk -o /dev/null https://endless.test/; exec sleep 280",
 			"--attr plan=free --inspect=false --budget 2mb --rate 5/s", summary.BudgetSpent, exit.BudgetSpent,
 			`(?s)a rate limits new HTTPS connections.*stops at a volume of 2MB.*reached its --budget`,
+		},
+		"the API shows it without a refill or a complaint": {
+			"epx get budgets >&2", "--budget 1G", summary.Succeeded, 0, `--budget +\S+ +1G/run +0% +- +Available `,
 		},
 		"the health checks spend it": {
 			"true", "--budget 0.01k", summary.NotStarted, exit.BudgetSpent,

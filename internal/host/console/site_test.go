@@ -194,6 +194,10 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 		v1alpha1.BudgetSpec{Selector: acme, Period: "Day", MaxCost: "0"}, v1alpha1.BudgetStatus{})
 	x.shows("/providers", "acme crawl Budget spent")
 	x.shows("/sites/news.example", "Usable exits 2 of 3", "own pool Available", "acme source Budget spent")
+
+	x.putBudget("once", v1alpha1.BudgetReasonAvailable,
+		v1alpha1.BudgetSpec{Period: "Run", MaxCost: "5"}, v1alpha1.BudgetStatus{SpentCost: "1"})
+	x.shows("/costs", "1.0000 of 5 a run Never")
 }
 
 func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {

@@ -130,6 +130,9 @@ func TestASlowdownNamesTheWayToOverruleIt(t *testing.T) {
 			cluster,
 			"run: epx create site shop.example --no-learning --namespace team",
 		},
+		"the Site of the rate flags": {
+			paused("", SiteOfRateFlags), "", run, "add -f site-shop.example.yaml",
+		},
 		"a login": {
 			client.SiteFinding{Conclusion: "limits", Login: true},
 			"",
@@ -196,7 +199,7 @@ func TestASlowdownNamesTheWayToOverruleIt(t *testing.T) {
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
-		if strings.Contains(got, "for *") && c.finding.AnyHostSite == "" {
+		if strings.Contains(got, "for *") && (c.finding.AnyHostSite == "" || c.finding.AnyHostSite == SiteOfRateFlags) {
 			t.Errorf("%s: %q speaks of a Site that does not exist", name, got)
 		}
 	}
