@@ -118,3 +118,42 @@ func TestRefusal_CheckGroupsFailuresWhoseWordsDiffer(t *testing.T) {
 		t.Errorf("the vendor got %d requests, want one batch more than the entries; the totals are\n%s", got, notes)
 	}
 }
+
+const forbiddingVendor = `{apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: acme}, spec: {
+  mode: External, endpoint: {host: 127.0.0.1, port: %d}, healthCheck: {url: "http://probe.test/"},
+  rotating: {errors: [{match: {status: [403], header: {name: X-Error-Description}}, meaning: SiteProhibited}]}}}`
+
+func TestRefusal_AVendorThatForbidsASiteIsNamedAndNotQuoted(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	vendor := servers.Unstarted(t, servers.AnyPort, func(w http.ResponseWriter, r *http.Request) {
+		if r.Host == "bank.test" {
+			w.Header().Set("X-Error-Description", "restricted target "+r.URL.String())
+			w.WriteHeader(http.StatusForbidden)
+		}
+	})
+	vendor.Start()
+	rig := newJobRig(t, nil)
+	objects := writeFile(t, rig.dir, "vendor.yaml", fmt.Sprintf(forbiddingVendor, servers.Port(vendor.Listener)))
+
+	const script = `curl -s -o /dev/null http://bank.test/zzz
+until epx status -o json | grep -q nextTrialAt; do sleep 0.1; done
+epx status; echo ----; epx top`
+	cmd := rig.epx(t.Context(), "run", "--inspect", "-f", objects, "--", "sh", "-c", script)
+	var notes strings.Builder
+	cmd.Stderr = &notes
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%v: %s", err, &notes)
+	}
+
+	status, top, _ := strings.Cut(string(out), "----")
+	for _, view := range []string{status, top} {
+		if !strings.Contains(view, "bank.test: the vendor acme does not allow this site") {
+			t.Errorf("the vendor is not named in\n%s", view)
+		}
+	}
+	if all := string(out) + notes.String(); strings.Contains(all, "blocks") || strings.Contains(all, "zzz") {
+		t.Errorf("the site is blamed, or the vendor is quoted:\n%s", all)
+	}
+}

@@ -95,6 +95,8 @@ type BlockedGroup struct {
 	// NeverServed reports that Target is among the hosts that a never_served finding stands for.
 	// See SiteFinding.
 	NeverServed bool `json:"neverServed,omitempty"`
+	// ByVendor reports that the group's vendor does not allow the site, which has rejected nothing.
+	ByVendor bool `json:"byVendor,omitempty"`
 }
 
 // BlockedGroups returns at most 1,000 blocked groups, sorted by target, or an empty list if the

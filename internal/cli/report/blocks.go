@@ -104,9 +104,15 @@ func blockingProblems(in *factory.Installation, b blocking) (problems []attentio
 	for _, g := range groups {
 		kind, name, _ := strings.Cut(g.Group, "/")
 		group := "the " + kind + " " + in.DisplayName(g.Namespace, name)
-		text := fmt.Sprintf("%s blocks %s; the next trial is at %s, or now after epx unban%s --target %[1]s",
-			g.Target, group, g.NextTrialAt.Local().Format(time.TimeOnly), in.RunFlag())
-		problems = append(problems, aboutObject(attention.Site, g.Target, "the block of "+group+" by "+g.Target, text))
+		subject, cause := "the block of "+group+" by "+g.Target, g.Target+" blocks "+group
+		if g.ByVendor {
+			subject = "the refusal of " + g.Target + " by " + group
+			cause = g.Target + ": " + diagnosis.Prohibition(g, in.Shorten)
+		}
+
+		text := fmt.Sprintf("%s; the next trial is at %s, or now after epx unban%s --target %s",
+			cause, g.NextTrialAt.Local().Format(time.TimeOnly), in.RunFlag(), g.Target)
+		problems = append(problems, aboutObject(attention.Site, g.Target, subject, text))
 	}
 
 	if more := len(b.BlockedSites) + len(b.BlockedGroups) - len(problems); more > 0 {

@@ -64,6 +64,8 @@ type BlockedGroup struct {
 	// NextTrial is how long it is until a request tests whether the site still blocks this group of
 	// proxies.
 	NextTrial Millis `json:"nextTrial,omitzero"`
+	// ByVendor says that the group's vendor does not allow the site, which has refused nothing.
+	ByVendor bool `json:"byVendor,omitzero"`
 }
 
 // These constants bound the lengths of Report.Blocked and Report.Bans.

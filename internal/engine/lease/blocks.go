@@ -21,6 +21,8 @@ type Block struct {
 	// NextTrial is the time left until a request tests again whether the site accepts the blocked
 	// group of proxies.
 	NextTrial time.Duration
+	// ByVendor says that the group's vendor does not allow the site, which has refused nothing.
+	ByVendor bool
 }
 
 // blockKey identifies a Block by the group of proxies and by the key (site.Site.Key) of the site

@@ -60,6 +60,7 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 			Group:       b.Group.ID(),
 			Target:      b.Host,
 			NextTrialAt: timestamp(now.Add(b.NextTrial)),
+			ByVendor:    b.ByVendor,
 		}
 		view.NeverServed = states.crawls().neverServed(b.Host, lastPage(b.Host))
 		states.blocks = append(states.blocks, view)

@@ -33,6 +33,7 @@ func blocksOf(in *gatewayapi.Report) (blocks []lease.Block) {
 				Host:      b.Host,
 				Principal: b.Principal,
 				NextTrial: b.NextTrial.Duration(),
+				ByVendor:  b.ByVendor,
 			})
 		}
 	}

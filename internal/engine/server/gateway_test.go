@@ -261,7 +261,7 @@ func TestStatus_ShowsABlockedGroupOnlyToWhoMetItAndToObservers(t *testing.T) {
 	}})
 
 	f.clock.Step(10 * time.Second)
-	blocked := []blockedGroupView{{"ns", "pool/own", "shop.example", timestamp(epoch.Add(time.Minute)), false}}
+	blocked := []blockedGroupView{{"ns", "pool/own", "shop.example", timestamp(epoch.Add(time.Minute)), false, false}}
 	check := func(want map[string][]blockedGroupView) {
 		t.Helper()
 		for token, want := range want {

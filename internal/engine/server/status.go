@@ -38,6 +38,7 @@ type blockedGroupView struct {
 	Target      string `json:"target"`
 	NextTrialAt string `json:"nextTrialAt"`
 	NeverServed bool   `json:"neverServed,omitzero"`
+	ByVendor    bool   `json:"byVendor,omitzero"`
 }
 
 type leaseStoreView struct {

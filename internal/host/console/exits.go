@@ -67,6 +67,7 @@ func (c *exitCounter) count(rows []*siteRow) []*siteRow {
 		clear(seen)
 		row.Exits = len(c.sizes)
 		row.Usable = row.Exits
+		row.counted = true
 
 		for _, proxy := range c.unusable(row) {
 			if seen[proxy] {

@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
 	// A site has a finding if one request in troubleShare is blocked or fails, and at least
-	// minTrouble do.
+	// minTrouble do or all of them.
 	troubleShare, minTrouble = 5, 10
 	// longWait is the number of seconds in a queue from which it is a finding. Shorter queues are
 	// the purpose of pacing.
@@ -27,6 +28,10 @@ func (s *siteRow) findings() (found []finding) {
 		found = append(found, finding{tone, what, cause})
 	}
 	for _, g := range s.Blocked {
+		if g.ByVendor {
+			note("bad", s.Key+": "+prohibition(g), "Requests use other proxies if there are any.")
+			continue
+		}
 		note("bad", s.Key+" blocks "+groupInWords(g.Group),
 			"It has refused several of these exits in a row, so requests use other proxies if there are any.")
 	}
@@ -35,6 +40,11 @@ func (s *siteRow) findings() (found []finding) {
 		cause := fmt.Sprintf("%s of %s are held back because of bans, rate limits, failures, a Budget or the Site’s maxTier.",
 			count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
 		note(s.toneOfExits(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
+	}
+
+	// Without traffic, it is normal that a pool which scales on demand has no proxy.
+	if s.counted && s.Exits == 0 && (s.failsAll() || s.Now.Failures > 0) {
+		note("bad", s.Key+" has no usable exit", "No proxy is available. The Proxies page says why.")
 	}
 
 	responded := diagnosis.Responded(s.Results, s.Failures)
@@ -49,7 +59,7 @@ func (s *siteRow) findings() (found []finding) {
 		note("warn", s.Key+" blocks "+percent(float64(r.Blocked()), float64(responded))+" of the requests", cause)
 	}
 
-	if s.Failures >= minTrouble && s.Failures*troubleShare >= s.Connections {
+	if s.failsAll() || s.Failures >= minTrouble && s.Failures*troubleShare >= s.Connections {
 		cause := "The gateway or the site returned an error, a body broke off, or the client left. The recent requests show which."
 		note("warn", percent(float64(s.Failures), float64(s.Connections))+" of the requests to "+s.Key+" fail", cause)
 	}
@@ -61,6 +71,8 @@ func (s *siteRow) findings() (found []finding) {
 	}
 	return found
 }
+
+func prohibition(g client.BlockedGroup) string { return diagnosis.Prohibition(g, withoutNamespace) }
 
 func (p poolRow) findings() (found []finding) {
 	tone := "warn"

@@ -58,6 +58,7 @@ func functions() template.FuncMap {
 		"verdict":     verdictInWords,
 		"isHost":      isHost,
 		"nameOf":      withoutNamespace,
+		"prohibition": prohibition,
 		"clip":        clip,
 		"clipLong":    func(text string) string { return clipTo(text, maxLongText) },
 		"lower":       strings.ToLower,

@@ -144,6 +144,8 @@ type siteGroup struct {
 	*groupRow
 	// NextTrial is zero unless the site blocks the group.
 	NextTrial time.Time
+	// byVendor says that the group is blocked by its vendor instead.
+	byVendor bool
 	// Cooling counts the available proxies in cooldown for the site, and Requests what the group
 	// has carried in the last seconds.
 	Cooling  int
@@ -153,6 +155,8 @@ type siteGroup struct {
 // State says whether the group can carry the site's traffic.
 func (g siteGroup) State(budgets []budgetRow) badge {
 	switch state := g.groupRow.State(budgets); {
+	case g.byVendor:
+		return badge{"Not allowed", "bad"}
 	case !g.NextTrial.IsZero():
 		return badge{"Blocked", "bad"}
 	case state == stateAvailable && g.Cooling == g.Available:
@@ -173,9 +177,9 @@ func siteGroups(
 		cooling[name{cd.Namespace, cd.Name}] = true
 	}
 
-	trials, requests := map[string]time.Time{}, map[string]int64{}
+	blocks, requests := map[string]client.BlockedGroup{}, map[string]int64{}
 	for _, g := range site.Blocked {
-		trials[g.Namespace+"/"+g.Group] = g.NextTrialAt
+		blocks[g.Namespace+"/"+g.Group] = g
 	}
 
 	for _, g := range inUse {
@@ -183,7 +187,8 @@ func siteGroups(
 	}
 	var blocked, used, others []siteGroup
 	for _, g := range groups {
-		row := siteGroup{groupRow: g, NextTrial: trials[g.Key], Requests: requests[g.Key]}
+		block := blocks[g.Key]
+		row := siteGroup{groupRow: g, NextTrial: block.NextTrialAt, byVendor: block.ByVendor, Requests: requests[g.Key]}
 		for _, p := range g.proxies {
 			if p.Unavailable == "" && cooling[name{p.Namespace, p.Name}] {
 				row.Cooling++

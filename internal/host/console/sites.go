@@ -20,8 +20,9 @@ type siteRow struct {
 	// Cooldowns counts those that name the site itself.
 	Cooldowns int
 	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available
-	// proxies. Both are 0 until they have been counted.
+	// proxies. Both are 0 unless counted is set.
 	Usable, Exits int
+	counted       bool
 	Blocked       []client.BlockedGroup
 	// Pacing has an entry for each namespace in which the site is paced, and for each paced section.
 	Pacing []client.PacedTarget
@@ -47,6 +48,9 @@ func (s *siteRow) RefusesAll() bool {
 	blocked := s.Results.Blocked()
 	return blocked > 0 && blocked >= s.Connections-s.Failures
 }
+
+// failsAll reports whether the site has had requests, and each has failed.
+func (s *siteRow) failsAll() bool { return s.Failures > 0 && s.Failures >= s.Connections }
 
 // Tone says how well the site can be crawled through its exits.
 func (s *siteRow) Tone() string {

@@ -87,7 +87,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	s := Site{
 		Host:      row.Key,
 		Behaviour: join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
-		Effects: join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(),
+		Effects: join(d.prohibitions(), d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(),
 			d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), refusesHandshake.about(d)),
 		Evidence:     Evidence(row),
 		Conclusions:  describer{row: row}.conclusionNames(),

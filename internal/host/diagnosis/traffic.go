@@ -30,7 +30,7 @@ func (d describer) deadHost() string {
 }
 
 func (d describer) blockedGroups() string {
-	blocked := d.row.BlockedGroups
+	blocked := blockedBySite(d.row)
 	if len(blocked) == 0 {
 		return ""
 	}
@@ -53,7 +53,7 @@ func mayRefuseHandshake(row *client.ActivityRow) bool {
 		return false
 	}
 	forbids := describer{row: row}.concluded(gatewayapi.Forbids)
-	return len(row.BlockedGroups) > 0 || seen.UnmirroredRefusals >= enough && !forbids
+	return len(blockedBySite(row)) > 0 || seen.UnmirroredRefusals >= enough && !forbids
 }
 
 // bannedGroups leaves out those that are blocked too.
@@ -90,7 +90,7 @@ func (d describer) bannablePages() int64 {
 }
 
 func (d describer) pagesPerBan() string {
-	if d.row.PagesPerBan <= 0 || len(d.row.BlockedGroups) > 0 {
+	if d.row.PagesPerBan <= 0 || len(blockedBySite(d.row)) > 0 {
 		return ""
 	}
 	return "bans an exit about every " + counted(d.row.PagesPerBan, "page", "pages")
@@ -107,7 +107,7 @@ func (d describer) banRate() string {
 
 func (d describer) bans() string {
 	switch {
-	case d.row.Bans == 0 || len(d.row.BlockedGroups) > 0:
+	case d.row.Bans == 0 || len(blockedBySite(d.row)) > 0:
 		return ""
 	case d.banRate() != "":
 		return counted(d.row.Bans, "ban", "bans")
@@ -136,7 +136,7 @@ func (d describer) blockedRequests() string {
 		}
 		return join(ended(forbidden, how), ended(seen.Banned-forbidden+seen.RateLimited, "end blocked"),
 			ended(seen.ServerErrors, "end with a server error"))
-	case d.row.Bans > 0 || len(d.row.BlockedGroups) > 0:
+	case d.row.Bans > 0 || len(blockedBySite(d.row)) > 0:
 		return ""
 	case seen.Banned > 0 && (d.bannablePages() <= 0 || d.row.ExitsInCooldown > 0):
 		return ended(seen.Banned, "end blocked"+d.rule())

@@ -75,7 +75,7 @@ func (t *Table) reportBlocked(r *gatewayapi.Report, shared bool, now time.Time) 
 		if groups.Take(s.principal, gatewayapi.MaxBlockedGroups, shared) {
 			r.Blocked = append(r.Blocked, gatewayapi.BlockedGroup{
 				Namespace: s.key.Namespace, Group: g.name, Host: s.Host, Principal: s.principal,
-				NextTrial: gatewayapi.MillisOf(max(g.until.Sub(now), 0)),
+				NextTrial: gatewayapi.MillisOf(max(g.until.Sub(now), 0)), ByVendor: g.byVendor,
 			})
 		}
 	}

@@ -126,7 +126,7 @@ func (f Fleet) group(key groupKey, proxies []client.Proxy, banned map[proxyKey]b
 	}
 
 	g.Blocked = slices.ContainsFunc(f.Blocked, func(b client.BlockedGroup) bool {
-		return b.Namespace == key.namespace && b.Group == key.id &&
+		return !b.ByVendor && b.Namespace == key.namespace && b.Group == key.id &&
 			f.Sites.Find(b.Namespace, b.Target).Key == governing.Key
 	})
 
