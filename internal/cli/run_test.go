@@ -156,7 +156,7 @@ func TestProxyFlag_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		{flags: []string{"--proxy=http://127.0.0.1:1/list?token=zzz"}, want: "--proxy: it must be HOST:PORT"},
 		{flags: []string{"--proxy", "HTTP_PROXY=" + url}, want: "--proxy: it must be HOST:PORT"},
 		{flags: []string{"--proxy", url + "," + url}, want: "--proxy: it must be HOST:PORT"},
-		{flags: []string{"--proxy", "--rotating", url}, want: "--proxy: it must be HOST:PORT"},
+		{flags: []string{"--proxy", "--rotating", url}, want: "a proxy belongs after --proxy"},
 		{flags: []string{"--proxy=socks4://joe:zzz@127.0.0.1:1"}, want: "--proxy: the scheme is not supported"},
 		{flags: []string{"--proxy=run_test.go"}, want: "pass a list with --proxies"},
 		{flags: []string{"--proxy=env"}, want: "--proxy env needs the proxy's URL in EGRESS_LIST_PROXY"},
