@@ -1,3 +1,3 @@
-// Package console tests the web console in a real Chromium against epx up, and takes its screenshots. Run make test-console or
-// make console-screenshot.
+// Package console tests the web console in a real Chromium against epx up and epx run, and takes
+// its screenshots. Run make test-console or make console-screenshot.
 package console

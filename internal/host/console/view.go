@@ -132,6 +132,9 @@ func (v *view) Shows(section string) bool {
 	return v.HasCluster || !needsCluster
 }
 
+// IsRun reports whether the console shows an epx run, to which no command can add an object.
+func (v *view) IsRun() bool { return v.c.o.Advice.Kind == diagnosis.Run }
+
 // ProxyLabel returns how the user knows the proxy namespace/name.
 func (v *view) ProxyLabel(key string) string {
 	if v.proxies == nil {
