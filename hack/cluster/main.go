@@ -33,6 +33,7 @@ func main() {
 
 func plan(ctx context.Context, o isolation.Options, c node.Config) (_ node.Config, err error) {
 	c.Dir, c.Logs, c.Command = o.Dir, o.Logs, o.Command
+
 	// A kubelet must not be newer than its API server.
 	if c.ControlPlane, err = assets.EnsurePinned(ctx, os.Stderr); err != nil {
 		return c, err
@@ -40,6 +41,7 @@ func plan(ctx context.Context, o isolation.Options, c node.Config) (_ node.Confi
 	if c.Node, err = assets.EnsureNode(ctx, os.Stderr); err != nil || c.Pause != "" {
 		return c, err
 	}
+
 	c.Pause = filepath.Join(o.Dir, "pause.tar")
 	cmd := exec.CommandContext(ctx, "go", "run", "github.com/egress-proxies/egress-proxies-operator/hack/image", "pause", "-o", c.Pause)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -52,8 +54,9 @@ func enter(c node.Config) error {
 	err := isolation.Enter(c.Dir, isolation.View{
 		Cgroups:  true,
 		Tunables: node.Tunables,
-		Empty:    []string{"/run"}, // sockets of others: of a containerd, of systemd
-		Private:  c.ReplacedFolders(),
+		// hides the sockets of the host's services, such as containerd and systemd
+		Empty:   []string{"/run"},
+		Private: c.ReplacedFolders(),
 	})
 	if err != nil {
 		return err

@@ -6,7 +6,8 @@ import (
 
 const installer = "hack/cluster/install"
 
-// wanted is what a cluster takes beside the binaries of hack/controlplane. The installer installs it.
+// wanted lists what a cluster needs besides the binaries from hack/controlplane. The installer
+// script installs all of it.
 var wanted = []needs.Need{
 	{Program: "containerd", Package: "containerd"},
 	{Program: "containerd-shim-runc-v2", Package: "containerd"},

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// descendants returns the processes that pid has started, and those that they have, as Linux tells it.
+// descendants returns the children of pid, their children and so on, according to /proc.
 func descendants(pid int) []int {
 	return below(pid, parents("/proc"))
 }
 
-// parents returns each process's parent, read from the folder proc.
+// parents maps each process to its parent. It reads them from the proc filesystem at proc.
 func parents(proc string) map[int]int {
 	found := map[int]int{}
 	files, _ := filepath.Glob(filepath.Join(proc, "[0-9]*", "stat"))
@@ -20,9 +20,10 @@ func parents(proc string) map[int]int {
 		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
 		data, readErr := os.ReadFile(file)
 		if err != nil || readErr != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
-		// pid (name) state parent …, and a name may have any character.
+
+		// The format is "pid (name) state parent …", and the name can contain any character.
 		text := string(data)
 		fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
 		if len(fields) < 2 {

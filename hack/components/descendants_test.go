@@ -23,6 +23,7 @@ func TestParents(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if got, want := parents(proc), map[int]int{10: 1, 11: 10}; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -25,17 +25,21 @@ func (p *Process) end(ctx context.Context, signal os.Signal, all bool) error {
 	if err != nil {
 		return err
 	}
+
 	var rest []int
 	if all {
 		rest = descendants(r.cmd.Process.Pid)
 	}
+
 	if err := r.cmd.Process.Signal(signal); err != nil {
 		return err
 	}
-	_ = r.cmd.Process.Signal(syscall.SIGCONT) // a paused one would not take note of an end that it is asked for
+	// A paused process would not handle the SIGTERM.
+	_ = r.cmd.Process.Signal(syscall.SIGCONT)
 	for _, pid := range rest {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited already
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	select {
@@ -47,10 +51,10 @@ func (p *Process) end(ctx context.Context, signal os.Signal, all bool) error {
 	}
 }
 
-// Pause stops the process where it is, as a host does that hangs: whoever asks it gets no answer.
+// Pause freezes the process, which simulates a host that hangs. Its clients get no response.
 func (p *Process) Pause(context.Context) error { return p.signal(syscall.SIGSTOP) }
 
-// Resume lets a paused process go on.
+// Resume lets a paused process continue.
 func (p *Process) Resume(context.Context) error { return p.signal(syscall.SIGCONT) }
 
 func (p *Process) signal(signal os.Signal) error {
@@ -63,19 +67,20 @@ func (p *Process) signal(signal os.Signal) error {
 	return r.cmd.Process.Signal(signal)
 }
 
-// alive returns the present life, or an error when there is none.
+// alive returns the current run, or an error if the process is not running.
 func (p *Process) alive() (*run, error) {
-	if p.running == nil || p.running.over() {
+	if p.running == nil || p.running.exited() {
 		return nil, fmt.Errorf("%s is not running", p.Name)
 	}
 	return p.running, nil
 }
 
-// UnexpectedEnd returns why the process ended, nil while it runs or when it was ended on purpose.
+// UnexpectedEnd returns the reason why the process has exited. It returns nil while the process
+// runs, and after Stop or Kill.
 func (p *Process) UnexpectedEnd() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.running == nil || !p.running.over() {
+	if p.running == nil || !p.running.exited() {
 		return nil
 	}
 	return fmt.Errorf("%s ended by itself: %w", p.Name, p.running.err)

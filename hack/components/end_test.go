@@ -19,9 +19,11 @@ func TestAPausedProcessCanBeStopped(t *testing.T) {
 	if err := p.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := p.Pause(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := p.Stop(t.Context()); err != nil {
 		t.Errorf("stopping: %v", err)
 	}
@@ -43,6 +45,7 @@ func TestKillTakesDescendants(t *testing.T) {
 		child, err = strconv.Atoi(strings.TrimSpace(string(data)))
 		return err
 	}
+
 	if err := p.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +55,7 @@ func TestKillTakesDescendants(t *testing.T) {
 	eventually.True(t, "the child to exit", func() bool { return !alive(child) })
 }
 
-// alive says whether a process runs; one that nobody has reaped does not.
+// alive reports whether a process is running. A zombie does not count.
 func alive(pid int) bool {
 	stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
 	return err == nil && syscall.Kill(pid, 0) == nil && !strings.Contains(string(stat), ") Z ")

@@ -8,10 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// Eventually tries until check succeeds, for as long as a component may take.
+// Eventually repeats check until it succeeds, for at most StartTimeout.
 func Eventually(ctx context.Context, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 	defer cancel()
+
 	var last error
 	err := wait.PollUntilContextCancel(ctx, 200*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		last = check(ctx)

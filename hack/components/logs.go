@@ -7,15 +7,17 @@ import (
 	"strings"
 )
 
-// tailLines is how much of each log is shown after a failure.
+// tailLines is the number of lines that are shown from each log after a failure.
 const tailLines = 40
 
-// ReportLogs shows the end of each component's log, or says where they stay.
+// ReportLogs prints the end of each component's log. If the logs are kept, it prints their
+// directory instead.
 func ReportLogs(program, dir string, kept bool) {
 	if kept {
 		fmt.Fprintln(os.Stderr, program+": the logs are in", dir)
 		return
 	}
+
 	files, _ := filepath.Glob(filepath.Join(dir, "*.log"))
 	for _, file := range files {
 		data, err := os.ReadFile(file)

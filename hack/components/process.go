@@ -17,37 +17,41 @@ import (
 // StartTimeout is how long a component may take to get ready.
 const StartTimeout = 3 * time.Minute
 
-// Process is one component. It can be ended and started again, by one caller at a time.
+// Process is one component. It can be stopped and restarted, by one caller at a time.
 type Process struct {
 	Name string
 	Path string
 	Args []string
-	Logs string // the folder of its log
-	// Ready says why the running process is not ready yet.
+	Logs string // the directory of its log file
+	// Ready returns nil if the running process is ready, and otherwise the reason why it is not.
 	Ready func(context.Context) error
-	// KillsDescendants makes Kill end also what the process has started, except what has made itself independent of it.
+	// KillsDescendants makes Kill also kill the process's descendants, except those that have
+	// detached from it.
 	KillsDescendants bool
 
 	mu       sync.Mutex
-	running  *run // nil while it is meant not to run
-	launched bool // at least once
+	running  *run // nil before Start, and after Stop or Kill
+	launched bool // whether it has ever been started
 }
 
-// run is one life of a process.
+// run is one execution of a process, from its start to its exit.
 type run struct {
 	cmd   *exec.Cmd
 	ended chan struct{}
-	err   error // why, once ended is closed
+	err   error // the reason for the exit; valid once ended is closed
 }
 
-// Start starts the process and returns when it is ready. When it does not get ready, it may be running.
+// Start starts the process and returns when it is ready. If it does not become ready, it may still
+// be running when Start returns.
 func (p *Process) Start(ctx context.Context) error {
 	r, err := p.launch()
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 	defer cancel()
+
 	var last error
 	err = wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		select {
@@ -67,26 +71,30 @@ func (p *Process) Start(ctx context.Context) error {
 func (p *Process) launch() (*run, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.running != nil && !p.running.over() {
+	if p.running != nil && !p.running.exited() {
 		return nil, fmt.Errorf("%s is running", p.Name)
 	}
-	// The folder may have logs of an earlier run; those of one process follow each other.
-	how := os.O_CREATE | os.O_WRONLY | os.O_APPEND
+
+	// The first start truncates any log from an earlier run of the tool. Restarts append to the log.
+	mode := os.O_CREATE | os.O_WRONLY | os.O_APPEND
 	if !p.launched {
-		how |= os.O_TRUNC
+		mode |= os.O_TRUNC
 	}
-	log, err := os.OpenFile(filepath.Join(p.Logs, p.Name+".log"), how, 0o644)
+	log, err := os.OpenFile(filepath.Join(p.Logs, p.Name+".log"), mode, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close() //nolint:errcheck // the process writes, not we
+	defer log.Close() //nolint:errcheck // only the child process writes to it
+
 	cmd := exec.Command(p.Path, p.Args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// A terminal's interrupt is for the command, not for what it runs in.
+	// A separate process group keeps the terminal's Ctrl-C from the components. It is meant for the
+	// command.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	r := &run{cmd: cmd, ended: make(chan struct{})}
 	go func() {
 		defer close(r.ended)
@@ -94,11 +102,12 @@ func (p *Process) launch() (*run, error) {
 			r.err = errors.New("exit status 0")
 		}
 	}()
+
 	p.running, p.launched = r, true
 	return r, nil
 }
 
-func (r *run) over() bool {
+func (r *run) exited() bool {
 	select {
 	case <-r.ended:
 		return true

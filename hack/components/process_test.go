@@ -27,22 +27,24 @@ func TestAProcessStartsAndEndsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := script(t, logs, "echo started; exec sleep 1000")
-	lives := 0
+	starts := 0
 	p.Ready = func(context.Context) error {
 		data, err := os.ReadFile(filepath.Join(logs, "component.log"))
-		if err == nil && strings.Count(string(data), "started\n") < lives {
+		if err == nil && strings.Count(string(data), "started\n") < starts {
 			err = errors.New("not yet")
 		}
 		return err
 	}
+
 	for _, end := range []func(context.Context) error{p.Stop, p.Kill} {
-		lives++
+		starts++
 		if err := p.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if err := p.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "is running") {
 			t.Errorf("starting what runs: got %v", err)
 		}
+
 		if err := end(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -53,6 +55,7 @@ func TestAProcessStartsAndEndsAgain(t *testing.T) {
 			t.Errorf("ended on purpose, yet: %v", err)
 		}
 	}
+
 	data, err := os.ReadFile(filepath.Join(logs, "component.log"))
 	if err != nil || string(data) != "started\nstarted\n" {
 		t.Errorf("the log is %q, %v, want both lives and nothing of another life", data, err)
@@ -62,8 +65,10 @@ func TestAProcessStartsAndEndsAgain(t *testing.T) {
 func TestStartTellsThatTheProcessHasEnded(t *testing.T) {
 	p := script(t, t.TempDir(), "exit 3")
 	p.Ready = func(context.Context) error { return errors.New("refused") }
+
 	began := time.Now()
 	err := p.Start(t.Context())
+
 	if err == nil || !strings.Contains(err.Error(), "component has ended: exit status 3") {
 		t.Errorf("got %v", err)
 	}

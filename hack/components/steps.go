@@ -7,28 +7,29 @@ import (
 	"time"
 )
 
-// Step is one thing to be done and waited for.
+// Step is one named startup task. Do blocks until the task is done.
 type Step struct {
 	Name string
 	Do   func(context.Context) error
 }
 
-// Report tells what is done, and when, counted from its beginning.
+// Report prints each finished step with the time since the Report was created.
 type Report struct {
 	program string
 	to      io.Writer
 	began   time.Time
 }
 
-// NewReport returns one that begins now; program begins each of its lines.
+// NewReport returns a Report whose time starts now. Each line that it prints begins with program.
 func NewReport(program string, to io.Writer) *Report {
 	return &Report{program: program, to: to, began: time.Now()}
 }
 
-// Together does steps at the same time; the first that fails ends the others.
+// Together runs steps concurrently. The first failure cancels the other steps.
 func (r *Report) Together(ctx context.Context, steps ...Step) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := make(chan error, len(steps))
 	for _, s := range steps {
 		go func() {
@@ -36,10 +37,11 @@ func (r *Report) Together(ctx context.Context, steps ...Step) error {
 				results <- fmt.Errorf("%s: %w", s.Name, err)
 				return
 			}
-			r.say(s.Name)
+			r.printStep(s.Name)
 			results <- nil
 		}()
 	}
+
 	var first error
 	for range steps {
 		if err := <-results; err != nil && first == nil {
@@ -50,11 +52,11 @@ func (r *Report) Together(ctx context.Context, steps ...Step) error {
 	return first
 }
 
-func (r *Report) say(what string) {
+func (r *Report) printStep(what string) {
 	fmt.Fprintf(r.to, "%s: %4.1f s  %s\n", r.program, time.Since(r.began).Seconds(), what)
 }
 
-// InOrder does one after the other until one fails.
+// InOrder returns a function that runs steps one after the other, and stops at the first error.
 func InOrder(steps ...func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, s := range steps {

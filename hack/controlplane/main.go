@@ -1,10 +1,13 @@
 // Command controlplane prepares the Kubernetes binaries that the tests and the demo need.
 //
 //	go run ./hack/controlplane           prints the directory of etcd and kube-apiserver
-//	go run ./hack/controlplane -tests    does the same, but accepts conda-forge's older programs, which must open no data that is kept
-//	go run ./hack/controlplane -node     prints the directory of kubelet, kube-controller-manager, kube-scheduler and kube-proxy
+//	go run ./hack/controlplane -tests    does the same, but accepts conda-forge's older programs,
+//	                                     which must only be used with temporary data
+//	go run ./hack/controlplane -node     prints the directory of kubelet, kube-controller-manager,
+//	                                     kube-scheduler and kube-proxy
 //	go run ./hack/controlplane -kubectl  prints the directory of kubectl
-//	go run ./hack/controlplane -arch ARCH -o DIRECTORY  builds etcd and kube-apiserver for a release
+//	go run ./hack/controlplane -arch ARCH -o DIRECTORY
+//	                                     builds etcd and kube-apiserver for a release
 package main
 
 import (
@@ -26,8 +29,10 @@ func main() {
 	arch := flag.String("arch", runtime.GOARCH, "architecture for -o")
 	out := flag.String("o", "", "build etcd and kube-apiserver for Linux into this absolute directory")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
+
 	ensure := assets.EnsurePinned
 	switch {
 	case *node && *kubectl:
@@ -44,6 +49,7 @@ func main() {
 	case *tests:
 		ensure = assets.Ensure
 	}
+
 	dir, err := ensure(ctx, os.Stderr)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "controlplane:", err)

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Unknown returns the needs that an installer's script does not look for. Such a line reads: need PACKAGE PROGRAM…
+// Unknown returns the needs that the installer script does not check for. The script checks with
+// lines of the form "need PACKAGE PROGRAM…".
 func Unknown(script string, wanted []Need) []Need {
 	return slices.DeleteFunc(slices.Clone(wanted), func(n Need) bool {
 		for line := range strings.Lines(script) {
@@ -22,7 +23,8 @@ func Unknown(script string, wanted []Need) []Need {
 	})
 }
 
-// named says whether a word of a script is the program, or has it in braces: /usr/lib/cni/{ptp,portmap}.
+// named reports whether a word of a script names program, either literally or through a brace
+// expansion such as /usr/lib/cni/{ptp,portmap}.
 func named(word, program string) bool {
 	dir, list, ok := strings.Cut(word, "{")
 	if !ok {

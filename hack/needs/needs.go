@@ -10,17 +10,18 @@ import (
 	"strings"
 )
 
-// Need is a program, or a file where it is an absolute path, that has to be there, and Debian's package with it.
+// Need is a required program and the Debian package that provides it. If Program is an absolute
+// path, it can be any file.
 type Need struct{ Program, Package string }
 
-// Missing says in one line which of wanted are not there, which packages have them, and the script that installs these; ""
-// when all are there.
+// Missing returns one line that names the missing programs of wanted, their packages, and the
+// script that installs them. It returns "" if nothing is missing.
 func Missing(wanted []Need, installer string) string {
-	return missing(wanted, installer, there)
+	return missing(wanted, installer, installed)
 }
 
-// there finds programs as a shell does, and files at their place.
-func there(program string) bool {
+// installed reports whether a program is in PATH or, for an absolute path, whether that file exists.
+func installed(program string) bool {
 	if filepath.IsAbs(program) {
 		info, err := os.Stat(program)
 		return err == nil && info.Mode().IsRegular()
@@ -29,10 +30,10 @@ func there(program string) bool {
 	return err == nil
 }
 
-func missing(wanted []Need, installer string, there func(program string) bool) string {
+func missing(wanted []Need, installer string, installed func(program string) bool) string {
 	var programs, packages []string
 	for _, n := range wanted {
-		if there(n.Program) {
+		if installed(n.Program) {
 			continue
 		}
 		programs = append(programs, n.Program)
@@ -40,18 +41,20 @@ func missing(wanted []Need, installer string, there func(program string) bool) s
 			packages = append(packages, n.Package)
 		}
 	}
+
 	if len(programs) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("missing: %s; %s installs them (Debian: %s)", strings.Join(programs, ", "), installer, strings.Join(packages, ", "))
 }
 
-// Room says in one line what keeps this process from making a room of its own (hack/isolation), "" when nothing does.
+// Room returns one line that says why this process cannot create a sandbox (see
+// hack/isolation). It returns "" if it can.
 func Room() string {
 	if os.Geteuid() != 0 {
 		return "this takes root: namespaces, mounts and, for clusters, cgroups are made"
 	}
-	// Inside, other folders are seen in their places.
+	// Inside the sandbox, other directories are mounted over these.
 	for _, hidden := range []string{"/run", "/var/run", "/var/lib", "/var/log", "/var/cache"} {
 		if strings.HasPrefix(filepath.Clean(os.TempDir())+"/", hidden+"/") {
 			return fmt.Sprintf("TMPDIR=%s cannot be below %s", os.TempDir(), hidden)
@@ -60,7 +63,8 @@ func Room() string {
 	return ""
 }
 
-// CompletePath lets programs for administrators be found, also by those that we start: not every shell of root looks there.
+// CompletePath adds the sbin directories to PATH, for this process and its children. Not every root
+// shell has them in its PATH.
 func CompletePath() {
 	path := filepath.SplitList(os.Getenv("PATH"))
 	for _, dir := range []string{"/usr/local/sbin", "/usr/sbin", "/sbin"} {

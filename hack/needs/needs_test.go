@@ -8,8 +8,8 @@ import (
 
 func TestMissingNamesProgramsAndPackagesOnce(t *testing.T) {
 	wanted := []Need{{"a", "x"}, {"b", "x"}, {"c", "y"}, {"d", "z"}}
-	there := func(program string) bool { return program == "d" }
-	got := missing(wanted, "hack/some/install", there)
+	installed := func(program string) bool { return program == "d" }
+	got := missing(wanted, "hack/some/install", installed)
 	if want := "missing: a, b, c; hack/some/install installs them (Debian: x, y)"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -23,8 +23,9 @@ func TestThereFindsProgramsAndFiles(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range map[string]bool{"sh": true, file: true, "no-such-program": false, file + "x": false, t.TempDir(): false} {
-		if got := there(name); got != want {
+		if got := installed(name); got != want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
@@ -37,6 +38,7 @@ func TestRoomRefusesHiddenTemporaryFolder(t *testing.T) {
 		}
 		return
 	}
+
 	t.Setenv("TMPDIR", "/var/lib/some/folder")
 	if got := Room(); !strings.Contains(got, "TMPDIR") {
 		t.Errorf("got %q, want it to say that TMPDIR would be hidden", got)

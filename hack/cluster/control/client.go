@@ -10,10 +10,11 @@ import (
 	"strings"
 )
 
-// Client asks what it runs in.
+// Client sends requests to the control socket of the cluster or hypervisor that a command runs in.
 type Client struct{ socket string }
 
-// FromEnv returns the client of the cluster that this process runs in, or an error when it runs in none.
+// FromEnv returns a client for the cluster that this process runs in. Outside a cluster, it returns
+// an error.
 func FromEnv() (Client, error) {
 	socket := os.Getenv(EnvSocket)
 	if socket == "" {
@@ -22,7 +23,7 @@ func FromEnv() (Client, error) {
 	return Client{socket}, nil
 }
 
-// At returns the client of what serves the socket.
+// At returns a client for the server that listens on socket.
 func At(socket string) Client { return Client{socket} }
 
 // Stop ends the component with SIGTERM and returns when it has ended.
@@ -35,22 +36,22 @@ func (c Client) Kill(ctx context.Context, component string) error {
 	return c.ask(ctx, "kill", component)
 }
 
-// Start starts a component that was ended and returns when it says that it is healthy.
+// Start starts a stopped component and returns when the component reports that it is healthy.
 func (c Client) Start(ctx context.Context, component string) error {
 	return c.ask(ctx, "start", component)
 }
 
-// Pause keeps the component from going on, as a host does that hangs.
+// Pause freezes the component, which simulates a host that hangs.
 func (c Client) Pause(ctx context.Context, component string) error {
 	return c.ask(ctx, "pause", component)
 }
 
-// Resume lets a paused component go on.
+// Resume lets a paused component continue.
 func (c Client) Resume(ctx context.Context, component string) error {
 	return c.ask(ctx, "resume", component)
 }
 
-// Ask sends any verb and returns when it is done.
+// Ask sends a request with any verb and returns when the server has carried it out.
 func (c Client) Ask(ctx context.Context, verb, component string) error {
 	return c.ask(ctx, verb, component)
 }
@@ -61,12 +62,14 @@ func (c Client) ask(ctx context.Context, verb, component string) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close() //nolint:errcheck // the answer has been read by then
+	defer conn.Close() //nolint:errcheck // the response has been read by then
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
+
 	if _, err := fmt.Fprintf(conn, "%s %s\n", verb, component); err != nil {
 		return err
 	}
+
 	answer := bufio.NewScanner(conn)
 	answer.Buffer(make([]byte, 0, maxLine), maxLine)
 	if !answer.Scan() {

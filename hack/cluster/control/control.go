@@ -1,5 +1,5 @@
-// Package control lets a command that runs inside a test cluster, or against a test hypervisor, stop, kill, start, pause and resume its
-// components.
+// Package control lets a command that runs inside a test cluster, or against a test hypervisor,
+// stop, kill, start, pause and resume its components.
 //
 // The protocol is line-based and runs over a Unix socket. Each request gets one response, in order:
 //
@@ -13,26 +13,29 @@ import (
 	"strings"
 )
 
-// EnvSocket names the variable in which the command finds the socket.
+// EnvSocket is the environment variable that gives the command the path of the socket.
 const EnvSocket = "E2E_CLUSTER_CONTROL"
 
-// Component is what can be ended and started again.
+// Component is a process that can be stopped and restarted.
 type Component interface {
-	// Stop sends SIGTERM and returns when the process has ended. One that does not run is an error.
+	// Stop sends SIGTERM and returns when the process has exited. It fails if the process is not
+	// running.
 	Stop(context.Context) error
 	// Kill is Stop with SIGKILL.
 	Kill(context.Context) error
-	// Pause keeps the process from going on (SIGSTOP), Resume lets it. One that does not run is an error.
+	// Pause freezes the process with SIGSTOP. It fails if the process is not running.
 	Pause(context.Context) error
+	// Resume lets a paused process continue. It fails if the process is not running.
 	Resume(context.Context) error
-	// Start returns when the component says that it is healthy. One that runs is an error.
+	// Start returns when the component reports that it is healthy. It fails if the component is
+	// already running.
 	Start(context.Context) error
 }
 
-// maxLine bounds a request and an answer.
+// maxLine is the maximum length of a request or a response, in bytes.
 const maxLine = 4096
 
-// serveLine does what one request says and returns the answer.
+// serveLine carries out one request and returns the response.
 func serveLine(ctx context.Context, line string, components map[string]Component) string {
 	verb, name, ok := strings.Cut(strings.TrimSpace(line), " ")
 	if !ok {
@@ -42,6 +45,7 @@ func serveLine(ctx context.Context, line string, components map[string]Component
 	if !ok {
 		return fmt.Sprintf("error: no component %q", name)
 	}
+
 	var do func(context.Context) error
 	switch verb {
 	case "stop":
@@ -57,6 +61,7 @@ func serveLine(ctx context.Context, line string, components map[string]Component
 	default:
 		return fmt.Sprintf("error: no verb %q: stop, kill, start, pause and resume are", verb)
 	}
+
 	if err := do(ctx); err != nil {
 		return "error: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 	}

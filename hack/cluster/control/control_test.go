@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/cluster/control"
 )
 
-// fake records what it is asked for.
+// fake is a component that records the requests that it receives.
 type fake struct {
 	mu    sync.Mutex
 	asked []string
@@ -39,7 +39,8 @@ func (f *fake) Start(ctx context.Context) error  { return f.do(ctx, "start") }
 func (f *fake) Pause(ctx context.Context) error  { return f.do(ctx, "pause") }
 func (f *fake) Resume(ctx context.Context) error { return f.do(ctx, "resume") }
 
-// serve serves components and returns a client and the socket; the server ends with the test, without an error.
+// serve starts a server for components, and returns a client and the socket's path. The server
+// stops with the test, and must then return no error.
 func serve(t *testing.T, components map[string]control.Component) (control.Client, string) {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "s")
@@ -47,6 +48,7 @@ func serve(t *testing.T, components map[string]control.Component) (control.Clien
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() { served <- control.Serve(ctx, l, components) }()
@@ -56,6 +58,7 @@ func serve(t *testing.T, components map[string]control.Component) (control.Clien
 			t.Errorf("serving: %v", err)
 		}
 	})
+
 	t.Setenv(control.EnvSocket, socket)
 	c, err := control.FromEnv()
 	if err != nil {
@@ -67,11 +70,13 @@ func serve(t *testing.T, components map[string]control.Component) (control.Clien
 func TestEveryVerbReachesItsComponent(t *testing.T) {
 	kubelet, other := &fake{}, &fake{}
 	c, _ := serve(t, map[string]control.Component{"kubelet": kubelet, "other": other})
+
 	for _, do := range []func(context.Context, string) error{c.Stop, c.Start, c.Pause, c.Resume, c.Kill, c.Start} {
 		if err := do(t.Context(), "kubelet"); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if want := []string{"stop", "start", "pause", "resume", "kill", "start"}; !slices.Equal(kubelet.asked, want) {
 		t.Errorf("kubelet was asked %v, want %v", kubelet.asked, want)
 	}
@@ -100,9 +105,11 @@ func TestAConnectionTakesSeveralRequests(t *testing.T) {
 	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := conn.Write([]byte("stop kubelet\nburn kubelet\n\nstart kubelet\n")); err != nil {
 		t.Fatal(err)
 	}
+
 	want := "ok\nerror: no verb \"burn\": stop, kill, start, pause and resume are\nerror: want VERB COMPONENT, got \"\"\nok\n"
 	got := make([]byte, len(want))
 	for read := 0; read < len(got); {

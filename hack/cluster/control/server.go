@@ -8,11 +8,13 @@ import (
 	"net"
 )
 
-// Serve answers on l, which it closes when ctx ends, until then. Each connection is served on its own, its requests in
-// order. It returns nil when ctx ended, otherwise why nothing can be accepted any more.
+// Serve handles requests on l until ctx ends, and then closes l. Connections are served
+// concurrently, and the requests of each one in order. Serve returns nil if ctx has ended, and
+// otherwise the error from Accept.
 func Serve(ctx context.Context, l net.Listener, components map[string]Component) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
+
 	for {
 		conn, err := l.Accept()
 		if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
@@ -26,9 +28,10 @@ func Serve(ctx context.Context, l net.Listener, components map[string]Component)
 }
 
 func serveConn(ctx context.Context, conn net.Conn, components map[string]Component) {
-	defer conn.Close() //nolint:errcheck // every answer is written by then
+	defer conn.Close() //nolint:errcheck // every response has been written by then
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
+
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(make([]byte, 0, maxLine), maxLine)
 	for lines.Scan() {

@@ -1,19 +1,19 @@
-// Package node runs the components of a single-node Kubernetes cluster as local processes. They must run in private Linux namespaces,
-// because their addresses, ports and paths are fixed.
+// Package node runs the components of a single-node Kubernetes cluster as local processes. They
+// must run in private Linux namespaces, because their addresses, ports and paths are fixed.
 package node
 
 import (
 	"path/filepath"
 )
 
-// Addresses of the cluster, free to choose inside of a network namespace.
+// The cluster's addresses are arbitrary, because it has its own network namespace.
 const (
 	Address     = "10.123.0.1"
 	podCIDR     = "10.244.0.0/24"
 	serviceCIDR = "10.96.0.0/16"
-	// serviceIP is that of the Service "kubernetes", the first of serviceCIDR.
+	// serviceIP is the address of the Service "kubernetes", which is the first one in serviceCIDR.
 	serviceIP = "10.96.0.1"
-	// Name is the Node's.
+	// Name is the name of the Node.
 	Name = "node"
 
 	server           = "https://" + Address + ":6443"
@@ -21,23 +21,28 @@ const (
 	controlSocket    = "/run/cluster-control.sock"
 )
 
-// Config says what a cluster is made of. Paths are absolute.
+// Config describes a cluster. All paths are absolute.
 type Config struct {
-	// Dir is an empty folder for all that the cluster writes. Its name is that of the cgroup under which Pods run.
+	// Dir is an empty directory for everything that the cluster writes. The cgroup under which Pods
+	// run has the same base name.
 	Dir string
-	// Logs is a folder for one file per component and, in pods/, for those of Pods.
+	// Logs is the directory for one log file per component. The Pods' logs are in its subdirectory
+	// pods/.
 	Logs string
-	// ControlPlane and Node are the folders of binaries, of internal/testutil/controlplane/assets.
+	// ControlPlane and Node are the directories of binaries that
+	// internal/testutil/controlplane/assets provides.
 	ControlPlane, Node string
-	// Pause is the archive, in the form of `docker save`, of the image that holds the namespaces of a Pod.
+	// Pause is the archive of the pause image, which holds a Pod's namespaces, in the format of
+	// `docker save`.
 	Pause string
-	// Images are archives of more images, in the same form.
+	// Images are archives of further images, in the same format.
 	Images []string
-	// Command is what runs in the cluster, with its arguments.
+	// Command is the program to run in the cluster, with its arguments.
 	Command []string
 }
 
-// ReplacedFolders are those at fixed places that components write to, and what has to be seen there instead.
+// ReplacedFolders maps each fixed path that components write to onto the directory that must be
+// mounted there.
 func (c Config) ReplacedFolders() map[string]string {
 	return map[string]string{
 		"/var/lib/kubelet":    c.path("kubelet"),

@@ -26,6 +26,7 @@ func TestKubeletConfiguration(t *testing.T) {
 	if err := c.writeKubelet(); err != nil {
 		t.Fatal(err)
 	}
+
 	data, err := os.ReadFile(c.path("kubelet.yaml"))
 	if err != nil {
 		t.Fatal(err)
@@ -34,9 +35,10 @@ func TestKubeletConfiguration(t *testing.T) {
 	if err := yaml.Unmarshal(data, &got); err != nil {
 		t.Fatal(err)
 	}
+
 	for field, want := range map[string]any{
 		"kind":            "KubeletConfiguration",
-		"cgroupRoot":      "/epx-cluster-1", // what isolation makes and removes
+		"cgroupRoot":      "/epx-cluster-1", // the cgroup that package isolation creates and removes
 		"resolvConf":      c.path("resolv.conf"),
 		"volumePluginDir": c.path("volume-plugins"),
 		"address":         Address,
@@ -49,33 +51,37 @@ func TestKubeletConfiguration(t *testing.T) {
 			t.Errorf("%s is %v, want %v", field, got[field], want)
 		}
 	}
+
 	resolv, err := os.ReadFile(c.path("resolv.conf"))
 	if err != nil || string(resolv) != "nameserver "+Address+"\n" {
 		t.Errorf("resolv.conf is %q, %v", resolv, err)
 	}
 }
 
-// TestNothingIsWrittenToFixedFolders looks for paths outside of the cluster's folder in what components are told.
+// TestNothingIsWrittenToFixedFolders searches the components' arguments and configuration for paths
+// outside the cluster's directory.
 func TestNothingIsWrittenToFixedFolders(t *testing.T) {
 	c := testConfig(t)
 	allowed := []string{c.Dir, "/epx-cluster-1", "/run/containerd", cniPlugins}
-	told := strings.Split(c.containerdConfig("pause:1", "overlayfs"), "\n")
+	settings := strings.Split(c.containerdConfig("pause:1", "overlayfs"), "\n")
 	for _, p := range []*components.Process{c.etcd(), c.apiServer(), c.controllerManager(), c.scheduler(), c.containerd(), c.kubelet(), c.kubeProxy()} {
-		told = append(told, p.Args...)
+		settings = append(settings, p.Args...)
 	}
 	for _, v := range []object{c.kubeletConfig(), c.kubeProxyConfig()} {
 		data, err := yaml.Marshal(v)
 		if err != nil {
 			t.Fatal(err)
 		}
-		told = append(told, strings.Split(string(data), "\n")...)
+		settings = append(settings, strings.Split(string(data), "\n")...)
 	}
-	for _, line := range told {
+
+	for _, line := range settings {
 		_, value, ok := strings.Cut(line, "/")
 		if !ok || strings.HasPrefix(strings.TrimSpace(line), "#") || strings.Contains(line, "https:/") || strings.Contains(line, "http:/") ||
 			strings.Contains(line, "apiVersion") || strings.Contains(line, "CIDR") || strings.Contains(line, "ip-range") {
 			continue
 		}
+
 		value = strings.TrimPrefix("/"+value, "//")
 		ok = false
 		for _, a := range allowed {

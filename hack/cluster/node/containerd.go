@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/components"
 )
 
-// cniPlugins is where Debian's package containernetworking-plugins puts them.
+// cniPlugins is the directory in which Debian's containernetworking-plugins installs the CNI plugins.
 const cniPlugins = "/usr/lib/cni"
 
 func (c Config) containerd() *components.Process {
@@ -22,7 +22,8 @@ func (c Config) containerd() *components.Process {
 	}
 }
 
-// ctr runs containerd's command against our containerd, on the images that the kubelet sees.
+// ctr runs containerd's client against the cluster's containerd, in the namespace that holds the
+// kubelet's images.
 func ctr(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, "ctr", append([]string{"--address", containerdSocket, "--namespace", "k8s.io"}, args...)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -31,7 +32,8 @@ func ctr(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// containerdConfig is for containerd 1.6 and 1.7 with runc; sandbox is the name of the image that holds a Pod's namespaces.
+// containerdConfig returns a configuration for containerd 1.6 and 1.7 with runc. sandbox is the
+// name of the pause image, which holds a Pod's namespaces.
 func (c Config) containerdConfig(sandbox, snapshotter string) string {
 	return fmt.Sprintf(`version = 2
 root = %q
@@ -70,10 +72,11 @@ conf_dir = %q
 `, c.path("containerd"), containerdSocket, c.path("opt"), sandbox, snapshotter, cniPlugins, c.path("cni"))
 }
 
-// overlayMagic marks an overlay in statfs (man 2 statfs).
+// overlayMagic is the filesystem type that statfs reports for overlayfs (man 2 statfs).
 const overlayMagic = 0x794c7630
 
-// snapshotter names the one that works in dir: overlays on top of an overlay, a container's own root, do not.
+// snapshotter returns the containerd snapshotter that works in dir. The overlayfs snapshotter does
+// not work on top of another overlay, such as a container's root filesystem.
 func snapshotter(dir string) (string, error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
@@ -95,9 +98,11 @@ func (c Config) writeContainerd() error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.WriteFile(c.path("containerd.toml"), []byte(c.containerdConfig(sandbox, kind)), 0o600); err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(c.path("cni"), 0o755); err != nil {
 		return err
 	}

@@ -11,7 +11,8 @@ func (c Config) controllerManager() *components.Process {
 		"--use-service-account-credentials",
 		"--service-account-private-key-file="+c.pki("service-accounts.key"),
 		"--root-ca-file="+c.pki("ca.crt"),
-		"--flex-volume-plugin-dir="+c.path("volume-plugins"), // the default is a folder of the host, which it would make
+		// By default, it would create this directory on the host.
+		"--flex-volume-plugin-dir="+c.path("volume-plugins"),
 		"--cluster-signing-cert-file="+c.pki("ca.crt"), "--cluster-signing-key-file="+c.pki("ca.key"),
 	)
 }
@@ -27,7 +28,7 @@ func (c Config) controller(name, health string, args ...string) *components.Proc
 		Args: append([]string{
 			"--kubeconfig=" + kubeconfig, "--authentication-kubeconfig=" + kubeconfig, "--authorization-kubeconfig=" + kubeconfig,
 			"--bind-address=127.0.0.1",
-			"--leader-elect=false", // there is one
+			"--leader-elect=false", // there is only one instance
 		}, args...),
 		Ready: healthy(health),
 	}

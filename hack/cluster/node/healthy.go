@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// healthy returns a check that url answers 200. Certificates are not looked at: health is all that is asked.
+// healthy returns a check that url responds with 200. It does not verify certificates, because it
+// only asks for the server's health.
 func healthy(url string) func(context.Context) error {
 	client := &http.Client{
 		Timeout: 5 * time.Second,
 		Transport: &http.Transport{
 			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
-			DisableKeepAlives: true, // each check is one of this life of the process
+			DisableKeepAlives: true, // a check must reach the current process, also after a restart
 		},
 	}
 	return func(ctx context.Context) error {
@@ -26,7 +27,7 @@ func healthy(url string) func(context.Context) error {
 		if err != nil {
 			return err
 		}
-		defer resp.Body.Close() //nolint:errcheck // nothing of it is read
+		defer resp.Body.Close() //nolint:errcheck // the body is not read
 		if resp.StatusCode != http.StatusOK {
 			return fmt.Errorf("%s: %s", url, resp.Status)
 		}

@@ -7,11 +7,11 @@ import (
 	"k8s.io/client-go/util/keyutil"
 )
 
-// Kubeconfig is where the administrator's is.
+// Kubeconfig returns the path of the administrator's kubeconfig.
 func (c Config) Kubeconfig() string { return c.path("admin.kubeconfig") }
 
-// writeIdentities makes the certificates, keys and kubeconfigs of everybody in the cluster. Users and groups are those
-// that the API server's built-in roles are bound to.
+// writeIdentities writes the certificates, keys and kubeconfigs of all components and of the
+// administrator. It uses the user and group names that the API server's built-in roles are bound to.
 func (c Config) writeIdentities() error {
 	a, err := newAuthority(c.pki())
 	if err != nil {
@@ -25,6 +25,7 @@ func (c Config) writeIdentities() error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(
 		os.WriteFile(a.file("service-accounts.key"), tokenPEM, 0o600),
 		a.writeServer("apiserver", []string{

@@ -10,7 +10,7 @@ import (
 	"os"
 )
 
-// importImages gives containerd all images of the archives.
+// importImages imports all images in the archives into containerd.
 func (c Config) importImages(ctx context.Context) error {
 	for _, file := range append([]string{c.Pause}, c.Images...) {
 		if err := ctr(ctx, "images", "import", file); err != nil {
@@ -20,16 +20,17 @@ func (c Config) importImages(ctx context.Context) error {
 	return nil
 }
 
-// maxManifest bounds the manifest of an archive.
+// maxManifest is the maximum size of an archive's manifest, in bytes.
 const maxManifest = 1 << 20
 
-// imageName returns the first name that an archive in the form of `docker save` gives its image.
+// imageName returns the first tag of the first image in an archive in the format of `docker save`.
 func imageName(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return "", err
 	}
-	defer f.Close() //nolint:errcheck // only read
+	defer f.Close() //nolint:errcheck // the file is only read
+
 	archive := tar.NewReader(f)
 	for {
 		header, err := archive.Next()
@@ -42,6 +43,7 @@ func imageName(file string) (string, error) {
 		if header.Name != "manifest.json" {
 			continue
 		}
+
 		var images []struct{ RepoTags []string }
 		if err := json.NewDecoder(io.LimitReader(archive, maxManifest)).Decode(&images); err != nil {
 			return "", fmt.Errorf("%s: manifest.json: %w", file, err)

@@ -16,6 +16,7 @@ func archive(t *testing.T, files map[string]string) string {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	w := tar.NewWriter(f)
 	for name, content := range files {
 		if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(content))}); err != nil {
@@ -43,6 +44,7 @@ func TestImageNameRefuses(t *testing.T) {
 	if err := os.WriteFile(noArchive, []byte(strings.Repeat("text ", 1000)), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for reason, file := range map[string]string{
 		"not an archive": noArchive,
 		"no manifest":    archive(t, map[string]string{"index.json": "{}"}),

@@ -8,12 +8,13 @@ import (
 	"k8s.io/client-go/util/cert"
 )
 
-// writeKubeconfig writes the file with which user talks to the API server; nothing in it refers to other files.
+// writeKubeconfig writes a kubeconfig for user. It is self-contained, and refers to no other file.
 func (a *authority) writeKubeconfig(file, user string, groups ...string) error {
 	certPEM, keyPEM, err := a.client(user, groups...)
 	if err != nil {
 		return err
 	}
+
 	c := api.NewConfig()
 	c.Clusters["test"] = &api.Cluster{Server: server, CertificateAuthorityData: a.pem()}
 	c.AuthInfos[user] = &api.AuthInfo{ClientCertificateData: certPEM, ClientKeyData: keyPEM}

@@ -41,15 +41,17 @@ func (c Config) kubeletConfig() object {
 		"failCgroupV1":           false,
 		"enforceNodeAllocatable": []string{}, // no limit around all Pods together
 		"failSwapOn":             false,
-		// Measuring disks takes a filesystem that the kubelet can tell the device of.
+		// The kubelet can measure disk usage only on a filesystem whose device it can identify.
 		"localStorageCapacityIsolation": false,
-		// This host's disk may be nearly full: that must neither evict a Pod nor remove an image that nobody can pull again.
+		// The host's disk may be nearly full. That must neither evict a Pod nor remove an image,
+		// which could not be pulled again.
 		"evictionHard":                object{"nodefs.available": "0%", "nodefs.inodesFree": "0%", "imagefs.available": "0%", "imagefs.inodesFree": "0%", "memory.available": "1Mi"},
 		"imageGCHighThresholdPercent": 100,
 
 		"nodeStatusUpdateFrequency": "2s",
-		"volumePluginDir":           c.path("volume-plugins"), // the default is a folder of the host
-		// Pods ask the node, where the command may answer.
+		// The default is a directory on the host.
+		"volumePluginDir": c.path("volume-plugins"),
+		// Pods send DNS queries to the node, where the command can run a server.
 		"clusterDNS": []string{Address}, "clusterDomain": "cluster.local",
 		"resolvConf": c.path("resolv.conf"),
 	}

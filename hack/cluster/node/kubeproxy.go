@@ -24,7 +24,8 @@ func (c Config) kubeProxyConfig() object {
 		"healthzBindAddress": "127.0.0.1:10256",
 		"metricsBindAddress": "127.0.0.1:10249",
 		"clientConnection":   object{"kubeconfig": c.path("kube-proxy.kubeconfig")},
-		// The size of the connection table belongs to the whole host, and its timeouts are not there before its first use.
+		// The size of the conntrack table is a setting of the whole host, and the timeout settings
+		// do not exist until the table is first used. Zero leaves them all alone.
 		"conntrack": object{"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
 	}
 }

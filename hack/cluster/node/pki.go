@@ -25,11 +25,12 @@ type authority struct {
 	key  crypto.Signer
 }
 
-// newAuthority makes the folder with ca.crt and ca.key.
+// newAuthority creates dir, and writes a new CA to ca.crt and ca.key in it.
 func newAuthority(dir string) (*authority, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	key, err := newKey()
 	if err != nil {
 		return nil, err
@@ -38,6 +39,7 @@ func newAuthority(dir string) (*authority, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a := &authority{dir, ca, key}
 	keyPEM, err := keyutil.MarshalPrivateKeyToPEM(key)
 	if err != nil {
@@ -52,7 +54,8 @@ func (a *authority) file(name string) string { return filepath.Join(a.dir, name)
 
 func (a *authority) pem() []byte { return pemOf(a.cert.Raw) }
 
-// client returns certificate and key of a client whose name and groups an API server reads from it.
+// client returns a client certificate and its key. The API server reads the user and the groups
+// from the certificate.
 func (a *authority) client(user string, groups ...string) (certPEM, keyPEM []byte, err error) {
 	return a.sign(&x509.Certificate{
 		Subject:     pkix.Name{CommonName: user, Organization: groups},
@@ -60,7 +63,7 @@ func (a *authority) client(user string, groups ...string) (certPEM, keyPEM []byt
 	})
 }
 
-// writeServer writes NAME.crt and NAME.key of a server with these names and addresses.
+// writeServer writes NAME.crt and NAME.key for a server with the given DNS names and IP addresses.
 func (a *authority) writeServer(name string, dns []string, addresses ...string) error {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: name},
@@ -92,15 +95,18 @@ func (a *authority) sign(template *x509.Certificate) (certPEM, keyPEM []byte, er
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)); err != nil {
 		return nil, nil, err
 	}
 	template.NotBefore, template.NotAfter = a.cert.NotBefore, time.Now().AddDate(0, 0, 7)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
+
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	keyPEM, err = keyutil.MarshalPrivateKeyToPEM(key)
 	return pemOf(der), keyPEM, err
 }

@@ -13,6 +13,7 @@ func TestIdentities(t *testing.T) {
 	if err := c.writeIdentities(); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, user := range map[string]struct{ name, group string }{
 		"admin":                   {"admin", "system:masters"},
 		"kubelet":                 {"system:node:" + Name, "system:nodes"},
@@ -28,6 +29,7 @@ func TestIdentities(t *testing.T) {
 		if rest.Host != server {
 			t.Errorf("%s talks to %s, want %s", name, rest.Host, server)
 		}
+
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(rest.CAData)
 		pair, err := tls.X509KeyPair(rest.CertData, rest.KeyData)
@@ -37,6 +39,7 @@ func TestIdentities(t *testing.T) {
 		if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+
 		groups := append(pair.Leaf.Subject.Organization, "")
 		if pair.Leaf.Subject.CommonName != user.name || groups[0] != user.group {
 			t.Errorf("%s is %v, want %v", name, pair.Leaf.Subject, user)
@@ -49,6 +52,7 @@ func TestServersHaveTheirAddresses(t *testing.T) {
 	if err := c.writeIdentities(); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, hosts := range map[string][]string{
 		"apiserver": {Address, "127.0.0.1", serviceIP, "kubernetes.default.svc"},
 		"kubelet":   {Address, Name},

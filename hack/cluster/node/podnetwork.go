@@ -7,14 +7,16 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// object is a configuration file's content.
+// object is the content of a configuration file, or a part of it.
 type object = map[string]any
 
-// podNetwork leads every Pod to this host, which is its gateway: what the host routes or is, Pods reach. Where they leave the
-// host their addresses are masqueraded; a server on the host sees them.
+// podNetwork returns the CNI configuration, which gives each Pod a point-to-point link with this host
+// as its gateway. Pods can reach the host's addresses and everything that it routes to. Their
+// addresses are masqueraded when traffic leaves the host, but a server on the host sees the real ones.
 //
-// It is no bridge: between two Pods of one, an answer passes by the rules that translated the request to a Service, unless
-// the host has loaded br_netfilter, which changes its own bridges, too.
+// A bridge would not work. Between two Pods on one bridge, a response bypasses the NAT rules that
+// translated the request to a Service, unless the host has loaded br_netfilter. That module would
+// also affect the host's own bridges.
 func podNetwork() object {
 	return object{
 		"cniVersion": "0.4.0",

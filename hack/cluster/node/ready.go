@@ -18,6 +18,7 @@ func (c Config) nodeReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return components.Eventually(ctx, func(ctx context.Context) error {
 		n, err := client.CoreV1().Nodes().Get(ctx, Name, metav1.GetOptions{})
 		if err != nil {
@@ -28,10 +29,11 @@ func (c Config) nodeReady(ctx context.Context) error {
 }
 
 func schedulable(n *corev1.Node) error {
-	// The taint goes a moment after the condition has changed.
+	// The not-ready taint is removed shortly after the Ready condition has changed.
 	if len(n.Spec.Taints) > 0 {
 		return fmt.Errorf("Node %s has the taint %s", n.Name, n.Spec.Taints[0].Key)
 	}
+
 	for _, condition := range n.Status.Conditions {
 		if condition.Type != corev1.NodeReady {
 			continue
@@ -44,19 +46,22 @@ func schedulable(n *corev1.Node) error {
 	return fmt.Errorf("Node %s does not say whether it is Ready", n.Name)
 }
 
-// serviceAccountExists waits for the account without which no Pod is admitted to the namespace default.
+// serviceAccountExists waits for the default ServiceAccount, without which the namespace "default"
+// admits no Pod.
 func (c Config) serviceAccountExists(ctx context.Context) error {
 	client, err := c.client()
 	if err != nil {
 		return err
 	}
+
 	return components.Eventually(ctx, func(ctx context.Context) error {
 		_, err := client.CoreV1().ServiceAccounts(metav1.NamespaceDefault).Get(ctx, "default", metav1.GetOptions{})
 		return err
 	})
 }
 
-// serviceAnswers waits until kube-proxy leads to the API server whoever asks its Service.
+// serviceAnswers waits until kube-proxy forwards connections from the Service "kubernetes" to the
+// API server.
 func serviceAnswers(ctx context.Context) error {
 	return components.Eventually(ctx, healthy("https://"+serviceIP+"/readyz"))
 }

@@ -1,7 +1,8 @@
 package node
 
-// Tunables are the kernel settings that a kubelet changes where they differ. They belong to the whole host: no namespace
-// holds them back. (setupKernelTunables in k8s.io/kubernetes/pkg/kubelet/cm.)
+// Tunables are the kernel settings that a kubelet writes if they have other values. They apply to
+// the whole host, because no namespace isolates them. See setupKernelTunables in
+// k8s.io/kubernetes/pkg/kubelet/cm.
 var Tunables = map[string]string{
 	"vm/overcommit_memory":      "1",
 	"vm/panic_on_oom":           "0",

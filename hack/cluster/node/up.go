@@ -9,14 +9,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/components"
 )
 
-// Up brings a cluster up and returns when a Pod can be created: the Node is Ready and the default ServiceAccount exists.
-// Progress, in words and seconds, goes to standard error. Nothing is ever stopped here: processes end with their namespaces.
+// Up starts a cluster and returns when a Pod can be created, which is when the Node is Ready and
+// the default ServiceAccount exists. It prints each finished step and the elapsed time to standard
+// error. It never stops a process, because the processes end with their namespaces.
 func Up(ctx context.Context, c Config) (components.Command, error) {
 	command := components.Command{Args: c.Command, Env: c.Env(), Socket: controlSocket}
 	report := components.NewReport("cluster", os.Stderr)
 	etcd, apiServer, containerd := c.etcd(), c.apiServer(), c.containerd()
 	controllerManager, scheduler, kubelet, kubeProxy := c.controllerManager(), c.scheduler(), c.kubelet(), c.kubeProxy()
 	command.Processes = []*components.Process{etcd, apiServer, controllerManager, scheduler, containerd, kubelet, kubeProxy}
+
 	for _, stage := range [][]components.Step{
 		{{Name: "certificates and configuration", Do: func(context.Context) error {
 			return errors.Join(c.writeIdentities(), c.writeContainerd(), c.writeKubelet(), c.writeKubeProxy())
@@ -44,7 +46,7 @@ func Up(ctx context.Context, c Config) (components.Command, error) {
 	return command, nil
 }
 
-// Env is what the command finds in its environment.
+// Env returns the environment variables that the command gets.
 func (c Config) Env() []string {
 	return []string{
 		"KUBECONFIG=" + c.Kubeconfig(),
