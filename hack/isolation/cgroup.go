@@ -17,16 +17,18 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// A room's processes are in the cgroup <name>/host, so that <name> itself can have children with controllers, as version 2
-// demands: the kubelet makes those of the Pods.
+// A sandbox's processes are in the cgroup <name>/host. In cgroup v2, <name> must have no processes of
+// its own if its children are to have controllers, and the kubelet creates such children for the Pods.
 const hostCgroup = "host"
 
-// MakeCgroups makes the room's cgroups in every hierarchy, just before Start: until then nothing shows that they are in use.
-func (r *Room) MakeCgroups() error {
+// MakeCgroups creates the sandbox's cgroups in every hierarchy. Call it just before Start, because
+// nothing marks the cgroups as in use until they have a process.
+func (r *Sandbox) MakeCgroups() error {
 	hs := hierarchies()
 	if len(hs) == 0 {
 		return errors.New("no cgroup hierarchy is mounted")
 	}
+
 	for _, h := range hs {
 		if err := h.create(r.Name); err != nil {
 			return fmt.Errorf("cgroup hierarchy %s: %w", h.path, err)
@@ -35,11 +37,11 @@ func (r *Room) MakeCgroups() error {
 	return nil
 }
 
-// joinCgroups moves the calling process, and so all that it will start, into the room's cgroups.
+// joinCgroups moves the calling process, and thus its future children, into the sandbox's cgroups.
 func joinCgroups(name string) error {
 	for _, h := range hierarchies() {
 		procs := filepath.Join(h.path, name, hostCgroup, "cgroup.procs")
-		// 0 is the writer itself, whatever its number in which namespace.
+		// 0 stands for the writing process, whatever its PID is in any namespace.
 		if err := os.WriteFile(procs, []byte("0"), 0); err != nil {
 			return fmt.Errorf("joining a cgroup: %w", err)
 		}
@@ -47,10 +49,12 @@ func joinCgroups(name string) error {
 	return nil
 }
 
-// removeCgroups removes the room's cgroups from every hierarchy. It waits a little for processes that are just ending.
+// removeCgroups removes the sandbox's cgroups from every hierarchy. It waits up to ten seconds for
+// processes that are still exiting.
 func removeCgroups(name string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
+
 	for _, h := range hierarchies() {
 		dir := filepath.Join(h.path, name)
 		var last error
@@ -65,7 +69,8 @@ func removeCgroups(name string) error {
 	return nil
 }
 
-// removeTree removes a cgroup and those below it, deepest first: only empty ones can be removed, and their files cannot.
+// removeTree removes a cgroup and its descendants, deepest first. Only an empty cgroup can be
+// removed, and its files cannot be deleted.
 func removeTree(dir string) error {
 	var dirs []string
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -80,6 +85,7 @@ func removeTree(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	slices.Reverse(dirs)
 	for _, d := range dirs {
 		if err := unix.Rmdir(d); err != nil && !errors.Is(err, unix.ENOENT) {
@@ -89,7 +95,7 @@ func removeTree(dir string) error {
 	return nil
 }
 
-// populated says whether a process is in the cgroup or below it.
+// populated reports whether the cgroup or one of its descendants has a process.
 func (h hierarchy) populated(name string) bool {
 	found := false
 	_ = filepath.WalkDir(filepath.Join(h.path, name), func(path string, d fs.DirEntry, err error) error {

@@ -6,34 +6,37 @@ import (
 	"os"
 )
 
-// A program that makes namespaces starts itself twice; these stages tell it which of its lives it is in.
+// A program that creates a sandbox re-executes itself twice. The stage tells each new process which
+// role it has.
 const (
 	StageInit   = "init"   // the first process of the namespaces
-	StageInside = "inside" // the one that does the work in there
+	StageInside = "inside" // the process that does the work inside the namespaces
 )
 
-// The environment tells a stage which it is, and what to do there.
+// These environment variables pass the stage and the plan to the next process.
 const (
 	envStage = "EPX_STAGE"
 	envPlan  = "EPX_PLAN"
 )
 
-// Inherited returns what the stage before has left in the environment, and takes it out of there. Stage is "" in the
-// program's first life.
+// Inherited returns the stage and the plan that the previous stage has passed, and removes them
+// from the environment. The stage is "" in the process that the user has started.
 func Inherited[P any]() (stage string, plan P, err error) {
 	stage = os.Getenv(envStage)
 	if stage == "" {
 		return "", plan, nil
 	}
+
 	if err := json.Unmarshal([]byte(os.Getenv(envPlan)), &plan); err != nil {
 		return "", plan, fmt.Errorf("reading %s: %w", envPlan, err)
 	}
+
 	_ = os.Unsetenv(envStage)
 	_ = os.Unsetenv(envPlan)
 	return stage, plan, nil
 }
 
-// Environment is that of the next stage.
+// Environment returns the environment for the process of the next stage.
 func Environment(stage string, plan any) ([]string, error) {
 	data, err := json.Marshal(plan)
 	if err != nil {

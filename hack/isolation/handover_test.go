@@ -17,10 +17,12 @@ func TestAStageInheritsThePlanAndLeavesNoTrace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, e := range env[len(env)-2:] {
 		name, value, _ := strings.Cut(e, "=")
 		t.Setenv(name, value)
 	}
+
 	stage, got, err := Inherited[some]()
 	if err != nil {
 		t.Fatal(err)
@@ -28,11 +30,13 @@ func TestAStageInheritsThePlanAndLeavesNoTrace(t *testing.T) {
 	if stage != StageInside || !reflect.DeepEqual(got, plan) {
 		t.Errorf("got %s, %+v, want %s, %+v", stage, got, StageInside, plan)
 	}
+
 	for _, name := range []string{envStage, envPlan} {
 		if value, there := os.LookupEnv(name); there {
 			t.Errorf("%s=%s would reach the command", name, value)
 		}
 	}
+
 	if stage, _, err := Inherited[some](); stage != "" || err != nil {
 		t.Errorf("without any: got %q, %v", stage, err)
 	}

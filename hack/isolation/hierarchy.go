@@ -14,13 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hierarchy is one mounted cgroup hierarchy: one for each controller in version 1, one for all in version 2.
+// hierarchy is a mounted cgroup hierarchy. Cgroup v1 has one for each controller, and v2 has one
+// for all.
 type hierarchy struct {
 	path string
 	v2   bool
 }
 
-// hierarchies returns those mounted on this host.
+// hierarchies returns the cgroup hierarchies that are mounted on this host.
 func hierarchies() []hierarchy {
 	data, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -29,7 +30,7 @@ func hierarchies() []hierarchy {
 	return parseHierarchies(string(data))
 }
 
-// parseHierarchies reads /proc/self/mountinfo.
+// parseHierarchies finds the cgroup hierarchies in the content of /proc/self/mountinfo.
 func parseHierarchies(mountinfo string) []hierarchy {
 	var hs []hierarchy
 	for line := range strings.Lines(mountinfo) {
@@ -39,9 +40,10 @@ func parseHierarchies(mountinfo string) []hierarchy {
 		if !ok || len(fields) < 5 {
 			continue
 		}
+
 		kind, _, _ := strings.Cut(after, " ")
 		h := hierarchy{path: fields[4], v2: kind == "cgroup2"}
-		// The same hierarchy may be mounted a second time, inside of somebody's folder.
+		// Ignore further mounts of the same hierarchy, such as one in a user's directory.
 		if (kind == "cgroup" || h.v2) && strings.HasPrefix(h.path, "/sys/fs/cgroup") && !slices.Contains(hs, h) {
 			hs = append(hs, h)
 		}
@@ -49,7 +51,7 @@ func parseHierarchies(mountinfo string) []hierarchy {
 	return hs
 }
 
-// create makes the room's cgroups in this hierarchy.
+// create creates the sandbox's cgroups in this hierarchy.
 func (h hierarchy) create(name string) error {
 	dir := filepath.Join(h.path, name)
 	if h.v2 {
@@ -57,6 +59,7 @@ func (h hierarchy) create(name string) error {
 			return err
 		}
 	}
+
 	if err := mkdir(dir); err != nil {
 		return err
 	}
@@ -65,9 +68,11 @@ func (h hierarchy) create(name string) error {
 			return err
 		}
 	}
+
 	if err := inheritCPUs(dir); err != nil {
 		return err
 	}
+
 	if err := mkdir(filepath.Join(dir, hostCgroup)); err != nil {
 		return err
 	}
@@ -81,8 +86,8 @@ func mkdir(dir string) error {
 	return nil
 }
 
-// inheritCPUs copies the parent's CPUs and memory nodes: in version 1 a new cpuset has none and takes no process. In any
-// other hierarchy it does nothing.
+// inheritCPUs copies the CPUs and memory nodes of the parent cgroup. In cgroup v1, a new cpuset has
+// none, and therefore accepts no process. In any other hierarchy, inheritCPUs does nothing.
 func inheritCPUs(dir string) error {
 	for _, file := range []string{"cpuset.cpus", "cpuset.mems"} {
 		inherited, err := os.ReadFile(filepath.Join(filepath.Dir(dir), file))
@@ -92,8 +97,9 @@ func inheritCPUs(dir string) error {
 		if err != nil {
 			return err
 		}
+
 		if len(bytes.TrimSpace(inherited)) == 0 {
-			continue // version 2: empty means that it inherits by itself
+			continue // in cgroup v2, an empty value is inherited automatically
 		}
 		if err := os.WriteFile(filepath.Join(dir, file), inherited, 0o600); err != nil {
 			return err
@@ -102,7 +108,7 @@ func inheritCPUs(dir string) error {
 	return nil
 }
 
-// delegate gives children of a version 2 cgroup every controller that it has itself.
+// delegate enables all controllers of a v2 cgroup for its children.
 func delegate(dir string) error {
 	available, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))
 	if err != nil {
@@ -113,6 +119,7 @@ func delegate(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, controller := range strings.Fields(string(available)) {
 		if slices.Contains(strings.Fields(string(enabled)), controller) {
 			continue

@@ -24,13 +24,14 @@ truncated line
 	if got := parseHierarchies(mountinfo); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
+
 	pure := "31 24 0:27 / /sys/fs/cgroup rw - cgroup2 cgroup rw\n"
 	if got, want := parseHierarchies(pure), []hierarchy{{"/sys/fs/cgroup", true}}; !slices.Equal(got, want) {
 		t.Errorf("version 2 alone: got %v, want %v", got, want)
 	}
 }
 
-// write makes a file as the kernel would show it.
+// write creates a file that stands in for one of the kernel's cgroup files.
 func write(t *testing.T, content string, elem ...string) {
 	t.Helper()
 	file := filepath.Join(elem...)
@@ -52,9 +53,11 @@ func TestANewCpusetInheritsCPUs(t *testing.T) {
 	root := t.TempDir()
 	write(t, "0-3\n", root, "cpuset.cpus")
 	write(t, "0\n", root, "cpuset.mems")
+
 	if err := (hierarchy{path: root}).create("room"); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, dir := range []string{"room", "room/" + hostCgroup} {
 		if cpus, mems := read(t, root, dir, "cpuset.cpus"), read(t, root, dir, "cpuset.mems"); cpus != "0-3\n" || mems != "0\n" {
 			t.Errorf("%s has CPUs %q and memory %q, want those of the root", dir, cpus, mems)
@@ -76,12 +79,14 @@ func TestDelegateEnablesWhatIsMissing(t *testing.T) {
 	root := t.TempDir()
 	write(t, "cpu memory pids\n", root, "cgroup.controllers")
 	write(t, "memory cpu\n", root, "cgroup.subtree_control")
+
 	if err := delegate(root); err != nil {
 		t.Fatal(err)
 	}
 	if got := read(t, root, "cgroup.subtree_control"); got != "+pids" {
 		t.Errorf("written was %q, want +pids alone", got)
 	}
+
 	write(t, "cpu memory pids\n", root, "cgroup.subtree_control")
 	if err := delegate(root); err != nil {
 		t.Fatal(err)
@@ -97,12 +102,14 @@ func TestRemoveTreeGoesDeepestFirst(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "kubepods", "burstable", "pod1"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := removeTree(dir); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s is still there: %v", dir, err)
 	}
+
 	if err := removeTree(dir); err != nil {
 		t.Errorf("what is gone: %v", err)
 	}
@@ -115,6 +122,7 @@ func TestPopulatedLooksBelow(t *testing.T) {
 	if h.populated("room") {
 		t.Error("populated without a process")
 	}
+
 	write(t, "4711\n", h.path, "room", "kubepods", "pod1", "cgroup.procs")
 	if !h.populated("room") {
 		t.Error("not populated although a process is below")

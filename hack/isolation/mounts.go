@@ -13,23 +13,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// View says which folders of the host the namespaces see replaced.
+// View says which of the host's directories are replaced inside the namespaces.
 type View struct {
-	// Cgroups says that processes join the cgroups of MakeCgroups. Otherwise they see none, and can make none that would
-	// outlive them.
+	// Cgroups makes the processes join the cgroups from MakeCgroups. Otherwise they see no cgroups,
+	// and cannot create any that would outlive them.
 	Cgroups bool
-	// Tunables are kernel settings, by their path in /proc/sys, that seem to have these values; what is written to them
-	// changes nothing.
+	// Tunables maps kernel settings, by their path in /proc/sys, to the values that they appear to
+	// have. Writing to them does not affect the kernel.
 	Tunables map[string]string
-	// Empty folders, in memory.
+	// Empty lists the directories that are replaced by an empty tmpfs.
 	Empty []string
-	// Private maps a folder to the one that is seen in its place, which is made when it is missing. Where the host has no
-	// such folder, the parent stays as it is, although something is added to it: it is replaced by links to all that is in it.
+	// Private maps a directory to the one that is mounted over it, which is created if it is
+	// missing. If the host lacks the mount point, the host's parent directory stays unchanged.
+	// Inside the namespaces, the parent is then replaced by a tmpfs with links to all its entries,
+	// and the mount point is created there.
 	Private map[string]string
 }
 
-// Enter makes the calling process, the first of new namespaces, at home in the room: cgroups, mounts of which the host
-// sees nothing, a /proc of its own and the host's name.
+// Enter sets up the sandbox from its first process. It joins the cgroups, makes mounts that the
+// host cannot see, mounts a new /proc, and sets the hostname.
 func Enter(dir string, v View) error {
 	name := filepath.Base(dir)
 	if v.Cgroups {
@@ -37,23 +39,28 @@ func Enter(dir string, v View) error {
 			return err
 		}
 	}
-	// First no mount may reach the host any more; then kubelet and runc want mounts to reach into their containers.
+
+	// MS_PRIVATE stops mounts from propagating to the host. MS_SHARED then lets them propagate into
+	// containers, which the kubelet and runc need.
 	for _, propagation := range []uintptr{unix.MS_PRIVATE, unix.MS_SHARED} {
 		if err := unix.Mount("", "/", "", unix.MS_REC|propagation, ""); err != nil {
 			return fmt.Errorf("changing the propagation of mounts: %w", err)
 		}
 	}
+
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("mounting /proc: %w", err)
 	}
 	if !v.Cgroups {
-		if err := ownSys(); err != nil {
+		if err := mountOwnSys(); err != nil {
 			return err
 		}
 	}
-	if err := pretendTunables(filepath.Join(dir, "sysctl"), v.Tunables); err != nil {
+
+	if err := fakeTunables(filepath.Join(dir, "sysctl"), v.Tunables); err != nil {
 		return err
 	}
+
 	for _, folder := range v.Empty {
 		if err := mountEmpty(folder); err != nil {
 			return err
@@ -62,12 +69,14 @@ func Enter(dir string, v View) error {
 	if err := mountPrivate(filepath.Join(dir, "host"), v.Private); err != nil {
 		return err
 	}
+
 	return unix.Sethostname([]byte(name))
 }
 
-// mountPrivate shows each folder's replacement. What the parents hold on the host is kept visible below aside.
-func mountPrivate(aside string, private map[string]string) error {
-	folders := slices.Sorted(maps.Keys(private)) // those inside of others after these
+// mountPrivate mounts the replacement of each directory. If it must replace a parent directory too,
+// the host's content of that parent stays visible below originals.
+func mountPrivate(originals string, private map[string]string) error {
+	folders := slices.Sorted(maps.Keys(private)) // a parent sorts before its subdirectories
 	done := map[string]bool{}
 	for _, folder := range folders {
 		parent := filepath.Dir(folder)
@@ -76,10 +85,11 @@ func mountPrivate(aside string, private map[string]string) error {
 			continue
 		}
 		done[parent] = true
-		if err := relink(parent, filepath.Join(aside, parent), private); err != nil {
+		if err := relink(parent, filepath.Join(originals, parent), private); err != nil {
 			return err
 		}
 	}
+
 	for _, folder := range folders {
 		source := private[folder]
 		if err := errors.Join(os.MkdirAll(source, 0o755), mkdir(folder)); err != nil {
@@ -92,18 +102,20 @@ func mountPrivate(aside string, private map[string]string) error {
 	return nil
 }
 
-// relink makes the parent an empty folder with links to all that was in it, except to what is private.
-func relink(parent, aside string, private map[string]string) error {
-	if err := os.MkdirAll(aside, 0o755); err != nil {
+// relink replaces parent with a tmpfs that has links to all its former entries, except the private
+// ones.
+func relink(parent, originals string, private map[string]string) error {
+	if err := os.MkdirAll(originals, 0o755); err != nil {
 		return err
 	}
-	if err := Bind(parent, aside); err != nil {
+	if err := Bind(parent, originals); err != nil {
 		return err
 	}
 	if err := mountEmpty(parent); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(aside)
+
+	entries, err := os.ReadDir(originals)
 	if err != nil {
 		return err
 	}
@@ -112,15 +124,16 @@ func relink(parent, aside string, private map[string]string) error {
 		if _, replaced := private[path]; replaced {
 			continue
 		}
-		if err := os.Symlink(filepath.Join(aside, e.Name()), path); err != nil {
+		if err := os.Symlink(filepath.Join(originals, e.Name()), path); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// ownSys shows the interfaces of this network namespace, and no cgroups: those are mounted below the host's /sys.
-func ownSys() error {
+// mountOwnSys mounts a new /sys. It shows the interfaces of this network namespace, and no cgroups,
+// because those are mounted below the host's /sys.
+func mountOwnSys() error {
 	if err := unix.Unmount("/sys", unix.MNT_DETACH); err != nil {
 		return fmt.Errorf("unmounting the host's /sys: %w", err)
 	}
@@ -137,7 +150,7 @@ func mountEmpty(folder string) error {
 	return nil
 }
 
-// Bind shows source, a folder or a file, at target too.
+// Bind bind-mounts source, which is a directory or a file, at target.
 func Bind(source, target string) error {
 	if err := unix.Mount(source, target, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("binding %s to %s: %w", source, target, err)

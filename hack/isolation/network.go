@@ -9,10 +9,12 @@ import (
 	"strings"
 )
 
-// Network gives the namespace a loopback interface, one that leads nowhere with the address, and a default route there:
-// an address of a Service is translated only after a route was found for it. It forwards what is not for itself.
+// Network gives the namespace a loopback interface, and an interface that has the address but leads
+// nowhere. The default route uses the latter, because a Service's address is translated only after
+// a route to it has been found. Network also enables IP forwarding.
 //
-// The interface is one of a pair, as Pods have them: every kernel that runs Pods knows these.
+// The interface is one end of a veth pair. Pods use those too, so every kernel that can run Pods
+// supports them.
 func Network(address string) error {
 	err := ip([][]string{
 		{"link", "set", "lo", "up"},
@@ -28,7 +30,7 @@ func Network(address string) error {
 	return forward()
 }
 
-// Loopback gives the namespace a loopback interface and nothing that leads out of it. It forwards what is not for itself.
+// Loopback gives the namespace only a loopback interface, and enables IP forwarding.
 func Loopback() error {
 	if err := ip([][]string{{"link", "set", "lo", "up"}}); err != nil {
 		return err

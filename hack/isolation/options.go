@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 )
 
-// Options are what every Program is told, whatever its own flags are.
+// Options are the settings that every Program has, in addition to its own flags.
 type Options struct {
-	// Dir is the room's directory, and Logs that of the components' logs.
+	// Dir is the sandbox's directory, and Logs is the directory of the components' logs.
 	Dir, Logs string
 	Command   []string
 	check     bool
@@ -24,14 +24,17 @@ func parse(flags *flag.FlagSet, args []string) (o Options, err error) {
 		fmt.Fprintln(flags.Output(), "usage:", usage)
 		flags.PrintDefaults()
 	}
+
 	flags.Func("logs", "`folder` where the logs stay; without it they go, and the end of each is shown after a failure", func(dir string) (err error) {
 		o.Logs, err = filepath.Abs(dir)
 		return err
 	})
 	flags.BoolVar(&o.check, "check", false, "only say what this host lacks")
+
 	if err := flags.Parse(args); err != nil || o.check {
 		return o, err
 	}
+
 	if o.Command = flags.Args(); len(o.Command) == 0 {
 		return o, errors.New("no command to run: " + usage)
 	}

@@ -27,6 +27,7 @@ func TestParse_MakesPathsAbsoluteAndRejectsWhatIsMissing(t *testing.T) {
 		flags, image := flag.NewFlagSet("test", flag.ContinueOnError), ""
 		flags.SetOutput(io.Discard)
 		flags.Func("image", "", File(func(path string) { image = path }))
+
 		o, err := parse(flags, strings.Fields(args))
 		if got := fmt.Sprintln(image, o.Logs, o.Command, o.check, err); !strings.Contains(got, want) {
 			t.Errorf("%q: got %q, want %q", args, got, want)

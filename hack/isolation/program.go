@@ -20,53 +20,58 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
 )
 
-// Misuse is the exit code when nothing was done.
+// Misuse is the exit code for wrong usage or a missing prerequisite. Nothing has been started then.
 const Misuse = 2
 
-// Program runs a user's command beside services, in a room of their own. P is its plan, which one stage passes to the next as JSON.
+// Program runs a user's command beside services in a sandbox. P is the type of its plan, which each
+// stage passes to the next as JSON.
 type Program[P any] struct {
 	Kind Kind
 	// Flags defines the program's own flags.
 	Flags func(*flag.FlagSet)
-	// Unmet says in one line what this host lacks, or "". check is set if the user asked only for that.
+	// Unmet returns one line that says what this host lacks, or "". check is true if the user has
+	// only asked for this check.
 	Unmet func(check bool) string
-	// Cgroups gives the room cgroups of its own.
+	// Cgroups gives the sandbox its own cgroups.
 	Cgroups bool
-	// Plan runs outside. It must get everything that needs the network.
+	// Plan runs outside the sandbox, so it must do everything that needs the network.
 	Plan func(context.Context, Options) (P, error)
-	// Enter sets up the namespaces, as their first process.
+	// Enter sets up the namespaces. It runs in their first process.
 	Enter func(P) error
-	// Up starts the services inside, and returns the command to run. What it leaves running ends with the namespaces.
+	// Up starts the services inside the sandbox, and returns the command to run. Processes that it
+	// leaves running end with the namespaces.
 	Up func(context.Context, P) (components.Command, error)
 }
 
 // Run runs the stage that this process is in, and returns the exit code.
 func (p Program[P]) Run() int {
-	runtime.LockOSThread() // The namespaces end with the thread that has made them.
+	runtime.LockOSThread() // The namespaces end when the thread that created them exits.
 	needs.CompletePath()
+
 	stage, plan, err := Inherited[P]()
 	code := 0
 	switch {
 	case err != nil:
 	case stage == StageInit:
-		code, err = p.first(plan)
+		code, err = p.runInit(plan)
 	case stage == StageInside:
 		code, err = p.inside(plan)
 	default:
 		code, err = p.outside()
 	}
 	if err != nil {
-		p.say(err)
+		p.log(err)
 		return max(code, 1)
 	}
 	return code
 }
 
-func (p Program[P]) say(words ...any) {
+func (p Program[P]) log(words ...any) {
 	fmt.Fprintf(os.Stderr, "%s: %s", p.Kind, fmt.Sprintln(words...))
 }
 
-// outside prepares, starts the rest in namespaces, waits for its end and removes what outlives them.
+// outside is the first stage. It prepares the sandbox, starts the next stage in it, waits for that
+// to exit, and removes what outlives the namespaces.
 func (p Program[P]) outside() (code int, err error) {
 	flags := flag.NewFlagSet(string(p.Kind), flag.ContinueOnError)
 	p.Flags(flags)
@@ -77,50 +82,56 @@ func (p Program[P]) outside() (code int, err error) {
 	if err != nil {
 		return Misuse, err
 	}
-	if lack := cmp.Or(needs.Room(), p.Unmet(o.check)); lack != "" {
-		return Misuse, errors.New(lack)
+
+	if missing := cmp.Or(needs.Room(), p.Unmet(o.check)); missing != "" {
+		return Misuse, errors.New(missing)
 	}
 	if o.check {
 		return 0, nil
 	}
+
 	if err := EndWithGoRun(); err != nil {
 		return 0, err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
+
 	p.sweep()
-	room, err := p.Kind.New()
+	sandbox, err := p.Kind.New()
 	if err != nil {
 		return 0, err
 	}
+
 	defer func() {
 		start := time.Now()
-		err = errors.Join(err, room.Remove())
-		p.say(fmt.Sprintf("removed in %.1f s", time.Since(start).Seconds()))
+		err = errors.Join(err, sandbox.Remove())
+		p.log(fmt.Sprintf("removed in %.1f s", time.Since(start).Seconds()))
 	}()
+
 	keepLogs := o.Logs != ""
-	o.Dir, o.Logs = room.Dir, cmp.Or(o.Logs, filepath.Join(room.Dir, "logs"))
-	code, err = p.live(ctx, room, o)
+	o.Dir, o.Logs = sandbox.Dir, cmp.Or(o.Logs, filepath.Join(sandbox.Dir, "logs"))
+	code, err = p.runSandbox(ctx, sandbox, o)
 	if code != 0 && ctx.Err() == nil { // A user who interrupts it knows why it ended.
 		components.ReportLogs(string(p.Kind), o.Logs, keepLogs)
-		p.say("exit code", code)
+		p.log("exit code", code)
 	}
 	return code, err
 }
 
-// sweep removes what killed runs have left. What it cannot remove is in nobody's way.
+// sweep removes what killed runs have left behind. A failure is only reported, because leftovers do
+// not disturb this run.
 func (p Program[P]) sweep() {
 	swept, err := p.Kind.Sweep()
 	if err != nil {
-		p.say("something of a killed run stays:", err)
+		p.log("something of a killed run stays:", err)
 	}
 	if len(swept) > 0 {
-		p.say("removed what a killed run had left:", strings.Join(swept, ", "))
+		p.log("removed what a killed run had left:", strings.Join(swept, ", "))
 	}
 }
 
-// live makes the plan, starts the namespaces and returns their exit code.
-func (p Program[P]) live(ctx context.Context, room *Room, o Options) (int, error) {
+// runSandbox makes the plan, starts the sandbox's first process, and returns its exit code.
+func (p Program[P]) runSandbox(ctx context.Context, sandbox *Sandbox, o Options) (int, error) {
 	if err := os.MkdirAll(o.Logs, 0o755); err != nil {
 		return 0, err
 	}
@@ -128,28 +139,32 @@ func (p Program[P]) live(ctx context.Context, room *Room, o Options) (int, error
 	if err != nil {
 		return 0, err
 	}
+
 	env, err := Environment(StageInit, plan)
 	if err == nil && p.Cgroups {
-		err = room.MakeCgroups()
+		err = sandbox.MakeCgroups()
 	}
 	if err != nil {
 		return 0, err
 	}
-	cmd, err := room.Start(env)
+
+	cmd, err := sandbox.Start(env)
 	if err != nil {
 		return 0, fmt.Errorf("making namespaces: %w", err)
 	}
-	// The command may need time to end, which is limited inside, so one SIGTERM is enough.
+
+	// The command may need time to exit. The inner stage limits that time, so one SIGTERM is enough.
 	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
 	defer stop()
 	return ExitCode(cmd.Wait())
 }
 
-// first sets up the namespaces and then only waits.
-func (p Program[P]) first(plan P) (int, error) {
+// runInit sets up the namespaces, starts the inner stage, and waits for it.
+func (p Program[P]) runInit(plan P) (int, error) {
 	if err := p.Enter(plan); err != nil {
 		return 0, err
 	}
+
 	env, err := Environment(StageInside, plan)
 	if err != nil {
 		return 0, err
@@ -160,6 +175,7 @@ func (p Program[P]) first(plan P) (int, error) {
 func (p Program[P]) inside(plan P) (int, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	command, err := p.Up(ctx, plan)
 	if ctx.Err() != nil {
 		return 0, errors.New("interrupted")
@@ -167,10 +183,11 @@ func (p Program[P]) inside(plan P) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	code, err := ExitCode(command.Run(ctx))
 	for _, process := range command.Processes {
 		if gone := process.UnexpectedEnd(); gone != nil {
-			p.say(gone)
+			p.log(gone)
 		}
 	}
 	return code, err

@@ -10,16 +10,18 @@ import (
 	"syscall"
 )
 
-// Init is the life of the namespaces' first process: it starts this very program once more, with env, reaps whatever is
-// orphaned, passes on signals that ask for an end, and returns the exit code when its child ends. The caller then exits,
-// which ends every process inside.
+// Init is the main loop of the namespaces' first process. It re-executes this program with env,
+// reaps orphaned processes, forwards termination signals as SIGTERM, and returns the child's exit
+// code when the child exits. The caller then exits, which ends every process in the namespaces.
 //
-// It is a process of its own because reaping takes any child's exit status, also one that somebody waits for.
+// Init needs a separate process because reaping collects the exit status of any child, including
+// one that other code is waiting for.
 func Init(env []string) (int, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
 	}
+
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	cmd := exec.Command(self, os.Args[1:]...)
@@ -28,11 +30,13 @@ func Init(env []string) (int, error) {
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
+
 	go func() {
 		for range signals {
 			_ = cmd.Process.Signal(syscall.SIGTERM)
 		}
 	}()
+
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, 0, nil)

@@ -12,23 +12,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kind is what rooms are for: "cluster". Rooms of different kinds take no notice of each other.
+// Kind is the purpose of a sandbox, such as "cluster". Sandboxes of different kinds ignore each other.
 type Kind string
 
-// prefix begins the name of every such room's folder and cgroups.
+// prefix returns the prefix of the names of this kind's directories and cgroups.
 func (k Kind) prefix() string { return "epx-" + string(k) + "-" }
 
-// Room is what outlives the namespaces.
-type Room struct {
-	Name string // of the folder and, below every hierarchy's root, of the cgroup
-	Dir  string // the folder's absolute path
+// Sandbox holds the parts of a sandbox that outlive its namespaces.
+type Sandbox struct {
+	Name string // the name of the directory, and of the cgroup at the root of each hierarchy
+	Dir  string // the directory's absolute path
 
-	// lock is held by us and by every process in the namespaces: free means that the room is empty.
+	// lock is held by this process and by the processes in the namespaces. If it is free, the
+	// sandbox is no longer in use.
 	lock *os.File
 }
 
-// New makes the folder.
-func (k Kind) New() (*Room, error) {
+// New creates and locks the directory of a new sandbox.
+func (k Kind) New() (*Sandbox, error) {
 	for range 10 {
 		dir, err := os.MkdirTemp("", k.prefix())
 		if err != nil {
@@ -36,11 +37,12 @@ func (k Kind) New() (*Room, error) {
 		}
 		lock, err := tryLock(dir)
 		if errors.Is(err, errLocked) || errors.Is(err, fs.ErrNotExist) {
-			continue // somebody sweeps, and was faster
+			continue // another run's Sweep took the directory first
 		}
-		r := &Room{Name: filepath.Base(dir), Dir: dir, lock: lock}
+
+		r := &Sandbox{Name: filepath.Base(dir), Dir: dir, lock: lock}
 		if err == nil {
-			// Processes that run as other users reach what is theirs through this folder.
+			// Processes that run as other users must traverse this directory to reach their files.
 			err = os.Chmod(dir, 0o711)
 		}
 		if err != nil {
@@ -51,13 +53,14 @@ func (k Kind) New() (*Room, error) {
 	return nil, fmt.Errorf("no folder of our own in %s: others keep removing it", os.TempDir())
 }
 
-// Remove removes cgroups and folder; the processes must have ended.
-func (r *Room) Remove() error {
-	// The folder goes last, for it is what a later Sweep finds.
+// Remove removes the cgroups and the directory. The sandbox's processes must have exited.
+func (r *Sandbox) Remove() error {
+	// The directory is removed last, because a later Sweep finds the sandbox by it.
 	err := removeCgroups(r.Name)
 	if err == nil {
 		err = os.RemoveAll(r.Dir)
 	}
+
 	if r.lock != nil {
 		err = errors.Join(err, r.lock.Close())
 	}
@@ -66,7 +69,7 @@ func (r *Room) Remove() error {
 
 var errLocked = errors.New("in use")
 
-// tryLock takes the lock of a room's folder, or returns errLocked. It does not block.
+// tryLock locks a sandbox's directory, or returns errLocked. It does not block.
 func tryLock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -79,7 +82,8 @@ func tryLock(dir string) (*os.File, error) {
 		}
 		return nil, fmt.Errorf("locking %s: %w", dir, err)
 	}
-	// Whoever held the lock until now may have removed the folder.
+
+	// The previous holder of the lock may have removed the directory in the meantime.
 	ours, err := f.Stat()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -21,13 +21,15 @@ func TestSweepTakesWhatNobodyHolds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := killed.lock.Close(); err != nil { // as the end of a process does
+	if err := killed.lock.Close(); err != nil { // as happens when a process exits
 		t.Fatal(err)
 	}
+
 	swept, err := kind.sweepFolders(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !slices.Equal(swept, []string{killed.Name}) {
 		t.Errorf("swept %v, want %s alone", swept, killed.Name)
 	}
@@ -37,6 +39,7 @@ func TestSweepTakesWhatNobodyHolds(t *testing.T) {
 	if _, err := os.Stat(held.Dir); err != nil {
 		t.Error(err)
 	}
+
 	if err := held.Remove(); err != nil {
 		t.Error(err)
 	}
@@ -54,7 +57,9 @@ func TestALockOfARemovedFolderIsNone(t *testing.T) {
 	if _, err := tryLock(dir); !errors.Is(err, errLocked) {
 		t.Errorf("a second lock: got %v, want %v", err, errLocked)
 	}
-	// The holder removes the folder and lets go, and somebody else has made the same one by then.
+
+	// The holder removes the directory, and another process has created one of the same name by the
+	// time that the lock is released.
 	if err := os.Remove(first.Name()); err != nil {
 		t.Fatal(err)
 	}
@@ -62,11 +67,13 @@ func TestALockOfARemovedFolderIsNone(t *testing.T) {
 	if err != nil {
 		t.Errorf("a new folder of the same name: %v", err)
 	}
+
 	for _, f := range []*os.File{first, second} {
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
 	}
+
 	if _, err := tryLock(dir + "/gone"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a folder that is gone: got %v, want %v", err, os.ErrNotExist)
 	}

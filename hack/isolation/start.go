@@ -13,13 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Start starts this very program again as the first process of new namespaces, with env. The kernel kills it, and with it
-// everything inside, when the calling thread ends: call it from a goroutine locked to its thread, and stay there.
-func (r *Room) Start(env []string) (*exec.Cmd, error) {
+// Start re-executes this program with env, as the first process of new namespaces. The kernel kills
+// that process, and thus everything in the namespaces, when the calling thread exits. Call Start
+// from a goroutine that is locked to its thread, and keep that goroutine alive.
+func (r *Sandbox) Start(env []string) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
+
 	cmd := exec.Command(self, os.Args[1:]...)
 	cmd.Env = env
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -31,8 +33,9 @@ func (r *Room) Start(env []string) (*exec.Cmd, error) {
 	return cmd, cmd.Start()
 }
 
-// EndWithGoRun asks the kernel for a SIGTERM when `go run`, if that is our parent, ends: it passes no signal on, and one
-// that is killed would leave its program running. Of other parents the kernel would report the end of a mere thread.
+// EndWithGoRun asks the kernel for a SIGTERM when the parent exits, if the parent is `go run`. That
+// command forwards no signals, so killing it would leave this program running. With other parents,
+// the kernel could send the signal when only one of their threads exits.
 func EndWithGoRun() error {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", os.Getppid()))
 	if strings.TrimSpace(string(name)) != "go" {
@@ -41,8 +44,8 @@ func EndWithGoRun() error {
 	return unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGTERM), 0, 0, 0)
 }
 
-// ExitCode is what a shell would report of a command that has ended with err: its code, or 128 and the signal's number. An
-// error that is not of its end is returned.
+// ExitCode converts the error of a finished command to the status that a shell would report: the exit
+// code, or 128 plus the number of the signal. Any error other than an exec.ExitError is returned.
 func ExitCode(err error) (int, error) {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {

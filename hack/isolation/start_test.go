@@ -25,6 +25,7 @@ func TestExitCode(t *testing.T) {
 			t.Errorf("%s: got %d, %v, want %d", c.script, got, err, c.want)
 		}
 	}
+
 	notStarted := errors.New("no such file")
 	if _, err := ExitCode(notStarted); !errors.Is(err, notStarted) {
 		t.Errorf("a command that did not start: got %v, want its error", err)

@@ -11,26 +11,29 @@ import (
 	"strings"
 )
 
-// Sweep removes what killed runs have left behind, and returns the names of these rooms. What is in use stays.
+// Sweep removes the sandboxes that killed runs have left behind, and returns their names. It keeps
+// those that are in use.
 func (k Kind) Sweep() (swept []string, err error) {
 	folders, err := k.sweepFolders(os.TempDir())
 	cgroups, cgroupsErr := k.sweepCgroups(os.TempDir())
 	return append(folders, cgroups...), errors.Join(err, cgroupsErr)
 }
 
-// sweepFolders removes rooms whose folder is in dir.
+// sweepFolders removes the unused sandboxes whose directories are in dir.
 func (k Kind) sweepFolders(dir string) (swept []string, err error) {
 	folders, err := filepath.Glob(filepath.Join(dir, k.prefix()+"*"))
 	if err != nil {
 		return nil, err
 	}
+
 	var errs []error
 	for _, folder := range folders {
 		lock, err := tryLock(folder)
 		if errors.Is(err, errLocked) || errors.Is(err, os.ErrNotExist) {
-			continue // somebody's, or gone by now
+			continue // the sandbox is in use, or has just been removed
 		}
-		r := &Room{Name: filepath.Base(folder), Dir: folder, lock: lock}
+
+		r := &Sandbox{Name: filepath.Base(folder), Dir: folder, lock: lock}
 		if err == nil {
 			err = r.Remove()
 		}
@@ -43,8 +46,8 @@ func (k Kind) sweepFolders(dir string) (swept []string, err error) {
 	return swept, errors.Join(errs...)
 }
 
-// sweepCgroups removes cgroups of rooms that have no folder in dir any more, because somebody emptied it. They have no
-// lock, but a live room has processes.
+// sweepCgroups removes the cgroups of sandboxes whose directories have been deleted from dir. These
+// sandboxes have no lock any more, so only their processes show whether they are in use.
 func (k Kind) sweepCgroups(dir string) (swept []string, err error) {
 	var errs []error
 	for _, name := range k.strayCgroups() {
@@ -60,7 +63,7 @@ func (k Kind) sweepCgroups(dir string) (swept []string, err error) {
 	return swept, errors.Join(errs...)
 }
 
-// strayCgroups returns the names of rooms that have cgroups and no process in any of them.
+// strayCgroups returns the names of the sandboxes that have cgroups, but no process in any of them.
 func (k Kind) strayCgroups() []string {
 	var names []string
 	alive := map[string]bool{}
