@@ -13,13 +13,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
 )
 
-// askControl is the life of this program that a shell inside knows as kvm-control.
+// askControl is the main function of kvm-control, the name under which a shell in the sandbox runs
+// this program.
 func askControl(args []string) int {
 	socket := os.Getenv(host.EnvControl)
 	if len(args) != 2 || socket == "" {
 		fmt.Fprintln(os.Stderr, "usage, inside of hack/hypervisor: "+host.ControlProgram+" stop|kill|start|pause|resume COMPONENT")
 		return isolation.Misuse
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if err := control.At(socket).Ask(ctx, args[0], args[1]); err != nil {

@@ -22,6 +22,7 @@ func main() {
 	if filepath.Base(os.Args[0]) == host.ControlProgram {
 		os.Exit(askControl(os.Args[1:]))
 	}
+
 	given := host.Config{Hosts: 1}
 	os.Exit(isolation.Program[host.Config]{
 		Kind: "hypervisor", Unmet: unmet, Enter: enter, Up: host.Up,
@@ -57,16 +58,18 @@ func checksum(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close() //nolint:errcheck // it was read only
+	defer f.Close() //nolint:errcheck // the file is only read
+
 	sum := sha256.New()
 	_, err = io.Copy(sum, f)
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
 func enter(c host.Config) error {
-	syscall.Umask(0o022) // QEMU's user passes through folders that we make
+	syscall.Umask(0o022) // QEMU's user must traverse the directories that this program creates
 	err := isolation.Enter(c.Dir, isolation.View{
-		Empty:   []string{"/run"}, // sockets of others: of a libvirtd, of systemd
+		// This hides the sockets of the machine's services, such as libvirtd and systemd.
+		Empty:   []string{"/run"},
 		Private: c.ReplacedFolders(),
 	})
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 const installer = "hack/hypervisor/install"
 
-// wanted is what a hypervisor takes. The installer installs it.
+// wanted lists what a hypervisor needs. The installer script installs all of it.
 var wanted = []needs.Need{
 	{Program: "libvirtd", Package: "libvirt-daemon-system"},
 	{Program: "virtlogd", Package: "libvirt-daemon-system"},
@@ -24,8 +24,8 @@ var wanted = []needs.Need{
 	{Program: "unshare", Package: "util-linux"},
 }
 
-// unmet says in one line what this host lacks, "" when nothing. Guests are made elsewhere: for their image nothing is asked
-// unless all is.
+// unmet returns one line that says what this host lacks, or "". A separate command builds the guest
+// image, so its needs count only if all is set.
 func unmet(all bool) string {
 	if all {
 		return needs.Missing(everything(), installer)
@@ -33,7 +33,7 @@ func unmet(all bool) string {
 	return needs.Missing(wanted, installer)
 }
 
-// everything is wanted and what a guest's image takes.
+// everything returns wanted, and what building the guest image needs.
 func everything() []needs.Need {
 	needed := slices.Clone(wanted)
 	for _, n := range guest.Needs {

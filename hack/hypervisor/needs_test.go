@@ -7,12 +7,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
 )
 
-// TestInstallKnowsEveryNeed keeps the script and the check together.
+// TestInstallKnowsEveryNeed checks that hack/install covers every need of the hypervisor and its
+// guest image.
 func TestInstallKnowsEveryNeed(t *testing.T) {
 	script, err := os.ReadFile("../install")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, n := range needs.Unknown(string(script), everything()) {
 		t.Errorf("the script does not look for %s of package %s", n.Program, n.Package)
 	}

@@ -10,6 +10,7 @@ func TestOnlyOtherHostsAreEntered(t *testing.T) {
 	if first.Path != "libvirtd" || first.Name != "libvirtd" {
 		t.Errorf("the first host's libvirtd is %s, started as %s %q", first.Name, first.Path, first.Args)
 	}
+
 	second := two.host(2).libvirtd()
 	if want := append([]string{"libvirtd"}, "-p", private+"/libvirtd-2.pid"); second.Path != programs+"/kvm-on-2" || !slices.Equal(second.Args, want) {
 		t.Errorf("the second host's libvirtd is started as %s %q", second.Path, second.Args)

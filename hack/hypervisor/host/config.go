@@ -1,5 +1,5 @@
-// Package host runs libvirt hosts as local processes. Each host consists of virtlogd, libvirtd and sshd. They must run in private
-// Linux namespaces, because their addresses, ports and paths are fixed.
+// Package host runs libvirt hosts as local processes. Each host consists of virtlogd, libvirtd and
+// sshd. They must run in private Linux namespaces, because their addresses, ports and paths are fixed.
 package host
 
 import (
@@ -9,42 +9,44 @@ import (
 )
 
 const (
-	// private is a folder in the namespaces' /run. Unlike a temporary folder, nobody but root can write to what is above it,
-	// as sshd demands of keys.
+	// private is a directory in the namespaces' /run. Unlike with a temporary directory, only root
+	// can write to its parents, which sshd requires for keys.
 	private = "/run/hypervisor"
-	// programs is where the command finds ControlProgram and the like.
+	// programs is the directory of ControlProgram and the kvm-on-N scripts. It is in the command's
+	// PATH.
 	programs      = private + "/bin"
 	controlSocket = private + "/control.sock"
 
 	runLibvirt = "/run/libvirt"
 	socketName = "libvirt-sock"
-	// images is the pool's folder.
+	// images is the directory of the storage pool.
 	images = "/var/lib/libvirt/images"
 )
 
-// Config says what is to be run. Paths are absolute.
+// Config describes the hosts and the command to run. All paths are absolute.
 type Config struct {
-	// Dir is an empty folder for the disks of guests; all else is in memory.
+	// Dir is an empty directory for the guests' disks. All other state is in memory.
 	Dir string
-	// Logs is a folder for one file per component and for libvirt's own of each host.
+	// Logs is the directory for one log file per component, and for each host's libvirt logs.
 	Logs string
-	// Hosts is how many there are.
+	// Hosts is the number of hosts.
 	Hosts int
-	// Image is the file of a guest's disk, and ImageSHA256 its checksum; both may be empty.
+	// Image is the path of a guest disk image, and ImageSHA256 is its checksum. Both may be empty.
 	Image, ImageSHA256 string
-	// Command is what runs against the hosts, with its arguments.
+	// Command is the program to run against the hosts, with its arguments.
 	Command []string
 }
 
-// ReplacedFolders are those at fixed places that libvirt reads and writes, and what has to be seen there instead. They show
-// the first host; the processes of others see theirs there.
+// ReplacedFolders maps each fixed path that libvirt uses onto the directory that must be mounted
+// there. These directories are the first host's. The processes of other hosts mount their own over
+// them.
 func (c Config) ReplacedFolders() map[string]string {
 	folders := maps.Clone(c.host(1).folders())
-	delete(folders, runLibvirt) // in a /run that is ours already
+	delete(folders, runLibvirt) // the sandbox already has a private /run
 	return folders
 }
 
-// hosts returns all, the first first.
+// hosts returns all hosts in order.
 func (c Config) hosts() []host {
 	var hosts []host
 	for n := range c.Hosts {
@@ -61,31 +63,32 @@ func (c Config) host(n int) host {
 	return h
 }
 
-// host is one of them.
+// host is one libvirt host.
 type host struct {
 	number int
-	suffix string // of the names of its components, empty for the first
-	images string // the folder of its pool, where there is room
+	suffix string // ends the names of its components; empty for the first host
+	images string // the directory of its storage pool, which is on disk for the space
 	logs   string
 }
 
-// folders are those that libvirt knows by fixed paths, and what is seen there. State is in memory: libvirt waits for each of
-// its files to be on disk, which takes seconds where others write images there.
+// folders maps the fixed paths that libvirt uses onto this host's directories. The state is kept in
+// memory, because libvirt syncs each of its files, which takes seconds while images are being
+// written to the same disk.
 func (h host) folders() map[string]string {
 	return map[string]string{
-		"/etc/libvirt":       h.own("etc"),
-		"/var/lib/libvirt":   h.own("lib"),
+		"/etc/libvirt":       h.privatePath("etc"),
+		"/var/lib/libvirt":   h.privatePath("lib"),
 		images:               h.images,
-		"/var/cache/libvirt": h.own("cache"),
+		"/var/cache/libvirt": h.privatePath("cache"),
 		"/var/log/libvirt":   filepath.Join(h.logs, "libvirt"+h.suffix),
-		runLibvirt:           h.own("run"),
+		runLibvirt:           h.privatePath("run"),
 	}
 }
 
-// name is that of the host.
+// name returns the hostname.
 func (h host) name() string { return fmt.Sprintf("host%d", h.number) }
 
-// socket is libvirtd's, as everybody in the namespaces reaches it.
+// socket returns the path at which every process in the namespaces can reach this host's libvirtd.
 func (h host) socket() string {
 	if h.number == 1 {
 		return filepath.Join(runLibvirt, socketName)
@@ -93,11 +96,12 @@ func (h host) socket() string {
 	return filepath.Join(h.folders()[runLibvirt], socketName)
 }
 
-// uri leads virsh there.
+// uri returns the URI with which virsh connects to this host.
 func (h host) uri() string { return "qemu:///system?socket=" + h.socket() }
 
-// etc is a file of libvirt's configuration, where it is for us to write.
+// etc returns the path at which this program can write one of the host's libvirt configuration files.
 func (h host) etc(name string) string { return filepath.Join(h.folders()["/etc/libvirt"], name) }
 
-// own is a file or folder that only root reaches, but for what is shown elsewhere.
-func (h host) own(name string) string { return filepath.Join(private, h.name(), name) }
+// privatePath returns the path of a file or directory that belongs to this host. Only root can
+// reach it, unless it is also mounted elsewhere.
+func (h host) privatePath(name string) string { return filepath.Join(private, h.name(), name) }

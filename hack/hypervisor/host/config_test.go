@@ -9,7 +9,7 @@ import (
 
 var two = Config{Dir: "/tmp/epx-hypervisor-1", Logs: "/logs", Hosts: 2, Command: []string{"true"}}
 
-// TestHostsShareNothing compares whatever one host has for itself with that of another.
+// TestHostsShareNothing checks that two hosts differ in every name, address, path and configuration.
 func TestHostsShareNothing(t *testing.T) {
 	a, b := two.host(1), two.host(2)
 	for what, pair := range map[string][2]string{
@@ -22,6 +22,7 @@ func TestHostsShareNothing(t *testing.T) {
 			t.Errorf("%s of both is %q", what, pair[0])
 		}
 	}
+
 	for folder, ours := range a.folders() {
 		if theirs := b.folders()[folder]; ours == theirs || theirs == "" {
 			t.Errorf("%s is %q and %q", folder, ours, theirs)
@@ -36,11 +37,13 @@ func TestReplacedFoldersAreOurs(t *testing.T) {
 			t.Errorf("%s would be the machine's", folder)
 		}
 	}
+
 	for folder, ours := range folders {
 		if !strings.HasPrefix(ours, two.Dir+"/") && !strings.HasPrefix(ours, two.Logs+"/") && !strings.HasPrefix(ours, private+"/") {
 			t.Errorf("%s is replaced by %s, which is not ours", folder, ours)
 		}
 	}
+
 	if _, there := folders[runLibvirt]; there {
 		t.Errorf("%s is in a /run that is ours, yet replaced", runLibvirt)
 	}
@@ -67,11 +70,13 @@ func TestEnvTellsOfEveryHost(t *testing.T) {
 			t.Errorf("%s is not in\n%s", want, strings.Join(env, "\n"))
 		}
 	}
+
 	for _, e := range env {
 		if strings.HasPrefix(e, "E2E_KVM_IMAGE") {
 			t.Errorf("%s although there is no image", e)
 		}
 	}
+
 	with := two
 	with.Image, with.ImageSHA256 = "/guest.qcow2", "abc"
 	if env := with.Env(); !slices.Contains(env, "E2E_KVM_IMAGE=/guest.qcow2") || !slices.Contains(env, "E2E_KVM_IMAGE_SHA256=abc") {

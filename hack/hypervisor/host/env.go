@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// EnvControl names the variable in which the command finds the socket of hack/cluster/control.
+// EnvControl is the environment variable that gives the command the socket of hack/cluster/control.
 const EnvControl = "E2E_KVM_CONTROL"
 
-// ControlProgram is what a shell calls this program by to ask that socket.
+// ControlProgram is the name under which this program acts as a command-line client of that socket.
 const ControlProgram = "kvm-control"
 
-// Env is what the command finds in its environment.
+// Env returns the environment variables that the command gets.
 func (c Config) Env() []string {
 	env := []string{
 		"PATH=" + programs + string(filepath.ListSeparator) + os.Getenv("PATH"),
@@ -30,14 +30,15 @@ func (c Config) Env() []string {
 	return env
 }
 
-// env is one host's part; the names of all but the first end with the host's number.
+// env returns the variables of one host. For all hosts but the first, their names end with the
+// host's number.
 func (h host) env() []string {
 	var env []string
 	for _, v := range [][2]string{
 		{"ADDRESS", h.address()},
 		{"USER", "root"},
-		{"KEY_FILE", h.own("user_key")},
-		{"KNOWN_HOSTS_FILE", h.own("known_hosts")},
+		{"KEY_FILE", h.privatePath("user_key")},
+		{"KNOWN_HOSTS_FILE", h.privatePath("known_hosts")},
 		{"SOCKET", filepath.Join(runLibvirt, socketName)},
 		{"URI", h.uri()},
 		{"POOL", pool},

@@ -16,6 +16,7 @@ func TestAKeyIsWrittenAndRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -24,6 +25,7 @@ func TestAKeyIsWrittenAndRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if string(signer.PublicKey().Marshal()) != string(public.Marshal()) {
 		t.Error("the private key is not that of the public one")
 	}
@@ -38,6 +40,7 @@ func TestKnownHostsTellHostsApart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file := filepath.Join(dir, "known_hosts")
 	if err := os.WriteFile(file, []byte(knownHost(two.host(1).address(), key)), 0o600); err != nil {
 		t.Fatal(err)
@@ -46,6 +49,7 @@ func TestKnownHostsTellHostsApart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for n, want := range map[int]bool{1: true, 2: false} {
 		address := two.host(n).address()
 		tcp, err := net.ResolveTCPAddr("tcp", address)

@@ -23,12 +23,13 @@ func (h host) virtlogd() *components.Process {
 
 func (h host) libvirtd() *components.Process {
 	p := h.component("libvirtd", "-p", h.pidFile("libvirtd"))
-	// Connections are served when all drivers have been started, and have looked after domains that run.
+	// libvirtd serves connections only after all drivers have started and reconnected to the
+	// running domains.
 	p.Ready = func(ctx context.Context) error { return h.virsh(ctx, "nodeinfo") }
 	return p
 }
 
-// pidFile is beside those of other hosts; the default ones are one for all.
+// pidFile returns the path of a component's PID file. The default path would be the same for all hosts.
 func (h host) pidFile(component string) string {
 	return filepath.Join(private, component+h.suffix+".pid")
 }
@@ -42,7 +43,8 @@ func (h host) virsh(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// libvirtdConfig leaves access to the socket to its owner, root: there is nobody to ask polkit.
+// libvirtdConfig restricts the socket to its owner, root, because no polkit is there to authorize
+// clients.
 func (h host) libvirtdConfig() string {
 	return fmt.Sprintf(`unix_sock_rw_perms = "0700"
 auth_unix_ro = "none"
@@ -52,22 +54,25 @@ host_uuid = "e9a30000-5d0c-4ea1-8b1f-%012d"
 `, h.number)
 }
 
-// qemuConfig does without what the namespaces lack; QEMU still runs as a user of its own.
+// qemuConfig turns off the features that the sandbox lacks. QEMU still runs as a separate user.
 const qemuConfig = `security_driver = "none"
 namespaces = [ ]
 `
 
-// writeLibvirt makes the folders and the configuration. Everything else there libvirt makes itself.
+// writeLibvirt creates libvirt's directories and configuration. libvirt creates everything else in
+// them.
 func (h host) writeLibvirt() error {
 	var errs []error
 	folders := h.folders()
 	for _, folder := range folders {
 		errs = append(errs, os.MkdirAll(folder, 0o755))
 	}
+
 	errs = append(errs,
 		os.MkdirAll(filepath.Join(folders["/var/lib/libvirt"], filepath.Base(images)), 0o755),
 		os.MkdirAll(runLibvirt, 0o755),
-		os.MkdirAll(filepath.Join(folders["/var/log/libvirt"], "qemu"), 0o755), // for consoles of domains, too
+		// The domains' console logs go here too.
+		os.MkdirAll(filepath.Join(folders["/var/log/libvirt"], "qemu"), 0o755),
 		os.WriteFile(h.etc("libvirtd.conf"), []byte(h.libvirtdConfig()), 0o644),
 		os.WriteFile(h.etc("qemu.conf"), []byte(qemuConfig), 0o600),
 		os.WriteFile(h.etc("virtlogd.conf"), nil, 0o600),

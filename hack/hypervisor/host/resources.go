@@ -9,16 +9,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/hypervisor/image/guest"
 )
 
-// Names of what every host has; those of different hosts have nothing in common but the name.
+// Every host has a storage pool and a network with these names. Those of different hosts share only
+// the name.
 const (
 	pool    = "egress"
 	network = "egress"
 )
 
-// Nameserver is an address of the machine that every guest can reach. Nobody answers there unless the command does.
+// Nameserver is an address of this machine that every guest can reach. No server listens there
+// unless the command starts one.
 const Nameserver = guest.Nameserver
 
-// addNameserver gives the machine that address.
+// addNameserver adds the address Nameserver to the loopback interface.
 func addNameserver() error {
 	if out, err := exec.Command("ip", "addr", "add", Nameserver+"/32", "dev", "lo").CombinedOutput(); err != nil {
 		return fmt.Errorf("adding the address %s: %w: %s", Nameserver, err, out)
@@ -31,7 +33,8 @@ func (h host) gateway() string { return h.inNetwork(1) }
 
 func (h host) inNetwork(last int) string { return fmt.Sprintf("10.77.%d.%d", h.number, last) }
 
-// networkXML is a network as a machine of one's own has it. Names are asked of Nameserver, not of the world.
+// networkXML defines a NAT network with DHCP, as a typical standalone hypervisor has. DNS queries
+// go to Nameserver instead of the internet.
 func (h host) networkXML() string {
 	return fmt.Sprintf(`<network>
   <name>%s</name>
@@ -45,7 +48,7 @@ func (h host) networkXML() string {
 `, network, h.number, Nameserver, h.gateway(), h.inNetwork(10), h.inNetwork(250))
 }
 
-// poolXML is a pool whose folder QEMU's user can pass through, but not list.
+// poolXML defines a storage pool whose directory QEMU's user can traverse, but not list.
 func poolXML() string {
 	return fmt.Sprintf(`<pool type='dir'>
   <name>%s</name>
@@ -57,16 +60,18 @@ func poolXML() string {
 `, pool, images)
 }
 
-// define makes network and pool; libvirtd starts them again whenever it starts.
+// define creates and starts the network and the pool. They also start automatically whenever
+// libvirtd does.
 func (h host) define(ctx context.Context) error {
 	for _, r := range []struct{ kind, name, xml string }{
 		{"net", network, h.networkXML()},
 		{"pool", pool, poolXML()},
 	} {
-		file := h.own(r.kind + ".xml")
+		file := h.privatePath(r.kind + ".xml")
 		if err := os.WriteFile(file, []byte(r.xml), 0o600); err != nil {
 			return err
 		}
+
 		steps := [][]string{{r.kind + "-define", file}}
 		if r.kind == "pool" {
 			steps = append(steps, []string{"pool-build", r.name})

@@ -9,17 +9,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
 )
 
-// showUnlocked shows the namespaces an /etc/shadow in which root is not locked, where it is.
-func showUnlocked() error {
+// mountUnlockedShadow mounts a copy of /etc/shadow in which root is not locked over the original.
+// It does nothing if root is not locked.
+func mountUnlockedShadow() error {
 	const file = "/etc/shadow"
 	shadow, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
+
 	unlocked := unlockRoot(string(shadow))
 	if unlocked == "" {
 		return nil
 	}
+
 	ours := filepath.Join(private, "shadow")
 	if err := os.WriteFile(ours, []byte(unlocked), 0o600); err != nil {
 		return err

@@ -11,19 +11,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/components"
 )
 
-// firstPort is above those that only root may have, so that nobody takes it for a machine's own sshd.
+// firstPort is the first host's SSH port. It is unprivileged, so that it is not mistaken for the
+// machine's own sshd.
 const firstPort = 2201
 
 func (h host) port() int { return firstPort + h.number - 1 }
 
-// Address of the sshd.
+// address returns the address on which sshd listens.
 func (h host) address() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(h.port())) }
 
-// sshd takes one key for root and forwards to libvirtd's socket.
+// sshd returns an SSH server that accepts one key for root, and forwards connections to libvirtd's
+// socket.
 func (h host) sshd() *components.Process {
-	p := h.component(lookPath("sshd"), "-D", "-e", "-f", h.own("sshd_config"))
+	p := h.component(lookPath("sshd"), "-D", "-e", "-f", h.privatePath("sshd_config"))
 	p.Name = "sshd" + h.suffix
-	p.KillsDescendants = true // the connections, as when a host crashes
+	p.KillsDescendants = true // a kill also cuts the connections, as when a host crashes
 	p.Ready = func(ctx context.Context) error { return answersSSH(ctx, h.address()) }
 	return p
 }
@@ -37,6 +39,7 @@ func answersSSH(ctx context.Context, address string) error {
 	defer conn.Close() //nolint:errcheck // nothing is written
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
+
 	greeting := make([]byte, 4)
 	if _, err := conn.Read(greeting); err != nil {
 		return err
@@ -47,7 +50,7 @@ func answersSSH(ctx context.Context, address string) error {
 	return nil
 }
 
-// sshdConfig names every file; nothing of the machine's own configuration is read.
+// sshdConfig names every file explicitly, so that sshd reads none of the machine's own configuration.
 func (h host) sshdConfig() string {
 	return fmt.Sprintf(`ListenAddress %s
 HostKey %s
@@ -60,11 +63,11 @@ UseDNS no
 PrintMotd no
 MaxStartups 100
 LogLevel VERBOSE
-`, h.address(), h.own("host_key"), h.own("authorized_keys"), h.pidFile("sshd"))
+`, h.address(), h.privatePath("host_key"), h.privatePath("authorized_keys"), h.pidFile("sshd"))
 }
 
-// unlockRoot lets root log in with a key where the account is locked, as some systems have it: sshd then refuses, whatever
-// the key. It returns what /etc/shadow should be, "" when it may stay.
+// unlockRoot returns the content of /etc/shadow with root unlocked, or "" if root is not locked.
+// Some systems lock the account, and sshd then rejects every key.
 func unlockRoot(shadow string) string {
 	before, rest, found := strings.Cut("\n"+shadow, "\nroot:!")
 	if !found {
@@ -74,12 +77,12 @@ func unlockRoot(shadow string) string {
 	return strings.TrimPrefix(before+"\nroot:*:"+after, "\n")
 }
 
-// privilegeSeparation is a folder that sshd takes.
+// privilegeSeparation is a directory that sshd requires.
 const privilegeSeparation = "/run/sshd"
 
-// writeSSHD makes keys and configuration.
+// writeSSHD writes sshd's keys and configuration.
 func (h host) writeSSHD() error {
-	if err := os.MkdirAll(h.own(""), 0o700); err != nil {
+	if err := os.MkdirAll(h.privatePath(""), 0o700); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(privilegeSeparation, 0o755); err != nil {
@@ -88,5 +91,5 @@ func (h host) writeSSHD() error {
 	if err := h.writeKeys(); err != nil {
 		return err
 	}
-	return os.WriteFile(h.own("sshd_config"), []byte(h.sshdConfig()), 0o600)
+	return os.WriteFile(h.privatePath("sshd_config"), []byte(h.sshdConfig()), 0o600)
 }

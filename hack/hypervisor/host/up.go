@@ -11,13 +11,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/components"
 )
 
-// Up brings the hosts up and returns when each takes domains and connections. Progress, in words and seconds, goes to
-// standard error. Nothing is ever stopped here: processes end with their namespaces.
+// Up starts the hosts and returns when each accepts domains and SSH connections. It prints each
+// finished step and the elapsed time to standard error. It never stops a process, because the
+// processes end with their namespaces.
 func Up(ctx context.Context, c Config) (components.Command, error) {
 	command := components.Command{Args: c.Command, Env: c.Env(), Socket: controlSocket}
-	if err := errors.Join(os.MkdirAll(programs, 0o755), showUnlocked(), linkControl(), addNameserver(), openKVM()); err != nil {
+	if err := errors.Join(os.MkdirAll(programs, 0o755), mountUnlockedShadow(), linkControl(), addNameserver(), openKVM()); err != nil {
 		return command, err
 	}
+
 	report := components.NewReport("hypervisor", os.Stderr)
 	var steps []components.Step
 	var define []func(context.Context) error
@@ -33,14 +35,17 @@ func Up(ctx context.Context, c Config) (components.Command, error) {
 			components.Step{Name: "sshd on " + h.name(), Do: sshd.Start},
 		)
 	}
+
 	if err := report.Together(ctx, steps...); err != nil {
 		return command, err
 	}
-	// Not at the same time: each libvirtd makes the same chains of iptables where they are not there yet.
+
+	// The hosts are set up one after the other, because each libvirtd creates the same iptables
+	// chains if they do not exist yet.
 	return command, report.Together(ctx, components.Step{Name: "networks and pools", Do: components.InOrder(define...)})
 }
 
-// linkControl lets a shell call this program as ControlProgram.
+// linkControl creates the symbolic link through which a shell runs this program as ControlProgram.
 func linkControl() error {
 	self, err := os.Executable()
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 )
 
-// A disk is a boot sector with a table of one partition, the boot loader right behind, and the partition from 1 MiB on.
+// A disk consists of a boot sector whose table has one partition, the boot loader right after it,
+// and the partition, which starts at 1 MiB.
 const (
 	sector         = 512
 	partitionStart = 1 << 20
@@ -20,8 +21,8 @@ const (
 // modules are the parts of GRUB that boot a kernel from such a disk.
 var modules = []string{"biosdisk", "part_msdos", "ext2", "linux", "boot"}
 
-// makeFilesystem is the command that makes the partition of the folder, without a loop device. The features are those that
-// every GRUB and kernel know.
+// makeFilesystem returns the command that writes the content of folder to the image's partition,
+// without a loop device. It enables only features that every GRUB and kernel supports.
 func makeFilesystem(folder, image string) []string {
 	return []string{
 		"mke2fs", "-q", "-t", "ext4", "-F", "-L", "guest", "-d", folder, "-m", "0", "-J", "size=4",
@@ -31,7 +32,7 @@ func makeFilesystem(folder, image string) []string {
 	}
 }
 
-// makeDisk makes the raw disk of the folder. Parts of it are made in work.
+// makeDisk creates a raw disk image with the content of folder. It puts intermediate files in work.
 func makeDisk(ctx context.Context, folder, work, image string) error {
 	config, err := files.ReadFile("files/grub.cfg")
 	if err != nil {
@@ -41,6 +42,7 @@ func makeDisk(ctx context.Context, folder, work, image string) error {
 	if err := os.WriteFile(configFile, config, 0o600); err != nil {
 		return err
 	}
+
 	disk, err := os.Create(image)
 	if err != nil {
 		return err
@@ -48,6 +50,7 @@ func makeDisk(ctx context.Context, folder, work, image string) error {
 	if err := errors.Join(disk.Truncate(diskSize), disk.Close()); err != nil {
 		return err
 	}
+
 	grub := append([]string{"grub-mkimage", "-O", "i386-pc", "-d", grubFolder, "-p", "/", "-c", configFile, "-o", core}, modules...)
 	for _, command := range [][]string{makeFilesystem(folder, image), grub} {
 		if err := run(ctx, io.Discard, command...); err != nil {
@@ -57,7 +60,7 @@ func makeDisk(ctx context.Context, folder, work, image string) error {
 	return writeBoot(image, core)
 }
 
-// writeBoot writes what is before the partition.
+// writeBoot writes the boot sector and the boot loader, which precede the partition.
 func writeBoot(image, core string) error {
 	loader, err := os.ReadFile(core)
 	if err != nil {
@@ -70,6 +73,7 @@ func writeBoot(image, core string) error {
 	if len(loader) > partitionStart-sector {
 		return fmt.Errorf("the boot loader has %d bytes and does not fit before the partition", len(loader))
 	}
+
 	disk, err := os.OpenFile(image, os.O_WRONLY, 0)
 	if err != nil {
 		return err
@@ -78,12 +82,13 @@ func writeBoot(image, core string) error {
 	return errors.Join(err, disk.Close())
 }
 
-// bootSector is GRUB's code with the table of one active partition of Linux. As it comes, the code loads what begins in
-// the second sector.
+// bootSector returns GRUB's boot code, with a partition table that has one active Linux partition.
+// Unmodified, that code loads the boot loader from the second sector.
 func bootSector(code []byte) []byte {
 	const table = 446
 	s := make([]byte, sector)
 	copy(s[:440], code)
+
 	entry := s[table : table+16]
 	entry[0] = 0x80
 	entry[4] = 0x83

@@ -11,6 +11,7 @@ import (
 func TestBootSectorHasOnePartition(t *testing.T) {
 	code := bytes.Repeat([]byte{0xeb}, sector)
 	s := bootSector(code)
+
 	if len(s) != sector || s[510] != 0x55 || s[511] != 0xaa {
 		t.Fatalf("%d bytes that end with %x: not a boot sector", len(s), s[510:])
 	}
@@ -34,7 +35,7 @@ func TestTheRecipeStaysTheSame(t *testing.T) {
 	}
 }
 
-// TestNoMirrorIsNamed keeps addresses of repositories out of the recipe.
+// TestNoMirrorIsNamed checks that the embedded files contain no URL of a repository.
 func TestNoMirrorIsNamed(t *testing.T) {
 	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// fakeTools puts programs into the PATH, and nothing else.
+// fakeTools makes the given scripts the only programs in PATH, and gives the test an empty cache.
 func fakeTools(t *testing.T, scripts map[string]string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -31,6 +31,7 @@ func TestWhatIsInTheCacheIsNotMade(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(want), 0o755), os.WriteFile(want, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, err := Ensure(t.Context(), "", io.Discard); err != nil || got != want {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
@@ -42,9 +43,11 @@ func TestAFailureLeavesNothingInTheCache(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Ensure(t.Context(), "file:/mirror", io.Discard); err == nil || !strings.Contains(err.Error(), "no route") {
 		t.Errorf("got %v", err)
 	}
+
 	left, err := filepath.Glob(filepath.Join(filepath.Dir(file), "*"))
 	if err != nil || len(left) != 1 || !strings.HasSuffix(left[0], ".lock") {
 		t.Errorf("left are %q, %v, want the lock alone", left, err)

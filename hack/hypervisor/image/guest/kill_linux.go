@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// dieWithUs has the kernel kill the command when the calling thread ends.
-func dieWithUs(cmd *exec.Cmd) {
+// killWithParent makes the kernel kill the command when the calling thread exits.
+func killWithParent(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }

@@ -4,4 +4,4 @@ package guest
 
 import "os/exec"
 
-func dieWithUs(*exec.Cmd) {}
+func killWithParent(*exec.Cmd) {}

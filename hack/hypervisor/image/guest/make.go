@@ -12,37 +12,43 @@ import (
 	"time"
 )
 
-// build makes the disk of a guest as a compressed qcow2, in the empty folder work.
+// build creates the guest disk image as a compressed qcow2 file in the empty directory work.
 func build(ctx context.Context, mirror, work string, progress io.Writer) (image string, err error) {
 	began := time.Now()
-	say := func(what string) {
+	report := func(what string) {
 		fmt.Fprintf(progress, "guest: %3.0f s  %s\n", time.Since(began).Seconds(), what)
 	}
+
 	if err := unpack(work); err != nil {
 		return "", err
 	}
+
 	root, raw, image := filepath.Join(work, "root"), filepath.Join(work, "disk.raw"), filepath.Join(work, "disk.qcow2")
 	command, err := bootstrap(ctx, mirror, work, root)
 	if err != nil {
 		return "", err
 	}
-	say("installing packages of Debian " + suite)
+
+	report("installing packages of Debian " + suite)
 	if err := run(ctx, newTicker(progress, began), command...); err != nil {
 		return "", err
 	}
-	say("making a disk of them")
+
+	report("making a disk of them")
 	if err := makeDisk(ctx, root, work, raw); err != nil {
 		return "", err
 	}
-	say("compressing it")
+
+	report("compressing it")
 	if err := run(ctx, io.Discard, "qemu-img", "convert", "-c", "-W", "-m", "4", "-O", "qcow2", raw, image); err != nil {
 		return "", err
 	}
-	say("done")
+
+	report("done")
 	return image, nil
 }
 
-// bootstrap is the command that makes the folder root of packages and of the files in work.
+// bootstrap returns the command that fills the directory root with the packages and the files in work.
 func bootstrap(ctx context.Context, mirror, work, root string) ([]string, error) {
 	sources, err := Sources(ctx, mirror)
 	if err != nil {
@@ -52,11 +58,13 @@ func bootstrap(ctx context.Context, mirror, work, root string) ([]string, error)
 	if err := os.WriteFile(list, []byte(sources), 0o644); err != nil {
 		return nil, err
 	}
+
 	apt, err := aptOptions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// Whatever happens, all that it starts ends with it.
+
+	// The PID namespace ensures that all child processes end with the command, however it ends.
 	command := []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc"}
 	command = append(command, "mmdebstrap", "--mode=root", "--include="+strings.Join(packages, ","))
 	command = append(command, options...)
@@ -69,7 +77,7 @@ func bootstrap(ctx context.Context, mirror, work, root string) ([]string, error)
 	), nil
 }
 
-// unpack writes the embedded files below the folder.
+// unpack writes the embedded files into folder.
 func unpack(folder string) error {
 	return fs.WalkDir(files, "files", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {

@@ -2,10 +2,10 @@ package guest
 
 import "github.com/egress-proxies/egress-proxies-operator/hack/needs"
 
-// grubFolder has the parts of a boot loader for BIOS, which is what QEMU has.
+// grubFolder holds the parts of GRUB for BIOS, which is the firmware that QEMU provides.
 const grubFolder = "/usr/lib/grub/i386-pc"
 
-// Needs is what Make takes.
+// Needs lists what Ensure requires to build the image.
 var Needs = []needs.Need{
 	{Program: "unshare", Package: "util-linux"},
 	{Program: "mmdebstrap", Package: "mmdebstrap"},

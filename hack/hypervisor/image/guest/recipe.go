@@ -9,37 +9,40 @@ import (
 	"strings"
 )
 
-// Nameserver is whom guests ask for names: an address that a hypervisor's host has.
+// Nameserver is the address of the guests' DNS server. hack/hypervisor adds it to the host.
 const Nameserver = "10.77.0.53"
 
 // suite is the release of Debian that guests run.
 const suite = "bookworm"
 
-// packages are what guests have, beside what every Debian has.
+// packages are installed in guests in addition to Debian's essential packages.
 var packages = []string{
 	"linux-image-cloud-amd64", "busybox-static", "kmod", "cpio", // to boot
 	"systemd-sysv", "udev", "dbus", "netbase", "iproute2",
 	"cloud-init", "qemu-guest-agent", "squid", "openssl", "nftables", // what the sample installs
 }
 
-// options of mmdebstrap that belong to the recipe; those of the machine's apt are added.
+// options are the mmdebstrap options that belong to the recipe. Settings from this machine's apt
+// are added to them.
 var options = []string{
 	"--variant=essential", "--format=directory",
 	"--aptopt=Apt::Install-Recommends \"false\"",
 	"--dpkgopt=force-unsafe-io",
 	"--dpkgopt=path-exclude=/usr/share/doc/*", "--dpkgopt=path-exclude=/usr/share/man/*",
 	"--dpkgopt=path-exclude=/usr/share/locale/*", "--dpkgopt=path-exclude=/usr/share/info/*",
-	// The initrd is our own.
+	// The guest uses a custom initrd.
 	"--dpkgopt=path-exclude=/etc/kernel/postinst.d/initramfs-tools",
 }
 
-// files are what is put into a guest: after holds its configuration, finish is run in there, init is that of the initrd, and
-// grub.cfg is the boot loader's.
+// files are copied into a guest. The directory "after" holds its configuration, the script "finish"
+// runs inside it during the build, "init" is the initrd's init script, and "grub.cfg" configures
+// the boot loader.
 //
 //go:embed all:files
 var files embed.FS
 
-// Recipe identifies what guests are made of and how, except for the versions of packages.
+// Recipe returns a hash of the image's content and build settings. It does not cover the packages'
+// versions.
 func Recipe() (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, suite, Nameserver, diskSize, strings.Join(packages, " "), strings.Join(options, " "), strings.Join(modules, " "), strings.Join(makeFilesystem("", ""), " "))

@@ -11,19 +11,22 @@ import (
 	"time"
 )
 
-// tailLines is how much of a failed command's output is shown.
+// tailLines is the number of lines that are shown from a failed command's output.
 const tailLines = 30
 
-// run runs a command, with its output to progress, and returns the end of that in its error.
+// run runs a command and copies its output to progress. If it fails, the error includes the end of
+// the output.
 func run(ctx context.Context, progress io.Writer, command ...string) error {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	var out bytes.Buffer
 	w := io.MultiWriter(&out, progress)
 	cmd.Stdout, cmd.Stderr = w, w
-	// Nothing may go on writing to a folder that the next build takes for its own.
+
+	// The command must not outlive this process, or it would write to the directory that the next
+	// build uses.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	dieWithUs(cmd)
+	killWithParent(cmd)
 	if err := cmd.Run(); err != nil {
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		return fmt.Errorf("%s: %w\n%s", command[0], err, strings.Join(lines[max(0, len(lines)-tailLines):], "\n"))
@@ -31,18 +34,19 @@ func run(ctx context.Context, progress io.Writer, command ...string) error {
 	return nil
 }
 
-// ticker tells the last line that is information, at most every few seconds.
+// ticker is a writer that prints the last complete, non-empty line that it has received, at most
+// once per tick.
 type ticker struct {
-	to          io.Writer
-	began, told time.Time
-	rest        string
-	last        string
+	to             io.Writer
+	began, printed time.Time
+	rest           string
+	last           string
 }
 
 const tick = 5 * time.Second
 
 func newTicker(to io.Writer, began time.Time) *ticker {
-	return &ticker{to: to, began: began, told: began}
+	return &ticker{to: to, began: began, printed: began}
 }
 
 func (t *ticker) Write(data []byte) (int, error) {
@@ -57,8 +61,9 @@ func (t *ticker) Write(data []byte) (int, error) {
 		}
 		t.rest = t.rest[end+1:]
 	}
-	if now := time.Now(); t.last != "" && now.Sub(t.told) >= tick {
-		t.told = now
+
+	if now := time.Now(); t.last != "" && now.Sub(t.printed) >= tick {
+		t.printed = now
 		fmt.Fprintf(t.to, "guest: %3.0f s  %s\n", now.Sub(t.began).Seconds(), t.last)
 	}
 	return len(data), nil

@@ -15,22 +15,24 @@ func TestRunTellsTheEndOfWhatFailed(t *testing.T) {
 }
 
 func TestTickerTellsTheLastLineNowAndThen(t *testing.T) {
-	var told strings.Builder
+	var printed strings.Builder
 	began := time.Now()
-	ticks := newTicker(&told, began)
+	ticks := newTicker(&printed, began)
+
 	for _, text := range []string{"I: downloading\r", "I: unpack", "ing\n"} {
 		if _, err := ticks.Write([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if told.Len() > 0 {
-		t.Errorf("told at once: %q", told.String())
+	if printed.Len() > 0 {
+		t.Errorf("told at once: %q", printed.String())
 	}
-	ticks.told = began.Add(-tick)
+
+	ticks.printed = began.Add(-tick)
 	if _, err := ticks.Write([]byte("I: half")); err != nil {
 		t.Fatal(err)
 	}
-	if got := told.String(); !strings.HasSuffix(got, " s  unpacking\n") || strings.Count(got, "\n") != 1 {
+	if got := printed.String(); !strings.HasSuffix(got, " s  unpacking\n") || strings.Count(got, "\n") != 1 {
 		t.Errorf("told %q", got)
 	}
 }

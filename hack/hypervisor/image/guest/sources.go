@@ -8,11 +8,12 @@ import (
 	"strings"
 )
 
-// keyring is that of Debian's archive, where it is no part of what apt trusts already.
+// keyring is the keyring of Debian's archive. It is needed on machines whose apt does not already
+// trust it.
 const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
-// Sources returns the lines of a sources.list with the packages of guests: from the mirror where one is given, else from
-// wherever this machine's apt gets its own.
+// Sources returns the lines of a sources.list for the guests' packages. It uses mirror if that is
+// set, and otherwise the repositories of this machine's apt.
 func Sources(ctx context.Context, mirror string) (string, error) {
 	option := ""
 	if _, err := os.Stat(keyring); err == nil {
@@ -21,6 +22,7 @@ func Sources(ctx context.Context, mirror string) (string, error) {
 	if mirror != "" {
 		return fmt.Sprintf("deb %s%s %s main\n", option, mirror, suite), nil
 	}
+
 	out, err := exec.CommandContext(ctx, "apt-get", "indextargets", "--format", "$(ORIGIN) $(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages").Output()
 	if err != nil {
 		return "", fmt.Errorf("asking apt for its repositories: %w", err)
@@ -28,7 +30,8 @@ func Sources(ctx context.Context, mirror string) (string, error) {
 	return sourcesOf(string(out), option)
 }
 
-// sourcesOf picks the repositories of guests' packages out of all: lines of origin, address, release and component.
+// sourcesOf selects the repositories that have the guests' packages. Each line of targets has an
+// origin, an address, a release and a component.
 func sourcesOf(targets, option string) (string, error) {
 	var lines strings.Builder
 	seen := map[string]bool{}
@@ -38,6 +41,7 @@ func sourcesOf(targets, option string) (string, error) {
 		if len(f) != 4 || f[0] != "Debian" || f[3] != "main" {
 			continue
 		}
+
 		release := f[2]
 		if release != suite && !strings.HasPrefix(release, suite+"-") {
 			continue
@@ -48,13 +52,15 @@ func sourcesOf(targets, option string) (string, error) {
 		}
 		complete = complete || release == suite
 	}
+
 	if !complete {
 		return "", fmt.Errorf("this machine's apt has no repository of Debian %s (with an up-to-date index): name one with -mirror", suite)
 	}
 	return lines.String(), nil
 }
 
-// aptOptions are this machine's settings of how to reach repositories and what to check there, as options of mmdebstrap.
+// aptOptions returns this machine's apt settings for reaching and checking repositories, as options
+// for mmdebstrap.
 func aptOptions(ctx context.Context) ([]string, error) {
 	out, err := exec.CommandContext(ctx, "apt-config", "dump").Output()
 	if err != nil {
@@ -68,7 +74,7 @@ func aptOptionsOf(dump string) []string {
 	for line := range strings.Lines(dump) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if value == `"";` {
-			continue // the head of what follows
+			continue // this line only introduces a group of settings
 		}
 		for _, prefix := range []string{"Acquire::Check-", "Acquire::Retries", "Acquire::http", "Acquire::https"} {
 			if strings.HasPrefix(name, prefix) {

@@ -19,6 +19,7 @@ Node http://other/ bookworm main
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if want := "deb [signed-by=/k] http://mirror/debian/ bookworm main\ndeb [signed-by=/k] http://mirror/debian/ bookworm-updates main\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
