@@ -9,12 +9,14 @@
 //	go run ./hack/image squid -o FILE
 //	go run ./hack/image target -o FILE [-arch ARCH]
 //
-// Images use the format of `docker save`, which `docker load`, `kind load image-archive` and `ctr images import` read. An index is an
-// OCI image layout with one image for each architecture. The same sources, Go version and CA certificates produce the same file.
+// Images use the format of `docker save`, which `docker load`, `kind load image-archive` and `ctr
+// images import` read. An index is an OCI image layout with one image for each architecture. The
+// same sources, Go version and CA certificates produce the same file.
 //
-// The all-in-one image runs epx up. The subcommand "programs" writes this project's files from the operator image to a directory: the
-// binaries, their licence notices and the bill of materials. The images pause, squid and target are for test clusters. The squid image
-// is built from the package installed on this host.
+// The all-in-one image runs epx up. The subcommand "programs" writes this project's files from the
+// operator image to a directory: the binaries, their licence notices and the bill of materials. The
+// images pause, squid and target are for test clusters. The squid image is built from the package
+// installed on this host.
 package main
 
 import (
@@ -51,6 +53,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	if len(args) == 0 {
 		return errors.New("which one: " + known)
 	}
+
 	f := flag.NewFlagSet("image "+args[0], flag.ContinueOnError)
 	out := f.String("o", "", "file to write, folder for programs")
 	var o images.OperatorOptions
@@ -63,10 +66,12 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	roots := func() {
 		f.StringVar(&o.Roots, "ca", "", "PEM file of the CA certificates to trust; Mozilla's when empty")
 	}
+
 	name, image := images.OperatorName, images.Operator
 	if strings.HasPrefix(args[0], "all-in-one") {
 		name, image = images.AllInOneName, images.AllInOne
 	}
+
 	var write func() (what string, err error)
 	switch args[0] {
 	case "operator", "all-in-one":
@@ -107,16 +112,19 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	default:
 		return fmt.Errorf("no image %q: %s", args[0], known)
 	}
+
 	if err := f.Parse(args[1:]); err != nil {
 		return err
 	}
 	if *out == "" || f.NArg() > 0 {
 		return errors.New("wanted: -o FILE and nothing after the flags")
 	}
+
 	what, err := write()
 	if err != nil {
 		return err
 	}
+
 	info, err := os.Stat(*out)
 	if err != nil {
 		return err
@@ -136,6 +144,7 @@ func save(file, tag string, assemble func() (v1.Image, error)) (string, error) {
 	if err := layer.Save(file, tag, img); err != nil {
 		return "", err
 	}
+
 	digest, err := img.ConfigName()
 	return fmt.Sprintf("%s, image %s", tag, digest), err
 }
@@ -148,6 +157,7 @@ func saveIndex(ctx context.Context, file, tag string, image images.Maker, o imag
 	if err := layer.SaveIndex(file, tag, index); err != nil {
 		return "", err
 	}
+
 	digest, err := index.Digest()
 	return fmt.Sprintf("%s for amd64 and arm64, index %s", tag, digest), err
 }

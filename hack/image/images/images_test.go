@@ -46,7 +46,8 @@ func config(t *testing.T, img v1.Image) v1.Config {
 	return f.Config
 }
 
-// unpack writes what is in the image below a new folder and returns it. Owners are the test's.
+// unpack extracts the image into a new directory and returns its path. The files belong to the
+// test's user.
 func unpack(t *testing.T, img v1.Image) string {
 	t.Helper()
 	root := t.TempDir()
@@ -82,6 +83,7 @@ func TestPauseIsStaticAndTheSameEachTime(t *testing.T) {
 	if digest(t, first) != digest(t, second) {
 		t.Error("two builds differ")
 	}
+
 	c := config(t, first)
 	program := filepath.Join(unpack(t, first), c.Entrypoint[0])
 	f, err := elf.Open(program)
@@ -99,13 +101,15 @@ func TestPauseEndsWhenItIsTold(t *testing.T) {
 	tier.Standard(t)
 	dir := t.TempDir()
 	must(t, build(t.Context(), dir, "", Stamp{}, "hack/image/pause"))
+
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
-		// It cannot say when it listens, and a signal before that kills it: so it gets longer from one try to the next.
+		// The program cannot report when its signal handler is installed, and an earlier signal
+		// kills it. Each try therefore waits twice as long before it sends the signal.
 		var err error
-		for patience := 10 * time.Millisecond; patience < 10*time.Second; patience *= 2 {
+		for delay := 10 * time.Millisecond; delay < 10*time.Second; delay *= 2 {
 			cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "pause"))
 			must(t, cmd.Start())
-			<-time.After(patience)
+			<-time.After(delay)
 			must(t, cmd.Process.Signal(s))
 			if err = cmd.Wait(); err == nil {
 				break
@@ -117,14 +121,15 @@ func TestPauseEndsWhenItIsTold(t *testing.T) {
 	}
 }
 
-// operatorOf makes an operator's image around programs that are not compiled for it.
+// operatorOf builds an operator image from placeholder files instead of compiled programs.
 func operatorOf(t *testing.T, o OperatorOptions, program string) v1.Image {
 	t.Helper()
 	dir := t.TempDir()
 	for _, p := range shipped {
 		must(t, os.WriteFile(filepath.Join(dir, p), []byte(program+p), 0o700))
 	}
-	for _, p := range Papers() {
+
+	for _, p := range Documents() {
 		must(t, os.WriteFile(filepath.Join(dir, p), []byte("paper "+p), 0o600))
 	}
 	img, err := operatorImage(o, dir)
@@ -137,15 +142,18 @@ func TestTheOperatorsImage(t *testing.T) {
 	must(t, os.WriteFile(bundle, append([]byte("# a comment\n"), certificate()...), 0o600))
 	date := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	o := OperatorOptions{Arch: "amd64", Stamp: Stamp{Version: "v1.2.3", Revision: "abc", Date: date.Format(time.RFC3339)}, Roots: bundle}
+
 	img := operatorOf(t, o, "it: ")
 	if digest(t, img) != digest(t, operatorOf(t, o, "it: ")) {
 		t.Error("two builds of the same programs differ")
 	}
+
 	arm := o
 	arm.Arch = "arm64"
 	if digest(t, img) == digest(t, operatorOf(t, arm, "it: ")) || digest(t, img) == digest(t, operatorOf(t, o, "other: ")) {
 		t.Error("another architecture or program is not another image")
 	}
+
 	c := config(t, img)
 	if c.User != OperatorUser || len(c.Entrypoint) != 1 {
 		t.Errorf("config: %+v", c)
@@ -157,11 +165,13 @@ func TestTheOperatorsImage(t *testing.T) {
 			t.Errorf("%s: label %q, annotation %q, want %q", key, c.Labels[key], m.Annotations[key], want)
 		}
 	}
+
 	f, err := img.ConfigFile()
 	must(t, err)
 	if !f.Created.Equal(date) {
 		t.Errorf("created %v, want the commit's date %v", f.Created, date)
 	}
+
 	root := unpack(t, img)
 	for at, want := range map[string]string{
 		c.Entrypoint[0]:                 "it: operator",
@@ -206,6 +216,7 @@ func TestOnlyCertificatesGetIntoTheImage(t *testing.T) {
 	if got, err := onlyCertificates(noisy); err != nil || string(got) != string(one) {
 		t.Errorf("got %q, %v", got, err)
 	}
+
 	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("secret")})
 	for name, bundle := range map[string][]byte{
 		"empty": nil, "no PEM": []byte("hello"), "a key": append(append([]byte{}, one...), key...),
@@ -217,20 +228,24 @@ func TestOnlyCertificatesGetIntoTheImage(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
 	if _, err := readRoots(filepath.Join(t.TempDir(), "absent")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a bundle that was named and is not there: %v", err)
 	}
 }
 
-// TestWithoutABundleTheImageTrustsMozillas checks also that the image needs no certificates on the building host.
+// TestWithoutABundleTheImageTrustsMozillas also checks that the build needs no certificates from
+// the host.
 func TestWithoutABundleTheImageTrustsMozillas(t *testing.T) {
 	t.Setenv("SSL_CERT_FILE", filepath.Join(t.TempDir(), "absent"))
 	data, err := readRoots("")
 	must(t, err)
+
 	pool := x509.NewCertPool()
 	if n := strings.Count(string(data), "BEGIN CERTIFICATE"); n < 100 || !pool.AppendCertsFromPEM(data) {
 		t.Errorf("%d certificates", n)
 	}
+
 	for root := range fallback.Roots() {
 		block := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}))
 		if in := strings.Contains(string(data), block); in == (root.Constraint != nil) {
@@ -244,6 +259,7 @@ func TestAProgramSaysWhatItIsOf(t *testing.T) {
 	dir := t.TempDir()
 	s := Stamp{Version: "v1.2.3", Revision: "abc", Date: "2026-01-02T03:04:05Z"}
 	must(t, build(t.Context(), dir, runtime.GOARCH, s, "cmd/egress-proxy"))
+
 	out, err := exec.CommandContext(t.Context(), filepath.Join(dir, "egress-proxy"), "--version").Output()
 	must(t, err)
 	if want := "egress-proxy v1.2.3, commit abc of 2026-01-02T03:04:05Z, go"; !strings.HasPrefix(string(out), want) {

@@ -16,7 +16,7 @@ import (
 const (
 	// OperatorName is the operator's image without a tag, as the manifests name it.
 	OperatorName = "egress-proxies-operator"
-	// OperatorUser is who the operator runs as: nobody whom a host knows.
+	// OperatorUser is the user and group that the operator runs as. They match no account on a host.
 	OperatorUser = "65532:65532"
 
 	programs = "/usr/local/bin"
@@ -24,16 +24,17 @@ const (
 	roots = "/etc/ssl/certs/ca-certificates.crt"
 )
 
-// OperatorOptions is what goes into the operator's image.
+// OperatorOptions are the inputs of the operator's image.
 type OperatorOptions struct {
 	Arch string // GOARCH
 	Stamp
-	// Roots is a file of CA certificates in PEM, with which the operator probes https targets and calls clouds. Mozilla's when
-	// empty.
+	// Roots is a PEM file of the CA certificates that the operator trusts when it probes HTTPS
+	// targets and calls cloud APIs. If it is empty, Mozilla's roots are used.
 	Roots string
 }
 
-// shipped names the programs of the image and the release archives. Each is built from the directory of its name in cmd.
+// shipped names the programs of the image and the release archives. Each is built from the
+// directory of its name in cmd.
 var shipped = []string{"operator", "egress-proxy", "egress-gateway", "epx"}
 
 // shippedIn returns the path of each shipped program in dir.
@@ -44,15 +45,16 @@ func shippedIn(dir string) (paths []string) {
 	return paths
 }
 
-// Programs compiles the shipped programs into dir, and writes their Papers beside them. It blocks
-// for as long as the compiler takes, minutes where nothing is cached.
+// Programs compiles the shipped programs into dir, and writes their Documents beside them. It
+// blocks until the compiler has finished, which takes minutes without a build cache.
 func Programs(ctx context.Context, dir string, o OperatorOptions) error {
 	return programsWith(ctx, dir, o, func() ([]string, error) { return nil, nil })
 }
 
-// programsWith is Programs with further programs, which add puts into dir and names. The bill of materials lists them as files.
+// programsWith is like Programs, but also calls add, which puts further programs into dir and
+// returns their names. The bill of materials lists them as files.
 func programsWith(ctx context.Context, dir string, o OperatorOptions, add func() ([]string, error)) error {
-	// First what is quickly said to be wrong.
+	// The quick checks come before the slow build.
 	if err := o.check(); err != nil {
 		return err
 	}
@@ -60,6 +62,7 @@ func programsWith(ctx context.Context, dir string, o OperatorOptions, add func()
 	if err != nil {
 		return err
 	}
+
 	if err := build(ctx, dir, o.Arch, o.Stamp, shippedIn("cmd")...); err != nil {
 		return err
 	}
@@ -67,10 +70,12 @@ func programsWith(ctx context.Context, dir string, o OperatorOptions, add func()
 	if err != nil {
 		return err
 	}
+
 	return describe(ctx, dir, o.Stamp, certificates, others)
 }
 
-// Operator returns the image of what Programs makes. It blocks as long.
+// Operator returns an image with the files that Programs writes. It blocks for as long as Programs
+// does.
 func Operator(ctx context.Context, o OperatorOptions) (v1.Image, error) {
 	dir, err := os.MkdirTemp("", "operator-")
 	if err != nil {
@@ -83,12 +88,13 @@ func Operator(ctx context.Context, o OperatorOptions) (v1.Image, error) {
 	return operatorImage(o, dir)
 }
 
-// operatorImage makes the operator's image of the programs and papers in dir.
+// operatorImage builds the operator's image from the programs and documents in dir.
 func operatorImage(o OperatorOptions, dir string) (v1.Image, error) {
 	return assemble(o, dir, layer.Spec{Labels: o.labels(), Entrypoint: []string{programs + "/operator"}})
 }
 
-// assemble completes spec, and puts the programs and papers in dir on top of the files that they need and the layers between.
+// assemble completes spec and stacks the layers. The base files come first, then the layers in
+// between, and then the programs and documents in dir.
 func assemble(o OperatorOptions, dir string, spec layer.Spec, between ...v1.Layer) (v1.Image, error) {
 	certificates, err := readRoots(o.Roots)
 	if err != nil {
@@ -98,17 +104,19 @@ func assemble(o OperatorOptions, dir string, spec layer.Spec, between ...v1.Laye
 	if err != nil {
 		return nil, err
 	}
+
 	var entries []layer.Entry
 	for _, p := range shipped {
 		entries = append(entries, layer.Copy(path.Join(programs, p), 0o755, filepath.Join(dir, p)))
 	}
-	for _, p := range Papers() {
-		entries = append(entries, layer.Copy(path.Join(papers, p), 0o644, filepath.Join(dir, p)))
+	for _, p := range Documents() {
+		entries = append(entries, layer.Copy(path.Join(documentsDir, p), 0o644, filepath.Join(dir, p)))
 	}
 	top, err := layer.New(entries...)
 	if err != nil {
 		return nil, err
 	}
+
 	if spec.Created, err = o.created(); err != nil {
 		return nil, err
 	}
@@ -139,7 +147,7 @@ func Index(ctx context.Context, image Maker, o OperatorOptions, archs ...string)
 	return layer.Index(annotations, all...)
 }
 
-// operatorBase is what static programs of Go need around them.
+// operatorBase returns a layer with the system files that static Go programs need.
 func operatorBase(certificates []byte) (v1.Layer, error) {
 	return layer.New(
 		layer.File(roots, 0o644, certificates),

@@ -6,14 +6,15 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// PauseName and SquidName are the tags of the images for test clusters. Container runtimes know them as
-// docker.io/library/<name>, and a kubelet that finds them does not ask a registry, for they are not "latest".
+// PauseName and SquidName are the tags of the images for test clusters. Container runtimes know
+// them as docker.io/library/<name>. Their tag is not "latest", so a kubelet that has them does not
+// contact a registry.
 const (
 	PauseName = "egress-proxies-pause:e2e"
 	SquidName = "egress-proxies-squid:e2e"
 )
 
-// Pause compiles the program that holds a Pod's namespaces and returns its image, for the GOARCH.
+// Pause compiles the program that holds a Pod's namespaces, and returns its image. arch is a GOARCH.
 func Pause(ctx context.Context, arch string) (v1.Image, error) {
-	return alone(ctx, arch, "hack/image/pause")
+	return singleProgramImage(ctx, arch, "hack/image/pause")
 }

@@ -11,12 +11,14 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// readRoots returns the certificates of the bundle, in PEM. Without one they are Mozilla's, from the Go module that go.mod
-// pins: the image does not depend on which host it is made on, and a change of whom it trusts is a commit.
+// readRoots returns the certificates in file, in PEM form. If file is empty, it returns Mozilla's
+// roots from the Go module that go.mod pins. The image then does not depend on the build host, and
+// changing the trusted roots requires a commit.
 func readRoots(file string) ([]byte, error) {
 	if file == "" {
-		return mozillas()
+		return mozillaRoots()
 	}
+
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -28,8 +30,9 @@ func readRoots(file string) ([]byte, error) {
 	return kept, nil
 }
 
-// mozillas leaves out the authorities that are trusted with a constraint alone, which PEM cannot express.
-func mozillas() ([]byte, error) {
+// mozillaRoots returns Mozilla's roots, except those that are trusted only under a constraint,
+// which PEM cannot express.
+func mozillaRoots() ([]byte, error) {
 	var out bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint != nil {
@@ -42,8 +45,9 @@ func mozillas() ([]byte, error) {
 	return onlyCertificates(out.Bytes())
 }
 
-// onlyCertificates returns the certificates of a PEM bundle, each checked, and nothing else that stands in the file: the
-// same certificates give the same bytes whatever a distribution writes around them, and a key never gets into an image.
+// onlyCertificates validates the certificates of a PEM bundle, and returns them without any
+// surrounding text. The same certificates thus give the same bytes, whatever a distribution writes
+// around them. Any other PEM block is an error, so a key never gets into an image.
 func onlyCertificates(bundle []byte) ([]byte, error) {
 	var out bytes.Buffer
 	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
@@ -57,6 +61,7 @@ func onlyCertificates(bundle []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	if out.Len() == 0 {
 		return nil, errors.New("no certificate in it")
 	}

@@ -15,18 +15,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/image/layer"
 )
 
-// squidUser is "proxy" of Debian and Ubuntu, as which the provider kubernetes runs Squid.
+// squidUser is the user "proxy" of Debian and Ubuntu, as which the kubernetes provider runs Squid.
 const squidUser = "13:13"
 
-// squidPrograms run in the container: the shell writes the configuration, the rest is Squid with the helper that checks
-// credentials. Of the last two it wants to know that they are there, whatever its configuration says.
+// squidPrograms returns the programs that the container needs. The shell writes the configuration,
+// and basic_ncsa_auth checks credentials for Squid. Squid requires the last two to exist, whatever
+// its configuration says.
 func squidPrograms() []string {
 	return []string{"/bin/sh", "/usr/sbin/squid", "/usr/lib/squid/basic_ncsa_auth", "/usr/lib/squid/log_file_daemon", "/usr/lib/squid/unlinkd"}
 }
 
-// Squid puts the Squid that is installed on this host into an image, as Debian and Ubuntu package it: its programs, the
-// libraries that the linker names for them, and its data. It runs ldd, and is for this host's architecture. The other
-// helpers are left out: LDAP, Kerberos and Samba would come with them.
+// Squid builds an image from the Debian or Ubuntu package of Squid that is installed on this host.
+// The image has its programs, the libraries that ldd lists for them, and its data, and is for this
+// host's architecture. Squid's other helpers are left out, because they would pull in LDAP,
+// Kerberos and Samba.
 func Squid(ctx context.Context) (v1.Image, error) {
 	t := tree{}
 	for _, p := range squidPrograms() {
@@ -35,6 +37,7 @@ func Squid(ctx context.Context) (v1.Image, error) {
 		} else if err != nil {
 			return nil, err
 		}
+
 		libraries, err := ldd(ctx, p)
 		if err != nil {
 			return nil, err
@@ -45,18 +48,21 @@ func Squid(ctx context.Context) (v1.Image, error) {
 			}
 		}
 	}
-	// Of the settings only what error pages take in: the rest is this host's, and may hold what is secret.
+
+	// From /etc/squid, take only the style sheet of the error pages. The rest is this host's
+	// configuration, and may hold secrets.
 	for _, p := range []string{"/etc/squid/errorpage.css", "/usr/share/squid"} {
 		if err := t.add(p); err != nil {
 			return nil, err
 		}
 	}
+
 	proxy := func(e layer.Entry) layer.Entry {
 		e.UID, e.GID = 13, 13
 		return e
 	}
 	l, err := layer.New(append(t.entries(),
-		// Not the host's own: its accounts are nobody's business.
+		// The host's own files are not copied, because they would reveal its accounts.
 		layer.File("/etc/passwd", 0o644, []byte("root:x:0:0:root:/:/bin/sh\nproxy:x:13:13:proxy:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n")),
 		layer.File("/etc/group", 0o644, []byte("root:x:0:\nproxy:x:13:\nnogroup:x:65534:\n")),
 		layer.File("/etc/nsswitch.conf", 0o644, []byte("passwd: files\ngroup: files\nhosts: files dns\n")),
@@ -68,6 +74,7 @@ func Squid(ctx context.Context) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return layer.Image(layer.Spec{
 		Arch: runtime.GOARCH, User: squidUser, Entrypoint: []string{"/usr/sbin/squid", "-N"},
 		Env: []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
@@ -82,8 +89,10 @@ func ldd(ctx context.Context, program string) (libraries []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("ldd %s: %w: %s", program, err, strings.TrimSpace(string(out)))
 	}
+
 	for line := range strings.Lines(string(out)) {
-		// Either "name => /path (address)" or "/loader (address)"; what the kernel itself provides has no path.
+		// A line is either "name => /path (address)" or "/loader (address)". A library that the
+		// kernel provides has no path.
 		if strings.Contains(line, "not found") {
 			return nil, fmt.Errorf("ldd %s: %s", program, strings.TrimSpace(line))
 		}

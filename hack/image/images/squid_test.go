@@ -25,20 +25,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestSquidRunsFromItsImageAlone starts the shell and Squid with the image as their whole file system, and sends requests
-// that need the helper and an error page.
+// TestSquidRunsFromItsImageAlone starts the shell and Squid with the image as their whole file
+// system, and sends requests that need the helper and an error page.
 func TestSquidRunsFromItsImageAlone(t *testing.T) {
 	tier.Full(t, "it packs Squid into an image")
 	if _, err := os.Stat("/usr/sbin/squid"); err != nil {
 		t.Skipf("squid is not installed here: %v", err)
 	}
+
 	img, err := Squid(t.Context())
 	must(t, err)
 	if again, err := Squid(t.Context()); err != nil || digest(t, again) != digest(t, img) {
 		t.Errorf("two builds differ: %v", err)
 	}
+
 	root := unpack(t, img)
-	// What a container runtime adds.
+	// A container runtime would add these directories and files.
 	for _, d := range []string{"dev/shm", "run/egress-proxy", "etc/egress-proxy"} {
 		must(t, os.MkdirAll(filepath.Join(root, d), 0o755))
 	}
@@ -47,6 +49,7 @@ func TestSquidRunsFromItsImageAlone(t *testing.T) {
 	for file, text := range map[string]string{"dev/null": "", "dev/stdout": "", "etc/hosts": "127.0.0.1 localhost\n", "etc/egress-proxy/htpasswd": "user:" + string(hash) + "\n"} {
 		must(t, os.WriteFile(filepath.Join(root, file), []byte(text), 0o666))
 	}
+
 	port := ports.Reserve(t)
 	start(t, root, config(t, img).Env, port)
 
@@ -65,7 +68,8 @@ func TestSquidRunsFromItsImageAlone(t *testing.T) {
 	}
 }
 
-// start runs what the provider kubernetes gives a container as its command, cut down to what matters here.
+// start runs the command that the kubernetes provider gives its containers, reduced to what matters
+// here.
 func start(t *testing.T, root string, env []string, port int) {
 	t.Helper()
 	settings := strings.Join([]string{
@@ -75,23 +79,27 @@ func start(t *testing.T, root string, env []string, port int) {
 		"auth_param basic program /usr/lib/squid/basic_ncsa_auth /etc/egress-proxy/htpasswd", "auth_param basic children 1",
 		"acl authenticated proxy_auth REQUIRED", "http_access deny !authenticated", "http_access allow all", "",
 	}, "\n")
+
 	ctx, cancel := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `printf '%s' "$SQUID_CONF" > /run/egress-proxy/squid.conf && exec squid -N -d 1 -f /run/egress-proxy/squid.conf`)
 	cmd.Env, cmd.Dir = append([]string{"SQUID_CONF=" + settings}, env...), "/"
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
+	var output bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
-	// As user 13 in a user namespace, so that the test needs no privileges for changing its root.
+
+	// Squid runs as user 13 in a user namespace, so that the chroot needs no privileges.
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Chroot: root, Cloneflags: syscall.CLONE_NEWUSER, Pdeathsig: syscall.SIGKILL,
 		UidMappings: []syscall.SysProcIDMap{{ContainerID: 13, HostID: os.Getuid(), Size: 1}},
 		GidMappings: []syscall.SysProcIDMap{{ContainerID: 13, HostID: os.Getgid(), Size: 1}},
 	}
+
 	if err := cmd.Start(); err != nil {
 		cancel()
 		t.Skipf("user namespaces do not work here: %v", err)
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		_ = cmd.Wait()
@@ -101,6 +109,7 @@ func start(t *testing.T, root string, env []string, port int) {
 		cancel()
 		<-ended
 	})
+
 	for deadline := time.Now().Add(20 * time.Second); ; {
 		if c, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); err == nil {
 			_ = c.Close()
@@ -108,7 +117,7 @@ func start(t *testing.T, root string, env []string, port int) {
 		}
 		select {
 		case <-ended:
-			t.Fatalf("Squid ended:\n%s", said.String())
+			t.Fatalf("Squid ended:\n%s", output.String())
 		case <-time.After(20 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {

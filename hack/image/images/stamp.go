@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// Stamp says from which sources an image is. What is empty is not said.
+// Stamp identifies the sources of an image. Empty fields are omitted.
 type Stamp struct {
-	// Version is the tag of the image, too.
+	// Version is also the tag of the image.
 	Version string
-	// Revision is the commit, Date its date in RFC 3339. Of the commit, not of the build: the same sources give the same image.
+	// Revision is the commit, and Date is the commit's date in RFC 3339 format. The date of the
+	// build is not used, so that the same sources give the same image.
 	Revision, Date string
 }
 
-// tagged is what a registry takes for a tag. It also keeps blanks out of the linker's flags.
-var tagged = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
+// tagPattern matches the tags that a registry accepts. It also keeps spaces out of the linker's flags.
+var tagPattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
 
 func (s Stamp) check() error {
 	for name, value := range map[string]string{"version": s.Version, "revision": s.Revision} {
-		if value != "" && !tagged.MatchString(value) {
+		if value != "" && !tagPattern.MatchString(value) {
 			return fmt.Errorf("%s %q: 1 to 128 letters, digits, '_', '.' and '-', beginning with no '.' or '-'", name, value)
 		}
 	}
@@ -30,7 +31,7 @@ func (s Stamp) check() error {
 	return nil
 }
 
-// created is when the sources were committed, the beginning of Unix's time where nobody knows.
+// created returns the date of the commit, or the Unix epoch if that is unknown.
 func (s Stamp) created() (time.Time, error) {
 	if s.Date == "" {
 		return time.Unix(0, 0).UTC(), nil
@@ -39,7 +40,7 @@ func (s Stamp) created() (time.Time, error) {
 	return t.UTC(), err
 }
 
-// ldflags tell the programs.
+// ldflags returns the linker flags that write the stamp into the programs.
 func (s Stamp) ldflags() (out string) {
 	for _, v := range [][2]string{{"version", s.Version}, {"revision", s.Revision}, {"date", s.Date}} {
 		if v[1] != "" {
@@ -49,7 +50,7 @@ func (s Stamp) ldflags() (out string) {
 	return out
 }
 
-// labels are those of the OCI image specification.
+// labels returns the standard labels of the OCI image specification.
 func (s Stamp) labels() map[string]string {
 	const at = "org.opencontainers.image."
 	out := map[string]string{
@@ -60,6 +61,7 @@ func (s Stamp) labels() map[string]string {
 		at + "source":        "https://" + module,
 		at + "documentation": "https://" + module + "/blob/main/README.md",
 	}
+
 	for name, value := range map[string]string{"version": s.Version, "revision": s.Revision, "created": s.Date} {
 		if value != "" {
 			out[at+name] = value

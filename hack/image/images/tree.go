@@ -15,13 +15,13 @@ import (
 // maxLinks is how many symbolic links one path may lead through; the kernel has the same limit.
 const maxLinks = 40
 
-// tree is a part of this host's file system, by path. Every file is at its real place, and every link on the way to it is
-// there, too: /lib is a link to usr/lib on some hosts.
+// tree holds a part of this host's file system, by path. It has every file at its real path, and
+// also every symbolic link on the way to it. For example, /lib is a link to usr/lib on some hosts.
 type tree map[string]layer.Entry
 
 func (t tree) entries() []layer.Entry { return slices.Collect(maps.Values(t)) }
 
-// add takes in a file, or a folder with everything below it, and what links on the way lead through.
+// add adds a file, or a directory with all its content, and the symbolic links that lead to them.
 func (t tree) add(name string) error {
 	at, links := "/", 0
 	rest := parts(name)
@@ -36,6 +36,7 @@ func (t tree) add(name string) error {
 			at = next
 			continue
 		}
+
 		if links++; links > maxLinks {
 			return fmt.Errorf("%s leads through more than %d links", name, maxLinks)
 		}
@@ -47,9 +48,11 @@ func (t tree) add(name string) error {
 		if filepath.IsAbs(target) {
 			at = "/"
 		}
-		// From the top again: the target may lead through links itself, and out of the folder with "..".
+		// Start again from the root, because the target can contain further links, or leave the
+		// directory with "..".
 		at, rest = "/", append(parts(filepath.Join(at, target)), rest...)
 	}
+
 	info, err := os.Lstat(at)
 	if err != nil {
 		return err
@@ -61,8 +64,9 @@ func (t tree) add(name string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%s is neither file nor folder", at)
 	}
+
 	if _, ok := t[at]; ok {
-		return nil // a link below leads up again
+		return nil // a link inside the directory points back to it
 	}
 	t[at] = layer.Dir(at, info.Mode().Perm())
 	children, err := os.ReadDir(at)

@@ -13,9 +13,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/image/layer"
 )
 
-// TestATreeHoldsWhatLinksLeadThrough lays out a folder as distributions do: libraries behind links of links.
+// TestATreeHoldsWhatLinksLeadThrough uses a directory layout like a distribution's, in which
+// libraries are behind chains of links.
 func TestATreeHoldsWhatLinksLeadThrough(t *testing.T) {
-	// The folder for tests can itself lie behind links.
+	// The path of the temporary directory can itself contain links.
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	must(t, err)
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -31,9 +32,11 @@ func TestATreeHoldsWhatLinksLeadThrough(t *testing.T) {
 	} {
 		must(t, os.Symlink(target, at(link)))
 	}
+
 	got := tree{}
 	must(t, got.add(at("lib/../lib/libx.so")))
 	must(t, got.add(at("usr/share/data")))
+
 	names := slices.Sorted(maps.Keys(got))
 	for i := range names {
 		names[i] = strings.TrimPrefix(names[i], dir+"/")
@@ -51,6 +54,7 @@ func TestATreeHoldsWhatLinksLeadThrough(t *testing.T) {
 	if _, err := layer.New(got.entries()...); err != nil {
 		t.Errorf("it makes no layer: %v", err)
 	}
+
 	if err := got.add(at("nowhere")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a link to nowhere: %v", err)
 	}

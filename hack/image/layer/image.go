@@ -16,11 +16,12 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// Spec is what an image says about itself.
+// Spec is the configuration and metadata of an image.
 type Spec struct {
 	// Arch is a GOARCH; the system is always Linux.
 	Arch string
-	// User is "<uid>:<gid>": names would have to be looked up before a kubelet can tell that they are not root.
+	// User has the form "<uid>:<gid>". With a name, a kubelet could not tell without a lookup that
+	// the user is not root.
 	User       string
 	Entrypoint []string
 	Env        []string
@@ -28,18 +29,19 @@ type Spec struct {
 	// Volumes are paths, and Ports have the form "3180/tcp".
 	Volumes, Ports []string
 	Healthcheck    *v1.HealthConfig
-	// Annotations are of the manifest, where registries look: labels are in the configuration.
+	// Annotations go into the manifest, where registries read them. Labels go into the configuration.
 	Annotations map[string]string
-	// Created is the beginning of Unix's time when zero.
+	// Created defaults to the Unix epoch.
 	Created time.Time
 }
 
-// Image puts layers on top of each other, the first lowest. The same Spec and layers give the same digest.
+// Image stacks the layers, with the first at the bottom. The same Spec and layers give the same digest.
 func Image(s Spec, layers ...v1.Layer) (v1.Image, error) {
 	created := s.Created.UTC()
 	if s.Created.IsZero() {
 		created = time.Unix(0, 0).UTC()
 	}
+
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	img, err := mutate.ConfigFile(base, &v1.ConfigFile{
 		OS: "linux", Architecture: s.Arch, Created: v1.Time{Time: created}, RootFS: v1.RootFS{Type: "layers"},
@@ -51,9 +53,11 @@ func Image(s Spec, layers ...v1.Layer) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if img, err = mutate.AppendLayers(img, layers...); err != nil || len(s.Annotations) == 0 {
 		return img, err
 	}
+
 	annotated, ok := mutate.Annotations(img, s.Annotations).(v1.Image)
 	if !ok {
 		return nil, errors.New("an image with annotations is no image")
@@ -69,9 +73,9 @@ func set(members []string) map[string]struct{} {
 	return out
 }
 
-// Save writes the image to file in the form of `docker save`, which docker, kind and containerd load. Missing folders are
-// made; a failure leaves no half file behind, and what was there before as it was. Without a registry in tag they all read
-// it as docker.io/library/<tag>.
+// Save writes the image to file in the format of `docker save`, which docker, kind and containerd
+// load. It creates missing directories. A failure leaves no partial file, and keeps an existing
+// file unchanged. If tag names no registry, those tools read it as docker.io/library/<tag>.
 func Save(file, tag string, img v1.Image) error {
 	ref, err := name.NewTag(tag)
 	if err != nil {
@@ -80,11 +84,12 @@ func Save(file, tag string, img v1.Image) error {
 	return replace(file, func(w io.Writer) error { return tarball.Write(ref, img, w) })
 }
 
-// replace writes file as write does, whole or not at all.
+// replace atomically replaces file with the output of write.
 func replace(file string, write func(io.Writer) error) (err error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
+
 	f, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".*")
 	if err != nil {
 		return err
@@ -94,6 +99,7 @@ func replace(file string, write func(io.Writer) error) (err error) {
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
+
 	err = errors.Join(write(f), f.Chmod(0o644), f.Close())
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", file, err)

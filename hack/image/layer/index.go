@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// Index puts images of one program for several architectures behind one name, with the annotations.
+// Index returns a multi-architecture index of the images, with the given annotations.
 func Index(annotations map[string]string, images ...v1.Image) (v1.ImageIndex, error) {
 	out := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, img := range images {
@@ -25,9 +25,10 @@ func Index(annotations map[string]string, images ...v1.Image) (v1.ImageIndex, er
 			return nil, err
 		}
 		out = mutate.AppendManifests(out, mutate.IndexAddendum{
-			Add: toRun{img}, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: c.OS, Architecture: c.Architecture}},
+			Add: runnable{img}, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: c.OS, Architecture: c.Architecture}},
 		})
 	}
+
 	annotated, ok := mutate.Annotations(out, annotations).(v1.ImageIndex)
 	if !ok {
 		return nil, errors.New("an index with annotations is no index")
@@ -35,19 +36,21 @@ func Index(annotations map[string]string, images ...v1.Image) (v1.ImageIndex, er
 	return annotated, nil
 }
 
-// toRun keeps the library from naming the type of an artifact beside the image: what has one is nothing to run.
-type toRun struct{ v1.Image }
+// runnable keeps the library from setting an artifact type on the image's descriptor, which would
+// mark it as something that cannot be run.
+type runnable struct{ v1.Image }
 
-// ArtifactType is what the library asks for.
-func (toRun) ArtifactType() (string, error) { return "", nil }
+// ArtifactType gives the library an empty type.
+func (runnable) ArtifactType() (string, error) { return "", nil }
 
-// SaveIndex writes the index to file as an archive of an OCI image layout, which skopeo, podman, containerd and new versions
-// of docker read. As Save it leaves no half file behind.
+// SaveIndex writes the index to file as an archive of an OCI image layout, which skopeo, podman,
+// containerd and recent versions of docker read. Like Save, it leaves no partial file behind.
 func SaveIndex(file, tag string, index v1.ImageIndex) error {
 	ref, err := name.NewTag(tag)
 	if err != nil {
 		return err
 	}
+
 	dir, err := os.MkdirTemp("", "layout-")
 	if err != nil {
 		return err
@@ -57,8 +60,9 @@ func SaveIndex(file, tag string, index v1.ImageIndex) error {
 	if err != nil {
 		return err
 	}
-	// The first is the specification's, the second containerd's, which takes in nothing that has no full name, and has its own
-	// for the registry of names without one.
+
+	// The first annotation is from the OCI specification, and the second is containerd's.
+	// containerd imports only images with a full name, and calls the default registry docker.io.
 	full := strings.Replace(ref.Name(), name.DefaultRegistry+"/", "docker.io/", 1)
 	err = at.AppendIndex(index, layout.WithAnnotations(map[string]string{
 		"org.opencontainers.image.ref.name": ref.TagStr(), "io.containerd.image.name": full,
@@ -66,6 +70,7 @@ func SaveIndex(file, tag string, index v1.ImageIndex) error {
 	if err != nil {
 		return err
 	}
+
 	entries, err := below(dir)
 	if err != nil {
 		return err
@@ -73,7 +78,7 @@ func SaveIndex(file, tag string, index v1.ImageIndex) error {
 	return replace(file, func(w io.Writer) error { return archive(w, entries) })
 }
 
-// below returns the files below dir, each with its path from there.
+// below returns an entry for each file under dir, with its path relative to dir.
 func below(dir string) (out []Entry, err error) {
 	err = filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -24,7 +24,7 @@ func imageFor(t *testing.T, arch string) v1.Image {
 	return img
 }
 
-// TestASavedIndexIsAnImageLayout reads it back with the library that tools for registries use.
+// TestASavedIndexIsAnImageLayout reads the saved index with the library that registry tools use.
 func TestASavedIndexIsAnImageLayout(t *testing.T) {
 	dir := t.TempDir()
 	var files [2][]byte
@@ -36,9 +36,11 @@ func TestASavedIndexIsAnImageLayout(t *testing.T) {
 		files[i], err = os.ReadFile(file)
 		must(t, err)
 	}
+
 	if !bytes.Equal(files[0], files[1]) {
 		t.Error("two files of the same index differ")
 	}
+
 	index, err := layout.ImageIndexFromPath(untar(t, files[0]))
 	must(t, err)
 	top, err := index.IndexManifest()
@@ -47,6 +49,7 @@ func TestASavedIndexIsAnImageLayout(t *testing.T) {
 		top.Manifests[0].Annotations["io.containerd.image.name"] != "docker.io/library/something:v1" {
 		t.Fatalf("top: %+v", top.Manifests)
 	}
+
 	inner, err := index.ImageIndex(top.Manifests[0].Digest)
 	must(t, err)
 	m, err := inner.IndexManifest()
@@ -54,6 +57,7 @@ func TestASavedIndexIsAnImageLayout(t *testing.T) {
 	if m.Annotations["x"] != "1" || len(m.Manifests) != 2 {
 		t.Fatalf("index: %+v", m)
 	}
+
 	for i, arch := range []string{"amd64", "arm64"} {
 		img, err := inner.Image(m.Manifests[i].Digest)
 		must(t, err)

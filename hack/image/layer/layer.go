@@ -1,5 +1,6 @@
-// Package layer builds container images from files, without a registry, a base image or a container engine. The output is
-// reproducible, because entries are sorted and the current time is never recorded.
+// Package layer builds container images from files, without a registry, a base image or a container
+// engine. The output is reproducible, because entries are sorted and the current time is never
+// recorded.
 package layer
 
 import (
@@ -20,40 +21,42 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// Entry is one path of a layer: a directory, a symbolic link or a file. Dir, File, Copy and Symlink make one; the owner is
-// root unless UID and GID are set afterwards.
+// Entry is one path of a layer: a directory, a symbolic link or a file. Dir, File, Copy and Symlink
+// create entries. The owner is root unless UID and GID are set afterwards.
 type Entry struct {
-	// Path is absolute, inside of the image.
+	// Path is the absolute path inside the image.
 	Path string
-	// Mode is the type with permissions and, where wanted, fs.ModeSticky. Set-user-ID and set-group-ID are not carried.
+	// Mode has the file type, the permissions and optionally fs.ModeSticky. The setuid and setgid
+	// bits are ignored.
 	Mode     fs.FileMode
 	UID, GID int
-	// Data or the file Source is what is in a file; Target is where a link leads.
+	// A file's content is Data, or is read from the file Source. Target is the target of a link.
 	Data   []byte
 	Source string
 	Target string
 }
 
-// Dir is a directory. Missing ones above any entry are added with 0755.
+// Dir returns an entry for a directory. Missing parents of any entry are added with mode 0755.
 func Dir(at string, perm fs.FileMode) Entry { return Entry{Path: at, Mode: fs.ModeDir | perm} }
 
-// File is a file with data in it.
+// File returns an entry for a file that contains data.
 func File(at string, perm fs.FileMode, data []byte) Entry {
 	return Entry{Path: at, Mode: perm, Data: data}
 }
 
-// Copy is a file with what is in source, which New reads.
+// Copy returns an entry for a copy of the file source, which New reads.
 func Copy(at string, perm fs.FileMode, source string) Entry {
 	return Entry{Path: at, Mode: perm, Source: source}
 }
 
-// Symlink is a symbolic link to target, which need not be there.
+// Symlink returns an entry for a symbolic link to target, which need not exist.
 func Symlink(at, target string) Entry {
 	return Entry{Path: at, Mode: fs.ModeSymlink | 0o777, Target: target}
 }
 
-// New makes a layer, compressed with gzip and held in memory. It reads the sources. It fails when one cannot be read, when
-// two entries differ about one path, and when one lies below something that is no directory.
+// New returns a layer that is compressed with gzip and held in memory. It reads the source files.
+// It fails if one cannot be read, if two different entries have the same path, or if an entry's
+// parent is not a directory.
 func New(entries ...Entry) (v1.Layer, error) {
 	var b bytes.Buffer
 	if err := archive(&b, entries); err != nil {
@@ -63,12 +66,13 @@ func New(entries ...Entry) (v1.Layer, error) {
 	return tarball.LayerFromOpener(open, tarball.WithCompressedCaching, tarball.WithMediaType(types.OCILayer))
 }
 
-// archive writes the entries in the form of tar, in the order of their paths.
+// archive writes the entries as a tar archive, sorted by path.
 func archive(to io.Writer, entries []Entry) error {
 	tree, err := arrange(entries)
 	if err != nil {
 		return err
 	}
+
 	w := tar.NewWriter(to)
 	for _, at := range slices.Sorted(maps.Keys(tree)) {
 		if err := write(w, tree[at]); err != nil {
@@ -78,7 +82,7 @@ func archive(to io.Writer, entries []Entry) error {
 	return w.Close()
 }
 
-// arrange returns the entries by path, with the directories above them.
+// arrange returns the entries by path, and adds their missing parent directories.
 func arrange(entries []Entry) (map[string]Entry, error) {
 	tree := map[string]Entry{}
 	for _, e := range entries {
@@ -90,6 +94,7 @@ func arrange(entries []Entry) (map[string]Entry, error) {
 		}
 		tree[e.Path] = e
 	}
+
 	for _, e := range entries {
 		for dir := path.Dir(e.Path); dir != "/"; dir = path.Dir(dir) {
 			switch above, ok := tree[dir]; {
@@ -106,11 +111,12 @@ func arrange(entries []Entry) (map[string]Entry, error) {
 func write(w *tar.Writer, e Entry) error {
 	h := &tar.Header{
 		Name: e.Path[1:], Uid: e.UID, Gid: e.GID, Mode: int64(e.Mode.Perm()),
-		ModTime: time.Unix(0, 0), // a time of day would make every build another image
+		ModTime: time.Unix(0, 0), // the current time would give every build another digest
 	}
 	if e.Mode&fs.ModeSticky != 0 {
 		h.Mode |= 0o1000
 	}
+
 	data := e.Data
 	switch {
 	case e.Mode.IsDir():
@@ -128,6 +134,7 @@ func write(w *tar.Writer, e Entry) error {
 	default:
 		return fmt.Errorf("no file, directory or link: %v", e.Mode)
 	}
+
 	if err := w.WriteHeader(h); err != nil {
 		return err
 	}

@@ -44,11 +44,13 @@ func TestALayerHoldsWhatItsEntriesSay(t *testing.T) {
 	must(t, os.WriteFile(source, []byte("program"), 0o600))
 	owned := layer.Dir("/var/log/it", 0o750)
 	owned.UID, owned.GID = 13, 14
+
 	l, err := layer.New(
 		layer.Dir("/tmp", fs.ModeSticky|0o777), layer.Copy("/usr/bin/program", 0o755, source), layer.Symlink("/bin", "usr/bin"),
 		layer.File("/etc/passwd", 0o644, []byte("root:x:0:0:root:/:/bin/sh\n")), owned,
 	)
 	must(t, err)
+
 	want := []tar.Header{
 		{Name: "bin", Typeflag: tar.TypeSymlink, Linkname: "usr/bin", Mode: 0o777},
 		{Name: "etc/", Typeflag: tar.TypeDir, Mode: 0o755},
@@ -78,8 +80,8 @@ func TestALayerHoldsWhatItsEntriesSay(t *testing.T) {
 
 func TestWhatCannotBeALayerIsRefused(t *testing.T) {
 	for _, c := range []struct {
-		name, says string
-		entries    []layer.Entry
+		name, wantError string
+		entries         []layer.Entry
 	}{
 		{"relative", "clean absolute", []layer.Entry{layer.Dir("tmp", 0o755)}},
 		{"dots", "clean absolute", []layer.Entry{layer.Dir("/a/../../b", 0o755)}},
@@ -89,7 +91,7 @@ func TestWhatCannotBeALayerIsRefused(t *testing.T) {
 		{"no source", "no such file", []layer.Entry{layer.Copy("/x", 0o755, "/does/not/exist")}},
 		{"device", "no file, directory or link", []layer.Entry{{Path: "/null", Mode: fs.ModeDevice}}},
 	} {
-		if _, err := layer.New(c.entries...); err == nil || !strings.Contains(err.Error(), c.says) {
+		if _, err := layer.New(c.entries...); err == nil || !strings.Contains(err.Error(), c.wantError) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
@@ -115,9 +117,11 @@ func TestTheSameInputsGiveTheSameFile(t *testing.T) {
 		must(t, err)
 		files[i] = string(data)
 	}
+
 	if files[0] != files[1] {
 		t.Error("two files of the same image differ")
 	}
+
 	other, err := image(t, a).Digest()
 	must(t, err)
 	if same, err := image(t, a, b).Digest(); err != nil || same == other {
@@ -128,11 +132,13 @@ func TestTheSameInputsGiveTheSameFile(t *testing.T) {
 func TestASavedImageIsWhatDockerLoads(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "image.tar")
 	must(t, layer.Save(file, "something:v1", image(t, layer.File("/a", 0o755, nil))))
+
 	manifest, err := tarball.LoadManifest(func() (io.ReadCloser, error) { return os.Open(file) })
 	must(t, err)
 	if len(manifest) != 1 || len(manifest[0].RepoTags) != 1 || manifest[0].RepoTags[0] != "something:v1" {
 		t.Errorf("manifest: %+v", manifest)
 	}
+
 	tag, err := name.NewTag("docker.io/library/something:v1")
 	must(t, err)
 	img, err := tarball.ImageFromPath(file, &tag)
@@ -148,12 +154,14 @@ func TestAFailedSaveLeavesWhatWasThere(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "image.tar")
 	must(t, os.WriteFile(file, []byte("before"), 0o600))
+
 	if err := layer.Save(file, "Not A Tag", image(t)); err == nil {
 		t.Error("a bad tag passes")
 	}
 	if err := layer.Save(file, "something:v1", torn{image(t)}); err == nil {
 		t.Error("a torn image passes")
 	}
+
 	if data, err := os.ReadFile(file); err != nil || string(data) != "before" {
 		t.Errorf("%q, %v", data, err)
 	}

@@ -1,5 +1,5 @@
-// Command pause holds a Pod's namespaces open on test clusters that cannot pull the usual pause image. It only reaps orphaned
-// processes, and exits with 0 on SIGTERM or SIGINT.
+// Command pause holds a Pod's namespaces open on test clusters that cannot pull the usual pause
+// image. It only reaps orphaned processes, and exits with 0 on SIGTERM or SIGINT.
 package main
 
 import (
@@ -10,14 +10,14 @@ import (
 )
 
 func main() {
-	// Two channels: a burst of children must not crowd out the signal to stop.
+	// With a single channel, a burst of SIGCHLD could crowd out the signal to stop.
 	stop, child := make(chan os.Signal, 1), make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
 	signal.Notify(child, syscall.SIGCHLD)
 	hold(stop, child)
 }
 
-// hold blocks until stop.
+// hold reaps children until a signal arrives on stop.
 func hold(stop, child <-chan os.Signal) {
 	for {
 		select {
@@ -29,7 +29,7 @@ func hold(stop, child <-chan os.Signal) {
 	}
 }
 
-// reap takes the exit codes of all children that have ended: one signal may stand for many.
+// reap collects all children that have exited, because one SIGCHLD can stand for several.
 func reap() {
 	for {
 		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)

@@ -21,6 +21,7 @@ func TestItReapsUntilItIsStopped(t *testing.T) {
 		hold(stop, child)
 		close(done)
 	}()
+
 	var pids []int
 	for range 5 {
 		pid, err := syscall.ForkExec("/bin/true", []string{"true"}, nil)
@@ -29,10 +30,12 @@ func TestItReapsUntilItIsStopped(t *testing.T) {
 		}
 		pids = append(pids, pid)
 	}
+
 	for _, pid := range pids {
-		// A process that nobody waits for can still be signalled; one whose exit code was taken is no more.
+		// A zombie can still be signalled, but a process that has been reaped no longer exists.
 		eventually.True(t, "the process to be reaped", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 	}
+
 	stop <- syscall.SIGTERM
 	<-done
 }
