@@ -18,7 +18,7 @@ import (
 )
 
 type command struct {
-	ctx                   context.Context //nolint:containedctx // of the one call that the process is for
+	ctx                   context.Context //nolint:containedctx // the process runs only this one command
 	stdout                io.Writer
 	root, out, bill, also string
 	subject               bom.Subject
@@ -34,6 +34,7 @@ func (c *command) addFile(value string) error {
 	if err != nil {
 		return err
 	}
+
 	if c.subject.Files == nil {
 		c.subject.Files = map[string]string{}
 	}
@@ -42,17 +43,18 @@ func (c *command) addFile(value string) error {
 	return nil
 }
 
-// found reads the programs and the licences of what is in them.
+// found reads the programs, and identifies the licences of their modules.
 func (c *command) found() (*shipped.Programs, []licences.Found, error) {
 	p, err := shipped.Read(c.args...)
 	if err != nil {
 		return nil, nil, err
 	}
-	papers, err := p.Sources(c.ctx, c.root)
+
+	licenceFiles, err := p.Sources(c.ctx, c.root)
 	if err != nil {
 		return nil, nil, err
 	}
-	found, err := licences.Find(papers, strings.Fields(c.also)...)
+	found, err := licences.Find(licenceFiles, strings.Fields(c.also)...)
 	return p, found, err
 }
 
@@ -69,10 +71,12 @@ func (c *command) describe() error {
 	if c.out == "" {
 		return errors.New("wanted: -o FOLDER")
 	}
+
 	p, found, err := c.found()
 	if err != nil {
 		return err
 	}
+
 	notices, err := licences.Notices(found)
 	if err != nil {
 		return err
@@ -81,6 +85,7 @@ func (c *command) describe() error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(os.MkdirAll(c.out, 0o755),
 		os.WriteFile(filepath.Join(c.out, "THIRD-PARTY-NOTICES"), notices, 0o644),
 		os.WriteFile(filepath.Join(c.out, "sbom.cdx.json"), bill, 0o644))
@@ -95,12 +100,14 @@ func (c *command) verify() error {
 	if err != nil {
 		return err
 	}
+
 	if err := bom.Validate(c.ctx, bill, filepath.Join(c.root, "hack", "supply")); err != nil {
 		return fmt.Errorf("%s: %w", c.bill, err)
 	}
 	if err := bom.Verify(bill, p); err != nil {
 		return fmt.Errorf("%s: %w", c.bill, err)
 	}
+
 	fmt.Fprintf(c.stdout, "%s: all %d modules of %d programs for %s/%s are in it\n", c.bill, len(p.Modules()), len(p.Binaries), p.GOOS, p.GOARCH)
 	return nil
 }

@@ -1,8 +1,11 @@
 // Command supply reports the modules and licences in the shipped programs:
 //
-//	supply licences [-root DIR] PROGRAM...          prints the licence of each module; exits with 1 if a licence is not allowed
-//	supply describe [-root DIR] -o DIR PROGRAM...   writes THIRD-PARTY-NOTICES and sbom.cdx.json
-//	supply verify [-root DIR] -sbom FILE PROGRAM... checks that the bill of materials is complete and matches these programs
+//	supply licences [-root DIR] PROGRAM...
+//	    prints the licence of each module; exits with 1 if a licence is not allowed
+//	supply describe [-root DIR] -o DIR PROGRAM...
+//	    writes THIRD-PARTY-NOTICES and sbom.cdx.json
+//	supply verify [-root DIR] -sbom FILE PROGRAM...
+//	    checks that the bill of materials is complete and matches these programs
 //
 // PROGRAM is a file that was built from the module in DIR.
 package main
@@ -34,9 +37,11 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
+
 	f := flag.NewFlagSet("supply "+args[0], flag.ContinueOnError)
 	c := command{ctx: ctx, stdout: stdout}
 	f.StringVar(&c.root, "root", "../..", "folder of the module that the programs are of")
+
 	var do func() error
 	switch args[0] {
 	case "licences":
@@ -54,6 +59,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	default:
 		return fmt.Errorf("no command %q; %s", args[0], usage)
 	}
+
 	if err := f.Parse(args[1:]); err != nil {
 		return err
 	}

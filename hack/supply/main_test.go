@@ -26,21 +26,25 @@ func TestFromAProgramToItsPapers(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	out, err := supply(t, "licences", program)
 	if err != nil || !strings.Contains(out, "github.com/go-logr/logr") || !strings.Contains(out, "Apache-2.0") {
 		t.Errorf("%v\n%s", err, out)
 	}
+
 	if out, err := supply(t, "describe", "-o", dir, "-version", "v1", "-file", "/a="+program, program); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	if notices, err := os.ReadFile(filepath.Join(dir, "THIRD-PARTY-NOTICES")); err != nil || !strings.Contains(string(notices), "github.com/go-logr/logr v") {
 		t.Errorf("notices: %v\n%.200s", err, notices)
 	}
+
 	bill := filepath.Join(dir, "sbom.cdx.json")
 	if out, err := supply(t, "verify", "-sbom", bill, program); err != nil || !strings.Contains(out, "of 1 programs") {
 		t.Errorf("%v\n%s", err, out)
 	}
-	// One byte more, and it is another program.
+
+	// With one more byte, the program no longer matches the bill.
 	data, err := os.ReadFile(program)
 	if err != nil {
 		t.Fatal(err)

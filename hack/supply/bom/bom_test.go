@@ -33,11 +33,12 @@ func build(t *testing.T) (*shipped.Programs, []licences.Found) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	p, err := shipped.Read(file)
 	must(t, err)
-	papers, err := p.Sources(t.Context(), root)
+	licenceFiles, err := p.Sources(t.Context(), root)
 	must(t, err)
-	found, err := licences.Find(papers)
+	found, err := licences.Find(licenceFiles)
 	must(t, err)
 	return p, found
 }
@@ -45,6 +46,7 @@ func build(t *testing.T) (*shipped.Programs, []licences.Found) {
 func TestABillIsWholeAndSaysSoOnlyOfItsPrograms(t *testing.T) {
 	p, found := build(t)
 	s := bom.Subject{Version: "v1.2.3", Date: "2026-01-02T03:04:05Z", Files: map[string]string{"/b": strings.Repeat("b", 64), "/a": strings.Repeat("a", 64)}}
+
 	bill, err := bom.Make(p, found, s)
 	must(t, err)
 	again, err := bom.Make(p, found, s)
@@ -61,6 +63,7 @@ func TestABillIsWholeAndSaysSoOnlyOfItsPrograms(t *testing.T) {
 	if serial(t, other) == serial(t, bill) {
 		t.Error("another bill has the same serial number")
 	}
+
 	s.Date = "yesterday"
 	if _, err := bom.Make(p, found, s); err == nil || !strings.Contains(err.Error(), `date "yesterday"`) {
 		t.Errorf("a date that is none: %v", err)
@@ -68,8 +71,8 @@ func TestABillIsWholeAndSaysSoOnlyOfItsPrograms(t *testing.T) {
 
 	const logr = "github.com/go-logr/logr"
 	for name, c := range map[string]struct {
-		change func(*cdx.BOM, *cdx.Component) // the whole and the component of logr
-		says   string
+		change    func(*cdx.BOM, *cdx.Component) // gets the whole bill, and logr's component
+		wantError string
 	}{
 		"missing":            {func(_ *cdx.BOM, c *cdx.Component) { c.Type = cdx.ComponentTypeFile }, "not in it"},
 		"another version":    {func(_ *cdx.BOM, c *cdx.Component) { c.Version = "v0.0.1" }, `version "v0.0.1"`},
@@ -90,12 +93,14 @@ func TestABillIsWholeAndSaysSoOnlyOfItsPrograms(t *testing.T) {
 				break
 			}
 		}
+
 		changed, err := json.Marshal(&b)
 		must(t, err)
-		if err := bom.Verify(changed, p); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v, want %q", name, err, c.says)
+		if err := bom.Verify(changed, p); err == nil || !strings.Contains(err.Error(), c.wantError) {
+			t.Errorf("%s: %v, want %q", name, err, c.wantError)
 		}
 	}
+
 	for name, change := range map[string][2]string{
 		"no such licence": {`"id": "BSD-3-Clause"`, `"id": "BSD-THREE"`},
 		"no such kind":    {`"type": "library"`, `"type": "books"`},

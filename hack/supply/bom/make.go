@@ -23,29 +23,34 @@ import (
 // spec is the version of CycloneDX: the newest that scanners commonly read.
 const spec = cdx.SpecVersion1_6
 
-// sumProperty holds the checksum as go.sum and the checksum database have it.
+// sumProperty is the property that holds a module's checksum in the form of go.sum and the checksum
+// database.
 const sumProperty = "go:sum"
 
-// Subject is what the bill is about.
+// Subject describes the release that a bill of materials is about.
 type Subject struct {
 	Version string // empty when unknown
-	Date    string // of the commit, RFC 3339; empty when unknown
-	// Files are what else ships with the programs: SHA-256 in hex by the path that it has there.
+	Date    string // the commit's date in RFC 3339 format; empty when unknown
+	// Files maps the installed path of each other file that ships with the programs to its SHA-256
+	// in hex.
 	Files map[string]string
 }
 
-// Make writes the bill of programs in which modules with those licences are. The same input gives the same bytes.
+// Make returns the bill of materials for the programs, given their modules and licences. The same
+// input gives the same bytes.
 func Make(p *shipped.Programs, modules []licences.Found, s Subject) ([]byte, error) {
 	if s.Date != "" {
 		if _, err := time.Parse(time.RFC3339, s.Date); err != nil {
 			return nil, fmt.Errorf("date %q: no date and time in RFC 3339", s.Date)
 		}
 	}
+
 	root := cdx.Component{
 		BOMRef: "subject", Type: cdx.ComponentTypeApplication, Name: p.Main, Version: s.Version, Licenses: licence("Apache-2.0"),
 		PackageURL: purl(p.Main, s.Version),
 		Properties: &[]cdx.Property{{Name: "go:GOARCH", Value: p.GOARCH}, {Name: "go:GOOS", Value: p.GOOS}, {Name: "go:version", Value: p.Go}},
 	}
+
 	var components []cdx.Component
 	edges := map[string][]string{}
 	for _, b := range p.Binaries {
@@ -64,6 +69,7 @@ func Make(p *shipped.Programs, modules []licences.Found, s Subject) ([]byte, err
 		components = append(components, cdx.Component{BOMRef: ref, Type: cdx.ComponentTypeFile, Name: f, Hashes: sha256(s.Files[f])})
 		edges[root.BOMRef] = append(edges[root.BOMRef], ref)
 	}
+
 	for _, m := range modules {
 		c, err := library(m)
 		if err != nil {
@@ -72,6 +78,7 @@ func Make(p *shipped.Programs, modules []licences.Found, s Subject) ([]byte, err
 		components = append(components, c)
 		edges[c.BOMRef] = nil
 	}
+
 	b := cdx.NewBOM()
 	b.Metadata = &cdx.Metadata{Timestamp: s.Date, Component: &root, Lifecycles: &[]cdx.Lifecycle{{Phase: cdx.LifecyclePhaseBuild}}}
 	b.Components, b.Dependencies = &components, dependencies(edges)
@@ -79,7 +86,9 @@ func Make(p *shipped.Programs, modules []licences.Found, s Subject) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	// A serial number names one bill: another content has another, the same content the same.
+
+	// The serial number is derived from the content, so equal bills get the same one, and different
+	// bills get different ones.
 	b.SerialNumber = uuid.NewSHA1(uuid.NameSpaceURL, plain).URN()
 	return encode(b)
 }
@@ -92,6 +101,7 @@ func library(m licences.Found) (cdx.Component, error) {
 	if m.Path == shipped.Stdlib {
 		return c, nil
 	}
+
 	sum, err := sumHex(m.Sum)
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", m.Module, err)
@@ -100,7 +110,7 @@ func library(m licences.Found) (cdx.Component, error) {
 	return c, nil
 }
 
-// sumHex is the SHA-256 in a checksum of go.sum.
+// sumHex returns the SHA-256 in a go.sum checksum, in hex.
 func sumHex(sum string) (string, error) {
 	encoded, ok := strings.CutPrefix(sum, "h1:")
 	raw, err := base64.StdEncoding.DecodeString(encoded)

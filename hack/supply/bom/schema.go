@@ -12,11 +12,11 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// libraryModule brings CycloneDX's own schemas along.
+// libraryModule is the module that includes CycloneDX's official schemas.
 const libraryModule = "github.com/CycloneDX/cyclonedx-go"
 
-// Validate holds the bill against CycloneDX's schema. supply is the folder of this module, in which Go knows where the
-// schemas are.
+// Validate checks the bill against CycloneDX's schema. supply is the directory of this module,
+// where go list can locate the schemas.
 func Validate(ctx context.Context, bill []byte, supply string) error {
 	cmd := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", libraryModule)
 	cmd.Dir = supply
@@ -24,6 +24,7 @@ func Validate(ctx context.Context, bill []byte, supply string) error {
 	if err != nil {
 		return fmt.Errorf("where the schemas of CycloneDX are: %w", err)
 	}
+
 	dir := filepath.Join(strings.TrimSpace(string(out)), "schema")
 	c := jsonschema.NewCompiler()
 	main := "bom-" + spec.String() + ".schema.json"
@@ -40,6 +41,7 @@ func Validate(ctx context.Context, bill []byte, supply string) error {
 			return err
 		}
 	}
+
 	schema, err := c.Compile("http://cyclonedx.org/schema/" + main)
 	if err != nil {
 		return err

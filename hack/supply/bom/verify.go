@@ -11,8 +11,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/supply/shipped"
 )
 
-// Verify checks that the bill is about exactly these programs: each is in it with its hash, each module in them with version,
-// package URL, licence and checksum, and nothing else that claims to be a module. The error says all that is wrong.
+// Verify checks that the bill describes exactly these programs. It must list each program with its
+// hash, and each of their modules with its version, package URL, licence and checksum. It must list
+// no other program or module. The error reports every mismatch.
 func Verify(bill []byte, p *shipped.Programs) error {
 	var b cdx.BOM
 	if err := cdx.NewBOMDecoder(bytes.NewReader(bill), cdx.BOMFileFormatJSON).Decode(&b); err != nil {
@@ -21,10 +22,12 @@ func Verify(bill []byte, p *shipped.Programs) error {
 	if b.SpecVersion != spec || b.Metadata == nil || b.Metadata.Component == nil || b.Components == nil {
 		return fmt.Errorf("no bill in CycloneDX %s with a subject and components", spec)
 	}
+
 	var errs []error
 	if got := b.Metadata.Component.Name; got != p.Main {
 		errs = append(errs, fmt.Errorf("it is about %s, the programs are of %s", got, p.Main))
 	}
+
 	libraries, programs := map[string]cdx.Component{}, map[string]cdx.Component{}
 	for _, c := range *b.Components {
 		into := libraries
@@ -40,6 +43,7 @@ func Verify(bill []byte, p *shipped.Programs) error {
 		}
 		into[c.Name] = c
 	}
+
 	for _, want := range p.Binaries {
 		if !hashed(programs[want.Name], want.SHA256) {
 			errs = append(errs, fmt.Errorf("program %s: not in it with SHA-256 %s", want.Name, want.SHA256))
@@ -49,6 +53,7 @@ func Verify(bill []byte, p *shipped.Programs) error {
 	for name := range programs {
 		errs = append(errs, fmt.Errorf("program %s is in it, but is not here", name))
 	}
+
 	for _, want := range append(p.Modules(), shipped.Module{Path: shipped.Stdlib, Version: p.Go}) {
 		if err := describes(libraries[want.Path], want); err != nil {
 			errs = append(errs, fmt.Errorf("module %s: %w", want, err))
@@ -58,10 +63,11 @@ func Verify(bill []byte, p *shipped.Programs) error {
 	for name, c := range libraries {
 		errs = append(errs, fmt.Errorf("module %s@%s is in it, but in none of the programs", name, c.Version))
 	}
+
 	return errors.Join(errs...)
 }
 
-// describes says what a component lacks of the module.
+// describes returns an error if the component is not a complete and correct description of the module.
 func describes(c cdx.Component, m shipped.Module) error {
 	if c.Name == "" {
 		return errors.New("not in it")
@@ -76,6 +82,7 @@ func describes(c cdx.Component, m shipped.Module) error {
 	if c.Licenses == nil || len(*c.Licenses) == 0 || (*c.Licenses)[0] == (cdx.LicenseChoice{}) {
 		return errors.New("in it without a licence")
 	}
+
 	if m.Path == shipped.Stdlib {
 		return nil
 	}

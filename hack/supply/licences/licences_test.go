@@ -40,10 +40,10 @@ You should have received a copy of the GNU General Public License along with thi
 `
 )
 
-// papers writes texts as the licences of a module.
-func papers(t *testing.T, module string, texts ...string) shipped.Papers {
+// licenceFiles writes texts as the licence files of a module.
+func licenceFiles(t *testing.T, module string, texts ...string) shipped.LicenceFiles {
 	t.Helper()
-	out := shipped.Papers{Module: shipped.Module{Path: module, Version: "v1.2.3"}}
+	out := shipped.LicenceFiles{Module: shipped.Module{Path: module, Version: "v1.2.3"}}
 	dir := t.TempDir()
 	for i, text := range texts {
 		file := filepath.Join(dir, "LICENSE."+string(rune('a'+i)))
@@ -57,49 +57,51 @@ func TestTermsAreToldApart(t *testing.T) {
 	apache, err := os.ReadFile("../../../LICENSE")
 	must(t, err)
 	for _, c := range []struct {
-		name  string
-		texts []string
-		want  []string // identifiers
-		says  string   // of the error
+		name      string
+		texts     []string
+		want      []string // identifiers
+		wantError string   // a part of the error message
 	}{
 		{name: "ISC", texts: []string{isc}, want: []string{"ISC"}},
 		{name: "two", texts: []string{isc, string(apache), isc}, want: []string{"Apache-2.0", "ISC"}},
-		{name: "one that asks for too much", texts: []string{gpl}, says: "example.com/it@v1.2.3: LICENSE.a: licence GPL"},
-		{name: "one beside it that asks for too much", texts: []string{isc, gpl}, says: "example.com/it@v1.2.3: LICENSE.b: licence GPL"},
-		{name: "one below it that asks for too much", texts: []string{isc + "\n" + gpl}, says: "LICENSE.a: licence GPL"},
-		{name: "terms of somebody's own", texts: []string{"You may use this on Sundays."}, says: "LICENSE.a: unknown licence"},
+		{name: "one that asks for too much", texts: []string{gpl}, wantError: "example.com/it@v1.2.3: LICENSE.a: licence GPL"},
+		{name: "one beside it that asks for too much", texts: []string{isc, gpl}, wantError: "example.com/it@v1.2.3: LICENSE.b: licence GPL"},
+		{name: "one below it that asks for too much", texts: []string{isc + "\n" + gpl}, wantError: "LICENSE.a: licence GPL"},
+		{name: "terms of somebody's own", texts: []string{"You may use this on Sundays."}, wantError: "LICENSE.a: unknown licence"},
 		{name: "more terms of somebody's own", texts: []string{isc + strings.Repeat("But on Sundays nobody may use this for anything at all. ", 20)},
-			says: "LICENSE.a: unknown licence"},
-		{name: "a mere pointer", texts: []string{"See https://www.apache.org/licenses/LICENSE-2.0"}, says: "unknown licence"},
-		{name: "empty", texts: []string{""}, says: "unknown licence"},
-		{name: "none", says: "example.com/it@v1.2.3: no licence"},
+			wantError: "LICENSE.a: unknown licence"},
+		{name: "a mere pointer", texts: []string{"See https://www.apache.org/licenses/LICENSE-2.0"}, wantError: "unknown licence"},
+		{name: "empty", texts: []string{""}, wantError: "unknown licence"},
+		{name: "none", wantError: "example.com/it@v1.2.3: no licence"},
 	} {
-		got, err := licences.Find([]shipped.Papers{papers(t, "example.com/it", c.texts...)})
+		got, err := licences.Find([]shipped.LicenceFiles{licenceFiles(t, "example.com/it", c.texts...)})
 		switch {
-		case c.says == "" && (err != nil || !slices.Equal(got[0].IDs, c.want)):
+		case c.wantError == "" && (err != nil || !slices.Equal(got[0].IDs, c.want)):
 			t.Errorf("%s: %v, %v", c.name, got[0].IDs, err)
-		case c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says)):
-			t.Errorf("%s: %v, want %q", c.name, err, c.says)
+		case c.wantError != "" && (err == nil || !strings.Contains(err.Error(), c.wantError)):
+			t.Errorf("%s: %v, want %q", c.name, err, c.wantError)
 		}
 	}
 }
 
 func TestAllThatIsRefusedIsNamedAtOnce(t *testing.T) {
-	_, err := licences.Find([]shipped.Papers{papers(t, "example.com/a", gpl), papers(t, "example.com/b", isc), papers(t, "example.com/c", gpl)})
+	_, err := licences.Find([]shipped.LicenceFiles{licenceFiles(t, "example.com/a", gpl), licenceFiles(t, "example.com/b", isc), licenceFiles(t, "example.com/c", gpl)})
 	if err == nil || !strings.Contains(err.Error(), "example.com/a@") || !strings.Contains(err.Error(), "example.com/c@") || strings.Contains(err.Error(), "example.com/b@") {
 		t.Errorf("%v", err)
 	}
 }
 
 func TestNoticesHoldEachTextOnceAndSayWhoseItIs(t *testing.T) {
-	withNotice := papers(t, "example.com/b", isc)
+	withNotice := licenceFiles(t, "example.com/b", isc)
 	notice := filepath.Join(t.TempDir(), "NOTICE")
 	must(t, os.WriteFile(notice, []byte("Made by B.\r\n"), 0o600))
 	withNotice.Notices = []string{notice}
-	found, err := licences.Find([]shipped.Papers{papers(t, "example.com/a", isc), withNotice})
+
+	found, err := licences.Find([]shipped.LicenceFiles{licenceFiles(t, "example.com/a", isc), withNotice})
 	must(t, err)
 	out, err := licences.Notices(found)
 	must(t, err)
+
 	text := string(out)
 	for want, times := range map[string]int{
 		"example.com/a v1.2.3: ISC\n": 1, "  example.com/a v1.2.3\n  example.com/b v1.2.3\n": 1, strings.TrimSpace(isc): 1, "  example.com/b v1.2.3\n" + strings.Repeat("=", 80) + "\n\nMade by B.\n": 1,

@@ -10,11 +10,12 @@ import (
 
 const rule = "================================================================================\n"
 
-// Notices is what goes with programs that have the modules in them: which they are, and the texts of their licences and
-// notices, each text once.
+// Notices returns the third-party notices for programs that contain the modules. They list the
+// modules, and then each distinct text of their licences and notices.
 func Notices(modules []Found) ([]byte, error) {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "Third-party software in these programs\n\n")
+
 	var texts []string
 	users := map[string][]string{}
 	for _, m := range modules {
@@ -33,6 +34,7 @@ func Notices(modules []Found) ([]byte, error) {
 			}
 		}
 	}
+
 	for _, text := range texts {
 		fmt.Fprintf(&out, "\n%sThis is the text for\n", rule)
 		for _, u := range users[text] {

@@ -1,5 +1,5 @@
-// Package shipped lists the contents of Go binaries. It reads their embedded build information, which is authoritative, and the
-// sources that they were built from.
+// Package shipped lists the contents of Go binaries. It reads their embedded build information,
+// which is authoritative, and the sources that they were built from.
 package shipped
 
 import (
@@ -17,10 +17,10 @@ import (
 	"strings"
 )
 
-// Module is one that has code in a program.
+// Module is a Go module that has code in a program.
 type Module struct {
 	Path, Version string
-	// Sum is the checksum that go.sum has of its content, "h1:…".
+	// Sum is the module's checksum from go.sum, in the form "h1:…".
 	Sum string
 }
 
@@ -28,13 +28,13 @@ func (m Module) String() string { return m.Path + "@" + m.Version }
 
 // Binary is a program for one platform.
 type Binary struct {
-	Name    string // of its file
+	Name    string // the file's name
 	Package string // import path
-	SHA256  string // of the file, in hex
+	SHA256  string // the file's hash, in hex
 	Modules []Module
 }
 
-// Programs are programs of one module that were built alike.
+// Programs are binaries from one main module that were built with the same settings.
 type Programs struct {
 	Main         string // module path
 	Go           string // version of Go, without "go"
@@ -59,6 +59,7 @@ func Read(files ...string) (*Programs, error) {
 			all = p
 			continue
 		}
+
 		one, other := *all, *p
 		one.Binaries, other.Binaries = nil, nil
 		if same := fmt.Sprint(one) == fmt.Sprint(other); !same {
@@ -78,6 +79,7 @@ func read(file string) (*Programs, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Programs{Main: info.Main.Path, Go: strings.TrimPrefix(info.GoVersion, "go")}
 	settings := map[string]*string{"GOOS": &p.GOOS, "GOARCH": &p.GOARCH, "CGO_ENABLED": &p.Cgo, "-tags": &p.Tags}
 	for _, s := range info.Settings {
@@ -85,8 +87,10 @@ func read(file string) (*Programs, error) {
 			*at = s.Value
 		}
 	}
+
 	b := Binary{Name: path.Base(filepath.ToSlash(file)), Package: info.Path, SHA256: sum}
-	if info.Main.Sum != "" { // The program is another project's, as etcd is, so its own licence must be shipped too.
+	if info.Main.Sum != "" {
+		// The program is another project's, as etcd is, so its own licence must be shipped too.
 		info.Deps = append(info.Deps, &info.Main)
 	}
 	for _, d := range info.Deps {
@@ -100,7 +104,9 @@ func read(file string) (*Programs, error) {
 	return p, nil
 }
 
-// module follows a replacement: that is what was compiled. One by a folder has no checksum, and nobody else can look at it.
+// module converts a dependency, and uses its replacement if it has one, because that is what was
+// compiled. It rejects a replacement by a local directory, which has no checksum, and which users
+// cannot inspect.
 func module(d *debug.Module) (Module, error) {
 	if d.Replace != nil {
 		d = d.Replace
@@ -111,7 +117,7 @@ func module(d *debug.Module) (Module, error) {
 	return Module{Path: d.Path, Version: d.Version, Sum: d.Sum}, nil
 }
 
-// Modules are those of all programs, each once, by path.
+// Modules returns the modules of all programs, sorted by path and without duplicates.
 func (p *Programs) Modules() []Module {
 	var all []Module
 	for _, b := range p.Binaries {

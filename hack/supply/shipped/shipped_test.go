@@ -39,18 +39,21 @@ func goCommand(t *testing.T, dir string, args ...string) string {
 func TestAProgramSaysWhichModulesAreInIt(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "egress-proxy")
 	goCommand(t, root, "build", "-o", file, "./cmd/egress-proxy")
+
 	p, err := shipped.Read(file)
 	must(t, err)
 	if p.Main != module || p.GOOS != runtime.GOOS || p.GOARCH != runtime.GOARCH || p.Cgo != "0" || "go"+p.Go != runtime.Version() {
 		t.Errorf("%+v", p)
 	}
-	// What Go itself says of the file, module by module.
+
+	// The expected modules are those that go version -m lists for the file.
 	var want []string
 	for line := range strings.Lines(goCommand(t, root, "version", "-m", file)) {
 		if f := strings.Fields(line); len(f) == 4 && f[0] == "dep" {
 			want = append(want, strings.Join(f[1:], " "))
 		}
 	}
+
 	var got []string
 	for _, m := range p.Modules() {
 		got = append(got, m.Path+" "+m.Version+" "+m.Sum)
@@ -58,12 +61,13 @@ func TestAProgramSaysWhichModulesAreInIt(t *testing.T) {
 	if len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
-	papers, err := p.Sources(t.Context(), root)
+
+	licenceFiles, err := p.Sources(t.Context(), root)
 	must(t, err)
-	if len(papers) != len(want)+1 || papers[0].Path != shipped.Stdlib {
-		t.Errorf("papers: %+v", papers)
+	if len(licenceFiles) != len(want)+1 || licenceFiles[0].Path != shipped.Stdlib {
+		t.Errorf("papers: %+v", licenceFiles)
 	}
-	for _, a := range papers {
+	for _, a := range licenceFiles {
 		if len(a.Licences) == 0 {
 			t.Errorf("%s: no licence found", a.Module)
 		}
@@ -90,17 +94,20 @@ func TestAProgramSaysWhichModulesAreInIt(t *testing.T) {
 	}
 }
 
-// TestPartsOfOthersBringTheirOwnLicence takes a package of which everybody knows that it is a copy of another project's.
+// TestPartsOfOthersBringTheirOwnLicence uses a package that is well known to be a copy from another
+// project.
 func TestPartsOfOthersBringTheirOwnLicence(t *testing.T) {
 	const whole = "k8s.io/apimachinery"
 	version := goCommand(t, root, "list", "-m", "-f", "{{.Version}}", whole)
 	p := shipped.Programs{GOOS: "linux", GOARCH: "amd64", Cgo: "0", Binaries: []shipped.Binary{{
 		Package: whole + "/third_party/forked/golang/reflect", Modules: []shipped.Module{{Path: whole, Version: version, Sum: "h1:"}},
 	}}}
-	papers, err := p.Sources(t.Context(), root)
+
+	licenceFiles, err := p.Sources(t.Context(), root)
 	must(t, err)
+
 	var found []string
-	for _, l := range papers[1].Licences {
+	for _, l := range licenceFiles[1].Licences {
 		dir := goCommand(t, root, "list", "-m", "-f", "{{.Dir}}", whole)
 		rel, err := filepath.Rel(dir, l)
 		must(t, err)
@@ -123,6 +130,7 @@ func TestWhatNobodyElseCanLookAtIsRefused(t *testing.T) {
 	write("other/go.mod", "module example.com/other\ngo 1.26.0\n")
 	write("other/other.go", "package other\n")
 	goCommand(t, dir, "build", "-o", "it", ".")
+
 	if _, err := shipped.Read(filepath.Join(dir, "it")); err == nil || !strings.Contains(err.Error(), "comes from a folder") {
 		t.Errorf("a module from a folder: %v", err)
 	}
@@ -140,6 +148,7 @@ func TestProgramsForDifferentPlatformsDoNotGoTogether(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte("package main\n\nfunc main() {}\n"), 0o600))
 	goCommand(t, dir, "build", "-o", "one", ".")
 	goCommand(t, dir, "build", "-tags", "other", "-o", "two", ".")
+
 	if _, err := shipped.Read(filepath.Join(dir, "one"), filepath.Join(dir, "two")); err == nil || !strings.Contains(err.Error(), "built differently") {
 		t.Errorf("%v", err)
 	}

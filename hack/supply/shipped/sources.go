@@ -16,20 +16,21 @@ import (
 	"strings"
 )
 
-// Stdlib is the name that vulnerability databases have for Go's own code.
+// Stdlib is the name that vulnerability databases use for Go's standard library.
 const Stdlib = "stdlib"
 
-// Papers are the files of a module that a licence asks to hand on.
-type Papers struct {
+// LicenceFiles are the files of a module that its licence requires to be redistributed.
+type LicenceFiles struct {
 	Module
-	// Licences have terms in them, Notices what the terms ask to be kept. Both are paths on this host.
+	// Licences are the licence texts, and Notices are the files that the licences require to be
+	// kept. Both are paths on this host.
 	Licences, Notices []string
 }
 
 var (
 	licenceFile = regexp.MustCompile(`(?i)^((un)?licen[cs]es?|copying)([-_.].*)?$`)
 	noticeFile  = regexp.MustCompile(`(?i)^(notices?|patents)([-_.].*)?$`)
-	noPaper     = regexp.MustCompile(`(?i)\.(go|json|ya?ml|sh|tmpl)$`)
+	sourceFile  = regexp.MustCompile(`(?i)\.(go|json|ya?ml|sh|tmpl)$`)
 )
 
 type listed struct {
@@ -42,15 +43,17 @@ type listed struct {
 	}
 }
 
-// Sources finds the papers of everything in the programs but of their own module, Go's first. They are looked for in the
-// folder of each package that is compiled in and above it, up to its module: parts that somebody else wrote come with a licence
-// of their own. It fails when the programs were not built from what is in the folder root.
-func (p *Programs) Sources(ctx context.Context, root string) ([]Papers, error) {
+// Sources finds the licence files of the standard library, which comes first, and of every module
+// in the programs except the main module. It searches the directory of each compiled package and
+// its parents up to the module's root, because third-party code within a module has its own
+// licence. It fails if the programs were not built from the sources in root.
+func (p *Programs) Sources(ctx context.Context, root string) ([]LicenceFiles, error) {
 	packages, err := p.list(ctx, root)
 	if err != nil {
 		return nil, err
 	}
-	found := map[Module]map[string]bool{} // with sums left out
+
+	found := map[Module]map[string]bool{} // the directories of each module; the keys have no Sum
 	for _, l := range packages {
 		if l.Standard || l.Module == nil || l.Module.Main {
 			continue
@@ -62,6 +65,7 @@ func (p *Programs) Sources(ctx context.Context, root string) ([]Papers, error) {
 		if found[m] == nil {
 			found[m] = map[string]bool{}
 		}
+
 		for dir := l.Dir; ; dir = filepath.Dir(dir) {
 			found[m][dir] = true
 			if dir == l.Module.Dir || len(dir) <= len(l.Module.Dir) {
@@ -69,43 +73,46 @@ func (p *Programs) Sources(ctx context.Context, root string) ([]Papers, error) {
 			}
 		}
 	}
+
 	goLicence, err := p.standard(ctx, root)
 	if err != nil {
 		return nil, err
 	}
-	all := []Papers{goLicence}
+
+	all := []LicenceFiles{goLicence}
 	for _, m := range p.Modules() {
 		key := Module{Path: m.Path, Version: m.Version}
 		if found[key] == nil {
 			return nil, fmt.Errorf("%s is in the programs, but not in what %s holds: they were built from something else", m, root)
 		}
-		papers := Papers{Module: m}
+		licenceFiles := LicenceFiles{Module: m}
 		for _, dir := range slices.Sorted(maps.Keys(found[key])) {
-			if err := papers.add(dir); err != nil {
+			if err := licenceFiles.add(dir); err != nil {
 				return nil, err
 			}
 		}
 		delete(found, key)
-		all = append(all, papers)
+		all = append(all, licenceFiles)
 	}
+
 	for m := range found {
 		return nil, fmt.Errorf("%s is in what %s holds, but not in the programs: they were built from something else", m, root)
 	}
 	return all, nil
 }
 
-func (a *Papers) add(dir string) error {
+func (l *LicenceFiles) add(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, f := range files {
 		switch name := f.Name(); {
-		case f.IsDir() || noPaper.MatchString(name):
+		case f.IsDir() || sourceFile.MatchString(name):
 		case licenceFile.MatchString(name):
-			a.Licences = append(a.Licences, filepath.Join(dir, name))
+			l.Licences = append(l.Licences, filepath.Join(dir, name))
 		case noticeFile.MatchString(name):
-			a.Notices = append(a.Notices, filepath.Join(dir, name))
+			l.Notices = append(l.Notices, filepath.Join(dir, name))
 		}
 	}
 	return nil
@@ -121,6 +128,7 @@ func (p *Programs) list(ctx context.Context, root string) ([]listed, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var all []listed
 	for in := json.NewDecoder(bytes.NewReader(out)); ; {
 		var l listed
@@ -133,9 +141,10 @@ func (p *Programs) list(ctx context.Context, root string) ([]listed, error) {
 	}
 }
 
-// standard is Go itself. Some distributions keep its licence elsewhere; that of the module golang.org/x/sys is the same text.
-func (p *Programs) standard(ctx context.Context, root string) (Papers, error) {
-	out := Papers{Module: Module{Path: Stdlib, Version: p.Go}}
+// standard returns the licence files of Go itself. Some distributions keep the licence outside
+// GOROOT. The one of golang.org/x/sys is then used, which has the same text.
+func (p *Programs) standard(ctx context.Context, root string) (LicenceFiles, error) {
+	out := LicenceFiles{Module: Module{Path: Stdlib, Version: p.Go}}
 	for _, args := range [][]string{{"env", "GOROOT"}, {"list", "-m", "-f", "{{.Dir}}", "golang.org/x/sys"}} {
 		dir, err := p.goCommand(ctx, root, args...)
 		if err != nil {
@@ -155,11 +164,12 @@ func (p *Programs) goCommand(ctx context.Context, root string, args ...string) (
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "GOOS="+p.GOOS, "GOARCH="+p.GOARCH, "CGO_ENABLED="+p.Cgo)
-	var said bytes.Buffer
-	cmd.Stderr = &said
+
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("go %s: %w: %s", args[0], err, strings.TrimSpace(said.String()))
+		return nil, fmt.Errorf("go %s: %w: %s", args[0], err, strings.TrimSpace(stderr.String()))
 	}
 	return out, nil
 }
