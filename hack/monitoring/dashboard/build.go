@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// docs is where the pages are that panels lead to.
+// docs is the base URL of the pages that panels link to.
 const docs = "https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/"
 
-// tag is on every dashboard, which links to the others by it.
+// tag is set on every dashboard. The dashboards link to each other through it.
 const tag = "egress-proxies-operator"
 
 const (
@@ -24,7 +24,7 @@ func page(title, file string) Link {
 	return Link{Title: title, Type: "link", Icon: "doc", Tags: []string{}, URL: docs + file, TargetBlank: true}
 }
 
-// Build places the rows and returns the document.
+// Build lays out the rows of a board, and returns its Grafana document.
 func Build(b Board) Document {
 	d := Document{
 		Inputs: []Input{{
@@ -49,22 +49,26 @@ func Build(b Board) Document {
 		},
 		Time: Span{From: "now-1h", To: "now"}, Timezone: "browser", Title: b.Title, UID: b.UID, Version: 1,
 	}
+
 	d.Panels = place(b.Rows)
 	d.Templating.List = variablesOf(d.Panels)
 	return d
 }
 
-// place puts one row below the other, and panels beside each other while there is room.
+// place puts each row below the previous one, and the panels of a row side by side until the grid's
+// width is full.
 func place(rows []Row) (out []Drawn) {
 	y := 0
 	add := func(p Drawn) {
 		p.ID = len(out) + 1
 		out = append(out, p)
 	}
+
 	open := false
 	for _, r := range rows {
 		add(Drawn{Type: "row", Title: r.Title, Collapsed: &open, Panels: []Drawn{}, GridPos: Place{X: 0, Y: y, W: gridWidth, H: 1}})
 		y++
+
 		x, tallest := 0, 0
 		for _, p := range r.Panels {
 			drawn := p.draw()
@@ -90,6 +94,7 @@ func (p Panel) draw() Drawn {
 			"tooltip": map[string]any{"mode": "multi", "sort": "desc"},
 		},
 	}
+
 	if p.Width == 0 {
 		d.GridPos.W = defaultWidth
 	}
@@ -108,6 +113,7 @@ func (p Panel) draw() Drawn {
 		}
 		d.Links = []Link{page(title, p.Page)}
 	}
+
 	for i, q := range p.Queries {
 		d.Targets = append(d.Targets, Target{
 			RefID: string(rune('A' + i)), Datasource: source, EditorMode: "code", Expr: q.expression(), LegendFormat: q.Legend, Range: true,
@@ -116,12 +122,14 @@ func (p Panel) draw() Drawn {
 	return d
 }
 
-// fields says how values are shown: from zero, so that small changes do not look large, and with gaps where nothing was.
+// fields configures how values are shown. The axis starts at zero, so that small changes do not
+// look large, and missing data appears as a gap.
 func (p Panel) fields() *FieldConfig {
 	steps := []map[string]any{{"color": "green", "value": nil}}
 	if p.Bad != 0 {
 		steps = append(steps, map[string]any{"color": "red", "value": p.Bad})
 	}
+
 	defaults := map[string]any{"unit": p.Unit, "min": 0, "thresholds": map[string]any{"mode": "absolute", "steps": steps}}
 	if !p.Stat {
 		stacking := map[string]any{"mode": "none", "group": "A"}

@@ -18,19 +18,21 @@ const root = "../../.."
 
 var update = flag.Bool("update", false, "write the file") //nolint:gochecknoglobals // a test's flag
 
-// It runs before all others, which read what it may write.
+// This test runs before all others, because they read the files that it writes with -update.
 func TestTheFileIsUpToDate(t *testing.T) {
 	for _, b := range dashboard.Boards() {
 		want, err := dashboard.Build(b).Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		file := filepath.Join(root, b.File)
 		if *update {
 			if err := os.WriteFile(file, want, 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		have, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -88,6 +90,7 @@ func TestEveryVariableIsThereAndUsed(t *testing.T) {
 		for _, v := range d.Templating.List {
 			known[v.Name] = "chosen"
 		}
+
 		exprs := d.Annotations.List[0].Expr
 		for _, p := range d.Graphs() {
 			for _, q := range p.Targets {
@@ -107,6 +110,7 @@ func TestEveryVariableIsThereAndUsed(t *testing.T) {
 				}
 			}
 		}
+
 		if _, missing := dashboard.Substitute(exprs, known); missing != nil {
 			t.Errorf("unknown variables %v", missing)
 		}
@@ -118,13 +122,17 @@ func TestEveryVariableIsThereAndUsed(t *testing.T) {
 	})
 }
 
-// TestTwoReplicasAreNotCountedTwice is about gauges of the fleet, which every replica shows whole: a sum would double them.
+// TestTwoReplicasAreNotCountedTwice checks the gauges of the fleet. Every replica reports the whole
+// fleet, so a sum would double them.
 func TestTwoReplicasAreNotCountedTwice(t *testing.T) {
 	forEach(t, func(t *testing.T, d dashboard.Document) {
 		perReplica := regexp.MustCompile(`proxy_operator_(leader|build_info|discovery_connections|provider_calls_in_flight|healthcheck_probes_(in_flight|overdue))\{`)
 		counter := regexp.MustCompile(`(_total|_bucket|_count|_sum)\{`)
 		summed := regexp.MustCompile(`sum( by \([a-z_, ]+\))? ?\((proxy_operator_\w+\{)`)
-		const sinceTheStart = "since the start" // of what is rare: the rate of a counter that is born with its first event does not show it
+		// Panels for rare events show a running total, because a rate misses the first event of a
+		// counter that is created by that event.
+		const sinceTheStart = "since the start"
+
 		seen := 0
 		for _, p := range d.Graphs() {
 			for _, q := range p.Targets {
@@ -144,6 +152,7 @@ func TestTwoReplicasAreNotCountedTwice(t *testing.T) {
 				}
 			}
 		}
+
 		if seen == 0 {
 			t.Error("no sum of a gauge was looked at: the pattern is wrong")
 		}
@@ -156,17 +165,20 @@ func TestEveryMetricOfTheOperatorIsShown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var exprs strings.Builder
 	for _, p := range shipped(t, dashboard.Internals()).Graphs() {
 		for _, q := range p.Targets {
 			exprs.WriteString(q.Expr + "\n")
 		}
 	}
+
 	shown := sources.Names(exprs.String())
 	all := sources.Names(string(reference))
 	if len(all) < 50 {
 		t.Fatalf("docs/reference/metrics.md names %d metrics: it is not read right", len(all))
 	}
+
 	for _, name := range all {
 		if !slices.Contains(shown, name) {
 			t.Errorf("no panel shows %s", name)
@@ -186,6 +198,7 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 		for _, p := range d.Graphs() {
 			links = append(links, p.Links...)
 		}
+
 		for _, l := range links {
 			path, ok := strings.CutPrefix(l.URL, prefix)
 			path, anchor, _ := strings.Cut(path, "#")

@@ -8,39 +8,45 @@ type Row struct {
 	Panels []Panel
 }
 
-// Panel is one panel as people describe it.
+// Panel is the short description of a panel, from which Build derives Grafana's form.
 type Panel struct {
 	Title, Description string
 	// Unit is one of Grafana's unit IDs, "s" or "reqps" for example.
 	Unit    string
 	Queries []Query
-	// Stacked shows parts of a whole.
+	// Stacked stacks the series, to show them as parts of a whole.
 	Stacked bool
-	// Stat shows the last value as a number instead of a graph, Bad the value from which it is red (0: never).
+	// Stat shows the last value as a number instead of a graph.
 	Stat bool
-	Bad  float64
-	// Page is the page to read on, below docs/.
+	// Bad is the value from which that number is red. With 0, it never is.
+	Bad float64
+	// Page is the documentation page that the panel links to, relative to docs/.
 	Page string
-	// Width is of 24 columns; 0 for 8.
+	// Width is the number of grid columns, out of 24. 0 means 8.
 	Width int
 }
 
-// Query is one expression of a panel. In Expr, "@" stands for the labels that choose the operator, "@p" for these and the
-// provider, "@n" for these and the namespace of Proxies, "@g" for those that choose the gateways, and "[r]" for the range that Grafana finds right for rates.
+// Query is one expression of a panel. Expr can contain these placeholders:
+//
+//	@    the label matchers that select the operator
+//	@p   those of @, and the provider
+//	@n   those of @, and the namespace of Proxies
+//	@g   the label matchers that select the gateways
+//	[r]  the range that Grafana chooses for rates
 type Query struct{ Expr, Legend string }
 
-// The labels by which the variables choose.
+// These label matchers apply the dashboard's variables.
 const (
-	here       = `job=~"$job"`
-	provided   = here + `,provider=~"$provider"`
-	namespaced = here + `,namespace=~"$namespace"`
+	byJob       = `job=~"$job"`
+	byProvider  = byJob + `,provider=~"$provider"`
+	byNamespace = byJob + `,namespace=~"$namespace"`
 )
 
 func (q Query) expression() string {
-	return strings.NewReplacer("@p", provided, "@n", namespaced, "@g", `job=~"$gateway"`, "@", here, "[r]", "[$__rate_interval]").Replace(q.Expr)
+	return strings.NewReplacer("@p", byProvider, "@n", byNamespace, "@g", `job=~"$gateway"`, "@", byJob, "[r]", "[$__rate_interval]").Replace(q.Expr)
 }
 
-// one is a panel with a single query.
+// one returns a panel with a single query.
 func one(title, unit, expr, legend, description string) Panel {
 	return Panel{Title: title, Unit: unit, Queries: []Query{{Expr: expr, Legend: legend}}, Description: description}
 }
@@ -49,14 +55,15 @@ func (p Panel) stacked() Panel { p.Stacked = true; return p }
 
 func (p Panel) wide(columns int) Panel { p.Width = columns; return p }
 
-func (p Panel) read(page string) Panel { p.Page = page; return p }
+func (p Panel) linkTo(page string) Panel { p.Page = page; return p }
 
 func (p Panel) also(expr, legend string) Panel {
 	p.Queries = append(p.Queries, Query{Expr: expr, Legend: legend})
 	return p
 }
 
-// quantiles is a panel of a histogram's median and 99th percentile; matchers are "@" and the like.
+// quantiles returns a panel with a histogram's median and 99th percentile. matchers can contain
+// placeholders such as "@".
 func quantiles(title, metric, matchers, description string) Panel {
 	at := func(q string) string {
 		return "histogram_quantile(" + q + ", sum by (le) (rate(" + metric + "_bucket{" + matchers + "}[r])))"
@@ -80,7 +87,8 @@ func Overview() Board {
 	}
 }
 
-// Internals is the dashboard that shows every metric of the operator, from symptoms at the top to causes at the bottom.
+// Internals is the dashboard that shows every metric of the operator, from symptoms at the top to
+// causes at the bottom.
 func Internals() Board {
 	return Board{
 		File: "config/monitoring/dashboard/egress-proxies.json", UID: "egress-proxies-operator", Title: "Egress proxies: internals",

@@ -1,6 +1,7 @@
 package dashboard
 
-// Document is a dashboard as Grafana imports it, as far as this one uses it.
+// Document is a dashboard in the form that Grafana imports. It has only the fields that this
+// project uses.
 type Document struct {
 	Inputs        []Input     `json:"__inputs,omitempty"`
 	Requires      []Require   `json:"__requires,omitempty"`
@@ -21,7 +22,7 @@ type Document struct {
 	Version       int         `json:"version"`
 }
 
-// Input is what Grafana asks for when somebody imports the dashboard.
+// Input is a value that Grafana asks for when a user imports the dashboard.
 type Input struct {
 	Name        string `json:"name"`
 	Label       string `json:"label"`
@@ -31,7 +32,7 @@ type Input struct {
 	PluginName  string `json:"pluginName"`
 }
 
-// Require is what the dashboard needs of Grafana.
+// Require is a Grafana version or a plugin that the dashboard needs.
 type Require struct {
 	Type    string `json:"type"`
 	ID      string `json:"id"`
@@ -39,12 +40,12 @@ type Require struct {
 	Version string `json:"version"`
 }
 
-// Annotations holds what is drawn across all graphs.
+// Annotations holds the markers that are drawn across all graphs.
 type Annotations struct {
 	List []Annotation `json:"list"`
 }
 
-// Annotation marks moments.
+// Annotation marks the times at which a query has results.
 type Annotation struct {
 	Name       string `json:"name"`
 	Datasource Source `json:"datasource"`
@@ -60,7 +61,7 @@ type Source struct {
 	UID  string `json:"uid"`
 }
 
-// Link leads out of the dashboard.
+// Link is a link to a page or to other dashboards.
 type Link struct {
 	Title       string   `json:"title"`
 	Type        string   `json:"type"`
@@ -79,7 +80,7 @@ type Templating struct {
 	List []Variable `json:"list"`
 }
 
-// Variable is one that people choose by.
+// Variable is a dashboard variable, with which users filter the panels.
 type Variable struct {
 	Name        string  `json:"name"`
 	Label       string  `json:"label"`
@@ -95,28 +96,28 @@ type Variable struct {
 	Current     Current `json:"current"`
 }
 
-// Current is the choice that the dashboard opens with.
+// Current is the value that a variable has when the dashboard opens.
 type Current struct {
 	Selected bool `json:"selected"`
 	Text     any  `json:"text"`
 	Value    any  `json:"value"`
 }
 
-// Span is the time that is shown.
+// Span is the time range that is shown.
 type Span struct {
 	From string `json:"from"`
 	To   string `json:"to"`
 }
 
-// Drawn is a panel, or the title of a row, at its place.
+// Drawn is a panel or a row's title in Grafana's form, with its position.
 type Drawn struct {
 	ID          int            `json:"id"`
 	Type        string         `json:"type"`
 	Title       string         `json:"title"`
 	Description string         `json:"description,omitempty"`
 	GridPos     Place          `json:"gridPos"`
-	Collapsed   *bool          `json:"collapsed,omitempty"` // of rows
-	Panels      []Drawn        `json:"panels,omitzero"`     // of rows that are collapsed
+	Collapsed   *bool          `json:"collapsed,omitempty"` // only for rows
+	Panels      []Drawn        `json:"panels,omitzero"`     // only for collapsed rows
 	Datasource  *Source        `json:"datasource,omitempty"`
 	Links       []Link         `json:"links,omitempty"`
 	FieldConfig *FieldConfig   `json:"fieldConfig,omitempty"`
@@ -124,7 +125,7 @@ type Drawn struct {
 	Targets     []Target       `json:"targets,omitempty"`
 }
 
-// Place is where a panel is, in units of the grid, which is 24 wide.
+// Place is a panel's position and size on the grid, which is 24 units wide.
 type Place struct {
 	X int `json:"x"`
 	Y int `json:"y"`

@@ -5,13 +5,14 @@ import (
 	"fmt"
 )
 
-// Check returns what Grafana would stumble over or people would miss: IDs that are not unique, panels that overlap or leave
-// the grid, and panels without title, description, unit, data source or query.
+// Check reports mistakes that would break the dashboard or confuse its users: duplicate IDs, panels
+// that overlap or leave the grid, and panels without a title, description, unit, data source or query.
 func (d Document) Check() error {
 	var errs []error
 	wrong := func(p Drawn, format string, args ...any) {
 		errs = append(errs, fmt.Errorf("panel %d (%s): %s", p.ID, p.Title, fmt.Sprintf(format, args...)))
 	}
+
 	panels := d.all()
 	ids := map[int]bool{}
 	for i, p := range panels {
@@ -31,6 +32,7 @@ func (d Document) Check() error {
 			wrong(p, "it has no title")
 		}
 	}
+
 	for _, p := range d.Graphs() {
 		if err := p.complete(); err != nil {
 			wrong(p, "%v", err)
@@ -56,6 +58,7 @@ func (p Drawn) complete() error {
 	case len(p.Targets) == 0:
 		return errors.New("it has no query")
 	}
+
 	refs := map[string]bool{}
 	for _, t := range p.Targets {
 		if t.Expr == "" || t.RefID == "" || refs[t.RefID] || t.Datasource != prometheus() {

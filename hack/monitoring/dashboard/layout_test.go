@@ -11,8 +11,8 @@ import (
 func TestCheckFindsWhatIsWrong(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		spoil func(*dashboard.Document)
-		want  string
+		corrupt func(*dashboard.Document)
+		want    string
 	}{
 		"an ID twice":              {func(d *dashboard.Document) { d.Panels[2].ID = d.Panels[1].ID }, "unique"},
 		"an overlap":               {func(d *dashboard.Document) { d.Panels[2].GridPos.X-- }, "overlaps"},
@@ -36,7 +36,8 @@ func TestCheckFindsWhatIsWrong(t *testing.T) {
 			if err := d.Check(); err != nil {
 				t.Fatal(err)
 			}
-			c.spoil(&d)
+
+			c.corrupt(&d)
 			if err := d.Check(); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("found %v, want something about %q", err, c.want)
 			}
@@ -51,6 +52,7 @@ func TestPanelsOfCollapsedRowsCount(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if g := d.Graphs(); len(g) != 1 || g[0].Title != "inner" {
 		t.Errorf("the panels are %v", g)
 	}
@@ -79,6 +81,7 @@ func TestSubstitute(t *testing.T) {
 			t.Errorf("%s becomes %s, want %s", expr, got, want)
 		}
 	}
+
 	if _, missing := dashboard.Substitute("$b $a ${b:regex} $name", values); !slices.Equal(missing, []string{"a", "b"}) {
 		t.Errorf("missing are %v", missing)
 	}

@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// Encode returns the document as it is kept: indented, and with what PromQL is full of unescaped.
+// Encode returns the document as it is stored in the repository. The JSON is indented, and the
+// characters <, > and &, which are common in PromQL, are not escaped.
 func (d Document) Encode() ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -17,7 +18,7 @@ func (d Document) Encode() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// Read parses the document of that file.
+// Read parses the document in file.
 func Read(file string) (Document, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -30,7 +31,7 @@ func Read(file string) (Document, error) {
 	return d, nil
 }
 
-// Parse parses a document. It errors on members that this package does not know.
+// Parse parses a document. It rejects fields that this package does not know.
 func Parse(data []byte) (d Document, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -38,7 +39,7 @@ func Parse(data []byte) (d Document, err error) {
 	return d, err
 }
 
-// Graphs returns all panels that have queries, from top to bottom, those of collapsed rows too.
+// Graphs returns all panels that have queries, from top to bottom, including those in collapsed rows.
 func (d Document) Graphs() (out []Drawn) {
 	for _, p := range d.all() {
 		if p.Type != "row" {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// refreshOnTime makes Grafana look for values again when the time that is shown changes.
+// refreshOnTime makes Grafana reload a variable's values when the time range changes.
 const refreshOnTime = 2
 
 // variablesOf returns the data source and the variables that the queries of panels use.
@@ -19,6 +19,7 @@ func variablesOf(panels []Drawn) []Variable {
 			used = append(used, names...)
 		}
 	}
+
 	return slices.DeleteFunc(variables(), func(v Variable) bool { return !slices.Contains(used, v.Name) })
 }
 
@@ -31,13 +32,15 @@ func variables() []Variable {
 			IncludeAll: true, AllValue: all, Multi: true, Current: Current{Selected: true, Text: []string{"All"}, Value: []string{"$__all"}},
 		}
 	}
+
 	return []Variable{
 		{
 			Name: "datasource", Label: "Data source", Description: "The Prometheus that scrapes the operator", Type: "datasource", Query: "prometheus",
 			Refresh: 1, Current: Current{Text: "${DS_PROMETHEUS}", Value: "${DS_PROMETHEUS}"},
 		},
-		// One installation is one job, as for the alerts. All means all jobs of this operator: what controller-runtime and
-		// client-go expose, others expose too.
+		// As in the alerts, one installation is one job. "All" means all jobs of this operator, and
+		// not every job, because other programs expose the metrics of controller-runtime and
+		// client-go too.
 		labels("job", "Job", "The scrape job of an installation", "label_values(proxy_operator_build_info, job)", ""),
 		labels("gateway", "Gateway job", "The scrape job of the installation's gateways", "label_values(egress_gateway_connections, job)", ""),
 		labels("provider", "Provider", "Providers from the providers file", `label_values(proxy_operator_provider_requests_total{job=~"$job"}, provider)`, ".*"),
@@ -46,8 +49,9 @@ func variables() []Variable {
 	}
 }
 
-// Substitute fills in variables, in each of the three ways in which Grafana takes them: $name, ${name}, ${name:format}. It
-// returns the names that values lacks, sorted; they stay as they are.
+// Substitute replaces variables in all three forms that Grafana accepts: $name, ${name} and
+// ${name:format}. It leaves variables that are not in values unchanged, and returns their sorted
+// names.
 func Substitute(expr string, values map[string]string) (filled string, missing []string) {
 	unknown := map[string]bool{}
 	filled = reference().ReplaceAllStringFunc(expr, func(found string) string {

@@ -10,8 +10,8 @@ import (
 	"github.com/grafana/grafana-foundation-sdk/go/dashboard"
 )
 
-// TestTheDashboardIsWhatGrafanaKnows holds the file against Grafana's own schema, with all that it has of panels and queries:
-// a member with a typo, or of another type, is an error.
+// TestTheDashboardIsWhatGrafanaKnows validates the files against Grafana's own schema, including
+// its schemas for panels and queries. A misspelled field, or one of the wrong type, is an error.
 func TestTheDashboardIsWhatGrafanaKnows(t *testing.T) {
 	for _, name := range []string{"egress-proxies-overview.json", "egress-proxies.json"} {
 		t.Run(name, func(t *testing.T) { check(t, name) })
@@ -23,19 +23,21 @@ func check(t *testing.T, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What is there for the import alone is no part of the schema.
-	var members map[string]json.RawMessage
-	if err := json.Unmarshal(data, &members); err != nil {
+
+	// The fields that only serve the import are not part of the schema.
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(data, &fields); err != nil {
 		t.Fatal(err)
 	}
-	delete(members, "__inputs")
-	delete(members, "__requires")
-	if data, err = json.Marshal(members); err != nil {
+	delete(fields, "__inputs")
+	delete(fields, "__requires")
+	if data, err = json.Marshal(fields); err != nil {
 		t.Fatal(err)
 	}
+
 	plugins.RegisterDefaultPlugins()
-	var d dashboard.Dashboard //nolint:staticcheck // its successor is of Grafana 12 and later, which take this one, too
-	// Without anything wrong the library can return an error that says nothing.
+	var d dashboard.Dashboard //nolint:staticcheck // its successor needs Grafana 12, which still accepts this schema
+	// The library can return an error with an empty message although nothing is wrong.
 	if err := d.UnmarshalJSONStrict(data); err != nil && strings.TrimSpace(err.Error()) != "" {
 		t.Fatal(err)
 	}

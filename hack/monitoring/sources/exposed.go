@@ -6,11 +6,13 @@ import (
 	"strings"
 )
 
-// Exposed returns the names of the metrics in an exposition (the text format of /metrics) that have at least one series.
+// Exposed returns the names of the metrics in an exposition (the text format of /metrics) that have
+// at least one series.
 func Exposed(r io.Reader) (map[string]bool, error) {
 	out := map[string]bool{}
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
+
 	for lines.Scan() {
 		line := lines.Text()
 		if line == "" || strings.HasPrefix(line, "#") {

@@ -9,24 +9,26 @@ import (
 	"strings"
 )
 
-// Names returns the operator's own metrics that text names, sorted, each once. The name of a series of a histogram is that of
-// the histogram. What ends in an underscore is a prefix, not a name, and is left out, as is what a recording rule names
-// between colons.
+// Names returns the operator's metrics that text mentions, sorted and without duplicates. A
+// histogram's series count as the histogram. Names that end in an underscore are prefixes, and are
+// skipped, as are the parts between the colons of a recording rule's name.
 func Names(text string) []string {
 	var out []string
 	for _, m := range name().FindAllStringSubmatchIndex(text, -1) {
 		n := text[m[2]:m[3]]
-		// "proxy_operator_lease_*" and "proxy_operator_lease_{a,b}" stand for several.
+		// "proxy_operator_lease_*" and "proxy_operator_lease_{a,b}" each stand for several metrics.
 		if rest := text[m[1]:]; strings.HasSuffix(n, "_") || strings.HasPrefix(rest, "*") || strings.HasPrefix(rest, ":") {
 			continue
 		}
 		out = append(out, Family(n))
 	}
+
 	slices.Sort(out)
 	return slices.Compact(out)
 }
 
-// Family returns the name of the histogram that a series belongs to, else the name itself.
+// Family returns the name of the histogram that a series belongs to. It returns any other name
+// unchanged.
 func Family(series string) string {
 	for _, suffix := range []string{"_bucket", "_sum", "_count"} {
 		if base, ok := strings.CutSuffix(series, suffix); ok && strings.HasSuffix(base, "_seconds") {
@@ -36,16 +38,19 @@ func Family(series string) string {
 	return series
 }
 
-// The character before keeps the names of recording rules out, job_outcome:proxy_operator_…, which contain no metric's name.
+// name matches a metric's name. It checks the preceding character to skip the names of recording
+// rules, such as job_outcome:proxy_operator_…, which contain no real metric name.
 func name() *regexp.Regexp { return regexp.MustCompile(`(?:^|[^\w:])(proxy_operator_[a-z_]+)`) }
 
-// NamesInPages returns where each metric is named in the Markdown files below dir: file by file, relative to dir.
+// NamesInPages maps each metric to the Markdown files under dir that mention it. The paths are
+// relative to dir.
 func NamesInPages(dir string) (map[string][]string, error) {
 	out := map[string][]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".md" {
 			return err
 		}
+
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return err

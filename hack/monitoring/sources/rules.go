@@ -1,4 +1,5 @@
-// Package sources reads the places that name the operator's metrics: Prometheus rules, documentation and the output of /metrics.
+// Package sources reads the places that name the operator's metrics: Prometheus rules,
+// documentation and the output of /metrics.
 package sources
 
 import (
@@ -14,23 +15,25 @@ import (
 	sigsyaml "sigs.k8s.io/yaml"
 )
 
-// RulesDir is the folder of the PrometheusRules, from the repository's root.
+// RulesDir is the directory of the PrometheusRules, relative to the repository's root.
 const RulesDir = "config/components/monitoring"
 
 // Rules are the rule groups of one or more PrometheusRules.
 type Rules struct {
-	// Groups are as Prometheus takes them in a file.
+	// Groups have the form that Prometheus expects in a rule file.
 	Groups []any
 	// Exprs are the expressions, by the name of the record or alert.
 	Exprs map[string]string
 }
 
-// ReadRules reads every PrometheusRule among the YAML files of a folder, which may hold others. It errors when there is none.
+// ReadRules reads every PrometheusRule in the YAML files of a directory, and ignores other objects.
+// It fails if there is none.
 func ReadRules(dir string) (Rules, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
 	if err != nil {
 		return Rules{}, err
 	}
+
 	out := Rules{Exprs: map[string]string{}}
 	for _, file := range files {
 		data, err := os.ReadFile(file)
@@ -41,6 +44,7 @@ func ReadRules(dir string) (Rules, error) {
 			return Rules{}, fmt.Errorf("%s: %w", file, err)
 		}
 	}
+
 	if len(out.Groups) == 0 {
 		return Rules{}, fmt.Errorf("%s: no PrometheusRule", dir)
 	}
@@ -57,6 +61,7 @@ func (r *Rules) add(data []byte) error {
 		if err != nil {
 			return err
 		}
+
 		var whole struct {
 			Kind string
 			Spec struct{ Groups []any }
@@ -74,9 +79,11 @@ func (r *Rules) add(data []byte) error {
 		if whole.Kind != "PrometheusRule" {
 			continue
 		}
+
 		if err := sigsyaml.Unmarshal(document, &typed); err != nil {
 			return err
 		}
+
 		r.Groups = append(r.Groups, whole.Spec.Groups...)
 		for _, g := range typed.Spec.Groups {
 			for _, rule := range g.Rules {

@@ -47,6 +47,7 @@ func TestNamesInPages(t *testing.T) {
 	for file, text := range map[string]string{"a.md": "proxy_operator_x", "sub/b.md": "proxy_operator_x proxy_operator_y", "c.txt": "proxy_operator_z"} {
 		write(t, filepath.Join(dir, file), text)
 	}
+
 	got, err := sources.NamesInPages(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +73,7 @@ func TestReadRules(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "one.yaml"), strings.ReplaceAll(rule, "%", "1")+"---\nkind: PodMonitor\nspec: {}\n---\n"+strings.ReplaceAll(rule, "%", "2"))
 	write(t, filepath.Join(dir, "two.yaml"), strings.ReplaceAll(rule, "%", "3"))
+
 	r, err := sources.ReadRules(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +81,7 @@ func TestReadRules(t *testing.T) {
 	if names := slices.Sorted(maps.Keys(r.Exprs)); !slices.Equal(names, []string{"A1", "A2", "A3", "r:1", "r:2", "r:3"}) {
 		t.Errorf("the rules are %v", names)
 	}
+
 	text, err := r.File()
 	if err != nil {
 		t.Fatal(err)
