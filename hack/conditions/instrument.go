@@ -15,16 +15,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/overlay"
 )
 
-// condition is an operand of && or ||. Switched off, it is true within && and false within ||, so that the other operands decide.
+// condition is an operand of && or ||. When it is switched off, it counts as true within && and as
+// false within ||, so that the other operands decide the result.
 type condition struct {
-	// key identifies the condition by its file, its function and its text, so that edits elsewhere keep what is known about it.
+	// key identifies the condition by its file, its function and its text, so that its saved
+	// results survive edits elsewhere.
 	key      string
 	position token.Position
 	text     string
 }
 
-// switchSource is added to each instrumented package. CONDITIONS_OFF lists the numbers of the conditions that are off. The file
-// CONDITIONS_LOG gets the number of a condition when that first decides something, which is when it differs from its value when off.
+// switchSource is added to each instrumented package. CONDITIONS_OFF lists the numbers of the
+// conditions that are off. A condition's number is appended to the file CONDITIONS_LOG when the
+// condition first decides something, which means that its value differs from the one that it has
+// when it is off.
 const switchSource = `package %s
 
 import (
@@ -64,7 +68,8 @@ func switchable(number int, whenOff, value bool) bool {
 }
 `
 
-// instrumented has the sources in which each condition can be switched off. A condition's number is its index.
+// instrumented holds the rewritten sources, in which each condition can be switched off. A
+// condition's number is its index in conditions.
 type instrumented struct {
 	conditions []condition
 	sources    overlay.Sources
@@ -89,6 +94,7 @@ func (in *instrumented) addPackage(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, entry := range entries {
 		name := entry.Name()
 		if filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
@@ -100,11 +106,13 @@ func (in *instrumented) addPackage(dir string) error {
 		}
 		in.sources[filepath.Join(absolute, name)] = source
 	}
+
 	in.sources[filepath.Join(absolute, "switchable.go")] = fmt.Sprintf(switchSource, filepath.Base(dir), len(in.conditions))
 	return nil
 }
 
-// addFile returns the file's source with a call of switchable around each condition. Every line keeps its number.
+// addFile returns the file's source with a call of switchable around each condition. Every line
+// keeps its number.
 func (in *instrumented) addFile(path string) (string, error) {
 	source, err := os.ReadFile(path)
 	if err != nil {
@@ -115,6 +123,7 @@ func (in *instrumented) addFile(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	type insertion struct {
 		offset int
 		text   string
@@ -127,12 +136,14 @@ func (in *instrumented) addFile(path string) (string, error) {
 			insertions = append(insertions,
 				insertion{start.Offset, fmt.Sprintf("switchable(%d, %t, ", len(in.conditions), o.operator == token.LAND)},
 				insertion{positions.Position(o.End()).Offset, ")"})
+
 			text := types.ExprString(o.Expr)
 			key := fmt.Sprintf("%s %s: %s", path, nameOf(declaration), text)
 			occurrences[key]++
 			in.conditions = append(in.conditions, condition{fmt.Sprintf("%s #%d", key, occurrences[key]), start, text})
 		}
 	}
+
 	slices.SortFunc(insertions, func(a, b insertion) int { return cmp.Compare(b.offset, a.offset) })
 	for _, i := range insertions {
 		source = slices.Insert(source, i.offset, []byte(i.text)...)
@@ -152,7 +163,8 @@ type operand struct {
 	operator token.Token
 }
 
-// operandsIn leaves out guards, and the operands that are themselves made with && or ||.
+// operandsIn returns the operands of && and || in a declaration. It omits guards, and operands that
+// are themselves && or || expressions.
 func operandsIn(declaration ast.Decl) (operands []operand) {
 	for node := range ast.Preorder(declaration) {
 		parent, isBinary := node.(*ast.BinaryExpr)
@@ -165,6 +177,7 @@ func operandsIn(declaration ast.Decl) (operands []operand) {
 			}
 		}
 	}
+
 	slices.SortFunc(operands, func(a, b operand) int { return cmp.Compare(a.Pos(), b.Pos()) })
 	return operands
 }

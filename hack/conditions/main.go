@@ -1,10 +1,11 @@
-// Command conditions finds the conditions in the gateway's rules that no test needs. A condition is an operand of && or ||, apart from
-// guards for nil and for an empty length.
+// Command conditions finds the conditions in the gateway's rules that no test needs. A condition is
+// an operand of && or ||, apart from guards for nil and for an empty length.
 //
-// It builds the tests once, with a switch around each condition. Each test first runs unchanged, to learn which conditions decide
-// something in it, and then without those. A condition is noticed if a test fails, crashes or hangs twice while only that one is off.
-// The others are printed, each with a generated world whose outcome it changes, if it finds one. -h explains the output, and how a run
-// is resumed.
+// It builds the tests once, with a switch around each condition. Each test first runs unchanged, to
+// learn which conditions decide something in it, and then with those switched off. A condition
+// counts as noticed if a test fails, crashes or hangs twice while only that condition is off. The
+// command prints the other conditions. If one of them changes the outcome of a generated world, it
+// names that world too. -h explains the output, and how to resume a run.
 //
 //	go run ./hack/conditions -sample 60 -seed 1
 //	go run ./hack/conditions -only blocks/rates.go -tests '^blocks\.'
@@ -58,6 +59,7 @@ func main() {
 		ruleDirs: ruleDirs, testDirs: slices.Concat(ruleDirs, []string{gatewayDir, simulationDir}), progressFile: "dist/conditions.json",
 		only: regexp.MustCompile(""), tests: regexp.MustCompile(""),
 	}
+
 	flag.TextVar(o.only, "only", o.only, "try the conditions whose \"FILE FUNCTION: TEXT\" matches this `regexp`")
 	flag.TextVar(o.tests, "tests", o.tests, "use the tests whose \"PACKAGE.TestName\" matches this `regexp`")
 	flag.IntVar(&o.sample, "sample", 0, "try a random sample of this size")
@@ -68,10 +70,12 @@ func main() {
 		flag.PrintDefaults()
 	}
 	flag.Parse()
+
 	if flag.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "conditions: unexpected argument %q; select conditions with -only\n", flag.Arg(0))
 		os.Exit(2)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o, os.Stdout)
 	stop()
@@ -85,6 +89,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if o.sample < 0 {
 		return errors.New("-sample must not be negative")
 	}
+
 	code, err := instrument(o.ruleDirs)
 	if err != nil {
 		return err
@@ -93,14 +98,17 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if len(tr.chosen) == 0 {
 		return errors.New("-only matches no condition")
 	}
+
 	if tr.progress, err = loadProgress(o.progressFile); err != nil {
 		return fmt.Errorf("%s: %w", o.progressFile, err)
 	}
+
 	scratch, err := os.MkdirTemp("", "conditions")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+
 	var tests []test
 	for _, dir := range o.testDirs {
 		built, err := buildTests(ctx, dir, code.sources, scratch, o.tests)
@@ -112,10 +120,12 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if len(tests) == 0 {
 		return errors.New("-tests matches no test")
 	}
+
 	err = tr.progress.saveDuring(func() error { return tr.run(ctx, tests, o.longest) })
 	if err != nil {
 		return err
 	}
+
 	_, err = io.WriteString(out, report(tr))
 	return err
 }
@@ -149,5 +159,6 @@ func report(tr *trials) string {
 			text = fmt.Appendf(text, "%s: %s never decides anything\n", c.position, c.text)
 		}
 	}
+
 	return fmt.Sprintf("%sThe tests notice %d of %d conditions. The packages have %d in all.\n", text, noticed, len(tr.chosen), len(tr.conditions))
 }

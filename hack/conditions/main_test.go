@@ -42,6 +42,7 @@ func TestOnlyTheConditionsThatNoTestNeedsArePrinted(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a test program")
 	}
+
 	t.Chdir(t.TempDir())
 	if err := os.Mkdir("rules", 0o700); err != nil {
 		t.Fatal(err)
@@ -54,6 +55,7 @@ func TestOnlyTheConditionsThatNoTestNeedsArePrinted(t *testing.T) {
 		}
 	}
 	o := options{ruleDirs: []string{"rules"}, testDirs: []string{"rules"}, progressFile: "progress.json", only: regexp.MustCompile(""), longest: time.Hour}
+
 	// The second run has only the other test, so it needs what the first run has saved.
 	for _, step := range []struct{ tests, want string }{
 		{"Overload", `rules/rules.go:4:45: status == 429 never decides anything
@@ -75,6 +77,7 @@ The tests notice 2 of 4 conditions. The packages have 4 in all.
 			t.Errorf("after the test %s, got\n%swant\n%s", step.tests, &got, step.want)
 		}
 	}
+
 	// Without any test, every condition would look useless.
 	for want, change := range map[string]func(*options){
 		"-tests matches no test":         func(o *options) { o.tests = regexp.MustCompile("Typo") },
@@ -96,6 +99,7 @@ func TestProgressIsSavedWhileTheTestsRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		err = running.saveDuring(func() error {
 			running.addBaseline(test{key: "first"}, baseline{})
 			<-time.After(time.Minute)

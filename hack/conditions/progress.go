@@ -11,16 +11,17 @@ import (
 	"time"
 )
 
-// baseline is how a test has run with every condition on.
+// baseline is the result of running a test with every condition on.
 type baseline struct {
 	Took time.Duration
-	// Outcome is set for a world.
+	// Outcome is what a generated world has printed. It is empty for an ordinary test.
 	Outcome string
-	// Untried has the keys of the conditions that have decided something in the test, and have not been switched off for it yet.
+	// Untried has the keys of the conditions that have decided something in the test, and have not
+	// been switched off for it yet.
 	Untried []string
 }
 
-// finding is what is known about a condition. Its names are those of tests.
+// finding is what is known about a condition. NoticedBy and Changes are the names of tests.
 type finding struct {
 	Decides   bool
 	NoticedBy string
@@ -47,7 +48,8 @@ func loadProgress(file string) (*progress, error) {
 	return p, json.Unmarshal(encoded, p)
 }
 
-// saveDuring saves the progress at intervals while work runs, and once more at its end, so that even a killed run loses little.
+// saveDuring saves the progress at intervals while work runs, and once more at its end, so that
+// even a killed run loses little.
 func (p *progress) saveDuring(work func() error) error {
 	const interval = 5 * time.Second
 	ended := make(chan error, 1)
@@ -65,10 +67,12 @@ func (p *progress) saveDuring(work func() error) error {
 func (p *progress) save() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	encoded, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
+
 	if err := os.WriteFile(p.file+".new", encoded, 0o600); err != nil {
 		return err
 	}
@@ -99,13 +103,16 @@ func (p *progress) addBaseline(t test, b baseline) {
 	}
 }
 
-// addTrial records that the test has run without each of the tried conditions, and needs some of them.
+// addTrial records that the test has run with each of the tried conditions off, and which of them
+// it needs.
 func (p *progress) addTrial(t test, tried, needed []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	b := p.Baselines[t.key]
 	b.Untried = slices.DeleteFunc(slices.Clone(b.Untried), func(key string) bool { return slices.Contains(tried, key) })
 	p.Baselines[t.key] = b
+
 	for _, key := range needed {
 		f := p.Findings[key]
 		if t.isWorld {

@@ -34,12 +34,14 @@ type test struct {
 	isWorld   bool
 }
 
-// buildTests compiles the tests of a directory with the given sources, and returns those whose names match.
+// buildTests compiles the tests of a directory with the given sources, and returns those whose
+// names match.
 func buildTests(ctx context.Context, dir string, sources overlay.Sources, scratch string, match *regexp.Regexp) ([]test, error) {
 	tests, err := listTests(dir, filepath.Join(scratch, filepath.Base(dir)+".test"), match)
 	if err != nil || len(tests) == 0 {
 		return nil, err
 	}
+
 	if dir == simulationDir {
 		if sources, err = withExactSchedule(ctx, sources); err != nil {
 			return nil, err
@@ -49,6 +51,7 @@ func buildTests(ctx context.Context, dir string, sources overlay.Sources, scratc
 	if err != nil {
 		return nil, err
 	}
+
 	build := exec.CommandContext(ctx, "go", "test", "-C", dir, "-c", "-vet=off", "-overlay", file, "-o", tests[0].program)
 	if printed, err := build.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("building the tests of %s: %w: %s", dir, err, printed)
@@ -76,6 +79,7 @@ func listTests(dir, program string, match *regexp.Regexp) ([]test, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var tests []test
 	for _, file := range files {
 		source, err := os.ReadFile(file)
@@ -99,7 +103,8 @@ func listTests(dir, program string, match *regexp.Regexp) ([]test, error) {
 	return tests, nil
 }
 
-// worldsOf returns the first worlds of a family. Each runs as in make bench-worlds, and prints its outcome.
+// worldsOf returns one test for each of the first seeds of a family of generated worlds. Each runs
+// as in make bench-worlds, and prints its outcome.
 func worldsOf(family test) []test {
 	var worlds []test
 	for seed := range worldsPerFamily {
@@ -125,7 +130,8 @@ func (t test) run(ctx context.Context, limit time.Duration, setting string) ([]b
 	return cmd.CombinedOutput()
 }
 
-// runUnchanged returns what the test prints with every condition on, and the numbers of the conditions that have decided something.
+// runUnchanged returns what the test prints with every condition on, and the numbers of the
+// conditions that have decided something.
 func (t test) runUnchanged(ctx context.Context) (printed []byte, decided []int, err error) {
 	log, err := os.CreateTemp(filepath.Dir(t.program), "decided")
 	if err != nil {
@@ -134,10 +140,12 @@ func (t test) runUnchanged(ctx context.Context) (printed []byte, decided []int, 
 	if err := log.Close(); err != nil {
 		return nil, nil, err
 	}
+
 	printed, err = t.run(ctx, 10*time.Minute, "CONDITIONS_LOG="+log.Name())
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s fails with every condition on: %w:\n%s", t.name, err, printed)
 	}
+
 	logged, err := os.ReadFile(log.Name())
 	if err != nil {
 		return nil, nil, err
@@ -152,7 +160,8 @@ func (t test) runUnchanged(ctx context.Context) (printed []byte, decided []int, 
 	return printed, decided, nil
 }
 
-// differsWithout reports whether the test fails or hangs, or the world has another outcome, when the conditions are off.
+// differsWithout reports whether the test fails or hangs, or the world has another outcome, when
+// the conditions are off.
 func (t test) differsWithout(ctx context.Context, conditions []int, unchanged baseline, limit time.Duration) bool {
 	printed, err := t.run(ctx, limit, "CONDITIONS_OFF="+strings.Trim(fmt.Sprint(conditions), "[]"))
 	return err != nil || (t.isWorld && string(printed) != unchanged.Outcome)

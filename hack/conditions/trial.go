@@ -13,19 +13,21 @@ import (
 
 var errInterrupted = errors.New("the run was interrupted; the same command goes on where it has stopped")
 
-// trials run tests without the chosen conditions.
+// trials runs tests with the chosen conditions switched off.
 type trials struct {
 	conditions []condition
-	// chosen has the number of each chosen condition by its key.
+	// chosen maps the key of each chosen condition to its number.
 	chosen   map[string]int
 	progress *progress
 }
 
-// run begins with the quickest tests, because a condition that one has noticed is not tried again. The worlds come last.
+// run begins with the quickest tests, because a condition that one test has noticed is not tried
+// again. The generated worlds come last.
 func (tr *trials) run(ctx context.Context, tests []test, longest time.Duration) error {
 	if err := sideBySide(ctx, tests, tr.addBaseline); err != nil {
 		return err
 	}
+
 	took := func(t test) time.Duration {
 		b, _ := tr.progress.baselineOf(t)
 		return b.Took
@@ -40,6 +42,7 @@ func (tr *trials) run(ctx context.Context, tests []test, longest time.Duration) 
 			ordinary = append(ordinary, t)
 		}
 	}
+
 	if len(ordinary)+len(worlds) == 0 {
 		return errors.New("-longest leaves out every test")
 	}
@@ -68,11 +71,13 @@ func (tr *trials) addBaseline(ctx context.Context, t test) error {
 	if _, known := tr.progress.baselineOf(t); known {
 		return nil
 	}
+
 	start := time.Now()
 	printed, decided, err := t.runUnchanged(ctx)
 	if err != nil {
 		return err
 	}
+
 	b := baseline{Took: time.Since(start), Untried: tr.keysOf(decided)}
 	if t.isWorld {
 		b.Outcome = string(printed)
@@ -92,22 +97,27 @@ func (tr *trials) try(ctx context.Context, t test) error {
 			open = append(open, number)
 		}
 	}
+
 	limit := 3*time.Second + 4*unchanged.Took
 	var needed []int
 	for _, group := range groupsOf(open) {
 		needed = append(needed, neededAmong(group, func(off []int) bool { return t.differsWithout(ctx, off, unchanged, limit) })...)
 	}
-	// A second run with more time keeps a busy machine or an unlucky schedule from counting as a test.
+
+	// A second run with a longer limit confirms each failure, so that a busy machine or an unlucky
+	// schedule does not make a condition look needed.
 	needed = slices.DeleteFunc(needed, func(number int) bool { return !t.differsWithout(ctx, []int{number}, unchanged, 2*limit) })
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	tr.progress.addTrial(t, tr.keysOf(open), tr.keysOf(needed))
 	return nil
 }
 
-// groupsOf divides conditions into the sets that are switched off together. One condition can hide the effect of another, so the sets are
-// small, and neighbours in the source get into different ones. A needed condition can still be missed, unless -only selects it alone.
+// groupsOf divides conditions into the sets that are switched off together. One condition can hide
+// the effect of another, so the sets are small, and neighbours in the source get into different
+// ones. A needed condition can still be missed, unless -only selects it alone.
 func groupsOf(conditions []int) [][]int {
 	const largestGroup = 4
 	groups := make([][]int, (len(conditions)+largestGroup-1)/largestGroup)
@@ -117,8 +127,9 @@ func groupsOf(conditions []int) [][]int {
 	return groups
 }
 
-// neededAmong returns the conditions that make a test differ when they alone are off. Most tests need none of them, so it first
-// switches off all at once, and halves the set only if the test then differs.
+// neededAmong returns the conditions that make a test differ when they alone are off. Most tests
+// need none of them, so it first switches off all at once, and halves the set only if the test then
+// differs.
 func neededAmong(conditions []int, differsWithout func([]int) bool) []int {
 	if !differsWithout(conditions) {
 		return nil

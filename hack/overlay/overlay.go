@@ -8,7 +8,8 @@ import (
 	"strconv"
 )
 
-// Sources maps the absolute path of a file, which need not exist, to the text that the compiler gets for it.
+// Sources maps the absolute path of a file, which need not exist, to the text that the compiler
+// gets for it.
 type Sources map[string]string
 
 // Write stores the sources in a new directory within dir, and returns the file for go build -overlay.
@@ -17,6 +18,7 @@ func (s Sources) Write(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	replacements := map[string]string{}
 	for path, source := range s {
 		replacement := filepath.Join(dir, strconv.Itoa(len(replacements))+".go")
@@ -25,6 +27,7 @@ func (s Sources) Write(dir string) (string, error) {
 			return "", err
 		}
 	}
+
 	encoded, err := json.Marshal(map[string]any{"Replace": replacements})
 	if err != nil {
 		return "", err

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// addedSource becomes a further file of package runtime. A process has an exact schedule if SIMULATION_SCHEDULE is set, and the value is
-// the seed. Each synctest bubble begins again with that seed.
+// addedSource becomes an additional file of package runtime. If SIMULATION_SCHEDULE is set, the
+// process schedules its goroutines deterministically, with that value as the seed. Each synctest
+// bubble starts again from that seed.
 const addedSource = `package runtime
 
 import _ "unsafe"
@@ -44,26 +45,29 @@ type edit struct{ file, from, to string }
 
 func insertAfter(file, text, addition string) edit { return edit{file, text, text + addition} }
 
-// edits remove the ways in which chance and real time reach the order of goroutines on one thread.
+// edits remove the ways in which randomness and real time affect the order of goroutines on one thread.
 var edits = []edit{
-	// The hash functions of maps, and the seeds that packages draw when the program starts, are the same in each process.
+	// The hash functions of maps, and the seeds that packages draw when the program starts, are the
+	// same in each process.
 	{"runtime/rand.go", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{})"},
 	insertAfter("runtime/synctest.go", "func synctestRun(f func()) {", " beginSchedule();"),
-	// Maps draw nothing, so that a further map, such as one of a trace, does not shift the other draws.
+	// Maps consume no random numbers, so that an additional map, such as one for a trace, does not
+	// shift the numbers that other code gets.
 	insertAfter("runtime/rand.go", "func rand() uint64 {", " if exactSchedule && getg().bubble != nil { return 1 };"),
 	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.scheduleRand"},
 	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.scheduleRand"},
 	// These choose among the ready cases of a select, and among timers for the same moment.
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "uint32(scheduleRand() % uint64(norder+1))"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(scheduleRand())"},
-	// A goroutine is not preempted after some real time, and a mutex does not change its order after some real time.
+	// Real time neither preempts a goroutine nor changes the order in which a mutex wakes its waiters.
 	insertAfter("runtime/proc.go", "func retake(now int64) uint32 {", " if exactSchedule { return 0 };"),
 	insertAfter("runtime/sema.go", "func internal_sync_nanotime() int64 {", " if exactSchedule { return 1 };"),
-	// The count of scheduled goroutines includes those of the garbage collector.
+	// schedtick also counts the garbage collector's goroutines, so it must not affect the order.
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 &&", "if !exactSchedule && pp.schedtick%61 == 0 &&"},
 }
 
-// ExactSchedule returns the changes to the standard library in goroot with which one seed gives one order of goroutines.
+// ExactSchedule returns the changes to the standard library in goroot that make the order of
+// goroutines depend only on the seed.
 func ExactSchedule(goroot string) (Sources, error) {
 	library := filepath.Join(goroot, "src")
 	sources := Sources{filepath.Join(library, "runtime/exact_schedule.go"): addedSource}
@@ -76,6 +80,7 @@ func ExactSchedule(goroot string) (Sources, error) {
 			}
 			sources[path] = string(original)
 		}
+
 		if n := strings.Count(sources[path], e.from); n != 1 {
 			return nil, fmt.Errorf("%s has %q %d times instead of once", e.file, e.from, n)
 		}

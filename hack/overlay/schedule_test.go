@@ -20,6 +20,7 @@ func TestAToolchainThatDoesNotFitIsNamedAndLeftUnchanged(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(goroot, "src", edits[1].file), []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := ExactSchedule(goroot); err == nil || !strings.Contains(err.Error(), edits[1].file) {
 		t.Errorf("got %v, want an error that names %s", err, edits[1].file)
 	}

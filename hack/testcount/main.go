@@ -1,5 +1,5 @@
-// Command testcount runs go test commands side by side and summarizes them: one line per package, the output of what failed, the
-// reasons for skips, the ten slowest tests and the counts.
+// Command testcount runs go test commands side by side and summarizes them: one line per package,
+// the output of what failed, the reasons for skips, the ten slowest tests and the counts.
 //
 //	testcount 'go test -json ./a' 'go test -json -race ./b'
 //
@@ -32,6 +32,7 @@ func run(ctx context.Context, out io.Writer, commands ...string) error {
 		all.Go(func() { errs[i] = follow(ctx, command, r) })
 	}
 	all.Wait()
+
 	return errors.Join(errors.Join(errs...), r.finish())
 }
 
@@ -46,6 +47,7 @@ func follow(ctx context.Context, command string, r *report) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	for in := bufio.NewReader(stdout); ; {
 		line, err := in.ReadBytes('\n')
 		r.add(line)

@@ -14,6 +14,7 @@ func TestRun_FailsUnlessEverythingPassed(t *testing.T) {
 		return fmt.Sprintf(`echo '{"Action":%q,"Package":"p","Test":%q,"Elapsed":%d}';`, action, test, seconds)
 	}
 	pass := result("pass", "TestA", 1)
+
 	for name, c := range map[string]struct {
 		commands []string
 		ok       bool

@@ -34,11 +34,13 @@ func newReport(out io.Writer) *report { return &report{out: out, output: map[id]
 func (r *report) add(line []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var e event
 	if json.Unmarshal(line, &e) != nil {
 		fmt.Fprintf(r.out, "%s", line) // not from the test runner
 		return
 	}
+
 	e.Package = strings.TrimPrefix(e.Package, "github.com/egress-proxies/egress-proxies-operator/")
 	key := id{e.Package, e.Test}
 	switch e.Action {
@@ -71,6 +73,7 @@ func (r *report) endPackage(e event, output string) {
 		}
 		fmt.Fprint(r.out, output)
 	}
+
 	if e.Action != "skip" {
 		fmt.Fprintf(r.out, "%-6s %s %.1fs\n", e.Action, e.Package, e.Elapsed)
 	}
@@ -80,6 +83,7 @@ func (r *report) endTest(e event, output string) {
 	if !strings.Contains(e.Test, "/") {
 		r.ended = append(r.ended, e)
 	}
+
 	switch e.Action {
 	case "pass":
 		r.passed++
@@ -89,8 +93,9 @@ func (r *report) endTest(e event, output string) {
 		fmt.Fprint(r.out, output)
 	case "skip":
 		r.skipped++
-		// A higher tier is no news, and neither is a conformance rule that does not apply to a provider.
-		if why := lastWords(output); !strings.Contains(why, "runs in make test") && !strings.Contains(e.Test, "Conforms") {
+		// Do not report tests that belong to a higher tier, or conformance rules that do not apply
+		// to a provider.
+		if why := lastLine(output); !strings.Contains(why, "runs in make test") && !strings.Contains(e.Test, "Conforms") {
 			fmt.Fprintf(r.out, "skip   %s %s: %s\n", e.Package, e.Test, why)
 		}
 	}
@@ -102,11 +107,14 @@ func (r *report) finish() error {
 	for _, e := range r.ended[:min(10, len(r.ended))] {
 		fmt.Fprintf(r.out, "%6.1fs %s %s\n", e.Elapsed, e.Package, e.Test)
 	}
-	// A CI service may keep only the end of the output, and a failed test's logs can push its message out of that.
+
+	// A CI service may keep only the end of the output, and a failed test's logs can push its
+	// message out of that.
 	for _, failure := range r.failures[:min(10, len(r.failures))] {
 		fmt.Fprint(r.out, "failed: ", failure)
 	}
 	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
+
 	switch {
 	case r.failed > 0:
 		return errors.New("tests failed")
@@ -131,8 +139,8 @@ func fromRunner(line string) bool {
 	return strings.HasPrefix(line, "=== ") || strings.HasPrefix(line, "--- ")
 }
 
-// lastWords returns the last line that a test printed itself. For a skipped test that is the reason.
-func lastWords(output string) (last string) {
+// lastLine returns the last line that a test printed itself. For a skipped test, that is the reason.
+func lastLine(output string) (last string) {
 	for line := range strings.Lines(output) {
 		if line = strings.TrimSpace(line); !fromRunner(line) {
 			last = line

@@ -22,6 +22,7 @@ func compareCrawls(ctx context.Context, w workspace, m *mocks) error {
 		return err
 	}
 	addRow("No retries", plain)
+
 	loop, err := withRetries(ctx, m.directClients()...)
 	if err != nil {
 		return err
@@ -47,6 +48,7 @@ func crawlThroughGateway(ctx context.Context, w workspace) (r result, err error)
 	if err := w.show(ctx, "run --proxies list.txt --inspect "+mockFlags+" -- ./"+crawlerName); err != nil {
 		return r, err
 	}
+
 	encoded, err := os.ReadFile(w.file(resultFile))
 	if err != nil {
 		return r, err

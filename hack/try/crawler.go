@@ -23,7 +23,7 @@ const (
 	pageTimeout = 180 * time.Second
 
 	crawlerName = "crawler"
-	// resultFile is where the command of epx run leaves its result.
+	// resultFile is where the crawler that epx run starts writes its result.
 	resultFile = "result.json"
 )
 
@@ -32,14 +32,15 @@ type result struct {
 	Took       time.Duration
 }
 
-// withoutRetries uses the clients in turn, and asks for each page once.
+// withoutRetries rotates through the clients, and requests each page once.
 func withoutRetries(ctx context.Context, clients ...*http.Client) (result, error) {
 	began := time.Now()
 	whole := workers.Count(ctx, pages, concurrency, func(_, page int) bool { return get(ctx, clients[page%len(clients)], page) })
 	return result{WholePages: whole, Took: time.Since(began)}, ctx.Err()
 }
 
-// withRetries gives the retry loop one exit for each client. The site sends no Retry-After, and no page is slow.
+// withRetries gives the retry loop one exit for each client. The site sends no Retry-After, and no
+// page is slow.
 func withRetries(ctx context.Context, clients ...*http.Client) (result, error) {
 	fetch := func(ctx context.Context, try retryloop.Try) retryloop.Outcome {
 		return retryloop.Outcome{Arrived: get(ctx, clients[try.Exit], try.Page)}
@@ -55,16 +56,19 @@ func get(ctx context.Context, client *http.Client, page int) bool {
 	if err != nil {
 		return false
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return false
 	}
 	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
+
 	body, err := io.ReadAll(resp.Body)
 	return err == nil && resp.StatusCode == http.StatusOK && bytes.Equal(body, content(path))
 }
 
-// newClient trusts the authorities, which are in PEM form.
+// newClient returns a client that uses proxy and trusts the given CA certificates, which are in PEM
+// form.
 func newClient(proxy *url.URL, authorities []byte) *http.Client {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authorities)
@@ -72,7 +76,8 @@ func newClient(proxy *url.URL, authorities []byte) *http.Client {
 	return &http.Client{Transport: transport, Timeout: pageTimeout}
 }
 
-// runCrawler is the command of epx run. It knows only the usual variables, and never retries.
+// runCrawler is the command that epx run starts. It reads only the standard variables for a proxy
+// and for CA certificates, and never retries.
 func runCrawler(ctx context.Context) error {
 	proxy, err := url.Parse(os.Getenv("HTTPS_PROXY"))
 	if err != nil {
@@ -82,10 +87,12 @@ func runCrawler(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	r, err := withoutRetries(ctx, newClient(proxy, authorities))
 	if err != nil {
 		return err
 	}
+
 	encoded, err := json.Marshal(r)
 	if err != nil {
 		return err

@@ -10,13 +10,14 @@ import (
 	"strings"
 )
 
-// showLeases starts epx serve, and calls its API as a crawler does that connects to its proxies directly.
+// showLeases starts epx serve, and calls its API like a crawler that connects to its proxies directly.
 func showLeases(ctx context.Context, w workspace) error {
 	stop, err := startServer(ctx, w)
 	if err != nil {
 		return err
 	}
 	defer stop()
+
 	variables, err := w.command(ctx, "env -o json").Output()
 	if err != nil {
 		return fmt.Errorf("epx env: %w", err)
@@ -25,13 +26,16 @@ func showLeases(ctx context.Context, w workspace) error {
 	if err := json.Unmarshal(variables, &api); err != nil {
 		return err
 	}
+
 	first, err := api.lease(ctx)
 	if err != nil {
 		return err
 	}
+
 	if _, err := api.post(ctx, "/v1/leases/"+first.LeaseID+"/report", `{"result":"banned"}`); err != nil {
 		return err
 	}
+
 	second, err := api.lease(ctx)
 	if err != nil {
 		return err
@@ -42,19 +46,22 @@ func showLeases(ctx context.Context, w workspace) error {
 	return w.show(ctx, "get cooldowns")
 }
 
-// startServer blocks until epx serve is ready. It does not use --detach, so that Ctrl-C reaches the server too.
+// startServer blocks until epx serve is ready. It does not use --detach, so that Ctrl-C reaches the
+// server too.
 func startServer(ctx context.Context, w workspace) (stop func(), err error) {
 	const (
 		args      = "serve --proxies list.txt " + mockFlags
 		freePorts = "--listen 127.0.0.1:0 --api-listen 127.0.0.1:0"
 	)
 	fmt.Printf("$ epx %s \\\n    %s >/dev/null 2>&1 &\n", args, freePorts)
+
 	ctx, cancel := context.WithCancel(ctx)
 	cmd := w.command(ctx, args+" "+freePorts)
 	stop = func() {
 		cancel()
-		_ = cmd.Wait() // It reports the cancellation.
+		_ = cmd.Wait() // The error only reports the cancellation.
 	}
+
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()
@@ -103,12 +110,14 @@ func (a leaseAPI) post(ctx context.Context, path, body string) ([]byte, error) {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+a.Token)
+
 	direct := &http.Transport{DisableKeepAlives: true}
 	resp, err := direct.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
+
 	fmt.Println("POST", path, body, "->", resp.Status)
 	response, err := io.ReadAll(resp.Body)
 	if resp.StatusCode >= http.StatusMultipleChoices {

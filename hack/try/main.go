@@ -1,9 +1,11 @@
-// Command try is the program behind make try. It starts mock proxies and a mock site on loopback, and runs a built epx against them: it
-// checks the list, leases a proxy, and crawls without and with the gateway. It fails if the crawl through the gateway loses a page.
+// Command try is the program behind make try. It starts mock proxies and a mock site on loopback,
+// and runs a built epx against them: it checks the list, leases a proxy, and crawls without and
+// with the gateway. It fails if the crawl through the gateway loses a page.
 //
 // Under the name "crawler", the same program is the command that epx run starts.
 //
-// It avoids hack/bench/harness, whose Redis client epx does not need and a new user would have to download and compile.
+// It avoids hack/bench/harness, whose Redis client epx does not need and a new user would have to
+// download and compile.
 package main
 
 import (
@@ -28,15 +30,19 @@ Next:
 func main() {
 	epx := flag.String("epx", "bin/epx", "the epx program")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	// Without a handler, a closed pipe, as in "make try | head", would end the program before it has cleaned up.
+	// Without a handler, a closed pipe, as in "make try | head", would end the program before it
+	// has cleaned up.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+
 	var err error
 	if filepath.Base(os.Args[0]) == crawlerName {
 		err = runCrawler(ctx)
 	} else {
 		err = run(ctx, *epx)
 	}
+
 	interrupted := ctx.Err() != nil
 	stop()
 	if interrupted {
@@ -53,6 +59,7 @@ func run(ctx context.Context, epx string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	dir, err := os.MkdirTemp("", "epx-try-")
 	if err != nil {
 		return err
@@ -76,6 +83,7 @@ func run(ctx context.Context, epx string) (err error) {
 	if err := compareCrawls(ctx, w, m); err != nil {
 		return err
 	}
+
 	fmt.Print(nextSteps)
 	return nil
 }

@@ -19,7 +19,8 @@ import (
 
 const (
 	workingProxies = 5
-	// These are shares of the connections and of the pages. They are high, so that a short crawl meets both faults.
+	// These are the shares of connections that are refused, and of pages that are cut off. They are
+	// high, so that a short crawl meets both faults.
 	refusedShare, cutShare = 0.03, 0.02
 )
 
@@ -37,12 +38,13 @@ type mocks struct {
 func startMocks(ctx context.Context) (*mocks, error) {
 	certificate := selfsigned.New(x509.Certificate{Subject: pkix.Name{CommonName: siteHost}, DNSNames: []string{siteHost}})
 	config := certificate.Config()
-	// A mock proxy could take a session ticket for the beginning of a response.
+	// A mock proxy could mistake a session ticket for the beginning of a response.
 	config.SessionTicketsDisabled = true
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
+
 	m := &mocks{site: newSite(), authority: certificate.PEM}
 	server := &http.Server{Handler: m.site, ErrorLog: log.New(io.Discard, "", 0)}
 	context.AfterFunc(ctx, func() { _ = server.Close() })

@@ -34,19 +34,22 @@ func newSite() *site { return &site{limit: newLimit(), exits: map[string]string{
 
 func newLimit() limiter.Limiter { return limiter.TokenBucket(requestsPerSecond, requestsPerSecond-1) }
 
-// dial records the exit of a connection instead of binding to its address, because macOS has only one loopback address.
+// dial records the exit of a connection instead of binding to its address, because macOS has only
+// one loopback address.
 func (s *site) dial(ctx context.Context, exit net.IP, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.exits[conn.LocalAddr().String()] = exit.String()
 	return conn, nil
 }
 
-// content numbers its lines, so that a body with a missing or repeated part differs from it.
+// content returns the page for a path. Its lines are numbered, so that a body with a missing or
+// repeated part differs from it.
 func content(path string) []byte {
 	var page bytes.Buffer
 	for line := 0; page.Len() < pageBytes; line++ {
@@ -77,7 +80,8 @@ func (s *site) admit(source string) bool {
 	return false
 }
 
-// endCrawl returns how many requests the site has rejected, and resets the site, so that every crawl begins alike.
+// endCrawl returns how many requests the site has rejected, and resets the site, so that every
+// crawl begins alike.
 func (s *site) endCrawl() (rejected int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 
 func TestTry_GetsEveryPageAndLeavesNothingBehind(t *testing.T) {
 	tier.Full(t, "it crawls a limited site for half a minute")
+
 	bin := t.TempDir()
 	if err := programs.Install(t.Context(), bin, "epx"); err != nil {
 		t.Fatal(err)
@@ -20,6 +21,7 @@ func TestTry_GetsEveryPageAndLeavesNothingBehind(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
+
 	home := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "try"), "-epx", filepath.Join(bin, "epx"))
 	cmd.Dir = home
@@ -32,6 +34,7 @@ func TestTry_GetsEveryPageAndLeavesNothingBehind(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	for _, want := range []string{
 		`Failing .* connection refused`,
 		`list-\w+ .* shop\.example +banned`,
@@ -42,6 +45,7 @@ func TestTry_GetsEveryPageAndLeavesNothingBehind(t *testing.T) {
 			t.Errorf("nothing matches %q in:\n%s", want, out)
 		}
 	}
+
 	if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
 		t.Errorf("the run has left %v behind (%v)", left, err)
 	}

@@ -26,6 +26,7 @@ func newWorkspace(dir, epx string, m *mocks) (workspace, error) {
 	if err := errors.Join(dirErr, epxErr, selfErr); err != nil {
 		return workspace{}, err
 	}
+
 	w := workspace{dir: dir, epx: epx}
 	return w, errors.Join(
 		os.WriteFile(w.file("list.txt"), m.list(), 0o600),
@@ -36,8 +37,8 @@ func newWorkspace(dir, epx string, m *mocks) (workspace, error) {
 
 func (w workspace) file(name string) string { return filepath.Join(w.dir, name) }
 
-// command prepares epx with arguments that are separated by spaces. epx gets none of the user's variables, so it uses neither the user's
-// proxies nor the user's installation.
+// command prepares epx with arguments that are separated by spaces. epx gets none of the user's
+// variables, so it uses neither the user's proxies nor the user's installation.
 func (w workspace) command(ctx context.Context, args string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, w.epx, strings.Fields(args)...)
 	cmd.Dir = w.dir

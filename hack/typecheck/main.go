@@ -1,5 +1,6 @@
-// Command typecheck checks the types of a package and of all that it imports, for another platform. That finds a call which exists only
-// on Linux, in a fraction of the time that it takes to compile the Kubernetes libraries for that platform.
+// Command typecheck checks the types of a package and of all that it imports, for another platform.
+// That finds a call which exists only on Linux, in a fraction of the time that it takes to compile
+// the Kubernetes libraries for that platform.
 //
 //	go run ./hack/typecheck windows_amd64 ./cmd/epx
 package main
@@ -59,6 +60,7 @@ func check(platform, pattern string) error {
 	if err != nil {
 		return err
 	}
+
 	positions := token.NewFileSet()
 	checked := map[string]*types.Package{"unsafe": types.Unsafe}
 	for decoder := json.NewDecoder(bytes.NewReader(printed)); decoder.More(); {
@@ -69,6 +71,7 @@ func check(platform, pattern string) error {
 		if p.ImportPath == "unsafe" {
 			continue
 		}
+
 		files, err := parse(positions, p)
 		if err != nil {
 			return err

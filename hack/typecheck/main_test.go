@@ -16,6 +16,7 @@ func TestACallThatOnlyUnixHasFailsForWindows(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if err := check("darwin_arm64", "."); err != nil {
 		t.Errorf("macOS: %v", err)
 	}

@@ -1,8 +1,10 @@
-// Command worlds is make bench-worlds. It builds the simulation of test/pushback so that one seed gives one crawl, and runs it with the
-// arguments after --. With -base, it also builds the simulation of that commit, and has the two compared.
+// Command worlds is the program behind make bench-worlds. It builds the simulation of test/pushback
+// so that a seed always gives the same crawl, and runs it with the arguments after --. With -base,
+// it also builds the simulation of that commit, and has the two compared.
 //
-// Exact crawls need a few changes to Go's runtime (hack/overlay). They are made in temporary copies of the installed toolchain's files, and
-// only the simulation uses them. If they do not fit the toolchain, the simulation runs without them.
+// Repeatable crawls need a few changes to Go's runtime (hack/overlay). They are made in temporary
+// copies of the installed toolchain's files, and only the simulation uses them. If they do not fit
+// the toolchain, the simulation runs without them.
 package main
 
 import (
@@ -23,6 +25,7 @@ import (
 func main() {
 	base := flag.String("base", "", "the commit to compare the working tree with")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *base, flag.Args())
 	stop()
@@ -38,10 +41,12 @@ func run(ctx context.Context, base string, arguments []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	buildFlags, err := exactBuildFlags(ctx, dir)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "The crawls of one seed can differ, because the changes to Go's runtime do not fit this toolchain: %v\n", err)
 	}
+
 	if base != "" {
 		program, err := buildCommit(ctx, base, dir, buildFlags)
 		if err != nil {
@@ -49,6 +54,7 @@ func run(ctx context.Context, base string, arguments []string) (err error) {
 		}
 		arguments = append(arguments, "-base", program)
 	}
+
 	program := filepath.Join(dir, "simulation")
 	if err := build(ctx, ".", program, buildFlags); err != nil {
 		return err
@@ -73,7 +79,8 @@ func output(ctx context.Context, program string, arguments ...string) (string, e
 	return text, nil
 }
 
-// exactBuildFlags returns the flags of go build for an exact schedule, or none and the reason.
+// exactBuildFlags returns the flags of go build that make the goroutine schedule deterministic. If
+// the toolchain does not allow that, the error says why.
 func exactBuildFlags(ctx context.Context, dir string) ([]string, error) {
 	goroot, err := output(ctx, "go", "env", "GOROOT")
 	if err != nil {
@@ -83,10 +90,12 @@ func exactBuildFlags(ctx context.Context, dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	file, err := sources.Write(dir)
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := output(ctx, "go", "build", "-overlay", file, "math/rand", "math/rand/v2"); err != nil {
 		return nil, err
 	}
@@ -98,7 +107,7 @@ func build(ctx context.Context, tree, program string, buildFlags []string) error
 	return command(ctx, "go", arguments...).Run()
 }
 
-// buildCommit returns the simulation of a commit, which it unpacks in dir.
+// buildCommit unpacks a commit in dir, builds its simulation, and returns the program's path.
 func buildCommit(ctx context.Context, name, dir string, buildFlags []string) (program string, err error) {
 	commit, err := output(ctx, "git", "rev-parse", "--verify", "--quiet", "--end-of-options", name+"^{commit}")
 	if err != nil {
@@ -107,6 +116,7 @@ func buildCommit(ctx context.Context, name, dir string, buildFlags []string) (pr
 	if _, err := output(ctx, "git", "cat-file", "-e", commit+":hack/worlds"); err != nil {
 		return "", fmt.Errorf("BASE: the simulation of %s is too old for a comparison, which needs a commit with hack/worlds", name)
 	}
+
 	archive, tree := filepath.Join(dir, "base.tar"), filepath.Join(dir, "base")
 	if _, err := output(ctx, "git", "archive", "--prefix=base/", "--output", archive, commit); err != nil {
 		return "", err
@@ -114,6 +124,7 @@ func buildCommit(ctx context.Context, name, dir string, buildFlags []string) (pr
 	if _, err := output(ctx, "tar", "-x", "-f", archive, "-C", dir); err != nil {
 		return "", err
 	}
+
 	program = filepath.Join(dir, "base-simulation")
 	return program, build(ctx, tree, program, buildFlags)
 }
