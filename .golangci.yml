@@ -44,8 +44,9 @@ linters:
   settings:
     depguard:
       rules:
-        # A directory of internal may import only the directories above it in docs/development/architecture.md.
-        # The rules "reconcilers" and "providers" further restrict who imports controller and providers.
+        # A directory of internal may import only the directories above it in
+        # docs/development/architecture.md. The rules "reconcilers" and "providers" further restrict
+        # who imports controller and providers.
         order-telemetry:
           files: ["**/internal/platform/**", "!$test"]
           deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/telemetry}]
@@ -121,7 +122,7 @@ linters:
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi}
-        transport: # it knows neither why a request is sent nor how its exit was chosen
+        transport: # the transport knows neither why a request is sent nor how its exit was chosen
           files: ["**/internal/dataplane/gateway/transport/*.go", "!$test"]
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
@@ -130,7 +131,7 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
-        exits: # exits and what it uses know no HTTP and no sockets
+        exits: # package exits and the packages that it uses know nothing of HTTP or sockets
           files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/exits/*/*.go", "**/internal/dataplane/gateway/blocks/**", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "**/internal/dataplane/gateway/quality/*.go", "!$test"]
           deny:
             - {pkg: net$}
@@ -148,12 +149,12 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream}
-        retry: # it has no state that requests share
+        retry: # package retry has no state that requests share
           files: ["**/internal/dataplane/gateway/retry/*.go", "!$test"]
           deny:
             - {pkg: sync}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter}
-        unlocked: # the parts of exits leave locking to its Manager
+        unlocked: # the subpackages of exits leave locking to its Manager
           files: ["**/internal/dataplane/gateway/exits/*/*.go", "!$test"]
           deny:
             - {pkg: sync$}
@@ -163,14 +164,14 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
-        utls: # a fork that lags behind crypto/tls
+        utls: # uTLS is a fork that lags behind crypto/tls
           files: ["$all", "!**/internal/dataplane/mirrortls/*.go"]
           deny:
             - {pkg: github.com/refraction-networking/utls, desc: only internal/dataplane/mirrortls may run it}
         policy:
           files: ["**/internal/crawl/policy/*.go", "!$test"]
           allow: [$gostd]
-        client: # crawlers compile whatever it imports
+        client: # every crawler that uses pkg/client must compile its imports
           files: ["**/pkg/client/*.go", "!$test"]
           allow: [$gostd, golang.org/x/net/idna]
         providers:
@@ -181,7 +182,7 @@ linters:
           files: ["**/internal/operator/**", "!$test"]
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/providers/, desc: only package providers lists the types}
-        catalog: # epx links it, and must link no cloud SDK
+        catalog: # epx links the catalog, and must link no cloud SDK
           files: ["**/internal/provider/catalog/*.go", "!$test"]
           allow: [$gostd, github.com/egress-proxies/egress-proxies-operator/internal/platform/]
         tools:
@@ -202,7 +203,7 @@ linters:
     gosec:
       excludes:
         - G304 # files are named by the operator's own configuration
-        - G101 # it mistakes the names of fields for credentials
+        - G101 # this check mistakes the names of fields for credentials
     exhaustive:
       default-signifies-exhaustive: true
     forbidigo:
@@ -217,7 +218,7 @@ linters:
     govet:
       enable-all: true
       disable:
-        - fieldalignment # readable order beats a few bytes
+        - fieldalignment # a readable order matters more than a few bytes
         - shadow         # err in an inner scope is idiomatic
     nolintlint:
       require-explanation: true
@@ -237,9 +238,9 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1005 # as error-strings above
+        - -ST1005 # for the same reason as error-strings above
         - -ST1000 # revive checks package comments
-        - -QF1008 # naming the embedded field can say more
+        - -QF1008 # naming an embedded field can be clearer
     usetesting:
       os-temp-dir: true
   exclusions:

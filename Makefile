@@ -12,19 +12,22 @@ DATE ?= $(shell TZ=UTC git log -1 --date=iso-strict-local --format=%cd 2>/dev/nu
 LDFLAGS := -s -w $(foreach v,version=$(VERSION) revision=$(REVISION) date=$(DATE),-X $(MODULE)/internal/platform/version.$(v))
 STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 
-# Programs, tools and the linter all use the release's build settings: static linking and trimmed paths. Each different set of
-# flags would recompile the Kubernetes libraries, which takes minutes. Trimmed paths also let all clones on a machine share the build
-# cache. Debug information is off, because it is a fifth of the compiler's work and the linker discards it anyway.
-# Without grpcnotrace, gRPC's trace pages make the linker keep every exported method of every SDK, a third of the operator's size.
+# Programs, tools and the linter all use the release's build settings: static linking and trimmed
+# paths. Each different set of flags would recompile the Kubernetes libraries, which takes minutes.
+# Trimmed paths also let all clones on a machine share the build cache. Debug information is off,
+# because it is a fifth of the compiler's work and the linker discards it anyway. Without
+# grpcnotrace, gRPC's trace pages make the linker keep every exported method of every SDK, which is
+# a third of the operator's size.
 COMPILE := -trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS 2>/dev/null)) $(COMPILE)
 
-# The compiler, the linter and the API servers spend up to a quarter of their time collecting garbage, and CPU is scarcer than memory.
+# The compiler, the linter and the API servers spend up to a quarter of their time collecting
+# garbage, and CPU is scarcer than memory.
 export GOGC ?= 300
 
-# PKG narrows test-quick, test, test-full, test-race, fuzz and lint. TESTFLAGS is added to go test, as in TESTFLAGS='-run TestA|TestB$'.
-# It is split at spaces, and neither make nor a shell interprets it.
+# PKG narrows test-quick, test, test-full, test-race, fuzz and lint. TESTFLAGS is added to go test, as
+# in TESTFLAGS='-run TestA|TestB$'. It is split at spaces, and neither make nor a shell interprets it.
 PKG ?= ./...
 export GO_TEST_FLAGS := $(subst ",,$(subst ',,$(value TESTFLAGS)))
 
@@ -42,7 +45,7 @@ build: ## Build the four programs into bin/.
 epx: ## Build only epx into bin/.
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/epx
 
-# As for go install, GOBIN names another directory than ~/go/bin.
+# As with go install, GOBIN selects a directory other than ~/go/bin.
 .PHONY: install
 install: ## Install the four programs into Go's bin directory.
 	$(GO) install -ldflags '$(LDFLAGS)' ./cmd/...
@@ -72,14 +75,15 @@ demo-gcp: build controlplane-for-tests ## Show a pool of VMs on an emulated Comp
 controlplane: ## Download or build etcd and kube-apiserver, once.
 	@$(GO) run ./hack/controlplane >/dev/null
 
-# The control plane's cache stays.
+# This keeps the cache of the control plane's programs.
 .PHONY: clean
 clean: ## Remove bin/ and dist/.
 	rm -rf bin dist
 
 ##@ Secrets for a cluster
 
-# These targets create Secrets in NAMESPACE (egress-proxies-system). This Secret is named kvm-ssh.
+# These targets create Secrets in NAMESPACE (by default egress-proxies-system). This Secret is named
+# kvm-ssh.
 .PHONY: kvm-ssh-secret
 kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS for the kvm provider.
 	@check() { \
@@ -94,7 +98,7 @@ kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS for the kvm provider.
 	kubectl create secret generic kvm-ssh --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=key='$(KEY)' \
 	  --from-file=known_hosts='$(KNOWN_HOSTS)' --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -
 
-# TOKEN_SECRET names the Secret (egress-proxies-discovery).
+# TOKEN_SECRET names the Secret (by default egress-proxies-discovery).
 .PHONY: token-secret
 token-secret: ## Generate the API's token, unless it exists.
 	@# kubectl create fails if the Secret exists. The token never appears in an argument, a file or the output.
@@ -126,7 +130,8 @@ image: ## Write the operator's image to dist/; takes ARCH.
 image-all-in-one: ## Write the image that runs epx up to dist/; takes ARCH.
 	$(GO) run ./hack/image all-in-one $(STAMP) $(if $(ARCH),-arch $(ARCH)) -o dist/all-in-one-image.tar
 
-# This needs hack/install image. It uses Podman, or else namespaces. ENGINE=podman or ENGINE=namespaces selects one.
+# This needs hack/install image. It uses Podman, or else namespaces. ENGINE=podman or
+# ENGINE=namespaces selects one.
 .PHONY: test-image
 test-image: image-all-in-one ## Start, kill and restart the all-in-one image (needs root).
 	TEST_IMAGE_ENGINE='$(ENGINE)' TEST_IMAGE=$(CURDIR)/dist/all-in-one-image.tar $(GO) test -count=1 -v -timeout 20m ./test/image
@@ -187,38 +192,43 @@ test-release: ## Build a trial release, and install it as a user would.
 
 ##@ Tests
 
-# The tests and the demo throw their data away, so they can use conda-forge's older programs instead of compiling them.
+# The tests and the demo throw their data away, so they can use conda-forge's older programs instead
+# of compiling them.
 .PHONY: controlplane-for-tests
 controlplane-for-tests:
 	@$(GO) run ./hack/controlplane -tests >/dev/null
 
-# Most tests wait more than they compute, so more of them run at once than there are cores. make lint has the checks of go vet.
+# Most tests wait more than they compute, so more of them run at once than there are cores. go vet
+# is off, because make lint runs its checks.
 GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6
-# The race detector needs cgo, but the programs that the tests build do not. Race detection is off for bcrypt's cipher, which shares
-# no state and would otherwise take a second for each password.
+# The race detector needs cgo, but the programs that the tests build do not. Race detection is off
+# for bcrypt's cipher, which shares no state and would otherwise take a second for each password.
 GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=golang.org/x/crypto/blowfish=-race=false
 COUNT := $(GO) run ./hack/testcount
 
-# The packages in which goroutines share state. make test runs them under the race detector if CI or RACE is set. That needs a C
-# compiler, and compiles most dependencies a second time.
+# The packages in which goroutines share state. make test runs them under the race detector if CI or
+# RACE is set. That needs a C compiler, and compiles most dependencies a second time.
 CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,controller/gc controller/observe controller/providerhealth crawl/budget crawl/pace \
   dataplane/% engine% host/attention host/console host/embedded input/importer operator% platform/% provider/instrument provider/registry providers/kvm/% telemetry/%))
-# These packages of CONCURRENT run long simulations on one goroutine, where the race detector costs much and can find nothing. Each
-# returns to the race detector as soon as its code or its tests start a goroutine.
+# These packages of CONCURRENT run long simulations on one goroutine, where the race detector costs
+# much and can find nothing. Each returns to the race detector as soon as its code or its tests
+# start a goroutine.
 SIMULATIONS := $(addprefix internal/,crawl/budget crawl/pace dataplane/gateway/blocks)
 STARTS_GOROUTINE := ^[[:space:]]*go |\.(Go|AfterFunc|Parallel|RunParallel)\b|"net/http/httptest"
 SEQUENTIAL = $(shell for dir in $(SIMULATIONS); do grep -qE '$(STARTS_GOROUTINE)' $$dir/*.go || echo $(MODULE)/$$dir; done)
 RACED = $(if $(CI)$(RACE),$(filter-out $(SEQUENTIAL),$(filter $(CONCURRENT),$(LONGEST_FIRST))))
 # The first use stores the result, so that go list runs at most once.
 TESTED = $(eval TESTED := $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG)))$(TESTED)
-# These packages run long or mostly wait. Started last, they would leave the cores idle at the end of a run.
+# These packages run long or mostly wait. Started last, they would leave the cores idle at the end
+# of a run.
 LONGEST := $(addprefix $(MODULE)/,test/client test/crash test/operator test/pushback test/upgrade $(addprefix internal/,controller/proxy \
   engine/server engine/server/tokenfile providers/kubernetes providers/kvm/dial telemetry/eventlimit telemetry/tracing/export))
 LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
 # $(call over,COMMAND,PACKAGES) expands to a quoted command for COUNT, or to nothing if PACKAGES is empty.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
 
-# Property tests get a fixed seed here, so that a change does not fail on an unrelated bug. make test-full uses a new seed each time.
+# Property tests get a fixed seed here, so that a change does not fail on an unrelated bug.
+# make test-full uses a new seed each time.
 test-quick test: export RAPID_SEED ?= 1
 
 # Unchanged packages come from Go's test cache.
@@ -234,7 +244,8 @@ test: controlplane-for-tests ## Also test the built programs; takes PKG, TESTFLA
 
 # These packages test separately built programs, which the race detector does not instrument.
 PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator test/upgrade)
-# $(call slowest,COMMAND,PACKAGES) runs all tiers of the packages. The tests of the AWS provider need moto.
+# $(call slowest,COMMAND,PACKAGES) runs all tiers of the packages. The tests of the AWS provider
+# need moto.
 slowest = moto=$(if $(filter %/test/clouds,$(2)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(1) -timeout 75m,$(2))
 
 .PHONY: test-full
@@ -334,15 +345,16 @@ test-mirror: ## Test mirror with real clients (needs hack/install mirror).
 bench: controlplane ## Measure leases, probes, usage reports and startup.
 	GOGC=100 $(GO) run ./hack/bench
 
-# This needs hack/install bench. It compares the gateway with Squid, HAProxy and mitmproxy, and then measures it with long lists.
-# GATEWAYFLAGS runs only the first part, and ROW=a,b only those rows of the second.
+# This needs hack/install bench. It compares the gateway with Squid, HAProxy and mitmproxy, and then
+# measures it with long lists. GATEWAYFLAGS runs only the first part, and ROW=a,b only those rows of
+# the second.
 .PHONY: bench-gateway
 bench-gateway: ## Measure CPU time and memory, beside other proxies and with long lists.
 	$(if $(ROW),,tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS))
 	$(if $(GATEWAYFLAGS),,$(GO) run ./hack/bench/growth -row '$(ROW)' $(GROWTHFLAGS))
 
-# The rows whose names begin with "flaky", and those of the family "crawlers", have their own program, which needs no control plane.
-# The same holds for the rows whose names begin with "sessions".
+# The rows whose names begin with "flaky", and those of the family "crawlers", have their own program,
+# which needs no control plane. The same holds for the rows whose names begin with "sessions".
 comma := ,
 CRAWL_ROWS = $(subst $(comma), ,$(or $(ROW),blocks flaky crawlers sessions))
 CRAWLER_ROWS = $(filter crawlers broad% short_timeout one_page,$(CRAWL_ROWS))
@@ -359,7 +371,8 @@ bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl mock sites through mock p
 	$(if $(CRAWLER_ROWS),tools=$$(hack/python-env); $(GO) run ./hack/bench/flaky -family crawlers -row '$(CRAWLER_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)' -python "$${tools:+$$tools/bin/}python3")
 	$(if $(SESSION_ROWS),$(GO) run ./hack/bench/sessions -row '$(SESSION_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)')
 
-# This crawls nginx, HAProxy and other servers beside a retry loop, Scrapy and Crawlee, and needs hack/install servers.
+# This crawls nginx, HAProxy and other servers, and compares the gateway with a retry loop, Scrapy
+# and Crawlee. It needs hack/install servers.
 .PHONY: bench-real
 bench-real: controlplane-for-tests ## Crawl real servers (needs root); ROW=a,b selects rows.
 	tools=$$(hack/python-env curl_cffi); scrapy=$$(hack/python-env); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" \
@@ -382,7 +395,8 @@ bench-pace: controlplane ## Measure pacing under faults, and the cost of 10,000 
 bench-fleet: controlplane ## Measure the operator with FLEET (2000) Proxies.
 	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),2000) $(FLEETFLAGS)
 
-# Proxies, gateways, the leader and Valkey are killed, and a loss or a leak fails. SOAK is at least 4m.
+# This kills proxies, gateways, the leader and Valkey, and fails on a loss or a leak. SOAK must be
+# at least 4m.
 .PHONY: soak
 soak: controlplane ## Crawl for SOAK (30m) while processes are killed.
 	GOGC=100 $(GO) test -count=1 -v -timeout 0 ./test/operator -run '^TestSoak$$' -soak $(or $(SOAK),30m)

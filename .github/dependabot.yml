@@ -1,4 +1,4 @@
-# Every go.mod of this repository has an entry: a test compares them.
+# Every go.mod of this repository must be listed here. A test checks that.
 version: 2
 updates:
 - package-ecosystem: gomod
@@ -16,9 +16,10 @@ updates:
   - /hack/tools/lint
   schedule: {interval: weekly}
   ignore:
-  - dependency-name: github.com/digitalocean/godo # later versions link MPL-2.0 modules, which `make sbom` rejects
+  # later versions link MPL-2.0 modules, which `make sbom` rejects
+  - dependency-name: github.com/digitalocean/godo
   groups:
-    kubernetes: # they only fit together
+    kubernetes: # these modules must be updated together
       patterns: ["k8s.io/*", "sigs.k8s.io/*"]
     opentelemetry:
       patterns: ["go.opentelemetry.io/*"]

@@ -15,7 +15,7 @@ jobs:
     steps:
     - uses: actions/checkout@v5
       with:
-        fetch-depth: 0 # the version is that of the last tag
+        fetch-depth: 0 # the version is derived from the last tag
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:

@@ -1,4 +1,5 @@
-# The parts of make test-all, the fuzz tests and the benchmarks take too long for every change. Each job has a machine of its own.
+# The parts of make test-all, the fuzz tests and the benchmarks take too long to run for every
+# change. Each job runs on a separate machine.
 name: nightly
 on:
   schedule:

@@ -1,4 +1,4 @@
-# docs/development/releases.md says what comes before the tag.
+# docs/development/releases.md lists the steps to take before pushing the tag.
 name: release
 on:
   push:
@@ -8,14 +8,16 @@ permissions:
 concurrency:
   group: release
 jobs:
-  # What compiles the release holds no right to publish; what publishes compiles nothing but what pushes the image.
+  # The job that compiles the release has no permission to publish. The job that publishes compiles
+  # only the tool that pushes the images.
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:
       VERSION: ${{ github.ref_name }}
     steps:
-    - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV" # registries take no capitals
+    # Registries do not accept capital letters in a name.
+    - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV"
     - uses: actions/checkout@v5
       with:
         fetch-depth: 0
@@ -24,11 +26,11 @@ jobs:
       with:
         go-version: 1.26.x
         check-latest: true
-        cache: false # nobody else's leftovers get into a release
+        cache: false # files cached by other runs must not get into a release
     - run: make vulncheck REQUIRED=1
     - run: make release VERSION="$VERSION"
     - run: make sbom VERSION="$VERSION"
-    # A second time, with nothing compiled before.
+    # This compares two builds, of which the second starts with an empty build cache.
     - run: make reproducible VERSION="$VERSION" COLD=1
     - uses: actions/upload-artifact@v4
       with:
@@ -41,14 +43,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
-      contents: write # the release
-      packages: write # the image
-      id-token: write # who attests
+      contents: write # to create the release
+      packages: write # to push the images
+      id-token: write # to identify this workflow in the attestations
       attestations: write
     env:
       VERSION: ${{ github.ref_name }}
     steps:
-    - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV" # registries take no capitals
+    # Registries do not accept capital letters in a name.
+    - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV"
     - uses: actions/checkout@v5
       with:
         persist-credentials: false

@@ -1,4 +1,4 @@
-# New ones are found in old code, so not only when it changes.
+# This runs daily, and not only after a change, because new vulnerabilities are found in old code.
 name: vulnerabilities
 on:
   schedule:
