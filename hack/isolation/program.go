@@ -83,7 +83,7 @@ func (p Program[P]) outside() (code int, err error) {
 		return Misuse, err
 	}
 
-	if missing := cmp.Or(needs.Room(), p.Unmet(o.check)); missing != "" {
+	if missing := cmp.Or(needs.ForSandbox(), p.Unmet(o.check)); missing != "" {
 		return Misuse, errors.New(missing)
 	}
 	if o.check {

@@ -48,9 +48,9 @@ func missing(wanted []Need, installer string, installed func(program string) boo
 	return fmt.Sprintf("missing: %s; %s installs them (Debian: %s)", strings.Join(programs, ", "), installer, strings.Join(packages, ", "))
 }
 
-// Room returns one line that says why this process cannot create a sandbox (see
+// ForSandbox returns one line that says why this process cannot create a sandbox (see
 // hack/isolation). It returns "" if it can.
-func Room() string {
+func ForSandbox() string {
 	if os.Geteuid() != 0 {
 		return "this takes root: namespaces, mounts and, for clusters, cgroups are made"
 	}

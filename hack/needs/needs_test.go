@@ -33,14 +33,14 @@ func TestThereFindsProgramsAndFiles(t *testing.T) {
 
 func TestRoomRefusesHiddenTemporaryFolder(t *testing.T) {
 	if os.Geteuid() != 0 {
-		if got := Room(); !strings.Contains(got, "root") {
+		if got := ForSandbox(); !strings.Contains(got, "root") {
 			t.Fatalf("not root: got %q", got)
 		}
 		return
 	}
 
 	t.Setenv("TMPDIR", "/var/lib/some/folder")
-	if got := Room(); !strings.Contains(got, "TMPDIR") {
+	if got := ForSandbox(); !strings.Contains(got, "TMPDIR") {
 		t.Errorf("got %q, want it to say that TMPDIR would be hidden", got)
 	}
 }

@@ -145,7 +145,7 @@ func isolate(ctx context.Context, o options) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if lack := cmp.Or(needs.Room(), needs.Missing(rows.needed(), "hack/install servers")); lack != "" {
+	if lack := cmp.Or(needs.ForSandbox(), needs.Missing(rows.needed(), "hack/install servers")); lack != "" {
 		return 0, errors.New(lack)
 	}
 	if err := isolation.EndWithGoRun(); err != nil {
