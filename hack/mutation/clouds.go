@@ -2,7 +2,8 @@ package main
 
 const cloudTests = "./test/clouds"
 
-// cloudMutants break the rules that cloudvm and the drivers for AWS, DigitalOcean and Hetzner add to those in gcpMutants.
+// cloudMutants break the rules that cloudvm and the drivers for AWS, DigitalOcean and Hetzner add
+// to those in gcpMutants.
 func cloudMutants() []mutant {
 	return []mutant{
 		{rule: "R2", what: "a creation is repeated on a cloud that cannot recognize it", file: "internal/controller/proxy/create.go",

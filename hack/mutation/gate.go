@@ -5,8 +5,9 @@ const (
 	proxyDir = "internal/controller/proxy/"
 )
 
-// gateMutants are the rules about targets that are denied or unreachable, about the release of those that wait, and about
-// entries that are replaced.
+// gateMutants break the rules of the providers' circuit breakers. They cover backends that deny
+// access or are unreachable, the requeueing of the Proxies that wait for them, and providers that
+// are replaced.
 func gateMutants() []mutant {
 	return []mutant{
 		{rule: "R32", what: "a target that is denied is asked all the same", file: gateDir + "through.go",

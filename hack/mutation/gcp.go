@@ -5,8 +5,8 @@ const (
 	cloudvmDir = "internal/provider/cloudvm/"
 )
 
-// gcpMutants break the rules of the contract in the provider gcp and in cloudvm, on which it is built. The mutant of R23 is in
-// providerMutants.
+// gcpMutants break the rules of the provider contract in the gcp provider, and in cloudvm, on which
+// it is built. The mutant for R23 is in providerMutants.
 func gcpMutants() []mutant {
 	return []mutant{
 		{rule: "R4", what: "gcp: create succeeds on another attempt", file: cloudvmDir + "create.go",

@@ -44,6 +44,7 @@ func kubernetesMutants() []mutant {
 		{rule: "R23", what: "Squid ignores allowClients", file: "squid.go",
 			from: "		line(\"http_access deny !clients\")\n", to: "", test: "TestRestrictionsComeBeforeNames"},
 	}
+
 	for i := range all {
 		all[i].file, all[i].pkg = kubernetesDir+all[i].file, kubernetesTests
 	}

@@ -1,6 +1,6 @@
 package main
 
-// kvmMutants break the rules that every provider must implement itself.
+// kvmMutants break the rules that every provider must implement itself, in the kvm provider.
 func kvmMutants() []mutant {
 	return []mutant{
 		{rule: "R4", what: "kvm: create succeeds on another attempt", file: kvmDir + "look.go",

@@ -1,5 +1,6 @@
-// Command mutation breaks each numbered rule of docs/reference/guarantees.md in turn, in a copy of the repository, and expects the
-// named test to fail. The command fails if a rule has no mutant, a mutant has no rule, a patch no longer applies or a mutant survives.
+// Command mutation breaks each numbered rule of docs/reference/guarantees.md in turn, in a copy of
+// the repository, and expects the named test to fail. The command fails if a rule has no mutant, a
+// mutant has no rule, a patch no longer applies or a mutant survives.
 //
 //	go run ./hack/mutation [-only R7,R8]
 package main
@@ -31,9 +32,10 @@ func main() {
 }
 
 func run(ctx context.Context, only string) error {
-	if err := complete(); err != nil {
+	if err := checkCoverage(); err != nil {
 		return err
 	}
+
 	// Mutants that share a test go to one worker, which runs that test on the unchanged code only once.
 	var tests []string
 	byTest := map[string][]mutant{}
@@ -46,11 +48,13 @@ func run(ctx context.Context, only string) error {
 		}
 		byTest[m.key()] = append(byTest[m.key()], m)
 	}
+
 	work := make(chan []mutant, len(tests))
 	for _, test := range tests {
 		work <- byTest[test]
 	}
 	close(work)
+
 	var (
 		workers errgroup.Group
 		mu      sync.Mutex
@@ -68,6 +72,7 @@ func run(ctx context.Context, only string) error {
 		killed++
 		fmt.Printf("%-4s red       %-42s %s (%.0fs)\n", m.rule, m.test, m.what, took.Seconds())
 	}
+
 	// Compiling a package and linking its test use about one core.
 	for range min(runtime.NumCPU(), maxWorkers) {
 		workers.Go(func() error { return tryAll(ctx, work, record) })
@@ -75,6 +80,7 @@ func run(ctx context.Context, only string) error {
 	if err := workers.Wait(); err != nil {
 		return err
 	}
+
 	fmt.Printf("mutants: %d killed, %d survived\n", killed, len(bad))
 	if killed == 0 && len(bad) == 0 {
 		return fmt.Errorf("no mutant breaks the rule %q", only)
@@ -82,7 +88,7 @@ func run(ctx context.Context, only string) error {
 	return errors.Join(bad...)
 }
 
-// maxWorkers bounds the memory that linkers and API servers take together.
+// maxWorkers limits the memory that the workers' linkers and API servers use together.
 const maxWorkers = 4
 
 // tryAll tries mutants in a copy of the repository until there are none left.
@@ -95,7 +101,9 @@ func tryAll(ctx context.Context, work <-chan []mutant, record func(mutant, time.
 	if err := copyTree(ctx, dir); err != nil {
 		return err
 	}
-	// A test that waits for something in vain fails by itself before minHang.
+
+	// minHang is longer than the tests' own timeouts, so a test that waits in vain fails by itself
+	// first.
 	r := &runner{dir: dir, minHang: 90 * time.Second, passed: map[string]time.Duration{}}
 	for group := range work {
 		for _, m := range group {
@@ -107,11 +115,12 @@ func tryAll(ctx context.Context, work <-chan []mutant, record func(mutant, time.
 	return nil
 }
 
-// complete holds the rules on the page against the mutants.
-func complete() error {
+// checkCoverage checks that every documented rule has a mutant, and that every mutant breaks a
+// documented rule.
+func checkCoverage() error {
 	rules := map[string]bool{}
 	numbered := regexp.MustCompile(`(?m)^(?:- \*\*|//   - )(R\d+)\.`)
-	// The page links to the package comments that have the rules for maintainers.
+	// The rules for maintainers are in package comments, to which the page links.
 	for _, path := range []string{
 		"docs/reference/guarantees.md", "internal/controller/proxy/doc.go", "internal/controller/pool/doc.go",
 		"internal/engine/health/doc.go", "internal/provider/doc.go", "internal/engine/lease/doc.go", "internal/dataplane/gateway/gateway.go",
@@ -124,6 +133,7 @@ func complete() error {
 			rules[m[1]] = false
 		}
 	}
+
 	var errs []error
 	for _, m := range mutants() {
 		if _, ok := rules[m.rule]; !ok {
@@ -131,6 +141,7 @@ func complete() error {
 		}
 		rules[m.rule] = true
 	}
+
 	for rule, broken := range rules {
 		if !broken {
 			errs = append(errs, fmt.Errorf("nothing breaks %s", rule))
@@ -139,7 +150,7 @@ func complete() error {
 	return errors.Join(errs...)
 }
 
-// copyTree copies what git tracks, as it is in the working tree.
+// copyTree copies the files of the working tree that git does not ignore into dir.
 func copyTree(ctx context.Context, dir string) error {
 	script := `git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -cf - 2>/dev/null | tar -xf - -C "$1"`
 	out, err := exec.CommandContext(ctx, "bash", "-c", script, "bash", dir).CombinedOutput()

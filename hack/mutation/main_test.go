@@ -5,12 +5,13 @@ import (
 	"testing"
 )
 
-// The mutants run seldom; that one has lost its line shall show with the change that took it.
+// The mutants are rarely run. This test makes a change that removes a mutant's line fail at once.
 func TestEveryMutantApplies(t *testing.T) {
 	t.Chdir("../..")
-	if err := complete(); err != nil {
+	if err := checkCoverage(); err != nil {
 		t.Error(err)
 	}
+
 	for _, m := range mutants() {
 		text, err := os.ReadFile(m.file)
 		if err == nil {

@@ -12,7 +12,7 @@ const (
 	prober     = "./internal/engine/health"
 )
 
-// mutants are the rules, broken. Each replaces the line that holds a rule.
+// mutants returns all mutants. Each breaks one rule by replacing the code that enforces it.
 func mutants() []mutant {
 	return append([]mutant{
 		{rule: "R1", what: "create without putting the attempt on record", file: "internal/controller/proxy/create.go",

@@ -9,7 +9,8 @@ const (
 	kvmDir    = "internal/providers/kvm/"
 )
 
-// providerMutants are the rules about the file of entries, and those that a kind of provider keeps in a way of its own.
+// providerMutants break the rules for reloading the providers file, and those that a type of
+// provider enforces in its own way.
 func providerMutants() []mutant {
 	return []mutant{
 		{rule: "R35", what: "a change disowns what is on record", file: registryD + "scope.go",

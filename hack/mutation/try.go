@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// mutant is one broken rule.
+// mutant is a change to the code that breaks one rule.
 type mutant struct {
 	rule, what string
-	// In file, the only occurrence of from becomes to. A line may break wherever from has a space.
+	// The only occurrence of from in file is replaced by to. A space in from also matches a line break.
 	file, from, to string
-	// test in pkg must fail; sub narrows it for speed.
+	// test, in package pkg, must fail with the mutant. sub selects subtests, to save time.
 	pkg, test, sub string
 }
 
@@ -40,18 +40,20 @@ func (m mutant) apply(source string) (string, error) {
 // runner tries mutants in a copy of the repository.
 type runner struct {
 	dir string
-	// minHang is the least time after which a test counts as hung.
+	// minHang is the minimum time after which a test counts as hung.
 	minHang time.Duration
 	// passed holds how long each test took on the unchanged code.
 	passed map[string]time.Duration
 }
 
-// try returns nil if the mutant is killed: its test passes on the unchanged code, and with the mutant it fails an assertion or hangs.
+// try returns nil if the mutant is killed: its test passes on the unchanged code, and with the
+// mutant it fails an assertion or hangs.
 func (r *runner) try(ctx context.Context, m mutant) error {
 	took, err := r.baseline(ctx, m)
 	if err != nil {
 		return err
 	}
+
 	path := filepath.Join(r.dir, m.file)
 	original, err := os.ReadFile(path)
 	if err != nil {
@@ -61,6 +63,7 @@ func (r *runner) try(ctx context.Context, m mutant) error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.WriteFile(path, []byte(mutated), 0o600); err != nil {
 		return err
 	}
@@ -74,6 +77,7 @@ func (r *runner) baseline(ctx context.Context, m mutant) (time.Duration, error) 
 	if took, ok := r.passed[key]; ok {
 		return took, nil
 	}
+
 	start := time.Now()
 	out, failed := r.test(ctx, m, 10*time.Minute)
 	passed := "--- PASS: " + m.test + " "
@@ -83,21 +87,22 @@ func (r *runner) baseline(ctx context.Context, m mutant) (time.Duration, error) 
 	if failed || !strings.Contains(out, passed) {
 		return 0, fmt.Errorf("%s does not pass without the mutant: %s", m.test, tail(out))
 	}
+
 	r.passed[key] = time.Since(start)
 	return r.passed[key], nil
 }
 
 func (r *runner) test(ctx context.Context, m mutant, limit time.Duration) (output string, failed bool) {
 	cmd := exec.CommandContext(ctx, "go", "test", "-v", "-count=1", "-vet=off", "-failfast", "-timeout="+limit.String(), "-run", "^"+m.test+"$"+m.sub, m.pkg)
-	mark := "MUTATION_DIR=" + r.dir
-	defer killOrphans(mark)
-	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "TEST_ALL=1", mark)
+	marker := "MUTATION_DIR=" + r.dir
+	defer killOrphans(marker)
+	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "TEST_ALL=1", marker)
 	out, err := cmd.CombinedOutput()
 	return string(out), err != nil
 }
 
-// verdict reads the output of a test that ran with the mutant. A crash kills nothing: it shows that the mutant is broken code, not
-// that the test checks the rule.
+// verdict returns nil if the output of a test shows that it has killed the mutant. A crash does not
+// count, because it shows that the mutant is broken code, and not that the test checks the rule.
 func verdict(m mutant, out string, failed bool) error {
 	has := func(text string) bool { return strings.Contains("\n"+out, text) }
 	switch {

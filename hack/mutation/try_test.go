@@ -29,6 +29,7 @@ func TestSkipped(t *testing.T) { t.Skip() }
 			t.Fatal(err)
 		}
 	}
+
 	for _, c := range []struct{ test, sub, to, want string }{
 		{"TestOne", "", "return 2", ""},
 		{"TestOne", "", "select {}", ""},
@@ -52,6 +53,7 @@ func TestTry_EndsWhatATestLeavesRunning(t *testing.T) {
 	if _, err := os.Stat("/proc/self/environ"); err != nil {
 		t.Skip("orphans are found through /proc, which only Linux has")
 	}
+
 	r := &runner{dir: t.TempDir()}
 	for name, text := range map[string]string{
 		"go.mod": "module m\n",
@@ -68,11 +70,13 @@ func TestLeaves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	out, failed := r.test(t.Context(), mutant{pkg: ".", test: "TestLeaves"}, time.Minute)
 	path := regexp.MustCompile(`/proc/\d+/cmdline`).FindString(out)
 	if failed || path == "" {
 		t.Fatal(out)
 	}
+
 	eventually.True(t, "the end of the server", func() bool {
 		command, _ := os.ReadFile(path)
 		return len(command) == 0
