@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// sentence puts a comment on one line.
+// sentence joins the lines of a comment into one.
 func sentence(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// cell makes text fit into a table.
+// cell escapes text for a cell of a Markdown table.
 func cell(s string) string { return strings.ReplaceAll(strings.TrimSpace(s), "|", `\|`) }
 
 func code(names []string) []string {
@@ -33,12 +33,14 @@ var (
 	verbPhrase = regexp.MustCompile(`^[a-z]{2,}s `)
 )
 
-// withoutName drops the field's name from the start of its Go comment, where the rest reads well without it.
+// withoutName removes the field's name from the start of its Go comment, if the rest reads well
+// without it.
 func withoutName(name, comment string) string {
 	rest, ok := strings.CutPrefix(comment, name+" ")
 	if !ok {
 		return comment
 	}
+
 	if m := nounPhrase.FindStringSubmatch(rest); m != nil {
 		rest = m[1]
 	} else if !verbPhrase.MatchString(rest) {

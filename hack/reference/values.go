@@ -25,6 +25,7 @@ default or removes a default of ` + "`nodeSelector`, `resources.requests`" + ` o
 func helmValues(root string) (string, error) {
 	var b strings.Builder
 	b.WriteString(valuesPreface)
+
 	for _, chart := range charts {
 		data, err := os.ReadFile(filepath.Join(root, "charts", chart, "values.yaml"))
 		if err != nil {
@@ -39,7 +40,7 @@ func helmValues(root string) (string, error) {
 	return b.String(), nil
 }
 
-// valueRow is a comment of values.yaml with all values from there to the next comment.
+// valueRow is one comment of values.yaml, with all values from there to the next comment.
 type valueRow struct {
 	comment         string
 	names, defaults []string
@@ -58,10 +59,12 @@ func valuesTable(data []byte) (string, error) {
 	if len(doc.Content) == 0 {
 		return "", errors.New("there are no values")
 	}
+
 	var all valueRows
 	if err := all.add("", doc.Content[0]); err != nil {
 		return "", err
 	}
+
 	var b strings.Builder
 	for _, row := range all {
 		meaning := docPath.ReplaceAllString(sentence(row.comment), "[$2](../$1)")
@@ -78,12 +81,14 @@ func (r *valueRows) add(prefix string, mapping *yaml.Node) error {
 		if key.HeadComment != "" {
 			r.begin(key.HeadComment)
 		}
+
 		if value.Kind == yaml.MappingNode && value.Style != yaml.FlowStyle {
 			if err := r.add(path+".", value); err != nil {
 				return err
 			}
 			continue
 		}
+
 		if len(*r) == 0 {
 			return fmt.Errorf("%s has no comment", path)
 		}
@@ -91,6 +96,7 @@ func (r *valueRows) add(prefix string, mapping *yaml.Node) error {
 		if err != nil {
 			return err
 		}
+
 		last := &(*r)[len(*r)-1]
 		last.names = append(last.names, path)
 		last.defaults = append(last.defaults, sentence(string(text)))
@@ -98,7 +104,7 @@ func (r *valueRows) add(prefix string, mapping *yaml.Node) error {
 	return nil
 }
 
-// begin starts a row. The comment of a mapping and that of its first value share one.
+// begin starts a row. The comment of a mapping and the comment of its first value share one row.
 func (r *valueRows) begin(comment string) {
 	if len(*r) == 0 || len((*r)[len(*r)-1].names) > 0 {
 		*r = append(*r, valueRow{})
