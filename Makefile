@@ -101,7 +101,8 @@ kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS for the kvm provider.
 # TOKEN_SECRET names the Secret (by default egress-proxies-discovery).
 .PHONY: token-secret
 token-secret: ## Generate the API's token, unless it exists.
-	@# kubectl create fails if the Secret exists. The token never appears in an argument, a file or the output.
+	@# kubectl create fails if the Secret exists.
+	@# The token never appears in an argument, a file or the output.
 	@token() { head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n'; }; \
 	  token | kubectl create secret generic '$(or $(TOKEN_SECRET),egress-proxies-discovery)' --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
 

@@ -9,8 +9,8 @@ import (
 )
 
 // Serve handles requests on l until ctx ends, and then closes l. Connections are served
-// concurrently, and the requests of each one in order. Serve returns nil if ctx has ended, and
-// otherwise the error from Accept.
+// concurrently, and the requests of each one in order. Serve returns nil if ctx has ended or l
+// was closed, and otherwise the error from Accept.
 func Serve(ctx context.Context, l net.Listener, components map[string]Component) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
