@@ -192,7 +192,8 @@ type Options struct {
 type Network struct {
 	// Operator carries the calls to the operator's API.
 	Operator http.RoundTripper
-	// Sites carries the requests that go through proxies to sites.
+	// Sites carries the requests that go through proxies to sites. Connections are opened ahead only
+	// if it is also a transport.Opener.
 	Sites transport.Sender
 	// Seed fixes the order in which idle proxies are first used, and the exit IDs that are
 	// generated for rotating proxies, as in inventory.Options. If it is 0, both are random.
@@ -265,14 +266,16 @@ func New(o Options) *Gateway {
 	g.history = ownership.NewHistory()
 	g.ranged.seed = maphash.MakeSeed()
 	robotsFiles := robots.NewCache(&g.sites)
+	sites := cmp.Or[transport.Sender](o.Network.Sites, g.transport)
+	opener, _ := sites.(transport.Opener)
 	g.exits = exits.New(exits.Options{
-		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage,
+		Lease: g.operator.Lease, Transport: g.transport, Opener: opener, Pacing: g.pacing, Usage: g.usage,
 		Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: patience, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
 		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch,
 		Seed: o.Network.Seed, Trace: o.Network.Trace,
 	})
-	g.sender = send.New(cmp.Or[transport.Sender](o.Network.Sites, g.transport), g.history)
+	g.sender = send.New(sites, g.history)
 	g.controls = control.NewSender(control.Options{
 		Sender: g.sender, Usage: g.usage, Allows: robotsFiles.Allows,
 		Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
@@ -336,6 +339,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	running.Wait()
 	g.pages.Stop()
 	g.controls.Stop(g.exits.CutChecks)
+	g.exits.StopOpening()
 	g.transport.Close()
 	g.reporter.report(context.WithoutCancel(ctx), exits.Last)
 	g.operator.Close()

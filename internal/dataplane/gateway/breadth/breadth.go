@@ -71,6 +71,8 @@ type Host struct {
 	crawl *crawl
 	name  string
 	urls  int
+	// pages counts the pages that the host has served.
+	pages int
 	// isEarly says that the host was met before the crawl was broad.
 	isEarly bool
 	// tried is when the host was last requested, or a try for it last began or ended.
@@ -89,6 +91,8 @@ type Host struct {
 	connected string
 	// ends has until when the host has told each exit to wait, by the exit's ID.
 	ends map[string]statedEnd
+	// Ahead is the budget for connections that are opened ahead. The caller updates it.
+	Ahead AheadBudget
 	// Pending counts the running tries of requests with the effort Brief. The caller updates it.
 	Pending int
 	// Rejected counts the tries that the host has rejected, among the requests with the effort
@@ -260,6 +264,7 @@ func (h *Host) Served(now time.Time) {
 		return
 	}
 	h.served = now
+	h.pages++
 	h.ends = nil
 	if h.givenUp {
 		h.givenUp = false

@@ -226,6 +226,7 @@ func (m *Manager) unregister(t *Try, now time.Time) {
 	p.AddLoad(-1)
 	p.Record.Backlog.Remove(&t.activity, t.subject.Host)
 	m.endBriefTry(t)
+	m.ahead.queues.release(t)
 	if t.lease != nil {
 		m.inventory.Leases.Unuse(t.lease, now)
 	}

@@ -25,14 +25,17 @@
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions
 //     and caps.
 //
+// In a long list, that best proxy is picked before its request arrives, and connects in the
+// background (ahead.go). It then waits in a queue of its host (ahead_queues.go).
+//
 // Shortlists (shortlists.go) keep a search short where many exits are held back, and only the first
 // requests of a wait queue (wait_queues.go) search at all.
 //
 // A request for a paced site is then queued (turn.go). usable.go applies the same rules for epx
 // and the console.
 //
-// Only the methods of Manager, Search, Try, SecondTries and Check take the mutex. All other types
-// expect it to be held.
+// Only the methods of Manager, Search, Try, SecondTries and Check take the mutex, and the
+// goroutines of aheadOpener. All other types expect it to be held.
 //
 // A request moves to the next tier in these cases:
 //

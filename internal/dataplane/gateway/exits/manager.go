@@ -25,15 +25,17 @@ import (
 // its way from the operator.
 const callTimeout = operatorclient.CallTimeout
 
-// Options configure a Manager. All but ClientStopping, Trace and Seed are required.
+// Options configure a Manager. All but Opener, ClientStopping, Trace and Seed are required.
 type Options struct {
 	// Lease asks the operator for a lease.
 	Lease     func(context.Context, *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error)
 	Transport *transport.Transport
-	Pacing    *pacing.Queue
-	Usage     *accounting.Usage
-	Budgets   *accounting.Budgets
-	Sites     *site.Holder
+	// Opener opens connections ahead of their requests. If it is nil, none is opened.
+	Opener  transport.Opener
+	Pacing  *pacing.Queue
+	Usage   *accounting.Usage
+	Budgets *accounting.Budgets
+	Sites   *site.Holder
 	// CrawlDelay returns the Crawl-delay of a host's robots.txt for a namespace, or 0. It must not
 	// block.
 	CrawlDelay func(namespace, host string) time.Duration
@@ -59,7 +61,7 @@ type Options struct {
 	Clock clock.WithTickerAndDelayedExecution
 }
 
-// Manager has all exits of one gateway. It is safe for concurrent use, and none of its methods blocks.
+// Manager has all exits of one gateway. It is safe for concurrent use, and only StopOpening blocks.
 type Manager struct {
 	o       Options
 	started time.Time
@@ -81,6 +83,7 @@ type Manager struct {
 	lastResorts    lastResorts
 	queuedControls queuedControls
 	vendorPauses   vendorPauses
+	ahead          aheadOpener
 	// queued counts the requests in the operator's queue.
 	queued fair.Counts
 	// lastRequestID is the latest blocks.Request.ID that has been given out.
@@ -97,6 +100,7 @@ func New(o Options) *Manager {
 		silent:  silentTries{},
 		waiting: newWaitingRequests(),
 	}
+	m.ahead.m = m
 	m.poller = timing.NewPoller(o.Clock)
 	m.queuedControls = queuedControls{}
 	m.demand.byKey = map[demandKey]*demand{}
@@ -184,6 +188,7 @@ func (m *Manager) CutAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.view.Stop()
+	m.ahead.stop()
 	m.tries.cut(func(*Try) bool { return true })
 }
 

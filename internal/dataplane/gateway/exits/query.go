@@ -38,6 +38,8 @@ type Query struct {
 	Barred []string
 	// Undelayed says that no Crawl-delay of a robots.txt applies to the request.
 	Undelayed bool
+	// Repeatable says that the request is a client's own, and can always be sent again.
+	Repeatable bool
 	// PerRequest says whether the request may use a proxy with a price per request.
 	PerRequest PerRequestUse
 }

@@ -17,6 +17,9 @@ type Search struct {
 	chooser chooser
 	waiting waitState
 	turns   turnState
+	// usesAhead says that the request has had no try yet, and that its first try may use a connection
+	// that was opened ahead.
+	usesAhead bool
 }
 
 // Begin prepares s to find exits for the request that q describes.
@@ -29,6 +32,7 @@ func (s *Search) Begin(m *Manager, q Query) {
 		}
 	}
 	s.begin(m, &r)
+	s.usesAhead = q.mayUseAhead()
 }
 
 func (s *Search) begin(m *Manager, r *request) {
@@ -64,6 +68,9 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 		case t != nil && (!t.admission.isTest || t.beginTest()):
 			t.sent = s.m.o.Clock.Now()
 			t.hasTurn = true
+			// A pacing queue chooses the exit of each request, so none can be picked ahead.
+			t.usesAhead = s.usesAhead && s.turns.queued.IsZero()
+			s.usesAhead = false
 			return t, nil
 		case s.turns.hasLoginTurn: // the login's rate now lets the request go, so choose again
 		case len(s.chooser.beside) > 0: // the caller asks again if it still needs a second try
@@ -168,6 +175,9 @@ func (s *Search) countURLLocked() {
 	isCrawled := c.inspected() && !r.isControl() && r.Client.Pin == "" && !r.Page.BestEffort
 	if isCrawled && r.crawled == nil {
 		r.crawled = s.m.evidence.Breadth.Request(r.Client.Principal, r.Host, c.now)
+		if s.usesAhead {
+			r.crawled.Ahead.Earn()
+		}
 		r.isFirstURL = r.crawled.IsNew()
 		if r.isFirstURL {
 			s.m.evidence.Platforms.Meet(r.Client.Principal, &r.crawled.Membership, c.now)

@@ -15,6 +15,10 @@ import (
 func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice {
 	var failing *inventory.Proxy
 	for tier, proxies := range matching.ByTier(c.need.Tiers.Allowed()) {
+		if t := beginAhead(c, tier, suits); t != nil {
+			return useTry(t)
+		}
+
 		var p *inventory.Proxy
 		if !c.knownHeldBack(tier) {
 			if p = c.otherFamily(matching, tier, proxies, suits); p == nil {

@@ -51,6 +51,10 @@ type Try struct {
 	stock *transport.Stock
 	// failing says that the proxy was avoided for all hosts when the try began, as in transport.Route.
 	failing bool
+	// usesAhead says that the try may cause and use a connection that is opened ahead.
+	usesAhead bool
+	// next is nil unless the try's exit was picked before its request arrived.
+	next *nextExit
 
 	link
 	activity      activity
@@ -175,6 +179,7 @@ func (t *Try) Route() transport.Route {
 		r.Trust = t.trust()
 		r.Mirrors = t.client.Mirror || stated != nil && stated.Mirror
 		r.Capped = t.spec.Capped
+		r.TakesAhead = t.usesAhead && t.next != nil && t.next.conn != nil
 	}
 	return r
 }

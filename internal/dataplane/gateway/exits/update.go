@@ -19,6 +19,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 
 	now := m.o.Clock.Now()
 	changes := m.inventory.Apply(u, snapshot, now)
+	m.ahead.review(u.Settings != nil)
 	if u.Settings != nil {
 		m.evidence.Bans.Cooldown = u.Settings.Cooldown.Duration()
 		m.tries.cut((*Try).breaksHostList)

@@ -53,6 +53,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client,
 		Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
 		Received: req.Record.Arrived, LastExit: req.LastExit, PerRequest: perRequestUseOf(req),
+		Repeatable: r.state.Repeat == Always && req.Reason == send.First,
 	})
 
 	if t := req.Continues; t != nil {

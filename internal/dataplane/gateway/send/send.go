@@ -110,7 +110,7 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 
 	o.Attempt.Route = o.Exit.Route()
 	if !o.Request.IsTunnel() {
-		s.countOnceConnected(o.Attempt, o.Exit, o.Reason)
+		s.countOnceConnected(o.Request, o.Attempt, o.Exit, o.Reason)
 	}
 
 	observer, isObserved := o.Request.Client.(Observer)
@@ -131,6 +131,9 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 func (s *Sender) roundTrip(ctx context.Context, o *Order) (*message.Response, *transport.Fault) {
 	req := withVendorsFields(o.Request, o.Exit.Proxy())
 	resp, fault := s.transport.RoundTrip(ctx, req, o.Attempt)
+	if o.Attempt.OpenedAhead {
+		o.Exit.UsedAhead(fault)
+	}
 	if req != o.Request {
 		// Inform is copied back, because the transport clears it once the client has had interim
 		// responses.
@@ -186,7 +189,7 @@ func (s *Sender) mayFetch(o *Order) bool {
 
 // countOnceConnected arranges for the request to be counted right before it is written, because the
 // site may get the request even if it is cancelled afterwards.
-func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reason Reason) {
+func (s *Sender) countOnceConnected(req *message.Request, a *transport.Attempt, exit *exits.Try, reason Reason) {
 	connected := a.Connected
 	a.Connected = func() {
 		if connected != nil {
@@ -201,6 +204,7 @@ func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reaso
 		s.sent[reason].Add(1)
 		if reason == First {
 			s.checks.earn(accountOf(exit))
+			exit.Connected(req.Destination, a)
 		}
 		// A further call counts as a retry, because the transport repeats a request that the site
 		// has not processed.

@@ -20,7 +20,7 @@ import (
 type Fault struct {
 	Cause    Cause
 	Progress Progress
-	// Reused says that the connection had carried an earlier request.
+	// Reused says that the connection had been idle, as in Attempt.
 	Reused bool
 	// SOCKS says that the proxy speaks SOCKS5, so that whatever comes through the connection is
 	// from the site.
@@ -162,6 +162,12 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = Garbled
 	}
 	return f
+}
+
+// IsInHandshake reports whether the tunnel was open, and the TLS handshake with the site has failed.
+func (f *Fault) IsInHandshake() bool {
+	return f.Cause == Untrusted || f.Cause == HandshakeFailed || f.Cause == HandshakeTimedOut ||
+		f.Cause == NeedsHTTP2 && f.Progress < Sent
 }
 
 // Sign returns the way in which the try has ended, such as a timeout or a reset, on the assumption

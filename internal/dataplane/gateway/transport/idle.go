@@ -68,8 +68,8 @@ func (k *idleKey) weight() int {
 	return 1
 }
 
-// idler is a connection that can be kept idle: a *wire.Conn or a *sharedConn. Its methods behave as
-// those of wire.Conn do.
+// idler is a connection that can be kept idle: a *wire.Conn, an *aheadConn or a *sharedConn. Its
+// methods behave as those of wire.Conn do.
 type idler interface {
 	Quiet() bool
 	PeerClosed() bool
@@ -230,6 +230,16 @@ func (c *idleConnections) has(proxyID string) bool {
 	defer c.mu.Unlock()
 	list := c.byProxy[proxyID]
 	return list != nil && len(list.conns) > 0
+}
+
+// hasOpen reports whether there is a connection with that key that its peer has not closed.
+func (c *idleConnections) hasOpen(key *idleKey) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	list := c.byProxy[key.proxyID]
+	return list != nil && slices.ContainsFunc(list.conns, func(idle idleConn) bool {
+		return idle.key == *key && !idle.conn.PeerClosed()
+	})
 }
 
 // closeOldest closes up to n idle connections through a proxy. It reports whether it has closed any

@@ -33,6 +33,15 @@ func (l *listRoom) end(a *Attempt) {
 	}
 }
 
+// hasCeiling reports whether the account of the attempt's list has a ceiling on connections.
+func (l *listRoom) hasCeiling(a *Attempt) bool {
+	if a.List == "" {
+		return false
+	}
+	_, limited := l.accounts.of(a.List, a.opened).excess(a.opened)
+	return limited
+}
+
 // keepBelowCeiling closes unused connections to keep the account below its ceiling, and reports
 // whether it has a ceiling. Only unused connections are closed, so a wrong ceiling delays no
 // request.

@@ -99,6 +99,11 @@ type occupancy struct {
 	wanted time.Time
 }
 
+// isShortOfRoom reports whether the proxy is full, or a refused connection is waiting for room.
+func (o occupancy) isShortOfRoom() bool {
+	return socketClock.Since(o.full) < fullTime || socketClock.Since(o.wanted) < noticeTime
+}
+
 func newRoom(idle *idleConnections, spares *spares, patience time.Duration) *room {
 	return &room{
 		idle:     idle,
@@ -141,6 +146,12 @@ func (r *room) isFull(proxyID string) bool {
 	return socketClock.Since(r.occupancy(proxyID).full) < fullTime
 }
 
+// allowsUnused reports whether the attempt's proxy, the account of its list and the --via proxy all
+// leave room for a connection that no request needs yet.
+func (r *room) allowsUnused(a *Attempt) bool {
+	return !r.occupancy(a.ProxyID).isShortOfRoom() && !r.lists.hasCeiling(a) && r.via.allowsSpares(a)
+}
+
 // couldFree reports whether the gateway has unused connections to the attempt's proxy, or has just
 // closed some.
 func (r *room) couldFree(a *Attempt) bool {
@@ -179,7 +190,7 @@ func (r *room) begin(a *Attempt) opening {
 	proxyID, stock := a.ProxyID, a.Stock
 	// Other requests would otherwise take the proxy's connection slots that were freed for a
 	// refused connection.
-	if o := r.occupancy(proxyID); socketClock.Since(o.full) < fullTime || socketClock.Since(o.wanted) < noticeTime {
+	if r.occupancy(proxyID).isShortOfRoom() {
 		a.Spare = false
 		r.free(proxyID, stock, 1)
 	}

@@ -6,7 +6,8 @@
 // messages, a Stream and a Fault.
 //
 // A gateway replica keeps up to 256 idle connections to a proxy. It also opens up to eight in
-// advance, unless the proxy is capped, rotating, priced per GB or covered by a Budget.
+// advance, unless the proxy is capped, rotating, priced per GB or covered by a Budget. Those spares
+// lead only to the proxy, whereas a connection that is opened ahead (ahead.go) leads to one site.
 //
 // A missing intermediate certificate is fetched through the same exit, if the client may reach its
 // address. Those bytes count for the site. An inspected site may renegotiate.
@@ -117,138 +118,6 @@ func (t *Transport) Close() {
 	t.workers.Stop()
 }
 
-// Route is the way from the gateway to a site.
-type Route struct {
-	// ProxyID identifies the proxy. It changes when the proxy is replaced by a new instance.
-	ProxyID string
-	// Exit names one exit of a rotating proxy, and Proxy then has the credentials for that exit. It
-	// is empty for other proxies.
-	Exit  string
-	Proxy *proxyspec.Proxy
-	// List is equal for the entries of one list, whose vendor may count their connections together.
-	// It is empty for other proxies.
-	List string
-	// Authorization caches the result of Proxy.Authorization().
-	Authorization string
-	// Owner is who may reuse the connection, or zero for everybody. A site can tell that the
-	// requests on one connection belong together.
-	Owner Owner
-	// Trust says which certificates of the site are accepted.
-	Trust sitecert.Trust
-	// Mirrors says that the site sees a copy of the client's handshake, if the request has a
-	// Mirror.
-	Mirrors bool
-	// Capped says that each request needs a connection of its own, because the proxy's leases count
-	// connections.
-	Capped bool
-	// Stock is nil unless the proxy may have spare connections.
-	Stock *Stock
-	// Failing says that the proxy has just failed.
-	Failing bool
-	User    User
-}
-
-// Owner is a principal and its session, if any.
-type Owner struct{ Principal, Session string }
-
-// Stream is what carries one request. Its methods do not block, and any goroutine may call them.
-type Stream interface {
-	// Cut makes the request fail.
-	Cut()
-	// TakeTraffic returns the bytes on the socket to the proxy since its last call.
-	TakeTraffic() (sent, received int64)
-}
-
-// SharedStream is a Stream on a connection that other requests use too.
-type SharedStream interface {
-	Stream
-	// Overdue stops further requests from using the connection, if the connection has received
-	// nothing since this request was sent.
-	Overdue()
-}
-
-// User is the transport's view of the try for which a request is sent. It receives the request's
-// Stream, and is told of its progress. Its methods do not block.
-type User interface {
-	// Attach gives the try its stream, in place of any earlier stream. It reports false if the try
-	// has been cut.
-	Attach(Stream) bool
-	// Detach takes the stream back after a complete response. If another request may use its
-	// connection, Detach calls keep and reports true.
-	Detach(keep func()) bool
-	// WasCut reports whether the try has aborted its request with Stream.Cut.
-	WasCut() bool
-	// Received is called when a part of the response arrives.
-	Received()
-	// Account returns a function that counts traffic for the try's exit after the try has ended.
-	// The function does not block.
-	Account() func(up, down int64)
-}
-
-// Pool names a separate set of reusable connections. Through a proxy endpoint that rotates, each
-// connection has an exit address of its own.
-type Pool uint8
-
-// These are the separate pools in which reusable connections are kept.
-const (
-	// CommonPool is for the requests of clients.
-	CommonPool Pool = iota
-	// RejectedPool has the connections on which a site has rejected a request.
-	RejectedPool
-)
-
-// Attempt has the route, the limits and the state for sending one request through one proxy.
-type Attempt struct {
-	Route
-	// ConnectTimeout bounds all steps before the request is sent.
-	ConnectTimeout time.Duration
-	// ResponseTimeout bounds the wait for the response's head, unless it is 0.
-	ResponseTimeout time.Duration
-	// Reuse allows the use of an idle connection.
-	Reuse bool
-	// Spare allows the use of a connection to the proxy that was opened in advance. There must be
-	// time to connect again in case that connection is dead.
-	Spare bool
-	// Filter allows fetching a missing intermediate certificate, after which the connect timeout
-	// starts again. If Filter is nil, only intermediates that are known already are used.
-	Filter Filter
-
-	// Connected, unless it is nil, is called right before the request is sent, and when a tunnel is
-	// open. It may abort the request with Stream.Cut.
-	Connected func()
-	// TakeFrom is the pool whose connections the attempt may reuse.
-	TakeFrom Pool
-	// KeepIn is the pool that gets the attempt's connection. It may be set until the body is
-	// closed.
-	KeepIn Pool
-	// Reused is set by RoundTrip. It says that the connection has carried an earlier request.
-	Reused bool
-	// MadeRoom is set if unused connections were closed because the proxy may have refused this
-	// request for lack of room.
-	MadeRoom    bool
-	Persistence Persistence
-	// ExpectsRefusal says that the proxy probably forbids the destination, so that a refused tunnel
-	// is no reason to close unused connections and to connect again.
-	ExpectsRefusal bool
-
-	idle *idleConnections
-	key  idleKey
-	// mirror is the client's handshake if the site sees a copy of it, and otherwise nil.
-	mirror *message.Mirror
-	// unshared says that an HTTP/2 connection is opened for this request alone, and closed after it.
-	unshared bool
-	// opened is when the attempt last began to open a connection.
-	opened   time.Time
-	progress Progress
-	// slot is the attempt's share of a browser's limit on HTTP/1.1 connections to a site. It is nil
-	// unless the attempt currently counts against that limit.
-	slot *slot
-	// account tracks the connections of the vendor account behind the proxy's list. It is nil until
-	// the attempt opens a connection to an entry of a list.
-	account  *account
-	refusals refusals
-}
-
 // RoundTrip sends req, or opens its tunnel. It blocks until the head of the response has arrived,
 // and returns soon after ctx ends or the stream is cut. The attempt a must not change until the
 // response's body is closed.
@@ -289,8 +158,14 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 // acquire finds or opens a connection for req, attaches it to a.User, and returns it.
 func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (connection, error) {
 	a.Reused = false
+	a.OpenedAhead = false
 	if err := t.browsers.admit(ctx, req, a); err != nil {
 		return connection{}, err
+	}
+	if conn := t.takeAhead(a); conn != nil {
+		a.Reused = true
+		a.OpenedAhead = true
+		return connection{exclusive: conn}, a.attach(conn)
 	}
 
 	switch {
@@ -341,6 +216,9 @@ func (t *Transport) send(
 		}
 
 		resp, failed := t.sendOn(ctx, conn, req, a, viaTunnel)
+		if failed == nil && a.OpenedAhead {
+			resp, failed = closeIfTimedOut(conn.exclusive, resp)
+		}
 		if failed == nil && resp.Informed || failed != nil && failed.Progress == message.Informed {
 			// Some clients accept only a few interim responses, so they get the interim responses
 			// of only one try.
@@ -408,7 +286,7 @@ func (x *exchange) Moved(int) { x.User.Received() }
 func (x *exchange) Keep(conn *wire.Conn) {
 	x.key.pool = x.KeepIn
 	// A browser opens several connections for the files of one page, and needs them again for the next.
-	usedOnce := !x.Reused && x.slot == nil
+	usedOnce := (*Attempt)(x).IsFirstUse() && x.slot == nil
 	if !x.User.Detach(func() { x.idle.put(&x.key, conn, usedOnce) }) {
 		conn.Cut()
 	}

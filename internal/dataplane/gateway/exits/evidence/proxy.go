@@ -10,6 +10,7 @@ import (
 type Proxy struct {
 	Reputation Reputation
 	Backlog    Backlog
+	Ahead      AheadFailures
 	quality    quality.Proxy
 }
 

@@ -1,0 +1,135 @@
+package exits
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// maxNextExits bounds the entries of all aheadQueues.
+const maxNextExits = 1024
+
+// nextExit is a proxy that was picked for a request which has not arrived yet.
+type nextExit struct {
+	// order is what the proxy was picked for.
+	order *aheadOrder
+	proxy *inventory.Proxy
+	// stock is the proxy's OpenStock when it was picked. That value changes with the proxy.
+	stock *transport.Stock
+
+	// cancel stops the connecting. It is nil unless the proxy is still connecting.
+	cancel context.CancelFunc
+	// conn is nil while the proxy is connecting, and if the request will have to connect by itself.
+	conn   transport.AheadConn
+	expiry clock.Timer
+	// isTaken says that a try has begun through the proxy, and may use conn.
+	isTaken bool
+}
+
+// suits reports whether the request of c may take e, given that it may use any exit of the tier for
+// which isUsable is true.
+func (e *nextExit) suits(c *candidates, tier policy.Tier, isUsable proxyTest) bool {
+	page, to, p := &c.request.Page, &e.order.to, e.proxy
+	if e.cancel != nil || e.isTaken || p.Tier != tier || page.Address != to.Address || page.ServerName != to.ServerName {
+		return false
+	}
+	return c.isEligible(anyExitOf(p), forUseWithoutLease) && isUsable(p) && !c.isSecondChoice(p) && !c.isAvoided(p)
+}
+
+// aheadQueues has the next exits of each principal and host. Those that have finished connecting are
+// in the order in which they have finished. The zero value is empty.
+type aheadQueues struct {
+	byHost map[*breadth.Host][]*nextExit
+	total  int
+}
+
+func (q *aheadQueues) hasRoom(h *breadth.Host) bool {
+	return q.total < maxNextExits && len(q.byHost[h]) < breadth.MaxAhead
+}
+
+// hasConnection reports whether a connection to h is being opened or is waiting.
+func (q *aheadQueues) hasConnection(h *breadth.Host) bool {
+	return slices.ContainsFunc(q.byHost[h], func(e *nextExit) bool { return e.cancel != nil || e.conn != nil })
+}
+
+func (q *aheadQueues) has(h *breadth.Host, p *inventory.Proxy) bool {
+	return slices.ContainsFunc(q.byHost[h], func(e *nextExit) bool { return e.proxy == p })
+}
+
+func (q *aheadQueues) add(e *nextExit) {
+	if q.byHost == nil {
+		q.byHost = map[*breadth.Host][]*nextExit{}
+	}
+	h := e.order.request.crawled
+	q.byHost[h] = append(q.byHost[h], e)
+	q.total++
+}
+
+// remove takes e out of its queue, but leaves its connection open. It reports whether e was queued.
+func (q *aheadQueues) remove(e *nextExit) bool {
+	h := e.order.request.crawled
+	i := slices.Index(q.byHost[h], e)
+	if i < 0 {
+		return false
+	}
+
+	q.total--
+	if q.byHost[h] = slices.Delete(q.byHost[h], i, i+1); len(q.byHost[h]) == 0 {
+		delete(q.byHost, h)
+	}
+	if e.expiry != nil {
+		e.expiry.Stop()
+	}
+	return true
+}
+
+// discard removes e, and closes its connection unless a request has got it.
+func (q *aheadQueues) discard(e *nextExit) {
+	switch {
+	case !q.remove(e):
+	case e.cancel != nil:
+		e.cancel()
+	case e.conn != nil:
+		e.conn.Discard()
+	}
+}
+
+func (q *aheadQueues) discardIf(which func(*nextExit) bool) {
+	for _, queue := range q.byHost {
+		for _, e := range slices.Clone(queue) {
+			if which(e) {
+				q.discard(e)
+			}
+		}
+	}
+}
+
+// take returns the oldest entry that suits the request of c, or nil. The entry stays queued until
+// the try has its connection or ends.
+func (q *aheadQueues) take(c *candidates, tier policy.Tier, isUsable proxyTest) *nextExit {
+	for _, e := range q.byHost[c.request.crawled] {
+		if e.suits(c, tier, isUsable) {
+			e.isTaken = true
+			return e
+		}
+	}
+	return nil
+}
+
+// release is called when t ends. If t was never sent, as when its request has entered a pacing queue
+// instead, another request may take its entry.
+func (q *aheadQueues) release(t *Try) {
+	switch {
+	case t.next == nil:
+	case t.sent.IsZero():
+		t.next.isTaken = false
+	default:
+		q.discard(t.next)
+	}
+}

@@ -1,0 +1,147 @@
+package transport
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// Opener opens connections to sites ahead of the requests that will use them. Like Sender, it can
+// be simulated. Only an attempt whose route has TakesAhead gets such a connection.
+type Opener interface {
+	// WantsAhead reports whether a request to the destination would need a new connection on the
+	// route, and whether the proxy has room for an unused one. It does not block.
+	WantsAhead(to message.Destination, r *Route) bool
+	// OpenAhead opens a tunnel and completes the gateway's own TLS handshake, within timeout. It
+	// blocks until then, and returns soon after ctx ends. It does not use r.User.
+	OpenAhead(ctx context.Context, to message.Destination, r *Route, timeout time.Duration) (AheadConn, *Fault)
+}
+
+// AheadConn is a connection that was opened ahead.
+type AheadConn interface {
+	// Discard closes the connection, unless a request has taken it. It does not block.
+	Discard()
+}
+
+// WantsAhead implements Opener.
+func (t *Transport) WantsAhead(to message.Destination, r *Route) bool {
+	a := t.attemptAhead(to, r)
+	return t.room.allowsUnused(a) && !t.idle.hasOpen(&a.key)
+}
+
+// OpenAhead implements Opener. The connection waits among the idle ones, so that it is closed like
+// them when a proxy, a vendor's account or the --via proxy is full.
+func (t *Transport) OpenAhead(
+	ctx context.Context, to message.Destination, r *Route, timeout time.Duration,
+) (AheadConn, *Fault) {
+	a, user := t.attemptAhead(to, r), &aheadUser{}
+	a.User = user
+	a.ConnectTimeout = timeout
+
+	stop := context.AfterFunc(ctx, user.cut)
+	conn, err := t.connectWith(ctx, &message.Request{Destination: to}, a, true, t.ownHandshake)
+	stop()
+	if err != nil {
+		t.o.Unused(user.takeTraffic())
+		return nil, a.fault(err)
+	}
+
+	waiting := &aheadConn{Conn: conn, t: t, proxyID: r.ProxyID}
+	a.key.pool = aheadPool
+	t.idle.put(&a.key, waiting, true)
+	return waiting, nil
+}
+
+// attemptAhead returns an attempt with the key that a client's request to the destination would have.
+func (t *Transport) attemptAhead(to message.Destination, r *Route) *Attempt {
+	a := &Attempt{Route: *r, opened: socketClock.Now()}
+	a.key = keyOf(&message.Request{Destination: to}, r, true)
+	a.key.behindVia = t.o.isBehindVia(r.Proxy)
+	return a
+}
+
+// takeAhead returns the connection that was opened ahead for the attempt, or nil if there is none or
+// the site has closed it. The bytes of its handshakes count for the attempt.
+func (t *Transport) takeAhead(a *Attempt) *wire.Conn {
+	if !a.TakesAhead || !a.Reuse {
+		return nil
+	}
+
+	key := a.key
+	key.pool = aheadPool
+	if waiting, found := t.idle.get(&key).(*aheadConn); found {
+		return waiting.Conn
+	}
+	return nil
+}
+
+// closeIfTimedOut turns a 408, with which some sites close a connection that has waited too long
+// for its first request, into the failure of an idle connection that was closed.
+func closeIfTimedOut(conn *wire.Conn, resp *message.Response) (*message.Response, *message.RoundTripError) {
+	if resp.Status != http.StatusRequestTimeout {
+		return resp, nil
+	}
+	conn.Cut()
+	resp.Body.Close()
+	return nil, &message.RoundTripError{Progress: message.Sent, Err: net.ErrClosed}
+}
+
+// aheadConn is an idle connection that has carried no request yet.
+type aheadConn struct {
+	*wire.Conn
+	t       *Transport
+	proxyID string
+}
+
+// Cut implements idler. It counts the bytes of the handshakes, which belong to no request.
+func (c *aheadConn) Cut() {
+	c.Conn.Cut()
+	c.t.o.Unused(c.TakeTraffic())
+}
+
+// Discard implements AheadConn.
+func (c *aheadConn) Discard() {
+	idle := c.t.idle
+	idle.mu.Lock()
+	defer idle.mu.Unlock()
+	idle.dropLocked(c.proxyID, func(other *idleConn) bool { return other.conn == idler(c) })
+}
+
+// aheadUser is the User of a connection that is being opened ahead. Connecting calls only Attach.
+type aheadUser struct {
+	User
+	mu     sync.Mutex
+	stream Stream
+	isCut  bool
+}
+
+// Attach implements User.
+func (u *aheadUser) Attach(s Stream) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.stream = s
+	return !u.isCut
+}
+
+func (u *aheadUser) cut() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.isCut = true
+	if u.stream != nil {
+		u.stream.Cut()
+	}
+}
+
+func (u *aheadUser) takeTraffic() (sent, received int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.stream == nil {
+		return 0, 0
+	}
+	return u.stream.TakeTraffic()
+}
