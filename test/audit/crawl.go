@@ -42,7 +42,8 @@ type crawl struct {
 	unclear []*Visit
 	// byURL has the requests in the order in which they were made.
 	byURL map[location][]*Request
-	// failures, ends and statedEnd are as in Log.
+	// ahead, failures, ends and statedEnd are as in Log.
+	ahead     []aheadEvent
 	statedEnd time.Time
 	failures  map[string][]time.Time
 	ends      map[string]time.Time
@@ -54,6 +55,7 @@ func newCrawl(l *Log, terms Terms) *crawl {
 	c := &crawl{Terms: terms, requests: l.requests, visits: slices.Clone(l.visits), byURL: map[location][]*Request{}}
 	c.failures = l.failures
 	c.ends = l.ends
+	c.ahead = l.ahead
 	c.statedEnd = l.statedEnd
 	slices.SortStableFunc(c.visits, func(a, b *Visit) int { return a.Sent.Compare(b.Sent) })
 	for _, r := range c.requests {

@@ -3,7 +3,7 @@
 // a rule cannot hide itself.
 //
 // A Log (log.go) records a crawl, in real or simulated time. http.go connects it to net/http. Log.Check finds out which request of a client
-// each visit belongs to (crawl.go), and then checks each promise (promises.go, sessions.go, principals.go and recovery.go).
+// each visit belongs to (crawl.go), and then checks each promise (promises.go, ahead.go, sessions.go, principals.go and recovery.go).
 package audit
 
 import (
@@ -73,6 +73,8 @@ type Log struct {
 	ends     map[string]time.Time
 	// statedEnd is the latest end of a limit or an outage that a site has stated.
 	statedEnd time.Time
+	// ahead has the events of the connections that were opened ahead of their requests.
+	ahead []aheadEvent
 }
 
 // Close makes the Log ignore later visits and failures. A gateway that still runs can send more, so close the Log before reading the Counts.

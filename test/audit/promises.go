@@ -40,7 +40,7 @@ func (l *Log) CheckVisits(terms Terms) error {
 	defer l.mu.Unlock()
 	c := newCrawl(l, terms)
 	return errors.Join(
-		check("R55", c.healthySitesGetLittleElse),
+		check("R55", c.healthySitesGetLittleElse, c.fewConnectionsAreUnused),
 		check("R56", c.ownRequestsAreNobodys),
 		check("R57", c.triesOverlapOnlyIfHarmless, c.errorsBeatNoRunningTry),
 		check("R58", c.ratesBind, c.maxTriesBinds),

@@ -255,5 +255,9 @@ func (s *setup) request(client, page int) *message.Request {
 		s.personalize(client, req)
 		req.Target = "http://" + host + req.Path
 	}
+	if s.https {
+		req.Target = req.Path
+		req.Destination = message.Destination{Host: host, Address: host + ":443", Inside: message.TLSTunnel, ServerName: host}
+	}
 	return req
 }

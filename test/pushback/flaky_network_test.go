@@ -25,10 +25,12 @@ const idleTime = 30 * time.Second
 type flakyExits struct {
 	flakyproxy.Profile
 	seed uint64
+	// connectFault, unless it is nil, returns a lasting fault of the new connections through an address.
+	connectFault func(address string) flakyproxy.ConnectFault
 }
 
-// flakyNetwork is a transport.Sender that reaches the sites through flaky exits. It keeps connections as the real transport does, because
-// the address of a rotating endpoint belongs to the connection.
+// flakyNetwork is a transport.Sender and a transport.Opener that reaches the sites through flaky exits. It keeps connections as the real
+// transport does, because the address of a rotating endpoint belongs to the connection.
 type flakyNetwork struct {
 	*flakyExits
 	sites   *sites
@@ -43,6 +45,7 @@ type flakyNetwork struct {
 	random    *rand.Rand
 	byAddress map[string]*flakyproxy.Exit
 	idle      map[connectionKey][]connection
+	ahead     map[connectionKey]*aheadConnection
 }
 
 type connectionKey struct {
@@ -72,25 +75,37 @@ func (s *setup) senderTo(sites *sites) transport.Sender {
 	}
 	return &flakyNetwork{
 		flakyExits: s.flaky, sites: sites, members: s.members, byAddress: map[string]*flakyproxy.Exit{}, idle: map[connectionKey][]connection{},
-		random: rand.New(rand.NewPCG(s.flaky.seed, 8)),
+		ahead: map[connectionKey]*aheadConnection{}, random: rand.New(rand.NewPCG(s.flaky.seed, 8)),
 	}
 }
 
 // rotates reports whether the list has only one line, which gives each connection a new address.
 func (s *setup) rotates() bool { return s.flaky != nil && s.flaky.Rotating }
 
-// acquire returns the most recent idle connection, or else one that still has to be opened.
+func keyOf(host string, a *transport.Attempt) connectionKey {
+	proxy, _, _ := strings.Cut(a.Proxy.Host, ".")
+	return connectionKey{proxy, a.Exit, host, a.Owner, a.TakeFrom}
+}
+
+// isOpen reports whether the idle connection c can still be used.
+func (n *flakyNetwork) isOpen(c connection) bool {
+	ended := n.Rotating && c.Ended()
+	return time.Since(c.idleSince) < idleTime && !ended
+}
+
+// acquire returns a connection that was opened ahead, or the most recent idle connection, or else one that still has to be opened.
 func (n *flakyNetwork) acquire(host string, a *transport.Attempt) connection {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	proxy, _, _ := strings.Cut(a.Proxy.Host, ".")
-	key := connectionKey{proxy, a.Exit, host, a.Owner, a.TakeFrom}
+	key := keyOf(host, a)
+	if c, found := n.takeAheadLocked(key, a); found {
+		return c
+	}
 	for a.Reuse && len(n.idle[key]) > 0 {
 		last := len(n.idle[key]) - 1
 		c := n.idle[key][last]
 		n.idle[key] = n.idle[key][:last]
-		ended := n.Rotating && c.Ended()
-		if time.Since(c.idleSince) < idleTime && !ended {
+		if n.isOpen(c) {
 			return c
 		}
 	}
@@ -133,7 +148,7 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 	reused := !c.idleSince.IsZero()
 	a.Reused = reused
 	if !reused {
-		if fault := n.connect(open, c, a); fault != nil {
+		if fault := n.connect(open, c, a, &tunnelUse{}); fault != nil {
 			return nil, fault
 		}
 	}
@@ -158,9 +173,18 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 	return n.respond(c, req, r, body), nil
 }
 
-func (n *flakyNetwork) connect(ctx context.Context, c connection, a *transport.Attempt) *transport.Fault {
+// connect opens c, and describes that in use.
+func (n *flakyNetwork) connect(ctx context.Context, c connection, a *transport.Attempt, use *tunnelUse) *transport.Fault {
 	fault := c.NextConnection()
-	if fault != (flakyproxy.ConnectFault{}) {
+	if n.connectFault != nil {
+		fault = cmp.Or(n.connectFault(c.address), fault)
+	}
+	use.address = c.address
+	use.at = time.Now()
+	use.failed = fault != flakyproxy.ConnectFault{}
+	n.sites.noteTunnel(use)
+
+	if use.failed {
 		n.sites.log.ConnectionFailed(c.address)
 	}
 	takes := c.RoundTrip * 5 / 2

@@ -12,7 +12,7 @@ import (
 func drawFlakyExits(seed int) *flakyExits {
 	random := rand.New(rand.NewPCG(uint64(seed), 4))
 	profile := pick(random, flakyproxy.Datacenter, flakyproxy.Continents, flakyproxy.Shared, flakyproxy.Residential, flakyproxy.Poor, flakyproxy.Free)
-	return &flakyExits{profile(), uint64(seed)}
+	return &flakyExits{Profile: profile(), seed: uint64(seed)}
 }
 
 func (f *flakyExits) String() string {

@@ -46,6 +46,8 @@ type sites struct {
 	turnedAway bool
 	// batches counts the pages that each cursor has served.
 	batches map[string]int
+	// tunnels has the connections that were opened through flaky exits.
+	tunnels []*tunnelUse
 }
 
 func newSites(s *setup) *sites {

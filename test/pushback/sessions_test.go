@@ -16,7 +16,7 @@ func TestSessions_StayOnTheirExitsThroughRefusedConnections(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		profile := flakyproxy.Datacenter()
 		profile.Refused = 0.1
-		s.flaky = &flakyExits{profile, uint64(s.seed)}
+		s.flaky = &flakyExits{Profile: profile, seed: uint64(s.seed)}
 		s.sessionPerPage = true // each page needs a new connection
 		s.pages = 100
 		s.vendor = true

@@ -48,6 +48,8 @@ type setup struct {
 	balancing balancing
 	// flaky is nil for exits without faults. Otherwise its round trips replace roundTrip.
 	flaky *flakyExits
+	// https sends the requests through tunnels with TLS. Through flaky exits, those can be opened ahead.
+	https bool
 	// outage, unless it is nil, makes all proxies fail for a time.
 	outage *proxyOutage
 	// vendor adds a rotating proxy in the tier above the pool.

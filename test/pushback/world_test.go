@@ -52,6 +52,8 @@ type result struct {
 	took, lastPage time.Duration
 	// deliveredAt has the time of each page that was delivered.
 	deliveredAt map[int]time.Duration
+	// doubted has the proxies whose health a gateway has asked the operator to check.
+	doubted []string
 	// findings are the conclusions that the operator has at the end.
 	findings []string
 	// told has what the user of a watched crawl has read.
@@ -254,7 +256,7 @@ func (w *world) startOperator() http.RoundTripper {
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 			Probe: func(types.NamespacedName) {}, Working: func(types.NamespacedName) {},
-			Confirm: w.outage.confirm,
+			Doubt: w.noteDoubt, Confirm: w.outage.confirm,
 		},
 	}
 	api, err := server.New(options)
@@ -347,6 +349,12 @@ func (w *world) replaceBanned(ctx context.Context) {
 			})
 		}
 	}
+}
+
+func (w *world) noteDoubt(proxy types.NamespacedName) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.result.doubted = append(w.result.doubted, proxy.Name)
 }
 
 func (w *world) notePurchase() {
