@@ -1,9 +1,9 @@
 // Package affinity keeps the inspected requests that belong together on one exit, as one connection
-// through a tunnel would: a redirect with the request that follows it, a login with the requests
-// that carry its cookies, and the requests of a connection whose links are tied to an address
-// (connection.go). All other requests rotate. The package also tells the client of a session when
-// the session has moved to another exit (moves.go), and notices a browser that needs a session
-// (browsers.go) and a login that reaches several replicas (split_logins.go).
+// through a tunnel would: a redirect with the request that follows it (redirects.go), a login with
+// the requests that carry its cookies, and the requests of a connection whose links are tied to an
+// address (connection.go). All other requests rotate. The package also tells the client of a
+// session when the session has moved to another exit (moves.go), and notices a browser that needs a
+// session (browsers.go) and a login that reaches several replicas (split_logins.go).
 //
 // Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start
 // no login. A replica remembers the last 65,536 URLs and cookies, and forgets them at a restart.
@@ -28,9 +28,8 @@ import (
 )
 
 const (
-	// redirectTime is how long a redirect is remembered, so that the request which follows it uses
-	// the same exit.
-	redirectTime = 10 * time.Second
+	// exitWait is how long a request that follows a redirect or a signed link may wait for its exit.
+	exitWait = 10 * time.Second
 	// loginTime is how long the cookie of a login is remembered after its last use.
 	loginTime = time.Hour
 	// maxEntries bounds the table of redirects and the table of cookies, each separately.
@@ -42,8 +41,8 @@ const (
 type Stage struct {
 	next      pipeline.Stage
 	clock     clock.PassiveClock
-	redirects *table
-	cookies   *table
+	redirects redirects
+	cookies   *table[*exits.Affinity]
 	browsers  browsers
 	split     splitLogins
 	findings  *findings
@@ -53,8 +52,8 @@ type Stage struct {
 func New(c clock.PassiveClock, next pipeline.Stage) *Stage {
 	found := &findings{}
 	return &Stage{
-		next: next, clock: c, redirects: newTable(maxEntries, redirectTime, fromCreation),
-		cookies:  newTable(maxEntries, loginTime, fromLastUse),
+		next: next, clock: c, redirects: newRedirects(maxEntries),
+		cookies:  newTable[*exits.Affinity](maxEntries, loginTime, fromLastUse),
 		browsers: browsers{salt: maphash.MakeSeed(), findings: found},
 		split:    splitLogins{findings: found}, findings: found,
 	}
@@ -69,7 +68,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		return s.next.RoundTrip(ctx, req)
 	}
 
-	login, redirect, conn := s.findLogin(req), s.findRedirect(req), connectionOf(req)
+	login, redirect, conn := s.findLogin(req), s.redirects.follow(req), connectionOf(req)
 	req.Affinity = cmp.Or(login.affinity, redirect)
 	if conn != nil && req.Affinity == nil {
 		conn.direct(req, req.Record.Arrived)
@@ -86,7 +85,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		return resp, nil
 	}
 
-	s.learn(req, &resp.Head, login, redirect.IsLogin())
+	s.learn(req, &resp.Head, login, redirect)
 	// A crawler can ask for robots.txt between a page and its links, and that file has no signed links.
 	if conn != nil && !blocks.IsRobots(req.Path) {
 		conn.served(req)
@@ -116,31 +115,31 @@ func (s *Stage) Report(r *gatewayapi.Report) {
 func (s *Stage) Delivered(resp *gatewayapi.ReportResponse) { s.split.compare(resp, s.clock.Now()) }
 
 // learn remembers the target of a redirect and the cookies of a login, so that later requests for
-// them use the same exit. afterPost says that redirects have led from a POST to req.
-func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, afterPost bool) {
+// them use the same exit. redirect is nil unless a redirect has led to req.
+func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, redirect *exits.Affinity) {
 	location, setsCookie := resp.Find("Location"), resp.Find("Set-Cookie") != nil
 	if location == nil && !setsCookie {
 		return
 	}
 
 	now, t := s.clock.Now(), req.LastTry
+	afterPost := redirect.IsLogin()
 	logsIn := !req.IsThirdParty() && (afterPost || req.Method == http.MethodPost && !t.Site().RepeatsPost(req.Path))
-	var leadsTo *exits.Affinity
+	from := origin{exit: t.Ref()}
 	switch {
 	case !logsIn:
-		leadsTo = t.Ref().Affinity(now.Add(redirectTime))
 	case req.Affinity.IsLogin():
-		leadsTo = req.Affinity
+		from.login = req.Affinity
 	default:
-		leadsTo = t.Ref().Affinity(time.Time{})
+		from.login = t.Ref().Affinity(time.Time{})
 	}
 
 	if location != nil {
-		s.addRedirect(req, location.Value, leadsTo, now)
+		s.redirects.add(req, location.Value, from, redirect != nil, now)
 	}
 	switch {
 	case logsIn:
-		s.addCookies(req, resp, leadsTo, nil, now)
+		s.addCookies(req, resp, from.login, nil, now)
 	case login.affinity != nil: // Many frameworks renew the login's cookie with each response.
 		s.addCookies(req, resp, login.affinity, login.names, now)
 	}

@@ -77,7 +77,7 @@ func (c *connection) direct(req *pipeline.Request, now time.Time) {
 
 	switch isTest := c.links > linksPerTest; {
 	case isTied && !isTest:
-		req.Affinity = c.last.Affinity(now.Add(redirectTime))
+		req.Affinity = c.last.Affinity(now.Add(exitWait))
 	case isLink:
 		c.links = 0
 		req.LastExit = c.last

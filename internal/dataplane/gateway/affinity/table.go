@@ -28,23 +28,23 @@ type quality uint8
 
 const (
 	unknown quality = iota
-	// ambiguous is for a key that has been stored with different affinities. Its entry has the last
-	// of them.
+	// ambiguous is for a key that has been stored with different values. Its entry has the last of
+	// them.
 	ambiguous
 	unique
 )
 
-type entry struct {
+type entry[V comparable] struct {
 	key       key
 	principal string
-	affinity  *exits.Affinity
+	value     V
 	quality   quality
 	expires   time.Time
 }
 
-// table is a bounded map from keys to affinities, whose entries expire. When it is full, the
+// table is a bounded map from keys to values, whose entries expire. When it is full, the
 // principal with the most entries loses its oldest entry. It is safe for concurrent use.
-type table struct {
+type table[V comparable] struct {
 	salt     maphash.Seed
 	limit    int
 	lifetime time.Duration
@@ -59,8 +59,8 @@ type table struct {
 	byPrincipal map[string]*list.List
 }
 
-func newTable(limit int, lifetime time.Duration, e expiry) *table {
-	return &table{
+func newTable[V comparable](limit int, lifetime time.Duration, e expiry) *table[V] {
+	return &table[V]{
 		salt:        maphash.MakeSeed(),
 		limit:       limit,
 		lifetime:    lifetime,
@@ -70,46 +70,46 @@ func newTable(limit int, lifetime time.Duration, e expiry) *table {
 	}
 }
 
-func (t *table) key(c *exits.Client, site, name, value string) key {
+func (t *table[V]) key(c *exits.Client, site, name, value string) key {
 	return key(maphash.Comparable(t.salt, [...]string{c.Principal, c.Selector, site, name, value}))
 }
 
-func (t *table) isEmpty(now time.Time) bool { return now.UnixNano() >= t.lastExpiry.Load() }
+func (t *table[V]) isEmpty(now time.Time) bool { return now.UnixNano() >= t.lastExpiry.Load() }
 
-func (t *table) get(k key, now time.Time) (*exits.Affinity, quality) {
+func (t *table[V]) get(k key, now time.Time) (value V, _ quality) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	element := t.entries[k]
-	if element == nil || !entryOf(element).expires.After(now) {
-		return nil, unknown
+	if element == nil || !t.entryOf(element).expires.After(now) {
+		return value, unknown
 	}
 	if t.expiry == fromLastUse {
 		t.renew(element, now)
 	}
-	return entryOf(element).affinity, entryOf(element).quality
+	return t.entryOf(element).value, t.entryOf(element).quality
 }
 
-func (t *table) put(principal string, k key, a *exits.Affinity, now time.Time) {
+func (t *table[V]) put(principal string, k key, value V, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for own := t.byPrincipal[principal]; own != nil && own.Len() > 0 && !entryOf(own.Front()).expires.After(now); {
+	for own := t.byPrincipal[principal]; own != nil && own.Len() > 0 && !t.entryOf(own.Front()).expires.After(now); {
 		t.remove(own.Front())
 	}
 	element := t.entries[k]
 	if element == nil {
-		element = t.add(&entry{key: k, principal: principal, affinity: a, quality: unique})
+		element = t.add(&entry[V]{key: k, principal: principal, value: value, quality: unique})
 	}
 
-	if e := entryOf(element); e.affinity != a {
-		e.affinity = a
+	if e := t.entryOf(element); e.value != value {
+		e.value = value
 		e.quality = ambiguous
 	}
 	t.renew(element, now)
 }
 
-func (t *table) add(e *entry) *list.Element {
+func (t *table[V]) add(e *entry[V]) *list.Element {
 	if len(t.entries) >= t.limit {
 		t.remove(t.byPrincipal[fair.Largest(t.byPrincipal, (*list.List).Len, e.principal)].Front())
 	}
@@ -120,15 +120,15 @@ func (t *table) add(e *entry) *list.Element {
 	return t.entries[e.key]
 }
 
-func (t *table) renew(element *list.Element, now time.Time) {
-	e := entryOf(element)
+func (t *table[V]) renew(element *list.Element, now time.Time) {
+	e := t.entryOf(element)
 	e.expires = now.Add(t.lifetime)
 	t.byPrincipal[e.principal].MoveToBack(element)
 	t.lastExpiry.Store(max(t.lastExpiry.Load(), e.expires.UnixNano()))
 }
 
-func (t *table) remove(element *list.Element) {
-	e := entryOf(element)
+func (t *table[V]) remove(element *list.Element) {
+	e := t.entryOf(element)
 	own := t.byPrincipal[e.principal]
 	own.Remove(element)
 	delete(t.entries, e.key)
@@ -137,7 +137,7 @@ func (t *table) remove(element *list.Element) {
 	}
 }
 
-func entryOf(element *list.Element) *entry {
-	e, _ := element.Value.(*entry)
+func (*table[V]) entryOf(element *list.Element) *entry[V] {
+	e, _ := element.Value.(*entry[V])
 	return e
 }

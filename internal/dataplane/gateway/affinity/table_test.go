@@ -1,6 +1,7 @@
 package affinity
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 )
 
 func TestTable_AFloodOfOnePrincipalDisplacesOnlyItsOwnEntries(t *testing.T) {
-	all, now, login := newTable(100, time.Hour, fromLastUse), time.Now(), &exits.Affinity{}
+	all, now, login := newTable[*exits.Affinity](100, time.Hour, fromLastUse), time.Now(), &exits.Affinity{}
 	all.put("quiet", 0, login, now)
 	for k := range key(1000) {
 		all.put("busy", k+1, login, now)
@@ -30,11 +31,16 @@ func TestTable_AFloodOfOnePrincipalDisplacesOnlyItsOwnEntries(t *testing.T) {
 
 func FuzzRedirect(f *testing.F) {
 	f.Add("/a/b?c", "../d%zz?e=%#f")
+	f.Add("/a%20%c3%A9", "%")
 	f.Add("*", "//[::1]:1/%2F")
 	f.Fuzz(func(t *testing.T, path, location string) {
-		s := New(nil, nil)
+		r := newRedirects(1)
 		req := &pipeline.Request{Request: &message.Request{Path: path}, From: &exits.Client{}}
-		s.addRedirect(req, location, &exits.Affinity{}, time.Now())
+		r.add(req, location, origin{}, false, time.Now())
+		plain := unescape(path)
+		if !strings.ContainsAny(plain, "%?") && r.key(req.From, "", path) != r.key(req.From, "", plain) {
+			t.Errorf("%q and %q have different keys", path, plain)
+		}
 		if got := unescape(escapeStrayPercents(location)); got != unescape(location) || got == "" && location != "" {
 			t.Errorf("%q becomes %q", location, got)
 		}
