@@ -83,7 +83,7 @@ func jobSites() map[string]http.HandlerFunc {
 				w.WriteHeader(http.StatusInternalServerError)
 			}
 		},
-		"app.test": respondWithStatus,
+		"app.test": respondWithStatus, "moved.test": respondWithRedirects, "looping.test": loopingSite(),
 		"private.test": func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/robots.txt" {
 				w.WriteHeader(http.StatusForbidden)
@@ -199,6 +199,7 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	r := newJobRig(t, sites)
 	serve := r.serve(t)
 	tests := withEitherGateway(r, jobCases())
+	maps.Copy(tests, withEitherGateway(r, redirectCases()))
 	if !tier.All() { // Each further gateway takes long to start, and only logins reach the two kinds in different ways.
 		maps.DeleteFunc(tests, func(name string, _ func(*testing.T)) bool {
 			return strings.HasSuffix(name, "own gateway") && !strings.HasPrefix(name, "no proxy password")

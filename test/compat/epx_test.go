@@ -182,7 +182,7 @@ func epxReports(t *testing.T) (out []string) {
 	}
 	for _, value := range []any{
 		summary.NotStarted, summary.GaveUp, summary.Interrupted, summary.Failed, summary.TooManyLost, summary.TooFewPages, summary.Succeeded,
-		losses.Banned, losses.RateLimited, losses.Denied, losses.ServerError, losses.Failed,
+		losses.Banned, losses.RateLimited, losses.Denied, losses.ServerError, losses.Redirected, losses.Failed,
 	} {
 		out = append(out, fmt.Sprint("epx run prints the value ", value))
 	}

@@ -114,6 +114,7 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	switch tracked := r.req.Tracked; {
 	case tracked == nil:
 	case failed == nil:
+		tracked.NoteRedirect(&resp.Head)
 		tracked.Respond(record.Ending)
 	default:
 		tracked.Fail()

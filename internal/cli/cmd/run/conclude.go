@@ -27,6 +27,7 @@ func (o *Options) conclude(
 		}
 		o.adviseOnUnauthorized(context.WithoutCancel(ctx), notes, d.Lost.URLs, from)
 	}
+	o.adviseOnRedirected(notes, d.Lost.URLs)
 
 	o.judge(ctx, notes, d, w, commandErr)
 	d.AddMessages(notes.String())
@@ -42,9 +43,11 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 		d.ExitCode, _ = exit.Explain(ctx, commandErr)
 	}
 	d.CommandExitCode = new(d.ExitCode)
-	clientErrors, uncounted := w.losses.ClientErrors()
+
+	var uncounted uncountedPages
 	d.Counts.Pages = w.losses.Pages()
-	d.Counts.ClientErrors = clientErrors
+	d.Counts.ClientErrors, uncounted.clientErrors = w.losses.ClientErrors()
+	d.Counts.Redirects, uncounted.redirects = w.losses.Redirects()
 
 	shortfall, reason := o.job.shortfall(d, uncounted)
 	switch {
@@ -78,10 +81,31 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	}
 }
 
-// shortfall returns "" if the crawl meets the limits of the flags. uncounted is how many of its
-// pages do not count for --min-pages.
-func (j *jobFlags) shortfall(d *summary.Document, uncounted int64) (_ summary.Outcome, reason string) {
-	pages := d.Counts.Pages - uncounted
+// uncountedPages says how many of the summary's pages do not count for --min-pages, by the reason.
+type uncountedPages struct {
+	clientErrors int64
+	redirects    int64
+}
+
+// clause returns the words that follow the number of the pages that do count, or "".
+func (u uncountedPages) clause() string {
+	var kinds []string
+	if u.clientErrors > 0 {
+		kinds = append(kinds, fmt.Sprintf("%d with a 4xx status", u.clientErrors))
+	}
+	if u.redirects > 0 {
+		kinds = append(kinds, output.Counted(int(u.redirects), "redirect", "redirects"))
+	}
+
+	if len(kinds) == 0 {
+		return ""
+	}
+	return " apart from " + strings.Join(kinds, " and ")
+}
+
+// shortfall returns "" if the crawl meets the limits of the flags.
+func (j *jobFlags) shortfall(d *summary.Document, uncounted uncountedPages) (_ summary.Outcome, reason string) {
+	pages := max(d.Counts.Pages-uncounted.clientErrors-uncounted.redirects, 0)
 	switch {
 	case j.maxLost.IsExceededBy(&d.Lost):
 		return summary.TooManyLost, fmt.Sprintf("--max-lost is %s", &j.maxLost)
@@ -90,10 +114,7 @@ func (j *jobFlags) shortfall(d *summary.Document, uncounted int64) (_ summary.Ou
 	case pages < j.minPages && d.Incomplete:
 		return summary.TooFewPages, "--min-pages cannot be checked without all of its requests"
 	case pages < j.minPages:
-		got := output.Counted(int(pages), "page", "pages") + " through the gateway"
-		if uncounted > 0 {
-			got += fmt.Sprintf(" apart from %d with a 4xx status", uncounted)
-		}
+		got := output.Counted(int(pages), "page", "pages") + " through the gateway" + uncounted.clause()
 		return summary.TooFewPages, fmt.Sprintf("it has got %s, and --min-pages is %d", got, j.minPages)
 	}
 	return "", ""

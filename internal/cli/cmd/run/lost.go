@@ -114,6 +114,28 @@ func acceptingRule(page *losses.UnknownPage) string {
 	return "{match: {" + match + "}, result: ok}"
 }
 
+// adviseOnRedirected suggests a session if some URLs are lost because they were redirected to
+// themselves. A site does that to set a cookie, and does it again for each new address if it ties
+// the cookie to one.
+func (o *Options) adviseOnRedirected(notes io.Writer, lost []losses.Loss) {
+	count := 0
+	for _, loss := range lost {
+		if loss.Cause == losses.Redirected {
+			count++
+		}
+	}
+	if count == 0 {
+		return
+	}
+
+	advice := "if the site ties a cookie to an address, use --session NAME"
+	if o.route.Session != "" {
+		advice = "check that the client keeps cookies and follows such a redirect"
+	}
+	fmt.Fprintf(notes, "epx: %s; %s\n",
+		output.Counted(count, "URL ended with a redirect to itself", "URLs ended with a redirect to themselves"), advice)
+}
+
 // adviseOnUnauthorized says how to accept the first URLs that are lost with 401, if there are any.
 func (o *Options) adviseOnUnauthorized(ctx context.Context, notes io.Writer, lost []losses.Loss, from source) {
 	host, paths := firstUnauthorized(lost)

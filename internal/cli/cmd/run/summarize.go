@@ -134,6 +134,10 @@ func (o *Options) summarizeTotals(notes io.Writer, total *summary.Totals, mistak
 	if total.ClientErrors > 0 {
 		fmt.Fprintf(notes, "epx: %d of the pages had a 4xx status\n", total.ClientErrors)
 	}
+	if total.Redirects > 0 {
+		fmt.Fprintln(notes, "epx:",
+			output.Counted(int(total.Redirects), "response was a redirect", "responses were redirects"))
+	}
 	if line := total.CacheLine(); line != "" {
 		fmt.Fprintln(notes, "epx:", line)
 	}

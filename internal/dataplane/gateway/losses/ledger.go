@@ -58,6 +58,8 @@ type Ledger struct {
 	unknown  []Copies
 	heads    heads
 	statuses statuses
+	// redirects counts the site's responses that were redirects, whether or not they are pages.
+	redirects int64
 }
 
 // heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count
@@ -71,23 +73,23 @@ type heads struct {
 }
 
 type headPages struct {
-	count  int64
-	errors clientErrors
+	count    int64
+	statuses statusCounts
 }
 
-func (h *heads) add(key uint64, errors clientErrors) {
+func (h *heads) add(key uint64, statuses statusCounts) {
 	if known := h.pages[key]; known.count > 0 || len(h.pages) < maxHeads {
-		h.pages[key] = headPages{count: known.count + 1, errors: known.errors.plus(errors)}
+		h.pages[key] = headPages{count: known.count + 1, statuses: known.statuses.plus(statuses)}
 	}
 }
 
-// replace stops counting the responses to HEAD with that key as pages, and returns the client
-// errors among them.
-func (h *heads) replace(key uint64) clientErrors {
+// replace stops counting the responses to HEAD with that key as pages, and returns the counts of
+// their statuses.
+func (h *heads) replace(key uint64) statusCounts {
 	known := h.pages[key]
 	h.replaced += known.count
 	delete(h.pages, key)
-	return known.errors
+	return known.statuses
 }
 
 // Copies counts the responses that were copies of the same unknown block page.
@@ -130,10 +132,13 @@ func (l *Ledger) keyOfHost(host string) uint64 { return maphash.String(l.seed, h
 // Add records the outcome of a client's request. It retains the strings of o without copying them.
 func (l *Ledger) Add(o Outcome) {
 	key, verdict := l.keyOf(o.Method, o.URL, o.Body), o.Verdict()
-	loss := Loss{URL: o.URL, Method: o.Method, Cause: causeOf(o.Ending), Status: o.Status, Error: o.Error}
+	loss := Loss{URL: o.URL, Method: o.Method, Cause: o.cause(), Status: o.Status, Error: o.Error}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	if isRedirect(o.Status) {
+		l.redirects++
+	}
 	if o.showsServingHost() {
 		l.statuses.markServing(l.keyOfHost(o.Host))
 	}
@@ -162,11 +167,11 @@ func (l *Ledger) Add(o Outcome) {
 }
 
 func (l *Ledger) addPage(o *Outcome, key uint64) {
-	errors := clientErrorsOf(o.Status, o.Rule, 1)
+	counts := statusCountsOf(o.Status, o.Rule, 1)
 	l.pages++
-	l.statuses.add(l.keyOfHost(o.Host), errors)
+	l.statuses.add(l.keyOfHost(o.Host), counts)
 	if o.Method == http.MethodHead {
-		l.heads.add(key, errors)
+		l.heads.add(key, counts)
 	}
 }
 
@@ -199,7 +204,7 @@ func (l *Ledger) Revoke(c Copies) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pages -= c.Responses
-	l.statuses.add(l.keyOfHost(c.Host), clientErrorsOf(c.Status, "", -c.Responses))
+	l.statuses.add(l.keyOfHost(c.Host), statusCountsOf(c.Status, "", -c.Responses))
 	l.addCopies(c)
 }
 

@@ -18,12 +18,13 @@ func (l *Loss) size() int { return len(l.URL) + len(l.Method) }
 // Cause says how the last request for a lost URL has ended.
 type Cause string
 
-// The causes of a loss. Denied is for the statuses 401 and 451. Failed is for a request without a
-// complete response from the site.
+// The causes of a loss. Denied is for the statuses 401 and 451. Redirected is for a GET that was
+// redirected to its own URL. Failed is for a request without a complete response from the site.
 const (
 	Banned      Cause = "banned"
 	RateLimited Cause = "rate_limited"
 	Denied      Cause = "denied"
 	ServerError Cause = "server_error"
+	Redirected  Cause = "redirected"
 	Failed      Cause = "failed"
 )

@@ -21,6 +21,8 @@ type Outcome struct {
 	Role Role   `json:"role,omitzero"`
 	Body Body   `json:"body,omitzero"`
 	gatewayapi.Ending
+	// RedirectsToItself says that the response was a redirect to the URL of the request.
+	RedirectsToItself bool `json:"redirectsToItself,omitzero"`
 	// Overtaken says that the request has failed, but that an identical request has succeeded since
 	// this request began.
 	Overtaken bool `json:"overtaken,omitzero"`
@@ -111,8 +113,8 @@ func (o *Outcome) Verdict() Verdict {
 	case o.Overtaken:
 		return Settled
 	case o.lacksRobotsFile() && (hasFailed || o.Unknown != nil):
-		// A missing robots.txt is no loss, because RFC 9309 takes any 4xx to mean that there are no
-		// rules.
+		// A missing robots.txt is no loss, because RFC 9309 takes any 4xx, and endless redirects, to
+		// mean that there are no rules.
 		return Settled
 	case hasFailed && counts:
 		return Lost
@@ -129,7 +131,7 @@ func (o *Outcome) Verdict() Verdict {
 }
 
 func (o *Outcome) lacksRobotsFile() bool {
-	return o.Error == "" && isClientError(o.Status) && o.isForRobotsFile()
+	return o.Error == "" && (isClientError(o.Status) || o.RedirectsToItself) && o.isForRobotsFile()
 }
 
 func (o *Outcome) isForRobotsFile() bool {
@@ -146,10 +148,19 @@ func (o *Outcome) showsServingHost() bool {
 }
 
 // HasFailed reports whether the client lacks the site's real response.
-func (o *Outcome) HasFailed() bool { return causeOf(o.Ending) != "" }
+func (o *Outcome) HasFailed() bool { return o.cause() != "" }
+
+// cause returns "" if the client has got the site's real response.
+func (o *Outcome) cause() Cause {
+	cause := causeOf(o.Ending)
+	if cause == "" && o.isSentBack() {
+		return Redirected
+	}
+	return cause
+}
 
 // causeOf returns the cause of the loss for a request with the ending e. It returns "" if the
-// client has got the site's real response.
+// ending shows no loss.
 func causeOf(e gatewayapi.Ending) Cause {
 	// No rule has classified a relayed response, so only its status can show a rejection.
 	isRelayed := e.Result == gatewayapi.Relayed
@@ -187,7 +198,8 @@ func URLOf(m *message.Request) string {
 	if m.Inside == message.TLSTunnel {
 		scheme, defaultPort = "https://", ":443"
 	}
-	return escape(scheme + strings.TrimSuffix(m.Address, defaultPort) + m.Path)
+	// A site can redirect to its own name in another case, and clients differ in which they send then.
+	return escape(scheme + strings.TrimSuffix(strings.ToLower(m.Address), defaultPort) + m.Path)
 }
 
 // escape percent-encodes the bytes that JSON would replace, or that a terminal would interpret.

@@ -10,50 +10,67 @@ import (
 // that bound count as pages for --min-pages.
 const maxHosts = 100_000
 
-// clientErrors counts pages with a 4xx status.
-type clientErrors struct {
-	all int64
+// statusCounts counts the pages with a status that can keep them from counting for --min-pages.
+type statusCounts struct {
+	// clientErrors counts the pages with a 4xx status.
+	clientErrors int64
 	// missing counts the pages with the status 404 or 410, except pages that a Site's rule has
 	// accepted.
 	missing int64
 	// rejected counts the pages with a 4xx status other than 404 and 410, except pages that a
 	// Site's rule has accepted.
 	rejected int64
+	// redirects counts the pages with a 3xx status other than 304.
+	redirects int64
+	// acceptedRedirects counts the redirects that a Site's rule has accepted.
+	acceptedRedirects int64
 }
 
-// clientErrorsOf returns the counts of 4xx pages for a number of pages that have the same status
-// and have matched the same rule, if any.
-func clientErrorsOf(status int, rule string, pages int64) clientErrors {
+// statusCountsOf returns the counts for a number of pages that have the same status and have
+// matched the same rule, if any.
+func statusCountsOf(status int, rule string, pages int64) statusCounts {
 	switch {
+	case isRedirect(status) && site.IsOwnRule(rule):
+		return statusCounts{redirects: pages, acceptedRedirects: pages}
+	case isRedirect(status):
+		return statusCounts{redirects: pages}
 	case !isClientError(status):
-		return clientErrors{}
+		return statusCounts{}
 	case site.IsOwnRule(rule):
-		return clientErrors{all: pages}
+		return statusCounts{clientErrors: pages}
 	case status == http.StatusNotFound, status == http.StatusGone:
-		return clientErrors{all: pages, missing: pages}
+		return statusCounts{clientErrors: pages, missing: pages}
 	}
-	return clientErrors{all: pages, rejected: pages}
+	return statusCounts{clientErrors: pages, rejected: pages}
 }
 
 func isClientError(status int) bool { return status/100 == 4 }
 
-func (c clientErrors) plus(other clientErrors) clientErrors {
-	return clientErrors{c.all + other.all, c.missing + other.missing, c.rejected + other.rejected}
+func (c statusCounts) plus(other statusCounts) statusCounts {
+	return statusCounts{
+		clientErrors:      c.clientErrors + other.clientErrors,
+		missing:           c.missing + other.missing,
+		rejected:          c.rejected + other.rejected,
+		redirects:         c.redirects + other.redirects,
+		acceptedRedirects: c.acceptedRedirects + other.acceptedRedirects,
+	}
 }
 
-func (c clientErrors) negated() clientErrors { return clientErrors{-c.all, -c.missing, -c.rejected} }
+func (c statusCounts) negated() statusCounts {
+	return statusCounts{-c.clientErrors, -c.missing, -c.rejected, -c.redirects, -c.acceptedRedirects}
+}
 
-// statuses tracks the pages with a 4xx status, in order to find those that do not count for
+// statuses tracks the pages with a 3xx or 4xx status, in order to find those that do not count for
 // --min-pages. It identifies each host by a hash.
 type statuses struct {
-	total clientErrors
+	total statusCounts
 	// serving has the hosts that have sent a 2xx or 304, and whose 404s are therefore believed.
 	serving map[uint64]struct{}
 	// doubtful counts the responses with 404 or 410 of each host that has not sent a 2xx or 304 yet.
 	doubtful map[uint64]int64
 }
 
-func (s *statuses) add(host uint64, c clientErrors) {
+func (s *statuses) add(host uint64, c statusCounts) {
 	s.total = s.total.plus(c)
 	if _, isServing := s.serving[host]; isServing || c.missing == 0 {
 		return
@@ -72,7 +89,7 @@ func (s *statuses) markServing(host uint64) {
 	}
 }
 
-func (s *statuses) uncounted() int64 {
+func (s *statuses) uncountedClientErrors() int64 {
 	pages := s.total.rejected
 	for _, missing := range s.doubtful {
 		pages += max(missing, 0)
@@ -85,5 +102,14 @@ func (s *statuses) uncounted() int64 {
 func (l *Ledger) ClientErrors() (all, uncounted int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(l.statuses.total.all, 0), min(max(l.statuses.uncounted(), 0), l.pagesLocked())
+	return max(l.statuses.total.clientErrors, 0), min(max(l.statuses.uncountedClientErrors(), 0), l.pagesLocked())
+}
+
+// Redirects returns how many responses were redirects, and how many of the pages that Pages counts
+// are redirects that do not count for --min-pages.
+func (l *Ledger) Redirects() (all, uncounted int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	total := l.statuses.total
+	return l.redirects, min(max(total.redirects-total.acceptedRedirects, 0), l.pagesLocked())
 }

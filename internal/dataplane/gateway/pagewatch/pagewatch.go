@@ -108,6 +108,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 // watch examines a response that the rules have classified as normal. It copies and reads bodies
 // without holding the mutex.
 func (s *Stage) watch(req *pipeline.Request, resp *message.Response) {
+	req.Tracked.NoteRedirect(&resp.Head) // Only a response that counts as a page may be revoked later.
 	h, g, needs := s.count(req, resp)
 	if needs.sample {
 		s.keep(h, g, sampleOf(req, resp))

@@ -97,6 +97,14 @@ func (r *Request) verdictOn(e gatewayapi.Ending) losses.Verdict {
 	return r.outcome.Verdict()
 }
 
+// NoteRedirect notes whether the site's response redirects the request to its own URL, which makes
+// it no page. r can be nil.
+func (r *Request) NoteRedirect(resp *message.Head) {
+	if r != nil {
+		r.outcome.NoteRedirect(resp)
+	}
+}
+
 // RunOfPage returns the Run to which r belongs if a response that has ended as e describes counts
 // as a page, and otherwise nil. r can be nil.
 func (r *Request) RunOfPage(e gatewayapi.Ending) *Run {

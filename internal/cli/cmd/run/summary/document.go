@@ -59,6 +59,7 @@ type Counts struct {
 	Requests     int64 `json:"requests"`
 	Pages        int64 `json:"pages"`
 	ClientErrors int64 `json:"clientErrors"`
+	Redirects    int64 `json:"redirects"`
 	Other        int64 `json:"other"`
 	Blocked      int64 `json:"blocked"`
 	Failed       int64 `json:"failed"`

@@ -28,8 +28,10 @@ type Totals struct {
 	Pages int64
 	// ClientErrors counts the pages with a 4xx status.
 	ClientErrors int64
-	cost         money.Amount
-	cache        gatewayapi.CacheUse
+	// Redirects counts the responses with a 3xx status other than 304.
+	Redirects int64
+	cost      money.Amount
+	cache     gatewayapi.CacheUse
 	// probeBytes is the part of BytesUp and BytesDown that probes have caused.
 	probeBytes int64
 }
@@ -37,7 +39,8 @@ type Totals struct {
 // NewTotals returns the pages of a run without any usage.
 func NewTotals(l *losses.Ledger) Totals {
 	clientErrors, _ := l.ClientErrors()
-	return Totals{Pages: l.Pages(), ClientErrors: clientErrors}
+	redirects, _ := l.Redirects()
+	return Totals{Pages: l.Pages(), ClientErrors: clientErrors, Redirects: redirects}
 }
 
 // TotalsOfRun takes what a shared gateway has counted for one run.
