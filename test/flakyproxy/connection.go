@@ -13,8 +13,9 @@ import (
 	"time"
 )
 
-// connection relays between a client and a site. It cannot read a tunnel, so it takes the site's first bytes after bytes of the client for
-// a new response. A tunnel must therefore carry HTTP/1.1 in TLS 1.3.
+// connection relays bytes between a client and a site. It cannot read a tunnel, so it treats the
+// first bytes that the site sends after bytes from the client as the start of a new response. A
+// tunnel must therefore carry HTTP/1.1 over TLS 1.3.
 type connection struct {
 	handshake
 	pool         *Pool
@@ -29,8 +30,10 @@ func (p *Pool) serve(ctx context.Context, client net.Conn, e entry) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = client.Close() })
+
 	open := p.open.Add(1)
 	defer p.open.Add(-1)
+
 	c := &connection{pool: p, client: client, in: bufio.NewReader(client)}
 	if e.hangs {
 		c.hang()
@@ -38,6 +41,7 @@ func (p *Pool) serve(ctx context.Context, client net.Conn, e entry) {
 	if e.dead {
 		return
 	}
+
 	var err error
 	if c.handshake, err = readHandshake(c.in, client); err != nil {
 		return
@@ -46,6 +50,7 @@ func (p *Pool) serve(ctx context.Context, client net.Conn, e entry) {
 		c.respond(http.StatusTooManyRequests)
 		return
 	}
+
 	c.exit = p.exitFor(e, c.username)
 	defer time.AfterFunc(time.Until(c.exit.Ends), cancel).Stop()
 	status := c.connect(ctx, e)
@@ -53,6 +58,7 @@ func (p *Pool) serve(ctx context.Context, client net.Conn, e entry) {
 	if status != http.StatusOK {
 		return
 	}
+
 	context.AfterFunc(ctx, func() { _ = c.site.Close() })
 	go func() {
 		defer cancel()
@@ -64,13 +70,14 @@ func (p *Pool) serve(ctx context.Context, client net.Conn, e entry) {
 // respond ignores an error, because the next read shows that the client has left.
 func (c *connection) respond(status int) { _, _ = c.client.Write(c.reply(status)) }
 
-// hang blocks until the client leaves or a silent connection is closed.
+// hang blocks until the client disconnects, or for at most the profile's Silence.
 func (c *connection) hang() {
 	_ = c.client.SetReadDeadline(time.Now().Add(c.pool.o.Silence))
 	_, _ = io.Copy(io.Discard, c.in)
 }
 
-// connect returns the status for the client. Together with the TLS handshake, a new connection costs 2.5 round trips.
+// connect dials the destination, and returns the status to send to the client. Together with the
+// TLS handshake, a new connection costs 2.5 round trips.
 func (c *connection) connect(ctx context.Context, e entry) int {
 	o := &c.pool.o
 	other := c.destination != o.Site && c.destination != o.Probe
@@ -80,12 +87,14 @@ func (c *connection) connect(ctx context.Context, e entry) int {
 	if c.destination != o.Probe {
 		c.pool.connections.Add(1)
 	}
+
 	fault := c.exit.NextConnection()
 	address := c.destination
 	if other {
 		address = o.Site
 		fault = cmp.Or(fault, o.OtherHosts(c.destination))
 	}
+
 	if fault.Hangs || fault.Refused {
 		c.tellFailure()
 	}
@@ -97,6 +106,7 @@ func (c *connection) connect(ctx context.Context, e entry) int {
 	if fault.Refused {
 		return fault.Status
 	}
+
 	spared := e.sparesProbe && address == o.Probe
 	if e.forges && !spared {
 		address = o.Impostor
@@ -120,6 +130,7 @@ func (c *connection) relayRequests() {
 		_, _ = io.Copy(c, c.in)
 		return
 	}
+
 	for req := c.plain; req.Host == c.destination; {
 		req.Header.Del("Proxy-Authorization")
 		err := req.Write(c)
@@ -143,6 +154,7 @@ func (c *connection) relayResponses(ctx context.Context) {
 		if err != nil {
 			return
 		}
+
 		if c.asked.Swap(false) {
 			if !handshaking {
 				fault = c.nextResponse()
@@ -150,6 +162,7 @@ func (c *connection) relayResponses(ctx context.Context) {
 			handshaking = false
 			due = time.Now().Add(c.exit.RoundTrip + fault.Delay)
 		}
+
 		passed := int(min(int64(n), fault.Limit))
 		fault.Limit -= int64(passed)
 		if due, err = c.send(ctx, buffer[:passed], due); err != nil {
@@ -159,12 +172,14 @@ func (c *connection) relayResponses(ctx context.Context) {
 			break
 		}
 	}
+
 	if fault.Silent {
 		wait(ctx, c.pool.o.Silence)
 	}
 }
 
-// nextResponse draws the fault of a response, and tells the Observer if nothing of that response will arrive.
+// nextResponse draws the fault of a response, and tells the Observer if nothing of that response
+// will arrive.
 func (c *connection) nextResponse() ResponseFault {
 	fault := c.exit.NextResponse()
 	if fault.Limit == 0 {
@@ -179,11 +194,12 @@ func (c *connection) tellFailure() {
 	}
 }
 
-// send passes data to the client at the exit's speed from the time due on, and returns when the last byte was due. A slow exit sends small
-// parts, so that it does not look silent.
+// send writes data to the client at the exit's speed, starting at the time due. It returns the time
+// at which the last byte was due. A slow exit sends small parts, so that it does not look silent.
 func (c *connection) send(ctx context.Context, data []byte, due time.Time) (time.Time, error) {
 	const longestPause = 100 * time.Millisecond
 	size := 1 + len(data)/int(1+c.exit.TransferTime(len(data))/longestPause)
+
 	for part := range slices.Chunk(data, size) {
 		due = due.Add(c.exit.TransferTime(len(part)))
 		wait(ctx, time.Until(due))

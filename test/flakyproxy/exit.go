@@ -11,11 +11,11 @@ import (
 const (
 	// degradation is how many times slower and less reliable a degraded exit is.
 	degradation = 8
-	// longestLife outlasts every crawl.
+	// longestLife is longer than any crawl.
 	longestLife = 24 * time.Hour
 )
 
-// Exit draws the faults of one address. It is safe for concurrent use.
+// Exit generates the random faults of one address. It is safe for concurrent use.
 type Exit struct {
 	RoundTrip time.Duration
 	// Ends is when the exit stops working.
@@ -29,10 +29,12 @@ type Exit struct {
 	random *rand.Rand
 }
 
-// NewExit returns an exit whose life begins now. The same seed and number give the same speed and the same sequence of faults.
+// NewExit returns an exit whose life begins now. The same seed and number give the same speed and
+// the same sequence of faults.
 func (p *Profile) NewExit(seed, number uint64, degraded bool) *Exit {
 	random := rand.New(rand.NewPCG(seed, number))
 	x := &Exit{profile: p, random: random, bytesPerSecond: math.Inf(1), faultFactor: 1, Ends: time.Now().Add(longestLife)}
+
 	x.RoundTrip = seconds((p.RoundTripMillis.draw(random) + p.DistanceMillis*random.Float64()) / 1000)
 	if p.MBPerSecond.Median > 0 {
 		x.bytesPerSecond = 1e6 * p.MBPerSecond.draw(random)
@@ -43,6 +45,7 @@ func (p *Profile) NewExit(seed, number uint64, degraded bool) *Exit {
 	if p.MeanLife > 0 {
 		x.Ends = time.Now().Add(seconds(p.MeanLife.Seconds() * random.ExpFloat64()))
 	}
+
 	if degraded {
 		x.bytesPerSecond /= degradation
 		x.faultFactor = degradation
@@ -59,7 +62,7 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 // Ended reports whether the exit has stopped working.
 func (x *Exit) Ended() bool { return time.Now().After(x.Ends) }
 
-// TransferTime returns how long so many bytes of a response take.
+// TransferTime returns how long the exit takes to transfer that number of bytes.
 func (x *Exit) TransferTime(bytes int) time.Duration {
 	return seconds(float64(bytes) / x.bytesPerSecond)
 }
@@ -71,7 +74,8 @@ func (x *Exit) happens(probability float64) bool {
 // ConnectFault is what goes wrong with a new connection. It is zero if the connection opens.
 type ConnectFault struct {
 	Hangs, Refused bool
-	// Status is the proxy's response to a refused or hanging connection, or 0 if the proxy closes the socket.
+	// Status is the proxy's response to a refused or hanging connection, or 0 if the proxy closes
+	// the socket.
 	Status int
 }
 
@@ -79,6 +83,7 @@ type ConnectFault struct {
 func (x *Exit) NextConnection() ConnectFault {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if x.happens(x.profile.Refused) {
 		statuses := []int{http.StatusBadGateway, http.StatusServiceUnavailable, 0}
 		return ConnectFault{Refused: true, Status: statuses[x.random.IntN(len(statuses))]}
@@ -90,7 +95,8 @@ func (x *Exit) NextConnection() ConnectFault {
 type ResponseFault struct {
 	// Delay is added to the round trip.
 	Delay time.Duration
-	// Limit is how many bytes can arrive, and is 0 for an unanswered request. A longer response then falls Silent, or else is cut.
+	// Limit is how many bytes can arrive, and is 0 for an unanswered request. A longer response
+	// stalls at the limit if Silent is set, and is cut off otherwise.
 	Limit  int64
 	Silent bool
 }
@@ -99,12 +105,14 @@ type ResponseFault struct {
 func (x *Exit) NextResponse() ResponseFault {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if x.profile.CutAfter > 0 {
 		return ResponseFault{Limit: x.profile.CutAfter}
 	}
 	if x.happens(x.profile.Unanswered) {
 		return ResponseFault{Silent: true}
 	}
+
 	cut := x.bytesUntil(x.profile.CutPerMB)
 	silent := x.bytesUntil(x.profile.SilentPerMB)
 	fault := ResponseFault{Limit: min(cut, silent), Silent: silent < cut}

@@ -36,10 +36,12 @@ func readHandshake(in *bufio.Reader, out io.Writer) (handshake, error) {
 	if first[0] == socksVersion {
 		return (&socksExchange{in: in, out: out}).handshake()
 	}
+
 	req, err := http.ReadRequest(in)
 	if err != nil {
 		return handshake{}, err
 	}
+
 	h := handshake{destination: req.Host}
 	login := http.Request{Header: http.Header{"Authorization": req.Header["Proxy-Authorization"]}}
 	h.username, _, _ = login.BasicAuth()
@@ -94,6 +96,7 @@ func (s *socksExchange) handshake() (handshake, error) {
 	} else {
 		s.write(socksVersion, 0)
 	}
+
 	var host string
 	if s.read(4)[3] == socksIPv4 {
 		host = net.IP(s.read(net.IPv4len)).String()
@@ -113,7 +116,7 @@ func (s *socksExchange) read(n int) []byte {
 	return data
 }
 
-// readField reads a length and then so many bytes.
+// readField reads one byte that gives a length, and then that number of bytes.
 func (s *socksExchange) readField() []byte { return s.read(int(s.read(1)[0])) }
 
 func (s *socksExchange) write(data ...byte) {

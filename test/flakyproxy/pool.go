@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// IDMarker precedes the ID in a user name. A rotating endpoint keeps the exit of an ID for as long as that exit lives.
+// IDMarker precedes the ID in a user name. A rotating endpoint keeps the exit of an ID for as long
+// as that exit lives.
 const IDMarker = "-id-"
 
 // Options configure a Pool.
@@ -21,14 +22,18 @@ type Options struct {
 	Seed uint64
 	// Site and Probe are the host:port of the crawled site and of the health checks.
 	Site, Probe string
-	// OtherHosts says what goes wrong with a connection to any other host:port. If nothing does, the connection leads to Site, so no name
-	// is ever looked up. If OtherHosts is nil, the proxies refuse those destinations.
+	// OtherHosts says what goes wrong with a connection to any other host:port. If nothing does,
+	// the connection leads to Site, so no name is ever looked up. If OtherHosts is nil, the proxies
+	// refuse those destinations.
 	OtherHosts func(destination string) ConnectFault
-	// Impostor is the host:port to which a forging exit connects instead. Every other forging exit spares Probe, beginning with the first.
+	// Impostor is the host:port to which a forging exit connects instead of the destination. Every
+	// second forging exit, beginning with the first, still connects to the real Probe.
 	Impostor string
-	// AccountLimit bounds the open sockets of all entries together, unless it is 0. Further connections get the status 429.
+	// AccountLimit bounds the open sockets of all entries together, unless it is 0. Further
+	// connections get the status 429.
 	AccountLimit int64
-	// Dial connects an exit to a host:port. By default, the connection comes from the address of the exit, which needs Linux.
+	// Dial connects an exit to a host:port. By default, the connection comes from the address of
+	// the exit, which needs Linux.
 	Dial func(ctx context.Context, exit net.IP, address string) (net.Conn, error)
 	// SharePort gives the entries different addresses in 127.97.0.0/16 and one socket, because a
 	// long list would need too many file descriptors. That socket listens on every address, so the
@@ -38,18 +43,21 @@ type Options struct {
 	Observer Observer
 }
 
-// Observer learns what a site cannot see of the exits, which it gets by the names of Pool.ExitName. It must be safe for concurrent use.
+// Observer is told about events of the exits that a site cannot see. The exits are identified by
+// the names that Pool.ExitName returns. An Observer must be safe for concurrent use.
 type Observer interface {
-	// ConnectionFailed is called when a connection to any destination is refused, or begins to hang before a response.
+	// ConnectionFailed is called when a connection to any destination is refused, or begins to hang
+	// before a response.
 	ConnectionFailed(exit string)
 	// ExitEnds is called once for each name, with the time at which its first address stops working.
 	ExitEnds(exit string, at time.Time)
 }
 
-// Pool is the proxies of one list. Each speaks HTTP and SOCKS5 on a loopback port, and accepts any credentials. Its exits have addresses
-// in 127.96.0.0/16.
+// Pool is the proxies of one list. Each speaks HTTP and SOCKS5 on a loopback port, and accepts any
+// credentials. Its exits have addresses in 127.96.0.0/16.
 type Pool struct {
-	// All has the host:port of each entry, and Living leaves out the entries that are dead from the start.
+	// All has the host:port of each entry, and Living leaves out the entries that are dead from the
+	// start.
 	All, Living []string
 
 	o                                  Options
@@ -57,7 +65,7 @@ type Pool struct {
 
 	mu   sync.Mutex
 	byID map[string]*boundExit
-	// names has the name of each address that has replaced an earlier one behind an ID.
+	// names maps an address that has replaced an earlier one behind an ID to its exit's name.
 	names map[string]string
 }
 
@@ -81,6 +89,7 @@ func Start(ctx context.Context, o Options) (*Pool, error) {
 	if o.Dial == nil {
 		o.Dial = dialFrom
 	}
+
 	p := &Pool{o: o, byID: map[string]*boundExit{}, names: map[string]string{}}
 	var entries []entry
 	for _, rank := range rand.New(rand.NewPCG(o.Seed, 0)).Perm(o.Entries) {
@@ -102,29 +111,34 @@ func dialFrom(ctx context.Context, exit net.IP, address string) (net.Conn, error
 	return dialer.DialContext(ctx, "tcp", address)
 }
 
-// SiteBytes returns how many bytes the proxies have passed to their clients, apart from those of health checks.
+// SiteBytes returns how many bytes the proxies have passed to their clients, apart from those of
+// health checks.
 func (p *Pool) SiteBytes() int64 { return p.received.Load() }
 
-// SiteConnections returns how many connections the exits have been asked for, apart from those of health checks.
+// SiteConnections returns how many connections the exits have been asked for, apart from those of
+// health checks.
 func (p *Pool) SiteConnections() int64 { return p.connections.Load() }
 
-// ExitName returns the name of the exit that has an address. All addresses of one ID have the first as their name, because a client of the
-// proxy cannot tell them apart.
+// ExitName returns the name of the exit that has an address. All addresses that one ID has had are
+// named after the first of them, because a client of the proxy cannot tell them apart.
 func (p *Pool) ExitName(address string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return cmp.Or(p.names[address], address)
 }
 
-// newEntry assigns the traits by rank, so that every seed has exactly the profile's shares.
+// newEntry decides by rank whether an entry is dead, degraded or forging, so that every seed gives
+// exactly the profile's shares.
 func (p *Pool) newEntry(rank int) entry {
 	if p.o.Rotating {
 		return entry{}
 	}
+
 	living := p.o.Entries - share(p.o.Entries, p.o.Dead)
 	if rank >= living {
 		return entry{dead: true, hangs: rank%2 == 0}
 	}
+
 	degraded := rank >= living-share(living, p.o.Degraded)
 	return entry{exit: p.newExit(degraded), forges: rank < share(living, p.o.Forging), sparesProbe: rank%2 == 0}
 }
@@ -149,10 +163,12 @@ func (p *Pool) exitFor(e entry, username string) *boundExit {
 	if !p.o.Rotating {
 		return e.exit
 	}
+
 	_, id, found := strings.Cut(username, IDMarker)
 	if !found {
 		return p.newExit(false)
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch last := p.byID[id]; {

@@ -1,8 +1,9 @@
-// Package flakyproxy simulates commercial proxies that are slow, refuse connections, stop responding and truncate bodies. A Profile
-// generates exits and their faults from a seed, both for tests in simulated time and for the loopback proxies of a Pool.
+// Package flakyproxy simulates commercial proxies that are slow, refuse connections, stop
+// responding and truncate bodies. A Profile generates exits and their faults from a seed, both for
+// tests in simulated time and for the loopback proxies of a Pool.
 //
-// Round trips, failed connections and the shares of the free list follow published figures. The other figures, and the whole profile
-// Shared, are assumptions. No real proxy was measured.
+// Round trips, failed connections and the shares of the free list follow published figures. The
+// other figures, and the whole profile Shared, are assumptions. No real proxy was measured.
 package flakyproxy
 
 import "time"
@@ -26,17 +27,20 @@ type Profile struct {
 	Entries int
 	// Rotating gives each connection a new exit, unless its user name has an ID.
 	Rotating bool
-	// Dead is the share of the entries that never work. Degraded is the share of the living entries that have an eighth of the speed and
-	// eight times the faults, and Forging is the share that show their own certificate.
+	// Dead is the share of the entries that never work. Degraded is the share of the living entries
+	// that have an eighth of the speed and eight times the faults, and Forging is the share that
+	// show their own certificate.
 	Dead, Degraded, Forging float64
-	// RoundTripMillis is the round trip to the site. Each exit adds up to DistanceMillis, which is uniformly distributed.
+	// RoundTripMillis is the round trip to the site. Each exit adds up to DistanceMillis, which is
+	// uniformly distributed.
 	RoundTripMillis LogNormal
 	DistanceMillis  float64
-	// MBPerSecond is the speed of each connection of an exit. WindowBytes bounds what a connection receives in one round trip.
+	// MBPerSecond is the speed of each connection of an exit. WindowBytes bounds what a connection
+	// receives in one round trip.
 	MBPerSecond LogNormal
 	WindowBytes float64
 	Faults
-	// CutAfter cuts every response after so many bytes.
+	// CutAfter cuts off every response after this number of bytes.
 	CutAfter int64
 	// Silence is the time after which a silent connection is closed.
 	Silence time.Duration
