@@ -11,8 +11,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
-// Slack is audit.Terms.Slack for loopback sockets on a busy machine. The simulated proxies add nothing to it, because they pass on a
-// request and the end of a connection at once, and delay only handshakes and responses.
+// Slack is the value of audit.Terms.Slack for loopback sockets on a busy machine. The simulated
+// proxies need no extra slack, because they forward a request and the end of a connection at once,
+// and delay only handshakes and responses.
 const Slack = 500 * time.Millisecond
 
 const sentMetric = "egress_gateway_sent_requests_total"
@@ -23,7 +24,7 @@ func ExitOf(req *http.Request) string {
 	return address
 }
 
-// SentRequests sums the counts of the gateways whose metrics are at the addresses.
+// SentRequests sums the counts of sent requests over the gateways that serve metrics at the addresses.
 func SentRequests(ctx context.Context, addresses ...string) (audit.Counts, error) {
 	counts := audit.Counts{}
 	for _, address := range addresses {
@@ -42,6 +43,7 @@ func addSentRequests(ctx context.Context, address string, counts audit.Counts) e
 	if families[sentMetric] == nil {
 		return errors.New("the gateway has no such metric")
 	}
+
 	for _, series := range families[sentMetric].GetMetric() {
 		for _, label := range series.GetLabel() {
 			if label.GetName() == "reason" {
@@ -52,7 +54,8 @@ func addSentRequests(ctx context.Context, address string, counts audit.Counts) e
 	return nil
 }
 
-// ReportBreaches prints the figure <name>_breaches for the result of an audit. Unless that is 0, it returns an error with their texts.
+// ReportBreaches prints the figure <name>_breaches for the result of an audit. If there are any
+// breaches, it returns an error that describes them.
 func ReportBreaches(name string, result error) (missed error) {
 	cases := 0
 	for _, breach := range audit.Breaches(result) {

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// Issue returns a P-256 certificate for a host name or address, and in PEM the new authority that signed it.
+// Issue returns a P-256 certificate for a host name or address, and the new CA that signed it in
+// PEM form.
 func Issue(host string) (leaf tls.Certificate, ca []byte, err error) {
 	config, ca, err := ServerConfig(host)
 	if err != nil {
@@ -30,12 +31,14 @@ func Trust(authorities []byte) *x509.CertPool {
 	return roots
 }
 
-// ServerConfig returns a configuration with a certificate for each host, and in PEM the new authority that signed them.
+// ServerConfig returns a configuration with a certificate for each host, and the new CA that signed
+// them in PEM form.
 func ServerConfig(hosts ...string) (config *tls.Config, ca []byte, err error) {
 	authority, err := NewAuthority()
 	if err != nil {
 		return nil, nil, err
 	}
+
 	config = &tls.Config{}
 	for _, host := range hosts {
 		leaf, err := authority.Issue(host, authority.root.NotAfter)
@@ -47,7 +50,8 @@ func ServerConfig(hosts ...string) (config *tls.Config, ca []byte, err error) {
 	return config, authority.PEM, nil
 }
 
-// Authority is a CA that is valid from an hour ago for a day. The certificates that it issues share one key.
+// Authority is a CA that is valid from an hour before its creation until a day after it. The
+// certificates that it issues share one key.
 type Authority struct {
 	PEM []byte
 
@@ -62,6 +66,7 @@ func NewAuthority() (*Authority, error) {
 	if err := errors.Join(err, leafErr); err != nil {
 		return nil, err
 	}
+
 	now := time.Now()
 	root := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "bench"}, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(24 * time.Hour),
@@ -71,6 +76,7 @@ func NewAuthority() (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &Authority{PEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: rootDER}), root: root, key: caKey, leafKey: leafKey}, nil
 }
 
@@ -85,6 +91,7 @@ func (a *Authority) Issue(host string, expires time.Time) (tls.Certificate, erro
 	} else {
 		own.DNSNames = []string{host}
 	}
+
 	ownDER, err := x509.CreateCertificate(rand.Reader, own, a.root, &a.leafKey.PublicKey, a.key)
 	return tls.Certificate{Certificate: [][]byte{ownDER}, PrivateKey: a.leafKey}, err
 }

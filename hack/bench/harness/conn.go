@@ -17,8 +17,8 @@ import (
 // Token is the bearer token of the API under test.
 const Token = "token-of-the-benchmark"
 
-// Conn is one connection of an HTTP client. The load takes from the cores that are being measured, and net/http's client would cost
-// as much as the server under test.
+// Conn is one connection of a minimal HTTP client. The load generator shares the cores with the
+// server under test, and net/http's client would use as much CPU time as that server.
 type Conn struct {
 	net.Conn
 	// Status and Body are those of the last response. Status is 0 if there was none.
@@ -50,7 +50,8 @@ func ProxyAuthorization(username, password string) string {
 	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(username+":"+password)) + "\r\n"
 }
 
-// Send sends a request and reads the head of its response, which must have the status want. The exchange may take a minute.
+// Send sends a request and reads the head of its response, which must have the status want. The
+// exchange may take a minute.
 func (c *Conn) Send(request []byte, want int) (*http.Response, error) {
 	c.Status = 0
 	if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
@@ -59,6 +60,7 @@ func (c *Conn) Send(request []byte, want int) (*http.Response, error) {
 	if _, err := c.Write(request); err != nil {
 		return nil, err
 	}
+
 	resp, err := http.ReadResponse(c.in, nil)
 	if err != nil {
 		return nil, err
@@ -67,10 +69,11 @@ func (c *Conn) Send(request []byte, want int) (*http.Response, error) {
 		body, _ := io.ReadAll(resp.Body) // It only explains the error.
 		return nil, fmt.Errorf("status %d, want %d: %.300s", c.Status, want, body)
 	}
+
 	return resp, nil
 }
 
-// Call is Send that also reads the body into c.Body.
+// Call is like Send, but also reads the body into c.Body.
 func (c *Conn) Call(request []byte, want int) error {
 	c.Body.Reset()
 	resp, err := c.Send(request, want)
@@ -88,7 +91,8 @@ func (c *Conn) Tunnel(site, authorization string) error {
 	return err
 }
 
-// StartTLS makes the connection speak TLS from here on, as after Tunnel.
+// StartTLS performs a TLS handshake on the connection, for example after Tunnel. All later requests
+// use TLS.
 func (c *Conn) StartTLS(ctx context.Context, config *tls.Config) error {
 	secure := tls.Client(c.Conn, config)
 	c.Conn = secure
@@ -96,7 +100,7 @@ func (c *Conn) StartTLS(ctx context.Context, config *tls.Config) error {
 	return secure.HandshakeContext(ctx)
 }
 
-// LeaseID reads the ID out of the last response, in which it comes first.
+// LeaseID returns the lease ID from the last response. The ID must be the first field of the body.
 func (c *Conn) LeaseID() (string, error) {
 	id, found := bytes.CutPrefix(c.Body.Bytes(), []byte(`{"leaseID":"`))
 	id, _, ended := bytes.Cut(id, []byte(`"`))

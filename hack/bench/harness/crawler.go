@@ -14,13 +14,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
-// patience is Scrapy's default timeout.
-const patience = 180 * time.Second
+// requestTimeout is Scrapy's default timeout.
+const requestTimeout = 180 * time.Second
 
 // UserAgent is what a Crawler sends as its name.
 const UserAgent = "bench"
 
-// Route leads through a gateway to one HTTPS site.
+// Route describes how to reach one HTTPS site through a gateway.
 type Route struct {
 	// Gateway and Site are addresses with ports. Authorization is a line from ProxyAuthorization.
 	Gateway, Authorization, Site string
@@ -29,7 +29,8 @@ type Route struct {
 	Log *audit.Log
 }
 
-// Crawler has one keep-alive connection. It is not net/http's client, because that repeats a request whose connection was closed.
+// Crawler is an HTTP client with one keep-alive connection. It does not use net/http's client,
+// because that repeats a request whose connection was closed.
 type Crawler struct {
 	Route
 	// Cookie is sent with each request, unless it is empty.
@@ -47,7 +48,8 @@ type Response struct {
 	Body   []byte
 }
 
-// Get asks for a path once, and blocks until it has the whole response. After an error, the next call opens a new connection.
+// Get asks for a path once, and blocks until it has the whole response. After an error, the next
+// call opens a new connection.
 func (c *Crawler) Get(ctx context.Context, path string) (Response, error) {
 	resp, err := c.get(ctx, path)
 	if err != nil {
@@ -63,15 +65,18 @@ func (c *Crawler) get(ctx context.Context, path string) (Response, error) {
 			return Response{}, err
 		}
 	}
+
 	conn := c.conn
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return Response{}, err
 	}
+
 	resp, err := c.exchange(path)
 	if err != nil {
 		return Response{}, err
 	}
+
 	body, err := io.ReadAll(resp.Body)
 	err = errors.Join(err, resp.Body.Close())
 	if resp.Close {
@@ -80,7 +85,7 @@ func (c *Crawler) get(ctx context.Context, path string) (Response, error) {
 	return Response{Status: resp.Status, Code: resp.StatusCode, Header: resp.Header, Body: body}, err
 }
 
-// exchange is roundTrip with an entry in the Log.
+// exchange calls roundTrip, and records the request and its response in the Log, if there is one.
 func (c *Crawler) exchange(path string) (*http.Response, error) {
 	fields := "User-Agent: " + UserAgent + "\r\n"
 	if c.Cookie != "" {
@@ -89,6 +94,7 @@ func (c *Crawler) exchange(path string) (*http.Response, error) {
 	if c.Log == nil {
 		return c.roundTrip(path, fields)
 	}
+
 	host, _, _ := net.SplitHostPort(c.Site)
 	asked := audit.Message{Method: http.MethodGet, Host: host, URL: path, Header: http.Header{"Cookie": {c.Cookie}}}
 	number := c.Log.Ask(audit.Request{Message: asked})
@@ -97,6 +103,7 @@ func (c *Crawler) exchange(path string) (*http.Response, error) {
 		c.Log.Answer(number, 0, "")
 		return nil, err
 	}
+
 	c.Log.Answer(number, resp.StatusCode, resp.Header.Get(audit.VisitField))
 	return resp, nil
 }
@@ -114,6 +121,7 @@ func (c *Crawler) connect(ctx context.Context) error {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = tunnel.Close() })()
+
 	c.conn = tls.Client(tunnel, c.TLS)
 	c.in = bufio.NewReader(c.conn)
 	if err := tunnel.Tunnel(c.Site, c.Authorization); err != nil {

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
-// script is the command of epx run. It hands its variables to the benchmark, and waits until its input is closed.
+// script is the command that epx run starts. It prints its environment variables for the benchmark
+// to read, and waits until its standard input is closed.
 const script = `echo "$EGRESS_GATEWAY $EGRESS_API $DISCOVERY_TOKEN"; read -r line; exit 0`
 
 // The mock proxies accept any credentials.
@@ -39,7 +40,8 @@ func FindEpx(ctx context.Context, s *Sandbox, path string) (Epx, error) {
 	return Epx(s.File("epx")), s.Build(ctx, "./cmd/epx")
 }
 
-// Command passes on no variable that could lead the program to another installation or tune it.
+// Command returns an epx command. It inherits no environment variable, because one could point epx
+// to another installation or change its settings.
 func (e Epx) Command(ctx context.Context, s *Sandbox, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, string(e), args...)
 	cmd.Env = []string{"HOME=" + s.Dir, "TMPDIR=" + s.Dir}
@@ -50,7 +52,8 @@ func (e Epx) Command(ctx context.Context, s *Sandbox, args ...string) *exec.Cmd 
 // Upstream is the mock proxies of a crawl, and what a client must know to use them.
 type Upstream struct {
 	Pool *flakyproxy.Pool
-	// Vendor declares the endpoint as a vendor with IDs. Otherwise the proxies are ordinary lines of a list.
+	// Vendor declares the endpoint as a vendor with IDs. Otherwise the proxies are ordinary lines
+	// of a list.
 	Vendor, SOCKS bool
 	ProbeURL      string
 	// Authorities has the CAs of the sites and of the probe's host, in PEM form.
@@ -63,6 +66,7 @@ func (u *Upstream) Start(ctx context.Context, siteCA []byte, o flakyproxy.Option
 	if err != nil {
 		return err
 	}
+
 	u.ProbeURL = probe.String()
 	u.Authorities = slices.Concat(siteCA, probeCA)
 	o.Probe = probe.Host
@@ -96,6 +100,7 @@ func (e Epx) proxyFlags(ctx context.Context, s *Sandbox, u Upstream) ([]string, 
 		}
 		return []string{"--proxies", s.File("list.txt"), probe}, os.WriteFile(s.File("list.txt"), list, 0o600)
 	}
+
 	create := e.Command(ctx, s, "create", "vendor", "acme", "--endpoint", u.Pool.All[0], "--username-template={username}"+flakyproxy.IDMarker+"{id}",
 		probe, "--dry-run", "--show-secrets")
 	create.Env = append(create.Env, "EGRESS_VENDOR_CREDENTIALS="+proxyUsername+":"+proxyPassword)
@@ -122,8 +127,8 @@ type Gateway struct {
 	stderr strings.Builder
 }
 
-// Crawl calls crawl while epx run has the proxies and further flags, such as --inspect. It then closes the log, and returns what epx has
-// printed and counted.
+// Crawl starts epx run with the upstream's proxies and the flags in more, such as --inspect, and calls
+// crawl. It then closes the log, stops epx, and returns its summary and its counts of sent requests.
 func (e Epx) Crawl(ctx context.Context, u Upstream, more []string, log *audit.Log, crawl func(*Gateway) error) (summary string, sent audit.Counts, err error) {
 	err = InSandbox(func(s *Sandbox) error {
 		flags, err := e.Flags(ctx, s, u)
@@ -134,8 +139,10 @@ func (e Epx) Crawl(ctx context.Context, u Upstream, more []string, log *audit.Lo
 		if err != nil {
 			return err
 		}
+
 		crawlErr := crawl(g)
 		log.Close()
+
 		var countErr error
 		sent, countErr = SentRequests(ctx, g.Metrics)
 		summary, err = g.Stop()
@@ -144,12 +151,14 @@ func (e Epx) Crawl(ctx context.Context, u Upstream, more []string, log *audit.Lo
 	return summary, sent, err
 }
 
-// Start starts epx run with flags that name its proxies, and blocks until it has started its command. The caller must stop the Gateway.
+// Start starts epx run with flags that name its proxies, and blocks until it has started its
+// command. The caller must stop the Gateway.
 func (e Epx) Start(ctx context.Context, s *Sandbox, flags ...string) (*Gateway, error) {
 	metrics, err := s.Address()
 	if err != nil {
 		return nil, err
 	}
+
 	args := slices.Concat([]string{"run", "--metrics-listen=" + metrics}, flags, []string{"--", "/bin/sh", "-c", script})
 	g := &Gateway{Metrics: metrics, cmd: e.Command(ctx, s, args...)}
 	g.cmd.Stderr = &g.stderr
@@ -160,10 +169,12 @@ func (e Epx) Start(ctx context.Context, s *Sandbox, flags ...string) (*Gateway, 
 	if err != nil {
 		return nil, err
 	}
+
 	if err := g.cmd.Start(); err != nil {
 		return nil, err
 	}
 	g.Process = Process(g.cmd.Process.Pid)
+
 	if err := g.connect(ctx, output); err != nil {
 		_, stopErr := g.Stop()
 		return nil, errors.Join(err, stopErr)
@@ -178,12 +189,14 @@ func (g *Gateway) connect(ctx context.Context, output io.Reader) (err error) {
 	if _, err := fmt.Fscanln(output, &proxy, &api, &token); err != nil {
 		return fmt.Errorf("epx run has not started its command: %w", err)
 	}
+
 	if g.URL, err = url.Parse(proxy); err != nil {
 		return err
 	}
 	if g.API, err = client.New(client.Options{BaseURL: api, Token: token}); err != nil {
 		return err
 	}
+
 	access, err := g.API.Access(ctx)
 	g.Authority = []byte(access.CACertificate)
 	return err

@@ -28,7 +28,8 @@ func P99(latencies []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(latencies))[len(latencies)*99/100]
 }
 
-// Figure describes a result and its bounds. A bound is what unchanged code holds in every run on an idle machine, with a small margin.
+// Figure describes a result and its bounds. A bound is a value that unchanged code meets in every
+// run on an idle machine, with a small margin.
 type Figure struct {
 	name, what  string
 	least, most float64
@@ -47,7 +48,8 @@ func AtLeast(name string, least float64, what string) Figure {
 	return Figure{name, fmt.Sprintf("%s, at least %g", what, least), least, math.Inf(1)}
 }
 
-// WithGoal adds the value that the product should reach one day. It is printed beside the bound, and fails nothing.
+// WithGoal adds the value that the product should reach one day. The goal is printed beside the
+// bound, and missing it is not an error.
 func (f Figure) WithGoal(goal float64) Figure {
 	f.what = fmt.Sprintf("%s, goal %g", f.what, goal)
 	return f
@@ -59,8 +61,8 @@ func (f Figure) Report(value float64) error { return Figures{f.name: {value}}.Re
 // Print prints one figure.
 func Print(name string, value float64) { fmt.Printf("bench %s %.4g\n", name, value) }
 
-// Report prints `bench <name> <median>` for each figure, and its meaning and runs on standard error. It returns an error for each
-// figure that was not measured or misses its bound.
+// Report prints `bench <name> <median>` for each figure, and its meaning and runs on standard
+// error. It returns an error for each figure that was not measured or misses its bound.
 func (f Figures) Report(figures ...Figure) (missed error) {
 	for _, figure := range figures {
 		value := f.Median(figure.name)

@@ -1,4 +1,5 @@
-// Package harness holds the code that the benchmarks share: figures and their bounds, child processes, and a lightweight HTTP client.
+// Package harness holds the code that the benchmarks share: figures and their bounds, child
+// processes, and a lightweight HTTP client.
 package harness
 
 import (
@@ -41,7 +42,7 @@ func Longer[T int | time.Duration](n T) T {
 	return n
 }
 
-// Each calls do for 0 to n-1 in so many goroutines. It stops at the first error, and returns it.
+// Each calls do for 0 to n-1 in count goroutines. It stops at the first error, and returns it.
 func Each(ctx context.Context, n, count int, do func(i int) error) error {
 	return workers.Each(ctx, n, count, func(_, i int) error { return do(i) })
 }

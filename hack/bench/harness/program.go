@@ -31,6 +31,7 @@ func (s *Sandbox) Launch(ctx context.Context, path string, env []string, args ..
 	if err := p.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("%w; hack/install bench installs what the benchmarks need", err)
 	}
+
 	p.Process = Process(p.cmd.Process.Pid)
 	go func() {
 		p.err = p.cmd.Wait()
@@ -84,12 +85,14 @@ func (p *Program) Await(ctx context.Context, limit time.Duration, try func() err
 // Process is the ID of a process whose use of resources is measured.
 type Process int
 
-// CPUSeconds returns the time that all threads have run, in user and kernel mode, or NaN if it cannot be read.
+// CPUSeconds returns the time that all threads have run, in user and kernel mode, or NaN if it
+// cannot be read.
 func (p Process) CPUSeconds() float64 {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p))
 	if len(files) == 0 {
 		return math.NaN()
 	}
+
 	nanos := 0.0
 	for _, file := range files {
 		if n := numberIn(file, ""); !math.IsNaN(n) { // A thread may have exited.

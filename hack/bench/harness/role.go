@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// Role is a child process that runs this same program with other arguments. It obeys one command at a time, sent as JSON.
+// Role is a child process that runs this same program with other arguments. It executes one command
+// at a time, which it receives as JSON.
 type Role struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
@@ -24,12 +25,14 @@ type Role struct {
 // Nothing is a command or a response without content.
 type Nothing struct{}
 
-// StartRole starts a role, and decodes into ready what it sends once it calls Obey.
+// StartRole starts a role, and waits until it calls Obey. The value that the role passes to Obey is
+// decoded into ready.
 func StartRole(ctx context.Context, ready any, args ...string) (*Role, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Role{cmd: exec.CommandContext(ctx, self, args...)}
 	r.cmd.Stderr = os.Stderr
 	if r.in, err = r.cmd.StdinPipe(); err != nil {
@@ -40,6 +43,7 @@ func StartRole(ctx context.Context, ready any, args ...string) (*Role, error) {
 		return nil, err
 	}
 	r.out = json.NewDecoder(out)
+
 	if err := r.cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -64,8 +68,9 @@ func (r *Role) named(err error) error {
 	return nil
 }
 
-// Obey is the other side of a Role. It sends ready, and then responds to commands until standard input ends or do fails.
-// BENCH_PROFILE=path writes a CPU profile of that time to path.<role>.<pid>.
+// Obey runs in the child process of a Role. It sends ready, and then responds to commands until
+// standard input ends or do fails. With BENCH_PROFILE=path, it writes a CPU profile of that time to
+// path.<role>.<pid>.
 func Obey[Command, Response any](ready any, do func(Command) (Response, error)) error {
 	signal.Reset() // Waiting for a command ignores the context of Main.
 	if path := os.Getenv("BENCH_PROFILE"); path != "" {
@@ -78,11 +83,13 @@ func Obey[Command, Response any](ready any, do func(Command) (Response, error)) 
 		}
 		defer pprof.StopCPUProfile()
 	}
+
 	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for response := ready; ; {
 		if err := out.Encode(response); err != nil {
 			return err
 		}
+
 		var c Command
 		err := in.Decode(&c)
 		if errors.Is(err, io.EOF) {
@@ -91,13 +98,14 @@ func Obey[Command, Response any](ready any, do func(Command) (Response, error)) 
 		if err != nil {
 			return err
 		}
+
 		if response, err = do(c); err != nil {
 			return err
 		}
 	}
 }
 
-// CPUTime returns what all threads of this process have used so far.
+// CPUTime returns the CPU time that all threads of this process have used so far.
 func CPUTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

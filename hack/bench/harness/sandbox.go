@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
-// Sandbox is a temporary directory, and the ports and processes that end with it.
+// Sandbox is a temporary directory, together with the ports and processes that are cleaned up with it.
 type Sandbox struct {
 	Dir string
 	// Output receives what launched programs write. Nil discards it.
@@ -30,6 +30,7 @@ func InSandbox(use func(*Sandbox) error) (err error) {
 	if s.Dir, err = os.MkdirTemp("", "bench-"); err != nil {
 		return err
 	}
+
 	defer func() {
 		for _, closer := range slices.Backward(s.closers) {
 			err = errors.Join(err, closer())
@@ -54,7 +55,8 @@ func (s *Sandbox) Address() (string, error) {
 	return fmt.Sprint("127.0.0.1:", port), err
 }
 
-// Build puts programs of this repository into the sandbox, as they are shipped. The working directory must be the repository's root.
+// Build compiles programs of this repository into the sandbox, in the form in which they are
+// shipped. The working directory must be the repository's root.
 func (s *Sandbox) Build(ctx context.Context, packages ...string) error {
 	args := []string{"build", "-trimpath", "-tags=grpcnotrace", "-ldflags", "-s -w", "-o", s.Dir + "/"}
 	cmd := exec.CommandContext(ctx, "go", append(args, packages...)...)
@@ -71,6 +73,7 @@ func (s *Sandbox) Valkey() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	logging.Disable() // The client logs its attempts to connect while the server starts.
 	server, err := valkeytest.Start(s.Dir, address, "")
 	if err != nil {

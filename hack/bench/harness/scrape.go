@@ -23,7 +23,7 @@ func Scrape(ctx context.Context, address string) (map[string]*dto.MetricFamily, 
 	return p.TextToMetricFamilies(bytes.NewReader(text))
 }
 
-// Get sends Token, and fails unless the status is 200.
+// Get fetches a URL with Token as the bearer token, and fails unless the status is 200.
 func Get(ctx context.Context, url string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
@@ -32,11 +32,13 @@ func Get(ctx context.Context, url string) ([]byte, error) {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+Token)
+
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = res.Body.Close() }()
+
 	body, err := io.ReadAll(res.Body)
 	if err == nil && res.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %s", url, res.Status)

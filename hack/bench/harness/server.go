@@ -10,7 +10,7 @@ import (
 	"net/url"
 )
 
-// Serve speaks HTTP/1.1 until ctx ends. It returns the server's URL and its new CA.
+// Serve runs an HTTP/1.1 server until ctx ends. It returns the server's URL and its new CA.
 func Serve(ctx context.Context, host string, handler http.Handler, plain bool) (*url.URL, []byte, error) {
 	config, ca, err := ServerConfig(host)
 	if err != nil {
@@ -29,13 +29,15 @@ func Listen(ctx context.Context, host string, server *http.Server, config *tls.C
 	if err != nil {
 		return nil, err
 	}
+
 	address := &url.URL{Scheme: "http", Host: listener.Addr().String()}
 	if config != nil {
 		address.Scheme = "https"
-		// A proxy could take a session ticket for the beginning of a response.
+		// A mock proxy could mistake a session ticket for the beginning of a response.
 		config.SessionTicketsDisabled = true
 		listener = tls.NewListener(listener, config)
 	}
+
 	server.ErrorLog = log.New(io.Discard, "", 0)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	go server.Serve(listener) //nolint:errcheck // it ends with ctx
