@@ -44,8 +44,9 @@ func New(sandbox *harness.Sandbox) *System {
 	return &System{Sandbox: sandbox, Dir: standalone.Dir(sandbox.File("data"))}
 }
 
-// Start runs epx up with the flags, and blocks until it is ready. It gets a local provider for each name in exits, and trusts the sites'
-// certificates, in PEM form. Give each crawl its own provider, because a pool replaces a member whose address another crawl has had banned.
+// Start runs epx up with the flags, and blocks until it is ready. The system gets a local provider for
+// each name in exits, and trusts the sites' certificates, which are in PEM form. Give each crawl its
+// own provider, because a pool replaces a member whose address was banned during another crawl.
 func (s *System) Start(ctx context.Context, exits map[string]netip.Prefix, certificates []byte, flags ...string) error {
 	harness.Note("starting epx up for %d crawls", len(exits))
 	providers := []byte("providers:\n")
@@ -53,11 +54,13 @@ func (s *System) Start(ctx context.Context, exits map[string]netip.Prefix, certi
 		const entry = "- {name: %s, type: local, local: {host: bench, stateDir: %q, allowDestinations: [127.0.0.0/8], pool: [{listen: %s}]}}\n"
 		providers = fmt.Appendf(providers, entry, name, s.Sandbox.File(name), addresses)
 	}
+
 	sites := s.Sandbox.File(SiteCertificates)
 	err := errors.Join(os.MkdirAll(string(s.Dir), 0o700), os.WriteFile(s.Dir.Providers(), providers, 0o600), os.WriteFile(sites, certificates, 0o600))
 	if err != nil {
 		return err
 	}
+
 	args := []string{"up", "--demo", "--detach", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0", "--gateway-arg=--site-ca-file=" + sites, "-o", "json"}
 	up, err := s.Epx(ctx, append(args, flags...)...)
 	if err != nil {
@@ -66,11 +69,13 @@ func (s *System) Start(ctx context.Context, exits map[string]netip.Prefix, certi
 	if err := json.Unmarshal([]byte(up), &s.Up); err != nil {
 		return err
 	}
+
 	authority, err := s.Epx(ctx, "ca")
 	if err != nil {
 		return err
 	}
 	s.Authority = []byte(authority)
+
 	config, err := clientcmd.BuildConfigFromFlags("", s.Dir.Kubeconfig())
 	if err != nil {
 		return err
@@ -84,7 +89,8 @@ func (s *System) Start(ctx context.Context, exits map[string]netip.Prefix, certi
 	return awaitProviders(ctx, s.kube, len(exits))
 }
 
-// awaitProviders waits until the operator has published n providers, because epx create pool rejects those that it has not.
+// awaitProviders waits until the operator has published n providers, because epx create pool
+// rejects a provider that has not been published.
 func awaitProviders(ctx context.Context, kube dynamic.Interface, n int) error {
 	for {
 		list, err := kube.Resource(v1alpha1.GroupVersion().WithResource("providerhealths")).List(ctx, metav1.ListOptions{})
@@ -105,13 +111,15 @@ func (s *System) Destroy(ctx context.Context) error {
 	return nil
 }
 
-// Epx returns the output of a command. It passes on no variable that could lead epx to another installation or tune the programs.
+// Epx runs an epx command and returns its output. It passes on no environment variable that could
+// point epx to another installation or change the programs' settings.
 func (s *System) Epx(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, s.Sandbox.File("epx"), args...)
 	cmd.Env = append([]string{"EPX_DATA_DIR=" + string(s.Dir)}, s.Env...)
 	for _, name := range []string{"HOME", "PATH", "XDG_CACHE_HOME", "KUBEBUILDER_ASSETS"} {
 		cmd.Env = append(cmd.Env, name+"="+os.Getenv(name))
 	}
+
 	var problems strings.Builder
 	cmd.Stderr = &problems
 	out, err := cmd.Output()

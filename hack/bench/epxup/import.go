@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// Import runs epx import with the flags for a list of host:port entries, and blocks until all of its Proxies are ready.
+// Import runs epx import with the flags for a list of host:port entries, and blocks until all of
+// its Proxies are ready.
 func (s *System) Import(ctx context.Context, source string, list []string, flags ...string) error {
 	file := s.Sandbox.File(source + ".txt")
 	if err := os.WriteFile(file, []byte(strings.Join(list, "\n")+"\n"), 0o600); err != nil {
@@ -22,6 +23,7 @@ func (s *System) Import(ctx context.Context, source string, list []string, flags
 	if _, err := s.Epx(ctx, append([]string{"import", file, "--source", source}, flags...)...); err != nil {
 		return err
 	}
+
 	for {
 		ready, err := s.readyIn(ctx, source)
 		if err != nil || ready == len(list) {

@@ -25,7 +25,8 @@ type Member struct {
 	pool    string
 }
 
-// members records the Proxies that the pools have ever created. It watches the API server, because a list would miss short-lived ones.
+// members records the Proxies that the pools have ever created. It watches the API server, because
+// a list would miss short-lived ones.
 type members struct {
 	mu    sync.Mutex
 	all   map[types.UID]Member
@@ -43,10 +44,12 @@ func watchMembers(ctx context.Context, c dynamic.Interface) (*members, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := &members{all: map[types.UID]Member{}}
 	for i := range existing.Items {
 		m.record(&existing.Items[i], false)
 	}
+
 	go func() {
 		defer m.end()
 		for event := range w.ResultChan() {
@@ -61,6 +64,7 @@ func watchMembers(ctx context.Context, c dynamic.Interface) (*members, error) {
 func (m *members) record(proxy *unstructured.Unstructured, deleted bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	member := m.all[proxy.GetUID()]
 	member.pool = proxy.GetLabels()[v1alpha1.LabelPool]
 	if address, found, _ := unstructured.NestedString(proxy.Object, "status", "exitAddress"); found {
