@@ -1,4 +1,5 @@
-// Command check measures the time and the memory that epx check needs for 10,000 entries of which 90% are closed or silent.
+// Command check measures the time and the memory that epx check needs for 10,000 entries of which
+// 90% are closed or silent.
 package main
 
 import (
@@ -18,11 +19,13 @@ import (
 
 const (
 	entries = 10_000
-	// timeout is shorter than the default. That makes the bound harder to meet, because the CPU time stays the same.
+	// timeout is shorter than the default. That makes the bound harder to meet, because the CPU
+	// time stays the same.
 	timeout = 3 * time.Second
 )
 
-// row is one run. Of ten entries, one works, so many are silent, and the others are closed.
+// row describes one run. Of every ten entries, one works, as many as the field silent says never
+// respond, and the others are closed ports.
 type row struct {
 	name   string
 	silent int
@@ -36,6 +39,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err := s.Build(ctx, "./cmd/epx"); err != nil {
 		return err
 	}
+
 	closed, err := s.Address()
 	if err != nil {
 		return err
@@ -44,6 +48,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(
 		row{"check_mixed", 5, `exec "$@"`}.measure(ctx, s, world),
 		row{"check_silent_1024_files", 9, `ulimit -n 1024 && exec "$@"`}.measure(ctx, s, world),
@@ -65,11 +70,13 @@ func (r row) measure(ctx context.Context, s *harness.Sandbox, world *listtest.Wo
 	for n := range entries {
 		list.WriteString(r.kindOf(n, world).Line(n))
 	}
+
 	args := []string{"-c", r.script, "sh", s.File("epx"), "check", "-", "-o", "json", "--timeout=" + timeout.String()}
 	cmd := exec.CommandContext(ctx, "sh", append(args, world.Flags...)...)
 	cmd.Env = []string{} // GOGC would change the memory use.
 	cmd.Stdin = &list
 	cmd.Stderr = os.Stderr
+
 	began := time.Now()
 	out, err := cmd.Output()
 	took := time.Since(began)
@@ -77,12 +84,14 @@ func (r row) measure(ctx context.Context, s *harness.Sandbox, world *listtest.Wo
 	if err := errors.Join(err, json.Unmarshal(out, &items)); err != nil {
 		return fmt.Errorf("%s: %w", r.name, err)
 	}
+
 	wrong := entries
 	for n, it := range items {
 		if r.kindOf(n, world).Matches(it) {
 			wrong--
 		}
 	}
+
 	figures := harness.Figures{}
 	figures.Add(r.name+"_timeouts", took.Seconds()/timeout.Seconds())
 	figures.Add(r.name+"_wrong", float64(wrong))
