@@ -1,5 +1,6 @@
-// Command firstpage measures the memory use of epx run --proxies and its time to the first inspected page, and compares that time with
-// epx up followed by epx import. Each proxy in the list has its own credentials, which is the most expensive case.
+// Command firstpage measures the memory use of epx run --proxies and its time to the first
+// inspected page, and compares that time with epx up followed by epx import. Each proxy in the list
+// has its own credentials, which is the most expensive case.
 package main
 
 import (
@@ -36,7 +37,8 @@ func main() {
 	harness.MainInSandbox(run)
 }
 
-// crawl is the command of epx run. It prints when it has got its page, and the peak memory of its parent in MiB after the given time.
+// crawl is the command that epx run starts. It fetches the page, and waits for the duration settle. It
+// then prints the time at which the page arrived, and the peak memory of its parent process in MiB.
 func crawl(ctx context.Context, page, settle string) error {
 	gateway, err := url.Parse(os.Getenv("EGRESS_GATEWAY"))
 	if err != nil {
@@ -46,6 +48,7 @@ func crawl(ctx context.Context, page, settle string) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := (&http.Transport{Proxy: http.ProxyURL(gateway)}).RoundTrip(req)
 	if err != nil {
 		return err
@@ -54,6 +57,7 @@ func crawl(ctx context.Context, page, settle string) error {
 	if err := resp.Body.Close(); err != nil || resp.StatusCode != http.StatusOK || resp.Header.Get("X-Egress-Tries") == "" {
 		return fmt.Errorf("the page was not delivered with inspection: %s", resp.Status)
 	}
+
 	pause, _ := time.ParseDuration(settle)
 	harness.Wait(ctx, pause)
 	fmt.Println(arrived.UnixNano(), harness.Process(os.Getppid()).PeakMiB())
@@ -78,6 +82,7 @@ func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
 		site.Close()
 		return nil
 	})
+
 	policy := forwardproxy.DestinationPolicy{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
 	proxy, err := forwardproxy.New(forwardproxy.Config{Dial: forwardproxy.NewDialer(policy, netip.Addr{}, 5*time.Second)})
 	if err != nil {
@@ -89,6 +94,7 @@ func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
 	}
 	s.OnClose(l.Close)
 	go proxy.Serve(l) //nolint:errcheck // it ends with its listener
+
 	plain, err := harness.Listen(ctx, "127.0.0.2", &http.Server{Handler: demosite.NewPages()}, nil)
 	if err != nil {
 		return nil, err
@@ -109,7 +115,7 @@ func (w *world) writeList(entries int) (path string, err error) {
 // measurement is the time until the first page, and the peak memory.
 type measurement struct{ seconds, mebibytes float64 }
 
-// crawl runs epx run with the flags, and counts the time from began.
+// crawl runs epx run with the flags, and measures the time since began.
 func (w *world) crawl(ctx context.Context, began time.Time, settle time.Duration, flags ...string) (measurement, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -120,6 +126,7 @@ func (w *world) crawl(ctx context.Context, began time.Time, settle time.Duration
 	if err != nil {
 		return measurement{}, err
 	}
+
 	var arrived int64
 	var peak float64
 	_, err = fmt.Sscan(out, &arrived, &peak)
@@ -139,6 +146,7 @@ func (w *world) withUp(ctx context.Context) (m measurement, err error) {
 	if err != nil {
 		return m, err
 	}
+
 	began := time.Now()
 	_, err = w.Epx(ctx, "up", "--detach", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0",
 		"--gateway-arg=--allow-destinations=127.0.0.0/8", "--gateway-arg=--site-ca-file="+w.Sandbox.File(epxup.SiteCertificates))
@@ -146,6 +154,7 @@ func (w *world) withUp(ctx context.Context) (m measurement, err error) {
 		return m, err
 	}
 	defer func() { err = errors.Join(err, w.Destroy(context.WithoutCancel(ctx))) }()
+
 	if _, err := w.Epx(ctx, "import", list, "--source=list", w.probe); err != nil {
 		return m, err
 	}
@@ -160,6 +169,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	figures := harness.Figures{}
 	for range rounds {
 		up, upErr := w.withUp(ctx)
@@ -174,6 +184,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 		figures.Add("run_peak_mib", small.mebibytes)
 		figures.Add("run_peak_mib_10000", large.mebibytes)
 	}
+
 	return figures.Report(
 		harness.Unbounded("first_page_seconds", "from the start of epx run with 20 proxies to its first inspected page"),
 		harness.AtMost("first_page_vs_epx_up", 0.2, "that time against epx up, epx import and epx run"),
