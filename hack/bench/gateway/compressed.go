@@ -41,7 +41,7 @@ func compressedRow() row {
 	return r
 }
 
-// compressedCPU leaves out mitmproxy, which is never the cheaper peer.
+// compressedCPU leaves out mitmproxy, which never uses less CPU time than Squid.
 func (s step) compressedCPU(ctx context.Context) error {
 	gateway, err := s.startProfiledGateway(ctx, "gateway", "inspected_compressed")
 	squid, squidErr := s.startBumpingSquid(ctx)
@@ -114,8 +114,8 @@ func (p compressedPage) send(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(p[coding]) // The client reports a page that is incomplete.
 }
 
-// ordinaryHTML returns a list of products whose words are as unevenly frequent as those of a
-// language. It compresses to about a quarter.
+// ordinaryHTML returns a list of products. The frequencies of its words are as uneven as in a
+// natural language, so it compresses to about a quarter of its size.
 func ordinaryHTML() []byte {
 	random := rand.New(rand.NewPCG(1, 2))
 	words := make([]string, 2000)

@@ -14,7 +14,8 @@ import (
 
 const (
 	roundTrip = 50 * time.Millisecond
-	// idleTime is just below the time after which egress-proxy itself closes a connection without a request.
+	// idleTime is just below the time after which egress-proxy itself closes a connection without a
+	// request.
 	idleTime = 9 * time.Second
 )
 
@@ -26,7 +27,8 @@ func distantFigures() []harness.Figure {
 	}
 }
 
-// distant measures how long a client waits for the response to CONNECT if the gateway's only proxy speaks TLS and is far away.
+// distant measures how long a client waits for the response to CONNECT if the gateway's only proxy
+// speaks TLS and is far away.
 func (s step) distant(ctx context.Context) error {
 	const workers, each = 4, 10
 	s, network, err := s.withDistantProxy(ctx, roundTrip)
@@ -37,6 +39,7 @@ func (s step) distant(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for round := range *rounds + 1 {
 		var took [workers * each]time.Duration
 		err := harness.Each(ctx, len(took), workers, func(i int) (err error) {
@@ -46,6 +49,7 @@ func (s step) distant(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		var sum time.Duration
 		for _, d := range took {
 			sum += d
@@ -54,16 +58,18 @@ func (s step) distant(ctx context.Context) error {
 			s.f.Add("gateway_busy_tunnel_round_trips", sum.Seconds()/float64(len(took))/roundTrip.Seconds())
 		}
 	}
+
 	if err := p.Lives(ctx, idleTime); err != nil {
 		return err
 	}
 	s.f.Add("gateway_idle_proxy_connections", float64(network.open.Load()))
+
 	took, err := p.client.timeTunnel(ctx)
 	s.f.Add("gateway_first_tunnel_round_trips", took.Seconds()/roundTrip.Seconds())
 	return err
 }
 
-// startTLSProxy starts egress-proxy with TLS, and returns its address and its certificate in PEM.
+// startTLSProxy starts egress-proxy with TLS, and returns its address and its certificate in PEM form.
 func (s step) startTLSProxy(ctx context.Context) (address string, certificate []byte, err error) {
 	pair, _, err := harness.Issue("127.0.0.1")
 	if err != nil {
@@ -77,11 +83,13 @@ func (s step) startTLSProxy(ctx context.Context) (address string, certificate []
 	if err := errors.Join(keyErr, addressErr, err); err != nil {
 		return "", nil, err
 	}
+
 	_, err = s.sandbox.Launch(ctx, s.File("egress-proxy"), nil, "--listen", address, "--tls-file", file, "--allow-destinations=127.0.0.1/32")
 	return address, certificate, err
 }
 
-// withDistantProxy returns s with an API whose only proxy is new, and the relay in front of that.
+// withDistantProxy starts a new TLS proxy behind a relay that adds the round trip. It returns the
+// relay, and a copy of s whose API offers only that proxy.
 func (s step) withDistantProxy(ctx context.Context, roundTrip time.Duration) (step, *relay, error) {
 	address, certificate, err := s.startTLSProxy(ctx)
 	if err != nil {
@@ -91,6 +99,7 @@ func (s step) withDistantProxy(ctx context.Context, roundTrip time.Duration) (st
 	if err != nil {
 		return s, nil, err
 	}
+
 	store := fleet.NewStore()
 	addProxy(store, "distant", network.Addr().String(), certificate)
 	own := *s.world
@@ -98,13 +107,14 @@ func (s step) withDistantProxy(ctx context.Context, roundTrip time.Duration) (st
 	return s, network, s.startAPI(ctx, store)
 }
 
-// timeTunnel fetches a page through a new tunnel, and returns how long it took to open that.
+// timeTunnel fetches a page through a new tunnel, and returns how long it took to open the tunnel.
 func (c client) timeTunnel(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
 	conn, err := harness.Dial(ctx, c.proxy)
 	if err != nil {
 		return 0, err
 	}
+
 	err = conn.Tunnel(c.site, c.authorization)
 	took := time.Since(began)
 	if err == nil {

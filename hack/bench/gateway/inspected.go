@@ -28,7 +28,8 @@ func inspectedRows() []row {
 	}
 }
 
-// inspectedWorkload returns how many connections or requests it has completed. It gets one open connection for each client.
+// inspectedWorkload returns how many connections or requests it has completed. It gets one open
+// connection for each client.
 type inspectedWorkload func(context.Context, client, []*harness.Conn) (int, error)
 
 func keepAliveGets(each, size int) inspectedWorkload {
@@ -44,7 +45,8 @@ func keepAliveGets(each, size int) inspectedWorkload {
 	}
 }
 
-// inspectedRow applies the target to the gateway's CPU time divided by that of the cheaper peer.
+// inspectedRow applies the target to the gateway's CPU time divided by that of Squid or mitmproxy,
+// whichever uses less.
 func inspectedRow(name string, t target, load inspectedWorkload) row {
 	r := row{name: name, steps: steps{func(s step, ctx context.Context) error { return s.inspectedCPU(ctx, name, load) }}}
 	for _, program := range []string{"gateway", "squid", "mitmproxy"} {
@@ -54,14 +56,14 @@ func inspectedRow(name string, t target, load inspectedWorkload) row {
 	return r
 }
 
-// handshake starts TLS in a tunnel, and fails unless the proxy has ended it.
+// handshake starts TLS in a tunnel, and fails unless the proxy, and not the site, terminates TLS.
 func (c client) handshake(ctx context.Context, conn *harness.Conn) error {
 	return conn.StartTLS(ctx, &tls.Config{
 		// Squid puts an address into its certificates as a host name, which Go would reject.
 		InsecureSkipVerify: true,
 		// Squid's OpenSSL may have no post-quantum exchange, and all programs should do the same work.
 		CurvePreferences: []tls.CurveID{tls.X25519},
-		// Like curl, the client takes tickets. It never resumes a session.
+		// Like curl, the client accepts session tickets. It never resumes a session.
 		ClientSessionCache: tls.NewLRUClientSessionCache(1),
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if bytes.Equal(state.PeerCertificates[0].Raw, c.siteCertificate) {
@@ -77,12 +79,14 @@ func (s step) inspectedCPU(ctx context.Context, row string, load inspectedWorklo
 	if err != nil {
 		return err
 	}
+
 	conns := map[*program][]*harness.Conn{}
 	for _, p := range programs {
 		if conns[p], err = s.hold(ctx, p, clients); err != nil {
 			return err
 		}
 	}
+
 	all, err := s.compare(row, programs, func(p *program) (int, error) { return load(ctx, p.client, conns[p]) })
 	for _, micros := range all {
 		s.f.Add("gateway_"+row+"_ratio", micros["gateway"]/min(micros["squid"], micros["mitmproxy"]))
@@ -99,7 +103,7 @@ func (s step) inspectedIdle(ctx context.Context) error {
 	return s.measureIdle(ctx, "_idle_inspected_kib", programs[:2])
 }
 
-// hold opens n tunnels, each with one request, which stay open until the step ends.
+// hold opens n tunnels and sends one request through each. They stay open until the step ends.
 func (s step) hold(ctx context.Context, p *program, n int) (conns []*harness.Conn, err error) {
 	for range n {
 		conn, err := p.client.tunnel(ctx, page)

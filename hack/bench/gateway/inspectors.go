@@ -18,11 +18,12 @@ var mitmdump = flag.String("mitmdump", "mitmdump", "the `program` of mitmproxy")
 // squidOpenSSL is where hack/install unpacks Debian's package of that name.
 const squidOpenSSL = "/usr/local/lib/egress-proxies/squid-openssl"
 
-// The files that all inspecting programs get: the CA with its key, under the name that mitmproxy expects, and the site's CA.
+// All inspecting programs get these two files. The first has the inspection CA with its key, under
+// the name that mitmproxy expects. The second has the site's CA.
 const inspectionCAFile, siteCAFile = "mitmproxy-ca.pem", "site-ca.pem"
 
-// startInspectors returns the gateway, Squid and mitmproxy, each with a client whose TLS it ends. All sign with the same P-256 CA, and
-// verify the site.
+// startInspectors starts the gateway, Squid and mitmproxy, and returns each with a client whose TLS
+// it terminates. All of them sign with the same P-256 CA, and verify the site's certificate.
 func (s step) startInspectors(ctx context.Context, row string) ([]*program, error) {
 	gateway, err := s.startProfiledGateway(ctx, "gateway", row)
 	squid, squidErr := s.startBumpingSquid(ctx)
@@ -35,6 +36,7 @@ func (s step) launchInspector(ctx context.Context, name, path string, args func(
 	if err != nil {
 		return nil, err
 	}
+
 	c := client{site: s.tlsSite, siteCertificate: s.siteCertificate, authorization: harness.ProxyAuthorization("default,inspect", s.password)}
 	p, err := launchFor(ctx, s.sandbox, c, path, args, s.env...)
 	if err != nil {
@@ -55,6 +57,7 @@ func (s step) startBumpingSquid(ctx context.Context) (*program, error) {
 	if len(found) == 0 {
 		return nil, errors.New("squid-openssl is missing; hack/install bench installs it")
 	}
+
 	return s.launchInspector(ctx, "squid", found[0], func(address string) ([]string, error) {
 		config := fmt.Sprintf(squidConfig, address+" ssl-bump tls-cert="+s.sandbox.File(inspectionCAFile)) +
 			// Without the first step, Squid opens a new connection to the site for each request.

@@ -15,7 +15,8 @@ const (
 	page    = 2 << 10
 )
 
-// workloads return how many connections, requests or MiB they have completed. The target applies to the gateway's CPU time divided by Squid's.
+// workloads are the loads without inspection. Each run function returns how many connections, requests
+// or MiB it has completed. The target applies to the gateway's CPU time divided by Squid's.
 var workloads = []struct {
 	name   string
 	target target
@@ -41,7 +42,8 @@ type client struct {
 	siteCertificate []byte
 }
 
-// fetch asks for size bytes. prefix goes before the path, and fields into the header.
+// fetch requests a body of size bytes. prefix is put before the path, and fields are added to the
+// header.
 func (c client) fetch(conn *harness.Conn, prefix, fields string, size int) error {
 	request := fmt.Appendf(nil, "GET %s/%d HTTP/1.1\r\nHost: %s\r\n%s\r\n", prefix, size, c.site, fields)
 	resp, err := conn.Send(request, http.StatusOK) //nolint:bodyclose // it is read to its end
@@ -51,6 +53,7 @@ func (c client) fetch(conn *harness.Conn, prefix, fields string, size int) error
 	if resp.ContentLength != int64(size) {
 		return fmt.Errorf("got %d bytes, want %d", resp.ContentLength, size)
 	}
+
 	for buffer := make([]byte, min(size, 1<<20)); size > 0 && err == nil; size -= len(buffer) {
 		_, err = io.ReadFull(resp.Body, buffer)
 	}
@@ -63,6 +66,7 @@ func (c client) tunnel(ctx context.Context, size int) (*harness.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	err = conn.Tunnel(c.site, c.authorization)
 	if err == nil && c.siteCertificate != nil {
 		err = c.handshake(ctx, conn)
@@ -90,6 +94,7 @@ func (c client) fetchPlain(ctx context.Context, n int, authorization func(i int)
 	if err != nil {
 		return err
 	}
+
 	for i := 0; i < n && err == nil; i++ {
 		err = c.fetch(conn, "http://"+c.site, authorization(i), page)
 	}

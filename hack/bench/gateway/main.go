@@ -1,14 +1,18 @@
-// Command gateway measures the CPU time and memory of egress-gateway, Squid, HAProxy and mitmproxy in one run, each in front of the
-// same egress-proxy processes. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
+// Command gateway measures the CPU time and memory of egress-gateway, Squid, HAProxy and mitmproxy
+// in one run, each in front of the same egress-proxy processes. It prints each figure as
+// `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
 //
-// This process generates the load, and serves the site and the operator's API. The programs under test get no external tuning.
+// This process generates the load, and serves the site and the operator's API. The programs under
+// test get no external tuning.
 //
-// Squid uses cache_peer round robin without a cache or a log, and HAProxy runs in TCP mode. Inspection is compared with Squid's ssl_bump and
-// mitmproxy. All three sign with one P-256 CA, verify the site, speak HTTP/1.1, and have the site's certificate cached. The clients use TLS 1.3
+// Squid uses cache_peer round robin without a cache or a log, and HAProxy runs in TCP mode.
+// Inspection is compared with Squid's ssl_bump and mitmproxy. All three sign with one P-256 CA,
+// verify the site, speak HTTP/1.1, and have the site's certificate cached. The clients use TLS 1.3
 // with X25519 and resume no session.
 //
-// Mirror is measured over HTTP/2. Each of 16 clients has one connection and one request at a time. The handshakes offer X25519MLKEM768, as
-// browsers do. The times of distant transfers include opening the connection, and the client grants 10 MiB after its request, as curl 8 does.
+// Mirror is measured over HTTP/2. Each of 16 clients has one connection and one request at a time.
+// The handshakes offer X25519MLKEM768, as browsers do. The times of distant transfers include
+// opening the connection, and the client grants 10 MiB after its request, as curl 8 does.
 //
 // # Reading the results
 //
@@ -56,8 +60,8 @@ func main() {
 	harness.MainInSandbox(run)
 }
 
-// step is one measurement. It starts its programs afresh in a sandbox of its own, because memory that an earlier workload has freed
-// would hide growth.
+// step is one measurement. It starts new programs in a sandbox of its own, because memory that an
+// earlier workload has freed would hide growth.
 type step struct {
 	*world
 	sandbox *harness.Sandbox
@@ -77,6 +81,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	f := harness.Figures{}
 	var wanted []harness.Figure
 	for _, r := range rows {
@@ -87,12 +92,14 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 		}
 		wanted = append(wanted, r.figures...)
 	}
+
 	return f.Report(wanted...)
 }
 
 type steps []func(step, context.Context) error
 
-// target is the upper bound of a ratio. goal is 0 if the bound already is what the gateway should reach.
+// target is the upper bound of a ratio. goal is 0 if the bound is already the value that the
+// gateway should reach.
 type target struct{ bound, goal float64 }
 
 func (t target) figure(name, what string) harness.Figure {
@@ -113,6 +120,7 @@ func selectedRows() ([]row, error) {
 	plain := row{"plain", steps{step.cpu, step.latency, step.idle, step.sessions, step.pick}, figures()}
 	distant := row{"distant", steps{step.distant}, distantFigures()}
 	inspecting := append(inspectedRows(), mirroredRows()...)
+
 	switch {
 	case *onlyRow != "":
 		var names []string
@@ -157,6 +165,7 @@ func (s step) cpu(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s.rounds *= 3 // These ratios are close to their bounds, so their medians must vary less.
 	for _, load := range workloads {
 		all, err := s.compare(load.name, programs, func(p *program) (int, error) { return load.run(ctx, p.client) })
@@ -170,8 +179,8 @@ func (s step) cpu(ctx context.Context) error {
 	return nil
 }
 
-// compare records the CPU time per unit of a workload, and returns it by round and program. The programs run in turn within each
-// round, so that a change in the machine's speed affects all of them.
+// compare records the CPU time per unit of a workload, and returns it by round and program. The
+// programs run in turn within each round, so that a change in the machine's speed affects all of them.
 func (s step) compare(workload string, programs []*program, run func(*program) (units int, err error)) (all []map[string]float64, err error) {
 	for round := range s.rounds + 1 {
 		micros := map[string]float64{}
@@ -183,6 +192,7 @@ func (s step) compare(workload string, programs []*program, run func(*program) (
 			}
 			micros[p.Name] = (p.CPUSeconds() - before) * 1e6 / float64(units)
 		}
+
 		if round == 0 {
 			continue // The first round warms up.
 		}
@@ -194,12 +204,14 @@ func (s step) compare(workload string, programs []*program, run func(*program) (
 	return all, nil
 }
 
-// latency compares one client's new tunnels through the gateway with those straight to an upstream proxy. They take turns.
+// latency compares the time of one client's new tunnels through the gateway with that of tunnels
+// straight to an upstream proxy. The two kinds alternate.
 func (s step) latency(ctx context.Context) error {
 	p, err := s.startGateway(ctx)
 	if err != nil {
 		return err
 	}
+
 	var took [2][]time.Duration
 	for range 3000 {
 		for i, c := range []client{p.client, {proxy: s.upstreams[0], site: s.site}} {
@@ -210,6 +222,7 @@ func (s step) latency(ctx context.Context) error {
 			took[i] = append(took[i], time.Since(began))
 		}
 	}
+
 	s.f.Add("gateway_added_p99_micros", float64((harness.P99(took[0]) - harness.P99(took[1])).Microseconds()))
 	return nil
 }
@@ -240,6 +253,7 @@ func (s step) sessions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = harness.Each(ctx, clients, clients, func(worker int) error {
 		return p.client.fetchPlain(ctx, sessions/clients, func(i int) string {
 			return harness.ProxyAuthorization(fmt.Sprintf("default,session=%032d", i*clients+worker), s.password)
@@ -248,22 +262,26 @@ func (s step) sessions(ctx context.Context) error {
 	if live := s.ledger.Live(); err == nil && live != sessions {
 		err = fmt.Errorf("the ledger has %d leases for %d sessions", live, sessions)
 	}
+
 	s.f.Add("gateway_20000_sessions_resident_mib", p.ResidentKiB()/1024)
 	return err
 }
 
-// pick runs Go benchmarks, because the picker and the buffer of recent requests cannot be reached from outside without sockets.
+// pick runs Go benchmarks, because the picker and the buffer of recent requests cannot be reached
+// from outside without sockets.
 func (s step) pick(ctx context.Context) error {
 	binary := s.sandbox.File("gateway.test")
 	if out, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "-c", "-o", binary, "./internal/dataplane/gateway").CombinedOutput(); err != nil {
 		return fmt.Errorf("go test -c: %w\n%s", err, out)
 	}
+
 	for range 3 * *rounds {
 		out, err := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench=Pick|Remember", "-test.benchtime=200000x", "-test.cpu=1").CombinedOutput()
 		found := regexp.MustCompile(`([\d.]+) ns/op`).FindAllStringSubmatch(string(out), -1)
 		if err != nil || len(found) != 3 {
 			return fmt.Errorf("the benchmarks of picks and recent requests failed:\n%s", out)
 		}
+
 		few, _ := strconv.ParseFloat(found[0][1], 64)
 		many, _ := strconv.ParseFloat(found[1][1], 64)
 		s.f.Add("gateway_pick_nanos", few)
@@ -274,7 +292,8 @@ func (s step) pick(ctx context.Context) error {
 	return nil
 }
 
-// cheapestMicros returns the gateway's least CPU time per unit of a workload. The step cpu must have run.
+// cheapestMicros returns the gateway's lowest CPU time per unit among the workloads. step.cpu must
+// have run before.
 func (s step) cheapestMicros() float64 {
 	least := math.Inf(1)
 	for _, load := range workloads {

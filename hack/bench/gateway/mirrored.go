@@ -26,10 +26,12 @@ func mirroredRows() []row {
 	}
 }
 
-// workload prepares a load for one program. The load returns how many connections or requests it has completed.
+// workload prepares a load for one program. The load returns how many connections or requests it
+// has completed.
 type workload func(context.Context, step, visitor) (load func() (int, error), err error)
 
-// cpuRow runs the same load with mirror and HTTP/2, with inspect and HTTP/1.1, and through mitmproxy with HTTP/2.
+// cpuRow runs the same load with mirror and HTTP/2, with inspect and HTTP/1.1, and through
+// mitmproxy with HTTP/2.
 func cpuRow(name string, t target, prepare workload) row {
 	ratio := "gateway_" + name + "_ratio"
 	measure := func(s step, ctx context.Context) error {
@@ -45,12 +47,14 @@ func cpuRow(name string, t target, prepare workload) row {
 			}
 			programs = append(programs, v.program)
 		}
+
 		all, err := s.compare(name, programs, func(p *program) (int, error) { return loads[p]() })
 		for _, micros := range all {
 			s.f.Add(ratio, micros["gateway"]/micros["unmirrored"])
 		}
 		return err
 	}
+
 	return row{name, steps{measure}, []harness.Figure{
 		harness.Unbounded("gateway_"+name+"_cpu_micros", "CPU time per connection or request, with mirror and HTTP/2"),
 		harness.Unbounded("unmirrored_"+name+"_cpu_micros", "the same with inspect and HTTP/1.1"),
@@ -59,7 +63,8 @@ func cpuRow(name string, t target, prepare workload) row {
 	}}
 }
 
-// sequentialGets gives each client one connection with one request at a time, which is all that HTTP/1.1 can do.
+// sequentialGets gives each client one connection with one request at a time, which is all that
+// HTTP/1.1 can do.
 func sequentialGets(clients, each, size int) workload {
 	return func(ctx context.Context, s step, v visitor) (func() (int, error), error) {
 		conns, err := s.holdVisits(ctx, v, clients)
@@ -74,12 +79,14 @@ func sequentialGets(clients, each, size int) workload {
 	}
 }
 
-// concurrentGets has 100 requests at a time. They are streams of one connection, or have one HTTP/1.1 connection each.
+// concurrentGets sends 100 requests at a time. With HTTP/2 they are streams of one connection, and
+// with HTTP/1.1 each has its own connection.
 func concurrentGets(ctx context.Context, s step, v visitor) (func() (int, error), error) {
 	const streams, each = 100, 20
 	if v.protocol != "h2" {
 		return sequentialGets(streams, each, page)(ctx, s, v)
 	}
+
 	conns, err := s.holdVisits(ctx, v, 1)
 	return func() (int, error) {
 		for range each {
@@ -100,8 +107,8 @@ func newClientConnections(ctx context.Context, _ step, v visitor) (func() (int, 
 	}, nil
 }
 
-// newSiteConnections makes the site close each connection, so that every request also takes a handshake with the site. It has one client,
-// because concurrent requests could share an HTTP/2 connection.
+// newSiteConnections makes the site close each connection, so that every request also takes a handshake
+// with the site. It has one client, because concurrent requests could share an HTTP/2 connection.
 func newSiteConnections(ctx context.Context, s step, v visitor) (func() (int, error), error) {
 	const n = 150
 	handshakes := s.otherHellos
@@ -110,8 +117,11 @@ func newSiteConnections(ctx context.Context, s step, v visitor) (func() (int, er
 	}
 	option := closeOption
 	if v.Name == "mitmproxy" {
-		option = "" // It never shares a connection to the site, and can respond with 502 if GOAWAY comes before the response.
+		// mitmproxy never shares a connection to the site, and can respond with 502 if GOAWAY
+		// arrives before the response.
+		option = ""
 	}
+
 	return func() (int, error) {
 		before := handshakes.Load()
 		err := harness.Each(ctx, n, 1, func(int) error { return v.getOnce(ctx, option) })
@@ -129,6 +139,7 @@ func (s step) idleHTTP2(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	before := v.ResidentKiB()
 	if _, err := s.holdVisits(ctx, v, conns); err != nil {
 		return err
@@ -137,7 +148,8 @@ func (s step) idleHTTP2(ctx context.Context) error {
 	return nil
 }
 
-// slowDownload has windows that would let the site send everything at once.
+// slowDownload measures the peak memory with a slow client whose HTTP/2 windows would let the site
+// send everything at once.
 func (s step) slowDownload(ctx context.Context) error {
 	v, err := s.visitMirrored(ctx, "http2_download")
 	if err != nil {
@@ -147,12 +159,13 @@ func (s step) slowDownload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = conn.get(200e6, "", &slowWriter{due: time.Now().Add(2 * time.Second)})
 	s.f.Add("gateway_http2_download_peak_mib", v.PeakMiB())
 	return errors.Join(err, conn.Close())
 }
 
-// slowWriter takes nothing until it is first due, and then 25 MB a second.
+// slowWriter blocks until the time due, and then accepts 25 MB a second.
 type slowWriter struct{ due time.Time }
 
 func (w *slowWriter) Write(p []byte) (int, error) {

@@ -13,14 +13,17 @@ import (
 
 var profiles = flag.String("profile", "", "write a CPU profile of each gateway in the rows of -inspected and -mirrored into this `directory`, which distorts the figures")
 
-// profiledRole is the first argument with which this program runs as a gateway, because egress-gateway cannot profile itself.
+// profiledRole is the first argument with which this program runs as a gateway, because
+// egress-gateway cannot profile itself.
 const profiledRole = "profiled-gateway"
 
-// startProfiledGateway starts an inspecting gateway. With -profile, it writes ROW-NAME.pprof when the step ends.
+// startProfiledGateway starts an inspecting gateway. With -profile, it writes ROW-NAME.pprof when
+// the step ends.
 func (s step) startProfiledGateway(ctx context.Context, name, row string) (*program, error) {
 	if *profiles == "" {
 		return s.startInspectingGatewayAs(ctx, name, s.File("egress-gateway"))
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -28,6 +31,7 @@ func (s step) startProfiledGateway(ctx context.Context, name, row string) (*prog
 	if err := os.MkdirAll(*profiles, 0o750); err != nil {
 		return nil, err
 	}
+
 	p, err := s.startInspectingGatewayAs(ctx, name, self, profiledRole, filepath.Join(*profiles, row+"-"+name+".pprof"))
 	if err == nil {
 		s.sandbox.OnClose(p.Stop)
@@ -45,6 +49,7 @@ func runProfiledGateway(file string, args []string) int {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 1
 	}
+
 	defer pprof.StopCPUProfile()
 	return egressgateway.Run(args, os.Stdout, os.Stderr)
 }

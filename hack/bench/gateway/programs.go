@@ -18,8 +18,8 @@ type program struct {
 	client client
 }
 
-// launch starts a proxy with the arguments for a free address, and waits until a page comes through it. Every program gets the same
-// credentials, and only the gateway checks them.
+// launch starts a proxy with the arguments that args returns for a free address, and waits until a page
+// can be fetched through it. Every program gets the same credentials, and only the gateway checks them.
 func (w *world) launch(ctx context.Context, s *harness.Sandbox, path string, args func(address string) ([]string, error)) (*program, error) {
 	return launchFor(ctx, s, client{site: w.site, authorization: harness.ProxyAuthorization("default", w.password)}, path, args)
 }
@@ -33,6 +33,7 @@ func launchFor(ctx context.Context, s *harness.Sandbox, c client, path string, a
 	if err != nil {
 		return nil, err
 	}
+
 	c.proxy = address
 	p := &program{client: c}
 	if p.Program, err = s.Launch(ctx, path, append(env, "GATEWAY_TOKEN="+gatewayToken), all...); err != nil {
@@ -94,7 +95,8 @@ func (s step) startConfigured(ctx context.Context, name, config, perUpstream str
 	})
 }
 
-// configure writes a configuration with a line for each upstream proxy, and returns the arguments that name it.
+// configure writes a configuration with a line for each upstream proxy, and returns the arguments
+// that name it.
 func (s step) configure(name, text, perUpstream string, args ...string) ([]string, error) {
 	for _, upstream := range s.upstreams {
 		host, port, _ := net.SplitHostPort(upstream)

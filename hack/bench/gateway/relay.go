@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// relay accepts connections, and joins each with a new one to its target.
+// relay accepts connections, and forwards each over a new connection to its target.
 type relay struct {
 	net.Listener
 	target string
-	// roundTrip is the delay that it adds, half of it in each direction. The kernel completes the TCP handshake at once, so the relay
-	// charges for that by holding the client's data back until one round trip after the connection has arrived.
+	// roundTrip is the delay that the relay adds, half of it in each direction. The kernel
+	// completes the TCP handshake at once, so the relay simulates that handshake by holding back
+	// the client's data until one round trip after the connection has arrived.
 	roundTrip time.Duration
 	open      atomic.Int64
 }
@@ -26,6 +27,7 @@ func (s step) startRelay(ctx context.Context, target string, roundTrip time.Dura
 		return nil, err
 	}
 	s.sandbox.OnClose(l.Close)
+
 	r := &relay{Listener: l, target: target, roundTrip: roundTrip}
 	go r.serve(ctx)
 	return r, nil
@@ -46,17 +48,21 @@ func (r *relay) join(ctx context.Context, near net.Conn, connected time.Time) {
 	if err != nil {
 		return
 	}
+
 	go r.carry(near, far, time.Time{})
 	r.carry(far, near, connected)
 }
 
-// carry delivers what src sends, which leaves no earlier than start, and then closes dst.
+// carry copies src to dst with a delay of half a round trip, and then closes dst. Data that is read
+// before start is treated as if it were sent at start.
 func (r *relay) carry(dst io.WriteCloser, src io.Reader, start time.Time) {
 	type packet struct {
 		data    []byte
 		arrival time.Time
 	}
-	inFlight := make(chan packet, 4096) // so many that only the windows of HTTP/2 limit a transfer
+
+	// The capacity is so large that only the HTTP/2 windows limit a transfer.
+	inFlight := make(chan packet, 4096)
 	go func() {
 		defer close(inFlight)
 		buffer := make([]byte, 64<<10)
@@ -68,9 +74,10 @@ func (r *relay) carry(dst io.WriteCloser, src io.Reader, start time.Time) {
 			}
 		}
 	}()
+
 	for p := range inFlight {
 		<-time.After(time.Until(p.arrival))
-		_, _ = dst.Write(p.data) // the other direction notices a broken connection
+		_, _ = dst.Write(p.data) // The other direction notices a broken connection.
 	}
 	_ = dst.Close()
 }

@@ -22,16 +22,19 @@ var (
 )
 
 const (
-	// slowOption makes the site send HTML without a length: slowStart bytes at once, and then slowPiece bytes after each slowPause.
+	// slowOption makes the site send HTML without a length: slowStart bytes at once, and then
+	// slowPiece bytes after each slowPause.
 	slowOption           = "&slow"
 	slowStart, slowPiece = 72 << 10, 4 << 10
 	slowSize             = slowStart + 45*slowPiece
 	slowPause            = 2 * time.Second
-	// slowGap separates the starts of two pages, so that the handshakes do not time out for want of CPU time.
+	// slowGap separates the starts of two pages, so that the handshakes do not time out for lack of
+	// CPU time.
 	slowGap = 4 * time.Millisecond
 )
 
-// slowSite sends slow pages, and counts them. While hurries is set, it sends the rest of each page at once.
+// slowSite sends slow pages, and counts them. While hurries is set, it sends the rest of each page
+// at once.
 type slowSite struct {
 	sending atomic.Int64
 	hurries atomic.Bool
@@ -40,6 +43,7 @@ type slowSite struct {
 func (s *slowSite) send(w http.ResponseWriter, r *http.Request, content []byte) {
 	s.sending.Add(1)
 	defer s.sending.Add(-1)
+
 	w.Header().Set("Content-Type", "text/html")
 	for n := slowStart; len(content) > n && !s.hurries.Load(); n = slowPiece {
 		_, _ = w.Write(content[:n]) // Flush reports the error.
@@ -58,6 +62,7 @@ func slowRow(name string, start func(step, context.Context, string) (visitor, er
 	if *memoryLimit > 0 {
 		peak = harness.AtMost(prefix+"_peak_mib", float64(*memoryLimit), "peak resident memory")
 	}
+
 	measure := func(s step, ctx context.Context) error {
 		if *memoryLimit > 0 {
 			s.env = []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", *memoryLimit)}
@@ -66,12 +71,14 @@ func slowRow(name string, start func(step, context.Context, string) (visitor, er
 		if err != nil {
 			return err
 		}
+
 		s.f.Add(prefix+"_start_mib", v.ResidentKiB()/1024)
 		atOnce, err := s.fetchSlowPages(ctx, v)
 		s.f.Add(prefix+"_at_once", float64(atOnce))
 		s.f.Add(prefix+"_peak_mib", v.PeakMiB())
 		return err
 	}
+
 	return row{name, steps{measure}, []harness.Figure{
 		harness.Unbounded(prefix+"_start_mib", "resident memory before the first page"),
 		peak,
@@ -79,7 +86,8 @@ func slowRow(name string, start func(step, context.Context, string) (visitor, er
 	}}
 }
 
-// fetchSlowPages gives each page a connection. The idle connections come last, when the pages have taken all the memory that they can get.
+// fetchSlowPages fetches each page over its own connection. The idle connections are opened last,
+// when the pages have taken all the memory that they can get.
 func (s step) fetchSlowPages(ctx context.Context, v visitor) (atOnce int64, _ error) {
 	s.slow.hurries.Store(false)
 	var pages errgroup.Group
@@ -97,12 +105,14 @@ func (s step) fetchSlowPages(ctx context.Context, v visitor) (atOnce int64, _ er
 		}
 		return nil
 	})
+
 	for _, c := range conns {
 		if c != nil {
 			s.closeLater(c)
 			_ = c.SetDeadline(time.Now().Add(2 * time.Minute)) // A broken connection fails its page.
 		}
 	}
+
 	harness.Wait(ctx, 2*slowPause)
 	atOnce = s.slow.sending.Load()
 	s.slow.hurries.Store(true)

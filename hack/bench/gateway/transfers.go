@@ -23,7 +23,7 @@ func transferRow(name, what string, measure func(step, context.Context, string) 
 	}}
 }
 
-// distantDownload puts the distance between the gateway and its proxy.
+// distantDownload adds the delay between the gateway and its proxy.
 func (s step) distantDownload(ctx context.Context, row string) error {
 	s, _, err := s.withDistantProxy(ctx, longRoundTrip)
 	if err != nil {
@@ -36,7 +36,7 @@ func (s step) distantDownload(ctx context.Context, row string) error {
 	return s.compareWithTunnel(ctx, row, p, func(c *visit) error { return c.get(50<<20, "", io.Discard) })
 }
 
-// distantUpload puts the distance between the client and the gateway.
+// distantUpload adds the delay between the client and the gateway.
 func (s step) distantUpload(ctx context.Context, row string) error {
 	p, err := s.startProfiledGateway(ctx, "gateway", row)
 	if err != nil {
@@ -50,11 +50,13 @@ func (s step) distantUpload(ctx context.Context, row string) error {
 	return s.compareWithTunnel(ctx, row, p, func(c *visit) error { return c.http2.Post(c.site, "/0?"+http2Option, 10<<20) })
 }
 
-// compareWithTunnel times a transfer on a new connection. Each has a session of its own, so that it also connects to the site.
+// compareWithTunnel times a transfer with mirror and through a plain tunnel, each on a new connection.
+// Each transfer has a session of its own, so that it also opens a new connection to the site.
 func (s step) compareWithTunnel(ctx context.Context, row string, p *program, transfer func(*visit) error) error {
 	for round := range *rounds {
 		tunnel, mirror := s.visitor(p, "h2", fmt.Sprint("default,session=t", round)), s.visitor(p, "h2", fmt.Sprint("default,mirror,session=m", round))
 		tunnel.roots.AppendCertsFromPEM(s.siteCA)
+
 		seconds := map[string]float64{}
 		for name, v := range map[string]visitor{"tunnel": tunnel, "gateway": mirror} {
 			v.lateWindow = curlWindow
@@ -67,6 +69,7 @@ func (s step) compareWithTunnel(ctx context.Context, row string, p *program, tra
 			if err != nil {
 				return fmt.Errorf("%s of the %s: %w", row, name, err)
 			}
+
 			seconds[name] = time.Since(began).Seconds()
 			s.f.Add(name+"_"+row+"_seconds", seconds[name])
 		}

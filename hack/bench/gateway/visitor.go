@@ -12,18 +12,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// visitorCipher is the only cipher of TLS 1.2 that a visitor offers, by which the site recognizes its hello.
+// visitorCipher is the only TLS 1.2 cipher suite that a visitor offers. The site recognizes a
+// visitor's ClientHello by it.
 const visitorCipher = tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256
 
-// visitor is a client for the rows of mirror. It offers Go's default key exchanges, as the gateway does towards a site without mirror,
-// so that both handshakes take the same work.
+// visitor is the client in the rows that measure mirror. It offers Go's default key exchanges, as
+// the gateway does towards a site without mirror, so that both handshakes take the same work.
 type visitor struct {
 	*program
-	// protocol is a name of ALPN.
+	// protocol is an ALPN protocol name.
 	protocol, authorization string
 	mirrored                bool
 	roots                   *x509.CertPool
-	// lateWindow is as in harness.Conn.StartHTTP2.
+	// lateWindow is the argument of harness.Conn.StartHTTP2.
 	lateWindow uint32
 }
 
@@ -62,6 +63,7 @@ func (v visitor) open(ctx context.Context) (*visit, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &visit{Conn: conn, site: v.client.site}
 	err = conn.Tunnel(c.site, v.authorization)
 	if err == nil {
@@ -101,7 +103,7 @@ func (v visitor) getOnce(ctx context.Context, option string) error {
 	return c.get(page, option, io.Discard)
 }
 
-// get copies a page of that size to w. option is for the site, and can be empty.
+// get copies a page of that size to w. option is a query option for the site, and can be empty.
 func (c *visit) get(size int, option string, w io.Writer) error {
 	got, err := c.copyPage(fmt.Sprintf("/%d?%s", size, option), w)
 	if err == nil && got != size {
@@ -114,6 +116,7 @@ func (c *visit) copyPage(path string, w io.Writer) (int, error) {
 	if c.http2 != nil {
 		return c.http2.Get(1, c.site, path+http2Option, w)
 	}
+
 	resp, err := c.Send(fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, c.site), http.StatusOK)
 	if err != nil {
 		return 0, err
@@ -122,7 +125,7 @@ func (c *visit) copyPage(path string, w io.Writer) (int, error) {
 	return int(n), errors.Join(err, resp.Body.Close())
 }
 
-// holdVisits opens n connections, each with one request, which stay open until the step ends.
+// holdVisits opens n connections and sends one request on each. They stay open until the step ends.
 func (s step) holdVisits(ctx context.Context, v visitor, n int) (conns []*visit, err error) {
 	for range n {
 		c, err := v.open(ctx)

@@ -41,7 +41,8 @@ type world struct {
 	siteCertificate, siteCA []byte
 	// inspectionCA is a certificate and its key, in PEM.
 	inspectionCA []byte
-	// copiedHellos counts the site's handshakes with the hello of a visitor, and otherHellos the rest.
+	// copiedHellos counts the site's handshakes that began with a visitor's ClientHello, and
+	// otherHellos counts the rest.
 	copiedHellos, otherHellos *atomic.Int64
 	slow                      *slowSite
 	html                      compressedPage
@@ -55,6 +56,7 @@ func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
 	if err := w.startSite(); err != nil {
 		return w, err
 	}
+
 	store := fleet.NewStore()
 	for i := range 4 {
 		p, err := w.launch(ctx, s, w.File("egress-proxy"), func(address string) ([]string, error) {
@@ -75,15 +77,17 @@ func addProxy(store *fleet.Store, name, address string, certificate []byte) {
 	if certificate != nil {
 		endpoint.Scheme = "https"
 	}
+
 	key := types.NamespacedName{Namespace: "bench", Name: name}
 	store.Apply(&fleet.Proxy{Key: key, UID: name, Mode: v1alpha1.ModeManaged, Provisioned: true, Endpoint: endpoint})
 	store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
 }
 
-// Options in the query make the site close the connection, and reject other versions than HTTP/2.
+// These are options in the query. closeOption makes the site close the connection, and http2Option
+// makes it reject any version other than HTTP/2.
 const closeOption, http2Option = "&close", "&h2"
 
-// countHello changes nothing about the handshake.
+// countHello counts a ClientHello, and changes nothing about the handshake.
 func (w *world) countHello(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if slices.Contains(hello.CipherSuites, visitorCipher) && !slices.Contains(hello.CipherSuites, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256) {
 		w.copiedHellos.Add(1)
@@ -102,6 +106,7 @@ func (w *world) startSite() error {
 	if w.html, err = newCompressedPage(); err != nil {
 		return err
 	}
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	secure, secureErr := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
 		Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}, GetConfigForClient: w.countHello,
@@ -109,6 +114,7 @@ func (w *world) startSite() error {
 	if err := errors.Join(err, secureErr); err != nil {
 		return err
 	}
+
 	block, slow, html := make([]byte, 1<<20), w.slow, w.html
 	// Like nginx, the site lets a client upload at any speed.
 	windows := &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 20, MaxReceiveBufferPerConnection: 16 << 20}
@@ -123,6 +129,7 @@ func (w *world) startSite() error {
 		if strings.Contains(r.URL.RawQuery, closeOption) {
 			w.Header().Set("Connection", "close")
 		}
+
 		if r.URL.Path == htmlPath {
 			html.send(w, r)
 			return
@@ -132,6 +139,7 @@ func (w *world) startSite() error {
 			slow.send(w, r, block[:n])
 			return
 		}
+
 		w.Header().Set("Content-Length", strconv.Itoa(n))
 		for ; n > 0; n -= len(block) {
 			if _, err := w.Write(block[:min(n, len(block))]); err != nil {
@@ -139,6 +147,7 @@ func (w *world) startSite() error {
 			}
 		}
 	})}
+
 	go func() { _ = s.Serve(l) }()
 	go func() { _ = s.Serve(secure) }()
 	w.OnClose(s.Close)
@@ -151,6 +160,7 @@ func (w *world) startAPI(ctx context.Context, store *fleet.Store) (err error) {
 	if w.ledger, err = lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}}); err != nil {
 		return err
 	}
+
 	certificate, key, err := authority.Generate(time.Now())
 	if err != nil {
 		return err
@@ -160,6 +170,7 @@ func (w *world) startAPI(ctx context.Context, store *fleet.Store) (err error) {
 	if err != nil {
 		return err
 	}
+
 	s, err := server.New(server.Options{
 		Token: harness.Token, Fleet: store, Ledger: w.ledger, Clock: clock.RealClock{}, Gateway: server.GatewayOptions{Token: gatewayToken},
 		Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
@@ -167,6 +178,7 @@ func (w *world) startAPI(ctx context.Context, store *fleet.Store) (err error) {
 	if err != nil {
 		return err
 	}
+
 	go func() { _ = w.ledger.Start(ctx) }()
 	listener := s.Listener("127.0.0.1:0", nil)
 	go func() { _ = listener.Start(ctx) }()
@@ -175,6 +187,7 @@ func (w *world) startAPI(ctx context.Context, store *fleet.Store) (err error) {
 		return err
 	}
 	w.api = "http://" + address.String()
+
 	c, err := api.New(api.Options{BaseURL: w.api, Token: harness.Token})
 	if err != nil {
 		return err
