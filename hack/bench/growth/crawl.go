@@ -19,7 +19,8 @@ func (g *gateway) request(host string) []byte {
 	return fmt.Appendf(nil, "GET http://%s/page/%d HTTP/1.1\r\nHost: %[1]s\r\n%[3]s\r\n", host, lastPage.Add(1), authorization)
 }
 
-// crawl asks for so many pages over so many connections, and counts those that were not served.
+// crawl requests the given number of pages over the given number of connections, and counts the
+// pages that were not served.
 func (g *gateway) crawl(ctx context.Context, pages, connections int, hostOf func(page int) string) (lost int, err error) {
 	var next, failed atomic.Int64
 	err = harness.Each(ctx, connections, connections, func(int) error {
@@ -44,7 +45,8 @@ func (g *gateway) crawl(ctx context.Context, pages, connections int, hostOf func
 	return int(failed.Load()), err
 }
 
-// crawlAll is crawl for pages of which none may be lost. It tolerates one in a thousand.
+// crawlAll is like crawl, but expects every page to be served. It fails if more than one page in a
+// thousand is lost.
 func (g *gateway) crawlAll(ctx context.Context, pages, connections int, hostOf func(page int) string) error {
 	lost, err := g.crawl(ctx, pages, connections, hostOf)
 	if err == nil && lost > pages/1000 {
@@ -67,6 +69,7 @@ func (g *gateway) hold(ctx context.Context, n int, waiting *atomic.Int64) error 
 		if _, err := conn.Write(g.request(shop)); err != nil {
 			return err
 		}
+
 		waiting.Add(1)
 		go func() {
 			_, _ = conn.Read(make([]byte, 1))
@@ -76,10 +79,12 @@ func (g *gateway) hold(ctx context.Context, n int, waiting *atomic.Int64) error 
 	return nil
 }
 
-// awaitProbes waits until the gateway has all proxies, so that their first probes do not count.
+// awaitProbes waits until all proxies are available to the gateway, so that the cost of their first
+// probes is not measured.
 func (g *gateway) awaitProbes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 11*time.Minute)
 	defer cancel()
+
 	for harness.Wait(ctx, 100*time.Millisecond) {
 		metrics, err := harness.Scrape(ctx, g.Metrics)
 		if err != nil {
@@ -92,7 +97,7 @@ func (g *gateway) awaitProbes(ctx context.Context) error {
 	return fmt.Errorf("%s: waiting for the first probes: %w", g.name, ctx.Err())
 }
 
-// withProbed is with, but calls use once every proxy has passed its probe.
+// withProbed is like the method with, but calls use only when every proxy has passed its probe.
 func (u setup) withProbed(ctx context.Context, use func(*gateway) error) error {
 	return u.with(ctx, func(g *gateway) error {
 		if err := g.awaitProbes(ctx); err != nil {

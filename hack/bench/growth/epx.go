@@ -20,8 +20,8 @@ import (
 // inspectorSocket is in the home directory of epx, which is the sandbox.
 const inspectorSocket = "inspector.sock"
 
-// runEpx is the main function of epx, beside a server that reports on the process. epx itself
-// cannot say how long it has waited for a lock.
+// runEpx runs the main function of epx, together with a server that reports on the process. epx
+// itself cannot report how long it has waited for a lock.
 func runEpx() int {
 	runtime.GOMAXPROCS(2)
 	runtime.SetMutexProfileFraction(10)
@@ -43,8 +43,8 @@ func runEpx() int {
 	return cli.Run(append([]string{"epx"}, os.Args[1:]...), os.Stdin, os.Stdout, os.Stderr)
 }
 
-// secondsWaitedForExits sums the time that goroutines have waited for a mutex which package exits
-// has then unlocked.
+// secondsWaitedForExits sums the time that goroutines have waited for mutexes that package exits
+// held. The mutex profile attributes a wait to the caller of Unlock.
 func secondsWaitedForExits() float64 {
 	var text strings.Builder
 	_ = pprof.Lookup("mutex").WriteTo(&text, 1)
@@ -67,12 +67,12 @@ func secondsWaitedForExits() float64 {
 
 // setup describes a run of epx.
 type setup struct {
-	// name is that of the profile.
+	// name is the name of the CPU profile.
 	name    string
 	proxies int
-	// rate is the total that a Site allows at the host shop, or empty.
+	// rate is the total rate limit of a Site for the host shop. If it is empty, there is no Site.
 	rate string
-	// respond is as in mock.
+	// respond is passed to the mock.
 	respond func(host string, proxy int) string
 }
 
@@ -89,7 +89,7 @@ metadata: {name: shop}
 spec: {hosts: [%s], rateLimit: {total: %s}}
 `
 
-// with calls use once epx has started its command.
+// with starts epx, and calls use once epx has started its command.
 func (u setup) with(ctx context.Context, use func(*gateway) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -98,6 +98,7 @@ func (u setup) with(ctx context.Context, use func(*gateway) error) error {
 		if err != nil {
 			return err
 		}
+
 		self, err := os.Executable()
 		if err != nil {
 			return err
@@ -121,6 +122,7 @@ func (u setup) flags(ctx context.Context, s *harness.Sandbox) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	var list []byte
 	for n := range u.proxies {
 		list = fmt.Appendf(list, "%s:%d:secret\n", address, n)
@@ -161,7 +163,7 @@ func (g *gateway) costSoFar(ctx context.Context) (c cost, err error) {
 	return c, err
 }
 
-// measure returns what epx uses during work.
+// measure returns the CPU time and the lock waits of epx while work runs.
 func (g *gateway) measure(ctx context.Context, work func() error) (cost, error) {
 	if *profiles != "" {
 		if _, err := g.inspect(ctx, "/begin"); err != nil {

@@ -49,7 +49,7 @@ func run(ctx context.Context) error {
 	var wanted []harness.Figure
 	for _, r := range rows {
 		harness.Note("row %s", r.name)
-		if err := r.measure(ctx, f); err != nil { // the figures of the row then count as missed
+		if err := r.measure(ctx, f); err != nil { // The figures of the row then count as missed.
 			harness.Note("row %s has failed: %v", r.name, err)
 		}
 		wanted = append(wanted, r.figures...)

@@ -17,11 +17,13 @@ const shop, probeHost = "shop.test", "probe.test"
 const (
 	served  = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 4\r\n\r\npage"
 	refused = "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n"
-	// pausedForLong names an end that a request with the longest wait is held for, and that no row lives to see.
+	// pausedForLong asks for a pause that is short enough for the gateway to hold a request with
+	// the longest wait, and so long that it does not end during any row.
 	pausedForLong = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3000\r\nContent-Length: 0\r\n\r\n"
 )
 
-// mock plays every proxy and every site, and dials nothing. The user name is the number of a proxy.
+// mock acts as every proxy and every site, and opens no connections. The user name of a request is
+// the number of its proxy.
 type mock struct {
 	// respond returns the response of a site. If it is nil, every page is served.
 	respond func(host string, proxy int) string
@@ -34,6 +36,7 @@ func (m mock) listen(ctx context.Context) (string, error) {
 		return "", err
 	}
 	context.AfterFunc(ctx, func() { _ = l.Close() })
+
 	go func() {
 		for {
 			conn, err := l.Accept()
@@ -54,9 +57,10 @@ func (m mock) serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
+
 		req.Header.Set("Authorization", req.Header.Get("Proxy-Authorization"))
 		name, _, _ := req.BasicAuth()
-		user = cmp.Or(name, user) // the requests inside a tunnel have no credentials
+		user = cmp.Or(name, user) // The requests inside a tunnel have no credentials.
 		if _, err := io.WriteString(conn, m.responseTo(req, user)); err != nil {
 			return
 		}

@@ -14,13 +14,14 @@ const (
 	measuredPages = 10_000
 )
 
-// measurePages records the cost of a page under the name of u, after warmUp pages that show the
-// gateway which exits are refused.
+// measurePages records the cost of a page under the name of u. It first crawls warmUp pages, from
+// which the gateway learns which exits the site rejects.
 func measurePages(ctx context.Context, f harness.Figures, u setup, warmUp int, hostOf func(int) string) error {
 	return u.withProbed(ctx, func(g *gateway) error {
 		if _, err := g.crawl(ctx, warmUp, connections, hostOf); err != nil {
 			return err
 		}
+
 		used, err := g.measure(ctx, func() error { return g.crawlAll(ctx, measuredPages, connections, hostOf) })
 		if err == nil {
 			f.Add(u.name+"_cpu_micros", used.cpu*1e6/measuredPages)
@@ -37,7 +38,7 @@ func pageFigures(name string) []harness.Figure {
 	}
 }
 
-// addRatio divides two figures. The result is not a number if one of them is missing.
+// addRatio records the ratio of two figures. The result is NaN if one of them is missing.
 func addRatio(f harness.Figures, name, dividend, divisor string) {
 	f.Add(name, f.Median(dividend)/f.Median(divisor))
 }
@@ -81,8 +82,8 @@ func proxiesRow() row {
 }
 
 // sitesRow crawls healthy sites through 1,000 proxies. The largest size fills the table of sites.
-// Its bound compares the two larger sizes, because both have more pairs of a site and a proxy than
-// the gateway keeps idle connections, and a new connection doubles the cost of a page.
+// The bound compares the two larger sizes, because a new connection doubles the cost of a page, and
+// both of them have more pairs of a site and a proxy than the gateway keeps idle connections.
 func sitesRow() row {
 	sizes := []int{1, 10, 100}
 	nameOf := func(sites int) string { return fmt.Sprintf("growth_%d_sites", sites) }
@@ -108,9 +109,9 @@ func sitesRow() row {
 	return r
 }
 
-// statedPauseRow lets two hosts ask for a pause: the shop after a page, and another from the start. It
-// then crawls other hosts. Each gets two requests, because a host that has served only one page is
-// forgotten early.
+// statedPauseRow lets two hosts ask for a pause: the shop after its first page, and another host
+// from the start. It then crawls other hosts. Each of those gets two requests, because the gateway
+// soon forgets a host that has served only one page.
 func statedPauseRow() row {
 	const name, hosts, endTestInterval = "growth_requests_during_stated_pause", 100_000, 5 * time.Minute
 	const neverServes = "closed.test"
@@ -127,7 +128,8 @@ func statedPauseRow() row {
 		}}
 		return u.withProbed(ctx, func(g *gateway) error {
 			otherHost := func(page int) string { return fmt.Sprintf("host%d.test", page/2) }
-			// A crawler that other sites serve gets its error at once. These few hosts do not make it broad.
+			// While other sites serve a crawler, a request to a paused site fails at once. These
+			// few hosts are not enough to count as a broad crawl.
 			tryPaused := func() error {
 				if err := g.crawlAll(ctx, 2, 1, otherHost); err != nil {
 					return err
@@ -135,9 +137,11 @@ func statedPauseRow() row {
 				_, err := g.crawl(ctx, 2, 1, func(page int) string { return []string{shop, neverServes}[page%2] })
 				return err
 			}
+
 			if err := g.crawlAll(ctx, 1, 1, onlyShop); err != nil {
 				return err
 			}
+
 			began := time.Now()
 			if err := tryPaused(); err != nil {
 				return err

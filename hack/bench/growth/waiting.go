@@ -15,11 +15,11 @@ const settleTime, waitTime = 3 * time.Second, 5 * time.Second
 // mostWaitingCores bounds the share of a core that epx uses while 5,000 requests wait.
 const mostWaitingCores = 0.12
 
-// maxRounds bounds how often the requests that have not waited are replaced.
+// maxRounds bounds how often new requests are sent to replace those that have not waited.
 const maxRounds = 10
 
-// waitingRow measures the share of a core that epx uses while requests wait. Each size has its own
-// run of epx, and the last one has the bound.
+// waitingRow measures the share of a core that epx uses while requests wait. Each number of
+// requests has its own run of epx, and only the largest has a bound.
 func waitingRow(name string, run func(ctx context.Context, name string, requests int, hold func(*gateway) error) error) row {
 	sizes := []int{50, 500, 5000}
 	nameOf := func(requests int) string { return fmt.Sprintf("growth_%s_%d_cores", name, requests) }
@@ -74,14 +74,14 @@ func (g *gateway) coresWhileWaiting(ctx context.Context, requests int) (float64,
 	return used.cpu / time.Since(began).Seconds(), err
 }
 
-// pacedRow has a rate at which the last request gets its turn after four minutes, so that none is refused.
+// pacedRow sets a rate at which the last request is sent after four minutes, so that none is rejected.
 func pacedRow() row {
 	return waitingRow("paced", func(ctx context.Context, name string, requests int, hold func(*gateway) error) error {
 		return setup{name: name, proxies: 20, rate: fmt.Sprintf("%d/m", requests/4)}.withProbed(ctx, hold)
 	})
 }
 
-// pausedRow lets the shop serve each proxy before it asks all of them for a pause.
+// pausedRow lets the shop serve each proxy, and then ask all of them for a pause.
 func pausedRow() row {
 	const proxies = 2000
 	return waitingRow("paused", func(ctx context.Context, name string, _ int, hold func(*gateway) error) error {
@@ -102,8 +102,8 @@ func pausedRow() row {
 	})
 }
 
-// unreachedRateRow compares the speed of a crawl that wants 300 pages a second with and without a
-// rate of 5,000.
+// unreachedRateRow compares the speed of a crawl that asks for 300 pages a second with and without
+// a rate limit of 5,000 a second.
 func unreachedRateRow() row {
 	const name, pages, connections = "growth_unreached_rate_speed", 1500, 30
 	measure := func(ctx context.Context, f harness.Figures) error {
