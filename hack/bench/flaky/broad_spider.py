@@ -43,7 +43,7 @@ def tell(kind, **fields):
 
 
 class Audit:
-    """Numbers each request for the auditor, and tells how it has ended."""
+    """Numbers each request for the auditor, and reports how it has ended."""
 
     asked = 0
 
@@ -63,7 +63,10 @@ class Audit:
 
 
 class Broad(Spider):
-    """Adds a URL whenever one is done, because the scheduler's CPU time grows with the number of queued hosts."""
+    """Adds a URL whenever one is done.
+
+    The scheduler's CPU time grows with the number of queued hosts, so the queue must stay short.
+    """
 
     name = "broad"
 

@@ -32,12 +32,14 @@ func (w *world) newTransport(proxy *url.URL, authorities []byte) *http.Transport
 	}
 }
 
-// newClient returns a client that picks a random proxy for each request, and has the row's timeout and retries.
+// newClient returns a client that picks a random proxy for each request, and has the row's timeout
+// and retries.
 func (w *world) newClient(proxies []*url.URL, authorities []byte) fetchFunc {
 	var transports []*http.Transport
 	for _, proxy := range proxies {
 		transports = append(transports, w.newTransport(proxy, authorities))
 	}
+
 	try := func(ctx context.Context, p page) error {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(w.timeout, defaultTimeout))
 		defer cancel()
@@ -47,6 +49,7 @@ func (w *world) newClient(proxies []*url.URL, authorities []byte) fetchFunc {
 		}
 		return w.get(ctx, transport, p, func() {})
 	}
+
 	return func(ctx context.Context, p page) error {
 		err := try(ctx, p)
 		for retry := 0; err != nil && retry < w.retries; retry++ {
@@ -56,9 +59,11 @@ func (w *world) newClient(proxies []*url.URL, authorities []byte) fetchFunc {
 	}
 }
 
-// get sends one request, and compares the body with the original. It calls progress whenever a part of the response arrives.
+// get sends one request, and compares the body with the original. It calls progress whenever a part
+// of the response arrives.
 func (w *world) get(ctx context.Context, transport *http.Transport, p page, progress func()) error {
-	// net/http repeats a request whose connection was closed, unless it cannot rewind the body. It does not send an empty body.
+	// net/http repeats a request whose connection was closed, unless it cannot rewind the body. It
+	// does not send an empty body.
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint(w.siteURL, pagePath, p.number), io.NopCloser(strings.NewReader("")))
 	if err != nil {
 		return err
@@ -66,12 +71,14 @@ func (w *world) get(ctx context.Context, transport *http.Transport, p page, prog
 	if w.cookie {
 		req.Header.Set("Cookie", trackingCookie)
 	}
+
 	resp, err := w.log.Client(transport, "", "").RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("no response: %w", err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
 	progress()
+
 	if resp.StatusCode == http.StatusOK {
 		version, _ := strconv.Atoi(resp.Header.Get(versionField))
 		err = verify(resp.Body, p.content(version), progress)
@@ -79,6 +86,7 @@ func (w *world) get(ctx context.Context, transport *http.Transport, p page, prog
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // It only explains the error.
 		err = fmt.Errorf("%s: %q", resp.Status, text)
 	}
+
 	if tries := resp.Header.Get("X-Egress-Tries"); err != nil && tries != "" {
 		return fmt.Errorf("%w (tries: %s, proxy: %s)", err, tries, resp.Header.Get("X-Egress-Proxy"))
 	}

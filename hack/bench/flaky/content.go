@@ -11,7 +11,8 @@ import (
 
 var errWrongBody = errors.New("wrong body")
 
-// letters is the text that every body repeats. Its length is prime, so that a shift by whole buffers changes the content.
+// letters is the text that every body repeats. Its length is prime, so that a shift by whole
+// buffers changes the content.
 var letters = sync.OnceValue(func() []byte {
 	random := rand.New(rand.NewPCG(0, 0))
 	text := make([]byte, 1_000_003)
@@ -21,7 +22,8 @@ var letters = sync.OnceValue(func() []byte {
 	return text
 })
 
-// endlessText is the position in letters at which a body begins.
+// endlessText is a body that repeats letters without end. Its value is the position in letters at
+// which it begins.
 type endlessText int64
 
 func (t endlessText) ReadAt(data []byte, offset int64) (n int, err error) {
@@ -39,12 +41,14 @@ type page struct {
 	file, chunked bool
 }
 
-// content returns a version of the page. Two versions differ all the way through, so that a body that joins them matches neither.
+// content returns a version of the page. Two versions differ throughout, so a body that is spliced
+// from both matches neither.
 func (p page) content(version int) *io.SectionReader {
 	return io.NewSectionReader(endlessText(p.number*7919+version), 0, p.size)
 }
 
-// verify reads a body to its end, and calls progress after each read. It returns errWrongBody or the error of the body.
+// verify compares a body with the original, and calls progress after each read. It returns
+// errWrongBody, or the error from reading the body.
 func verify(body io.Reader, original *io.SectionReader, progress func()) error {
 	got := make([]byte, 16<<10)
 	want := make([]byte, len(got))
@@ -55,6 +59,7 @@ func verify(body io.Reader, original *io.SectionReader, progress func()) error {
 		if !bytes.Equal(got[:n], want[:available]) {
 			return fmt.Errorf("%w: it differs within %d bytes after byte %d", errWrongBody, n, offset)
 		}
+
 		offset += int64(n)
 		switch {
 		case err == io.EOF && offset == original.Size():

@@ -20,7 +20,7 @@ const (
 
 // result is what the clients, the site and the proxies have seen of one crawl.
 type result struct {
-	// lost includes the wrong bodies, and the pages that were not asked for in time.
+	// lost includes the wrong bodies, and the pages that were not requested in time.
 	delivered, lost, wrong int
 	// pageTime and pageBytes are sums over the delivered pages.
 	pageTime   time.Duration
@@ -28,9 +28,10 @@ type result struct {
 	took       time.Duration
 	requests   int
 	proxyBytes int64
-	// unasked counts the pages that were not asked for in time.
+	// unasked counts the pages that were not requested in time.
 	unasked int
-	// replaced counts the URLs whose host's own rejection did not reach the client. highestCost is from openWeb.
+	// replaced counts the URLs for which the host's own rejection did not reach the client.
+	// highestCost is from openWeb.counts.
 	replaced    int
 	highestCost float64
 	// clientBusy is the share of the time in which Scrapy ran or waited for a CPU.
@@ -49,6 +50,7 @@ type comparison struct{ ours, peer result }
 func (r row) pair() harness.Pair {
 	var c comparison
 	p := harness.Pair{Name: r.name, Alone: r.alone, Report: func() error { return r.report(c) }}
+
 	p.Ours = func(ctx context.Context) (err error) {
 		switch {
 		case len(r.runs) > 0:
@@ -60,6 +62,7 @@ func (r row) pair() harness.Pair {
 		}
 		return err
 	}
+
 	p.Peer = func(ctx context.Context) (err error) {
 		c.peer, err = r.crawlWithPeer(ctx)
 		return err
@@ -108,6 +111,7 @@ func (r row) crawlRepeatedly(ctx context.Context) (sum result, err error) {
 		once := r
 		once.site.rule = r.runs[i]
 		got, err := once.inWorld(ctx, (*world).crawlWithGateway)
+
 		mu.Lock()
 		defer mu.Unlock()
 		sum.delivered += got.delivered
@@ -134,12 +138,14 @@ func (w *world) crawlWithGateway(ctx context.Context) (got result, err error) {
 			got, crawlErr = w.crawlThrough(ctx, g.Authority, g.URL)
 			harness.Wait(ctx, reportDelay)
 		}()
+
 		seen, watchErr := w.watch(ctx, g.API, done)
 		<-done
 		got.diagnosis = seen
 		got.peakMiB = g.PeakMiB()
 		return errors.Join(crawlErr, watchErr)
 	})
+
 	got.summary = summary
 	got.breaches = w.log.Check(w.terms(), sent)
 	return got, err
@@ -152,6 +158,7 @@ func (w *world) crawlThrough(ctx context.Context, authorities []byte, proxies ..
 	} else {
 		r = w.crawl(ctx, w.newClient(proxies, authorities))
 	}
+
 	if w.web != nil {
 		var costliest string
 		r.requests, costliest, r.highestCost = w.web.counts()
@@ -160,10 +167,11 @@ func (w *world) crawlThrough(ctx context.Context, authorities []byte, proxies ..
 	return r, err
 }
 
-// crawl fetches each page, and prints the error of each page that is lost against the row's expectation.
+// crawl fetches each page, and prints the error of each lost page unless the row expects that failure.
 func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(w.longest, defaultLongest), errors.New("the crawl has taken too long"))
 	defer cancel()
+
 	began := time.Now()
 	var asked atomic.Int64
 	var mu sync.Mutex
@@ -176,12 +184,14 @@ func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 				if p.number >= w.pages {
 					return
 				}
+
 				sent := time.Now()
 				err := fetch(ctx, p)
 				took := time.Since(sent)
 				if w.timed && ctx.Err() != nil {
 					return
 				}
+
 				if w.unexpected(err) {
 					harness.Note("%s lost page %d (%d bytes) in %.1f s: %v", w.name, p.number, p.size, took.Seconds(), err)
 				}
@@ -192,10 +202,12 @@ func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 		})
 	}
 	running.Wait()
+
 	r.unasked = max(0, w.pages-int(asked.Load()))
 	if r.unasked > 0 && !w.timed {
 		harness.Note("%s lost %d pages that it never asked for: %v", w.name, r.unasked, context.Cause(ctx))
 	}
+
 	r.took = time.Since(began)
 	r.lost = w.pages - r.delivered
 	r.requests = w.origin.requestCount()

@@ -10,31 +10,37 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// reportDelay is the time in which the gateway's last conclusions reach the API and are polled.
+// reportDelay is how long it takes until the gateway's last findings have reached the API and have
+// been polled.
 const reportDelay = 2500 * time.Millisecond
 
-// diagnosis is the worst that the gateway has said at any time of a crawl.
+// diagnosis holds the problems that the gateway has reported at any time during a crawl.
 type diagnosis struct {
 	// findings has each conclusion about the site once, and "paced" if the site was paced.
 	findings []string
-	// unhealthy is counted only in a row with a limit for the account, because listing the proxies takes CPU time.
+	// unhealthy is counted only in a row with a limit for the account, because listing the proxies
+	// takes CPU time.
 	unhealthy int
 }
 
 // watch polls the API until done is closed, because a finding can be gone before the summary.
 func (w *world) watch(ctx context.Context, api *client.Client, done <-chan struct{}) (d diagnosis, err error) {
-	if w.alone { // Such a row has no bound on findings, and its load can make a poll time out.
+	// Such a row has no bound on findings, and its load can make a poll time out.
+	if w.alone {
 		return d, nil
 	}
-	if w.web != nil || len(w.runs) > 0 { // These sites do reject requests, so their findings are true.
+	// These sites do reject requests, so their findings are true.
+	if w.web != nil || len(w.runs) > 0 {
 		return d, nil
 	}
+
 	for {
 		select {
 		case <-done:
 			return d, nil
 		case <-time.After(time.Second):
 		}
+
 		findings, err := currentFindings(ctx, api)
 		if err != nil {
 			return d, err
@@ -45,6 +51,7 @@ func (w *world) watch(ctx context.Context, api *client.Client, done <-chan struc
 				d.findings = append(d.findings, finding)
 			}
 		}
+
 		if w.accountLimit > 0 {
 			unhealthy, err := countUnhealthy(ctx, api)
 			if err != nil {
@@ -63,6 +70,7 @@ func currentFindings(ctx context.Context, api *client.Client) (findings []string
 			findings = append(findings, f.Conclusion)
 		}
 	}
+
 	paced, err := api.PacedTargets(ctx)
 	if len(paced) > 0 {
 		findings = append(findings, "paced")

@@ -1,12 +1,16 @@
-// Command flaky crawls through slow, flaky and rotating proxies with epx run, beside a peer that has no gateway. It prints each figure as
-// "bench <name> <value>" and exits with 1 if a bound is missed. Lost pages and the summaries of epx go to standard error. It needs Linux.
-// With -family crawlers, the proxies are reliable and the crawlers differ: they visit many hosts, have a short timeout or fetch one page.
+// Command flaky crawls through slow, flaky and rotating proxies with epx run, and compares that
+// with a peer that has no gateway. It prints each figure as "bench <name> <value>" and exits with 1
+// if a bound is missed. Lost pages and the summaries of epx go to standard error. It needs Linux.
+// With -family crawlers, the proxies are reliable and the crawlers differ: they visit many hosts,
+// have a short timeout or fetch one page.
 //
-// This process is the sites, the proxies and the clients. The gateway and its peer each get their own site and proxies from the same seed,
-// and crawl at the same time, so that both meet the same load on the CPU. The seed fixes the pages, the exits and each exit's sequence of
-// faults, but not which request meets a fault.
+// This process runs the sites, the proxies and the clients. The gateway and its peer each get their
+// own site and proxies from the same seed, and crawl at the same time, so that both run under the
+// same CPU load. The seed fixes the pages, the exits and each exit's sequence of faults, but not
+// which request meets a fault.
 //
-// Both crawls are recorded, so that they do equal work, and package audit checks the one through the gateway.
+// Both crawls are recorded, so that they do equal work, and package audit checks the one through
+// the gateway.
 //
 // # Flaky proxies
 //
@@ -43,7 +47,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// stagger separates the starts of two rows, because a start takes the most CPU time.
+// stagger separates the starts of two rows, because a row uses the most CPU time while it starts.
 const stagger = 2 * time.Second
 
 var (
@@ -71,9 +75,11 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	if epx, err = harness.FindEpx(ctx, s, *program); err != nil {
 		return err
 	}
+
 	var pairs []harness.Pair
 	for _, r := range chosen {
 		pairs = append(pairs, r.pair())

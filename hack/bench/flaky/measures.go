@@ -17,7 +17,8 @@ type measure struct {
 	of         func(comparison) float64
 }
 
-// report prints the figures of both crawls, and returns an error for each bound that the gateway has missed.
+// report prints the figures of both crawls, and returns an error for each bound that the gateway
+// has missed.
 func (r row) report(c comparison) error {
 	name := r.name
 	harness.NoteSummary(name, c.ours.summary)
@@ -25,18 +26,21 @@ func (r row) report(c comparison) error {
 	if r.peer != noPeer {
 		c.peer.printFigures(name + "_" + string(r.peer))
 	}
+
 	values := harness.Figures{}
 	var figures []harness.Figure
 	for _, m := range append([]measure{noWrongBodies()}, r.measures...) {
 		values.Add(name+"_"+m.name, m.of(c))
 		figures = append(figures, harness.AtMost(name+"_"+m.name, m.most, m.what))
 	}
+
 	if r.timed {
 		if c.peer.delivered > 0 { // Otherwise the figure counts as not measured.
 			values.Add(name+"_pages_vs_peer", float64(c.ours.delivered)/float64(c.peer.delivered))
 		}
 		figures = append(figures, harness.AtLeast(name+"_pages_vs_peer", r.leastPagesVsPeer, "pages a minute ÷ the peer's"))
 	}
+
 	return errors.Join(values.Report(figures...), harness.ReportBreaches(name, c.ours.breaches))
 }
 

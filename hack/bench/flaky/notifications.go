@@ -29,6 +29,7 @@ func (w *world) crawlWithServe(ctx context.Context) (got result, err error) {
 		harness.Note("%s has sent the notification %s", w.name, text)
 	}))
 	defer chat.Close()
+
 	err = harness.InSandbox(func(s *harness.Sandbox) error {
 		metrics, err := s.Address()
 		if err != nil {
@@ -38,17 +39,20 @@ func (w *world) crawlWithServe(ctx context.Context) (got result, err error) {
 		if err != nil {
 			return err
 		}
+
 		authority, caErr := epx.Command(ctx, s, "ca").Output()
 		address, urlErr := epx.Command(ctx, s, "url", "--inspect").Output()
 		proxy, err := url.Parse(strings.TrimSpace(string(address)))
 		if err := errors.Join(caErr, urlErr, err); err != nil {
 			return fmt.Errorf("asking epx for its CA and URL: %w", err)
 		}
+
 		got, err = w.crawlThrough(ctx, authority, proxy)
 		got.peakMiB = server.PeakMiB()
 		if err := errors.Join(err, server.Lives(ctx, reportDelay)); err != nil {
 			return err
 		}
+
 		w.log.Close()
 		counts, err := harness.SentRequests(ctx, metrics)
 		got.breaches = w.log.Check(w.terms(), counts)
@@ -58,17 +62,19 @@ func (w *world) crawlWithServe(ctx context.Context) (got result, err error) {
 	return got, err
 }
 
-// startServe blocks until a proxy is ready. The program ends with the sandbox.
+// startServe starts epx serve, and blocks until a proxy is ready. The program ends with the sandbox.
 func startServe(ctx context.Context, s *harness.Sandbox, w *world, more ...string) (*harness.Program, error) {
 	flags, err := epx.Flags(ctx, s, w.upstream)
 	if err != nil {
 		return nil, err
 	}
+
 	args := []string{"serve", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0", "--console-listen=127.0.0.1:0"}
 	server, err := s.Launch(ctx, string(epx), []string{"HOME=" + s.Dir}, slices.Concat(args, more, flags)...)
 	if err != nil {
 		return nil, err
 	}
+
 	return server, server.Await(ctx, time.Minute, func() error {
 		list, err := epx.Command(ctx, s, "get", "proxies").CombinedOutput()
 		if err != nil || !strings.Contains(string(list), " Ready ") {

@@ -21,7 +21,7 @@ import (
 
 var errReplaced = errors.New("not the host's own response")
 
-// hostKind is how a host treats every client. Its name is a part of the host's name.
+// hostKind describes how a host treats every client. The name of the kind is a part of the host's name.
 type hostKind struct {
 	name    string
 	percent int
@@ -29,12 +29,13 @@ type hostKind struct {
 	// rejection is the status of every response, unless it is 0.
 	rejection                      int
 	redirects, challenges, expired bool
-	// shop makes the host one of a platform, whose hosts share a limit for each address.
+	// shop makes the host part of a shop platform, whose hosts share one rate limit for each client
+	// address.
 	shop bool
 }
 
-// hostKinds returns the mix. The totals of dead and of blocking hosts follow a published scan of ten million domains, and the other shares
-// are estimates.
+// hostKinds returns the kinds of hosts with their shares. The totals of dead and of blocking hosts
+// follow a published scan of ten million domains, and the other shares are estimates.
 func hostKinds() []hostKind {
 	return []hostKind{
 		{name: "pages", percent: 43},
@@ -53,13 +54,14 @@ func hostKinds() []hostKind {
 	}
 }
 
-// kindOf takes an unknown name for a host with pages.
+// kindOf returns the kind of a host. An unknown name counts as a host that serves pages.
 func kindOf(host string) hostKind {
 	kinds := hostKinds()
 	return kinds[max(0, slices.IndexFunc(kinds, func(k hostKind) bool { return strings.HasSuffix(host, "-"+k.name+".test") }))]
 }
 
-// hostName gives each hundred hosts exactly the mix, in an order that depends on the seed.
+// hostName returns the name of a host. Each hundred hosts have exactly the shares of hostKinds, in
+// an order that depends on the seed.
 func hostName(number int) string {
 	rank := rand.New(rand.NewPCG(*seed, uint64(number/100))).Perm(100)[number%100]
 	kinds := hostKinds()
@@ -70,7 +72,7 @@ func hostName(number int) string {
 	return fmt.Sprintf("h%d-%s.test", number, kinds[0].name)
 }
 
-// openWeb is all hosts of a broad crawl, in one server.
+// openWeb serves all hosts of a broad crawl from one server.
 type openWeb struct {
 	pages, shops *site
 	urlsPerHost  int
@@ -78,7 +80,8 @@ type openWeb struct {
 
 	mu       sync.Mutex
 	requests int
-	// costs counts the requests for each hopeless host and for each of its URLs. A host's count includes failed connections.
+	// costs counts the requests for each hopeless host, which is one that never serves a page, and
+	// for each of its URLs. A host's count includes failed connections.
 	costs map[string]float64
 }
 
@@ -88,7 +91,8 @@ func newOpenWeb(pages *site, urlsPerHost int, authority *harness.Authority) *ope
 	return &openWeb{pages: pages, shops: newSite(shops), urlsPerHost: urlsPerHost, authority: authority, costs: map[string]float64{}}
 }
 
-// url leads through a hundred hosts in turn until each has had its URLs, and then through the next hundred.
+// url returns the URL of a page. Consecutive pages cycle through a hundred hosts until each host
+// has had urlsPerHost URLs, and then move on to the next hundred.
 func (o *openWeb) url(page int) string {
 	host := page/(100*o.urlsPerHost)*100 + page%100
 	return fmt.Sprint("https://", hostName(host), pagePath, page)
@@ -120,6 +124,7 @@ func (o *openWeb) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if kind.challenges {
 		w.Header().Set("Cf-Mitigated", "challenge")
 	}
+
 	switch {
 	case kind.rejection != 0:
 		w.WriteHeader(kind.rejection)
@@ -148,7 +153,8 @@ func (o *openWeb) count(req *http.Request, kind hostKind) {
 	}
 }
 
-// counts returns the requests to all hosts, and the highest cost of a hopeless URL. A host's cost is divided among its URLs.
+// counts returns the requests to all hosts, and the highest cost of a hopeless URL. A host's cost
+// is divided among its URLs.
 func (o *openWeb) counts() (requests int, costliest string, highest float64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -170,6 +176,7 @@ func (o *openWeb) get(ctx context.Context, transport http.RoundTripper, p page) 
 	if err != nil {
 		return err
 	}
+
 	rejection := kindOf(req.Host).rejection
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	if err != nil && rejection != 0 {
@@ -179,10 +186,12 @@ func (o *openWeb) get(ctx context.Context, transport http.RoundTripper, p page) 
 		return err
 	}
 	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
+
 	if resp.StatusCode == http.StatusOK {
 		version, _ := strconv.Atoi(resp.Header.Get(versionField))
 		return verify(resp.Body, p.content(version), func() {})
 	}
+
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // A cut body differs from the host's page.
 	own := resp.StatusCode == rejection && string(text) == rejectionPage(req.Host)
 	if rejection != 0 && !own {

@@ -15,7 +15,8 @@ const (
 	loopPeer peer = "loop"
 	// directPeer is the same client with the same list and no gateway.
 	directPeer peer = "direct"
-	// unheldPeer is the same crawl through another gateway, of responses that a gateway does not hold back.
+	// unheldPeer is the same crawl through another gateway, but with a type of response that a
+	// gateway does not buffer.
 	unheldPeer peer = "unheld"
 )
 
@@ -25,7 +26,8 @@ type row struct {
 	profile flakyproxy.Profile
 	// accountLimit bounds the open sockets of all proxies together, unless it is 0.
 	accountLimit int64
-	// vendor declares the endpoint as a vendor with IDs. Otherwise the proxies are ordinary lines of a list.
+	// vendor declares the endpoint as a vendor with IDs. Otherwise the proxies are ordinary lines
+	// of a list.
 	vendor, socks, mirror bool
 	site                  siteOptions
 	pages, clients        int
@@ -35,22 +37,23 @@ type row struct {
 	cookie bool
 	// timeout bounds a whole page, and longest bounds the crawl. Each has a default.
 	timeout, longest time.Duration
-	// timed is for a crawl that has more pages than it can get in its longest time.
+	// timed marks a crawl that has more pages than it can fetch within longest.
 	timed bool
 	// retries is how often the client repeats a failed request.
 	retries int
-	// urlsPerHost replaces the site with the hosts of an openWeb, unless it is 0. With scrapy, Scrapy crawls them.
+	// urlsPerHost replaces the site with the hosts of an openWeb, unless it is 0. If scrapy is set,
+	// Scrapy crawls them.
 	urlsPerHost int
 	scrapy      bool
 	// notifies uses epx serve, because epx run sends no notifications.
 	notifies bool
 	// runs repeats the crawl once for each rule, with a new site and a new gateway.
 	runs []rule
-	// alone is for a row that takes all CPU time. Such rows come last.
+	// alone marks a row that uses all CPU time. Such rows come last.
 	alone    bool
 	peer     peer
 	measures []measure
-	// leastPagesVsPeer bounds the pages of a timed crawl, divided by the peer's.
+	// leastPagesVsPeer is the lower bound for the pages of a timed crawl, divided by the peer's.
 	leastPagesVsPeer float64
 }
 
@@ -62,7 +65,8 @@ func flakyRows() []row {
 	return rows
 }
 
-// profileRow crawls a healthy site. mostLost is a percentage, and mostTime is relative to the retry loop.
+// profileRow crawls a healthy site. mostLost is a percentage, and mostTime is relative to the retry
+// loop.
 func profileRow(p flakyproxy.Profile, mostLost, mostTime float64) row {
 	return row{
 		name: p.Name, profile: p, site: siteOptions{fileEvery: 100}, pages: 1200, clients: 16, longest: 8 * time.Minute, peer: loopPeer,
@@ -88,13 +92,14 @@ func profileRows() []row {
 	plain.name = "http"
 	plain.site.plain = true
 
-	// A cookie delays each second try until the retry loop would give up the first.
+	// With a cookie, the gateway delays each second try until the time at which the retry loop
+	// would give up the first.
 	cookie := profileRow(flakyproxy.Shared(), 0.1, 1.3)
 	cookie.name = "cookie"
 	cookie.cookie = true
 
 	datacenter := profileRow(flakyproxy.Datacenter(), 0.1, 1.2)
-	datacenter.clients = 4 // With 16 clients, the row would measure the CPU.
+	datacenter.clients = 4 // With 16 clients, the CPU would limit the row.
 
 	return []row{
 		free, profileRow(flakyproxy.Poor(), 0.1, 1.2), cookie, profileRow(flakyproxy.Shared(), 0.1, 0.8), socks, mirror, plain,
@@ -118,6 +123,7 @@ func faultRows() []row {
 	cutting.CutAfter = 300_000
 	forging := reliable(20, 200)
 	forging.Forging = 0.05
+
 	return []row{
 		{
 			name: "rotating_ban", profile: rotating, site: siteOptions{size: small, limit: banAfter(20)}, pages: 300, clients: 8, reconnects: true,
@@ -132,7 +138,8 @@ func faultRows() []row {
 			peer: loopPeer, measures: []measure{lostPercent(0), noFindings()},
 		},
 		{
-			// Two tries meet at a site only if it keeps the first waiting. The long round trip makes them meet for longer than the auditor's slack.
+			// Two tries overlap at a site only if the site keeps the first one waiting. The long
+			// round trip makes them overlap for longer than the auditor's slack.
 			name: "silent_cookie", profile: reliable(4, 800), site: siteOptions{size: small, rule: ignoreRequest(50)}, pages: 100, clients: 8,
 			cookie: true, measures: []measure{lostPercent(0), noFindings()},
 		},
@@ -157,7 +164,8 @@ func faultRows() []row {
 			pages: 600, clients: 8, peer: loopPeer, measures: []measure{lostPercent(0), timeVsPeer(1.5)},
 		},
 		{
-			// The retry loop reconnects too, because its idle connections would otherwise fill the account.
+			// The retry loop reconnects too, because its idle connections would otherwise use up
+			// the account's limit.
 			name: "account", profile: reliable(1000, 400), accountLimit: 500, site: siteOptions{size: small}, pages: 3000, clients: 50,
 			reconnects: true, peer: loopPeer, measures: []measure{lostPercent(0), noUnhealthyProxies(), noFindings()},
 		},
@@ -165,7 +173,8 @@ func faultRows() []row {
 }
 
 func memoryRows() []row {
-	// A gateway holds 64 MiB of bodies for one principal. The garbage collector doubles that, and two equal crawls differ by the rest.
+	// A gateway buffers 64 MiB of bodies for one principal, and the garbage collector doubles that.
+	// The remaining 64 MiB allow for the difference between two equal crawls.
 	const mostGrowthMiB = 2*64 + 64
 	return []row{
 		{

@@ -12,7 +12,8 @@ import (
 // noResponse is the status for a request that is never answered.
 const noResponse = 0
 
-// limit lets a site serve so many pages to an address in any period, and respond to further requests with the status.
+// limit lets a site serve this number of pages to an address in any period. Further requests get
+// the status.
 type limit struct {
 	pages  int
 	period time.Duration
@@ -25,7 +26,7 @@ func limitPerAddress(pages int, period time.Duration) *limit {
 	return &limit{pages, period, http.StatusTooManyRequests}
 }
 
-// visitor is an address, and how many others the site has seen before it.
+// visitor is a client address. Its number is how many other addresses the site had seen before it.
 type visitor struct {
 	address net.IP
 	number  int
@@ -41,7 +42,8 @@ func refuseEveryFifthAddress(v *visitor, _ int) int {
 	return http.StatusOK
 }
 
-// banAllBut serves only the entries of the list that have these indexes. The last byte of an exit's address counts the entries from 1.
+// banAllBut serves only the entries of the list that have these indexes. The last byte of an exit's
+// address is the number of its entry, counted from 1.
 func banAllBut(entries []int) rule {
 	return func(v *visitor, _ int) int {
 		if slices.Contains(entries, int(v.address[3])-1) {
@@ -51,7 +53,8 @@ func banAllBut(entries []int) rule {
 	}
 }
 
-// ignoreRequest makes exactly one connection fall silent. A client cannot tell whether the site or the proxy is the cause.
+// ignoreRequest makes exactly one connection fall silent. A client cannot tell whether the site or
+// the proxy is the cause.
 func ignoreRequest(ignored int) rule {
 	return func(_ *visitor, request int) int {
 		if request == ignored {

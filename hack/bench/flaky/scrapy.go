@@ -23,6 +23,7 @@ var broadSpider string
 func (w *world) crawlWithScrapy(ctx context.Context, proxies []*url.URL) (r result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, w.longest+2*time.Minute)
 	defer cancel()
+
 	var urls, list []string
 	for page := range w.pages {
 		urls = append(urls, w.web.url(page))
@@ -37,6 +38,7 @@ func (w *world) crawlWithScrapy(ctx context.Context, proxies []*url.URL) (r resu
 	if err != nil {
 		return r, err
 	}
+
 	var log bytes.Buffer
 	cmd := exec.CommandContext(ctx, *python, "-c", broadSpider)
 	cmd.Env = []string{} // No variable may name another proxy.
@@ -49,6 +51,7 @@ func (w *world) crawlWithScrapy(ctx context.Context, proxies []*url.URL) (r resu
 	if err := cmd.Start(); err != nil {
 		return r, fmt.Errorf("running Scrapy: %w", err)
 	}
+
 	r, err = w.followSpider(output)
 	if err != nil {
 		cancel()

@@ -18,20 +18,22 @@ import (
 
 const (
 	pagePath = "/page/"
-	// versionField tells the client which version of a page it must get. A file has only the version 0, and no such field.
+	// versionField tells the client which version of a page it must get. A file has only the
+	// version 0, and no such field.
 	versionField = "X-Version"
 )
 
 type siteOptions struct {
 	// size is the length of every body. If it is 0, pages have 30 to 500 kB and files have 2 to 5 MB.
 	size int64
-	// fileEvery makes one in so many URLs a file with an ETag and ranges, unless it is 0.
+	// fileEvery makes one in this number of URLs a file with an ETag and ranges, unless it is 0.
 	fileEvery int
-	// pause follows each 32 KiB of a page.
+	// pause is the delay after each 32 KiB of a page.
 	pause time.Duration
 	// plain serves HTTP without TLS, and closes ends each connection after one response.
 	plain, closes bool
-	// chunked applies to every page instead of half of them. binary gives pages another type than HTML.
+	// chunked makes every page chunked, instead of half of them. binary gives pages a content type
+	// other than HTML.
 	chunked, binary bool
 	// A site has at most one of rule and limit. Without them, it serves every request.
 	rule  rule
@@ -71,6 +73,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if s.closes {
 		w.Header().Set("Connection", "close")
 	}
+
 	status, version := s.admit(req)
 	// Any other path, such as that of a control request, gets the first page.
 	number, _ := strconv.Atoi(strings.TrimPrefix(req.URL.Path, pagePath))
@@ -97,9 +100,11 @@ func (s *site) admit(req *http.Request) (status, number int) {
 	if s.allAsOne {
 		address = ""
 	}
+
 	if s.limit != nil && !s.limiter.Allows(address, time.Now()) {
 		return s.limit.status, s.requests
 	}
+
 	if s.rule == nil {
 		return http.StatusOK, s.requests
 	}
@@ -118,6 +123,7 @@ func (s *site) servePage(w http.ResponseWriter, req *http.Request, p page, versi
 	if !p.chunked {
 		w.Header().Set("Content-Length", strconv.FormatInt(p.size, 10))
 	}
+
 	content := p.content(version)
 	buffer := make([]byte, 32<<10)
 	for {

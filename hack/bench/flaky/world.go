@@ -34,6 +34,7 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 	if err := errors.Join(siteErr, impostorErr); err != nil {
 		return nil, err
 	}
+
 	w.siteURL = origin.String()
 	w.upstream = harness.Upstream{Vendor: r.vendor, SOCKS: r.socks}
 	options := flakyproxy.Options{Profile: r.profile, Seed: *seed, Site: origin.Host, Impostor: impostor.Host, AccountLimit: r.accountLimit}
@@ -43,15 +44,18 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 	return w, w.upstream.Start(ctx, siteCA, options)
 }
 
-// serveSite returns the URL and the CA of the site, or of the server that has all hosts of a broad crawl.
+// serveSite returns the URL and the CA of the site, or of the server that has all hosts of a broad
+// crawl.
 func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
 	if w.urlsPerHost == 0 {
 		return harness.Serve(ctx, harness.SiteHost, w.log.Site(w.origin, harness.ExitOf), w.site.plain)
 	}
+
 	authority, err := harness.NewAuthority()
 	if err != nil {
 		return nil, nil, err
 	}
+
 	w.web = newOpenWeb(w.origin, w.urlsPerHost, authority)
 	// The idle timeout is Apache's default. Without it, this process would run out of sockets.
 	server := &http.Server{Handler: w.log.Site(w.web, harness.ExitOf), IdleTimeout: 5 * time.Second}
@@ -59,7 +63,9 @@ func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
 	return address, authority.PEM, err
 }
 
-// terms has no limits, because no row states any. Proxies at one distance delay no request more than another.
+// terms returns the audit's terms, which have no limits because no row states any. Proxies count as
+// flawless only if they have no faults and the same round trip, because they then delay no request
+// more than another.
 func (r row) terms() audit.Terms {
 	flawless := reliable(r.profile.Entries, r.profile.RoundTripMillis.Median)
 	flawless.Rotating = r.profile.Rotating
