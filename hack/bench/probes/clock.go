@@ -8,8 +8,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 )
 
-// loopClock drives a loop that waits for one timer: it goes on by what the loop wants to wait, and not before the loop
-// has said so.
+// loopClock is a fake clock for a loop that waits for one timer. It advances by the time that the
+// loop wants to wait, and only after the loop has set its timer.
 type loopClock struct {
 	*clocktesting.FakeClock
 	// set holds the latest wait that the loop asked for and advance has not seen yet.
@@ -20,7 +20,8 @@ func newLoopClock() *loopClock {
 	return &loopClock{FakeClock: clocktesting.NewFakeClock(time.Unix(1_800_000_000, 0)), set: make(chan time.Duration, 1)}
 }
 
-// advance lets the loop's wait pass and then gives way to all that this sets off.
+// advance moves the clock to the end of the loop's wait, and then yields to the goroutines that
+// this wakes.
 func (c *loopClock) advance() {
 	c.Step(<-c.set)
 	runtime.Gosched()

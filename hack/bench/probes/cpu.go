@@ -11,19 +11,21 @@ import (
 
 const (
 	runs = 5
-	// turns is how often either prober has its turn in a run, probes how many it then makes, width at a time.
-	turns, probes, width = 5, 200, 8
-	// rest is how long the engine is alone on the machine in a run.
-	rest = 1500 * time.Millisecond
+	// turns is how many turns each prober has in a run. probes is how many probes it sends in a
+	// turn, and concurrency is how many of them run at a time.
+	turns, probes, concurrency = 5, 200, 8
+	// quietTime is for how long in each run the engine runs without the probers.
+	quietTime = 1500 * time.Millisecond
 )
 
-// measureCPU fills in what a probe costs and what the engine costs beside it.
+// measureCPU records the CPU time of a probe, and the engine's overhead for each probe.
 func measureCPU(ctx context.Context, s *site, f harness.Figures) error {
 	arg, err := s.arg()
 	if err != nil {
 		return err
 	}
-	c := contest{f: f}
+
+	c := cpuComparison{f: f}
 	if c.idle, err = harness.StartRole(ctx, new(meter), "idle"); err != nil {
 		return err
 	}
@@ -35,6 +37,7 @@ func measureCPU(ctx context.Context, s *site, f harness.Figures) error {
 			return err
 		}
 	}
+
 	for r := range runs {
 		if err := c.run(r); err != nil {
 			return err
@@ -43,29 +46,31 @@ func measureCPU(ctx context.Context, s *site, f harness.Figures) error {
 	return errors.Join(c.probers[0].End(), c.probers[1].End(), c.idle.End())
 }
 
-// contest is the two probers, ours first, and an engine with 10,000 targets that is at work all the while. Its 333 probes
-// a second are a small part of a core.
-type contest struct {
+// cpuComparison holds the two probers, ours first, and an engine with 10,000 targets that runs
+// throughout. The engine's 333 probes a second use a small part of a core.
+type cpuComparison struct {
 	f       harness.Figures
 	probers [2]*harness.Role
 	idle    *harness.Role
 }
 
-// run lets the probers take turns. What the engine uses meanwhile is its overhead: the reference is then no better off,
-// while on a machine at rest each time the engine wakes would count with what it takes to leave an idle state, which
-// depends on the machine. That is measured as well, as a figure without a bound.
-func (c *contest) run(r int) error {
+// run lets the probers alternate, and takes the CPU time that the engine uses meanwhile as its
+// overhead. The engine and the reference then run under the same conditions. On an idle machine,
+// each wake-up of the engine would include the cost of leaving an idle state, which depends on the
+// machine. That case is measured as well, as a figure without a bound.
+func (c *cpuComparison) run(r int) error {
 	alone, err := c.overhead(func() error {
-		<-time.After(harness.Longer(rest))
+		<-time.After(harness.Longer(quietTime))
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	var cpu [2]time.Duration
 	overhead, err := c.overhead(func() error {
 		for turn := range 2 * harness.Longer(turns) {
-			// Each goes first as often as the other.
+			// Each prober goes first as often as the other.
 			i := (turn + turn/2 + r) % 2
 			var s spent
 			if err := c.probers[i].Tell(round{Probes: probes}, &s); err != nil {
@@ -78,6 +83,7 @@ func (c *contest) run(r int) error {
 	if err != nil {
 		return err
 	}
+
 	made := int64(harness.Longer(turns) * probes)
 	ours, reference := micros(cpu[0], made), micros(cpu[1], made)
 	c.f.Add("probe_cpu_ratio", ours/reference)
@@ -90,7 +96,7 @@ func (c *contest) run(r int) error {
 }
 
 // overhead returns the microseconds that the engine uses for each probe that is due while f runs.
-func (c *contest) overhead(f func() error) (float64, error) {
+func (c *cpuComparison) overhead(f func() error) (float64, error) {
 	var before, after meter
 	if err := c.idle.Tell(harness.Nothing{}, &before); err != nil {
 		return 0, err
@@ -101,6 +107,7 @@ func (c *contest) overhead(f func() error) (float64, error) {
 	if err := c.idle.Tell(harness.Nothing{}, &after); err != nil {
 		return 0, err
 	}
+
 	due := after.Probes - before.Probes
 	if due < 100 {
 		return 0, fmt.Errorf("only %d probes were due", due)

@@ -15,8 +15,8 @@ import (
 
 const namePrefix = "proxy-"
 
-// newFleet returns n Managed proxies that are healthy according to their status: an engine spreads the first probes of
-// those over the interval.
+// newFleet returns n Managed proxies whose status says that they are healthy. An engine spreads the
+// first probes of such proxies over the interval.
 func newFleet(n int, probe v1alpha1.Probe, r route) *fleet.Store {
 	store := fleet.NewStore()
 	for i := range n {
@@ -27,9 +27,10 @@ func newFleet(n int, probe v1alpha1.Probe, r route) *fleet.Store {
 
 func newProxy(i int, probe v1alpha1.Probe, r route) *fleet.Proxy {
 	port := r.Proxy
-	if fateOf(i) == goesDeaf {
-		port = r.Deaf
+	if failureModeOf(i) == dropsSYNs {
+		port = r.Dropping
 	}
+
 	p := &fleet.Proxy{
 		Key: types.NamespacedName{Namespace: "crawl", Name: fmt.Sprintf("%s%06d", namePrefix, i)},
 		UID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i), Mode: v1alpha1.ModeManaged, Provider: "local", Attempt: 1,
@@ -40,12 +41,13 @@ func newProxy(i int, probe v1alpha1.Probe, r route) *fleet.Proxy {
 	return p
 }
 
-// indexOf returns the number in the name of newProxy's i-th proxy.
+// indexOf returns the index i from the name that newProxy has given to a proxy.
 func indexOf(key types.NamespacedName) (int, error) {
 	return strconv.Atoi(strings.TrimPrefix(key.Name, namePrefix))
 }
 
-// probeEvery is the health check that the operator has by default, of the origin.
+// probeEvery returns the operator's default health check, directed at the origin and with the given
+// interval.
 func probeEvery(interval time.Duration, ca []byte) v1alpha1.Probe {
 	return v1alpha1.Probe{
 		URL: "https://" + originHost + "/", ExpectedStatus: http.StatusNoContent, CABundle: ca,

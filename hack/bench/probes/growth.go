@@ -14,23 +14,25 @@ import (
 
 const (
 	few, many = 1_000, 100_000
-	// perTarget makes as many probes due in a second with any number of targets, about eight in each look of the engine.
-	// What is compared is then the number of targets alone.
+	// perTarget is multiplied by the number of targets to give the probe interval. The same number
+	// of probes is then due each second in any fleet, about eight each time that the engine wakes,
+	// so only the number of targets differs.
 	perTarget = 2500 * time.Microsecond
-	// growthCPU is how much CPU time a turn takes at least: enough that each run has its share of garbage collections, of
-	// which a large fleet has few and long ones.
+	// growthCPU is the minimum CPU time of a turn. It is long enough for each run to include its
+	// share of garbage collections, which are rare and long in a large fleet.
 	growthCPU = 200 * time.Millisecond
 	// growthTurns is how many turns a run has.
 	growthTurns = 4
 )
 
-// task is how much CPU time an engine is to spend on due probes; cost is what one of them took.
+// task says how much CPU time an engine should spend on due probes. cost has the CPU time per
+// probe, or the memory per target.
 type (
 	task struct{ CPU time.Duration }
 	cost struct{ Nanos, TargetBytes float64 }
 )
 
-// measureGrowth fills in the figures that come from the engine without a network.
+// measureGrowth records the figures that are measured on the engine alone, without a network.
 func measureGrowth(ctx context.Context, f harness.Figures) error {
 	var engines [2]*harness.Role
 	for i, n := range []int{few, many} {
@@ -39,6 +41,7 @@ func measureGrowth(ctx context.Context, f harness.Figures) error {
 			return err
 		}
 	}
+
 	for r := range runs {
 		var nanos [2]float64
 		for turn := range 2 * harness.Longer(growthTurns) {
@@ -52,6 +55,7 @@ func measureGrowth(ctx context.Context, f harness.Figures) error {
 		f.Add("schedule_growth", nanos[1]/nanos[0])
 		f.Add("schedule_few_nanos", nanos[0])
 		f.Add("schedule_many_nanos", nanos[1])
+
 		var c cost
 		fresh, err := harness.StartRole(ctx, &c, "growth", strconv.Itoa(fleetSize))
 		if err != nil {
@@ -65,22 +69,26 @@ func measureGrowth(ctx context.Context, f harness.Figures) error {
 	return errors.Join(engines[0].End(), engines[1].End())
 }
 
-// grow is an engine with n targets under a clock that goes as fast as the engine can follow. It says how much memory they
-// take once each has been probed, and then what due probes cost.
-func grow(ctx context.Context, n int) error {
-	// One thread: whatever is due has been done when this goroutine, the last in line, has its turn again. And no thread
-	// looks for work that is not there.
+// runGrowthRole runs an engine with n targets on a fake clock that advances as fast as the engine
+// can follow. It first reports the memory per target once each has been probed, and then responds
+// to each task with the cost of a due probe.
+func runGrowthRole(ctx context.Context, n int) error {
+	// With one thread, all due work has been done when this goroutine, which is last in the run
+	// queue, runs again. Also, no idle thread spends CPU time on looking for work.
 	runtime.GOMAXPROCS(1)
-	store, prober, clock := newFleet(n, probeEvery(time.Duration(n)*perTarget, nil), nowhere), &noProbe{}, newLoopClock()
+
+	store, prober, clock := newFleet(n, probeEvery(time.Duration(n)*perTarget, nil), unusedRoute), &noProbe{}, newLoopClock()
 	before := memory()
 	e, err := health.New(health.Options{Store: store, Prober: prober, Clock: clock})
 	if err != nil {
 		return err
 	}
+
 	go func() { _ = e.Start(ctx) }()
 	for prober.count.Load() < 2*int64(n) {
 		clock.advance()
 	}
+
 	ready := cost{TargetBytes: (memory() - before) / float64(n)}
 	return harness.Obey(ready, func(t task) (cost, error) {
 		first, begin := prober.count.Load(), harness.CPUTime()
@@ -89,6 +97,7 @@ func grow(ctx context.Context, n int) error {
 				clock.advance()
 			}
 		}
+
 		took, done := harness.CPUTime()-begin, prober.count.Load()-first
 		if done < 1000 {
 			return cost{}, fmt.Errorf("only %d probes were due in %s", done, took)
@@ -97,7 +106,7 @@ func grow(ctx context.Context, n int) error {
 	})
 }
 
-// memory is what heap and stacks hold, garbage left out.
+// memory returns the bytes in the heap and the stacks, without garbage.
 func memory() float64 {
 	runtime.GC()
 	runtime.GC()

@@ -18,11 +18,11 @@ import (
 const (
 	fleetSize = 10_000
 	interval  = 30 * time.Second
-	// noLatency is what probes that do nothing claim to take.
+	// noLatency is the latency that noProbe reports.
 	noLatency = 50 * time.Millisecond
 )
 
-// noProbe does nothing and counts it.
+// noProbe is a prober that only counts its calls.
 type noProbe struct{ count atomic.Int64 }
 
 // Probe implements health.Prober.
@@ -31,15 +31,15 @@ func (p *noProbe) Probe(context.Context, health.Target) health.Result {
 	return health.Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Latency: noLatency}
 }
 
-// meter is what an engine has used and how many probes it has begun.
+// meter has the CPU time that an engine has used, and the number of probes that it has begun.
 type meter struct {
 	CPU    time.Duration
 	Probes int64
 }
 
-// probeNothing is an engine with the operator's own metrics, under the real clock.
+// probeNothing runs an engine with noProbe, the operator's own metrics and the real clock.
 func probeNothing(ctx context.Context) error {
-	store, prober := newFleet(fleetSize, probeEvery(interval, nil), nowhere), &noProbe{}
+	store, prober := newFleet(fleetSize, probeEvery(interval, nil), unusedRoute), &noProbe{}
 	recorder, err := metrics.New(prometheus.NewRegistry(), store, func() lease.Stats { return lease.Stats{} })
 	if err != nil {
 		return err
@@ -48,11 +48,13 @@ func probeNothing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	go func() { _ = e.Start(ctx) }()
-	// The start is over once probes are due.
+	// The engine has finished starting once it runs probes.
 	for prober.count.Load() < fleetSize/100 {
 		<-time.After(10 * time.Millisecond)
 	}
+
 	return harness.Obey(meter{}, func(harness.Nothing) (meter, error) {
 		return meter{CPU: harness.CPUTime(), Probes: prober.count.Load()}, nil
 	})

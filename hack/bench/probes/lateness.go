@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// warmUp is short, as the engine spreads the first probes over the interval: the load is even from the start.
+	// warmUp can be short, because the engine spreads the first probes over the interval. The load
+	// is therefore even from the start.
 	warmUp = 10 * time.Second
-	// shock is as long as the figure says, calm what is left for the other.
-	shock = time.Minute
-	calm  = 35 * time.Second
+	// shock is the minute in which the proxies fail, as live_lateness_shock_p99_ms states.
+	// steadyTime follows it, and is measured for live_lateness_p99_ms.
+	shock      = time.Minute
+	steadyTime = 35 * time.Second
 )
 
-// measureLateness fills in how late probes of live targets begin. All probes are real ones: TLS through a tunnel, 333 a
-// second, for which the three processes take about a quarter of two cores.
+// measureLateness records how late the probes of live targets begin. All probes are real and use TLS
+// through a tunnel. At 333 probes a second, the three processes use about a quarter of two cores.
 func measureLateness(ctx context.Context, s *site, f harness.Figures) error {
 	arg, err := s.arg()
 	if err != nil {
@@ -28,9 +30,11 @@ func measureLateness(ctx context.Context, s *site, f harness.Figures) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := lateness(live, "warm-up, all live", harness.Longer(warmUp)); err != nil {
 		return err
 	}
+
 	if err := s.proxy.Tell(harness.Nothing{}, new(harness.Nothing)); err != nil {
 		return err
 	}
@@ -38,10 +42,11 @@ func measureLateness(ctx context.Context, s *site, f harness.Figures) error {
 	if err != nil {
 		return err
 	}
-	later, err := lateness(live, "after it, 30 % dead", harness.Longer(calm))
+	later, err := lateness(live, "after it, 30 % dead", harness.Longer(steadyTime))
 	if err != nil {
 		return err
 	}
+
 	if first.DeadFailed == 0 || later.DeadFailed == 0 {
 		return fmt.Errorf("nothing died: %+v, %+v", first, later)
 	}
@@ -50,12 +55,13 @@ func measureLateness(ctx context.Context, s *site, f harness.Figures) error {
 	return live.End()
 }
 
-// lateness lets time pass and returns how late probes have begun meanwhile.
-func lateness(live *harness.Role, what string, d time.Duration) (w watched, err error) {
+// lateness waits for d, and returns how late the probes began during that time.
+func lateness(live *harness.Role, what string, d time.Duration) (w latenessReport, err error) {
 	<-time.After(d)
 	if err := live.Tell(harness.Nothing{}, &w); err != nil {
 		return w, err
 	}
+
 	fmt.Fprintf(os.Stderr, "# lateness, %s: p50 %.1f ms, p99 %.1f ms, max %.1f ms of %d live probes (%d failed, %d overdue), %d dead, %.2f cores\n",
 		what, w.P50, w.P99, w.Max, w.Live, w.LiveFailed, w.Overdue, w.DeadFailed, w.CPU.Seconds()/d.Seconds())
 	if n := w.Live + w.Overdue; n < 1000 {

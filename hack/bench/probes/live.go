@@ -16,71 +16,77 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 )
 
-// longestPause is the longest time from the beginning of one probe of a live target to when the next is due: the
-// interval and the engine's jitter.
+// longestPause is the longest time from the start of one probe of a live target until the next is
+// due. It is the interval plus the engine's jitter.
 const longestPause = interval + interval/10
 
-// watched is what became of the probes that began since the last answer. Times are in milliseconds.
-type watched struct {
+// latenessReport describes the probes that have begun since the last report. Times are in milliseconds.
+type latenessReport struct {
 	P50, P99, Max float64
-	// Live and LiveFailed count probes of live targets, Overdue those of them that ought to have begun and have not.
+	// Live and LiveFailed count the probes of live targets. Overdue counts those that should have
+	// begun and have not.
 	Live, LiveFailed, Overdue int
-	// DeadFailed counts probes that failed as they should.
+	// DeadFailed counts the probes of dead targets that failed, as expected.
 	DeadFailed int
 	CPU        time.Duration
 }
 
-// watch is a prober that notes how late each probe of a target that stays alive begins.
-type watch struct {
+// latenessRecorder is a prober that records how late each probe begins, for the targets that stay
+// alive.
+type latenessRecorder struct {
 	health.Prober
 	mu   sync.Mutex
 	late []time.Duration
 	// began is when the last probe of each target began.
-	began   []time.Time
-	watched watched
-	cpu     time.Duration
+	began          []time.Time
+	latenessReport latenessReport
+	cpu            time.Duration
 }
 
 // Probe implements health.Prober.
-func (w *watch) Probe(ctx context.Context, t health.Target) health.Result {
+func (w *latenessRecorder) Probe(ctx context.Context, t health.Target) health.Result {
 	now := time.Now()
 	i, err := indexOf(t.Key)
 	if err != nil {
 		return health.Result{Inconclusive: true}
 	}
-	live := fateOf(i) == lives
+
+	live := failureModeOf(i) == staysUp
 	if live {
 		w.mu.Lock()
 		w.late = append(w.late, max(0, now.Sub(t.Due)))
 		w.began[i] = now
 		w.mu.Unlock()
 	}
+
 	r := w.Prober.Probe(ctx, t)
 	if !r.OK {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if live {
-			w.watched.LiveFailed++
+			w.latenessReport.LiveFailed++
 		} else {
-			w.watched.DeadFailed++
+			w.latenessReport.DeadFailed++
 		}
 	}
 	return r
 }
 
-// report returns what was noted since the last report. A probe that should have begun by now counts as late as it is at
-// least: leaving out whom the engine never came to would flatter it.
-func (w *watch) report() watched {
+// report returns what was recorded since the last report. A probe that should have begun by now
+// counts with its delay so far. Leaving out the targets that the engine never reached would make it
+// look better than it is.
+func (w *latenessRecorder) report() latenessReport {
 	w.mu.Lock()
-	late, out, now := w.late, w.watched, time.Now()
-	w.late, w.watched = nil, watched{}
+	late, out, now := w.late, w.latenessReport, time.Now()
+	w.late, w.latenessReport = nil, latenessReport{}
 	out.Live = len(late)
 	for i, began := range w.began {
-		if over := now.Sub(began) - longestPause; over > 0 && fateOf(i) == lives {
+		if over := now.Sub(began) - longestPause; over > 0 && failureModeOf(i) == staysUp {
 			late, out.Overdue = append(late, over), out.Overdue+1
 		}
 	}
 	w.mu.Unlock()
+
 	cpu := harness.CPUTime()
 	out.CPU, w.cpu = cpu-w.cpu, cpu
 	if len(late) > 0 {
@@ -91,7 +97,7 @@ func (w *watch) report() watched {
 	return out
 }
 
-// probeFleet is an engine as the operator makes it, over real connections.
+// probeFleet runs an engine that is configured as in the operator, and probes over real connections.
 func probeFleet(ctx context.Context, arg string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -99,21 +105,23 @@ func probeFleet(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
+
 	store := newFleet(fleetSize, probeEvery(interval, r.CA), r)
 	recorder, err := metrics.New(prometheus.NewRegistry(), store, func() lease.Stats { return lease.Stats{} })
 	if err != nil {
 		return err
 	}
-	w := &watch{Prober: health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(nil)}), began: make([]time.Time, fleetSize)}
+	w := &latenessRecorder{Prober: health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(nil)}), began: make([]time.Time, fleetSize)}
 	e, err := health.New(health.Options{Store: store, Prober: w, Clock: clock.RealClock{}, Metrics: recorder})
 	if err != nil {
 		return err
 	}
+
 	// The first probe is due within the interval.
 	for i := range w.began {
 		w.began[i] = time.Now().Add(interval - longestPause)
 	}
 	w.cpu = harness.CPUTime()
 	go func() { _ = e.Start(ctx) }()
-	return harness.Obey(harness.Nothing{}, func(harness.Nothing) (watched, error) { return w.report(), nil })
+	return harness.Obey(harness.Nothing{}, func(harness.Nothing) (latenessReport, error) { return w.report(), nil })
 }

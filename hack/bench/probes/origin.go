@@ -12,16 +12,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// originHost is the name that probes ask for. Every proxy leads to the origin, whatever it is asked for.
+// originHost is the name that probes request. Every proxy connects to the origin, whatever the
+// requested host is.
 const originHost = "origin.example"
 
-// originReady is where the origin listens and whom to trust for it.
+// originReady has the origin's address and the CA of its certificate.
 type originReady struct {
 	Addr string
 	CA   []byte
 }
 
-// serveOrigin is the process of the target: it answers every request with 204, over TLS.
+// serveOrigin runs the origin's process, which responds to every request with 204, over TLS.
 func serveOrigin(ctx context.Context) error {
 	cert, authority, err := harness.Issue(originHost)
 	if err != nil {
@@ -31,11 +32,13 @@ func serveOrigin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s := &http.Server{
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }),
 		TLSConfig:         &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13},
 		ReadHeaderTimeout: time.Minute,
-		ErrorLog:          log.New(io.Discard, "", 0), // of handshakes that were under way when a prober ended
+		// The server would log the handshakes that were in progress when a prober ended.
+		ErrorLog: log.New(io.Discard, "", 0),
 	}
 	go func() { _ = s.ServeTLS(l, "", "") }()
 	return harness.Obey(originReady{Addr: l.Addr().String(), CA: authority}, func(harness.Nothing) (harness.Nothing, error) { return harness.Nothing{}, nil })

@@ -14,26 +14,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// fate is what becomes of a target's proxy when the lights go out.
-type fate int
+// failureMode is how a target's proxy behaves during the outage.
+type failureMode int
 
 const (
-	lives fate = iota
-	// falls silent: it accepts connections and says nothing.
-	fallsSilent
-	// goes deaf: its queue of connections is full, so that the kernel drops every further SYN.
-	goesDeaf
+	staysUp failureMode = iota
+	// stopsResponding means that the proxy accepts connections and sends nothing.
+	stopsResponding
+	// dropsSYNs means that the proxy's accept queue is full, so the kernel drops every further SYN.
+	dropsSYNs
 )
 
-// fateOf lets three of ten targets die, half of them in either way.
-func fateOf(i int) fate {
+// failureModeOf makes three of ten targets fail, half of them in each way.
+func failureModeOf(i int) failureMode {
 	switch i % 20 {
 	case 3, 9, 15:
-		return fallsSilent
+		return stopsResponding
 	case 0, 6, 12:
-		return goesDeaf
+		return dropsSYNs
 	}
-	return lives
+	return staysUp
 }
 
 // addressOf returns the loopback address of the i-th target's proxy.
@@ -51,10 +51,11 @@ func targetAt(a net.Addr) (int, bool) {
 	return int(b[1]-1)<<16 | int(b[2])<<8 | int(b[3]), b[1] > 0
 }
 
-// ports are where the proxies listen, all those that may go deaf on one of their own.
-type ports struct{ Proxy, Deaf int32 }
+// ports has the ports of the proxies. Those with the failure mode dropsSYNs listen on Dropping, and
+// all others on Proxy.
+type ports struct{ Proxy, Dropping int32 }
 
-// serveProxies is the process of the proxies. The first command turns the lights out.
+// serveProxies runs the process of the proxies. The first command starts the outage.
 func serveProxies(ctx context.Context, origin string) error {
 	var dialer net.Dialer
 	server, err := forwardproxy.New(forwardproxy.Config{
@@ -66,20 +67,22 @@ func serveProxies(ctx context.Context, origin string) error {
 	if err != nil {
 		return err
 	}
-	dark := new(atomic.Bool)
+
+	outage := new(atomic.Bool)
 	proxy, err := listenTCP(ctx)
 	if err != nil {
 		return err
 	}
-	deaf, err := listenTCP(ctx)
+	dropping, err := listenTCP(ctx)
 	if err != nil {
 		return err
 	}
-	go func() { _ = server.Serve(&silence{Listener: proxy, dark: dark}) }()
-	go func() { _ = server.Serve(&deafness{Listener: deaf, dark: dark}) }()
-	return harness.Obey(ports{Proxy: portOf(proxy), Deaf: portOf(deaf)}, func(harness.Nothing) (harness.Nothing, error) {
-		dark.Store(true)
-		return harness.Nothing{}, shrink(deaf)
+
+	go func() { _ = server.Serve(&silentListener{Listener: proxy, outage: outage}) }()
+	go func() { _ = server.Serve(&stalledListener{Listener: dropping, outage: outage}) }()
+	return harness.Obey(ports{Proxy: portOf(proxy), Dropping: portOf(dropping)}, func(harness.Nothing) (harness.Nothing, error) {
+		outage.Store(true)
+		return harness.Nothing{}, shrinkBacklog(dropping)
 	})
 }
 
@@ -103,56 +106,59 @@ func portOf(l net.Listener) int32 {
 	return int32(tcp.Port)
 }
 
-// shrink leaves the listener a queue of one connection. Linux lets that be changed later.
-func shrink(l *net.TCPListener) error {
+// shrinkBacklog reduces the listener's accept queue to one connection. Linux allows that on a
+// socket that is already listening.
+func shrinkBacklog(l *net.TCPListener) error {
 	raw, err := l.SyscallConn()
 	if err != nil {
 		return err
 	}
+
 	var failure error
 	err = raw.Control(func(fd uintptr) { failure = syscall.Listen(int(fd), 0) })
 	return errors.Join(err, failure)
 }
 
-// silence keeps connections to proxies that fell silent to itself.
-type silence struct {
+// silentListener drains the connections to proxies that have stopped responding, and does not pass
+// them to the server.
+type silentListener struct {
 	net.Listener
-	dark *atomic.Bool
+	outage *atomic.Bool
 }
 
-func (l *silence) Accept() (net.Conn, error) {
+func (l *silentListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
-		if err != nil || !l.dark.Load() {
+		if err != nil || !l.outage.Load() {
 			return c, err
 		}
-		if i, ok := targetAt(c.LocalAddr()); !ok || fateOf(i) != fallsSilent {
+		if i, ok := targetAt(c.LocalAddr()); !ok || failureModeOf(i) != stopsResponding {
 			return c, nil
 		}
-		go swallow(c)
+		go drain(c)
 	}
 }
 
-// deafness accepts nothing any more once it is dark.
-type deafness struct {
+// stalledListener accepts no more connections once the outage has begun.
+type stalledListener struct {
 	net.Listener
-	dark *atomic.Bool
+	outage *atomic.Bool
 }
 
-func (l *deafness) Accept() (net.Conn, error) {
-	for !l.dark.Load() {
+func (l *stalledListener) Accept() (net.Conn, error) {
+	for !l.outage.Load() {
 		c, err := l.Listener.Accept()
-		if err != nil || !l.dark.Load() {
+		if err != nil || !l.outage.Load() {
 			return c, err
 		}
-		// It came in while this waited.
-		go swallow(c)
+		// The outage began while Accept was waiting.
+		go drain(c)
 	}
 	select {}
 }
 
-// swallow reads until the client gives up.
-func swallow(c net.Conn) {
+// drain reads until the client gives up.
+func drain(c net.Conn) {
 	_, _ = io.Copy(io.Discard, c)
 	_ = c.Close()
 }

@@ -1,8 +1,9 @@
 package main
 
-// FROZEN. This file is what a probe is measured against: the same bytes on the same wire, written down from top to bottom
-// with nothing to decide, to classify or to report. Figures over time compare to it, so it does not change: neither to
-// make it faster nor to make it slower.
+// FROZEN. This file is the reference that a probe is compared with. It sends the same bytes over
+// the same route, as straight-line code that decides, classifies and reports nothing. Figures from
+// different times are all relative to it, so do not change it, either to make it faster or to make
+// it slower.
 
 import (
 	"bufio"
@@ -15,7 +16,8 @@ import (
 	"time"
 )
 
-// referenceProbe opens a tunnel through proxy to host:443, does a full handshake in it and asks for /.
+// referenceProbe opens a tunnel through proxy to host:443, performs a full TLS handshake in it and
+// requests /.
 func referenceProbe(proxy, host string, roots *x509.CertPool, timeout time.Duration) error {
 	deadline := time.Now().Add(timeout)
 	dialer := net.Dialer{Deadline: deadline, KeepAlive: -1}

@@ -16,13 +16,14 @@ const (
 	roleReference = "reference"
 )
 
-// round is how many probes a process is to make; spent is what that cost it.
+// round says how many probes a process should send. spent is the CPU time that it used for them.
 type (
 	round struct{ Probes int64 }
 	spent struct{ CPU time.Duration }
 )
 
-// probeInRounds is a process that probes when told, with internal/engine/health or with the reference.
+// probeInRounds runs a process that probes on command, with internal/engine/health or with the
+// reference.
 func probeInRounds(ctx context.Context, role, arg string) error {
 	r, err := parseRoute(arg)
 	if err != nil {
@@ -32,14 +33,15 @@ func probeInRounds(ctx context.Context, role, arg string) error {
 	if err != nil {
 		return err
 	}
+
 	return harness.Obey(harness.Nothing{}, func(r round) (spent, error) {
 		before := harness.CPUTime()
-		err := harness.Each(ctx, int(r.Probes), width, func(int) error { return once() })
+		err := harness.Each(ctx, int(r.Probes), concurrency, func(int) error { return once() })
 		return spent{CPU: harness.CPUTime() - before}, err
 	})
 }
 
-// proberOf returns one probe, of a proxy that lives.
+// proberOf returns a function that sends one probe through a proxy that stays up.
 func proberOf(ctx context.Context, role string, r route) (func() error, error) {
 	p := newProxy(1, probeEvery(30*time.Second, r.CA), r)
 	if role == roleProber {
@@ -51,7 +53,8 @@ func proberOf(ctx context.Context, role string, r route) (func() error, error) {
 			return nil
 		}, nil
 	}
-	// The roots are those that internal/engine/health makes, and keeps, of the same bundle.
+
+	// These are the same roots that internal/engine/health builds from this bundle and caches.
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
@@ -59,6 +62,7 @@ func proberOf(ctx context.Context, role string, r route) (func() error, error) {
 	if !roots.AppendCertsFromPEM(r.CA) {
 		return nil, errors.New("the origin's authority cannot be read")
 	}
+
 	address := p.Endpoint.Address()
 	return func() error { return referenceProbe(address, originHost, roots, p.Probe.Timeout) }, nil
 }

@@ -8,20 +8,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// site is what is probed: the process of the proxies and that of the origin behind them.
+// site is what is probed. It consists of the process of the proxies and the process of the origin
+// behind them.
 type site struct {
 	route
 	origin, proxy *harness.Role
 }
 
-// route is what a process that probes must know of the site.
+// route is what a probing process must know about the site.
 type route struct {
 	ports
 	CA []byte
 }
 
-// nowhere is the route of probes that do nothing.
-var nowhere = route{ports: ports{Proxy: 3128, Deaf: 3129}}
+// unusedRoute is the route for probes that open no connection.
+var unusedRoute = route{ports: ports{Proxy: 3128, Dropping: 3129}}
 
 func startSite(ctx context.Context) (*site, error) {
 	s := &site{}
@@ -37,7 +38,7 @@ func startSite(ctx context.Context) (*site, error) {
 
 func (s *site) end() error { return errors.Join(s.proxy.End(), s.origin.End()) }
 
-// arg is the route as an argument of a process.
+// arg encodes the route as a command-line argument.
 func (r *route) arg() (string, error) {
 	text, err := json.Marshal(r)
 	return string(text), err
