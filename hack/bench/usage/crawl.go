@@ -18,11 +18,13 @@ import (
 const (
 	sites = 10_000
 	day   = 24 * time.Hour
-	// The last days are counted hour by hour. Each earlier one is counted at once, which stores as much and saves minutes.
+	// The last hourlyDays days are counted hour by hour. Each earlier day is counted in one step,
+	// which stores as much data and saves minutes.
 	hourlyDays = 4
 )
 
-// crawl makes up the traffic. Its names and numbers are random, so they compress no better than real ones.
+// crawl generates the traffic. Its names and numbers are random, so they compress no better than
+// real ones.
 type crawl struct {
 	random *rand.Rand
 	sites  []string
@@ -38,6 +40,7 @@ func newCrawl() *crawl {
 		}
 		c.sites = append(c.sites, "www."+string(name)+".example")
 	}
+
 	c.fleet = []*fleet.Proxy{{
 		Key: types.NamespacedName{Namespace: "crawl", Name: "a"}, Pool: "own", Endpoint: fleet.Endpoint{Host: "192.0.2.1"},
 		Price: money.Price{PerHour: 3 * money.Unit},
@@ -45,7 +48,8 @@ func newCrawl() *crawl {
 	return c
 }
 
-// count adds the traffic of so many hours: 100 requests for each site and hour on average, a tenth of them through a vendor.
+// count adds the traffic of the given number of hours: on average 100 requests for each site and
+// hour, a tenth of them through a vendor.
 func (c *crawl) count(archive *usage.Archive, hours int64) {
 	for i, site := range c.sites {
 		principal := []string{"prices", "news", "search"}[i%3]
@@ -62,12 +66,14 @@ func (c *crawl) traffic(most int64, perGB money.Amount) (f usage.Figures) {
 	f.BytesDown = 10_000*n + some(200_000*n)
 	f.Failures = some(n / 20)
 	f.Bans = some(n / 50)
+
 	r := &f.Results
 	r.Banned = some(n / 20)
 	r.RateLimited = some(n / 20)
 	r.OK = n - f.Failures - r.Banned - r.RateLimited
 	r.BlockedTries = r.Banned + r.RateLimited + some(n/10)
 	r.Tries = r.OK + r.BlockedTries
+
 	f.LatencyMillis = 100*n + some(1000*n)
 	f.TrafficCost = new(money.Till).Bytes(f.BytesUp+f.BytesDown, perGB)
 	return f
@@ -80,11 +86,13 @@ func (c *crawl) fill(ctx context.Context, stores []store.Store) error {
 			return err
 		}
 	}
+
 	end := time.Now().Truncate(time.Hour)
 	clock := clocktesting.NewFakeClock(end.Add(-35 * day))
 	archive := usage.NewArchive(clock, logr.Discard())
 	archive.Loaded()
 	archive.SetFleet(c.fleet)
+
 	for clock.Now().Before(end) && ctx.Err() == nil {
 		step := time.Hour
 		if end.Sub(clock.Now()) > hourlyDays*day {

@@ -1,5 +1,6 @@
-// Command usage measures the cost of keeping 35 days of usage for 10,000 sites: the space in each store, the operator's heap, and the
-// run time of epx usage. Every site has traffic, blocks and both kinds of cost in every retained hour and day.
+// Command usage measures the cost of keeping 35 days of usage for 10,000 sites: the space in each
+// store, the operator's heap, and the run time of epx usage. Every site has traffic, blocks and
+// both kinds of cost in every retained hour and day.
 package main
 
 import (
@@ -38,6 +39,7 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 	if err := box.Build(ctx, "./cmd/epx"); err != nil {
 		return err
 	}
+
 	address, err := box.Valkey()
 	if err != nil {
 		return err
@@ -46,11 +48,13 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 	box.OnClose(remote.Close)
 	path := box.File("leases.db.usage")
 	stores := []store.Store{file.New(path), valkey.New(valkey.Config{Addresses: []string{address}}, "bench:usage")}
+
 	c := newCrawl()
 	harness.Note("writing 35 days")
 	if err := c.fill(ctx, stores); err != nil {
 		return err
 	}
+
 	figures := harness.Figures{}
 	info, err := os.Stat(path)
 	if err != nil {
@@ -62,12 +66,14 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 		return fmt.Errorf("reading the memory of Valkey: %w", err)
 	}
 	figures.Add("usage_valkey_mib", used/mebibyte)
+
 	var archive *usage.Archive
 	for _, s := range stores {
 		if archive, err = restart(ctx, s, c, figures); err != nil {
 			return err
 		}
 	}
+
 	ref, err := newReference(c.sites)
 	if err != nil {
 		return err
@@ -75,6 +81,7 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 	if err := timeCommand(ctx, box, archive, ref, figures); err != nil {
 		return err
 	}
+
 	return figures.Report(
 		harness.AtMost("usage_file_mib", 200, "MiB of the file"),
 		harness.AtMost("usage_valkey_mib", 200, "MiB of Valkey's memory"),
@@ -87,7 +94,7 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 	)
 }
 
-// restart loads a store as a new leader does, and counts an hour on top of it.
+// restart loads a store as a new leader does, and then adds one hour of traffic.
 func restart(ctx context.Context, s store.Store, c *crawl, figures harness.Figures) (*usage.Archive, error) {
 	before := liveHeap()
 	began := time.Now()
@@ -98,6 +105,7 @@ func restart(ctx context.Context, s store.Store, c *crawl, figures harness.Figur
 	}
 	archive.Loaded()
 	figures.Add("usage_load_seconds", time.Since(began).Seconds())
+
 	archive.SetFleet(c.fleet)
 	c.count(archive, 1)
 	archive.Changes(false, time.Now())
@@ -107,14 +115,14 @@ func restart(ctx context.Context, s store.Store, c *crawl, figures harness.Figur
 
 func liveHeap() float64 {
 	runtime.GC()
-	runtime.GC() // the second empties the pools
+	runtime.GC() // The second collection empties each sync.Pool.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return float64(m.HeapAlloc)
 }
 
-// timeCommand runs the built epx against an API that serves archive. The reference runs before each command, because the speed of a
-// shared machine changes within seconds.
+// timeCommand runs the built epx against an API that serves archive. The reference runs before each
+// command, because the speed of a shared machine changes within seconds.
 func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archive, ref *reference, figures harness.Figures) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -122,11 +130,13 @@ func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archi
 	if err != nil {
 		return err
 	}
+
 	for range runs {
 		referenceTook, err := ref.measure()
 		if err != nil {
 			return err
 		}
+
 		cmd := exec.CommandContext(ctx, box.File("epx"), "usage", "--since", "35d", "--limit", "0")
 		cmd.Env = []string{"EGRESS_API=http://" + address, "DISCOVERY_TOKEN=" + harness.Token, "HOME=" + box.Dir}
 		began := time.Now()
@@ -136,6 +146,7 @@ func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archi
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
+
 		figures.Add("usage_epx_cpu_seconds", (harness.CPUTime() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
 		figures.Add("usage_epx_seconds", took.Seconds())
 		figures.Add("usage_reference_seconds", referenceTook.Seconds())
@@ -157,6 +168,7 @@ func serve(ctx context.Context, archive *usage.Archive) (address string, _ error
 	if err != nil {
 		return "", err
 	}
+
 	listener := api.Listener("127.0.0.1:0", nil)
 	go listener.Start(ctx) //nolint:errcheck // Addr or the requests fail too
 	bound, err := listener.Addr(ctx)

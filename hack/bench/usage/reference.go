@@ -16,8 +16,8 @@ const (
 	referenceCounters = 32
 )
 
-// reference is a minimal usage report that measures the speed of the machine. It uses no code of the product, and the bound of
-// usage_epx_ratio is valid only while its work stays the same.
+// reference is a minimal usage report that measures the speed of the machine. It uses no code of
+// the product, and the bound of usage_epx_ratio is valid only while its work stays the same.
 type reference struct {
 	sites []string
 	// block holds one day's counters for each site, as varints compressed with DEFLATE.
@@ -30,6 +30,7 @@ func newReference(sites []string) (*reference, error) {
 	for i := range len(sites) * referenceCounters {
 		counters = binary.AppendUvarint(counters, random.Uint64N(2<<(i%referenceCounters)))
 	}
+
 	var block bytes.Buffer
 	w, err := flate.NewWriter(&block, flate.HuffmanOnly)
 	if err != nil {
@@ -40,8 +41,8 @@ func newReference(sites []string) (*reference, error) {
 	return &reference{sites: sites, block: block.Bytes()}, err
 }
 
-// measure returns how long it takes to decompress the counters of all days and encode them as JSON. It uses one goroutine, so that
-// a further idle core can only lower the ratio.
+// measure returns how long it takes to decompress the counters of all days and encode them as JSON.
+// It uses one goroutine, so that a further idle core can only lower the ratio.
 func (r *reference) measure() (time.Duration, error) {
 	began := time.Now()
 	for range referenceDays {
@@ -64,6 +65,7 @@ func (r *reference) reportDay() (err error) {
 		}
 		report[site] = counters
 	}
+
 	_, err = json.Marshal(report)
 	return err
 }
