@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// arrivals is a section that blocks nothing, and records when each request has come. The name of a page is the principal that asks for it.
+// arrivals is a section of the site that blocks nothing, and records when each request arrived. The
+// name of a page is the principal that requests it.
 type arrivals struct {
 	mu  sync.Mutex
 	all []arrival
@@ -55,7 +56,8 @@ func (p period) highestRate(window time.Duration) float64 {
 	return float64(most) / window.Seconds()
 }
 
-// lowestRate returns the fewest requests a second in any window of that length. Such a window starts with the period or just after a request.
+// lowestRate returns the fewest requests a second in any window of that length. The window with the
+// fewest starts at the beginning of the period or just after a request.
 func (p period) lowestRate(window time.Duration) float64 {
 	fewest := p.before(p.from.Add(window))
 	for i, previous := range p.all {

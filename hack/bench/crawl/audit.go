@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
-// auditCrawls prints the breaches of each row. The rows share the gateways, whose metrics are at the addresses. So the counts are
-// checked for all rows together, as blocks_breaches.
+// auditCrawls prints the breaches of each row. The rows share the gateways, whose metrics are at
+// the addresses, so the counts are checked for all rows together and printed as blocks_breaches.
 func auditCrawls(ctx context.Context, crawls []*crawl, addresses ...string) (missed error) {
 	var logs []*audit.Log
 	for _, c := range crawls {
@@ -22,6 +22,7 @@ func auditCrawls(ctx context.Context, crawls []*crawl, addresses ...string) (mis
 		terms := audit.Terms{Host: c.host.String(), PerExit: c.perExit, FlawlessProxies: true, Slack: harness.Slack}
 		missed = errors.Join(missed, harness.ReportBreaches(c.row.name, c.log.CheckVisits(terms)))
 	}
+
 	counts, err := harness.SentRequests(ctx, addresses...)
 	if err != nil {
 		return errors.Join(missed, err)

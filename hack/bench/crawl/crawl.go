@@ -20,10 +20,12 @@ import (
 
 const (
 	clients = 8
-	// pause is what each client waits between two requests of a crawl that has no last page, so that it leaves CPU time for the others.
+	// pause is how long each client waits between two requests in a crawl without a fixed number of
+	// pages, so that it leaves CPU time for the other crawls.
 	pause = 50 * time.Millisecond
-	// settling is the time that the gateway gets to report its last bans, and the pool to act on them.
-	settling = 3 * time.Second
+	// settleTime is the time that the gateway gets to report its last bans, and that the pool gets
+	// to act on them.
+	settleTime = 3 * time.Second
 )
 
 // crawl is one row in one mode.
@@ -35,13 +37,15 @@ type crawl struct {
 	addresses netip.Prefix
 	served    *demosite.Pages
 	server    *demosite.HTTPS
-	// rotating is nil unless the row has a vendor. It is the crawl's own, and therefore counts only its connections.
+	// rotating is nil unless the row has a vendor. Each crawl has its own vendor, which therefore
+	// counts only this crawl's connections.
 	rotating *demovendor.Vendor
 	// web is nil unless the row has tiers.
 	web web
 	// log records the clients and the sites.
 	log audit.Log
-	// route and user are set by prepare. user is the user name of the default principal, with the options of the crawl.
+	// route and user are set by prepare. user is the user name of the default principal, with the
+	// options of the crawl.
 	route harness.Route
 	user  string
 }
@@ -59,6 +63,7 @@ func newCrawls(ctx context.Context, s *harness.Sandbox, rows []row, modes ...boo
 				return nil, err
 			}
 			s.OnClose(func() error { c.server.Close(); return nil })
+
 			if r.vendor {
 				if c.rotating, err = demovendor.Start(ctx, demovendor.Options{}); err != nil {
 					return nil, err
@@ -70,6 +75,7 @@ func newCrawls(ctx context.Context, s *harness.Sandbox, rows []row, modes ...boo
 					return nil, err
 				}
 			}
+
 			crawls = append(crawls, c)
 		}
 	}
@@ -86,7 +92,7 @@ func (c *crawl) name() string {
 // object is the name of the crawl's provider, Site and pool.
 func (c *crawl) object() string { return strings.ReplaceAll(c.name(), "_", "-") }
 
-// certificates returns those of the crawl's sites, in PEM form.
+// certificates returns the certificates of the crawl's sites, in PEM form.
 func (c *crawl) certificates() []byte { return append(c.web.certificates(), c.server.Certificate...) }
 
 // prepare creates the Site and the exits, and finds the route to the site.
@@ -97,6 +103,7 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 			return err
 		}
 	}
+
 	selector, err := c.createExits(ctx, s)
 	if err != nil {
 		return err
@@ -105,6 +112,7 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	if err != nil {
 		return err
 	}
+
 	roots := harness.Trust(c.certificates())
 	if c.inspect {
 		roots = harness.Trust(s.Authority)
@@ -118,7 +126,7 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	return nil
 }
 
-// createExits returns the flag of epx url that selects them.
+// createExits creates the crawl's exits, and returns the flag of epx url that selects them.
 func (c *crawl) createExits(ctx context.Context, s *system) (selector string, err error) {
 	switch {
 	case c.tiers:
@@ -145,6 +153,7 @@ func (c *crawl) createVendor(ctx context.Context, s *system, flags ...string) (s
 	if err := os.WriteFile(credentials, []byte(demovendor.Username+":"+demovendor.Password), 0o600); err != nil {
 		return "", err
 	}
+
 	// Probes count as connections, so they get the interval that they have outside a demo.
 	args := []string{
 		"create", "vendor", name, "--preset", demovendor.Preset, "--endpoint", c.rotating.Address.String(),
@@ -160,9 +169,11 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 	took := time.Since(began).Seconds()
 	o.ofRate = float64(o.pages) / took / c.rate
 	harness.Note("%s got %d pages in %.1f s", c.name(), o.pages, took)
-	if !harness.Wait(ctx, settling) {
+
+	if !harness.Wait(ctx, settleTime) {
 		return o, ctx.Err()
 	}
+
 	if c.vendor {
 		o.connections = c.rotating.Connections()
 	}
@@ -176,6 +187,7 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 	} else {
 		o.site = c.served.Counts(c.section)
 	}
+
 	if o.cooldowns, err = s.cooldowns(ctx, c.host.String()); err != nil {
 		return o, err
 	}
@@ -189,6 +201,7 @@ func (c *crawl) fetchAll(ctx context.Context, s *system) int {
 	if c.tiers {
 		return c.web.fetchAll(ctx, c.route)
 	}
+
 	crawlers := make([]*crawler, clients)
 	for i := range crawlers {
 		crawlers[i] = newCrawler(c.route)
@@ -197,12 +210,14 @@ func (c *crawl) fetchAll(ctx context.Context, s *system) int {
 		}
 		defer crawlers[i].Disconnect()
 	}
+
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	fetch := func(client, page int) bool { return crawlers[client].fetch(ctx, fmt.Sprint(c.section, page+1)) }
 	if c.afterBlock == 0 {
 		return workers.Count(ctx, c.pages, clients, fetch)
 	}
+
 	go func() {
 		c.awaitBlock(ctx)
 		harness.Wait(ctx, c.afterBlock)

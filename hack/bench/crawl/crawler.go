@@ -8,12 +8,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// crawler knows the pages of the demo's site.
+// crawler fetches pages of the demo's site, and checks their content.
 type crawler struct{ harness.Crawler }
 
 func newCrawler(r harness.Route) *crawler { return &crawler{harness.Crawler{Route: r}} }
 
-// fetch asks for a page once, and reports whether it arrived. A page of the demo's site is an address.
+// fetch requests a page once, and reports whether it arrived. The body of each page of the demo's
+// site is an IP address.
 func (c *crawler) fetch(ctx context.Context, path string) bool {
 	status, body := c.ask(ctx, path)
 	_, err := netip.ParseAddr(string(body))

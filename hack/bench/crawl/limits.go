@@ -21,7 +21,8 @@ import (
 
 const (
 	recordedSection = "/recorded/"
-	// warmUp is the time for all clients to connect, and phase is the length of each phase apart from the operator's outage.
+	// warmUp is the time for all clients to connect. phase is the length of each phase, except that
+	// the operator is stopped for the time outage.
 	warmUp, phase, outage = 3 * time.Second, 20 * time.Second, time.Minute
 )
 
@@ -35,20 +36,21 @@ func (t team) token() string { return "token-of-the-team-" + t.name }
 
 func teams() []team { return []team{{"large", 64}, {"small", 4}} }
 
-// measureLimits crawls with two principals through two gateways, first until two pools have scaled, and then at a total of 20 a second
-// while the operator and a gateway fail.
+// measureLimits crawls with two principals through two gateways. It first crawls until two pools
+// have scaled, and then at a total rate of 20 a second while the operator and a gateway fail.
 func measureLimits(ctx context.Context, sandbox *harness.Sandbox) error {
 	const total = "rateLimit: {total: 20/s}"
 	crawls, err := newCrawls(ctx, sandbox, []row{
 		{name: "per_exit", site: "rateLimit: {perExit: 5/s}", exits: 1},
 		{name: "total", site: "rateLimit: {total: 5/s}", exits: 1},
-		// Each team uses both gateways, or one of its own.
+		// In mixed, each team uses both gateways. In apart, each team has its own.
 		{name: "mixed", site: total, exits: 4, twoGateways: true},
 		{name: "apart", site: total, exits: 4},
 	}, true)
 	if err != nil {
 		return err
 	}
+
 	tokens := []byte("tokens:\n")
 	for _, t := range teams() {
 		tokens = fmt.Appendf(tokens, "- {name: %s, token: %s}\n", t.name, t.token())
@@ -56,6 +58,7 @@ func measureLimits(ctx context.Context, sandbox *harness.Sandbox) error {
 	if err := os.WriteFile(sandbox.File("tokens.yaml"), tokens, 0o600); err != nil {
 		return err
 	}
+
 	s, err := startSystem(ctx, sandbox, crawls, "--operator-arg=--token-file="+sandbox.File("tokens.yaml"))
 	if err != nil {
 		return err
@@ -63,6 +66,7 @@ func measureLimits(ctx context.Context, sandbox *harness.Sandbox) error {
 	if err := s.startSecondGateway(ctx); err != nil {
 		return err
 	}
+
 	return errors.Join(measureScaling(ctx, s, crawls[0], crawls[1]), measureTotal(ctx, s, crawls[2:]))
 }
 
@@ -71,17 +75,20 @@ func measureScaling(ctx context.Context, s *system, perExit, total *crawl) error
 	if err := errors.Join(s.autoscale(ctx, perExit.object()), s.autoscale(ctx, total.object())); err != nil {
 		return err
 	}
+
 	l, err := startLoad(ctx, s, perExit, total)
 	if err != nil {
 		return err
 	}
 	defer l.stop()
+
 	harness.Wait(ctx, phase)
 	grown, err := s.createdIn(perExit.object())
 	if err != nil {
 		return err
 	}
 	kept, err := s.createdIn(total.object())
+
 	requests := func(c *crawl) float64 { return float64(len(l.seen[c].between(time.Time{}, time.Now()).all)) }
 	return errors.Join(err,
 		harness.AtLeast("per_exit_members", 6, "members of a pool of 1 to 6 whose requests wait for perExit").Report(float64(grown)),
@@ -107,26 +114,29 @@ func measureTotal(ctx context.Context, s *system, crawls []*crawl) (missed error
 	}
 	defer l.stop()
 	harness.Wait(ctx, warmUp)
-	lasts := func(err error) error {
+
+	waitPhase := func(err error) error {
 		harness.Wait(ctx, phase)
 		return err
 	}
 	for _, step := range []struct {
 		name string
 		run  func() error
-		// fair says that the operator shares out the turns, and that no client has to move.
+		// fair says that the shares of the principals are checked. That needs a step in which the
+		// operator distributes the rate, and no client has to move to another gateway.
 		fair bool
 	}{
-		{name: "steady", fair: true, run: func() error { return lasts(nil) }},
+		{name: "steady", fair: true, run: func() error { return waitPhase(nil) }},
 		{name: "operator_stopped", run: func() error { return s.stopOperator(ctx, outage) }},
-		{name: "operator_back", run: func() error { return lasts(nil) }},
-		{name: "gateway_killed", run: func() error { return lasts(syscall.Kill(int(s.second.Process), syscall.SIGKILL)) }},
+		{name: "operator_back", run: func() error { return waitPhase(nil) }},
+		{name: "gateway_killed", run: func() error { return waitPhase(syscall.Kill(int(s.second.Process), syscall.SIGKILL)) }},
 	} {
 		harness.Note("crawling: %s", step.name)
 		began := time.Now()
 		if err := step.run(); err != nil {
 			return errors.Join(missed, err)
 		}
+
 		for _, c := range crawls {
 			name, seen := c.row.name+"_"+step.name, l.seen[c].between(began, time.Now())
 			missed = errors.Join(missed,
@@ -143,7 +153,7 @@ func measureTotal(ctx context.Context, s *system, crawls []*crawl) (missed error
 	return missed
 }
 
-// load is the clients of all teams, which ask for pages until it is stopped.
+// load runs the clients of all teams, which request pages until the load is stopped.
 type load struct {
 	seen    map[*crawl]*arrivals
 	cancel  context.CancelFunc
@@ -159,6 +169,7 @@ func startLoad(ctx context.Context, s *system, crawls ...*crawl) (*load, error) 
 		}
 		logins = append(logins, login)
 	}
+
 	l := &load{seen: map[*crawl]*arrivals{}}
 	ctx, l.cancel = context.WithCancel(ctx)
 	for _, c := range crawls {
@@ -184,7 +195,8 @@ func (l *load) stop() {
 	l.running.Wait()
 }
 
-// keepAsking asks for a page until ctx ends. If its connection fails it moves to the fallback, as it would behind a Service.
+// keepAsking requests a page repeatedly until ctx ends. If its connection fails, it moves to the
+// fallback gateway, as it would behind a Service.
 func (c *crawler) keepAsking(ctx context.Context, path, fallback string) {
 	defer c.Disconnect()
 	for ctx.Err() == nil {

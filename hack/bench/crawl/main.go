@@ -1,18 +1,21 @@
-// Command crawl measures how many pages a crawler without retries or reports gets from HTTPS sites that block it, with inspection and
-// with plain round-robin tunnels. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
+// Command crawl measures how many pages a crawler without retries or reports gets from HTTPS sites
+// that block it, with inspection and with plain round-robin tunnels. It prints each figure as
+// `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
 //
-// This process simulates the sites, the vendors and the crawlers, and one epx up runs everything else. The crawls run concurrently,
-// each with its own site and exits. That does not distort the results, because the bounds are counts and ratios.
+// This process simulates the sites, the vendors and the crawlers, and one epx up runs everything
+// else. The crawls run concurrently, each with its own site and exits. That does not distort the
+// results, because the bounds are counts and ratios.
 //
 // All crawls are recorded, so that they do equal work, and package audit checks those with inspection.
 //
-// The row "tiers" compares the gateway with models of two algorithms, not with real products: the scores in proxy_configuration.py of
-// crawlee-python 8ea5bde7, and a waterfall that retries each blocked request through the vendor. Both models send the same requests
-// one at a time, and try each at most twice.
+// The row "tiers" compares the gateway with models of two algorithms, not with real products: the
+// scores in proxy_configuration.py of crawlee-python 8ea5bde7, and a waterfall that retries each
+// blocked request through the vendor. Both models send the same requests one at a time, and try
+// each at most twice.
 //
-// The modes "limits" and "sites" measure pacing. The mode "limits" reports the worse of two inspected crawls: in one the principals
-// share both gateways, and in the other each principal has its own. Separate runs measure autoscaling, and compare 30 idle seconds
-// with and without 10,000 Sites.
+// The modes "limits" and "sites" measure pacing. The mode "limits" reports the worse of two inspected
+// crawls: in one the principals share both gateways, and in the other each principal has its own.
+// Separate runs measure autoscaling, and compare 30 idle seconds with and without 10,000 Sites.
 //
 // # The workloads
 //
@@ -46,7 +49,7 @@ import (
 // mode is one way to run the benchmark.
 type mode struct {
 	measure func(context.Context, *harness.Sandbox) error
-	// longest bounds it, apart from building the programs.
+	// longest is the time limit of the mode, not counting the build of the programs.
 	longest time.Duration
 }
 
@@ -70,10 +73,12 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if !known {
 		return fmt.Errorf("-mode: there is no mode %q", *modeName)
 	}
+
 	harness.Note("building the programs")
 	if err := s.Build(ctx, "./cmd/..."); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, m.longest, errors.New("the benchmark has taken too long"))
 	defer cancel()
 	return errors.Join(m.measure(ctx, s), context.Cause(ctx))
@@ -84,6 +89,7 @@ func measureRows(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	crawls, err := newCrawls(ctx, s, chosen, true, false)
 	if err != nil {
 		return err
@@ -96,6 +102,7 @@ func measureRows(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	outcomes := make([]outcome, len(crawls))
 	crawlAll := func(which func(*crawl) bool) error {
 		return harness.Each(ctx, len(crawls), len(crawls), func(i int) (err error) {
@@ -105,6 +112,7 @@ func measureRows(ctx context.Context, s *harness.Sandbox) error {
 			return err
 		})
 	}
+
 	harness.Note("crawling")
 	if err := crawlAll(func(c *crawl) bool { return c.rate == 0 }); err != nil {
 		return err
@@ -115,6 +123,7 @@ func measureRows(ctx context.Context, s *harness.Sandbox) error {
 	if err := crawlAll(func(c *crawl) bool { return c.rate > 0 }); err != nil {
 		return err
 	}
+
 	return errors.Join(report(crawls, outcomes), auditCrawls(ctx, crawls, metrics, system.second.status))
 }
 

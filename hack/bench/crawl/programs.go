@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// gateway is a replica beside that of epx up.
+// gateway is a second replica, in addition to the gateway of epx up.
 type gateway struct {
 	*harness.Program
 	// address is for clients, and status for the metrics.
@@ -30,6 +30,7 @@ func (s *system) startSecondGateway(ctx context.Context) error {
 	if err := errors.Join(err, json.Unmarshal(text, &state)); err != nil {
 		return err
 	}
+
 	address, err := s.Sandbox.Address()
 	if err != nil {
 		return err
@@ -38,12 +39,14 @@ func (s *system) startSecondGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	program, err := s.Sandbox.Launch(ctx, s.Sandbox.File("egress-gateway"), []string{"GATEWAY_TOKEN=" + state.GatewayToken}, "--api", s.Up.API,
 		"--listen", address, "--metrics-listen", status, "--allow-destinations", "127.0.0.0/8", "--site-ca-file", s.Sandbox.File(epxup.SiteCertificates))
 	if err != nil {
 		return err
 	}
 	s.second = &gateway{program, address, status}
+
 	return program.Await(ctx, time.Minute, func() error {
 		conn, err := harness.Dial(ctx, status)
 		if err != nil {
@@ -74,6 +77,7 @@ func (s *system) stopOperator(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
+
 	if err := syscall.Kill(s.Up.PID, syscall.SIGSTOP); err != nil {
 		return err
 	}
@@ -82,5 +86,6 @@ func (s *system) stopOperator(ctx context.Context, d time.Duration) error {
 	if _, absent := s.operator(); absent == nil {
 		err = errors.Join(err, errors.New("the operator is still running"))
 	}
+
 	return errors.Join(err, syscall.Kill(s.Up.PID, syscall.SIGCONT))
 }

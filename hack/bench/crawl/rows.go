@@ -14,20 +14,21 @@ type row struct {
 	section string
 	// site has the fields of a Site's spec apart from its hosts, in YAML. Without it, there is no Site.
 	site string
-	// perExit is the least time between two requests of an exit that site states, or 0.
+	// perExit is the minimum time between two requests of an exit, as stated in the field site, or 0.
 	perExit time.Duration
 	// exits is the size of the pool, or 0 for none. vendor adds a rotating vendor.
 	exits  int
 	vendor bool
-	// tiers gives the vendor a price, and crawls ten sites in place of the demo's.
+	// tiers gives the vendor a price, and crawls ten sites instead of the demo's site.
 	tiers bool
-	// A crawl asks for so many pages. If it has afterBlock instead, it goes on for that long after the site's first block.
+	// pages is how many pages the crawl requests. If afterBlock is set instead, the crawl continues
+	// for that long after the site's first block.
 	pages      int
 	afterBlock time.Duration
-	// rate is the pages a second that the Site states or the site allows. A row that has one runs after the others, which would take
-	// its CPU time.
+	// rate is the pages a second that the Site states or the site allows. A row with a rate runs
+	// after the others, because they would take CPU time from it.
 	rate float64
-	// twoGateways spreads the clients over two.
+	// twoGateways spreads the clients over two gateways.
 	twoGateways bool
 	measures    []measure
 }
@@ -35,6 +36,7 @@ type row struct {
 func rows() []row {
 	everyPage := []measure{pages().atLeast(1000), blockedPerBan().atMost(9), replacements()}
 	learned := []measure{pages().atLeast(1000), limitedPercent().atMost(10), ratePercent().atLeast(70), replacements().atMost(0)}
+
 	return []row{
 		{name: "ban", section: demosite.Shop, exits: 5, pages: 1000, measures: everyPage},
 		{
@@ -68,7 +70,7 @@ type outcome struct {
 	cooldowns, replacements int
 	// connections are those that the vendor has accepted.
 	connections int
-	// ofRate is the pages a second as a part of the row's rate.
+	// ofRate is the pages a second divided by the row's rate.
 	ofRate float64
 	// web and the bytes on the vendor's sockets are for a row with tiers.
 	web                           tierCounts

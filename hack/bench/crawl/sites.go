@@ -19,14 +19,15 @@ import (
 
 const (
 	siteCount = 10_000
-	// residentDelay is for how long the operator idles before its memory is read, without Sites and with them.
+	// residentDelay is how long the operator idles before its memory is read, both without Sites
+	// and with them.
 	residentDelay = 30 * time.Second
-	// idleTime is for how long its CPU time is measured. Go collects garbage every two minutes even in an idle program, so a shorter time would
-	// contain a collection only by chance.
+	// idleTime is how long the operator's CPU time is measured. Go collects garbage every two
+	// minutes even in an idle program, so a shorter time would contain a collection only by chance.
 	idleTime = 2 * time.Minute
 )
 
-// measureSites compares the idle operator before and after it has got many Sites with rate limits.
+// measureSites compares the idle operator before and after many Sites with rate limits are created.
 func measureSites(ctx context.Context, sandbox *harness.Sandbox) error {
 	crawls, err := newCrawls(ctx, sandbox, []row{{name: "idle", exits: 1}}, true)
 	if err != nil {
@@ -44,7 +45,9 @@ func measureSites(ctx context.Context, sandbox *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	without := measureIdle(ctx, operator)
+
 	harness.Note("creating %d Sites", siteCount)
 	if err := createSites(ctx, c); err != nil {
 		return err
@@ -53,17 +56,20 @@ func measureSites(ctx context.Context, sandbox *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	with := measureIdle(ctx, operator)
 	after, err := siteVersions(ctx, c)
 	if err != nil {
 		return err
 	}
+
 	written := 0
 	for name, version := range after {
 		if before[name] != version {
 			written++
 		}
 	}
+
 	harness.Note("without Sites: %+v; with them: %+v", without, with)
 	return errors.Join(
 		harness.AtLeast("sites_with_status", siteCount, "Sites whose status the operator has written").Report(float64(len(before))),
@@ -76,7 +82,7 @@ type idleCost struct{ residentMiB, cpuPercent float64 }
 
 func measureIdle(ctx context.Context, operator harness.Process) idleCost {
 	harness.Note("measuring the idle operator")
-	harness.Wait(ctx, settling)
+	harness.Wait(ctx, settleTime)
 	before := operator.CPUSeconds()
 	harness.Wait(ctx, residentDelay)
 	resident := operator.ResidentKiB() / 1024
@@ -114,6 +120,7 @@ func createSites(ctx context.Context, c kube.Client) error {
 		s.Annotations = map[string]string{corev1.LastAppliedConfigAnnotation: string(applied)}
 		return c.Create(ctx, s)
 	})
+
 	for done := map[string]string{}; err == nil && len(done) < siteCount; {
 		harness.Wait(ctx, 15*time.Second)
 		done, err = siteVersions(ctx, c)

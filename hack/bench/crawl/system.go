@@ -26,6 +26,7 @@ func startSystem(ctx context.Context, sandbox *harness.Sandbox, crawls []*crawl,
 		exits[c.object()] = c.addresses
 		certificates = append(certificates, c.certificates()...)
 	}
+
 	sandbox.OnClose(func() error { return s.Destroy(context.WithoutCancel(ctx)) })
 	if err := s.Start(ctx, exits, certificates, flags...); err != nil {
 		return nil, err

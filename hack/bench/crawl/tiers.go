@@ -57,7 +57,7 @@ func (w web) counts() (total tierCounts) {
 	return total
 }
 
-// crawlerBy returns a crawler of s that has the proxy, the login and the roots of r.
+// crawlerBy returns a crawler for s that uses the proxy, the credentials and the root CAs of r.
 func (s webSite) crawlerBy(r harness.Route) *crawler {
 	r.Site = strings.TrimPrefix(s.server.URL, "https://")
 	r.TLS = &tls.Config{RootCAs: r.TLS.RootCAs, ServerName: s.host.String()}
@@ -70,7 +70,8 @@ func (c *crawler) fetchPage(ctx context.Context, path string) bool {
 	return status == http.StatusOK && len(body) == pageBytes
 }
 
-// fetchAll asks for every path once, taking the sites in turn, and returns how many pages arrived. Each client has a connection to each site.
+// fetchAll requests every path once, cycling through the sites, and returns how many pages arrived.
+// Each client has a connection to each site.
 func (w web) fetchAll(ctx context.Context, r harness.Route) int {
 	paths := pathsOfSite(pagesPerSite)
 	crawlers := make([][]*crawler, clients)
@@ -81,22 +82,26 @@ func (w web) fetchAll(ctx context.Context, r harness.Route) int {
 			crawlers[client] = append(crawlers[client], own)
 		}
 	}
+
 	return workers.Count(ctx, len(w)*len(paths), clients, func(client, n int) bool { return crawlers[client][n%len(w)].fetchPage(ctx, paths[n/len(w)]) })
 }
 
-// leastVendorBytes measures what a crawler would pay that knew which sites block the pool. It asks those for each page once, without a
-// gateway and over one connection per site. It uses a vendor of its own, and adds to the counts of the sites.
+// leastVendorBytes measures the vendor's bytes for a crawler that knows in advance which sites block
+// the pool. It requests each page of those sites once, without a gateway and over one connection per
+// site. It uses a vendor of its own, and its requests add to the counts of the sites.
 func (w web) leastVendorBytes(ctx context.Context) (int64, error) {
 	vendor, err := demovendor.Start(ctx, demovendor.Options{})
 	if err != nil {
 		return 0, err
 	}
 	defer vendor.Close()
+
 	direct := harness.Route{
 		Gateway: vendor.Address.String(), Authorization: harness.ProxyAuthorization("customer-"+demovendor.Username, demovendor.Password),
 		TLS: &tls.Config{RootCAs: harness.Trust(w.certificates())},
 		Log: &audit.Log{}, // The auditor's field counts as bytes here too.
 	}
+
 	for _, site := range w {
 		if !site.blocksPool {
 			continue
@@ -112,7 +117,8 @@ func (w web) leastVendorBytes(ctx context.Context) (int64, error) {
 	return vendor.Bytes(), nil
 }
 
-// createTiers creates the pool and a vendor with a price, and returns the flag of epx url that selects both.
+// createTiers creates the pool and a vendor with a price, and returns the flag of epx url that
+// selects both.
 func (c *crawl) createTiers(ctx context.Context, s *system) (selector string, err error) {
 	selector = "--attr=crawl=" + c.object()
 	if _, err := c.createPool(ctx, s, selector); err != nil {
@@ -127,8 +133,9 @@ func tiersRow() row {
 	for _, p := range peers() {
 		fewest = min(fewest, p.simulate().blocked)
 	}
+
 	return row{name: "tiers", exits: 5, vendor: true, tiers: true, measures: []measure{
-		pages().atLeast(float64(len(stances()) * pagesPerSite)),
+		pages().atLeast(float64(len(blockPolicies()) * pagesPerSite)),
 		blockedInAll().atMost(float64(fewest - 1)),
 		blockedPerHardSite().atMost(20),
 		vendorPages(),

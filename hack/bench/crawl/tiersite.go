@@ -9,7 +9,8 @@ import (
 
 const (
 	robotsPath = "/robots.txt"
-	// pageBytes is the size of every page on the wire, like a compressed HTML page without its images and scripts.
+	// pageBytes is the size of every page on the wire, like a compressed HTML page without its
+	// images and scripts.
 	pageBytes = 30_000
 	// blockBytes is the size of a 403 response's body.
 	blockBytes = 1000
@@ -18,18 +19,19 @@ const (
 // vendorExits has the addresses of the mock vendor.
 var vendorExits = netip.MustParsePrefix("127.128.0.0/10")
 
-// stance is what one site of the row "tiers" blocks.
-type stance struct {
-	// blocksPool rejects every request that does not come from the vendor. hidesRobots rejects robots.txt for everyone.
+// blockPolicy says what one site of the row "tiers" blocks.
+type blockPolicy struct {
+	// blocksPool rejects every request that does not come from the vendor. hidesRobots rejects
+	// robots.txt for everyone.
 	blocksPool, hidesRobots bool
 }
 
-func stances() []stance {
-	hard, shy := stance{blocksPool: true}, stance{hidesRobots: true}
-	return []stance{{}, hard, shy, {}, hard, {}, shy, hard, {}, {}}
+func blockPolicies() []blockPolicy {
+	hard, hiding := blockPolicy{blocksPool: true}, blockPolicy{hidesRobots: true}
+	return []blockPolicy{{}, hard, hiding, {}, hard, {}, hiding, hard, {}, {}}
 }
 
-func (s stance) blocks(path string, fromVendor bool) bool {
+func (s blockPolicy) blocks(path string, fromVendor bool) bool {
 	return s.blocksPool && !fromVendor || s.hidesRobots && path == robotsPath
 }
 
@@ -42,29 +44,32 @@ func pathsOfSite(pages int) []string {
 	return paths
 }
 
-// tierCounts are what sites have seen, of a real crawler or a simulated one. An easy site is one that does not block the pool.
+// tierCounts are what sites have seen, of a real crawler or a simulated one. An easy site is one
+// that does not block the pool.
 type tierCounts struct {
 	blocked, vendorPages, easyVendorPages int
 	// mostBlocked is the most blocked requests at one site that blocks the pool.
 	mostBlocked int
 }
 
-// tierSite responds by its stance, and counts. It is safe for concurrent use.
+// tierSite responds according to its blockPolicy, and counts the requests. It is safe for
+// concurrent use.
 type tierSite struct {
-	stance
+	blockPolicy
 
 	mu                   sync.Mutex
 	blocked, vendorPages int
 }
 
 func newTierSites() (sites []*tierSite) {
-	for _, s := range stances() {
-		sites = append(sites, &tierSite{stance: s})
+	for _, s := range blockPolicies() {
+		sites = append(sites, &tierSite{blockPolicy: s})
 	}
 	return sites
 }
 
-// admit counts a request, and reports whether it is served. Everything but robots.txt is a page, and so a control request can be one.
+// admit counts a request, and reports whether it is served. Every path except robots.txt counts as
+// a page, so a control request can count as one too.
 func (s *tierSite) admit(path string, fromVendor bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,6 +77,7 @@ func (s *tierSite) admit(path string, fromVendor bool) bool {
 		s.blocked++
 		return false
 	}
+
 	if fromVendor && path != robotsPath {
 		s.vendorPages++
 	}
@@ -86,6 +92,7 @@ func (s *tierSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path != robotsPath:
 		body = make([]byte, pageBytes)
 	}
+
 	w.Header().Set("Content-Type", "text/plain")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
