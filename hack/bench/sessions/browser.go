@@ -18,12 +18,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
-// triesPerLoad ends a load that two sessions have failed, so that a row ends in time.
+// triesPerLoad ends a load after it has failed in two sessions, so that a row ends in time.
 const triesPerLoad = 2 * triesPerSession
 
 const chromiumLog = "chromium.log"
 
-// costlyFeatures start processes or frames for the controls of each window and for each navigation, which takes most of the CPU time.
+// costlyFeatures are the features of Chromium that start processes or frames for the controls of
+// each window and for each navigation. They would take most of the CPU time.
 const costlyFeatures = "InitialWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI," +
 	"SpareRendererForSitePerProcess,BackForwardCache,RenderDocument,ProactivelySwapBrowsingInstance,Translate,OptimizationHints,MediaRouter"
 
@@ -34,6 +35,7 @@ func (w *world) runBrowser(ctx context.Context, via *route, got *result) error {
 		if err != nil {
 			return err
 		}
+
 		var loads atomic.Int64
 		err = harness.Each(ctx, w.clients, w.clients, func(int) error {
 			v := &visitor{world: w, via: via}
@@ -60,8 +62,9 @@ func endOfFile(name string) []byte {
 	return text[max(0, len(text)-size):]
 }
 
-// startChromium returns the context of a browser that ends with the sandbox. It resolves no name, and chromedp turns off its background
-// requests. It trusts keys instead of ignoring errors, because it caches nothing from a connection with a certificate error.
+// startChromium returns the context of a browser that ends with the sandbox. The browser resolves no
+// names, and chromedp turns off its background requests. It trusts the keys of the certificates instead
+// of ignoring certificate errors, because it caches nothing from a connection with such an error.
 func (w *world) startChromium(ctx context.Context, s *harness.Sandbox, via *route) (context.Context, error) {
 	trusted := []*x509.Certificate{w.certificate}
 	for block, rest := pem.Decode(via.gatewayCA); block != nil; block, rest = pem.Decode(rest) {
@@ -71,6 +74,7 @@ func (w *world) startChromium(ctx context.Context, s *harness.Sandbox, via *rout
 		}
 		trusted = append(trusted, authority)
 	}
+
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), chromedp.WindowSize(200, 200),
@@ -81,6 +85,7 @@ func (w *world) startChromium(ctx context.Context, s *harness.Sandbox, via *rout
 		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		options = append(options, chromedp.Flag(name, value))
 	}
+
 	allocator, stopAllocator := chromedp.NewExecAllocator(ctx, options...)
 	chromium, stop := chromedp.NewContext(allocator)
 	s.OnClose(func() error {
@@ -102,8 +107,9 @@ type visitor struct {
 	tab *tab
 }
 
-// load starts a new session after a failure and its repetition, and after a document that was refused or has told of a move. The time
-// of the page leaves out the start of a context, which needs only the CPU.
+// load loads a document. It starts a new session after two failed tries, and after a document that
+// was rejected or whose response said that the session has moved to another exit. The time of the
+// page leaves out the start of a context, which needs only the CPU.
 func (v *visitor) load(chromium context.Context, url string) (p page, err error) {
 	for failures := 0; !p.whole && p.tries < triesPerLoad; p.tries++ {
 		if v.tab == nil {
@@ -112,13 +118,15 @@ func (v *visitor) load(chromium context.Context, url string) (p page, err error)
 				return p, fmt.Errorf("opening a context of Chromium: %w", err)
 			}
 		}
+
 		began := time.Now()
 		p.whole = v.tab.load(url)
 		p.took += time.Since(began)
 		if !p.whole {
 			failures++
 		}
-		if failures == triesPerSession || v.tab.spent.Load() {
+
+		if failures == triesPerSession || v.tab.mustEnd.Load() {
 			v.endSession()
 		}
 	}
@@ -132,7 +140,8 @@ func (v *visitor) endSession() {
 	}
 }
 
-// openTab gives the session a context with its own cookies and cache, and a port that adds the credentials of its proxy.
+// openTab gives the session a context with its own cookies and cache, and a port that adds the
+// credentials of its proxy.
 func (w *world) openTab(chromium context.Context, s session) (*tab, error) {
 	portCtx, closePort := context.WithCancel(chromium)
 	dial := func(ctx context.Context) (net.Conn, error) {
@@ -147,13 +156,15 @@ func (w *world) openTab(chromium context.Context, s session) (*tab, error) {
 		closePort()
 		return nil, err
 	}
+
 	ctx, closeContext, err := newContext(chromium, port.Address.String())
 	if err != nil {
 		closePort()
 		return nil, err
 	}
+
 	t := &tab{ctx: ctx, log: &w.log, session: s.id, close: func() {
-		closePort() // A tab that closes sends its paused requests without their numbers.
+		closePort() // A closing tab sends its paused requests without their audit numbers.
 		closeContext()
 	}}
 	if err := t.record(); err != nil {
@@ -163,7 +174,8 @@ func (w *world) openTab(chromium context.Context, s session) (*tab, error) {
 	return t, nil
 }
 
-// newContext returns a tab in a new browser context. The tab is hidden, because drawing a window takes more CPU time than its loads.
+// newContext returns a tab in a new browser context. The tab is hidden, because drawing a window
+// takes more CPU time than its loads.
 func newContext(chromium context.Context, proxy string) (context.Context, context.CancelFunc, error) {
 	created, err := chromedp.CallBrowser(chromium, target.CreateBrowserContext, target.CreateBrowserContextParams{
 		ProxyServer: proxy, ProxyBypassList: "<-loopback>",
@@ -171,12 +183,14 @@ func newContext(chromium context.Context, proxy string) (context.Context, contex
 	if err != nil {
 		return nil, nil, err
 	}
+
 	opened, err := chromedp.CallBrowser(chromium, target.CreateTarget, target.CreateTargetParams{
 		URL: "about:blank", BrowserContextID: created.BrowserContextID, Hidden: new(true), Background: new(true),
 	})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ctx, closeTab := chromedp.NewContext(chromium, chromedp.WithTargetID(opened.TargetID))
 	return ctx, func() {
 		closeTab()

@@ -59,7 +59,8 @@ func (r row) pair(epx harness.Epx) harness.Pair {
 	return p
 }
 
-// runPeer takes the living entries in turn. Only a rotating endpoint reads the ID.
+// runPeer gives the living entries to the sessions in round-robin order. Only a rotating endpoint
+// reads the ID.
 func (r row) runPeer(ctx context.Context) (*result, error) {
 	w, err := startWorld(ctx, r)
 	if err != nil {
@@ -76,6 +77,7 @@ func (r row) runWithGateway(ctx context.Context, epx harness.Epx) (got *result, 
 	if err != nil {
 		return nil, err
 	}
+
 	summary, sent, err := epx.Crawl(ctx, w.upstream, r.kind.flags(), &w.log, func(g *harness.Gateway) (err error) {
 		got, err = w.runClients(ctx, &route{gatewayCA: g.Authority, proxyOf: func(number int) *url.URL {
 			return withSuffix(*g.URL, ",session="+sessionID(number))
@@ -85,6 +87,7 @@ func (r row) runWithGateway(ctx context.Context, epx harness.Epx) (got *result, 
 	if err != nil {
 		return nil, err
 	}
+
 	got.summary = summary
 	if r.kind == tunnels { // The gateway cannot count the requests in a tunnel.
 		got.breaches = w.log.CheckVisits(w.terms())
@@ -94,16 +97,18 @@ func (r row) runWithGateway(ctx context.Context, epx harness.Epx) (got *result, 
 	return got, nil
 }
 
-// runClients returns a result even with an error. A page that fails is no error.
+// runClients returns a result even with an error. A page that fails is not an error.
 func (w *world) runClients(ctx context.Context, via *route) (*result, error) {
 	got := &result{}
 	run := w.runLogins
 	if w.kind == browser {
 		run = w.runBrowser
 	}
+
 	began := time.Now()
 	err := run(ctx, via, got)
 	got.took = time.Since(began)
+
 	got.sessions = via.sessions.Load()
 	got.bytes = w.upstream.Pool.SiteBytes()
 	got.connections = w.upstream.Pool.SiteConnections()

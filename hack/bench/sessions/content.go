@@ -15,22 +15,23 @@ const (
 	libraryHost, adHost   = "cdn.libraries.test", "pixel.adverts.test"
 
 	filePath = "/files/"
-	// common stands in the path of a file that all documents have, and that a browser may cache.
+	// common is the directory of the files that all documents share, and that a browser may cache.
 	common = "common"
 	// filesPerDocument is the sum over fileGroups.
 	filesPerDocument = 40
-	// arrivedFiles is the variable in which a document counts the files that it has got.
+	// arrivedFiles is the JavaScript variable in which a document counts the files that have arrived.
 	arrivedFiles = "window.arrived"
 )
 
 var hosts = []string{shopHost, staticHost, imageHost, libraryHost, adHost}
 
-// padding gives each body 4 kB. Larger ones would make the rows measure the CPU.
+// padding gives each body 4 kB. With larger bodies, the CPU would limit the rows.
 var padding = strings.Repeat(" ", 4000)
 
 var accountPage = "<!doctype html><title>Account</title><p>Your orders</p>" + padding
 
-// fileType is a kind of file. element has a verb for the URL and one for the handler of its load event.
+// fileType is a kind of file. element is a format string that takes the URL and the handler of the
+// load event.
 type fileType struct{ contentType, element, body string }
 
 var fileTypes = map[string]fileType{
@@ -59,7 +60,8 @@ var fileGroups = []struct {
 	{adHost, ".gif", 3, false},
 }
 
-// serveDocument names an empty icon, because Chromium would otherwise ask for one outside the tab, where the auditor does not see it.
+// serveDocument declares an empty icon, because Chromium would otherwise request one outside the
+// tab, where the auditor does not see the request.
 func serveDocument(w http.ResponseWriter, name string) {
 	document := fmt.Appendf(nil, `<!doctype html><title>Shop</title><link rel="icon" href="data:,"><script>%s = 0</script>`, arrivedFiles)
 	for _, group := range fileGroups {
@@ -83,7 +85,7 @@ func serveFile(w http.ResponseWriter, name string) {
 	send(w, file.contentType, file.body+padding)
 }
 
-// send states the length, so that a client notices a body that is cut.
+// send sets Content-Length, so that a client notices a truncated body.
 func send(w http.ResponseWriter, contentType, body string) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))

@@ -17,7 +17,7 @@ import (
 
 const (
 	pagesPerLogin = 8
-	// triesPerSession lets a client repeat a failure once. It repeats no refusal.
+	// triesPerSession lets a client retry a failure once. It does not retry a rejected request.
 	triesPerSession = 2
 )
 
@@ -36,7 +36,8 @@ type script struct {
 	client *http.Client
 }
 
-// runLogins gives each login a new session. A login lasts if all its pages arrive. Otherwise its client goes on with the next login.
+// runLogins gives each login a new session. A login lasts if all its pages arrive. After a lost
+// page, its client continues with the next login.
 func (w *world) runLogins(ctx context.Context, via *route, got *result) error {
 	roots := harness.Trust(slices.Concat(w.upstream.Authorities, via.gatewayCA))
 	return harness.Each(ctx, w.samples, w.clients, func(login int) error {
@@ -44,10 +45,12 @@ func (w *world) runLogins(ctx context.Context, via *route, got *result) error {
 		if err != nil {
 			return err
 		}
+
 		s := via.newSession()
 		transport := &http.Transport{Proxy: http.ProxyURL(s.proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: w.kind == tunnels}
 		defer transport.CloseIdleConnections()
 		user := script{w, &http.Client{Transport: w.log.Client(transport, "", s.id), Jar: jar, Timeout: timeout}}
+
 		p := user.fetch(ctx, http.MethodPost, loginPath)
 		got.addPage(p)
 		for i := 0; p.whole && i < pagesPerLogin; i++ {
@@ -71,7 +74,8 @@ func (s script) fetch(ctx context.Context, method, path string) (p page) {
 }
 
 func (s script) try(ctx context.Context, method, path string) outcome {
-	// net/http repeats a GET whose connection was closed, unless it cannot rewind the body. It does not send an empty body.
+	// net/http repeats a GET whose connection was closed, unless it cannot rewind the body. It does
+	// not send an empty body.
 	body := io.Reader(io.NopCloser(strings.NewReader("")))
 	if method == http.MethodPost {
 		body = strings.NewReader("user=customer")
@@ -80,15 +84,19 @@ func (s script) try(ctx context.Context, method, path string) outcome {
 	if err != nil {
 		return failed
 	}
+
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return failed
 	}
 	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
+
 	if s.kind == tunnels {
-		// The gateway cannot add a field to a response in a tunnel, so the auditor checks only the cause of each move.
+		// The gateway cannot add a field to a response in a tunnel, so the auditor checks only the
+		// cause of each move.
 		s.log.Told(resp.Request.Header.Get(audit.RequestField))
 	}
+
 	if resp.StatusCode == http.StatusForbidden {
 		return refused
 	}

@@ -1,11 +1,15 @@
-// Command sessions runs scripted logins and Chromium through flaky proxies with epx run, beside a peer that has one proxy for each session
-// and no gateway. It prints each figure as "bench <name> <value>" and exits with 1 if a bound is missed. It needs Linux and Chromium.
+// Command sessions runs scripted logins and Chromium through flaky proxies with epx run, and
+// compares that with a peer that has one proxy for each session and no gateway. It prints each
+// figure as "bench <name> <value>" and exits with 1 if a bound is missed. It needs Linux and
+// Chromium.
 //
-// Both sides have the same client, which repeats a failure once and then starts a new session. Each gets its own site and proxies from the
-// same seed, and they run at the same time, so that both meet the same load on the CPU. The seed fixes the exits and each exit's sequence
-// of faults, but not which session gets an exit.
+// Both sides have the same client, which retries a failure once and then starts a new session. Each
+// side gets its own site and proxies from the same seed, and they run at the same time, so that
+// both run under the same CPU load. The seed fixes the exits and each exit's sequence of faults,
+// but not which session gets an exit.
 //
-// Both sides are recorded, so that they do equal work, and package audit checks the one through the gateway.
+// Both sides are recorded, so that they do equal work, and package audit checks the one through the
+// gateway.
 //
 // # The workload
 //
@@ -35,7 +39,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// stagger separates the starts of two rows, so that most scripts have ended when the last browsers start.
+// stagger separates the starts of two rows, so that most scripts have ended when the last browsers
+// start.
 const stagger = 10 * time.Second
 
 var (
@@ -54,6 +59,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if *samples < 0 {
 		return errors.New("-samples must not be negative")
 	}
+
 	chosen, err := harness.SelectRows(rows(), func(r row) string { return r.name }, "sessions", *only)
 	if err != nil {
 		return err
@@ -62,6 +68,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
+
 	var pairs []harness.Pair
 	for _, r := range chosen {
 		pairs = append(pairs, r.pair(epx))

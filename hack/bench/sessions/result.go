@@ -12,7 +12,7 @@ import (
 // mostPointsBelow is by how many percentage points the gateway's share may be below the peer's.
 const mostPointsBelow = 5
 
-// page is how one URL has fared, over all its tries.
+// page is the result for one URL, over all its tries.
 type page struct {
 	tries int
 	whole bool
@@ -25,7 +25,8 @@ type result struct {
 	mu sync.Mutex
 	// firstTries counts the pages that were whole at their first try, and lost those that never were.
 	pages, firstTries, lost int
-	// pageTime is the sum over all pages, and firstTryTime over those of firstTries.
+	// pageTime is the sum over all pages, and firstTryTime is the sum over the pages that
+	// firstTries counts.
 	pageTime, firstTryTime time.Duration
 	logins, lastingLogins  int
 
@@ -61,7 +62,8 @@ func (r *result) addLogin(lasted bool) {
 
 func percent(part, all int) float64 { return 100 * float64(part) / float64(all) }
 
-// loadSeconds includes the failed tries, because a mean of the whole loads alone would favour a side that loses its slow ones.
+// loadSeconds includes the failed tries, because a mean of the whole loads alone would favour a
+// side that loses its slow ones.
 func (r *result) loadSeconds() float64 { return r.pageTime.Seconds() / float64(r.pages) }
 
 func (r *result) printFigures(name string) {
@@ -78,11 +80,13 @@ func (r *result) printFigures(name string) {
 	harness.Print(name+"_seconds", r.took.Seconds())
 }
 
-// report prints the figures of both sides, and returns an error for each bound that the gateway has missed.
+// report prints the figures of both sides, and returns an error for each bound that the gateway has
+// missed.
 func (r row) report(c comparison) error {
 	harness.NoteSummary(r.name, c.ours.summary)
 	c.ours.printFigures(r.name)
 	c.peer.printFigures(r.name + "_peer")
+
 	var missed error
 	if c.peer.lost == c.peer.pages {
 		missed = fmt.Errorf("%s: the peer has got no page, so the row compares nothing", r.name)
@@ -90,14 +94,15 @@ func (r row) report(c comparison) error {
 	return errors.Join(missed, r.checkBounds(c), harness.ReportBreaches(r.name, c.ours.breaches))
 }
 
-// checkBounds subtracts counts, because both sides have the same number of samples. That keeps a difference of exactly five points free
-// of rounding.
+// checkBounds subtracts counts instead of percentages, which it can because both sides have the
+// same number of samples. A difference of exactly five points then has no rounding error.
 func (r row) checkBounds(c comparison) error {
 	if r.kind != browser {
 		lasting := r.name + "_lasting_below_peer"
 		values := harness.Figures{lasting: {percent(c.peer.lastingLogins-c.ours.lastingLogins, r.samples)}}
 		return values.Report(harness.AtMost(lasting, mostPointsBelow, "points by which the share of lasting logins is below the peer's"))
 	}
+
 	whole := r.name + "_whole_below_peer"
 	took := r.name + "_time_vs_peer"
 	values := harness.Figures{whole: {percent(c.peer.firstTries-c.ours.firstTries, r.samples)}, took: {c.ours.loadSeconds() / c.peer.loadSeconds()}}

@@ -27,12 +27,15 @@ type row struct {
 	samples, clients int
 }
 
-// rows begins with the rows that take longest, and ends with those whose times a busy CPU would distort most.
+// rows begins with the rows that take longest, and ends with those whose times a busy CPU would
+// distort most.
 func rows() []row {
-	// Logins cost less CPU time than loads, so there can be more of them to reduce the part of chance.
+	// Logins cost less CPU time than loads, so there can be more of them, which reduces the noise.
 	const logins, scripts, loads = 120, 24, 60
-	// Many loads through poor proxies wait for their timeout, so that row needs more contexts to end in time.
+	// Many loads through poor proxies wait for their timeout, so that row needs more contexts to
+	// end in time.
 	all := []row{{kind: browser, profile: flakyproxy.Poor(), samples: loads, clients: 10}}
+
 	for _, k := range []kind{tunnels, inspected} {
 		for _, p := range []flakyproxy.Profile{flakyproxy.Poor(), flakyproxy.Shared(), flakyproxy.Residential()} {
 			all = append(all, row{kind: k, profile: p, samples: logins, clients: scripts})
@@ -41,6 +44,7 @@ func rows() []row {
 	for _, p := range []flakyproxy.Profile{flakyproxy.Shared(), flakyproxy.Residential()} {
 		all = append(all, row{kind: browser, profile: p, samples: loads, clients: 3})
 	}
+
 	for i, r := range all {
 		all[i].name = "sessions_" + string(r.kind) + "_" + r.profile.Name
 		all[i].samples = cmp.Or(*samples, r.samples)
@@ -48,7 +52,7 @@ func rows() []row {
 	return all
 }
 
-// flags returns those of epx run.
+// flags returns the flags for epx run.
 func (k kind) flags() []string {
 	return map[kind][]string{browser: {"--mirror"}, inspected: {"--inspect"}}[k]
 }

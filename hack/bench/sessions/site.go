@@ -15,18 +15,20 @@ const (
 	shopDomain = "shop.test"
 	shopHost   = "www." + shopDomain
 	cookieName = "sid"
-	// A script logs in at loginPath, and then reads pages below accountPath. A browser loads documents below documentPath.
+	// A script logs in at loginPath, and then reads pages below accountPath. A browser loads
+	// documents below documentPath.
 	loginPath, accountPath, documentPath = "/login", "/account/", "/page/"
-	// documentsPerAddress is low enough that a context meets a ban within its share of a row's loads.
+	// documentsPerAddress is low enough that each context is banned within its share of a row's loads.
 	documentsPerAddress = 8
 )
 
 func isShop(host string) bool { return strings.HasSuffix(host, "."+shopDomain) }
 
-// site serves all hosts. Those of the shop refuse a cookie from another address, and ban an address that asks for too many documents.
+// site serves all hosts. Those of the shop refuse a cookie from another address, and ban an address
+// that asks for too many documents.
 type site struct {
 	mu sync.Mutex
-	// owners has the address of each cookie.
+	// owners maps each cookie to the address that it was given to.
 	owners map[string]string
 	// ban counts each document as a strike.
 	ban *limiter.Ban
@@ -53,10 +55,12 @@ func (s *site) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// admit reports whether the shop serves a request. It sets a cookie for a login, and for a document that is requested without one.
+// admit reports whether the shop serves a request. It sets a cookie for a login, and for a document
+// that is requested without one.
 func (s *site) admit(w http.ResponseWriter, req *http.Request) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	address := harness.ExitOf(req)
 	isDocument := strings.HasPrefix(req.URL.Path, documentPath)
 	if isDocument {
@@ -65,6 +69,7 @@ func (s *site) admit(w http.ResponseWriter, req *http.Request) bool {
 	if s.ban.Left(address, time.Now()) > 0 {
 		return false
 	}
+
 	if cookie, err := req.Cookie(cookieName); err == nil {
 		return s.owners[cookie.Value] == address
 	}

@@ -17,18 +17,20 @@ import (
 
 // tab is the only page of a browser context.
 //
-// It numbers each request for the auditor by pausing it. That leaves the cache on, unlike the interception of Playwright, and causes no
-// preflight, because no request of a document uses CORS. A file from the cache can be a request that has neither a visit nor a response,
-// so the auditor's check that the gateway counts too many first tries is weaker here than with a script.
+// It pauses each request to add a number for the auditor. That leaves the cache on, unlike the
+// interception of Playwright, and causes no preflight, because no request of a document uses CORS. A
+// file from the cache can appear as a request that has neither a visit nor a response. The auditor's
+// check for a gateway that counts too many first tries is therefore weaker here than with a script.
 type tab struct {
 	ctx     context.Context //nolint:containedctx // chromedp represents a tab as a context
 	close   func()
 	log     *audit.Log
 	session string
-	// numbers belongs to the goroutine that calls handle.
+	// numbers has the audit number of each request. Only the goroutine that calls handle uses it.
 	numbers map[network.RequestID]string
-	// spent says that a document was refused, or has told of a move.
-	spent atomic.Bool
+	// mustEnd says that a document was rejected, or that its response reported a move of the
+	// session to another exit.
+	mustEnd atomic.Bool
 }
 
 // load reports whether the document and all its files have arrived in time.
@@ -59,11 +61,13 @@ func (t *tab) handle(event any) {
 		t.numbers[e.NetworkID] = number
 		go t.resume(e, number)
 	case *network.EventResponseReceivedExtraInfo:
-		// This event comes only for a response from the network, and also for one that Chromium hides from the page.
+		// This event comes only for a response from the network, and also for one that Chromium
+		// hides from the page.
 		number, known := t.numbers[e.RequestID]
 		if !known {
 			return
 		}
+
 		header := headerOf(e.Headers)
 		t.log.Answer(number, int(e.StatusCode), header.Get(audit.VisitField))
 		if header.Get(audit.MovedField) != "" {
@@ -72,7 +76,7 @@ func (t *tab) handle(event any) {
 	case *network.EventResponseReceived:
 		endsSession := e.Response.Status == http.StatusForbidden || headerOf(e.Response.Headers).Get(audit.MovedField) != ""
 		if e.Type == network.ResourceTypeDocument && endsSession {
-			t.spent.Store(true)
+			t.mustEnd.Store(true)
 		}
 	}
 }
@@ -85,17 +89,20 @@ func (t *tab) resume(e *fetch.EventRequestPaused, number string) {
 			fields = append(fields, &fetch.HeaderEntry{Name: name, Value: fmt.Sprint(value)})
 		}
 	}
+
 	// The call fails if the tab has dropped the request. After any other failure, the load times out.
 	_, _ = chromedp.Call(t.ctx, fetch.ContinueRequest, fetch.ContinueRequestParams{RequestID: e.RequestID, Headers: fields})
 }
 
-// messageOf adds the Sec-Fetch fields that the auditor reads, because Chromium sets them only after the pause.
+// messageOf adds the Sec-Fetch fields that the auditor reads, because Chromium sets them only after
+// the pause.
 func messageOf(e *fetch.EventRequestPaused) audit.Message {
 	m := audit.Message{Method: e.Request.Method, Header: headerOf(e.Request.Headers)}
 	if address, err := url.Parse(e.Request.URL); err == nil {
 		m.Host = address.Hostname()
 		m.URL = address.RequestURI()
 	}
+
 	m.Header.Set("Sec-Fetch-Dest", strings.TrimSuffix(strings.ToLower(string(e.ResourceType)), "sheet"))
 	if !isShop(m.Host) {
 		m.Header.Set("Sec-Fetch-Site", "cross-site")

@@ -17,7 +17,7 @@ import (
 type world struct {
 	row
 	upstream harness.Upstream
-	// certificate is one of the sites', which all have the same key.
+	// certificate is the certificate of one site. All sites have the same key.
 	certificate *x509.Certificate
 	log         audit.Log
 }
@@ -32,10 +32,12 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 	if w.certificate, err = x509.ParseCertificate(config.Certificates[0].Certificate[0]); err != nil {
 		return nil, err
 	}
+
 	origin, err := harness.Listen(ctx, harness.SiteHost, &http.Server{Handler: w.log.Site(newSite(), w.exitOf)}, config)
 	if err != nil {
 		return nil, err
 	}
+
 	w.upstream.Vendor = r.profile.Rotating
 	return w, w.upstream.Start(ctx, authority, flakyproxy.Options{Profile: r.profile, Seed: *seed, Site: origin.Host, OtherHosts: refuseUnknownHosts, Observer: &w.log})
 }
